@@ -70,7 +70,7 @@ Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, T
   bool takes = turns_.due(session, directory) && sessions_.may_have_directories(session) && all_lend(directory);
   if (!takes || leases_.exclusive_of(session, directory).duration_ms != 0) co_return Result<void>();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
-  if (lease) turns_.began(session, directory);
+  if (lease) turns_.began(directory);
   co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
 }
 

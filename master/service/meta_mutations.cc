@@ -62,7 +62,8 @@ Task<Result<void>> MetaMutations::take_turns(SessionId session, const Descriptio
   for (const NameUse& name : what.names)
     directories.insert(name.directory);
   for (InodeId directory : directories) {
-    kept_.turns.works(session, directory);
+    const auto by_another = [session](const LeaseTable::Changing& change) { return change.by != session; };
+    kept_.turns.works(session, directory, std::ranges::any_of(kept_.leases.changing(directory), by_another));
     Result<void> turn = co_await leases_.take_turn(session, directory, deadline);
     if (!turn) co_return turn;
   }

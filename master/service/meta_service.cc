@@ -275,6 +275,9 @@ Task<Result<EntryReply>> MetaService::lookup(LookupRequest request, RpcRequest r
 }
 
 Task<Result<AttributesReply>> MetaService::get_attributes(GetAttributesRequest request, RpcRequest rpc) {
+  // The kernel checks a directory's permissions before each change of names. That must not end another session's turn.
+  Result<void> turn = co_await leases_.take_turn(request.session, request.inode, rpc.deadline);
+  if (!turn) co_return turn.error();
   Result<MetaLeases::Seen> seen = co_await leases_.written_attributes(request.session, request.inode, rpc.deadline);
   if (!seen) co_return seen.error();
   AttributesReply reply;

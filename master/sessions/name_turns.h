@@ -21,9 +21,11 @@ class NameTurns {
   explicit NameTurns(MasterCore& core) : core_(core), turn_over_(core.world().executor()) {}
 
   // See DirectoryTurns.
-  void works(SessionId session, InodeId directory) { turns_.works(session, directory, now_ms()); }
-  bool due(SessionId session, InodeId directory) const { return turns_.due(session, directory, now_ms()); }
-  void began(SessionId session, InodeId directory);
+  void works(SessionId session, InodeId directory, bool collides) {
+    turns_.works(session, directory, collides, now_ms());
+  }
+  bool due(SessionId session, InodeId directory) const { return turns_.due(session, directory); }
+  void began(InodeId directory);
   void delay(InodeId directory) { turns_.delay(directory, now_ms()); }
   // Waits until the next turn may begin.
   Task<void> wait_over(InodeId directory, TimePoint deadline);

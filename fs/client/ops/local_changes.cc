@@ -265,12 +265,7 @@ std::optional<LocalResult> change_locally(Client& client, MetaOp& op) {
     client.inodes.changed_locally(*attributes);
     touched.push_back(attributes->inode);
   }
-  if (changed) {
-    alone.done.place = client.journal.add(std::move(op), alone.now(), touched);
-    // Another mount uses the directory, too. Its turn comes when these changes are reported.
-    const bool contested = std::ranges::any_of(touched, [&client](InodeId id) { return client.leases.recalled(id); });
-    if (contested) client.journal.hurry();
-  }
+  if (changed) alone.done.place = client.journal.add(std::move(op), alone.now(), touched);
   reply.lease = {.duration_ms = 1, .term = client.master.term(), .exclusive = true};
   reply.locked_elsewhere = reply.leased_elsewhere = false;
   return std::move(alone.done);

@@ -376,7 +376,7 @@ TEST(InodeNumbersAtTheLimit, AreFewerAndThenNone) {
   EXPECT_EQ(anna.ask(StatFsRequest{.inode = kRootInode})->inodes_free, some->inode_count);
 }
 
-// Anna and Bert take turns in creating a few files in the same directory, for two seconds.
+// Anna and Bert create files in the same directory at the same time.
 class TogetherInADirectory : public JournalsTest {
  protected:
   void SetUp() override {
@@ -393,12 +393,16 @@ class TogetherInADirectory : public JournalsTest {
       answer_all(other);
     ASSERT_TRUE(answer->has_value() && **answer);
   }
+  // Until Bert's turn is due: 32 of his changes collide with Anna's.
   void work() {
-    for (int i = 0; i < 200; ++i) {
-      SimClient& maker = i % 10 < 5 ? anna_ : bert_;
-      SimClient& other = i % 10 < 5 ? bert_ : anna_;
-      wait(maker.begin_mutation(CreateOp{.parent = d_, .name = std::to_string(i), .mode = 0644}), other);
-      if (i % 5 == 4) master_.simulator().run_for(milliseconds(50));
+    for (int i = 0; i < 32; ++i) {
+      auto of_anna = anna_.begin_mutation(CreateOp{.parent = d_, .name = "a" + std::to_string(i), .mode = 0644});
+      master_.simulator().run_for(milliseconds(5));  // it waits for Bert's answer to a recall
+      auto of_bert = bert_.begin_mutation(CreateOp{.parent = d_, .name = "b" + std::to_string(i), .mode = 0644});
+      master_.simulator().run_for(milliseconds(5));
+      wait(of_anna, bert_);
+      wait(of_bert, anna_);
+      wait(look(bert_, d_, "x"), anna_);
     }
   }
   bool bert_gets_it() {
@@ -416,9 +420,21 @@ TEST_F(TogetherInADirectory, TheyHaveItByTurns) {
   EXPECT_TRUE(bert_gets_it());
 }
 
+// The kernel asks for the directory's attributes before each change of names.
+TEST_F(TogetherInADirectory, AskingForAttributesTakesATurn) {
+  says_that_it_lends(anna_);
+  says_that_it_lends(bert_);
+  EXPECT_FALSE(bert_gets_it());
+  work();
+  auto attributes = anna_.begin(GetAttributesRequest{.inode = d_});
+  wait(attributes, bert_);
+  EXPECT_TRUE((**attributes)->lease.exclusive);
+}
+
 // The kernel of an older mount would keep names that others change meanwhile.
 TEST_F(TogetherInADirectory, AnOlderMountHasNoTurnsAndLeavesNoneToOthers) {
   says_that_it_lends(bert_);
+  EXPECT_FALSE(bert_gets_it());
   work();
   EXPECT_FALSE(bert_gets_it());
 }
