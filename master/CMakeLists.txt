@@ -8,6 +8,7 @@ add_subdirectory(core)
 add_subdirectory(chunks)
 add_subdirectory(access)
 add_subdirectory(sessions)
+add_subdirectory(trees)
 add_subdirectory(service)
 add_subdirectory(restore)
 

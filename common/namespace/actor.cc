@@ -34,6 +34,8 @@ Result<void> Actor::allows(const Want& want, const Subject& subject) const {
   auto may_do = [&](uint32_t wanted) { return may(subject.inode, subject.acl, wanted); };
   switch (want.need) {
     case Need::kSee:
+    case Need::kInside:
+    case Need::kManage:
       return {};
     case Need::kSearch:
       return refuse(may_do(kMayExecute), "the directory may not be searched");

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/namespace/posix_acl.h"
+#include "common/namespace/snapshot_inodes.h"
 
 namespace cairn {
 
@@ -113,6 +114,41 @@ Description describe_one(const CloneRangeOp& op) {
           .rights = {{op.source, Need::kRead}, {op.target, Need::kWrite}}};
 }
 
+// ---------------------------------------------------------------- trash, snapshots and quotas
+
+Description describe_one(const SetTreeOp& op) {
+  return {.rights = {{op.directory, Need::kManage}}, .about_trees = true};
+}
+// The leader also recalls the directory's `.snapshots`, whose number only the masters know.
+Description describe_one(const SnapshotOp& op) {
+  return {.rights = {{op.directory, Need::kManage}}, .frees_space = op.remove, .about_trees = true, .freezes = !op.remove};
+}
+Description describe_one(const CloneTreeOp& op) {
+  return {.names = {{op.directory, op.name, NameAfter::kObject}},
+          .inodes = {{}},
+          .rights = {{op.source, Need::kInside}, {op.directory, Need::kManage}},
+          .creates = FileType::kDirectory,
+          .about_trees = true,
+          .freezes = !in_snapshot(op.source)};
+}
+Description describe_one(const RestoreTrashOp& op) {
+  return {.names = {{op.new_parent, op.new_name, NameAfter::kObject}},
+          .inodes = {{op.inode, RecallKind::kAttributes}},
+          .rights = {{op.directory, Need::kManage}, {op.new_parent, Need::kManage}},
+          .about_trees = true};
+}
+Description describe_one(const PurgeTrashOp& op) {
+  return {.rights = {{op.directory, Need::kManage}}, .frees_space = true, .about_trees = true};
+}
+Description describe_one(const SetQuotaOp& op) {
+  const InodeId top = op.account.kind == AccountKind::kTree ? op.directory : kRootInode;
+  return {.rights = {{top, Need::kManage}}, .about_trees = true, .freezes = true};
+}
+Description describe_one(const EscrowOp& op) {
+  if (op.give_back) return {.frees_space = true, .about_trees = true};
+  return {.rights = {{{}, Need::kWrite}}, .about_trees = true};
+}
+
 // ---------------------------------------------------------------- what belongs to the session
 // It needs no right to return that.
 
@@ -171,6 +207,15 @@ NamedInode inode_after(const Description& it, NameAfter after, const std::vector
 
 Description describe(const MetaOp& op) {
   return std::visit([](const auto& one) { return describe_one(one); }, op);
+}
+
+User* user_in(MetaOp& op) {
+  return std::visit(
+      [](auto& one) -> User* {
+        if constexpr (requires { one.user; }) return &one.user;
+        return nullptr;
+      },
+      op);
 }
 
 Affected affected_by(const Description& description, const std::vector<NamedInode>& named) {

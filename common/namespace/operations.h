@@ -68,9 +68,13 @@ struct Description {
   // agree on this, so it never changes for an existing operation.
   bool local = false;
   LockChange locks = LockChange::kNone;  // on inodes[0]
+  bool about_trees = false;              // trash, snapshots or quotas: older masters cannot apply it
+  bool freezes = false;                  // all mounts must report everything, and wait until it is applied
 };
 // Empty for a JournalOp: its entries have their own descriptions.
 Description describe(const MetaOp& op);
+// The member `user` of an operation that a command asks for; null for other operations.
+User* user_in(MetaOp& op);
 
 // All inodes that an operation changes.
 struct Affected {

@@ -1,11 +1,18 @@
 #include "common/namespace/wants.h"
 
+#include <algorithm>
+
 #include "common/namespace/operations.h"
+#include "common/namespace/snapshot_inodes.h"
 
 namespace cairn {
 
 bool changes(Need need) {
   return need >= Need::kWrite;
+}
+
+bool changes_snapshot(const std::vector<Want>& wants) {
+  return std::ranges::any_of(wants, [](const Want& want) { return changes(want.need) && in_snapshot(want.inode); });
 }
 
 std::vector<Want> wants_of(const MetaOp& op) {

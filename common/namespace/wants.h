@@ -17,11 +17,13 @@ enum class Need : uint8_t {
   kList,        // list a directory
   kRead,        // read data; the right to execute is enough, because the kernel reads programs to run them
   kRootSees,    // read attributes that only root may see
+  kInside,      // a command reads something: the inode must be in an export, not only lead to one
   kWrite,       // write data or `user.` attributes
   kNames,       // create or remove an entry of a directory
   kOwn,         // change the mode, times or ACLs, as the owner may
   kOwnOrWrite,  // set the times to the current time, or add a link
   kRoot,        // make a change that only root may make
+  kManage,      // a command changes something; the operation checks the rights of its User
 };
 
 struct Want {
@@ -33,6 +35,7 @@ struct Want {
 };
 // Whether it changes something, which a read-only export forbids.
 bool changes(Need need);
+bool changes_snapshot(const std::vector<Want>& wants);
 
 // What an operation needs. Empty for a JournalOp, whose entries are checked one by one.
 std::vector<Want> wants_of(const MetaOp& op);
@@ -83,6 +86,18 @@ inline std::vector<Want> wants_of(const TestLockRequest& request) {
 }
 inline std::vector<Want> wants_of(const WaitLockRequest& request) {
   return {{.inode = request.inode}};
+}
+inline std::vector<Want> wants_of(const TermsRequest& request) {
+  return {{.inode = request.inode}};
+}
+inline std::vector<Want> wants_of(const TreeInfoRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
+}
+inline std::vector<Want> wants_of(const ListTrashRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
+}
+inline std::vector<Want> wants_of(const AccountsRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
 }
 
 }  // namespace cairn

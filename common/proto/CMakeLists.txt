@@ -6,7 +6,7 @@ target_compile_options(cairn_kj_fix PUBLIC
 target_link_libraries(cairn_kj_fix PUBLIC capnp::static)
 add_library(cairn::kj_fix ALIAS cairn_kj_fix)
 
-cairn_capnp(schemas types.capnp meta.capnp sessions.capnp chunk.capnp control.capnp admin.capnp)
+cairn_capnp(schemas types.capnp trees.capnp meta.capnp sessions.capnp chunk.capnp control.capnp admin.capnp)
 
 # Writes the functions that copy fields between wire types and plain types.
 add_executable(cairn_codec_generator codec_generator.cc)

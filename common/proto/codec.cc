@@ -12,6 +12,7 @@
 #include "common/proto/control.capnp.h"
 #include "common/proto/meta.capnp.h"
 #include "common/proto/sessions.capnp.h"
+#include "common/proto/trees.capnp.h"
 #include "common/proto/types.capnp.h"
 
 namespace cairn {
@@ -51,12 +52,15 @@ static void write(wire::UnlinkOp::Builder out, const UnlinkOp& in) {
   out.setParent(wire_of(in.parent));
   out.setName(wire_of(in.name));
   write_holders(out, in.holders);
+  out.setHasBy(in.by.has_value());
+  out.setBy(in.by.value_or(0));
 }
 
 static void read(wire::UnlinkOp::Reader in, UnlinkOp& out) {
   read(in.getParent(), out.parent);
   read(in.getName(), out.name);
   read_holders(in, out.holders);
+  if (in.getHasBy()) out.by = in.getBy();
 }
 
 static void write(wire::RenameOp::Builder out, const RenameOp& in) {
@@ -69,6 +73,8 @@ static void write(wire::RenameOp::Builder out, const RenameOp& in) {
   out.setWhiteout(in.whiteout);
   out.setKeepsPlace(in.keeps_place);
   write_holders(out, in.holders);
+  out.setHasBy(in.by.has_value());
+  out.setBy(in.by.value_or(0));
 }
 
 static void read(wire::RenameOp::Reader in, RenameOp& out) {
@@ -81,6 +87,7 @@ static void read(wire::RenameOp::Reader in, RenameOp& out) {
   read(in.getWhiteout(), out.whiteout);
   read(in.getKeepsPlace(), out.keeps_place);
   read_holders(in, out.holders);
+  if (in.getHasBy()) out.by = in.getBy();
 }
 
 // ---------------------------------------------------------------- metadata batches

@@ -179,7 +179,20 @@ inline constexpr size_t kMessageTextMax = 1000;
   X(SetExportRequest)            \
   X(SetExportReply)
 
+#define CAIRN_TREE_MESSAGES(X) \
+  X(TreeInfoRequest)           \
+  X(TreeInfoReply)             \
+  X(ListTrashRequest)          \
+  X(ListTrashReply)            \
+  X(AccountsRequest)           \
+  X(AccountsReply)             \
+  X(TermsRequest)              \
+  X(TermsReply)                \
+  X(TakeOrderRequest)          \
+  X(Order)
+
 #define CAIRN_MESSAGES(X)    \
+  CAIRN_TREE_MESSAGES(X)     \
   CAIRN_MUTATION_MESSAGES(X) \
   CAIRN_LEASE_MESSAGES(X)    \
   CAIRN_LOCK_MESSAGES(X)     \

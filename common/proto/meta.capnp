@@ -4,6 +4,7 @@
 @0xae4aab83edf65826;
 
 using Cxx = import "/capnp/c++.capnp";
+using Trees = import "/common/proto/trees.capnp";
 using Types = import "/common/proto/types.capnp";
 using Types.byHand;
 using Types.itemsMax;
@@ -37,6 +38,13 @@ struct MetaOp {
     setAccessTimes @18 :SetAccessTimesOp;
     grantInodes @19 :GrantInodesOp;
     journal @20 :JournalOp;
+    setTree @21 :Trees.SetTreeOp;
+    snapshot @22 :Trees.SnapshotOp;
+    cloneTree @23 :Trees.CloneTreeOp;
+    restoreTrash @24 :Trees.RestoreTrashOp;
+    purgeTrash @25 :Trees.PurgeTrashOp;
+    setQuota @26 :Trees.SetQuotaOp;
+    escrow @27 :Trees.EscrowOp;
   }
 }
 
@@ -70,11 +78,15 @@ struct UnlinkOp $byHand {
   name @1 :Data;
   holders @2 :List(UInt64);       # sessions that have it open, set by the leader. Clients list themselves to keep it
   manyHolders @3 :Data;           # replaces `holders` above 30,000 sessions: ascending ids, as LEB128 differences
+  hasBy @4 :Bool;
+  by @5 :UInt32;                  # the calling user, for the trash
 }
 
 struct RmdirOp {
   parent @0 :UInt64;
   name @1 :Data;
+  hasBy @2 :Bool;
+  by @3 :UInt32;                  # as in UnlinkOp
 }
 
 struct RenameOp $byHand {
@@ -88,6 +100,8 @@ struct RenameOp $byHand {
   whiteout @7 :Bool;              # RENAME_WHITEOUT: leaves a character device 0:0 under the old name
   manyHolders @9 :Data;           # as in UnlinkOp
   keepsPlace @8 :Bool;            # set by the leader: within a directory, the new name keeps the position in listings
+  hasBy @10 :Bool;
+  by @11 :UInt32;                 # as in UnlinkOp
 }
 
 struct Ownership {
@@ -175,6 +189,7 @@ struct CommitOp {
   }
   reservations @7 :List(Reservation) $omitDefault;  # applied in this order
   staysAhead @8 :Bool;            # the writer may get ahead of this commit (docs/decisions/012)
+  withoutEscrow @9 :Bool;         # set by the leader for older mounts: refuse it if it exceeds a quota
 }
 
 struct SetGoalOp {
@@ -307,6 +322,7 @@ struct MutationReply {
   }
   refusals @12 :List(Refusal) $omitDefault $itemsMax("kJournalEntriesMax");  # JournalOp: entries that were not applied
   touched @13 :List(Types.Attributes) $omitDefault;  # JournalOp: the changed inodes, unless removed
+  escrow @14 :Trees.Amount $omitDefault;  # EscrowOp
 }
 
 # ---------------------------------------------------------------- reads

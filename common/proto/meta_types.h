@@ -13,6 +13,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/proto/chunk_types.h"
+#include "common/proto/tree_types.h"
 
 namespace cairn {
 
@@ -40,6 +41,7 @@ struct Attributes {
   uint8_t min_copies = 0;     // fsync fails with fewer replicas
   bool no_xattrs = false;     // true: no extended attributes, and therefore no ACL; false: unknown
   bool writer_ahead = false;  // the writer may have more data on disk (CommitOp::stays_ahead)
+  bool has_snapshots = false;  // a directory that cannot be removed for this reason
 
   bool operator==(const Attributes&) const = default;
 };
@@ -108,10 +110,12 @@ struct UnlinkOp {
   // Sessions that have the file open, filled in by the leader. A mount lists only itself, if its kernel may still use
   // the file: the file then counts as open there until a CloseRequest.
   std::vector<SessionId> holders;
+  std::optional<uint32_t> by = {};  // the calling user, for the trash
 };
 struct RmdirOp {
   InodeId parent;
   std::string name;
+  std::optional<uint32_t> by = {};  // as in UnlinkOp
 };
 struct RenameOp {
   InodeId parent;
@@ -123,6 +127,7 @@ struct RenameOp {
   std::vector<SessionId> holders;  // as in UnlinkOp, for the replaced file
   bool whiteout = false;           // RENAME_WHITEOUT: leaves a character device 0:0 under the old name
   bool keeps_place = false;        // set by the leader: within a directory, the new name keeps its position in listings
+  std::optional<uint32_t> by = {};  // as in UnlinkOp
 };
 // The owner for whom permissions were checked. If the inode has another owner by now, the change is refused
 // (kConflict).
@@ -184,6 +189,7 @@ struct CommitOp {
   // Until its next commit, the writer may make more data in these chunks durable without reporting it
   // (docs/decisions/012-a-writer-may-be-ahead.md). Allowed only if Attributes::writer_ahead is set in the reply.
   bool stays_ahead = false;
+  bool without_escrow = false;  // set by the leader for older mounts: refuse it if it exceeds a quota
 };
 struct SetGoalOp {
   InodeId inode;
@@ -263,7 +269,8 @@ inline constexpr size_t kJournalEntriesMax = 1024;
 
 using MetaOp = std::variant<CreateOp, LinkOp, UnlinkOp, RmdirOp, RenameOp, SetAttributesOp, SetXattrOp, RemoveXattrOp,
                             CommitOp, SetGoalOp, ReleaseOrphansOp, GrantChunksOp, ReturnChunksOp, SetLockOp,
-                            ReplaceLocksOp, ReleaseLocksOp, CloneRangeOp, SetAccessTimesOp, GrantInodesOp, JournalOp>;
+                            ReplaceLocksOp, ReleaseLocksOp, CloneRangeOp, SetAccessTimesOp, GrantInodesOp, JournalOp,
+                            SetTreeOp, SnapshotOp, CloneTreeOp, RestoreTrashOp, PurgeTrashOp, SetQuotaOp, EscrowOp>;
 
 struct JournalEntry {
   FileTime at = 0;  // when the change was made
@@ -303,6 +310,7 @@ struct MutationReply {
   };
   std::vector<Refusal> refusals;    // JournalOp: the entries that were not applied
   std::vector<Attributes> touched;  // JournalOp: each changed inode that still exists, after all entries
+  Amount escrow;                    // EscrowOp
   bool repeated = false;            // only at the masters: this is the stored reply to a request that was sent again
 
   bool operator==(const MutationReply&) const = default;
@@ -458,6 +466,7 @@ struct CancelWaitRequest { SessionId session; uint64_t wait = 0; };
 struct OpenSessionRequest {
   std::string host, mountpoint, program;
   bool lends_directories = false;  // it can drop all names of a directory from its own and its kernel's cache
+  bool takes_orders = false;       // it sends TakeOrderRequest, and uses escrow
 };
 struct OpenSessionReply {
   SessionId session;
@@ -467,6 +476,7 @@ struct OpenSessionReply {
   ClusterId cluster;
   bool takes_journals = false;  // all masters know JournalOp; false if users are mapped, for older clients
   ActsAs acts_as = {};          // if users are mapped; the masters then know JournalOp
+  TreeRules rules = {};
 };
 // What the leader asks a session to do, so that another one can continue (docs/decisions/007-recalls.md).
 enum class RecallKind : uint8_t {
@@ -527,6 +537,7 @@ struct RenewSessionRequest {
   // Sequence numbers of changes without an answer. The files that they opened count as open.
   std::vector<uint64_t> unanswered = {};
   bool lends_directories = false;         // as in OpenSessionRequest
+  bool takes_orders = false;              // as in OpenSessionRequest
 };
 struct RenewSessionReply {
   uint64_t term = 0;

@@ -56,6 +56,11 @@ CAIRN_METHOD(24, "return_leases", ReturnLeasesRequest, LeaseNumberReply, kClient
 CAIRN_METHOD(25, "test_lock", TestLockRequest, TestLockReply, kClients)
 CAIRN_METHOD(26, "wait_lock", WaitLockRequest, WaitLockReply, kClients)
 CAIRN_METHOD(27, "cancel_wait", CancelWaitRequest, EmptyReply, kClients)
+CAIRN_METHOD(28, "take_order", TakeOrderRequest, Order, kClients)
+CAIRN_METHOD(29, "terms", TermsRequest, TermsReply, kClients)
+CAIRN_METHOD(30, "tree_info", TreeInfoRequest, TreeInfoReply, kClients)
+CAIRN_METHOD(31, "list_trash", ListTrashRequest, ListTrashReply, kClients)
+CAIRN_METHOD(32, "accounts", AccountsRequest, AccountsReply, kClients)
 // any program to chunkserver; a capability determines what it may do with which chunk
 CAIRN_METHOD(100, "chunk_write", ChunkWriteRequest, ChunkWriteReply, kAnybody)
 CAIRN_METHOD(101, "chunk_sync", ChunkSyncRequest, ChunkSyncReply, kAnybody)

@@ -2,6 +2,7 @@
 @0x91ad79108ab01015;
 
 using Cxx = import "/capnp/c++.capnp";
+using Trees = import "/common/proto/trees.capnp";
 using Types = import "/common/proto/types.capnp";
 using Types.omitDefault;
 $Cxx.namespace("cairn::wire");
@@ -12,6 +13,7 @@ struct OpenSessionRequest {
   program @2 :Text;               # with its version
   obsoleteKeepsJournal @3 :Bool;
   lendsDirectories @4 :Bool;      # it can drop all names of a directory from its own and its kernel's cache
+  takesOrders @5 :Bool;           # it sends TakeOrderRequest, and uses escrow
 }
 
 struct OpenSessionReply {
@@ -22,6 +24,7 @@ struct OpenSessionReply {
   cluster @4 :UInt64;
   takesJournals @5 :Bool;         # all masters know JournalOp. False if `actsAs` is set, for older clients
   actsAs @6 :ActsAs $omitDefault;  # set if the client's users are mapped; the masters then know JournalOp
+  rules @7 :Trees.TreeRules $omitDefault;
 }
 
 struct ActsAs {
@@ -108,6 +111,7 @@ struct RenewSessionRequest {
   unanswered @5 :List(UInt64);    # sequences of changes without an answer; files that they opened count as open
   obsoleteKeepsJournal @6 :Bool;
   lendsDirectories @7 :Bool;      # as in OpenSessionRequest
+  takesOrders @8 :Bool;           # as in OpenSessionRequest
 }
 
 struct RenewSessionReply {

@@ -65,6 +65,7 @@ struct Attributes {
   minCopies @16 :UInt8;           # fsync fails with fewer replicas
   noXattrs @17 :Bool;             # true: no extended attributes, and therefore no ACL; false: unknown
   writerAhead @18 :Bool;          # the writer may have more data on disk than is reported here (CommitOp.staysAhead)
+  hasSnapshots @19 :Bool;         # a directory that cannot be removed for this reason
 }
 
 struct Lease {

@@ -25,6 +25,7 @@ cairn_library(client
     ops/allocate.cc
     ops/local_changes.cc
     ops/clone.cc
+    ops/command.cc
     ops/copy_plan.cc
     ops/create.cc
     ops/get_attributes.cc
@@ -47,6 +48,9 @@ cairn_library(client
     read/file_reader.cc
     read/layout_cache.cc
     read/nearby_reads.cc
+    trees/charges.cc
+    trees/escrow.cc
+    trees/order_taker.cc
     write/chunk_opener.cc
     write/chunk_writer.cc
     write/committer.cc

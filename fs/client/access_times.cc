@@ -5,6 +5,8 @@
 
 #include "common/base/log.h"
 
+#include "common/namespace/snapshot_inodes.h"
+
 namespace cairn {
 
 namespace {
@@ -30,7 +32,7 @@ bool read_moves_atime(AccessTimeRule rule, const Attributes& seen, FileTime now)
 
 bool AccessTimes::read(const Attributes& seen) {
   FileTime now = master_.now();
-  if (!seen.inode || !read_moves_atime(rule_, seen, now)) return false;
+  if (!seen.inode || in_snapshot(seen.inode) || !read_moves_atime(rule_, seen, now)) return false;
   if (seen.type == FileType::kDirectory && !directories_) return false;
   if (noted_.size() >= kNotedMax && !noted_.contains(seen.inode)) return false;
   noted_[seen.inode] = now;

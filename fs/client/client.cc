@@ -41,6 +41,8 @@ Client::Client(World& world_in, ClientOptions options_in)
       session_loss(*this),
       master(world, options),
       leases(world, master, inodes, options.cache_entries, options.request_timeout),
+      gate(world),
+      escrow(world, master, leases, gate),
       locks(world, master, leases, options.request_timeout),
       servers(world, Hello{.cluster = {}, .program = options.program}),
       grants(world, master, servers),
@@ -63,6 +65,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
+      orders(*this, world),
       tasks(world.executor(), world.clock()) {}
 
 // Recall handlers and lock requests wait in other members, so they are destroyed first.
@@ -83,6 +86,7 @@ Task<Result<void>> Client::start() {
   Result<void> opened = co_await master.open_session();
   if (!opened) co_return opened;
   journal.start();
+  orders.start();
   leases.set_busy([this](const Inode& inode) { return busy(inode); });
   leases.set_inodes_in([this](InodeId directory) { return inodes_in(*this, directory); });
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
@@ -177,6 +181,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
   leases.stop_asking();
   co_await master.close(deadline);
   co_await journal.stop();
+  co_await orders.stop();
   co_await locks.stop();
   co_await leases.stop();
   co_await servers.stop();

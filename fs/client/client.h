@@ -22,6 +22,8 @@
 #include "fs/client/read/nearby_reads.h"
 #include "fs/client/server_pool.h"
 #include "fs/client/session_loss.h"
+#include "fs/client/trees/escrow.h"
+#include "fs/client/trees/order_taker.h"
 #include "fs/client/view.h"
 
 namespace cairn {
@@ -59,15 +61,18 @@ class Client final : public FileSystem {
   Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) override {
     return ops::link(*this, inode, new_parent, std::move(new_name));
   }
-  Task<Result<void>> unlink(InodeId parent, std::string name) override {
-    return ops::unlink(*this, parent, std::move(name));
+  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override {
+    return ops::unlink(*this, parent, std::move(name), by);
   }
-  Task<Result<void>> remove_directory(InodeId parent, std::string name) override {
-    return ops::remove_directory(*this, parent, std::move(name));
+  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override {
+    return ops::remove_directory(*this, parent, std::move(name), by);
   }
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                            uint32_t flags) override {
-    return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags);
+                            uint32_t flags, std::optional<uint32_t> by = {}) override {
+    return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags, by);
+  }
+  Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message) override {
+    return ops::command(*this, directory, std::move(user), method, std::move(message));
   }
   Task<Result<std::string>> read_link(InodeId inode) override { return ops::read_link(*this, inode); }
   Task<Result<Listing>> read_directory(InodeId directory, uint64_t cookie, uint32_t count_max, bool plus) override {
@@ -154,6 +159,8 @@ class Client final : public FileSystem {
   SessionLoss session_loss;
   MasterLink master;
   LeaseKeeper leases;
+  ChangeGate gate;
+  Escrow escrow;
   FileLocks locks;
   ServerPool servers;
   GrantPool grants;
@@ -172,6 +179,7 @@ class Client final : public FileSystem {
   LocalFiles files;
   std::pair<InodeId, TimePoint> last_lowered;  // the last directory whose files were lowered together, and when
   size_t looked_up_again = 0;                  // files held open after lookup_again() (LocalFile::openable_until)
+  OrderTaker orders;
   TaskGroup tasks;
 
  private:

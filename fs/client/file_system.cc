@@ -45,4 +45,8 @@ Task<Result<uint64_t>> FileSystem::seek(HandleId, uint64_t, bool) {
   co_return Error(ErrorCode::kNotSupported);
 }
 
+Task<Result<std::string>> FileSystem::command(InodeId, User, uint16_t, std::string) {
+  co_return Error(ErrorCode::kNotSupported, "the mount does not know this command: upgrade it");
+}
+
 }  // namespace cairn

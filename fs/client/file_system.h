@@ -144,10 +144,13 @@ class FileSystem {
   virtual Task<Result<Entry>> make_directory(InodeId parent, std::string name, uint32_t mode, Caller caller) = 0;
   virtual Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) = 0;
   virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) = 0;
-  virtual Task<Result<void>> unlink(InodeId parent, std::string name) = 0;
-  virtual Task<Result<void>> remove_directory(InodeId parent, std::string name) = 0;
+  // `by`: the calling user, for the trash.
+  virtual Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) = 0;
+  virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                                    uint32_t flags) = 0;  // RENAME_*
+                                    uint32_t flags, std::optional<uint32_t> by = {}) = 0;  // flags: RENAME_*
+  // Passes the request of a command to the masters, and returns their answer (fs/fuse/tree_ioctl.h).
+  virtual Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message);
   virtual Task<Result<std::string>> read_link(InodeId inode) = 0;
   // Returns at most `count_max` entries after `cookie` (0: from the start), without "." and "..". `end`: see
   // ReadDirectoryReply. With `plus`, entries have attributes, which may be cached for lease_left() of their inodes.

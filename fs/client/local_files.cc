@@ -146,6 +146,7 @@ void LocalFiles::opened(Inode& inode, bool write) {
   LocalFile& file = inodes_.file_of(inode);
   ++file.opens;
   file.forgotten = false;
+  if (inode.attributes.nlink > 0) file.removed = LocalFile::Removed::kNo;  // it may have returned from the trash
   if (inode.counted != Counted::kNo) counted(inode);
   if (write) writer(inode).opened();
 }
@@ -202,7 +203,7 @@ void LocalFiles::removed(const Attributes& attributes) {
 // For a deleted file that no program can reach.
 void LocalFiles::drop_removed(Inode& inode) {
   inode.file->removed = LocalFile::Removed::kGone;
-  if (inode.file->writer && known_here_only(inode)) inode.file->writer->discard();
+  if (inode.file->writer && inode.attributes.nlink == 0 && known_here_only(inode)) inode.file->writer->discard();
   if (counted_open(inode)) set_counted(inode, Counted::kClosed);
 }
 

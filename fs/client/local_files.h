@@ -67,8 +67,10 @@ class LocalFiles {
   // ---- deleted files, and inodes in the kernel
   // This mount has removed a name. If it was the file's last one, the masters keep the file and count it as open here.
   void removed(const Attributes& attributes);
-  // The file is deleted, and no program can reach it.
-  bool gone(const Inode& inode) const { return inode.file && inode.file->removed == LocalFile::Removed::kGone; }
+  // The file is deleted, and no program can reach it. False again when it has returned from the trash.
+  bool gone(const Inode& inode) const {
+    return inode.file && inode.file->removed == LocalFile::Removed::kGone && inode.attributes.nlink == 0;
+  }
   // Whether a program may still reach the file: through a handle, or through the kernel without one (O_PATH, a FIFO, a
   // bind mount of the file).
   bool in_use(const Inode& inode) const;

@@ -14,6 +14,7 @@ SessionLoss::SessionLoss(Client& client) : client_(client), kernel_forgot_(clien
 Task<void> SessionLoss::run() {
   client_.journal.lost();
   client_.leases.lost();
+  client_.orders.lost();
   client_.handles.locks_lost(client_.locks.lost());
   client_.inodes.forget_all();
   client_.names.clear();

@@ -25,6 +25,7 @@ cairn_library(fuse
     open_directory.cc
     operation_name.cc
     ops/attributes.cc
+    ops/commands.cc
     ops/directories.cc
     ops/files.cc
     ops/locks.cc

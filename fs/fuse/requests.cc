@@ -18,6 +18,7 @@
 
 #include "fs/fuse/operation_name.h"
 #include "fs/fuse/own_users.h"
+#include "fs/fuse/tree_ioctl.h"
 
 namespace cairn {
 
@@ -135,6 +136,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       names_(file_system, inodes, answers_, moves_),
       directories_(world, file_system, inodes, directories, notifier, answers_, tasks_, limits.listing_entries),
       attributes_(file_system, inodes, notifier, answers_, privileges_, callers_, moves_),
+      commands_(file_system, callers_),
       files_(world, file_system, inodes, notifier, answers_, privileges_),
       locks_(file_system, tasks_),
       watch_(gate_, callers_, tasks_),
@@ -210,16 +212,16 @@ struct Requests::Callbacks {
   }
   static void unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(own.names_.unlink(own.reply_to(request), InodeId(parent), name));
+    own.start(own.names_.unlink(own.reply_to(request), InodeId(parent), name, caller_of(request).uid));
   }
   static void rmdir(fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(own.names_.remove_directory(own.reply_to(request), InodeId(parent), name));
+    own.start(own.names_.remove_directory(own.reply_to(request), InodeId(parent), name, caller_of(request).uid));
   }
   static void rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t new_parent,
                      const char* new_name, unsigned flags) {
     Requests& own = requests_of(request);
-    own.start(own.names_.rename(own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name, flags));
+    own.start(own.names_.rename(own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name, flags, caller_of(request).uid));
   }
   static void readlink(fuse_req_t request, fuse_ino_t inode) {
     Requests& own = requests_of(request);
@@ -313,6 +315,9 @@ struct Requests::Callbacks {
     } else if (command == FS_IOC_SETFLAGS && in_bytes >= sizeof flags) {
       std::memcpy(&flags, in, sizeof flags);
       own.start(own.attributes_.set_flags(std::move(reply), InodeId(inode), flags));
+    } else if (command == kTreeIoctl && std::min(in_bytes, out_bytes) >= sizeof(TreeIoctl)) {
+      own.start(own.commands_.run(std::move(reply), InodeId(inode), caller_of(request),
+                                  std::string(static_cast<const char*>(in), sizeof(TreeIoctl))));
     } else {
       reply.error(ENOTTY);
     }

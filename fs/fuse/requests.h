@@ -22,6 +22,7 @@
 #include "fs/fuse/notifier.h"
 #include "fs/fuse/open_directory.h"
 #include "fs/fuse/ops/attributes.h"
+#include "fs/fuse/ops/commands.h"
 #include "fs/fuse/ops/directories.h"
 #include "fs/fuse/ops/files.h"
 #include "fs/fuse/ops/locks.h"
@@ -70,6 +71,7 @@ class Requests {
   NameOps names_;
   DirectoryOps directories_;
   AttributeOps attributes_;
+  CommandOps commands_;
   FileOps files_;
   LockOps locks_;
   RequestGate gate_;

@@ -79,6 +79,17 @@ std::optional<ActsAs> ClientRights::acts_as(const Client& client) {
   return client.access.acts_as();
 }
 
+void ClientRights::limit(const Client& client, User& user) {
+  const std::optional<ActsAs> as = acts_as(client);
+  if (!as) {  // the exports map users in different ways
+    user = {.uid = kUnknownUser, .gid = kUnknownUser};
+  } else if (const std::optional<Actor> actor = Actor::of(*as)) {
+    std::erase_if(user.groups, [&](uint32_t group) { return !actor->is_in(group); });
+    if (as->squash == ExportRule::Squash::kAll) user.groups = as->groups;
+    user = {.uid = actor->uid_for(user.uid), .gid = actor->gid_for(user.gid), .groups = std::move(user.groups)};
+  }
+}
+
 Task<Result<void>> ClientRights::allow(ClientRef client, SessionId session, std::vector<Want> wants) {
   Result<void> allowed = co_await judge_all(client, session, wants);
   if (!allowed.failed_with(ErrorCode::kStale)) co_return allowed;

@@ -47,6 +47,9 @@ class ClientRights {
   // See ClientAccess::acts_as(). If there is no single value, the client keeps no journal.
   static std::optional<ActsAs> acts_as(const Client& client);
 
+  // Maps the user of a command as the client's exports require.
+  static void limit(const Client& client, User& user);
+
   // See judge().
   Task<Result<void>> allow(ClientRef client, SessionId session, std::vector<Want> wants);
   // Sets the owner and group that the export requires.

@@ -110,7 +110,7 @@ Result<void> judge(const ClientAccess& access, const Want& want, const Found& fo
     rule = read_only != access.rules().end() ? &read_only->second : &access.rules().begin()->second;
   }
   if (!rule && found.leads) {
-    if (!changes(want.need)) return {};
+    if (!changes(want.need) && want.need != Need::kInside) return {};
     return Error(ErrorCode::kReadOnly, "this directory is not exported, it only leads to an export");
   }
   if (!rule) return Error(ErrorCode::kStale, "inode " + to_string(want.inode) + " is not in an export for this client");

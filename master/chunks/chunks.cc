@@ -353,6 +353,10 @@ Task<Result<void>> Chunks::wait_recovered(InodeId inode, TimePoint deadline) {
   co_return usable;
 }
 
+TimePoint Chunks::space_lacked_at() const {
+  return parts_->room.need.last_asked();
+}
+
 bool Chunks::cannot_recover(InodeId inode) const {
   return parts_->recovery.has_failed(inode);
 }

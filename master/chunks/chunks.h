@@ -67,6 +67,9 @@ class Chunks {
   // True if the recovery of such a chunk has failed because the available servers do not have enough data.
   bool cannot_recover(InodeId inode) const;
 
+  // When a writer has last found too little free space.
+  TimePoint space_lacked_at() const;
+
   // ---- for chunkservers
   Task<Result<RegisterServerReply>> register_server(RegisterServerRequest request);
   Task<Result<HeartbeatReply>> heartbeat(HeartbeatRequest request);

@@ -21,6 +21,7 @@ class RoomNeed {
   void freed(TimePoint now) { freed_ = now; }
 
   bool somebody_waits(TimePoint now) const { return now < asked_ + kAsksAgain; }
+  TimePoint last_asked() const { return asked_; }
   TimePoint began() const { return began_; }  // of this wait
   // Heartbeats may not show that space yet.
   bool freed_just_now(TimePoint now) const { return now < freed_ + kCounted; }

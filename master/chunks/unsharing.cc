@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/units.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/placement/choose.h"
 
 namespace cairn {
@@ -159,15 +160,22 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
 
 Task<Result<FileChunk>> Unsharing::own_chunk(InodeId inode, uint64_t index) {
   auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
+  if (in_snapshot(inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
   for (int attempt = 0;; ++attempt) {
     Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
     if (!layout) co_return layout.error();
     if (layout->empty() || layout->front().index != index) co_return Error(ErrorCode::kNotFound, "no chunk there");
     FileChunk part = std::move(layout->front());
-    if (!part.chunk.shared) co_return part;
+    if (!part.chunk.shared && !part.frozen) co_return part;
+    // A snapshot may have been made before a chunk that nobody writes any more was sealed.
+    if ((part.chunk.state == ChunkState::kOpen || part.chunk.pending) && attempt < kAttemptsMax) {
+      Result<void> sealed = co_await raises_.recover(part.id);
+      if (!sealed) co_return sealed.error();
+      continue;
+    }
     Semaphore::Permit turn = co_await room_.lock(part.id);
     Result<void> done = co_await unshare(inode, std::move(part));
-    if (!done && (!done.failed_with(ErrorCode::kConflict) || attempt == kAttemptsMax)) co_return done.error();
+    if (!done && (!done.failed_with(ErrorCode::kConflict) || attempt >= kAttemptsMax)) co_return done.error();
   }
 }
 

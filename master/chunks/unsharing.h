@@ -20,7 +20,8 @@ class Unsharing {
   Unsharing(ChunkRoom& room, Raises& raises)
       : room_(room), raises_(raises), tasks_(room.core.world().executor(), room.core.world().clock()) {}
   Task<void> stop() { return tasks_.stop(); }
-  // The file's chunk at this index. If it is shared, the file first gets its own copy. kNotFound if there is none.
+  // The file's chunk at this index. If it is shared, also with a snapshot, the file first gets its own copy. kNotFound
+  // if there is none.
   Task<Result<FileChunk>> own_chunk(InodeId inode, uint64_t index);
 
  private:

@@ -91,7 +91,8 @@ class StateMachine {
 //   6: RevokeName
 //   7: SetExport, KnowParents
 //   8: MoveReplicas
-inline constexpr uint8_t kApplyLevel = 8;  // at most 15: messages have 4 bits for it
+//   9: trash, snapshots and quotas
+inline constexpr uint8_t kApplyLevel = 9;  // at most 15: messages have 4 bits for it
 
 class Peers;
 

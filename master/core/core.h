@@ -17,9 +17,10 @@
 
 namespace cairn {
 
-// kApplyLevel of the released versions of masters: 0, 7 and 8. A leader checks these before it uses anything newer.
+// kApplyLevel of the released versions of masters: 0, 7, 8 and 9. A leader checks these before it uses anything newer.
 inline constexpr uint8_t kSecondRelease = 7;
 inline constexpr uint8_t kThirdRelease = 8;
+inline constexpr uint8_t kFourthRelease = 9;
 
 class MasterCore {
  public:

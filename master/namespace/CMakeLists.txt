@@ -1,12 +1,16 @@
 # The pure state machine: no Asio, Cap'n Proto, LevelDB, clock or thread.
 cairn_library(master_namespace
   SOURCES
+    accounts.cc
     chunk_table.cc
     cluster_record.cc
+    history.cc
     keys.cc
     machine.cc
+    name_places.cc
     ops/clone.cc
     ops/access_times.cc
+    ops/clone_tree.cc
     ops/cluster.cc
     ops/commit.cc
     ops/create.cc
@@ -19,6 +23,7 @@ cairn_library(master_namespace
     ops/locks.cc
     ops/mutation.cc
     ops/orphans.cc
+    ops/quota.cc
     ops/raise.cc
     ops/remove.cc
     ops/rename.cc
@@ -26,10 +31,15 @@ cairn_library(master_namespace
     ops/repair_chunks.cc
     ops/replicas.cc
     ops/restore.cc
+    ops/restore_trash.cc
     ops/servers.cc
     ops/sessions.cc
     ops/set_attributes.cc
     ops/set_goal.cc
+    ops/set_tree.cc
+    ops/snapshots.cc
+    ops/tend_trees.cc
+    ops/tree_rights.cc
     ops/work.cc
     ops/xattr.cc
     prefetch.cc
@@ -39,6 +49,11 @@ cairn_library(master_namespace
     records.cc
     reply_codec.cc
     reserved_ranges.cc
+    snapshot_view.cc
     transaction.cc
+    trash.cc
     tree.cc
+    tree_reads.cc
+    tree_records.cc
+    tree_settings.cc
   DEPS cairn::locks cairn::namespace_rules cairn::base)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "master/namespace/history.h"
 
 namespace cairn {
 namespace {
@@ -104,6 +105,15 @@ void remove_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk) {
   forget_chunk(tx, id, chunk);
 }
 
+void reference_chunk(Transaction& tx, ChunkId id) {
+  const std::optional<ChunkRecord> before = tx.chunk(id);
+  if (!before) return;  // damaged
+  ChunkRecord after = *before;
+  ++after.refs;
+  after.shared = true;
+  write_chunk(tx, id, &*before, after);
+}
+
 void unreference_chunk(Transaction& tx, ChunkId id) {
   std::optional<ChunkRecord> chunk = tx.chunk(id);
   if (!chunk) return;
@@ -117,6 +127,7 @@ void unreference_chunk(Transaction& tx, ChunkId id) {
 }
 
 void drop_ref(Transaction& tx, InodeId id, InodeRecord* inode, uint64_t index, const ChunkRef& ref) {
+  keep_ref(tx, id, index, ref);
   tx.erase(keys::ref(id, index));
   unreference_chunk(tx, ref.chunk);
   if (inode == nullptr) return;

@@ -19,6 +19,8 @@ void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const C
 void remove_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk);
 // Removes the record, and leaves the data on the servers, because it may still be needed.
 void forget_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk);
+// Adds a reference. The chunk becomes shared, and is never written again.
+void reference_chunk(Transaction& tx, ChunkId id);
 // Removes one reference of a file, and with the last one the chunk.
 void unreference_chunk(Transaction& tx, ChunkId id);
 

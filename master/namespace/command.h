@@ -338,6 +338,29 @@ struct MoveReplicas {
   std::vector<Item> chunks;
 };
 
+// ---------------------------------------------------------------- trash, snapshots and quotas
+
+// Does a limited part of their background work (needs_tending() in machine.h). The first one begins to index the names
+// of files, which older masters cannot keep up.
+struct TendTrees {
+  uint64_t trash_bytes = 0;  // purge so much of the trash early, counted with all copies
+};
+// Makes the scheduled snapshots of these directories. -> MutationReply: refusals
+struct MakeSnapshots {
+  std::vector<InodeId> directories;
+  std::string name;
+  uint64_t sessions_below = 0;  // as in SnapshotOp
+};
+struct DeleteSnapshots {
+  std::vector<uint64_t> epochs;
+};
+// Copies some entries into a directory of a clone; with 0, into any. -> MutationReply: attributes.inode is a file that
+// must get another name next. Recall its attributes, and repeat the command with it as `recalled`.
+struct FillDirectory {
+  InodeId directory;
+  InodeId recalled;
+};
+
 // An unused command number.
 template <int kNumber>
 struct ReservedCommand {};
@@ -348,7 +371,8 @@ using Command =
                  AddGarbage, RemoveGarbage, CloseInodes, DropServer, BeginRestore, AdoptReplicas, FinishRestore,
                  AcceptRestore, AttachFound, BeginKeptDump, GrantKeptDumpChunk, FinishKeptDump, BreakLocks,
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
-                 RevokeName, SetExport, KnowParents, MoveReplicas>;
+                 RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
+                 FillDirectory>;
 
 struct LogEntry {
   LogContext context;

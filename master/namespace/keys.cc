@@ -13,6 +13,10 @@ class KeyBuilder {
     key_.push_back(static_cast<char>(kind));
   }
   KeyBuilder& u64(uint64_t v) { return big_endian(v, 8); }
+  KeyBuilder& bytes(std::string_view v) {
+    key_.append(v);
+    return *this;
+  }
   KeyBuilder& u32(uint32_t v) { return big_endian(v, 4); }
   KeyBuilder& name(std::string_view v) {
     key_.append(v);
@@ -117,6 +121,40 @@ std::string session_locks(SessionId session, InodeId inode) {
   return pair(Kind::kSessionLocks, session.value, inode.value);
 }
 
+std::string tree(InodeId directory) {
+  return single(Kind::kTree, directory.value);
+}
+std::string snapshot(uint64_t slot) {
+  return single(Kind::kSnapshot, slot);
+}
+std::string xattrs(InodeId inode) {
+  return pair(Kind::kXattr, inode.value, kHeadEpoch);
+}
+std::string version(std::string_view live_key, uint64_t epoch) {
+  return KeyBuilder(Kind::kVersion, live_key.size() + 1).bytes(live_key.substr(0, live_key.size() - 8)).u64(epoch).take();
+}
+std::string versions(std::string_view live_key) {
+  return KeyBuilder(Kind::kVersion, live_key.size()).bytes(live_key.substr(0, live_key.size() - 8)).take();
+}
+std::string version_list(uint64_t epoch, std::string_view version_key) {
+  return KeyBuilder(Kind::kVersionList, 9 + version_key.size()).u64(epoch).bytes(version_key).take();
+}
+std::string block(uint64_t number) {
+  return single(Kind::kBlock, number);
+}
+std::string fill(InodeId directory) {
+  return single(Kind::kFill, directory.value);
+}
+std::string clone_link(InodeId clone, InodeId source) {
+  return pair(Kind::kCloneLink, clone.value, source.value);
+}
+std::string trash(uint64_t due_ms, InodeId inode) {
+  return pair(Kind::kTrash, due_ms, inode.value);
+}
+std::string account(AccountId account) {
+  return pair(Kind::kAccount, static_cast<uint64_t>(account.kind), account.number);
+}
+
 std::string prefix(Kind kind) {
   return std::string(1, static_cast<char>(kind));
 }
@@ -142,6 +180,21 @@ std::string_view name_of(std::string_view key) {
   return key.substr(9, key.size() - 18);
 }
 
+AccountId account_of(std::string_view key) {
+  return {static_cast<AccountKind>(first_id(key)), second_id(key)};
+}
+Kind version_kind(std::string_view key) {
+  CHECK(key.size() >= 18);
+  return static_cast<Kind>(key[1]);
+}
+uint64_t version_epoch(std::string_view key) {
+  CHECK(key.size() >= 18);
+  return read_big_endian(key, key.size() - 8, 8);
+}
+std::string live_key(std::string_view key) {
+  return KeyBuilder(version_kind(key), key.size()).bytes(key.substr(2, key.size() - 10)).u64(kHeadEpoch).take();
+}
+
 bool is_looked_up(std::string_view key) {
   switch (static_cast<Kind>(key.front())) {
     case Kind::kCluster:
@@ -156,6 +209,13 @@ bool is_looked_up(std::string_view key) {
     case Kind::kGarbageDue:
     case Kind::kLocks:
     case Kind::kSessionLocks:
+    case Kind::kTree:
+    case Kind::kSnapshot:
+    case Kind::kVersion:
+    case Kind::kVersionList:
+    case Kind::kBlock:
+    case Kind::kTrash:
+    case Kind::kAccount:
       return false;
     default:
       return true;

@@ -1,9 +1,8 @@
 // The keys of the metadata store: one byte for the kind of record, then big-endian ids, so that keys sort like numbers.
 // Formats: docs/internals/formats.md, "Metadata records".
 //
-// The keys of records that snapshots would have to keep (inodes, names, refs, xattrs) end in an epoch: the last one in
-// which the record is valid. Current records have kHeadEpoch, which sorts last. The state at an epoch is the first
-// record at or after it.
+// The keys of records that snapshots show (inodes, names, refs, xattrs) end in kHeadEpoch. The key of an old version has
+// the last epoch in which it was valid there.
 #pragma once
 
 #include <cstdint>
@@ -11,6 +10,7 @@
 #include <string_view>
 
 #include "common/base/ids.h"
+#include "common/proto/tree_types.h"
 
 namespace cairn::keys {
 
@@ -38,6 +38,15 @@ enum class Kind : char {
   kWork = 'w',           // number
   kLocks = 'l',          // inode
   kSessionLocks = 'm',   // session, inode
+  kTree = 't',           // directory
+  kSnapshot = 'S',       // slot
+  kVersion = 'K',        // the live key, with another epoch
+  kVersionList = 'k',    // epoch of a snapshot, the key of a version
+  kBlock = 'N',          // number
+  kFill = 'f',           // directory
+  kCloneLink = 'j',      // top directory of a clone, a file with hard links in its source
+  kTrash = 'b',          // due time, inode
+  kAccount = 'u',        // AccountKind as u64, number
 };
 
 std::string cluster();
@@ -63,6 +72,17 @@ std::string garbage_due(ServerId server, uint64_t due_ms, ChunkId chunk);
 std::string work(uint64_t number);
 std::string locks(InodeId inode);
 std::string session_locks(SessionId session, InodeId inode);
+std::string tree(InodeId directory);
+std::string snapshot(uint64_t slot);
+std::string xattrs(InodeId inode);  // only for version(): all extended attributes together
+std::string version(std::string_view live_key, uint64_t epoch);
+std::string versions(std::string_view live_key);  // the prefix of all its versions
+std::string version_list(uint64_t epoch, std::string_view version_key);
+std::string block(uint64_t number);
+std::string fill(InodeId directory);
+std::string clone_link(InodeId clone, InodeId source);
+std::string trash(uint64_t due_ms, InodeId inode);
+std::string account(AccountId account);
 
 // The prefix of all records of a kind, or of those whose first id is this one.
 std::string prefix(Kind kind);
@@ -79,5 +99,10 @@ uint64_t second_id(std::string_view key);  // the id after that (chunk, inode, s
 uint64_t third_id(std::string_view key);   // garbage_due: the chunk
 uint64_t ref_index(std::string_view key);
 std::string_view name_of(std::string_view key);  // dentry, xattr
+AccountId account_of(std::string_view key);
+// Of the key of a version.
+Kind version_kind(std::string_view key);
+uint64_t version_epoch(std::string_view key);
+std::string live_key(std::string_view key);
 
 }  // namespace cairn::keys

@@ -58,7 +58,8 @@ Result<std::vector<Reply>> Machine::apply(const LogEntry& entry) {
 
 Result<void> Machine::Impl::load() {
   for (keys::Kind kind :
-       {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer, keys::Kind::kLocks}) {
+       {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer, keys::Kind::kLocks,
+        keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount, keys::Kind::kBlock}) {
     Result<void> decoded;
     const std::string prefix = keys::prefix(kind);
     Result<void> read = scan_store(store, prefix, prefix, [&](std::string_view key, std::string_view value) {
@@ -89,23 +90,30 @@ Result<void> Machine::Impl::update_session(SessionId id, const std::optional<std
   return decoded;
 }
 
-// Sessions, servers, locks, the cluster and the counters are also kept decoded.
+template <class Key, class Record>
+static Result<void> update_table(std::map<Key, Record>& table, Key key, const std::optional<std::string>& value) {
+  if (value) return decode(*value, table[key]);
+  table.erase(key);
+  return {};
+}
+
+// The records in Transaction::Tables are also kept decoded.
 Result<void> Machine::Impl::update_tables(std::string_view key, const std::optional<std::string>& value) {
   switch (static_cast<keys::Kind>(key.front())) {
     case keys::Kind::kSession:
       return update_session(SessionId{keys::first_id(key)}, value);
     case keys::Kind::kServer:
-      if (!value) {
-        tables.servers.erase(ServerId{keys::first_id(key)});
-        return {};
-      }
-      return decode(*value, tables.servers[ServerId{keys::first_id(key)}]);
+      return update_table(tables.servers, ServerId{keys::first_id(key)}, value);
     case keys::Kind::kLocks:
-      if (!value) {
-        tables.locks.erase(InodeId{keys::first_id(key)});
-        return {};
-      }
-      return decode(*value, tables.locks[InodeId{keys::first_id(key)}]);
+      return update_table(tables.locks, InodeId{keys::first_id(key)}, value);
+    case keys::Kind::kTree:
+      return update_table(tables.trees.trees, InodeId{keys::first_id(key)}, value);
+    case keys::Kind::kSnapshot:
+      return update_table(tables.trees.snapshots, keys::first_id(key), value);
+    case keys::Kind::kAccount:
+      return update_table(tables.trees.accounts, keys::account_of(key), value);
+    case keys::Kind::kBlock:
+      return update_table(tables.trees.blocks, keys::first_id(key), value);
     case keys::Kind::kCluster:
       CHECK(value);
       return decode(*value, tables.cluster.emplace());
@@ -151,6 +159,8 @@ static bool is_of_files(std::string_view key) {
     case keys::Kind::kDentry:
     case keys::Kind::kXattr:
     case keys::Kind::kServer:
+    case keys::Kind::kTree:
+    case keys::Kind::kAccount:
       return true;
     default:
       return false;

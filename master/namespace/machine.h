@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -24,6 +25,7 @@
 #include "common/locks/inode_locks.h"
 #include "common/proto/meta_types.h"
 #include "master/namespace/command.h"
+#include "master/namespace/record_reader.h"
 #include "master/namespace/records.h"
 
 namespace cairn {
@@ -43,6 +45,7 @@ struct FileChunk {
   ChunkId id;
   uint32_t limit = UINT32_MAX;
   ChunkRecord chunk;
+  bool frozen = false;  // a snapshot shows it, so it must not be written
 };
 struct ChunkEntry { ChunkId id; ChunkRecord chunk; };
 struct SessionEntry { SessionId id; SessionRecord session; };
@@ -57,6 +60,9 @@ struct GarbagePage {
   GarbagePlace next;  // where the next page begins
   bool end = false;   // nothing else is due
 };
+
+// Whether TendTrees has something to do.
+bool needs_tending(const TreeCounters& trees, uint64_t log_time_ms);
 
 // The index of the last entry in a store; 0 if there is none, or it cannot be read.
 uint64_t stored_index(const KvStore& store);
@@ -110,6 +116,13 @@ class Machine {
   Result<std::string> get_xattr(InodeId inode, std::string_view name, ReadMode mode) const;  // kNoData
   Result<std::vector<std::string>> list_xattr(InodeId inode, ReadMode mode) const;
   Result<std::vector<SessionId>> orphan_holders(InodeId inode, ReadMode mode) const;  // empty: not an orphan
+  // Returns ask(records), a Result, unless a record could not be read. `ask` must not call the machine.
+  template <class Ask>
+  auto read(ReadMode mode, Ask ask) const {
+    std::invoke_result_t<Ask&, const RecordReader&> answer(ErrorCode::kIo);
+    Result<void> done = with_records(mode, [&](const RecordReader& records) { answer = ask(records); });
+    return done ? answer : done.error();
+  }
 
   // ------------------------------------------------------------ chunks
   // The chunks of the file in [first, first + count), by index; if there are many, only the first `max`.
@@ -155,6 +168,8 @@ class Machine {
   Result<uint64_t> state_hash() const;
 
  private:
+  Result<void> with_records(ReadMode mode, const std::function<void(const RecordReader&)>& use) const;
+
   class Impl;
   explicit Machine(std::unique_ptr<Impl> impl);
   std::unique_ptr<Impl> impl_;

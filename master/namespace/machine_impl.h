@@ -22,9 +22,15 @@ namespace cairn {
 // One read of the state between two entries. Holds the lock that its mode needs. Short-lived.
 class StateReader final : public RecordReader {
  public:
-  StateReader(const KvStore& store, RecordCache& cache, FairSharedMutex& store_lock, FairSharedMutex& memory_lock,
-              ReadMode mode)
-      : store_(store), cache_(cache), mode_(mode), lock_(mode == ReadMode::kMayBlock ? store_lock : memory_lock) {}
+  StateReader(const KvStore& store, RecordCache& cache, const Transaction::Tables& tables,
+              std::shared_lock<FairSharedMutex> lock, ReadMode mode)
+      : RecordReader(tables.trees),
+        store_(store),
+        cache_(cache),
+        counters_(tables.counters),
+        mode_(mode),
+        lock_(std::move(lock)) {}
+  const CounterRecord& counters() const override { return counters_; }
 
  protected:
   Result<std::optional<std::string>> load(std::string_view key) const override;
@@ -33,6 +39,7 @@ class StateReader final : public RecordReader {
  private:
   const KvStore& store_;
   RecordCache& cache_;
+  const CounterRecord& counters_;
   const ReadMode mode_;
   std::shared_lock<FairSharedMutex> lock_;
 };
@@ -46,7 +53,9 @@ class Machine::Impl {
 
   Result<void> load();
   Result<std::vector<Reply>> apply(const LogContext& context, std::span<const Command* const> commands);
-  StateReader reader(ReadMode mode) const { return StateReader(store, cache, store_lock, memory_lock, mode); }
+  StateReader reader(ReadMode mode) const {
+    return {store, cache, tables, std::shared_lock(mode == ReadMode::kMayBlock ? store_lock : memory_lock), mode};
+  }
 
   KvStore& store;
   mutable RecordCache cache;

@@ -1,5 +1,6 @@
 // Reads the records that applying a command will need.
 #include <algorithm>
+#include <set>
 
 #include "common/base/units.h"
 #include "common/namespace/operations.h"
@@ -80,7 +81,8 @@ void touch_more(const RecordReader& reader, const CloneRangeOp& op) {
   }
 }
 
-void touch_op(const RecordReader& reader, const MetaOp& op) {
+// `seen`: directories whose ancestors have been read.
+void touch_op(const RecordReader& reader, const MetaOp& op, std::set<InodeId>& seen) {
   const Description what = describe(op);
   for (const NameUse& name : what.names) {
     if (name.before.loses_name) {
@@ -88,8 +90,9 @@ void touch_op(const RecordReader& reader, const MetaOp& op) {
     } else {
       touch_name(reader, name.directory, name.name);
     }
-    // The way up to the root: a directory must not move into itself.
-    if (name.directory != what.names[0].directory) is_within(reader, name.directory, InodeId{});
+    // The way up to the root: a directory must not move into itself, and trees pass their settings down.
+    const bool inherits = (!reader.trees.empty() || !reader.accounts.empty()) && seen.insert(name.directory).second;
+    if (inherits || name.directory != what.names[0].directory) is_within(reader, name.directory, InodeId{});
   }
   for (const ChangedInode& changed : what.inodes) {
     if (!what.creates) reader.inode(changed.inode);
@@ -99,9 +102,10 @@ void touch_op(const RecordReader& reader, const MetaOp& op) {
 
 void touch_command(const RecordReader& reader, const SessionMutation& m) {
   const auto* journal = std::get_if<JournalOp>(&m.op);
-  if (!journal) return touch_op(reader, m.op);
+  std::set<InodeId> seen;
+  if (!journal) return touch_op(reader, m.op, seen);
   for (const JournalEntry& entry : journal->entries)
-    touch_op(reader, entry.op);
+    touch_op(reader, entry.op, seen);
 }
 void touch_command(const RecordReader& reader, const UnshareChunk& c) {
   reader.inode(c.inode);

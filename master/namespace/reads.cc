@@ -6,15 +6,15 @@
 
 #include "common/base/bytes.h"
 #include "common/base/units.h"
+#include "master/namespace/history.h"
 #include "master/namespace/machine_impl.h"
 #include "master/namespace/reply_codec.h"
+#include "master/namespace/snapshot_view.h"
 #include "master/namespace/tree.h"
 
 namespace cairn {
 namespace {
 
-// Up to about this number, point reads are as fast as a scan, and they can be answered from memory.
-constexpr uint32_t kPointReadsMax = 128;
 constexpr uint32_t kDirectoryEntriesMax = 4096;
 
 // The chunks in an index. Its keys are (prefix, chunk).
@@ -32,14 +32,6 @@ Result<std::vector<ChunkEntry>> chunks_of_index(const StateReader& reader, const
   });
   if (reader.failed()) return reader.failure();
   return found;
-}
-
-void add_file_chunk(const RecordReader& reader, const InodeRecord& inode, uint64_t index, const ChunkRef& ref,
-                    std::vector<FileChunk>& chunks) {
-  if (!alive(inode, index, ref)) return;
-  if (std::optional<ChunkRecord> chunk = reader.chunk(ref.chunk)) {
-    chunks.push_back({index, ref.chunk, ref.limit, std::move(*chunk)});
-  }
 }
 
 // `answer`, unless a record could not be read.
@@ -121,6 +113,8 @@ Result<EntryReply> Machine::lookup(InodeId parent, std::string_view name, ReadMo
     child = directory->parent;
   } else if (std::optional<DentryRecord> entry = find_entry(reader, *directory, name)) {
     child = entry->inode;
+  } else if (name == kSnapshotsName && directory->attributes.has_snapshots) {
+    child = inode_in_slot(reader, 0, parent);
   }
   if (child) {
     Result<InodeRecord> inode = find_inode(reader, child);
@@ -130,6 +124,12 @@ Result<EntryReply> Machine::lookup(InodeId parent, std::string_view name, ReadMo
     }
   }
   return checked<EntryReply>(reader, std::move(reply));
+}
+
+Result<void> Machine::with_records(ReadMode mode, const std::function<void(const RecordReader&)>& use) const {
+  const StateReader reader = impl_->reader(mode);
+  use(reader);
+  return checked<void>(reader, {});
 }
 
 Result<InodeRecord> Machine::inode(InodeId inode, ReadMode mode) const {
@@ -152,7 +152,7 @@ std::vector<DirectoryEntry> entries_after(const RecordReader& reader, const Inod
   const InodeId id = directory.attributes.inode;
   const uint64_t first = std::max<uint64_t>(cookie + 1, 3);
   if (directory.attributes.size == 0 || cookie >= directory.next_cookie) return entries;
-  if (directory.next_cookie - first <= kPointReadsMax) {
+  if (directory.next_cookie - first <= kPointReadsMax && !in_snapshot(id)) {
     for (uint64_t at = first; at < directory.next_cookie && entries.size() < max; ++at) {
       std::optional<CookieRecord> entry = reader.cookie(id, at);
       if (entry)
@@ -160,15 +160,10 @@ std::vector<DirectoryEntry> entries_after(const RecordReader& reader, const Inod
     }
     return entries;
   }
-  reader.scan(
-      keys::prefix(keys::Kind::kCookie, id.value), keys::cookie_start(id, first),
-      [&](std::string_view key, std::string_view value) {
-        CookieRecord entry;
-        if (!decode(value, entry)) return false;
-        entries.push_back(
-            {.name = std::move(entry.name), .inode = entry.inode, .type = entry.type, .cookie = keys::second_id(key)});
-        return entries.size() < max;
-      });
+  reader.each_entry(id, first, [&](uint64_t at, CookieRecord entry) {
+    entries.push_back({.name = std::move(entry.name), .inode = entry.inode, .type = entry.type, .cookie = at});
+    return entries.size() < max;
+  });
   return entries;
 }
 
@@ -219,11 +214,8 @@ Result<std::vector<std::string>> Machine::list_xattr(InodeId id, ReadMode mode) 
   if (!inode) return inode.error();
   std::vector<std::string> names;
   if (inode->xattr_count == 0) return names;
-  const std::string prefix = keys::prefix(keys::Kind::kXattr, id.value);
-  reader.scan(prefix, prefix, [&](std::string_view key, std::string_view) {
-    names.emplace_back(keys::name_of(key));
-    return true;
-  });
+  for (Xattr& xattr : reader.xattrs(id))
+    names.push_back(std::move(xattr.name));
   return checked<std::vector<std::string>>(reader, std::move(names));
 }
 
@@ -260,20 +252,11 @@ Result<std::vector<FileChunk>> Machine::layout(InodeId id, uint64_t first, uint3
   const uint64_t in_file = chunks_in(inode->attributes.size);
   if (inode->chunk_count == 0 || first >= in_file || count == 0) return chunks;
   const uint64_t end = first + std::min<uint64_t>(count, in_file - first);
-  if (end - first <= kPointReadsMax) {
-    for (uint64_t index = first; index < end; ++index) {
-      if (std::optional<ChunkRef> ref = reader.ref(id, index)) add_file_chunk(reader, *inode, index, *ref, chunks);
-    }
-  } else {
-    reader.scan(keys::prefix(keys::Kind::kRef, id.value), keys::ref(id, first),
-                [&](std::string_view key, std::string_view value) {
-                  const uint64_t index = keys::ref_index(key);
-                  ChunkRef ref;
-                  if (index >= end || !decode(value, ref)) return false;
-                  add_file_chunk(reader, *inode, index, ref, chunks);
-                  return chunks.size() < max;
-                });
-  }
+  reader.each_living_ref(*inode, first, end, [&](uint64_t index, const ChunkRef& ref) {
+    if (std::optional<ChunkRecord> chunk = reader.chunk(ref.chunk))
+      chunks.push_back({index, ref.chunk, ref.limit, std::move(*chunk), in_snapshot(id) || is_frozen(reader, id, ref)});
+    return chunks.size() < max;
+  });
   return checked<std::vector<FileChunk>>(reader, std::move(chunks));
 }
 

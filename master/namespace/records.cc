@@ -1,5 +1,8 @@
 #include "master/namespace/records.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "common/base/bytes.h"
 #include "common/base/units.h"
 #include "master/namespace/attributes_codec.h"
@@ -21,6 +24,25 @@ constexpr uint8_t kReservedFormat = 2;
 // Inode records with `writer_ahead`, and the fields of version 2. Masters that do not know it must refuse them, or they
 // would cut off the file.
 constexpr uint8_t kWriterAheadFormat = 3;
+// Inode records with the fields of version 2, `writer_ahead` and InodeExtras.
+constexpr uint8_t kExtrasFormat = 4;
+// Counters with the fields of version 2 and TreeCounters. Masters that do not know it must refuse the whole state.
+constexpr uint8_t kTreeCountersFormat = 3;
+// Names and refs with a stamp, and work items with spans, after the fields of version 1.
+constexpr uint8_t kStampedFormat = 2;
+
+uint8_t stamped_format(std::string_view bytes) {
+  return has_format(bytes, kStampedFormat) ? kStampedFormat : kFormat;
+}
+uint64_t read_stamp(std::string_view bytes, ByteReader& r) {
+  return has_format(bytes, kStampedFormat) ? r.varint() : 0;
+}
+
+// Reads a string that contains another record.
+template <class Record>
+void read_nested(ByteReader& r, Record& record) {
+  if (!decode(r.string(), record)) r.bytes(r.remaining() + 1);  // makes the reader fail
+}
 
 template <class Id>
 void write_ids(ByteWriter& w, const std::vector<Id>& ids) {
@@ -92,7 +114,8 @@ uint32_t ChunkRecord::current_copies() const {
 std::string encode(const InodeRecord& in) {
   const std::vector<ReservedRanges::Range>& reserved = in.reserved.all();
   ByteWriter w(128 + in.symlink_target.size() + 8 * reserved.size());
-  const uint8_t format = in.attributes.writer_ahead ? kWriterAheadFormat : reserved.empty() ? kFormat : kReservedFormat;
+  uint8_t format = in.attributes.writer_ahead ? kWriterAheadFormat : reserved.empty() ? kFormat : kReservedFormat;
+  if (in.stamps != Stamps() || !in.names.empty() || in.trash_due_ms != 0) format = kExtrasFormat;
   w.u8(format);
   write_attributes(w, in.attributes);
   w.varint(in.parent.value);
@@ -117,14 +140,14 @@ std::string encode(const InodeRecord& in) {
     w.varint((range.end - range.begin) / kBlockSizeBytes);
     at = range.end;
   }
+  if (format != kExtrasFormat) return w.take();
+  w.u8(in.attributes.writer_ahead);
+  w.string(encode(InodeExtras{in.stamps, in.names, in.trash_due_ms}));
   return w.take();
 }
 
 Result<void> decode(std::string_view bytes, InodeRecord& out) {
-  out.attributes.writer_ahead = has_format(bytes, kWriterAheadFormat);
-  const uint8_t format = out.attributes.writer_ahead          ? kWriterAheadFormat
-                         : has_format(bytes, kReservedFormat) ? kReservedFormat
-                                                              : kFormat;
+  const uint8_t format = bytes.empty() ? kFormat : std::clamp(static_cast<uint8_t>(bytes[0]), kFormat, kExtrasFormat);
   const bool has_reserved = format != kFormat;
   auto body = [&](ByteReader& r) {
     read_attributes(r, out.attributes);
@@ -152,61 +175,76 @@ Result<void> decode(std::string_view bytes, InodeRecord& out) {
       at = begin + r.varint() * kBlockSizeBytes;
       out.reserved.add({begin, at});
     }
+    out.attributes.writer_ahead = format == kExtrasFormat ? r.u8() != 0 : format == kWriterAheadFormat;
+    InodeExtras extras;
+    if (format == kExtrasFormat) read_nested(r, extras);
+    out.stamps = std::move(extras.stamps);
+    out.names = std::move(extras.names);
+    out.trash_due_ms = extras.trash_due_ms;
   };
   return decode_body(bytes, "inode record", body, format);
 }
 
 std::string encode(const DentryRecord& in) {
   ByteWriter w(16);
-  w.u8(kFormat);
+  w.u8(in.since == 0 ? kFormat : kStampedFormat);
   w.varint(in.inode.value);
   w.u8(static_cast<uint8_t>(in.type));
   w.varint(in.cookie);
+  if (in.since != 0) w.varint(in.since);
   return w.take();
 }
 
 Result<void> decode(std::string_view bytes, DentryRecord& out) {
-  return decode_body(bytes, "dentry record", [&](ByteReader& r) {
+  auto body = [&](ByteReader& r) {
     out.inode = InodeId{r.varint()};
     out.type = static_cast<FileType>(r.u8());
     out.cookie = r.varint();
-  });
+    out.since = read_stamp(bytes, r);
+  };
+  return decode_body(bytes, "dentry record", body, stamped_format(bytes));
 }
 
 std::string encode(const CookieRecord& in) {
   ByteWriter w(24 + in.name.size());
-  w.u8(kFormat);
+  w.u8(in.since == 0 ? kFormat : kStampedFormat);
   w.varint(in.inode.value);
   w.u8(static_cast<uint8_t>(in.type));
   w.string(in.name);
+  if (in.since != 0) w.varint(in.since);
   return w.take();
 }
 
 Result<void> decode(std::string_view bytes, CookieRecord& out) {
-  return decode_body(bytes, "cookie record", [&](ByteReader& r) {
+  auto body = [&](ByteReader& r) {
     out.inode = InodeId{r.varint()};
     out.type = static_cast<FileType>(r.u8());
     out.name = r.string();
-  });
+    out.since = read_stamp(bytes, r);
+  };
+  return decode_body(bytes, "cookie record", body, stamped_format(bytes));
 }
 
 std::string encode(const ChunkRef& in) {
   ByteWriter w(24);
-  w.u8(kFormat);
+  w.u8(in.since == 0 ? kFormat : kStampedFormat);
   w.u64(in.chunk.value);
   w.u32(in.limit);
   w.varint(in.allocated_bytes);
   w.varint(in.epoch);
+  if (in.since != 0) w.varint(in.since);
   return w.take();
 }
 
 Result<void> decode(std::string_view bytes, ChunkRef& out) {
-  return decode_body(bytes, "chunk ref", [&](ByteReader& r) {
+  auto body = [&](ByteReader& r) {
     out.chunk = ChunkId{r.u64()};
     out.limit = r.u32();
     out.allocated_bytes = read_u32(r);
     out.epoch = read_u32(r);
-  });
+    out.since = read_stamp(bytes, r);
+  };
+  return decode_body(bytes, "chunk ref", body, stamped_format(bytes));
 }
 
 std::string encode(const ChunkRecord& in) {
@@ -383,7 +421,7 @@ Result<void> decode(std::string_view bytes, OrphanRecord& out) {
 
 std::string encode(const WorkRecord& in) {
   ByteWriter w;
-  w.u8(kFormat);
+  w.u8(in.spans.empty() ? kFormat : kStampedFormat);
   w.u8(static_cast<uint8_t>(in.kind));
   w.varint(in.inode.value);
   w.varint(in.session.value);
@@ -391,11 +429,12 @@ std::string encode(const WorkRecord& in) {
   w.varint(in.next);
   w.varint(in.cut.first_index);
   w.varint(in.cut.epoch);
+  if (!in.spans.empty()) w.string(encode(in.spans));
   return w.take();
 }
 
 Result<void> decode(std::string_view bytes, WorkRecord& out) {
-  return decode_body(bytes, "work record", [&](ByteReader& r) {
+  auto body = [&](ByteReader& r) {
     out.kind = static_cast<WorkRecord::Kind>(r.u8());
     out.inode = InodeId{r.varint()};
     out.session = SessionId{r.varint()};
@@ -403,7 +442,10 @@ Result<void> decode(std::string_view bytes, WorkRecord& out) {
     out.next = r.varint();
     out.cut.first_index = r.varint();
     out.cut.epoch = read_u32(r);
-  });
+    out.spans.clear();
+    if (has_format(bytes, kStampedFormat)) read_nested(r, out.spans);
+  };
+  return decode_body(bytes, "work record", body, stamped_format(bytes));
 }
 
 namespace {
@@ -438,19 +480,25 @@ void for_each_counter(Counters& c, Visit visit) {
 
 std::string encode(const CounterRecord& in) {
   ByteWriter w(96);
-  w.u8(in.reserved_bytes == 0 ? kFormat : kReservedFormat);
+  const bool has_trees = in.trees != TreeCounters();
+  w.u8(has_trees ? kTreeCountersFormat : in.reserved_bytes != 0 ? kReservedFormat : kFormat);
   for_each_counter(in, [&](uint64_t v) { w.varint(v); });
-  if (in.reserved_bytes != 0) w.varint(in.reserved_bytes);
+  if (in.reserved_bytes != 0 || has_trees) w.varint(in.reserved_bytes);
+  if (has_trees) w.string(encode(in.trees));
   return w.take();
 }
 
 Result<void> decode(std::string_view bytes, CounterRecord& out) {
-  const bool has_reserved = has_format(bytes, kReservedFormat);
+  const bool has_trees = has_format(bytes, kTreeCountersFormat);
+  const bool has_reserved = has_trees || has_format(bytes, kReservedFormat);
   auto body = [&](ByteReader& r) {
     for_each_counter(out, [&](uint64_t& v) { v = r.varint(); });
     out.reserved_bytes = has_reserved ? r.varint() : 0;
+    out.trees = {};
+    if (has_trees) read_nested(r, out.trees);
   };
-  return decode_body(bytes, "counter record", body, has_reserved ? kReservedFormat : kFormat);
+  return decode_body(bytes, "counter record", body,
+                     has_trees ? kTreeCountersFormat : has_reserved ? kReservedFormat : kFormat);
 }
 
 }  // namespace cairn

@@ -17,6 +17,7 @@
 #include "common/proto/meta_types.h"
 #include "master/namespace/command.h"
 #include "master/namespace/reserved_ranges.h"
+#include "master/namespace/tree_records.h"
 
 namespace cairn {
 
@@ -30,9 +31,10 @@ struct CutRecord {
 
 struct InodeRecord {
   Attributes attributes;
-  // Directories: the parent, which for the root is itself. Other inodes, once there are exports: a directory in which
-  // the inode has a name, or had its last one. 0: unknown.
+  // Directories: the parent, which for the root is itself. Other inodes: a directory in which the inode has a name, or
+  // had its last one; 0: unknown. See name_places.h, also for `names`.
   InodeId parent;
+  std::vector<NamePlace> names;
   uint64_t next_cookie = 3;  // directories: the cookie of the next entry
   uint32_t chunk_count = 0;  // ChunkRefs that are not dead
   uint32_t xattr_count = 0;
@@ -45,6 +47,8 @@ struct InodeRecord {
   // Reserved bytes that are not written yet, as far as known (count_reserved() in tree.h). They are also part of
   // attributes.allocated_bytes.
   uint64_t reserved_bytes = 0;
+  Stamps stamps;
+  uint64_t trash_due_ms = 0;  // log time; not 0: it is in the trash
 
   bool operator==(const InodeRecord&) const = default;
 };
@@ -54,12 +58,14 @@ struct DentryRecord {
   InodeId inode;
   FileType type = FileType::kRegular;
   uint64_t cookie = 0;
+  uint64_t since = 0;  // as in Stamps
 };
 // Key: (parent, cookie).
 struct CookieRecord {
   InodeId inode;
   FileType type = FileType::kRegular;
   std::string name;
+  uint64_t since = 0;  // as in Stamps
 };
 
 // Key: (inode, index). The chunk that contains this part of the file.
@@ -68,6 +74,7 @@ struct ChunkRef {
   uint32_t limit = UINT32_MAX;   // bytes from here on read as zeros
   uint32_t allocated_bytes = 0;  // as last committed
   uint32_t epoch = 0;            // the inode's epoch when the ref was added
+  uint64_t since = 0;            // as in Stamps
   bool operator==(const ChunkRef&) const = default;
 };
 
@@ -157,6 +164,7 @@ struct WorkRecord {
   ServerId server;
   uint64_t next = 0;  // index or chunk with which the next step begins
   CutRecord cut;      // kCut; for kEndSession and kForgetServer: the progress in another list (work.cc)
+  Spans spans = {};   // kRemoveInode: the snapshots that contain the inode
 };
 
 // Exists after a recovery of the metadata from a dump (or from copies on chunkservers), until an administrator accepts
@@ -185,7 +193,7 @@ struct ClusterRecord {
   std::vector<std::string> labels;  // of chunkservers; files refer to the first one as 1 (label_of)
   uint64_t revocations = 0;         // number of revocations so far
   std::vector<RevokedName> revoked;
-  std::shared_ptr<const ExportRules> exports;  // null: open_to_all(), and files do not store their parent
+  std::shared_ptr<const ExportRules> exports;  // null: open_to_all()
 };
 
 // Changes with every entry.
@@ -205,6 +213,7 @@ struct CounterRecord {
   uint64_t granted = 0;         // chunks not yet part of a file
   uint64_t garbage = 0;         // GarbageRecords
   uint64_t reserved_bytes = 0;  // of all inodes, one copy; a part of allocated_bytes
+  TreeCounters trees;
   bool operator==(const CounterRecord&) const = default;
 };
 

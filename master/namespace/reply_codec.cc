@@ -10,6 +10,7 @@ namespace {
 constexpr uint8_t kReplyFormat = 1;
 constexpr uint8_t kFormatWithConflict = 2;  // format 1, then the conflicting lock
 constexpr uint8_t kFormatOfJournal = 3;     // format 1, then inode numbers and the results of a journal
+constexpr uint8_t kFormatWithEscrow = 4;    // format 1, then the amount
 
 void write_optional(ByteWriter& w, const Attributes& a) {
   w.varint(a.inode.value);
@@ -76,6 +77,7 @@ void read_journal_part(ByteReader& r, MutationReply& reply) {
 
 uint8_t format_of(const Result<MutationReply>& reply) {
   if (reply && reply->conflict) return kFormatWithConflict;
+  if (reply && reply->escrow != Amount{}) return kFormatWithEscrow;
   return reply && is_of_journal(*reply) ? kFormatOfJournal : kReplyFormat;
 }
 
@@ -101,6 +103,9 @@ std::string encode_reply(const Result<MutationReply>& reply) {
     InodeLocks locks;
     locks.add(*reply->conflict);
     w.string(encode(locks));
+  } else if (reply->escrow != Amount{}) {
+    w.varint(reply->escrow.bytes);
+    w.varint(reply->escrow.files);
   } else if (is_of_journal(*reply)) {
     write_journal_part(w, *reply);
   }
@@ -110,7 +115,7 @@ std::string encode_reply(const Result<MutationReply>& reply) {
 Result<Result<MutationReply>> decode_reply(std::string_view bytes) {
   ByteReader r(bytes);
   const uint8_t format = r.u8();
-  if (format < kReplyFormat || format > kFormatOfJournal)
+  if (format < kReplyFormat || format > kFormatWithEscrow)
     return Error(ErrorCode::kCorrupt, "stored reply: unknown format");
   if (const uint16_t code = r.u16(); code != 0) {
     Error error(error_code_from_wire(code), std::string(r.string()));
@@ -131,6 +136,7 @@ Result<Result<MutationReply>> decode_reply(std::string_view bytes) {
     reply.conflict = locks.all().front();
   }
   if (format == kFormatOfJournal) read_journal_part(r, reply);
+  if (format == kFormatWithEscrow) reply.escrow = {.bytes = r.varint(), .files = r.varint()};
   if (Result<void> done = r.finish("stored reply"); !done) return done.error();
   return Result<Result<MutationReply>>(std::in_place, std::move(reply));
 }

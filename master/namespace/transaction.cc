@@ -5,11 +5,14 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "master/namespace/accounts.h"
+#include "master/namespace/history.h"
 
 namespace cairn {
 
 Transaction::Transaction(const KvStore& store, RecordCache& cache, const LogContext& context, const Tables& before)
-    : store_(store),
+    : RecordReader(before.trees),
+      store_(store),
       cache_(cache),
       context_(context),
       before_(before),
@@ -32,6 +35,39 @@ std::optional<SessionRecord> Transaction::session(SessionId id) const {
   auto found = before_.sessions.find(id);
   if (found == before_.sessions.end()) return std::nullopt;
   return found->second;
+}
+
+bool Transaction::is_alive(SessionId id) const {
+  if (auto changed = sessions_.find(id); changed != sessions_.end()) return changed->second && !changed->second->ended;
+  auto found = before_.sessions.find(id);
+  return found != before_.sessions.end() && !found->second.ended;
+}
+
+void Transaction::put_inode(const InodeRecord& inode) {
+  const InodeId id = inode.attributes.inode;
+  if (snapshots.empty() && accounts.empty()) return put(keys::inode(id), encode(inode));
+  const std::optional<InodeRecord> stored = this->inode(id);
+  InodeRecord stamped = inode;
+  if (stored) keep_inode(*this, *stored);
+  stamp_inode(*this, stored, stamped);
+  count_change(*this, stored ? &*stored : nullptr, &stamped);
+  put(keys::inode(id), encode(stamped));
+}
+
+void Transaction::erase_inode(InodeId id) {
+  const std::optional<InodeRecord> stored = snapshots.empty() && accounts.empty() ? std::nullopt : inode(id);
+  if (stored) {
+    keep_inode(*this, *stored);
+    count_change(*this, &*stored, nullptr);
+  }
+  erase(keys::inode(id));
+}
+
+void Transaction::put_ref(InodeId inode, uint64_t index, ChunkRef ref) {
+  if (const std::optional<ChunkRef> stored = snapshots.empty() ? std::nullopt : this->ref(inode, index))
+    keep_ref(*this, inode, index, *stored);
+  ref.since = current_stamp(*this);
+  put(keys::ref(inode, index), encode(ref));
 }
 
 InodeLocks Transaction::locks(InodeId inode) const {
@@ -79,6 +115,14 @@ void Transaction::finish() {
       erase(keys::session(id));
     }
   }
+  auto write = [this](const auto& table, auto key_of) {
+    for (const auto& [key, record] : table.changes())
+      set(key_of(key), record ? std::optional(encode(*record)) : std::nullopt);
+  };
+  write(trees, keys::tree);
+  write(snapshots, keys::snapshot);
+  write(accounts, keys::account);
+  write(blocks, keys::block);
   put(keys::counters(), encode(counters_));
 }
 
@@ -104,6 +148,11 @@ void Transaction::set(std::string key, std::optional<std::string> value) {
 void Transaction::savepoint() {
   undo_.clear();
   session_undo_.clear();
+  trees.savepoint();
+  snapshots.savepoint();
+  accounts.savepoint();
+  blocks.savepoint();
+  growth.clear();
   counters_saved_ = counters_;
   inline_removals_saved_ = inline_removals_left_;
 }
@@ -125,6 +174,13 @@ void Transaction::rollback() {
     }
   }
   session_undo_.clear();
+  trees.rollback();
+  snapshots.rollback();
+  accounts.rollback();
+  blocks.rollback();
+  growth.clear();
+  known_spans.clear();
+  known_trees.clear();
   counters_ = counters_saved_;
   inline_removals_left_ = inline_removals_saved_;
 }

@@ -34,6 +34,7 @@ class Transaction final : public RecordReader {
     uint64_t promised_inodes = 0;  // numbers that live sessions may still use
     std::map<ServerId, ServerRecord> servers;
     std::map<InodeId, InodeLocks> locks;
+    TreeTables trees;
     uint64_t files_changed_at = 0;  // Machine::files_changed_at()
   };
 
@@ -42,19 +43,24 @@ class Transaction final : public RecordReader {
   const LogContext& context() const { return context_; }
   const std::map<SessionId, SessionRecord>& sessions_before() const { return before_.sessions; }
   CounterRecord& counters() { return counters_; }
-  const CounterRecord& counters() const { return counters_; }
+  const CounterRecord& counters() const override { return counters_; }
   // Takes `count` of the removals that are left (kInlineRemovalsPerEntry). False if there are not enough.
   bool take_inline_removals(uint32_t count);
 
   void put(std::string key, std::string value);
   void erase(std::string key);
-  void put_inode(const InodeRecord& inode) { put(keys::inode(inode.attributes.inode), encode(inode)); }
+  // These keep the old record for snapshots, and update the accounts. Stamps come from the stored record, except for
+  // `xattrs_since`.
+  void put_inode(const InodeRecord& inode);
+  void erase_inode(InodeId id);
+  void put_ref(InodeId inode, uint64_t index, ChunkRef ref);
 
   // These hide the functions of RecordReader: they use the tables, and what this entry has changed. Each mutation
   // changes its session, so finish() encodes sessions only once per entry.
   std::optional<ClusterRecord> cluster() const;
   std::optional<ServerRecord> server(ServerId id) const;
   std::optional<SessionRecord> session(SessionId id) const;
+  bool is_alive(SessionId id) const;
   InodeLocks locks(InodeId inode) const;                   // empty if there are none
   void put_locks(InodeId inode, const InodeLocks& locks);  // also updates the index by session
   void put_session(SessionId id, SessionRecord session) { set_session(id, std::move(session)); }
@@ -74,6 +80,9 @@ class Transaction final : public RecordReader {
   // Unordered: each key occurs once, so the order does not affect the state.
   using Changes = std::unordered_map<std::string, std::optional<std::string>, KeyHash, std::equal_to<>>;
   Changes& changes() { return changes_; }
+
+  // What was added to accounts with limits since the last savepoint(), modulo 2^64 (pay() in accounts.h).
+  std::map<AccountId, Usage> growth;
 
  protected:
   Result<std::optional<std::string>> load(std::string_view key) const override;

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 
-#include "common/base/check.h"
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
+#include "master/namespace/name_places.h"
+#include "master/namespace/trash.h"
+#include "master/namespace/tree_settings.h"
 
 namespace cairn {
 namespace {
@@ -58,7 +61,7 @@ Result<void> check_name(std::string_view name) {
 
 Result<InodeRecord> find_inode(const RecordReader& records, InodeId id) {
   std::optional<InodeRecord> inode = records.inode(id);
-  if (!inode) return ErrorCode::kStale;
+  if (!inode || (inode->trash_due_ms != 0 && !records.orphan(id))) return ErrorCode::kStale;
   return std::move(*inode);
 }
 
@@ -101,74 +104,89 @@ InodeRecord new_inode(InodeId id, FileType type, uint32_t mode, const InodeRecor
   return inode;
 }
 
-static void put_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry) {
-  tx.put(keys::dentry(directory, name), encode(entry));
-  tx.put(keys::cookie(directory, entry.cookie), encode(CookieRecord{entry.inode, entry.type, std::string(name)}));
+InodeRecord empty_copy(Transaction& tx, const InodeRecord& source) {
+  InodeRecord copy;
+  Attributes& a = copy.attributes = source.attributes;
+  a.inode = InodeId{tx.counters().next_inode++};
+  a.nlink = a.type == FileType::kDirectory ? 2 : 1;
+  a.size = a.allocated_bytes = 0;
+  a.writer_ahead = a.has_snapshots = false;
+  copy.symlink_target = source.symlink_target;
+  copy.xattr_count = source.xattr_count;
+  copy.xattr_bytes = source.xattr_bytes;
+  copy.xattr_name_bytes = source.xattr_name_bytes;
+  for (Xattr& xattr : source.xattr_count > 0 ? tx.xattrs(source.attributes.inode) : Xattrs())
+    tx.put(keys::xattr(a.inode, xattr.name), std::move(xattr.value));
+  ++tx.counters().inodes;
+  return copy;
 }
 
-void add_entry(Transaction& tx, InodeRecord& directory, std::string_view name, InodeId inode, FileType type) {
-  put_entry(tx, directory.attributes.inode, name, DentryRecord{inode, type, directory.next_cookie++});
+void put_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry) {
+  tx.put(keys::dentry(directory, name), encode(entry));
+  tx.put(keys::cookie(directory, entry.cookie), 
+         encode(CookieRecord{entry.inode, entry.type, std::string(name), entry.since}));
+}
+
+NamePlace add_entry(Transaction& tx, InodeRecord& directory, std::string_view name, InodeId inode, FileType type) {
+  const NamePlace place{directory.attributes.inode, directory.next_cookie++};
+  put_entry(tx, place.directory, name, DentryRecord{inode, type, place.cookie, current_stamp(tx)});
+  return place;
 }
 
 void remove_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry) {
+  keep_entry(tx, directory, name, entry);
   tx.erase(keys::dentry(directory, name));
   tx.erase(keys::cookie(directory, entry.cookie));
 }
 
 void rename_entry(Transaction& tx, InodeId directory, std::string_view name, std::string_view new_name,
                   const DentryRecord& entry) {
+  keep_entry(tx, directory, name, entry);
   tx.erase(keys::dentry(directory, name));
-  put_entry(tx, directory, new_name, entry);
+  put_entry(tx, directory, new_name, DentryRecord{entry.inode, entry.type, entry.cookie, current_stamp(tx)});
 }
 
 void replace_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry, InodeId inode,
                    FileType type) {
-  put_entry(tx, directory, name, DentryRecord{inode, type, entry.cookie});
+  keep_entry(tx, directory, name, entry);
+  put_entry(tx, directory, name, DentryRecord{inode, type, entry.cookie, current_stamp(tx)});
 }
 
 void remove_inode(Transaction& tx, const InodeRecord& inode) {
   tx.put_locks(inode.attributes.inode, {});
   const InodeId id = inode.attributes.inode;
-  tx.erase(keys::inode(id));
-  --tx.counters().inodes;
+  if (inode.xattr_count > 0) {
+    InodeRecord unwritten = inode;
+    keep_xattrs(tx, unwritten);
+  }
   tx.counters().allocated_bytes -= inode.attributes.allocated_bytes;
   tx.counters().reserved_bytes -= inode.reserved_bytes;
   const bool chunks_gone = remove_chunks_inline(tx, inode);
   const bool xattrs_gone = remove_xattrs_inline(tx, inode);
-  if (!chunks_gone || !xattrs_gone) push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id});
-}
-
-void set_parent(const ClusterRecord& cluster, InodeRecord& inode, InodeId from, InodeId to) {
-  if (inode.attributes.type == FileType::kDirectory) {
-    inode.parent = to;
-  } else if (cluster.exports && (!inode.parent || inode.parent == from)) {
-    inode.parent = to;
+  if (!chunks_gone || !xattrs_gone) {
+    // The stored record may still have its last name, and with it its place in snapshots.
+    const std::optional<InodeRecord> stored = tx.inode(id);
+    push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id, .spans = snapshots_with(tx, stored.value_or(inode))});
   }
+  tx.erase_inode(id);
+  --tx.counters().inodes;
 }
 
-void forget_parent(InodeRecord& inode, InodeId directory) {
-  const bool other_names = inode.attributes.type != FileType::kDirectory && inode.attributes.nlink > 0;
-  if (other_names && inode.parent == directory) inode.parent = {};
-}
-
-void keep_or_remove(Transaction& tx, const InodeRecord& inode, const std::vector<SessionId>& holders) {
-  CHECK(inode.attributes.type != FileType::kDirectory);
-  if (inode.attributes.nlink > 0) {
-    tx.put_inode(inode);
-    return;
-  }
+void keep_or_remove(Transaction& tx, InodeRecord& inode, const Removal& removal) {
+  lose_name(tx, inode, removal.place);
+  if (inode.attributes.nlink > 0) return tx.put_inode(inode);
+  move_to_trash(tx, inode, removal);
+  if (inode.attributes.type == FileType::kDirectory) forget_tree(tx, inode.attributes.inode);
   OrphanRecord orphan;
-  for (SessionId holder : holders) {
-    std::optional<SessionRecord> session = tx.session(holder);
-    if (session && !session->ended) orphan.holders.push_back(holder);
+  for (SessionId holder : removal.holders) {
+    if (tx.is_alive(holder)) orphan.holders.push_back(holder);
   }
   std::sort(orphan.holders.begin(), orphan.holders.end());
   orphan.holders.erase(std::unique(orphan.holders.begin(), orphan.holders.end()), orphan.holders.end());
-  if (orphan.holders.empty()) {
-    remove_inode(tx, inode);
-    return;
-  }
-  put_orphan(tx, inode, orphan);
+  if (!orphan.holders.empty()) return put_orphan(tx, inode, orphan);
+  if (inode.trash_due_ms == 0) return remove_inode(tx, inode);
+  tx.put_locks(inode.attributes.inode, {});
+  tx.put_inode(inode);
 }
 
 void put_orphan(Transaction& tx, const InodeRecord& inode, const OrphanRecord& orphan) {
@@ -183,11 +201,17 @@ void put_orphan(Transaction& tx, const InodeRecord& inode, const OrphanRecord& o
 bool take_from_orphans(Transaction& tx, InodeId id) {
   std::optional<OrphanRecord> orphan = tx.orphan(id);
   if (!orphan || !orphan->never_named) return false;
+  forget_orphan(tx, id);
+  return true;
+}
+
+void forget_orphan(Transaction& tx, InodeId id) {
+  std::optional<OrphanRecord> orphan = tx.orphan(id);
+  if (!orphan) return;
   for (SessionId holder : orphan->holders)
     tx.erase(keys::session_orphan(holder, id));
   tx.erase(keys::orphan(id));
   --tx.counters().orphans;
-  return true;
 }
 
 void release_orphan(Transaction& tx, SessionId session, InodeId id) {
@@ -200,7 +224,7 @@ void release_orphan(Transaction& tx, SessionId session, InodeId id) {
   }
   tx.erase(keys::orphan(id));
   --tx.counters().orphans;
-  if (std::optional<InodeRecord> inode = tx.inode(id)) remove_inode(tx, *inode);
+  if (std::optional<InodeRecord> inode = tx.inode(id); inode && inode->trash_due_ms == 0) remove_inode(tx, *inode);
 }
 
 // Removes the refs from `first` on, or makes them invisible and leaves the removal to Tick.
@@ -220,14 +244,14 @@ static void drop_refs_from(Transaction& tx, InodeRecord& inode, uint64_t first, 
   push_work(tx, {.kind = WorkRecord::Kind::kCut, .inode = id, .next = first, .cut = cut});
 }
 
-void limit_ref(Transaction& tx, InodeRecord& inode, uint64_t index, ChunkRef ref, uint32_t limit) {
-  if (limit >= ref.limit) return;
+bool limit_ref(Transaction& tx, InodeRecord& inode, ChunkRef& ref, uint32_t limit) {
+  if (limit >= ref.limit) return false;
   ref.limit = limit;
   const uint32_t kept = visible_allocation(ref.allocated_bytes, limit);
   inode.attributes.allocated_bytes -= ref.allocated_bytes - kept;
   tx.counters().allocated_bytes -= ref.allocated_bytes - kept;
   ref.allocated_bytes = kept;
-  tx.put(keys::ref(inode.attributes.inode, index), encode(ref));
+  return true;
 }
 
 void allocate_ref(Transaction& tx, InodeRecord& inode, ChunkRef& ref, uint32_t allocated_bytes) {
@@ -282,7 +306,7 @@ void resize(Transaction& tx, InodeRecord& inode, uint64_t size) {
     const auto limit = static_cast<uint32_t>(size % kChunkSizeBytes);
     std::optional<ChunkRef> ref;
     if (limit != 0) ref = tx.ref(a.inode, index);
-    if (ref && alive(inode, index, *ref)) limit_ref(tx, inode, index, *ref, limit);
+    if (ref && alive(inode, index, *ref) && limit_ref(tx, inode, *ref, limit)) tx.put_ref(a.inode, index, *ref);
   }
   // Also if the size stays the same, as on a local disk: programs use this to release what they have reserved past the
   // end.

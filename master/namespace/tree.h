@@ -17,8 +17,8 @@ namespace cairn {
 // A name has 1..255 bytes without '/' and NUL, and is neither "." nor "..". Otherwise kInvalid or kNameTooLong.
 Result<void> check_name(std::string_view name);
 
-// kStale if there is no such inode: another mount has removed it, and the kernel looks the path up again. kNotDirectory
-// if it is not a directory.
+// kStale if there is no such inode, or only the trash has it: another mount has removed it, and the kernel looks the
+// path up again. kNotDirectory if it is not a directory.
 Result<InodeRecord> find_directory(const RecordReader& records, InodeId id);
 Result<InodeRecord> find_inode(const RecordReader& records, InodeId id);
 
@@ -31,9 +31,15 @@ bool is_within(const RecordReader& records, InodeId directory, InodeId ancestor)
 // directory). Neither inode is written.
 InodeRecord new_inode(InodeId id, FileType type, uint32_t mode, const InodeRecord& directory, FileTime now);
 
+// A new inode with the owner, mode, times and extended attributes of `source`, but without content. It counts as having
+// one name. The attributes are written, the inode is not.
+InodeRecord empty_copy(Transaction& tx, const InodeRecord& source);
+
 // These functions change only the records of a name, and of its place in listings. common/namespace/attribute_changes.h
 // has what a change of names does to the attributes of the directory and the inodes.
-void add_entry(Transaction& tx, InodeRecord& directory, std::string_view name, InodeId inode, FileType type);
+NamePlace add_entry(Transaction& tx, InodeRecord& directory, std::string_view name, InodeId inode, FileType type);
+// Writes both records as they are, also the stamp.
+void put_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry);
 void remove_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry);
 // Gives the entry another name, which must be free. The entry keeps its place in listings, so a listing that is under
 // way contains it once.
@@ -53,21 +59,26 @@ inline void touch_content(InodeRecord& inode, FileTime now) {
   touch_content(inode.attributes, now);
 }
 
-// Call this when a name of the inode has moved, or was added (then `from` is 0). The inode is not written.
-void set_parent(const ClusterRecord& cluster, InodeRecord& inode, InodeId from, InodeId to);
-// Call this when a file has lost a name in this directory. If it has other names, its parent becomes unknown. The inode
-// is not written.
-void forget_parent(InodeRecord& inode, InodeId directory);
-// Call this after removing a name of an inode that is not a directory. If it was the last one, the inode becomes an
-// orphan if one of the sessions in `holders` is alive; otherwise it is removed. Writes or erases the inode.
-void keep_or_remove(Transaction& tx, const InodeRecord& inode, const std::vector<SessionId>& holders);
+// A name that is removed or replaced.
+struct Removal {
+  NamePlace place;
+  std::string_view name;
+  std::optional<uint32_t> by;           // the calling user
+  std::vector<SessionId> holders = {};  // the sessions that have the file open
+};
+// Call this after removing a name of the inode, and lowering its link count. If it was the last one, the inode stays in
+// the trash, or as an orphan if one of the holders is alive; otherwise it is removed. Writes or erases the inode.
+void keep_or_remove(Transaction& tx, InodeRecord& inode, const Removal& removal);
 // Writes an inode without a name, and which sessions hold it.
 void put_orphan(Transaction& tx, const InodeRecord& inode, const OrphanRecord& orphan);
 // Call this before the inode gets its first name. False if it had a name before: it cannot get a new one.
 bool take_from_orphans(Transaction& tx, InodeId inode);
+// The inode is no longer an orphan, if it was one.
+void forget_orphan(Transaction& tx, InodeId inode);
 // Removes the inode with its chunks and xattrs. Those of a large file are removed later, in steps.
 void remove_inode(Transaction& tx, const InodeRecord& inode);
-// The session releases the orphan. The last release removes the inode. Not an error if the session did not hold it.
+// The session releases the orphan. The last release removes the inode, unless it is in the trash. Not an error if the
+// session did not hold it.
 void release_orphan(Transaction& tx, SessionId session, InodeId inode);
 
 // Rounds up to whole blocks.
@@ -84,9 +95,9 @@ void count_reserved(Transaction& tx, InodeRecord& inode, const FileBytes& before
 // Truncates or extends a regular file. Chunks and reservations past the end are removed, and the chunk with the end
 // gets a limit. The inode is not written.
 void resize(Transaction& tx, InodeRecord& inode, uint64_t size);
-// From now on, the bytes of the ref's chunk from `limit` on read as zeros, unless its limit is lower already. The inode
-// is not written.
-void limit_ref(Transaction& tx, InodeRecord& inode, uint64_t index, ChunkRef ref, uint32_t limit);
+// From now on, the bytes of the ref's chunk from `limit` on read as zeros, unless its limit is lower already. Returns
+// whether it has changed. Neither ref nor inode is written.
+bool limit_ref(Transaction& tx, InodeRecord& inode, ChunkRef& ref, uint32_t limit);
 // What a chunk with `allocated_bytes` counts for if only the bytes below `limit` are visible, in whole blocks.
 uint32_t visible_allocation(uint32_t allocated_bytes, uint32_t limit);
 // Sets the allocated size of the ref's chunk, and updates the inode and the cluster's totals. Neither ref nor inode is

@@ -20,7 +20,7 @@ constexpr size_t kSessionBytes = 128;  // without its strings
 }  // namespace
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept kept, Sessions& sessions,
-                               ClientRights& rights, std::string program)
+                               Trees& trees, ClientRights& rights, std::string program)
     : core_(core),
       chunks_(chunks),
       leases_(kept.leases),
@@ -28,6 +28,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept 
       recalls_(kept.recalls),
       locks_(kept.locks),
       sessions_(sessions),
+      trees_(trees),
       rights_(rights),
       exports_(core, kept, sessions),
       program_(std::move(program)) {}
@@ -94,6 +95,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   Machine& machine = core_.machine();
   CounterRecord counters = machine.counters();
   ClusterRecord cluster = machine.cluster();
+  std::vector<std::string> of_trees = co_await trees_.warnings();
   StatusReply reply;
   reply.cluster = core_.cluster();
   reply.program = program_;
@@ -110,6 +112,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   reply.repair = chunks_.overview().repair_status();
   add_sessions(reply, request);
   reply.warnings = chunks_.overview().warnings();
+  std::ranges::move(of_trees, std::back_inserter(reply.warnings));
   if (request.sessions_max == 0 && reply.more_sessions) {
     reply.warnings.push_back(std::to_string(reply.sessions.size()) + " of " + std::to_string(reply.sessions_total) +
                              " sessions are listed: upgrade 'cairn' on this machine to list all");

@@ -17,12 +17,13 @@
 #include "master/leases/open_files.h"
 #include "master/service/export_control.h"
 #include "master/sessions/sessions.h"
+#include "master/trees/trees.h"
 
 namespace cairn {
 
 class ControlService {
  public:
-  ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept kept, Sessions& sessions, ClientRights& rights,
+  ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept kept, Sessions& sessions, Trees& trees, ClientRights& rights,
                  std::string program);
   void add_handlers(RpcServer& server);
   // Called when certificates have been revoked, before their sessions are ended.
@@ -54,6 +55,7 @@ class ControlService {
   Recalls& recalls_;
   LockRequests& locks_;
   Sessions& sessions_;
+  Trees& trees_;
   ClientRights& rights_;
   ExportControl exports_;
   std::string program_;

@@ -75,6 +75,7 @@ struct MasterServer::Impl {
   std::unique_ptr<LockRequests> locks;
   std::unique_ptr<Sessions> sessions;
   std::unique_ptr<Chunks> chunks;
+  std::unique_ptr<Trees> trees;
   std::unique_ptr<ClientRights> rights;
   std::unique_ptr<MetaService> meta;
   std::unique_ptr<ControlService> control;
@@ -178,6 +179,8 @@ Task<Result<void>> MasterServer::Impl::ensure_cluster() {
   make.session_ms = ms(settings.session_time);
   make.delete_grace_ms = ms(settings.delete_grace);
   Result<ReplyBody> made = co_await core->propose(std::move(make));
+  // Only a cluster that was upgraded must index its files when it first needs that.
+  if (made && core->all_since(kFourthRelease)) made = co_await core->propose(TendTrees{});
   if (!made) co_return made.error().in("creating the cluster");
   co_return Result<void>();
 }
@@ -199,9 +202,10 @@ void MasterServer::Impl::serve() {
                       .locks = *locks};
   sessions = std::make_unique<Sessions>(*core, kept);
   chunks = std::make_unique<Chunks>(*core, *unheld, settings.chunks);
+  trees = std::make_unique<Trees>(*core, kept, *sessions, *chunks);
   rights = std::make_unique<ClientRights>(*core, *leases, *open_files);
-  meta = std::make_unique<MetaService>(*core, kept, *sessions, *chunks, *rights, settings.inodes_max);
-  control = std::make_unique<ControlService>(*core, *chunks, kept, *sessions, *rights, settings.program);
+  meta = std::make_unique<MetaService>(*core, kept, *sessions, *chunks, *trees, *rights, settings.inodes_max);
+  control = std::make_unique<ControlService>(*core, *chunks, kept, *sessions, *trees, *rights, settings.program);
   group = std::make_unique<GroupService>(*core, cluster, advertised(), settings.program);
   exports = std::make_unique<ExportService>(*core, settings.program);
   RpcServerOptions options;
@@ -270,6 +274,7 @@ void MasterServer::Impl::leadership(bool leading, Term term) {
   core->set_serving(false);
   if (!std::exchange(leads, false)) return;
   exports->drop();
+  trees->stop_leading();
   chunks->stop_leading();
   sessions->stop_leading();
 }
@@ -282,6 +287,7 @@ Task<void> MasterServer::Impl::start_serving(Term term) {
   leads = true;
   sessions->start_leading();
   chunks->start_leading();
+  trees->start_leading();
   core->set_serving(true);
   log_info("master.serving", "term={}", term);
 }
@@ -328,9 +334,11 @@ Task<void> MasterServer::Impl::close() {
         co_await log->transfer_leadership(MasterId(), world.clock().now() + kHandingOver);
   }
   if (sessions) sessions->stop_leading();  // ends requests that wait for other mounts
+  if (trees) trees->stop_leading();
   if (server) co_await server->stop();
   if (exports) co_await exports->stop();
   if (rights) co_await rights->stop();
+  if (trees) co_await trees->stop();
   if (chunks) co_await chunks->stop();
   if (sessions) co_await sessions->stop();
   if (group) co_await group->stop();
@@ -342,6 +350,7 @@ Task<void> MasterServer::Impl::close() {
   exports.reset();
   control.reset();
   meta.reset();
+  trees.reset();
   chunks.reset();
   sessions.reset();
   locks.reset();

@@ -26,6 +26,7 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
     rename->keeps_place = core_.all_since(kSecondRelease);
   } else if (auto* commit = std::get_if<CommitOp>(&op)) {
     if (!core_.all_since(kSecondRelease)) commit->reservations.clear();
+    commit->without_escrow = !sessions_.takes_orders(session) && core_.machine().counters().trees.rules_version != 0;
     commit->stays_ahead = false;  // only allowed in a journal, for files that are held exclusively
   }
   co_return done;

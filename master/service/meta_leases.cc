@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/namespace/snapshot_inodes.h"
+
 namespace cairn {
 
 namespace {
@@ -10,7 +12,7 @@ namespace {
 constexpr Duration kRecoveryWait = std::chrono::seconds(3);
 }  // namespace
 
-MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, ObjectLocks& objects)
+MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones, ObjectLocks& objects)
     : core_(core),
       leases_(kept.leases),
       open_files_(kept.open_files),
@@ -21,6 +23,7 @@ MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions
       locks_(kept.locks),
       sessions_(sessions),
       chunks_(chunks),
+      clones_(clones),
       objects_(objects) {}
 
 Lease MetaLeases::share(SessionId session, const Attributes& attributes, LeaseTable::Mark mark, bool may_hold) {
@@ -35,7 +38,7 @@ bool MetaLeases::is_behind(const Attributes& attributes) const {
 
 Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) {
   if (lease.duration_ms == 0 || lease.exclusive || !sessions_.all_reclaimed()) return lease;
-  if (offers_.is_shared(inode, sessions_.now_ms())) return lease;
+  if (in_snapshot(inode) || offers_.is_shared(inode, sessions_.now_ms())) return lease;
   bool is_open = std::ranges::any_of(open_files_.holders(inode), [&](SessionId holder) { return holder != session; });
   if (is_open) return lease;
   Lease alone = leases_.make_exclusive_new(session, inode);
@@ -49,6 +52,10 @@ bool MetaLeases::is_told(SessionId session, InodeId inode) const {
 }
 
 Task<Result<void>> MetaLeases::wait_told(SessionId session, InodeId inode, TimePoint deadline) {
+  if (clones_.has_work()) {
+    Result<void> filled = co_await clones_.wait_filled(inode, deadline);
+    if (!filled) co_return filled;
+  }
   while (!is_told(session, inode)) {
     Result<void> known = co_await sessions_.wait_journals_known(deadline);
     if (!known) co_return known;
@@ -162,6 +169,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
 }
 
 Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request, TimePoint deadline) {
+  if (in_snapshot(request.inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
   Result<void> able = co_await sessions_.wait_known(request.session, deadline);
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from

@@ -8,12 +8,13 @@
 #include "master/core/core.h"
 #include "master/service/object_locks.h"
 #include "master/sessions/sessions.h"
+#include "master/trees/clone_filler.h"
 
 namespace cairn {
 
 class MetaLeases {
  public:
-  MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, ObjectLocks& objects);
+  MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones, ObjectLocks& objects);
 
   // ---- requests of clients
   Task<Result<WriteLeaseReply>> write_lease(WriteLeaseRequest request, TimePoint deadline);
@@ -29,6 +30,7 @@ class MetaLeases {
   // ---- changes that other sessions have made without asking
   // False if another session may have changed the inode (names or extended attributes), and has not yet reported this.
   bool is_told(SessionId session, InodeId inode) const;
+  // Also waits until the directory of a clone has its entries.
   Task<Result<void>> wait_told(SessionId session, InodeId inode, TimePoint deadline);
   // Where several sessions change names, waits for this session's turn. It then holds the directory exclusively for a
   // while.
@@ -61,6 +63,7 @@ class MetaLeases {
   LockRequests& locks_;
   Sessions& sessions_;
   Chunks& chunks_;
+  CloneFiller& clones_;
   ObjectLocks& objects_;
 };
 

@@ -17,14 +17,25 @@ Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoin
   const SessionId session = request.session;
   Result<void> able = co_await decisions_.decide(session, request.op);
   if (!able) co_return able.error();
+  const Description what = describe(request.op);
+  if (changes_snapshot(what.rights)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
+  Result<MutationReply> reply = co_await propose(std::move(request), deadline);
+  if (!reply) trees_.refused(reply.error());
+  if (reply && what.about_trees) co_await trees_.applied();
+  co_return reply;
+}
+
+Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePoint deadline) {
+  const SessionId session = request.session;
   Description what = describe(request.op);
-  able = co_await take_turns(session, what, deadline);
+  Result<void> able = co_await take_turns(session, what, deadline);
   if (!able) co_return able.error();
   std::vector<SessionId>* holders = holders_in(request.op);
   const bool keeps = holders && !std::exchange(*holders, {}).empty();
   const uint64_t term = kept_.leases.term();
   Prepared prepared;
   able = co_await prepare(request, what, prepared, deadline);
+  if (able && what.about_trees) able = co_await trees_.prepare(request.op, prepared.pass, deadline);
   if (!able) co_return able.error();
   if (kept_.leases.term() != term)
     co_return core_.not_leader();  // leading again, but recalls were sent in another term

@@ -13,6 +13,7 @@
 #include "master/service/meta_decisions.h"
 #include "master/service/meta_leases.h"
 #include "master/service/object_locks.h"
+#include "master/trees/trees.h"
 #include "master/sessions/removals.h"
 #include "master/sessions/sessions.h"
 
@@ -20,12 +21,13 @@ namespace cairn {
 
 class MetaMutations {
  public:
-  MetaMutations(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, Removals& removals,
+  MetaMutations(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, Trees& trees, Removals& removals,
                 ObjectLocks& objects, MetaLeases& leases, MetaDecisions& decisions)
       : core_(core),
         kept_(kept),
         sessions_(sessions),
         chunks_(chunks),
+        trees_(trees),
         removals_(removals),
         objects_(objects),
         leases_(leases),
@@ -39,8 +41,10 @@ class MetaMutations {
   struct Prepared {
     ObjectLocks::Held objects;
     Recalls::Change change;
+    SnapshotGate::Pass pass;
     InodeId losing;  // a file that may lose its last name
   };
+  Task<Result<MutationReply>> propose(MutateRequest request, TimePoint deadline);
   Task<Result<void>> take_turns(SessionId session, const Description& what, TimePoint deadline);
   Task<Result<void>> prepare(const MutateRequest& request, const Description& what, Prepared& prepared,
                              TimePoint deadline);
@@ -56,6 +60,7 @@ class MetaMutations {
   const Sessions::Kept kept_;
   Sessions& sessions_;
   Chunks& chunks_;
+  Trees& trees_;
   Removals& removals_;
   ObjectLocks& objects_;
   MetaLeases& leases_;

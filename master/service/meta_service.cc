@@ -7,7 +7,9 @@
 
 #include "common/base/log.h"
 #include "common/base/units.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/core/command_limits.h"
+#include "master/namespace/tree_reads.h"
 
 namespace cairn {
 
@@ -15,7 +17,7 @@ namespace {
 constexpr uint32_t kDirectoryEntriesMax = 2048;
 }  // namespace
 
-MetaService::MetaService(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks,
+MetaService::MetaService(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, Trees& trees,
                          ClientRights& rights, uint64_t inodes_max)
     : core_(core),
       rights_(rights),
@@ -25,12 +27,13 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept kept, Sessions& sessio
       recalls_(kept.recalls),
       sessions_(sessions),
       chunks_(chunks),
+      trees_(trees),
       removals_(core.world(), open_files_),
       objects_(core, sessions),
-      leases_(core, kept, sessions, chunks, objects_),
+      leases_(core, kept, sessions, chunks, trees.clones(), objects_),
       locks_(core, kept, sessions),
       decisions_(core, kept.leases, sessions, chunks, inodes_max),
-      mutations_(core, kept, sessions, chunks, removals_, objects_, leases_, decisions_),
+      mutations_(core, kept, sessions, chunks, trees, removals_, objects_, leases_, decisions_),
       journals_(core, kept, sessions, chunks, removals_),
       repairs_(core, kept, objects_),
       closed_(core.world().executor()) {
@@ -67,6 +70,11 @@ void MetaService::add_handlers(RpcServer& server) {
   add<ReplicaFailedRequest, &MetaService::replica_failed>(server);
   add<RenewGrantRequest, &MetaService::renew_grant>(server);
   add<ReportBadReplicaRequest, &MetaService::report_bad_replica>(server);
+  add<TakeOrderRequest, &MetaService::take_order>(server);
+  add<TermsRequest, &MetaService::terms>(server);
+  add<TreeInfoRequest, &MetaService::tree_info>(server);
+  add<ListTrashRequest, &MetaService::list_trash>(server);
+  add<AccountsRequest, &MetaService::accounts>(server);
 }
 
 // ---------------------------------------------------------------- sessions
@@ -196,6 +204,7 @@ Task<Result<void>> MetaService::adapt(ClientRights::ClientRef client, MutateRequ
                                       std::map<size_t, Error>& refused) {
   if (std::holds_alternative<GrantInodesOp>(request.op) && !ClientRights::acts_as(*client))
     co_return Error(ErrorCode::kNotSupported, "the masters assign the owners of this client's new files");
+  if (User* user = user_in(request.op)) ClientRights::limit(*client, *user);
   if (auto* journal = std::get_if<JournalOp>(&request.op)) {
     Result<JudgedJournal> judged = co_await rights_.allow_journal(client, request.session, std::move(*journal));
     if (!judged) co_return judged.error();
@@ -378,7 +387,42 @@ Task<Result<StatFsReply>> MetaService::stat_fs(StatFsRequest request, RpcRequest
   // Inode numbers that the session already has are free for it.
   if (Result<SessionRecord> session = core_.machine().session(request.session); session)
     reply.inodes_free += session->numbers.left();
-  co_return reply;
+  Result<StatFsReply> adjusted = co_await trees_.adjust_space(request.inode, goal, reply);
+  co_return adjusted;
+}
+
+// ---------------------------------------------------------------- trash, snapshots and quotas
+
+namespace {
+template <class Read>
+auto read_records(MasterCore& core, Read read) {
+  return core.read([read = std::move(read)](Machine& machine, ReadMode mode) { return machine.read(mode, read); });
+}
+}  // namespace
+
+Task<Result<TermsReply>> MetaService::terms(TermsRequest request, RpcRequest) {
+  return read_records(core_, [request](const RecordReader& records) { return read_terms(records, request.inode); });
+}
+
+Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcRequest) {
+  return read_records(core_, [request](const RecordReader& records) { return read_tree_info(records, request); });
+}
+
+Task<Result<ListTrashReply>> MetaService::list_trash(ListTrashRequest request, RpcRequest rpc) {
+  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) ClientRights::limit(*client, request.user);
+  return read_records(core_, [request, now_ms = core_.log_time_ms()](const RecordReader& records) {
+    return read_trash(records, request, now_ms);
+  });
+}
+
+Task<Result<AccountsReply>> MetaService::accounts(AccountsRequest request, RpcRequest rpc) {
+  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) {
+    ClientRights::limit(*client, request.user);
+    request.user.admin = false;  // the accounts are those of the whole cluster
+  }
+  return read_records(core_, [request, now_ms = core_.log_time_ms()](const RecordReader& records) {
+    return read_accounts(records, request, now_ms);
+  });
 }
 
 // ---------------------------------------------------------------- open files
@@ -390,6 +434,7 @@ Error removed_meanwhile(InodeId inode) {
 }  // namespace
 
 Task<Result<AttributesReply>> MetaService::open(OpenRequest request, RpcRequest rpc) {
+  if (request.write && in_snapshot(request.inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
   // An operation that removes the last name relies on the list of sessions that have the file open. Do not change the
   // list until the operation is done.
   Result<void> removed = co_await removals_.wait_over(request.inode, rpc.deadline);

@@ -1,4 +1,4 @@
-// MetaService: requests of clients (methods 1 to 27), and metadata repairs. Checks the session and the client's rights,
+// MetaService: requests of clients (methods 1 to 32), and metadata repairs. Checks the session and the client's rights,
 // reads the state, and adds leases to the answers.
 //
 // Loop thread only. Stop the RpcServer before destroying it.
@@ -27,7 +27,7 @@ namespace cairn {
 class MetaService {
  public:
   // `inodes_max`: see MetaDecisions.
-  MetaService(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, ClientRights& rights,
+  MetaService(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, Trees& trees, ClientRights& rights,
               uint64_t inodes_max);
   void add_handlers(RpcServer& server);
 
@@ -91,6 +91,14 @@ class MetaService {
     return locks_.cancel(request, rpc.deadline);
   }
 
+  Task<Result<Order>> take_order(TakeOrderRequest request, RpcRequest rpc) {
+    return trees_.orders().take(std::move(request), rpc.deadline);
+  }
+  Task<Result<TermsReply>> terms(TermsRequest request, RpcRequest rpc);
+  Task<Result<TreeInfoReply>> tree_info(TreeInfoRequest request, RpcRequest rpc);
+  Task<Result<ListTrashReply>> list_trash(ListTrashRequest request, RpcRequest rpc);
+  Task<Result<AccountsReply>> accounts(AccountsRequest request, RpcRequest rpc);
+
   // Call this first for each request.
   Result<void> arrived(SessionId session, const RpcRequest& rpc);
   // The same, and this master leads, and the session exists.
@@ -110,6 +118,7 @@ class MetaService {
   Recalls& recalls_;
   Sessions& sessions_;
   Chunks& chunks_;
+  Trees& trees_;
   Removals removals_;
   ObjectLocks objects_;
   MetaLeases leases_;

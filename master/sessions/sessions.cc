@@ -50,6 +50,7 @@ void Sessions::start_leading() {
   kept_.offers.clear();
   kept_.turns.clear();
   lending_.clear();
+  ordered_.clear();
   unaware_.clear();
   kept_.locks.stop_leading();
   kept_.recalls.start_leading({unclaimed_.begin(), unclaimed_.end()});
@@ -110,6 +111,7 @@ void Sessions::forget(SessionId session, bool by_itself) {
   connections_.erase(session);
   owners_.erase(session);
   lending_.erase(session);
+  ordered_.erase(session);
   unaware_.erase(session);
   has_claimed(session);
 }
@@ -204,6 +206,16 @@ bool Sessions::takes_journals(SessionId session) const {
   return core_.all_since(kSecondRelease) || keeps_journal(session);
 }
 
+// Older mounts would exceed quotas, and remove directories that have snapshots. So they ask for each change.
+bool Sessions::may_start_journal(SessionId session) const {
+  if (takes_orders(session)) return takes_journals(session);
+  auto restricts = [](const RecordReader& records) -> Result<bool> {
+    const TreeRules rules = records.counters().trees.rules();
+    return rules.tree_limits || rules.owner_limits || !records.snapshots.empty();
+  };
+  return takes_journals(session) && !*core_.machine().read(ReadMode::kMemoryOnly, restricts);
+}
+
 Task<Result<void>> Sessions::wait_known(SessionId session, TimePoint deadline) {
   Result<void> able = co_await wait_reclaimed(deadline);
   if (able) able = check(session);
@@ -249,11 +261,13 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   Result<OpenSessionReply> reply = co_await core_.propose_for<OpenSessionReply>(std::move(command));
   if (!reply) co_return reply;
   if (request.lends_directories) lending_.insert(reply->session);
+  if (request.takes_orders) ordered_.insert(reply->session);
   reply->term = core_.term();
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
   reply->now = core_.world().clock().wall().ns;
   reply->cluster = core_.cluster();
-  reply->takes_journals = takes_journals(reply->session);
+  reply->takes_journals = may_start_journal(reply->session);
+  reply->rules = core_.machine().counters().trees.rules();
   log_at(level, "master.session_opened", "session={}{}", reply->session, who);
   co_return reply;
 }
@@ -286,6 +300,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   known = check(request.session);  // it may have been ended in the meantime
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
+  if (request.takes_orders) ordered_.insert(request.session);
   bool unclaimed = unclaimed_.contains(request.session);
   if (unclaimed && claims) {
     Result<void> reclaimed = kept_.leases.reclaim(request.session, request.leases);
@@ -307,7 +322,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   reply.duration_ms = kept_.recalls.grant_time(request.session);
   reply.now = core_.world().clock().wall().ns;
   reply.reclaim = unclaimed;
-  reply.takes_journals = takes_journals(request.session);
+  reply.takes_journals = may_start_journal(request.session);
   co_return reply;
 }
 

@@ -87,6 +87,8 @@ class Sessions {
   void knows_its_name(SessionId session) { unaware_.erase(session); }
   // False for older mounts without support for turns in directories: they would keep outdated names.
   bool lends_directories(SessionId session) const { return lending_.contains(session); }
+  // False for older mounts, which neither freeze nor use escrow.
+  bool takes_orders(SessionId session) const { return ordered_.contains(session); }
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;
   // Like all_reclaimed(), but only for sessions that keep a journal, which may have changed names without asking.
@@ -106,6 +108,7 @@ class Sessions {
   Task<Result<void>> end(SessionId session);
   Task<void> fence(SessionId session);
   void forget(SessionId session, bool by_itself);
+  bool may_start_journal(SessionId session) const;
   void has_claimed(SessionId session);
   Task<Result<void>> wait_claims(const std::set<SessionId>* missing, TimePoint deadline);
 
@@ -113,6 +116,7 @@ class Sessions {
   Kept kept_;
   uint64_t leadership_ = 0;      // incremented when leadership begins or ends, which ends earlier loops
   std::set<SessionId> lending_;  // lends_directories()
+  std::set<SessionId> ordered_;  // takes_orders()
   std::set<SessionId> unaware_;  // has_other_name()
   std::set<SessionId> unclaimed_, unclaimed_journals_;
   std::set<std::pair<SessionId, InodeId>> writing_;  // HeldLease::writing; handled when all sessions have reported

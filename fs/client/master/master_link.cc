@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/client/trees/quota_retry.h"
 
 namespace cairn {
 
@@ -59,13 +60,15 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
     OpenSessionRequest request{.host = options_.host,
                                .mountpoint = options_.mountpoint,
                                .program = options_.program,
-                               .lends_directories = true};
+                               .lends_directories = true,
+                               .takes_orders = true};
     auto reply = co_await masters_.ask_once(std::move(request), deadline);
     if (reply) {
       session_ = reply->session;
       cluster_ = reply->cluster;
       term_ = reply->term;
       hear_who(reply->takes_journals, reply->acts_as);
+      first_rules_ = reply->rules;
       session_time_ = std::chrono::milliseconds(reply->duration_ms);
       valid_until_ = asked + session_time_ - session_time_ / 100 - kValidMargin;
       next_sequence_ = 1;
@@ -114,14 +117,18 @@ Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
 
 Task<Result<MutationReply>> MasterLink::mutate(MetaOp op) {
   const TimePoint deadline = world_.clock().now() + options_.request_timeout;
-  for (;;) {
+  for (QuotaRetry retry;;) {
     // If this machine was asleep, the masters may have ended the session. Find out before sending the change: if an
     // attempt gets no answer, it would remain unknown whether the change was made. If the session does not become
     // valid, the attempt returns the reason.
     (void)co_await wait_valid(deadline);
     const SessionId session = session_;
     Result<MutationReply> reply = co_await mutate_until(op, deadline);
-    if (!reply.failed_with(ErrorCode::kSessionEnded) || session == session_) co_return reply;
+    if (reply.failed_with(ErrorCode::kSessionEnded) && session != session_) continue;
+    const std::optional<Duration> pause = reply ? std::nullopt : retry.pause_after(reply.error());
+    if (!pause || world_.clock().now() + *pause >= deadline) co_return reply;
+    Result<void> slept = co_await tasks_.sleep_for(*pause);
+    if (!slept) co_return reply;
   }
 }
 
@@ -265,7 +272,7 @@ Task<Result<RenewSessionReply>> MasterLink::renew(RenewSessionRequest request) {
 Task<void> MasterLink::renew_once() {
   RenewSessionRequest request;
   request.known_term = term_;
-  request.lends_directories = true;
+  request.lends_directories = request.takes_orders = true;
   std::vector<InodeId> held;  // open inodes that are not yet reported
   std::vector<HeldLease> leases;
   bool telling = false;

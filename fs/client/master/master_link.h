@@ -68,6 +68,9 @@ class MasterLink {
   // How the masters map this mount's users; null: they do not.
   const Actor* actor() const { return actor_ ? &*actor_ : nullptr; }
 
+  // As of the start of the session.
+  const TreeRules& first_rules() const { return first_rules_; }
+
   // Call before open_session(). Masters of other clusters are then refused with kWrongCluster.
   void set_cluster(ClusterId cluster) { masters_.set_cluster(cluster); }
   // If no master responds within connect_timeout, fails with kUnavailable and the addresses.
@@ -90,7 +93,7 @@ class MasterLink {
                                                             bool patiently = false);
 
   // Makes a change that means the same in any session: if the session has ended, it is made in the next one. An answer
-  // that arrives after the session was replaced contains no lease.
+  // that arrives after the session was replaced contains no lease. Repeats it if a quota may allow it soon (QuotaRetry).
   Task<Result<MutationReply>> mutate(MetaOp op);
   // Makes a change in the current session. kSessionEnded: the session has ended, and the change was not made. kIo, or
   // is_masters_trouble(): it may have been made.
@@ -161,6 +164,7 @@ class MasterLink {
   OwnChanges* own_changes_ = nullptr;
   bool takes_journals_ = false;
   std::optional<Actor> actor_;
+  TreeRules first_rules_;
   uint64_t next_sequence_ = 1;
   std::set<uint64_t> in_flight_;
   std::set<uint64_t> creating_;  // those of them that create an open file

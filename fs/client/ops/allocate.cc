@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "fs/client/client.h"
+#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -21,6 +22,11 @@ Task<Result<void>> room_for(Client& client, const Inode& inode, uint64_t offset,
   client.free_space.heard(space->free_bytes - missing, client.world.clock().now());
   co_return Result<void>();
 }
+
+Task<Result<uint64_t>> without_offset(Task<Result<void>> change) {
+  Result<void> done = co_await std::move(change);
+  co_return done ? Result<uint64_t>(0) : done.error();
+}
 }  // namespace
 
 Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeChange change, uint64_t offset,
@@ -33,17 +39,21 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
-  Result<void> done;
+  Result<uint64_t> done = 0;
   if (change == FileSystem::RangeChange::kAllocate) {
     Result<void> room = co_await room_for(client, inode, offset, length);
     if (!room) co_return room;
   } else {
-    done = co_await writer.zero(offset, length, wanted);
+    auto zero = [&](const StillWanted& paid) { return without_offset(writer.zero(offset, length, paid)); };
+    done = co_await change_content(client, inode, [](uint64_t size) { return size; }, wanted, zero);
   }
-  if (done && change != FileSystem::RangeChange::kPunch)
-    done = co_await writer.allocate(offset, length, keep_size, wanted);
+  if (done && change != FileSystem::RangeChange::kPunch) {
+    auto end = [&](uint64_t size) { return keep_size ? size : offset + length; };
+    auto allocate = [&](const StillWanted& paid) { return without_offset(writer.allocate(offset, length, keep_size, paid)); };
+    done = co_await change_content(client, inode, end, wanted, allocate);
+  }
   if (!done && !done.failed_with(ErrorCode::kInterrupted)) client.handles.error_told(id);  // unless no caller gets it
-  co_return done;
+  co_return done ? Result<void>() : done.error();
 }
 
 }  // namespace cairn::ops

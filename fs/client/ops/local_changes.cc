@@ -103,6 +103,7 @@ class Alone {
   bool operator()(RmdirOp&) {
     const Inode* inode = named_[0];
     if (!inode || inode->attributes.type != FileType::kDirectory || inode->attributes.size > 0) return false;
+    if (inode->attributes.has_snapshots) return false;
     done.reply.attributes = inode->attributes;
     cairn::remove_directory(done.reply.attributes, now_);
     done.reply.parent = directories_[0]->attributes;

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
@@ -17,6 +18,9 @@ std::optional<InodeId> known_name(Client& client, InodeId parent, const std::str
   Inode* directory = client.inodes.find(parent);
   std::optional<InodeId> there;
   if (directory && client.leases.usable(*directory)) there = client.names.find(parent, name);
+  // `.snapshots` is in no listing.
+  if (there && !*there && name == kSnapshotsName && (directory->edition == 0 || directory->attributes.has_snapshots))
+    there.reset();
   if (there) client.leases.used(*directory);
   return there ? there : client.names.placed(parent, name);
 }
@@ -39,7 +43,7 @@ Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   const Inode* directory = client.inodes.find(parent);
   bool leased = directory && directory->edition != 0 && client.leases.usable(*directory);
   Names::Ask ask = Names::Ask::kOne;
-  if (!there && leased) ask = client.names.ask(parent, directory->attributes.size);
+  if (!there && leased && name != kSnapshotsName) ask = client.names.ask(parent, directory->attributes.size);
   if (ask != Names::Ask::kOne) {
     // The program waits for this, because its own changes would make a concurrent listing outdated.
     co_await list_all(client, parent, ask == Names::Ask::kAll);
@@ -57,7 +61,8 @@ Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   if (reply->parent.inode) {
     bool granted = client.leases.granted(parent, reply->parent_lease);
     if (granted && reply->names_known) client.names.changed_since(reply->parent, reply->changed_names);
-    if (granted) client.names.looked_up(reply->parent, name, reply->attributes.inode);
+    const bool listed = in_snapshot(parent) || !in_snapshot(reply->attributes.inode);
+    if (granted && listed) client.names.looked_up(reply->parent, name, reply->attributes.inode);
     client.view.hear(reply->parent, reply->parent_lease);
   }
   if (!reply->attributes.inode) co_return Entry{};

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "fs/client/ops/local_changes.h"
+#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -63,8 +64,14 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   if (!client.journal.usable()) co_return std::nullopt;
   Result<void> room = co_await client.journal.wait_for_room(deadline);
   if (!room) co_return room.error();
-  std::optional<LocalResult> done = change_locally(client, op);
+  Result<std::optional<Escrow::Charge>> charge = std::optional(Escrow::Charge{});
+  if (client.escrow.any_limits() || !client.gate.is_open()) charge = co_await prepare_local_change(client, op, deadline);
+  if (!charge) co_return charge.error();
+  const bool creates = std::holds_alternative<CreateOp>(op);
+  std::optional<LocalResult> done = *charge ? change_locally(client, op) : std::nullopt;
   if (!done) co_return std::nullopt;
+  client.escrow.take(**charge);
+  if (creates) client.escrow.inherit(done->reply.parent.inode, done->reply.attributes.inode);
   Result<void> on_disk;
   if (done->synced) on_disk = co_await client.journal.wait_for(done->place, deadline);
   if (!on_disk) co_return on_disk.error();
@@ -106,8 +113,16 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     }
   }
   if (alone) co_return std::move(*alone);
+  if (names.size() > 1 && names[0].directory != names[1].directory) {
+    for (const NameChange& change : names)
+      co_await report_size(client, client.names.find(change.directory, change.name).value_or(InodeId()));
+  }
+  if (inode) co_await report_size(client, inode);
   Changing changing(client, names, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op));
+  for (const Inode* touched : changing.inodes()) {
+    if (touched->attributes.type != FileType::kDirectory) client.escrow.forget_terms(touched->id());
+  }
   if (!reply) {
     // The change may have been made nevertheless.
     bool unknown = is_masters_trouble(reply.code()) || reply.failed_with(ErrorCode::kIo);

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
 
@@ -54,6 +55,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
   if (flags.write || flags.truncate) {
     Result<void> allowed = writable(client);
     if (!allowed) co_return allowed.error();
+    if (in_snapshot(id)) co_return Error(ErrorCode::kReadOnly);
   }
   Inode& inode = client.inodes.get(id);
   Using use(inode);

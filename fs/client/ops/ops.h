@@ -30,11 +30,13 @@ Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string nam
 // link.cc
 Task<Result<Entry>> link(Client& client, InodeId inode, InodeId new_parent, std::string new_name);
 // remove.cc
-Task<Result<void>> unlink(Client& client, InodeId parent, std::string name);
-Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name);
+Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by);
+Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by);
 // rename.cc
 Task<Result<void>> rename(Client& client, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                          uint32_t flags);
+                          uint32_t flags, std::optional<uint32_t> by);
+// command.cc
+Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message);
 // read_link.cc
 Task<Result<std::string>> read_link(Client& client, InodeId inode);
 // read_directory.cc

@@ -1,25 +1,28 @@
 #include <utility>
 
 #include "fs/client/ops/mutation.h"
+#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
-Task<Result<void>> unlink(Client& client, InodeId parent, std::string name) {
+Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
+  if (client.escrow.rules().trash) co_await complete_for_trash(client, parent, name);
   std::vector<NameChange> names{{parent, name, false, {}}};
-  UnlinkOp op{parent, std::move(name), keepers(client)};
+  UnlinkOp op{parent, std::move(name), keepers(client), by};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names));
   if (!reply) co_return reply.error();
+  client.escrow.forget_terms(reply->attributes.inode);
   client.files.removed(reply->attributes);
   co_return Result<void>();
 }
 
-Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name) {
+Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   std::vector<NameChange> names{{parent, name, false, {}}};
-  Result<MutationReply> reply = co_await change_names(client, RmdirOp{parent, std::move(name)}, std::move(names));
+  Result<MutationReply> reply = co_await change_names(client, RmdirOp{parent, std::move(name), by}, std::move(names));
   if (!reply) co_return reply.error();
   co_return Result<void>();
 }

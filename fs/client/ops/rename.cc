@@ -2,6 +2,7 @@
 
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
+#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -26,7 +27,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
 }  // namespace
 
 Task<Result<void>> rename(Client& client, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                          uint32_t flags) {
+                          uint32_t flags, std::optional<uint32_t> by) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   bool known = (flags & ~(kRenameNoReplace | kRenameExchange | kRenameWhiteout)) == 0;
@@ -34,7 +35,9 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
     co_return Error(ErrorCode::kInvalid, "unsupported rename flags");
   Result<void> written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
   if (!written) co_return written;
+  if (client.escrow.rules().trash) co_await complete_for_trash(client, new_parent, new_name);
   RenameOp op;
+  op.by = by;
   op.parent = parent;
   op.name = std::move(name);
   op.new_parent = new_parent;

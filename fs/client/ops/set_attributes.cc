@@ -2,6 +2,7 @@
 
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
+#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -31,7 +32,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   if (changes.size && *changes.size > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   Inode& inode = client.inodes.get(id);
   Using use(inode);
-  if (may_extend_locally(client, op_of(id, changes))) {
+  if (client.gate.is_open() && !client.escrow.any_limits() && may_extend_locally(client, op_of(id, changes))) {
+    const ChangeGate::Inside inside(client.gate);
     Result<bool> extended = co_await client.files.writer(inode).extend(*changes.size);
     if (!extended) co_return extended.error();
     if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
@@ -41,6 +43,10 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     Result<void> synced = co_await inode.writer()->sync();
     if (!synced) co_return synced.error();
   }
+  const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
+                         changes.gid.value_or(inode.attributes.gid) != inode.attributes.gid;
+  const bool local = client.journal.usable() && holds_exclusively(client, inode) && !changes.mtime && !changes.mtime_now;
+  if (new_owner && client.escrow.rules().owner_limits && !local) co_await report_size(client, id);
   if (changes.atime || changes.atime_now) co_await client.access_times.forget(id);
   Semaphore::Permit no_commits;
   std::optional<FileTime> written;

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "fs/client/client.h"
+#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -24,7 +25,16 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   Using use(inode);
-  Result<uint64_t> at = co_await client.files.writer(inode).write(offset, std::move(data), wanted);
+  FileWriter& writer = client.files.writer(inode);
+  Result<uint64_t> at = 0;
+  if (client.gate.is_open() && !client.escrow.any_limits()) {
+    const ChangeGate::Inside inside(client.gate);
+    at = co_await writer.write(offset, std::move(data), wanted);
+  } else {
+    auto end = [&](uint64_t size) { return offset.value_or(size) + data.size(); };
+    auto write = [&](const StillWanted& paid) { return writer.write(offset, data, paid); };
+    at = co_await change_content(client, inode, end, wanted, write);
+  }
   bool heard = !wanted || wanted();
   if (!at && heard) client.handles.error_told(id);
   if (!at || inode.attributes.no_xattrs) co_return at;
@@ -63,6 +73,13 @@ Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWan
 Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
+  if (const bool urgent = client.leases.recalling(handle->inode); !client.gate.is_open(urgent)) {
+    Result<void> open = co_await client.gate.wait_open(client.for_writers.deadline(), urgent);
+    if (!open) co_return open;
+    handle = client.handles.find(id);
+    if (!handle) co_return Error(ErrorCode::kBadHandle);
+  }
+  const ChangeGate::Inside inside(client.gate);
   // The pages may be from a session that has ended. Others may have written them since.
   if (client.session_loss.kernel_forgets()) co_return Error(ErrorCode::kIo, "the session with the master has ended");
   Inode& inode = handle->inode;

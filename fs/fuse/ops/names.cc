@@ -142,22 +142,22 @@ Task<void> NameOps::link(Reply reply, InodeId inode, InodeId new_parent, std::st
 
 // ---------------------------------------------------------------- removing and renaming
 
-Task<void> NameOps::unlink(Reply reply, InodeId parent, std::string name) {
+Task<void> NameOps::unlink(Reply reply, InodeId parent, std::string name, uint32_t by) {
   OwnChange directory(inodes_.get(parent));
-  Result<void> removed = co_await file_system_.unlink(parent, std::move(name));
+  Result<void> removed = co_await file_system_.unlink(parent, std::move(name), by);
   directory->names_change();
   answer_in_directory(reply, removed);
 }
 
-Task<void> NameOps::remove_directory(Reply reply, InodeId parent, std::string name) {
+Task<void> NameOps::remove_directory(Reply reply, InodeId parent, std::string name, uint32_t by) {
   OwnChange directory(inodes_.get(parent));
-  Result<void> removed = co_await file_system_.remove_directory(parent, std::move(name));
+  Result<void> removed = co_await file_system_.remove_directory(parent, std::move(name), by);
   directory->names_change();
   answer_in_directory(reply, removed);
 }
 
 Task<void> NameOps::rename(Reply reply, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                           uint32_t flags) {
+                           uint32_t flags, uint32_t by) {
   OwnChange from(inodes_.get(parent));
   OwnChange to(inodes_.get(new_parent));
   // Called twice, because names in the directories may get longer timeouts during the rename.
@@ -166,7 +166,7 @@ Task<void> NameOps::rename(Reply reply, InodeId parent, std::string name, InodeI
     if ((flags & RENAME_EXCHANGE) != 0) to->name_moves_to(*from);
   };
   names_move();
-  Result<void> renamed = co_await file_system_.rename(parent, name, new_parent, new_name, flags);
+  Result<void> renamed = co_await file_system_.rename(parent, name, new_parent, new_name, flags, by);
   if (renamed) {
     inodes_.renamed(parent, name);
     inodes_.renamed(new_parent, new_name);

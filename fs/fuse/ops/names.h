@@ -25,10 +25,10 @@ class NameOps {
   Task<void> make_directory(Reply reply, InodeId parent, std::string name, uint32_t mode, Caller caller);
   Task<void> make_symlink(Reply reply, InodeId parent, std::string name, std::string target, Caller caller);
   Task<void> link(Reply reply, InodeId inode, InodeId new_parent, std::string new_name);
-  Task<void> unlink(Reply reply, InodeId parent, std::string name);
-  Task<void> remove_directory(Reply reply, InodeId parent, std::string name);
+  Task<void> unlink(Reply reply, InodeId parent, std::string name, uint32_t by);
+  Task<void> remove_directory(Reply reply, InodeId parent, std::string name, uint32_t by);
   Task<void> rename(Reply reply, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                    uint32_t flags);
+                    uint32_t flags, uint32_t by);
   Task<void> read_link(Reply reply, InodeId inode);
 
  private:

@@ -8,7 +8,9 @@
 #include <set>
 
 #include "common/base/units.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -66,7 +68,7 @@ Result<void> clone_part(Transaction& tx, const InodeRecord& from, uint64_t from_
   ++to.chunk_count;
   to.attributes.allocated_bytes += ref.allocated_bytes;
   tx.counters().allocated_bytes += ref.allocated_bytes;
-  tx.put(keys::ref(target, to_index), encode(ref));
+  tx.put_ref(target, to_index, ref);
   return {};
 }
 
@@ -129,7 +131,8 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare) {
   std::optional<ChunkRef> ref = tx.ref(unshare.inode, unshare.index);
   std::optional<ChunkRecord> shared = tx.chunk(unshare.chunk);
   const bool there = inode && ref && alive(*inode, unshare.index, *ref) && ref->chunk == unshare.chunk;
-  if (!there || !shared || !shared->shared) return changed(unshare);
+  if (!there || !shared || in_snapshot(unshare.inode)) return changed(unshare);
+  if (!shared->shared && !is_frozen(tx, unshare.inode, *ref)) return changed(unshare);
   if (!unshare.copy) {
     MutationReply reply;
     reply.grants.push_back({.chunk = ChunkId{tx.counters().next_chunk++}, .version = kFirstVersion});
@@ -156,7 +159,7 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare) {
                           .index = unshare.index,
                           .replicas = std::move(*replicas)});
   ref->chunk = unshare.copy;
-  tx.put(keys::ref(unshare.inode, unshare.index), encode(*ref));
+  tx.put_ref(unshare.inode, unshare.index, *ref);
   unreference_chunk(tx, unshare.chunk);
   return ReplyBody{EmptyReply{}};
 }

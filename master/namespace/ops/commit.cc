@@ -3,6 +3,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -39,6 +40,8 @@ Result<bool> commit_chunk(OpContext& op, InodeRecord& inode, const CommitOp::Chu
   const InodeId id = inode.attributes.inode;
   ChunkRecord chunk = *before;
   std::optional<ChunkRef> ref = living_ref(tx, inode, c.index);
+  if (ref && ref->chunk == c.chunk && is_frozen(tx, id, *ref))
+    return Error(ErrorCode::kStale, "a snapshot shares the chunk");
   bool moved = !c.seal || !ref || c.trimmed;
   if (ref) {
     if (ref->chunk != c.chunk) return Error(ErrorCode::kConflict, "the file has another chunk at this position");
@@ -61,7 +64,7 @@ Result<bool> commit_chunk(OpContext& op, InodeRecord& inode, const CommitOp::Chu
   // While a replica is joining, or a version bump is pending, the replicas are not equal. The chunk then stays open,
   // and is sealed later.
   if (c.seal && !chunk.pending && chunk.current_copies() == chunk.replicas.size()) chunk.state = ChunkState::kSealed;
-  tx.put(keys::ref(id, c.index), encode(*ref));
+  tx.put_ref(id, c.index, *ref);
   if (chunk != *before) write_chunk(tx, c.chunk, &*before, chunk);
   return moved;
 }

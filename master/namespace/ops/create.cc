@@ -1,5 +1,6 @@
 // create, mkdir, mknod, symlink.
 #include "common/base/units.h"
+#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -34,7 +35,7 @@ Result<InodeId> number_of(OpContext& op, const CreateOp& create) {
 InodeRecord make_inode(OpContext& op, const CreateOp& create, InodeId id, const InodeRecord& parent) {
   InodeRecord inode;
   inode.attributes = created(create, id, parent.attributes, op.now);
-  set_parent(op.cluster, inode, {}, create.parent);
+  gain_name(op.tx, inode, {create.parent, parent.next_cookie});
   if (create.type == FileType::kSymlink) inode.symlink_target = create.symlink_target;
   return inode;
 }

@@ -7,6 +7,7 @@
 
 #include "common/namespace/operations.h"
 #include "master/namespace/ops/ops.h"
+#include "master/namespace/tree.h"
 
 namespace cairn {
 namespace {
@@ -15,7 +16,7 @@ Result<MutationReply> apply_entry(OpContext& op, const MetaOp& what, const Descr
   const auto* rename = std::get_if<RenameOp>(&what);
   if (rename && rename->whiteout) return Error(ErrorCode::kNotSupported, "a metadata batch cannot create a whiteout");
   if (!description.local) return Error(ErrorCode::kNotSupported, "a metadata batch cannot contain this operation");
-  return std::visit([&op](const auto& one) { return apply_op(op, one); }, what);
+  return apply_checked(op, what);
 }
 
 }  // namespace
@@ -65,7 +66,7 @@ Result<MutationReply> apply_op(OpContext& op, const JournalOp& journal) {
   }
   touched.erase(InodeId{});
   for (InodeId inode : touched) {
-    if (std::optional<InodeRecord> record = op.tx.inode(inode)) reply.touched.push_back(record->attributes);
+    if (Result<InodeRecord> record = find_inode(op.tx, inode)) reply.touched.push_back(record->attributes);
   }
   return reply;
 }

@@ -1,4 +1,5 @@
 #include "common/base/units.h"
+#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -17,9 +18,8 @@ Result<MutationReply> apply_op(OpContext& op, const LinkOp& link) {
   if (inode->attributes.nlink == 0 && !take_from_orphans(op.tx, link.inode)) return ErrorCode::kNotFound;
 
   add_link(inode->attributes, op.now);
-  set_parent(op.cluster, *inode, inode->parent, link.new_parent);
   add_name(parent->attributes, inode->attributes.type, op.now);
-  add_entry(op.tx, *parent, link.new_name, link.inode, inode->attributes.type);
+  gain_name(op.tx, *inode, add_entry(op.tx, *parent, link.new_name, link.inode, inode->attributes.type));
   op.tx.put_inode(*inode);
   op.tx.put_inode(*parent);
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/namespace/operations.h"
+#include "master/namespace/accounts.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/reply_codec.h"
 
@@ -55,7 +57,29 @@ void drop_acknowledged(Transaction& tx, SessionId id, SessionRecord& session, ui
   session.first_unacknowledged = first;
 }
 
+Result<void> check_writable(const Transaction& tx, const Description& what) {
+  if (changes_snapshot(what.rights)) return Error(ErrorCode::kReadOnly, "snapshots are read-only");
+  for (const NameUse& name : what.names) {
+    if (tx.counters().trees.unfilled > 0 && tx.exists(keys::fill(name.directory)))
+      return Error(ErrorCode::kBusy, "the directory of a clone is not filled yet");
+  }
+  return {};
+}
+
 }  // namespace
+
+Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what) {
+  if (!op.tx.snapshots.empty()) {
+    if (Result<void> writable = check_writable(op.tx, describe(what)); !writable) return writable.error();
+  }
+  Result<MutationReply> reply = std::visit([&op](const auto& one) { return apply_op(op, one); }, what);
+  if (!reply || op.tx.growth.empty()) return reply;
+  Payment payment = op.in_journal ? Payment::kEscrow : Payment::kFree;
+  if (const auto* commit = std::get_if<CommitOp>(&what))
+    payment = commit->without_escrow && !op.in_journal ? Payment::kOldMount : Payment::kEscrow;
+  Result<void> paid = pay(op.tx, op.session, payment);
+  return paid ? reply : paid.error();
+}
 
 FileTime latest_time(const Transaction& tx) {
   return tx.context().wall_ns + kClockAheadMaxNs;
@@ -71,7 +95,7 @@ Reply apply_command(Transaction& tx, const SessionMutation& m) {
 
   OpContext op{tx, *cluster, m.session, time_of(tx, m), *session};
   tx.savepoint();
-  Result<MutationReply> reply = std::visit([&](const auto& what) { return apply_op(op, what); }, m.op);
+  Result<MutationReply> reply = apply_checked(op, m.op);
   if (!reply) tx.rollback();
 
   drop_acknowledged(tx, m.session, *session, m.first_unacknowledged);

@@ -42,6 +42,15 @@ Result<MutationReply> apply_op(OpContext& op, const CloneRangeOp& clone);
 Result<MutationReply> apply_op(OpContext& op, const SetAccessTimesOp& set);
 Result<MutationReply> apply_op(OpContext& op, const GrantInodesOp& grant);
 Result<MutationReply> apply_op(OpContext& op, const JournalOp& journal);
+Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set);
+Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot);
+Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone);
+Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore);
+Result<MutationReply> apply_op(OpContext& op, const PurgeTrashOp& purge);
+Result<MutationReply> apply_op(OpContext& op, const SetQuotaOp& set);
+Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow);
+// Calls one of these, with the checks that all share: snapshots are read-only, and quotas hold.
+Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what);
 
 // ---------------------------------------------------------------- the leader's commands
 Reply apply_command(Transaction& tx, const SessionMutation& mutation);
@@ -83,6 +92,10 @@ Reply apply_command(Transaction& tx, const BreakLocks& locks);
 Reply apply_command(Transaction& tx, const UnshareChunk& unshare);
 Reply apply_command(Transaction& tx, const RepairMetadata& repair);
 Reply apply_command(Transaction& tx, const PassChunk& pass);
+Reply apply_command(Transaction& tx, const TendTrees& tend);
+Reply apply_command(Transaction& tx, const MakeSnapshots& make);
+Reply apply_command(Transaction& tx, const DeleteSnapshots& remove);
+Reply apply_command(Transaction& tx, const FillDirectory& fill);
 template <int kNumber>
 Reply apply_command(Transaction&, const ReservedCommand<kNumber>&) {
   return ErrorCode::kNotSupported;
@@ -111,6 +124,22 @@ Goal resolve_goal(const ClusterRecord& cluster, uint8_t goal, uint8_t min_copies
 InodeLocks living_locks(const Transaction& tx, InodeId inode);
 // The directory /lost+found, which is created if it does not exist.
 Result<InodeRecord> lost_and_found(Transaction& tx);
+
+// ---------------------------------------------------------------- snapshots.cc
+// Returns the epoch. An empty name makes a hidden snapshot.
+Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string name, bool scheduled);
+// The snapshot disappears immediately; TendTrees frees its versions. kBusy while a clone needs it.
+Result<void> delete_snapshot(Transaction& tx, uint64_t epoch);
+
+// ---------------------------------------------------------------- tree_rights.cc
+// kAgain until all inodes know their directories.
+Result<void> check_name_index(const Transaction& tx);
+Error name_index_incomplete(const CounterRecord& counters);
+// kAgain if a mount has started since the leader has frozen the others (SnapshotOp::sessions_below). 0: no check.
+Result<void> check_frozen(const Transaction& tx, uint64_t sessions_below);
+Result<void> may_snapshot(const RecordReader& records, const User& user, const InodeRecord& directory);
+// The directory, if the user may add this name to it.
+Result<InodeRecord> directory_for_name(const RecordReader& records, const User& user, InodeId id, std::string_view name);
 
 // ---------------------------------------------------------------- repair_chunks.cc
 Result<void> repair_chunk(Transaction& tx, const RepairMetadata& repair);

@@ -5,6 +5,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -42,9 +43,16 @@ Result<void> check_members(const Transaction& tx, const BeginRaise& raise, const
   return {};
 }
 
+// Other files share the chunk, or a snapshot shows it.
+bool is_read_only(const Transaction& tx, ChunkId id, const ChunkRecord& chunk) {
+  if (chunk.shared) return true;
+  const std::optional<ChunkRef> ref = tx.snapshots.empty() ? std::nullopt : tx.ref(chunk.owner, chunk.index);
+  return ref && ref->chunk == id && is_frozen(tx, chunk.owner, *ref);
+}
+
 Result<void> check_writer(const Transaction& tx, const BeginRaise& raise, const ChunkRecord& chunk) {
   if (!raise.session) return {};
-  if (chunk.shared) return chunk_conflict(raise.chunk, "several files share it");
+  if (is_read_only(tx, raise.chunk, chunk)) return chunk_conflict(raise.chunk, "several files share it");
   std::optional<SessionRecord> session = tx.session(raise.session);
   if (!session || session->ended) return Error(ErrorCode::kSessionEnded, to_string(raise.session));
   if (chunk.state == ChunkState::kOpen && chunk.session != raise.session) {
@@ -103,11 +111,12 @@ void recover_ref(Transaction& tx, ChunkId id, const ChunkRecord& before, uint32_
   if (!ref || ref->chunk != id || !alive(*inode, before.index, *ref)) return;
   const FileBytes bytes = bytes_of(*inode);
   allocate_ref(tx, *inode, *ref, allocated_bytes);
-  tx.put(keys::ref(before.owner, before.index), encode(*ref));
   const uint64_t start = before.index * kChunkSizeBytes;
   if (inode->attributes.writer_ahead) take_unsaid(*inode, start + std::min(length, ref->limit));
   const uint64_t end = inode->attributes.size > start ? inode->attributes.size - start : 0;
-  if (end < length) limit_ref(tx, *inode, before.index, *ref, static_cast<uint32_t>(end));
+  if (end < length) limit_ref(tx, *inode, *ref, static_cast<uint32_t>(end));
+  // No version is kept: this only records what the chunk has contained all along.
+  tx.put(keys::ref(before.owner, before.index), encode(*ref));
   count_reserved(tx, *inode, bytes);
   tx.put_inode(*inode);
 }
@@ -203,7 +212,7 @@ Reply apply_command(Transaction& tx, const PassChunk& pass) {
   if (!before) return ErrorCode::kNotFound;
   const bool same = before->version == pass.version && before->session == pass.from && !before->pending;
   if (!same || before->refs == 0) return chunk_conflict(pass.chunk, "version, writer or state has changed");
-  if (before->shared) return chunk_conflict(pass.chunk, "several files share it");
+  if (is_read_only(tx, pass.chunk, *before)) return chunk_conflict(pass.chunk, "several files share it");
   if (before->current_copies() != before->replicas.size())
     return chunk_conflict(pass.chunk, "a replica is not a complete copy");
   if (before->replicas.size() < before->min_copies) return ErrorCode::kTooFewReplicas;

@@ -18,9 +18,8 @@ Result<MutationReply> apply_op(OpContext& op, const UnlinkOp& unlink) {
   remove_entry(op.tx, unlink.parent, unlink.name, *entry);
   remove_name(parent->attributes, entry->type, op.now);
   remove_link(inode->attributes, op.now);
-  forget_parent(*inode, unlink.parent);
   op.tx.put_inode(*parent);
-  keep_or_remove(op.tx, *inode, unlink.holders);
+  keep_or_remove(op.tx, *inode, {{unlink.parent, entry->cookie}, unlink.name, unlink.by, unlink.holders});
 
   MutationReply reply;
   reply.attributes = inode->attributes;
@@ -38,12 +37,13 @@ Result<MutationReply> apply_op(OpContext& op, const RmdirOp& rmdir) {
   Result<InodeRecord> directory = find_directory(op.tx, entry->inode);
   if (!directory) return directory.error();
   if (directory->attributes.size > 0) return ErrorCode::kNotEmpty;
+  if (directory->attributes.has_snapshots) return Error(ErrorCode::kBusy, "the directory has snapshots");
 
   remove_entry(op.tx, rmdir.parent, rmdir.name, *entry);
   remove_name(parent->attributes, entry->type, op.now);
   remove_directory(directory->attributes, op.now);
   op.tx.put_inode(*parent);
-  remove_inode(op.tx, *directory);
+  keep_or_remove(op.tx, *directory, {{rmdir.parent, entry->cookie}, rmdir.name, rmdir.by});
 
   MutationReply reply;
   reply.attributes = directory->attributes;

@@ -2,6 +2,8 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "master/namespace/accounts.h"
+#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -65,25 +67,32 @@ Result<void> check(OpContext& op, const RenameOp& rename, Rename& r) {
     if (r.source_is_directory() && !r.target_is_directory()) return ErrorCode::kNotDirectory;
     if (!r.source_is_directory() && r.target_is_directory()) return ErrorCode::kIsDirectory;
     if (r.target_is_directory() && r.target->attributes.size > 0) return ErrorCode::kNotEmpty;
+    if (r.target->attributes.has_snapshots) return Error(ErrorCode::kBusy, "the directory has snapshots");
   }
+  // The usage below the directory is unknown. `mv` copies it then.
+  const bool moves_directory = r.other && (r.source_is_directory() || (rename.exchange && r.target_is_directory()));
+  if (moves_directory && trees_above(op.tx, rename.parent) != trees_above(op.tx, rename.new_parent))
+    return Error(ErrorCode::kCrossDevice, "the directories count for different quotas");
   return {};
 }
 
 void exchange(OpContext& op, const RenameOp& rename, Rename& r) {
   replace_entry(op.tx, rename.parent, rename.name, r.source_entry, r.target_entry->inode, r.target_entry->type);
   replace_entry(op.tx, rename.new_parent, rename.new_name, *r.target_entry, r.source_entry.inode, r.source_entry.type);
-  set_parent(op.cluster, r.source, rename.parent, rename.new_parent);
-  set_parent(op.cluster, *r.target, rename.new_parent, rename.parent);
+  const NamePlace from{rename.parent, r.source_entry.cookie}, to{rename.new_parent, r.target_entry->cookie};
+  move_name(op.tx, r.source, from, to);
+  move_name(op.tx, *r.target, to, from);
   op.tx.put_inode(r.source);
   op.tx.put_inode(*r.target);
 }
 
 // What an overlay filesystem leaves in place of a name that a lower layer still has: a character device 0:0, owned by
 // root.
-InodeId make_whiteout(OpContext& op, const InodeRecord& directory) {
+InodeId make_whiteout(OpContext& op, const InodeRecord& directory, uint64_t cookie) {
   const InodeId id{op.tx.counters().next_inode++};
   InodeRecord whiteout = new_inode(id, FileType::kCharDevice, 0, directory, op.now);
   whiteout.attributes.no_xattrs = true;
+  name_found(op.tx, whiteout, {directory.attributes.inode, cookie});
   op.tx.put_inode(whiteout);
   ++op.tx.counters().inodes;
   return id;
@@ -96,25 +105,23 @@ void move(OpContext& op, const RenameOp& rename, Rename& r) {
     return;
   }
   if (rename.whiteout) {
-    replace_entry(op.tx, rename.parent, rename.name, r.source_entry, make_whiteout(op, r.old_directory),
+    replace_entry(op.tx, rename.parent, rename.name, r.source_entry, make_whiteout(op, r.old_directory, r.source_entry.cookie),
                   FileType::kCharDevice);
   } else {
     remove_entry(op.tx, rename.parent, rename.name, r.source_entry);
   }
+  const NamePlace to{rename.new_parent, r.target ? r.target_entry->cookie : r.new_directory().next_cookie};
   if (r.target) {
     replace_entry(op.tx, rename.new_parent, rename.new_name, *r.target_entry, r.source_entry.inode,
                   r.source_entry.type);
   } else {
     add_entry(op.tx, r.new_directory(), rename.new_name, r.source_entry.inode, r.source_entry.type);
   }
-  set_parent(op.cluster, r.source, rename.parent, rename.new_parent);
+  move_name(op.tx, r.source, {rename.parent, r.source_entry.cookie}, to);
   op.tx.put_inode(r.source);
-  if (r.target_is_directory()) {
-    remove_inode(op.tx, *r.target);
-  } else if (r.target) {
-    forget_parent(*r.target, rename.new_parent);
-    keep_or_remove(op.tx, *r.target, rename.holders);
-  }
+  if (!r.target) return;
+  keep_or_remove(op.tx, *r.target,
+                 {to, rename.new_name, rename.by, r.target_is_directory() ? std::vector<SessionId>() : rename.holders});
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -47,13 +48,11 @@ Result<void> name_lost(Transaction& tx, InodeRecord& inode) {
     name = stem + "." + std::to_string(i);
   }
   const FileTime now = tx.context().wall_ns;
-  add_entry(tx, *folder, name, id, inode.attributes.type);
+  const NamePlace place = add_entry(tx, *folder, name, id, inode.attributes.type);
   add_name(folder->attributes, inode.attributes.type, now);
-  if (is_directory(inode)) {
-    inode.parent = folder->attributes.inode;
-  } else {
-    inode.attributes.nlink = 1;
-  }
+  if (!is_directory(inode)) inode.attributes.nlink = 1;
+  inode.names.clear();
+  name_found(tx, inode, place);
   touch(inode, now);
   tx.put_inode(*folder);
   return {};
@@ -72,6 +71,7 @@ Result<void> repair_inode(Transaction& tx, const RepairMetadata& repair) {
   tx.counters().allocated_bytes += wanted->attributes.allocated_bytes - a.allocated_bytes;
   a.allocated_bytes = wanted->attributes.allocated_bytes;
   inode->parent = wanted->parent;
+  inode->names = wanted->names;
   inode->next_cookie = std::max(inode->next_cookie, wanted->next_cookie);
   inode->chunk_count = wanted->chunk_count;
   inode->xattr_count = wanted->xattr_count;
@@ -95,8 +95,7 @@ Result<void> repair_name(Transaction& tx, const RepairMetadata& repair) {
     if (other && other->cookie == entry->cookie) entry->cookie = directory->next_cookie;
   }
   directory->next_cookie = std::max(directory->next_cookie, entry->cookie + 1);
-  tx.put(keys::dentry(repair.inode, repair.name), encode(*entry));
-  tx.put(keys::cookie(repair.inode, entry->cookie), encode(CookieRecord{entry->inode, entry->type, repair.name}));
+  put_entry(tx, repair.inode, repair.name, *entry);
   touch_content(*directory, tx.context().wall_ns);
   tx.put_inode(*directory);
   return {};
@@ -155,7 +154,7 @@ Result<void> repair_lost_inode(Transaction& tx, const RepairMetadata& repair) {
   const InodeId directory{repair.number};
   const std::optional<DentryRecord> entry = tx.dentry(directory, repair.name);
   if (entry && entry->inode == repair.inode && tx.inode(directory)) {
-    if (is_directory(*inode)) inode->parent = directory;
+    name_found(tx, *inode, {directory, entry->cookie});
     touch(*inode, a.btime);
   } else if (Result<void> named = name_lost(tx, *inode); !named) {
     return named;
@@ -208,7 +207,7 @@ Result<void> repair_orphan(Transaction& tx, const RepairMetadata& repair) {
   }
   tx.erase(keys::orphan(repair.inode));
   --tx.counters().orphans;
-  if (is_orphan) remove_inode(tx, *inode);
+  if (is_orphan && inode->trash_due_ms == 0) remove_inode(tx, *inode);
   return {};
 }
 
@@ -297,7 +296,7 @@ Result<InodeRecord> lost_and_found(Transaction& tx) {
   const InodeId id{restoring ? tx.counters().next_inode - 1 : tx.counters().next_inode++};
   if (tx.inode(id)) return Error(ErrorCode::kExists, "inode " + to_string(id));
   InodeRecord made = new_inode(id, FileType::kDirectory, 0700, *root, now);
-  add_entry(tx, *root, kLostAndFound, id, FileType::kDirectory);
+  name_found(tx, made, add_entry(tx, *root, kLostAndFound, id, FileType::kDirectory));
   add_name(root->attributes, FileType::kDirectory, now);
   tx.put_inode(*root);
   tx.put_inode(made);

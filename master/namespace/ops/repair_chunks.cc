@@ -6,6 +6,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -45,7 +46,7 @@ Result<void> give_file(Transaction& tx, const RepairMetadata& repair, const Chun
   a.size = std::max<uint64_t>(before.length, 1);
   a.allocated_bytes = before.allocated_bytes;
   file.chunk_count = 1;
-  add_entry(tx, *folder, name, a.inode, a.type);
+  name_found(tx, file, add_entry(tx, *folder, name, a.inode, a.type));
   add_name(folder->attributes, a.type, now);
   tx.put_inode(*folder);
   tx.put_inode(file);

@@ -6,6 +6,8 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
+#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -66,7 +68,7 @@ Result<InodeRecord> make_found_file(Transaction& tx, const AttachFound& found) {
   if (!folder) return folder;
   const FileTime now = tx.context().wall_ns;
   InodeRecord made = new_inode(id, FileType::kRegular, 0600, *folder, now);
-  add_entry(tx, *folder, "inode-" + to_string(id), id, FileType::kRegular);
+  name_found(tx, made, add_entry(tx, *folder, "inode-" + to_string(id), id, FileType::kRegular));
   add_name(folder->attributes, FileType::kRegular, now);
   tx.put_inode(*folder);
   ++tx.counters().inodes;
@@ -86,6 +88,7 @@ Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, Ch
   --inode.chunk_count;
   inode.attributes.allocated_bytes -= ref->allocated_bytes;
   tx.counters().allocated_bytes -= ref->allocated_bytes;
+  keep_ref(tx, id, index, *ref);
   tx.erase(keys::ref(id, index));
   std::optional<ChunkRecord> chunk = tx.chunk(ref->chunk);
   if (!chunk) return {};
@@ -204,8 +207,8 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
                           .allocated_bytes = found.allocated_bytes,
                           .owner = found.inode,
                           .index = found.index});
-  tx.put(keys::ref(found.inode, found.index),
-         encode(ChunkRef{.chunk = found.chunk, .allocated_bytes = found.allocated_bytes, .epoch = inode->epoch}));
+  tx.put_ref(found.inode, found.index,
+             {.chunk = found.chunk, .allocated_bytes = found.allocated_bytes, .epoch = inode->epoch});
   ++inode->chunk_count;
   a.allocated_bytes += found.allocated_bytes;
   tx.counters().allocated_bytes += found.allocated_bytes;

@@ -75,6 +75,7 @@ Step erase_all(Transaction& tx, const std::string& prefix, uint32_t budget) {
 }
 
 Step remove_inode_step(Transaction& tx, WorkRecord& work, uint32_t budget) {
+  tx.known_spans[work.inode] = work.spans;  // its record is gone
   Step refs = for_refs(tx, work, budget,
                        [&](uint64_t index, const ChunkRef& ref) { drop_ref(tx, work.inode, nullptr, index, ref); });
   if (!refs.finished) return refs;

@@ -1,6 +1,7 @@
 // setxattr and removexattr, within the limits of Linux (xattr(7)); ACLs, and the mode that belongs to them.
 #include "common/base/units.h"
 #include "common/namespace/posix_acl.h"
+#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -50,6 +51,7 @@ Result<MutationReply> set_acl(OpContext& op, const SetXattrOp& set) {
 
 Result<void> store_xattr(Transaction& tx, InodeRecord& inode, std::string_view name, std::string_view value) {
   const std::optional<std::string> before = find_xattr(tx, inode, name);
+  keep_xattrs(tx, inode);
   const auto name_bytes = static_cast<uint32_t>(name.size());
   if (before) {
     inode.xattr_bytes -= static_cast<uint32_t>(before->size());
@@ -70,6 +72,7 @@ Result<void> store_xattr(Transaction& tx, InodeRecord& inode, std::string_view n
 bool erase_xattr(Transaction& tx, InodeRecord& inode, std::string_view name) {
   const std::optional<std::string> before = find_xattr(tx, inode, name);
   if (!before) return false;
+  keep_xattrs(tx, inode);
   const auto name_bytes = static_cast<uint32_t>(name.size());
   --inode.xattr_count;
   inode.xattr_bytes -= name_bytes + static_cast<uint32_t>(before->size());

@@ -1,0 +1,23 @@
+// The errors of quotas. Both have the code kQuota. From the context, masters and newer mounts see that only escrow is
+// in the way: the leader then reclaims it, and the mount tries again. Pure.
+#pragma once
+
+#include <array>
+#include <optional>
+#include <string>
+
+#include "common/base/error.h"
+#include "common/proto/tree_types.h"
+
+namespace cairn {
+
+inline constexpr std::array<uint64_t Amount::*, 2> kAmountParts{&Amount::bytes, &Amount::files};
+
+// "user 1000"
+std::string to_string(AccountId account);
+Error quota_reached(AccountId account, bool of_bytes, uint64_t limit);
+Error escrow_in_the_way(AccountId account);
+// The account that escrow_in_the_way() has named; none for other errors.
+std::optional<AccountId> account_in_the_way(const Error& error);
+
+}  // namespace cairn

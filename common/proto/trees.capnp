@@ -1,0 +1,247 @@
+# Trash, snapshots and quotas. C++ types: tree_types.h, which describes what the operations do. Rules: types.capnp.
+@0xd3b1c6f0a97e5c42;
+
+using Cxx = import "/capnp/c++.capnp";
+using Types = import "/common/proto/types.capnp";
+using Types.itemsMax;
+using Types.omitDefault;
+$Cxx.namespace("cairn::wire");
+
+struct User {
+  # The user of a command, as the mount's kernel reports it.
+
+  uid @0 :UInt32;
+  gid @1 :UInt32;
+  groups @2 :List(UInt32);
+  admin @3 :Bool;                 # may do everything
+}
+
+# ---------------------------------------------------------------- settings of directories
+
+struct KeepRule {
+  forMs @0 :UInt64;               # applies to snapshots up to this age
+  everyMs @1 :UInt64;             # keeps the first one in each such period
+}
+
+struct Schedule {
+  everyMs @0 :UInt64;             # 0: no schedule
+  keep @1 :List(KeepRule);        # empty: keep all
+}
+
+struct SetTreeOp {
+  directory @0 :UInt64;
+  hasTrashMs @1 :Bool;
+  trashMs @2 :UInt64;             # how long removed files are kept; 0: not at all
+  hasOwnerSnapshots @3 :Bool;
+  ownerSnapshots @4 :Bool;        # owners may snapshot and clone their directories
+  schedule @5 :Schedule $omitDefault;  # null: unchanged
+  user @6 :User;
+}
+
+# ---------------------------------------------------------------- snapshots and clones
+
+struct SnapshotOp {
+  directory @0 :UInt64;
+  name @1 :Data;
+  remove @2 :Bool;
+  user @3 :User;
+  sessionsBelow @4 :UInt64;       # set by the leader: it has frozen all mounts with lower session numbers
+}
+
+struct CloneTreeOp {
+  directory @0 :UInt64;           # gets the new name
+  name @1 :Data;
+  source @2 :UInt64;              # a directory, perhaps in a snapshot
+  user @3 :User;
+  sessionsBelow @4 :UInt64;       # as in SnapshotOp
+}
+
+struct SnapshotInfo {
+  name @0 :Data;
+  epoch @1 :UInt64;               # increases with each snapshot of the cluster
+  created @2 :Int64;
+  keptBytes @3 :UInt64;           # data that has changed or gone since, and that no newer snapshot has; one copy
+  scheduled @4 :Bool;
+}
+
+struct TreeInfoRequest {
+  session @0 :UInt64;
+  directory @1 :UInt64;
+  after @2 :UInt64;               # list snapshots with higher epochs
+}
+
+struct TreeInfoReply {
+  trashMs @0 :UInt64;             # own or inherited
+  ownerSnapshots @1 :Bool;
+  schedule @2 :Schedule;
+  snapshots @3 :List(SnapshotInfo);  # oldest first
+  more @4 :Bool;
+  unfilled @5 :UInt64;            # directories of clones in the cluster whose entries are still to be copied
+}
+
+# ---------------------------------------------------------------- trash
+
+struct RestoreTrashOp {
+  directory @0 :UInt64;           # the inode was removed below it
+  inode @1 :UInt64;
+  newParent @2 :UInt64;
+  newName @3 :Data;
+  user @4 :User;
+}
+
+struct PurgeTrashOp {
+  directory @0 :UInt64;           # the inodes were removed below it
+  inodes @1 :List(UInt64) $itemsMax("kPurgedAtOnceMax");
+  user @2 :User;
+}
+
+struct TrashEntry {
+  inode @0 :UInt64;
+  path @1 :Data;                  # relative to the directory of the request
+  directory @2 :Bool;
+  owner @3 :UInt32;
+  size @4 :UInt64;                # bytes
+  removedBy @5 :UInt32;           # 2^32 - 1: unknown
+  removed @6 :Int64;
+  leftMs @7 :UInt64;
+}
+
+struct ListTrashRequest {
+  session @0 :UInt64;
+  directory @1 :UInt64;
+  user @2 :User;
+  from @3 :Data;                  # `next` of the previous page; empty: from the start
+}
+
+struct ListTrashReply {
+  entries @0 :List(TrashEntry);   # may be empty although more follow
+  next @1 :Data;                  # empty: this is the last page
+}
+
+# ---------------------------------------------------------------- usage and quotas
+
+enum AccountKind {
+  unset @0;
+  tree @1;
+  user @2;
+  group @3;
+}
+
+struct AccountId {
+  kind @0 :AccountKind = tree;
+  number @1 :UInt64;              # a directory's inode, a uid or a gid
+}
+
+struct Amount {
+  bytes @0 :UInt64;               # the sum of the sizes of regular files
+  files @1 :UInt64;               # inodes of all types
+}
+
+struct Limits {
+  hard @0 :Amount;                # 0: no limit
+  soft @1 :Amount;
+  graceMs @2 :UInt64;             # for how long a soft limit may be exceeded
+}
+
+struct Usage {
+  files @0 :UInt64;               # all inodes except directories
+  directories @1 :UInt64;
+  bytes @2 :UInt64;
+  storedBytes @3 :UInt64;         # allocated bytes times the goal
+}
+
+struct SetQuotaOp {
+  directory @0 :UInt64;
+  account @1 :AccountId;          # the number of a tree is ignored: it is `directory`
+  limits @2 :Limits $omitDefault;  # null: unchanged
+  remove @3 :Bool;
+  user @4 :User;
+  sessionsBelow @5 :UInt64;       # as in SnapshotOp
+}
+
+struct AccountInfo {
+  account @0 :AccountId;
+  path @1 :Data;                  # of a tree, from the root of the cluster
+  usage @2 :Usage;
+  limits @3 :Limits;
+  counted @4 :Bool;               # false: `usage` is incomplete, and the limits do not hold yet
+  countedPercent @5 :UInt8;
+  hasBytesGraceMs @6 :Bool;       # the soft limit is exceeded
+  bytesGraceMs @7 :UInt64;        # the time left
+  hasFilesGraceMs @8 :Bool;
+  filesGraceMs @9 :UInt64;
+  snapshotBytes @10 :UInt64;      # trees: SnapshotInfo.keptBytes of all snapshots in it
+  trashFiles @11 :UInt64;
+  trashBytes @12 :UInt64;
+}
+
+enum AccountChoice {
+  unset @0;
+  one @1;                         # `account`; a tree is that of `directory`
+  mine @2;                        # the trees that contain `directory`, the user and the user's groups
+  all @3;                         # all after `account`; for administrators
+}
+
+struct AccountsRequest {
+  session @0 :UInt64;
+  directory @1 :UInt64;
+  user @2 :User;
+  choice @3 :AccountChoice = one;
+  account @4 :AccountId;
+}
+
+struct AccountsReply {
+  accounts @0 :List(AccountInfo);
+  more @1 :Bool;
+}
+
+# ---------------------------------------------------------------- for mounts
+
+struct EscrowOp {
+  account @0 :AccountId;
+  amount @1 :Amount;              # the least that the session needs
+  giveBack @2 :Bool;              # instead, return all escrow of all accounts
+  exact @3 :Bool;                 # set by the leader: grant no more than `amount`
+}
+
+struct TermsRequest {
+  session @0 :UInt64;
+  inode @1 :UInt64;
+}
+
+struct TermsReply {
+  limited @0 :List(UInt64);       # the trees with limits that contain the inode, ascending
+  trash @1 :Bool;                 # directories: removed files are kept
+}
+
+struct TreeRules {
+  # The features that are in use anywhere in the cluster.
+
+  version @0 :UInt64;             # if it changes, terms and escrow are void
+  trash @1 :Bool;
+  treeLimits @2 :Bool;
+  ownerLimits @3 :Bool;
+}
+
+enum OrderKind {
+  run @0;
+  flush @1;                       # make everything durable, and go on working
+  freeze @2;                      # stop changes and writes, make everything durable, and seal all chunks
+}
+
+struct Order {
+  term @0 :UInt64;
+  number @1 :UInt64;              # increases within a term
+  kind @2 :OrderKind;
+  reclaims @3 :UInt64;            # increases when this session must return its escrow
+  rules @4 :TreeRules;
+}
+
+struct TakeOrderRequest {
+  session @0 :UInt64;
+  term @1 :UInt64;                # this and the next two: of the last order that the mount has received
+  number @2 :UInt64;
+  reclaims @3 :UInt64;
+  done @4 :Bool;                  # the order is carried out; such a request does not wait
+  failure @5 :Text;               # with `done`: why it could not be carried out
+}

@@ -1,0 +1,69 @@
+// Requests of the commands for trash, snapshots and quotas (fs/fuse/tree_ioctl.h).
+#include <utility>
+
+#include "common/namespace/operations.h"
+#include "common/proto/codec.h"
+#include "fs/client/ops/mutation.h"
+
+namespace cairn::ops {
+
+namespace {
+template <class Request>
+Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User user, std::string message) {
+  Result<Request> request = decode<Request>(message);
+  if (!request) co_return request.error();
+  request->directory = directory;
+  if constexpr (requires { request->user; }) request->user = std::move(user);
+  // The answer must include what programs on this mount have just done.
+  if constexpr (std::is_same_v<Request, AccountsRequest>) (void)co_await sync_all(client, client.for_writers.deadline());
+  (void)co_await client.journal.wait_told({}, client.for_writers.deadline());
+  auto reply = co_await client.master.ask(std::move(*request));
+  if (!reply) co_return reply.error();
+  co_return encode(*reply);
+}
+
+Task<Result<std::string>> change_for_user(Client& client, InodeId directory, User user, std::string message) {
+  Result<MetaOp> op = decode<MetaOp>(message);
+  if (!op) co_return op.error();
+  if (!user_in(*op)) co_return Error(ErrorCode::kInvalid, "commands cannot ask for this operation");
+  if (client.options.read_only) co_return Error(ErrorCode::kReadOnly, "the mount is read-only");
+  *user_in(*op) = std::move(user);
+  auto set_directory = [directory](auto& one) {
+    if constexpr (requires { one.directory; }) one.directory = directory;
+  };
+  std::visit(set_directory, *op);
+  std::vector<NameChange> names;
+  for (const NameUse& name : describe(*op).names)
+    names.push_back({name.directory, std::string(name.name), true, {}});
+  Result<MutationReply> reply = MutationReply();
+  if (names.empty()) {
+    reply = co_await client.master.mutate(std::move(*op));
+  } else {
+    reply = co_await change_names(client, std::move(*op), names);
+  }
+  // The kernel has not made this change, so it still has the directory's old attributes and listing.
+  for (NameChange& name : names) {
+    if (client.view.kernel()) co_await client.view.kernel()->forget_name(name.directory, std::move(name.name));
+  }
+  if (!reply) co_return reply.error();
+  if (client.view.kernel() && reply->attributes.inode) co_await client.view.kernel()->forget_attributes(reply->attributes.inode);
+  co_return encode(*reply);
+}
+}  // namespace
+
+Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message) {
+  switch (method) {
+    case Method<TreeInfoRequest>::kId:
+      return ask_for_user<TreeInfoRequest>(client, directory, std::move(user), std::move(message));
+    case Method<ListTrashRequest>::kId:
+      return ask_for_user<ListTrashRequest>(client, directory, std::move(user), std::move(message));
+    case Method<AccountsRequest>::kId:
+      return ask_for_user<AccountsRequest>(client, directory, std::move(user), std::move(message));
+    case Method<MutateRequest>::kId:
+      return change_for_user(client, directory, std::move(user), std::move(message));
+    default:
+      return client.FileSystem::command(directory, std::move(user), method, std::move(message));
+  }
+}
+
+}  // namespace cairn::ops

@@ -1,0 +1,143 @@
+#include "fs/client/trees/order_taker.h"
+
+#include <algorithm>
+#include <deque>
+#include <utility>
+#include <vector>
+
+#include "common/runtime/future.h"
+#include "fs/client/client.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kOrderWait = std::chrono::seconds(20);
+constexpr Duration kOrderAgain = std::chrono::milliseconds(50);  // after a failure
+constexpr Duration kOldMastersPause = std::chrono::seconds(30);  // they do not know orders
+constexpr Duration kOldMastersLook = std::chrono::milliseconds(500);
+constexpr int kFreezeRounds = 8;
+
+Task<void> flush_file(Inode& inode, bool seal, Promise<void> done) {
+  FileWriter& writer = *inode.writer();
+  Result<void> flushed = co_await (seal ? writer.seal() : writer.sync());
+  done.set(std::move(flushed));
+}
+
+bool has_work(const Inode* inode, bool seal) {
+  return inode->writer()->uncommitted() || (seal && inode->writer()->next_chunk(0));
+}
+}  // namespace
+
+OrderTaker::OrderTaker(Client& client, World& world) : client_(client), tasks_(world.executor(), world.clock()) {}
+
+void OrderTaker::start() {
+  client_.escrow.start_session(client_.master.first_rules());
+  if (!client_.options.mountpoint.empty()) tasks_.spawn(take_forever());
+}
+
+void OrderTaker::lost() {
+  ++turn_;
+  order_ = {};
+  frozen_.reset();
+  client_.escrow.start_session(client_.master.first_rules());
+}
+
+Task<void> OrderTaker::stop() {
+  co_await tasks_.stop();
+  frozen_.reset();
+}
+
+Task<void> OrderTaker::take_forever() {
+  MasterLink& master = client_.master;
+  Clock& clock = client_.world.clock();
+  while (!tasks_.stop_requested()) {
+    const TakeOrderRequest request{.session = {}, .term = order_.term, .number = order_.number, .reclaims = order_.reclaims};
+    Result<Order> order = co_await master.ask_session(request, clock.now() + kOrderWait, true);
+    if (order) hear(*order);
+    if (order || order.failed_with(ErrorCode::kTimeout)) continue;
+    Result<void> slept = co_await tasks_.sleep_for(kOrderAgain);
+    const uint64_t term = master.term();
+    const TimePoint until = clock.now() + kOldMastersPause;
+    while (slept && order.failed_with(ErrorCode::kNotSupported) && term == master.term() && clock.now() < until)
+      slept = co_await tasks_.sleep_for(kOldMastersLook);
+    if (!slept) co_return;
+  }
+}
+
+void OrderTaker::hear(const Order& order) {
+  const std::pair before(order_.term, order_.number), now(order.term, order.number);
+  if (now < before) return;
+  const bool reclaimed = order.reclaims > (order.term == order_.term ? order_.reclaims : 0);
+  order_ = order;
+  client_.escrow.hear(order.rules);
+  if (reclaimed && !returning_) tasks_.spawn(return_escrow());
+  if (now == before) return;
+  frozen_.reset();
+  if (order.kind == OrderKind::kFreeze) frozen_.emplace(client_.gate);
+  tasks_.spawn(carry_out(++turn_));
+}
+
+Task<void> OrderTaker::carry_out(uint64_t turn) {
+  if (!is_current(turn)) co_return;
+  TakeOrderRequest report{.session = {}, .term = order_.term, .number = order_.number, .done = true};
+  Result<void> done;
+  if (order_.kind == OrderKind::kFlush) {
+    done = co_await flush(false);
+  } else if (order_.kind == OrderKind::kFreeze) {
+    done = co_await freeze(turn);
+  }
+  if (!done) report.failure = done.error().message();
+  while (is_current(turn)) {
+    Result<Order> reported = co_await client_.master.ask_session(report, client_.world.clock().now() + kMasterAttempt);
+    if (reported) co_return;
+    (void)co_await tasks_.sleep_for(kOrderAgain);
+  }
+}
+
+// Pages of mappings that a recall waits for may still pass the gate, so there may be several rounds.
+Task<Result<void>> OrderTaker::freeze(uint64_t turn) {
+  for (int round = 0; round < kFreezeRounds && is_current(turn); ++round) {
+    Result<void> done = co_await client_.gate.wait_empty(client_.for_writers.deadline());
+    if (done && is_current(turn)) done = co_await flush(true);
+    if (!done) co_return done;
+    if (!is_current(turn) || !is_clean()) continue;
+    frozen_->seal();
+    co_return done;
+  }
+  co_return Error(ErrorCode::kBusy, "files are still being written");
+}
+
+bool OrderTaker::is_clean() const {
+  return client_.gate.is_empty() && client_.journal.empty() &&
+         std::ranges::none_of(client_.files.written(), [](const Inode* inode) { return has_work(inode, true); });
+}
+
+Task<Result<void>> OrderTaker::flush(bool seal) {
+  std::deque<Using> used;
+  std::vector<Future<void>> files;
+  for (Inode* inode : client_.files.written()) {
+    if (!has_work(inode, seal)) continue;
+    used.emplace_back(*inode);
+    Promise<void> done(client_.world.executor());
+    files.push_back(done.future());
+    tasks_.spawn(flush_file(*inode, seal, std::move(done)));
+  }
+  Result<void> result = co_await client_.journal.wait_told({}, client_.for_writers.deadline());
+  for (Future<void>& file : files) {
+    Result<void> flushed = co_await std::move(file);
+    if (result) result = flushed;
+  }
+  co_return result;
+}
+
+Task<void> OrderTaker::return_escrow() {
+  if (std::exchange(returning_, true)) co_return;
+  const TimePoint deadline = client_.for_writers.deadline();
+  const ChangeGate::Closed closed(client_.gate);
+  Result<void> done = co_await client_.gate.wait_empty(deadline);
+  if (done) done = co_await flush(false);
+  if (done) co_await client_.escrow.give_back(deadline);
+  returning_ = false;
+}
+
+}  // namespace cairn

@@ -1,0 +1,46 @@
+// OrderTaker: receives the leader's orders (master/trees/orders.h), carries them out, and reports that. A frozen mount
+// stays frozen until it gets another order, from this leader or a later one: only they know whether a snapshot may
+// still be made.
+//
+// Event-loop thread only. Before destroying it, close the MasterLink and await stop().
+#pragma once
+
+#include <memory>
+#include <optional>
+
+#include "common/proto/tree_types.h"
+#include "common/runtime/task_group.h"
+#include "fs/client/trees/change_gate.h"
+
+namespace cairn {
+
+class Client;
+
+class OrderTaker {
+ public:
+  OrderTaker(Client& client, World& world);
+  void start();
+  // The session has ended, and its orders with it.
+  void lost();
+  Task<void> stop();
+
+ private:
+  Task<void> take_forever();
+  void hear(const Order& order);
+  bool is_current(uint64_t turn) const { return turn == turn_ && !tasks_.stop_requested(); }
+  Task<void> carry_out(uint64_t turn);
+  Task<Result<void>> freeze(uint64_t turn);
+  Task<void> return_escrow();
+  // Makes what was written durable, and reports it with all changes of names. `seal`: also closes all chunks.
+  Task<Result<void>> flush(bool seal);
+  bool is_clean() const;
+
+  Client& client_;
+  Order order_;
+  uint64_t turn_ = 0;  // increases with each new order
+  std::optional<ChangeGate::Closed> frozen_;
+  bool returning_ = false;
+  TaskGroup tasks_;
+};
+
+}  // namespace cairn

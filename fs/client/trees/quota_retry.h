@@ -1,0 +1,32 @@
+// QuotaRetry: decides whether a change that a quota has refused is tried again. One object for each change.
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "common/namespace/quota_errors.h"
+#include "common/runtime/clock.h"
+
+namespace cairn {
+
+class QuotaRetry {
+ public:
+  // The time until the next attempt. No value: the error is final.
+  std::optional<Duration> pause_after(const Error& error) {
+    // The leader is reclaiming the escrow of all mounts.
+    if (account_in_the_way(error)) return std::exchange(pause_, std::min(2 * pause_, kPauseMax));
+    if (error.code == ErrorCode::kQuota && !std::exchange(waited_for_removals_, true)) return kRemovalsReported;
+    return std::nullopt;
+  }
+
+ private:
+  static constexpr Duration kPauseMax = std::chrono::milliseconds(50);
+  // Another mount may just have removed files, and reports that within 20 ms (kJournalGather).
+  static constexpr Duration kRemovalsReported = std::chrono::milliseconds(40);
+
+  Duration pause_ = std::chrono::milliseconds(3);
+  bool waited_for_removals_ = false;
+};
+
+}  // namespace cairn

@@ -1,0 +1,209 @@
+#include "master/namespace/accounts.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/namespace/quota_errors.h"
+#include "master/namespace/name_places.h"
+
+namespace cairn {
+namespace {
+
+// `sign`: 1 or -1. Sums are modulo 2^64.
+void add_usage(Usage& sum, const Usage& usage, int sign) {
+  const auto times = static_cast<uint64_t>(sign);
+  sum.files += times * usage.files;
+  sum.directories += times * usage.directories;
+  sum.bytes += times * usage.bytes;
+  sum.stored_bytes += times * usage.stored_bytes;
+}
+
+bool counts_alike(const InodeRecord& a, const InodeRecord& b) {
+  return usage_of(a) == usage_of(b) && a.attributes.uid == b.attributes.uid && a.attributes.gid == b.attributes.gid &&
+         a.parent == b.parent && a.names == b.names;
+}
+
+// A difference modulo 2^64, or 0 if it is negative.
+uint64_t increase(uint64_t difference) {
+  return static_cast<int64_t>(difference) > 0 ? difference : 0;
+}
+
+// The hard limit, or the soft one after its grace time. 0: none.
+uint64_t present_limit(const Transaction& tx, const AccountRecord& account, uint64_t Amount::* part) {
+  const uint64_t over_ms = account.over_soft_ms.*part;
+  const bool expired = over_ms != 0 && over_ms + account.limits.grace_ms <= tx.counters().log_time_ms;
+  return expired ? account.limits.soft.*part : account.limits.hard.*part;
+}
+
+// `used` includes `more`.
+Result<void> check_used(const Transaction& tx, AccountId id, Amount used, Amount more, bool beside_escrow) {
+  const AccountRecord& account = *tx.accounts.find(id);
+  const Amount escrow = beside_escrow ? escrow_of(tx, account) : Amount{};
+  Result<void> result;
+  for (uint64_t Amount::* part : kAmountParts) {
+    const uint64_t limit = present_limit(tx, account, part);
+    if (limit == 0 || more.*part == 0) continue;
+    if (used.*part > limit) return quota_reached(id, part == &Amount::bytes, limit);
+    if (escrow.*part > limit - used.*part) result = escrow_in_the_way(id);
+  }
+  return result;
+}
+
+void take_escrow(Transaction& tx, AccountId id, SessionId session, Amount amount) {
+  std::vector<AccountRecord::Escrow>& escrow = tx.accounts.edit(id).escrow;
+  auto own = std::ranges::find(escrow, session, &AccountRecord::Escrow::session);
+  if (own == escrow.end()) return;
+  for (uint64_t Amount::* part : kAmountParts)
+    own->amount.*part -= std::min(own->amount.*part, amount.*part);
+  if (own->amount == Amount{}) escrow.erase(own);
+}
+
+}  // namespace
+
+std::vector<InodeId> trees_above(const RecordReader& records, InodeId directory) {
+  std::vector<InodeId> trees;
+  if (records.accounts.empty()) return trees;
+  if (auto known = records.known_trees.find(directory); known != records.known_trees.end()) return known->second;
+  records.each_above(directory, [&](InodeId above) {
+    if (records.accounts.find({AccountKind::kTree, above.value})) trees.push_back(above);
+    return true;
+  });
+  std::ranges::sort(trees);
+  records.known_trees[directory] = trees;
+  return trees;
+}
+
+std::vector<AccountId> accounts_of(const RecordReader& records, const InodeRecord& inode) {
+  const Attributes& a = inode.attributes;
+  if (records.accounts.empty() || usage_of(inode) == Usage{}) return {};
+  std::vector<AccountId> accounts{
+      {AccountKind::kTree, a.inode.value}, {AccountKind::kUser, a.uid}, {AccountKind::kGroup, a.gid}};
+  std::erase_if(accounts, [&](AccountId id) { return !records.accounts.find(id); });
+  for (InodeId directory : parents_of(inode).directories) {
+    for (InodeId tree : trees_above(records, directory))
+      accounts.push_back({AccountKind::kTree, tree.value});
+  }
+  std::ranges::sort(accounts);
+  accounts.erase(std::ranges::unique(accounts).begin(), accounts.end());
+  return accounts;
+}
+
+Usage usage_of(const InodeRecord& inode) {
+  const Attributes& a = inode.attributes;
+  if (a.nlink == 0 || is_kept_dump(a.inode)) return {};
+  if (a.type == FileType::kDirectory) return {.directories = 1};
+  return {.files = 1,
+          .bytes = a.type == FileType::kRegular ? a.size : 0,
+          .stored_bytes = a.allocated_bytes * copies_of(a.goal)};
+}
+
+Amount amount_of(const Usage& usage) {
+  return {.bytes = usage.bytes, .files = usage.files + usage.directories};
+}
+
+void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after) {
+  if (tx.accounts.empty() || (before && after && counts_alike(*before, *after))) return;
+  std::map<AccountId, Usage> changes;
+  for (const auto& [inode, sign] : {std::pair{before, -1}, std::pair{after, 1}}) {
+    if (!inode) continue;
+    for (AccountId id : accounts_of(tx, *inode)) {
+      if (inode->attributes.inode.value < tx.accounts.find(id)->counted_below)
+        add_usage(changes[id], usage_of(*inode), sign);
+    }
+  }
+  for (const auto& [id, change] : changes) {
+    if (change == Usage{}) continue;
+    AccountRecord& account = tx.accounts.edit(id);
+    add_usage(account.usage, change, 1);
+    watch_soft_limits(tx, account);
+    if (account.limits.any()) add_usage(tx.growth[id], change, 1);
+  }
+}
+
+// Goes through all inodes by number, once for all accounts that are being counted. No directory can move into or out of
+// a tree meanwhile, so an inode changes its accounts only with its own record.
+void count_accounts(Transaction& tx, uint32_t budget) {
+  std::map<AccountId, Usage> found;
+  uint64_t from = kAllCounted;
+  tx.accounts.each([&](AccountId id, const AccountRecord& account) {
+    if (account.counted_below != kAllCounted) found[id] = {};
+    from = std::min(from, account.counted_below);
+  });
+  uint64_t next = kAllCounted;
+  uint32_t seen = 0;
+  tx.scan(keys::prefix(keys::Kind::kInode), keys::inode(InodeId{from}), [&](std::string_view key, std::string_view value) {
+    const InodeId id{keys::first_id(key)};
+    if (seen++ == budget) next = id.value;
+    std::optional<InodeRecord> inode = next == kAllCounted ? tx.decoded<InodeRecord>(value) : std::nullopt;
+    if (!inode) return false;
+    inode->attributes.inode = id;
+    for (AccountId account : accounts_of(tx, *inode)) {
+      if (id.value >= tx.accounts.find(account)->counted_below) add_usage(found[account], usage_of(*inode), 1);
+    }
+    return true;
+  });
+  for (const auto& [id, usage] : found) {
+    AccountRecord& account = tx.accounts.edit(id);
+    add_usage(account.usage, usage, 1);
+    if (account.counted_below < next) account.inodes_seen += seen;
+    account.counted_below = std::max(account.counted_below, next);
+    watch_soft_limits(tx, account);
+  }
+  if (next == kAllCounted) tx.counters().trees.counting = 0;
+}
+
+void watch_soft_limits(const Transaction& tx, AccountRecord& account) {
+  const Amount used = amount_of(account.usage);
+  for (uint64_t Amount::* part : kAmountParts) {
+    uint64_t& over_ms = account.over_soft_ms.*part;
+    if (account.limits.soft.*part == 0 || used.*part <= account.limits.soft.*part) {
+      over_ms = 0;
+    } else if (over_ms == 0) {
+      over_ms = tx.counters().log_time_ms + 1;  // the change that exceeds the limit is always in time
+    }
+  }
+}
+
+void erase_account(Transaction& tx, AccountId id) {
+  const AccountRecord* account = tx.accounts.find(id);
+  if (!account) return;
+  TreeCounters& counters = tx.counters().trees;
+  if (account->limits.any()) --(id.kind == AccountKind::kTree ? counters.limited_trees : counters.limited_owners);
+  if (account->counted_below != kAllCounted) --counters.counting;
+  tx.accounts.erase(id);
+  tx.growth.erase(id);
+  tx.known_trees.clear();
+}
+
+Amount escrow_of(const Transaction& tx, const AccountRecord& account) {
+  Amount sum;
+  for (const AccountRecord::Escrow& escrow : account.escrow) {
+    if (!tx.is_alive(escrow.session)) continue;
+    sum.bytes += escrow.amount.bytes;
+    sum.files += escrow.amount.files;
+  }
+  return sum;
+}
+
+Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow) {
+  const Amount used = amount_of(tx.accounts.find(id)->usage);
+  return check_used(tx, id, {used.bytes + more.bytes, used.files + more.files}, more, beside_escrow);
+}
+
+Result<void> pay(Transaction& tx, SessionId session, Payment payment) {
+  Result<void> result;
+  for (const auto& [id, change] : std::exchange(tx.growth, {})) {
+    const Amount more{increase(amount_of(change).bytes), increase(amount_of(change).files)};
+    if (more == Amount{}) continue;
+    if (payment == Payment::kEscrow) {
+      take_escrow(tx, id, session, more);
+      continue;
+    }
+    Result<void> fits = check_used(tx, id, amount_of(tx.accounts.find(id)->usage), more, payment == Payment::kFree);
+    if (!fits && !account_in_the_way(fits.error())) return fits;
+    if (!fits) result = fits;
+  }
+  return result;
+}
+
+}  // namespace cairn

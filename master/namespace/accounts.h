@@ -1,0 +1,45 @@
+// Accounts: the usage of trees, users and groups, and their limits (docs/decisions/021-quotas.md).
+//
+// An inode with a name counts once for its owner, its group, and each tree that has one of its names. A tree includes
+// its top directory. Transaction::put_inode() keeps the sums up to date, so the operations need not know about them.
+//
+// Mounts make changes without asking, within their escrow. Usage and escrow together stay within the limit.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "master/namespace/records.h"
+#include "master/namespace/transaction.h"
+
+namespace cairn {
+
+// The directories with an account that contain this one, or are this one; ascending.
+std::vector<InodeId> trees_above(const RecordReader& records, InodeId directory);
+// The existing accounts for which the inode counts, ascending.
+std::vector<AccountId> accounts_of(const RecordReader& records, const InodeRecord& inode);
+Usage usage_of(const InodeRecord& inode);
+Amount amount_of(const Usage& usage);
+
+// Call this when an inode is created (no `before`), changed, or erased (no `after`).
+void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after);
+// Continues to count new accounts, with up to `budget` inodes.
+void count_accounts(Transaction& tx, uint32_t budget);
+// Starts or ends the grace times, according to usage and limits.
+void watch_soft_limits(const Transaction& tx, AccountRecord& account);
+void erase_account(Transaction& tx, AccountId id);
+
+// How an operation pays for what it has added (Transaction::growth).
+enum class Payment : uint8_t {
+  kEscrow,    // the mount has already answered its program: takes the session's escrow, and never fails
+  kFree,      // must fit beside all escrow
+  kOldMount,  // must fit; escrow is ignored, because a refusal loses written data
+};
+// kQuota if a limit is exceeded, or escrow_in_the_way() if it would not be without escrow.
+Result<void> pay(Transaction& tx, SessionId session, Payment payment);
+// Likewise for an amount that is about to be added to one account.
+Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow);
+// The escrow of all sessions that have not ended.
+Amount escrow_of(const Transaction& tx, const AccountRecord& account);
+
+}  // namespace cairn

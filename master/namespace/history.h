@@ -1,0 +1,42 @@
+// History: keeps the old records that snapshots show (docs/decisions/020-snapshots.md).
+//
+// A snapshot is only a number, its epoch. Each record is stamped with the cluster's last epoch when it is written. The
+// first change after a snapshot that shows the record copies it to a VersionRecord. The newest such snapshot lists the
+// version, and passes it on to the next older one when it is deleted.
+//
+// No change alters which of the existing snapshots contain an inode. So the functions here may be called in any order
+// within an operation, as long as the inode's record still exists.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "master/namespace/records.h"
+#include "master/namespace/transaction.h"
+
+namespace cairn {
+
+// The snapshots that contain the inode. May include deleted ones.
+Spans snapshots_with(const RecordReader& records, const InodeRecord& inode);
+// The newest of these snapshots that exists and has an epoch above `since`; 0 if there is none.
+uint64_t newest_snapshot(const RecordReader& records, const Spans& spans, uint64_t since);
+// A snapshot shows this ref, so its chunk must not be written.
+bool is_frozen(const RecordReader& records, InodeId inode, const ChunkRef& ref);
+// The stamp for a record that is written now.
+uint64_t current_stamp(const Transaction& tx);
+
+// Call these before a stored record is changed or erased. They do nothing unless a snapshot shows it.
+void keep_inode(Transaction& tx, const InodeRecord& stored);
+void keep_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& stored);
+// The version holds a reference to the chunk, which becomes shared.
+void keep_ref(Transaction& tx, InodeId inode, uint64_t index, const ChunkRef& stored);
+// For all extended attributes together. Updates the inode's stamp, but does not write the inode.
+void keep_xattrs(Transaction& tx, InodeRecord& inode);
+// Sets the stamps of an inode that replaces `stored`, or is new.
+void stamp_inode(const Transaction& tx, const std::optional<InodeRecord>& stored, InodeRecord& inode);
+
+// Continues to delete a snapshot, with up to `budget` versions. Removes its record at the end.
+void drop_versions(Transaction& tx, uint64_t slot, uint32_t budget);
+
+}  // namespace cairn

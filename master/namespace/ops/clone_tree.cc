@@ -1,0 +1,222 @@
+// Clones of trees. A clone begins as one directory with a FillRecord. The leader has its entries copied from a snapshot
+// before anything uses them, or in the background. Subdirectories get FillRecords, and files share their chunks.
+//
+// The copies count as if they had existed from the start: they get the stamp of the clone, so that snapshots that were
+// made meanwhile show them, and filling a directory does not change its attributes.
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/base/units.h"
+#include "master/namespace/accounts.h"
+#include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
+#include "master/namespace/name_places.h"
+#include "master/namespace/ops/ops.h"
+#include "master/namespace/snapshot_view.h"
+#include "master/namespace/tree.h"
+
+namespace cairn {
+namespace {
+
+constexpr uint32_t kFilledAtOnce = 1024;  // entries and chunks of one command
+constexpr uint32_t kDirectoryCost = 16;   // of its scans, counted as entries
+
+void add_unfilled(Transaction& tx, InodeId directory, const FillRecord& fill) {
+  TreeCounters& counters = tx.counters().trees;
+  if (counters.unfilled++ == 0) counters.fill_from = directory;  // later ones have higher numbers
+  ++tx.snapshots.edit(snapshot_slot(fill.source)).unfilled;
+  tx.put(keys::fill(directory), encode(fill));
+}
+
+void finish_fill(Transaction& tx, InodeId directory, const FillRecord& fill) {
+  tx.erase(keys::fill(directory));
+  --tx.counters().trees.unfilled;
+  if (!tx.snapshots.find(snapshot_slot(fill.source))) return;  // damaged
+  SnapshotRecord& snapshot = tx.snapshots.edit(snapshot_slot(fill.source));
+  if (--snapshot.unfilled == 0 && snapshot.name.empty()) (void)delete_snapshot(tx, snapshot.epoch);
+}
+
+void copy_refs(Transaction& tx, const InodeRecord& source, InodeRecord& copy) {
+  std::vector<std::pair<uint64_t, ChunkRef>> refs;
+  tx.each_living_ref(source, 0, chunks_in(source.attributes.size), [&](uint64_t index, const ChunkRef& ref) {
+    refs.emplace_back(index, ref);
+    return true;
+  });
+  for (auto& [index, ref] : refs) {
+    ref.epoch = 0;
+    ref.since = copy.stamps.since;
+    reference_chunk(tx, ref.chunk);
+    tx.put(keys::ref(copy.attributes.inode, index), encode(ref));
+    ++copy.chunk_count;
+    copy.attributes.allocated_bytes += ref.allocated_bytes;
+  }
+  tx.counters().allocated_bytes += copy.attributes.allocated_bytes;
+}
+
+// Creates an inode like `source`, with one name at `place`. `fill`: that of the directory; its `clone` may be 0.
+InodeRecord copy_inode(Transaction& tx, const InodeRecord& source, NamePlace place, const FillRecord& fill) {
+  InodeRecord copy = empty_copy(tx, source);
+  Attributes& a = copy.attributes;
+  copy.stamps = {.since = fill.stamp, .xattrs_since = fill.stamp, .placed = fill.stamp, .was_in = {}};
+  a.size = source.attributes.size;
+  if (a.type == FileType::kDirectory) {
+    a.nlink = source.attributes.nlink;
+    copy.next_cookie = source.next_cookie;
+    if (a.size > 0) add_unfilled(tx, a.inode, {source.attributes.inode, 0, fill.clone ? fill.clone : a.inode, fill.stamp});
+  }
+  gain_name(tx, copy, place);
+  copy_refs(tx, source, copy);
+  (void)add_block(tx, a.inode);
+  count_change(tx, nullptr, &copy);
+  tx.put(keys::inode(a.inode), encode(copy));
+  return copy;
+}
+
+// Gives the copy of a file with hard links another name.
+void link_copy(Transaction& tx, const InodeRecord& before, NamePlace place, uint64_t stamp) {
+  InodeRecord copy = before;
+  ++copy.attributes.nlink;
+  ++copy.attributes.change;
+  gain_name(tx, copy, place);
+  if (copy.stamps.since > stamp) return tx.put_inode(copy);  // it has changed after a later snapshot
+  count_change(tx, &before, &copy);
+  tx.put(keys::inode(copy.attributes.inode), encode(copy));
+}
+
+class Filler {
+ public:
+  Filler(Transaction& tx, InodeId recalled) : tx_(tx), recalled_(recalled) {}
+
+  bool goes_on() const { return used_ < kFilledAtOnce && !to_recall_ && !tx_.failed(); }
+  InodeId to_recall() const { return to_recall_; }
+
+  void fill(InodeId directory) {
+    std::optional<FillRecord> fill = tx_.find<FillRecord>(keys::fill(directory));
+    // In the clone of a clone, the source may be unfilled, too. It is older, so this ends.
+    while (fill) {
+      const InodeId source = live_inode(tx_, fill->source);
+      std::optional<FillRecord> first = source < directory ? tx_.find<FillRecord>(keys::fill(source)) : std::nullopt;
+      if (!first) return copy_entries(directory, *fill);
+      directory = source;
+      fill = first;
+    }
+  }
+
+ private:
+  void copy_entries(InodeId directory, FillRecord fill) {
+    const size_t most = kFilledAtOnce - used_;
+    used_ += kDirectoryCost;
+    std::vector<std::pair<uint64_t, CookieRecord>> entries;
+    tx_.each_entry(fill.source, fill.cookie, [&](uint64_t cookie, CookieRecord entry) {
+      entries.emplace_back(cookie, std::move(entry));
+      return entries.size() < most;
+    });
+    size_t copied = 0;
+    for (auto& [cookie, entry] : entries) {
+      if ((copied > 0 && !goes_on()) || !copy_entry({directory, cookie}, std::move(entry), fill)) break;
+      fill.cookie = cookie + 1;
+      ++copied;
+    }
+    if (copied == entries.size() && copied < most) return finish_fill(tx_, directory, fill);
+    tx_.put(keys::fill(directory), encode(fill));
+  }
+
+  // False if the leader must first recall a file, because its link count changes.
+  bool copy_entry(NamePlace place, CookieRecord entry, const FillRecord& fill) {
+    const std::optional<InodeRecord> source = tx_.inode(entry.inode);
+    if (!source) return true;  // damaged
+    const bool linked = entry.type != FileType::kDirectory && source->attributes.nlink > 1;
+    const std::string link_key = linked ? keys::clone_link(fill.clone, entry.inode) : std::string();
+    const std::optional<DentryRecord> link = linked ? tx_.find<DentryRecord>(link_key) : std::nullopt;
+    std::optional<InodeRecord> copy = link ? tx_.inode(link->inode) : std::nullopt;
+    if (copy && copy->attributes.nlink > 0 && copy->attributes.nlink < kMaxLinks) {
+      if (link->inode != recalled_ && link->inode.value < first_new_) to_recall_ = link->inode;
+      if (to_recall_) return false;
+      link_copy(tx_, *copy, place, fill.stamp);
+    } else {
+      copy = copy_inode(tx_, *source, place, fill);
+      if (linked && !link) ++tx_.counters().trees.clone_links;
+      if (linked) tx_.put(link_key, encode(DentryRecord{copy->attributes.inode, entry.type}));
+      used_ += copy->chunk_count + copy->xattr_count;
+    }
+    ++used_;
+    put_entry(tx_, place.directory, entry.name, {copy->attributes.inode, entry.type, place.cookie, fill.stamp});
+    return true;
+  }
+
+  Transaction& tx_;
+  const InodeId recalled_;
+  const uint64_t first_new_ = tx_.counters().next_inode;  // no mount knows inodes from here on
+  InodeId to_recall_;
+  uint32_t used_ = 0;
+};
+
+// The size of a clone is known only when it is filled, so no limit can be checked.
+Result<void> check_no_limits(const Transaction& tx, const CloneTreeOp& clone) {
+  std::vector<AccountId> accounts{{AccountKind::kUser, clone.user.uid}, {AccountKind::kGroup, clone.user.gid}};
+  for (InodeId tree : trees_above(tx, clone.directory))
+    accounts.push_back({AccountKind::kTree, tree.value});
+  for (AccountId id : accounts) {
+    const AccountRecord* account = tx.accounts.find(id);
+    if (account && account->limits.any() && !clone.user.admin)
+      return Error(ErrorCode::kPermission, "only root may clone a tree where a quota applies: use 'cp -a'");
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone) {
+  Transaction& tx = op.tx;
+  Result<InodeRecord> source = find_directory(tx, clone.source);
+  if (!source) return source.error();
+  if (in_snapshot(clone.source) && snapshot_slot(clone.source) == 0)
+    return Error(ErrorCode::kInvalid, "this is the list of snapshots: name one of them");
+  Result<InodeRecord> parent = directory_for_name(tx, clone.user, clone.directory, clone.name);
+  if (!parent) return parent.error();
+  Result<void> allowed = may_snapshot(tx, clone.user, *source);
+  if (allowed) allowed = check_no_limits(tx, clone);
+  if (allowed) allowed = check_name_index(tx);
+  if (allowed) allowed = check_frozen(tx, clone.sessions_below);
+  if (!allowed) return allowed.error();
+  if (!in_snapshot(clone.source) && source->attributes.size > 0) {
+    Result<uint64_t> epoch = make_snapshot(tx, clone.source, {}, false);
+    if (!epoch) return epoch.error();
+    source = find_directory(tx, inode_in_slot(tx, *epoch % kSnapshotSlots, clone.source));
+    if (!source) return source.error();
+  }
+  const InodeRecord copy =
+      copy_inode(tx, *source, {clone.directory, parent->next_cookie}, {.source = {}, .clone = {}, .stamp = current_stamp(tx)});
+  add_entry(tx, *parent, clone.name, copy.attributes.inode, FileType::kDirectory);
+  add_name(parent->attributes, FileType::kDirectory, op.now);
+  tx.put_inode(*parent);
+
+  MutationReply reply;
+  reply.attributes = copy.attributes;
+  reply.parent = parent->attributes;
+  return reply;
+}
+
+Reply apply_command(Transaction& tx, const FillDirectory& fill) {
+  Filler filler(tx, fill.recalled);
+  std::vector<InodeId> directories{fill.directory};
+  if (!fill.directory) {
+    directories.clear();
+    TreeCounters& counters = tx.counters().trees;
+    tx.scan(keys::prefix(keys::Kind::kFill), keys::fill(counters.fill_from), [&](std::string_view key, std::string_view) {
+      directories.emplace_back(keys::first_id(key));
+      return directories.size() < kFilledAtOnce / kDirectoryCost;
+    });
+    if (directories.empty()) return Error(ErrorCode::kNotFound, "no directory is left to fill");
+    counters.fill_from = directories.front();
+  }
+  for (InodeId directory : directories) {
+    if (filler.goes_on()) filler.fill(directory);
+  }
+  MutationReply reply;
+  reply.attributes.inode = filler.to_recall();
+  return ReplyBody{std::move(reply)};
+}
+
+}  // namespace cairn

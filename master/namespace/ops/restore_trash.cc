@@ -1,0 +1,84 @@
+// Restores and purges entries of the trash at a user's request.
+#include <utility>
+
+#include "master/namespace/name_places.h"
+#include "master/namespace/ops/ops.h"
+#include "master/namespace/trash.h"
+#include "master/namespace/tree_settings.h"
+
+namespace cairn {
+namespace {
+
+struct Trashed {
+  InodeRecord inode;
+  TrashRecord entry;
+};
+
+Result<Trashed> find_trashed(const Transaction& tx, const User& user, InodeId top, InodeId id) {
+  std::optional<InodeRecord> inode = tx.inode(id);
+  std::optional<TrashRecord> entry;
+  if (inode && inode->trash_due_ms != 0) entry = tx.find<TrashRecord>(keys::trash(inode->trash_due_ms, id));
+  if (!entry || !trash_path(tx, *inode, *entry, top)) return Error(ErrorCode::kNotFound, "it is no longer in the trash");
+  if (!user.admin && user.uid != inode->attributes.uid)
+    return Error(ErrorCode::kPermission, "only its owner or root may do this");
+  return Trashed{std::move(*inode), std::move(*entry)};
+}
+
+// The old inode cannot return, because kernels that still know it treat it as dead. It stays in the trash for the paths
+// of other entries.
+InodeRecord recreate_directory(Transaction& tx, Trashed& old) {
+  old.entry.restored = true;
+  tx.put(keys::trash(old.inode.trash_due_ms, old.inode.attributes.inode), encode(old.entry));
+  InodeRecord directory = empty_copy(tx, old.inode);
+  TreeRecord tree;
+  tree.trash_ms = old.entry.trash_ms;
+  if (tree.trash_ms) ++tx.counters().trees.rules_version;
+  put_tree(tx, directory.attributes.inode, std::move(tree));
+  return directory;
+}
+
+}  // namespace
+
+Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
+  Transaction& tx = op.tx;
+  Result<Trashed> found = find_trashed(tx, restore.user, restore.directory, restore.inode);
+  if (!found) return found.error();
+  Result<InodeRecord> parent = directory_for_name(tx, restore.user, restore.new_parent, restore.new_name);
+  if (!parent) return parent.error();
+  InodeRecord inode = found->inode;
+  Attributes& a = inode.attributes;
+  if (a.type == FileType::kDirectory) {
+    inode = recreate_directory(tx, *found);
+  } else {
+    take_from_trash(tx, inode);
+    forget_orphan(tx, a.inode);
+    add_link(a, op.now);
+  }
+  gain_name(tx, inode, add_entry(tx, *parent, restore.new_name, a.inode, a.type));
+  add_name(parent->attributes, a.type, op.now);
+  tx.put_inode(inode);
+  tx.put_inode(*parent);
+
+  MutationReply reply;
+  reply.attributes = a;
+  reply.parent = parent->attributes;
+  return reply;
+}
+
+Result<MutationReply> apply_op(OpContext& op, const PurgeTrashOp& purge) {
+  if (purge.inodes.size() > kPurgedAtOnceMax) return ErrorCode::kInvalid;
+  // Find all first: the path of one may lead through another.
+  std::vector<InodeId> found;
+  for (InodeId id : purge.inodes) {
+    Result<Trashed> trashed = find_trashed(op.tx, purge.user, purge.directory, id);
+    if (trashed) found.push_back(id);
+    if (trashed.failed_with(ErrorCode::kPermission)) return trashed.error();
+  }
+  for (InodeId id : found) {
+    std::optional<InodeRecord> inode = op.tx.inode(id);
+    if (inode && inode->trash_due_ms != 0) purge_inode(op.tx, std::move(*inode));
+  }
+  return MutationReply{};
+}
+
+}  // namespace cairn

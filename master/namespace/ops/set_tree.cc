@@ -1,0 +1,49 @@
+// The settings of a directory: trash time, schedule, and whether owners may make snapshots.
+#include <algorithm>
+
+#include "master/namespace/ops/ops.h"
+#include "master/namespace/tree.h"
+#include "master/namespace/tree_settings.h"
+
+namespace cairn {
+namespace {
+
+bool is_valid(const Schedule& schedule) {
+  auto fits = [](uint64_t ms) { return ms >= kScheduleEveryMinMs && ms <= kTreeTimeMaxMs; };
+  return (schedule.every_ms == 0 || fits(schedule.every_ms)) && schedule.keep.size() <= kKeepRulesMax &&
+         std::ranges::all_of(schedule.keep, [&](KeepRule rule) { return fits(rule.for_ms) && fits(rule.every_ms); });
+}
+
+Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const InodeRecord& directory) {
+  if (set.trash_ms.value_or(0) > kTreeTimeMaxMs || (set.schedule && !is_valid(*set.schedule)))
+    return Error(ErrorCode::kInvalid, "use times from 1 s to 100 years, and at most 16 rules for keeping");
+  if (!tx.trees.find(set.directory) && tx.trees.size() >= kTreesMax)
+    return Error(ErrorCode::kNoSpace, "100,000 directories have settings or snapshots, the maximum");
+  if (set.owner_snapshots && !set.user.admin) return Error(ErrorCode::kPermission, "only root may do this");
+  if (set.schedule) return may_snapshot(tx, set.user, directory);
+  if (set.user.admin || set.user.uid == directory.attributes.uid) return {};
+  return Error(ErrorCode::kPermission, "only the directory's owner or root may do this");
+}
+
+}  // namespace
+
+Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set) {
+  Result<InodeRecord> directory = find_directory(op.tx, set.directory);
+  if (!directory) return directory.error();
+  if (Result<void> allowed = check_settings(op.tx, set, *directory); !allowed) return allowed.error();
+  if (Result<void> ready = check_name_index(op.tx); !ready) return ready.error();
+  TreeRecord tree = tree_of(op.tx, set.directory);
+  if (set.trash_ms) {
+    tree.trash_ms = set.trash_ms;
+    ++op.tx.counters().trees.rules_version;
+  }
+  if (set.owner_snapshots) tree.owner_snapshots = set.owner_snapshots;
+  if (set.schedule) {
+    tree.schedule = *set.schedule;
+    tree.scheduled = op.now;
+  }
+  put_tree(op.tx, set.directory, std::move(tree));
+  return MutationReply{};
+}
+
+}  // namespace cairn

@@ -1,0 +1,107 @@
+// Makes and deletes snapshots. Both take one record, whatever the size of the tree: history.h does the rest.
+#include <algorithm>
+#include <utility>
+
+#include "master/namespace/ops/ops.h"
+#include "master/namespace/snapshot_view.h"
+#include "master/namespace/tree.h"
+#include "master/namespace/tree_settings.h"
+
+namespace cairn {
+namespace {
+
+Result<void> check_snapshot_name(const Transaction& tx, InodeId directory, std::string_view name) {
+  if (!check_name(name)) return Error(ErrorCode::kInvalid, "a snapshot's name has 1 to 255 bytes, and no '/'");
+  if (find_snapshot(tx, directory, name))
+    return Error(ErrorCode::kExists, "a snapshot with this name exists: choose another name, or delete it");
+  if (tx.dentry(directory, kSnapshotsName))
+    return Error(ErrorCode::kExists, "the directory has an entry named '.snapshots': rename it first");
+  return {};
+}
+
+}  // namespace
+
+Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string name, bool scheduled) {
+  if (tx.snapshots.size() + 1 >= kSnapshotSlots)
+    return Error(ErrorCode::kNoSpace, "the cluster has 65,535 snapshots, the maximum: delete some");
+  if (!tx.trees.find(directory) && tx.trees.size() >= kTreesMax)
+    return Error(ErrorCode::kNoSpace, "100,000 directories have settings or snapshots, the maximum");
+  if (Result<void> added = add_blocks(tx); !added) return added.error();
+  uint64_t& epoch = tx.counters().trees.last_epoch;
+  do {
+    ++epoch;
+  } while (epoch % kSnapshotSlots == 0 || tx.snapshots.find(epoch % kSnapshotSlots));
+  TreeRecord tree = tree_of(tx, directory);
+  tree.epochs.push_back(epoch);
+  tree.named += name.empty() ? 0 : 1;
+  tree.change = std::max(tree.change + 1, tx.context().index);
+  if (scheduled) tree.scheduled = tx.context().wall_ns;
+  put_tree(tx, directory, std::move(tree));
+  SnapshotRecord& snapshot = tx.snapshots.edit(epoch % kSnapshotSlots);
+  snapshot.epoch = epoch;
+  snapshot.root = directory;
+  snapshot.name = std::move(name);
+  snapshot.created = tx.context().wall_ns;
+  snapshot.scheduled = scheduled;
+  tx.known_spans.clear();
+  return epoch;
+}
+
+Result<void> delete_snapshot(Transaction& tx, uint64_t epoch) {
+  const SnapshotRecord* found = tx.snapshots.find(epoch % kSnapshotSlots);
+  if (!found || found->epoch != epoch || found->deleting) return ErrorCode::kNotFound;
+  if (found->unfilled > 0)
+    return Error(ErrorCode::kBusy, "a clone of this snapshot is still being filled: try again in a moment");
+  SnapshotRecord& snapshot = tx.snapshots.edit(epoch % kSnapshotSlots);
+  snapshot.deleting = true;
+  ++tx.counters().trees.deleting;
+  TreeRecord tree = tree_of(tx, snapshot.root);
+  std::erase(tree.epochs, epoch);
+  tree.named -= snapshot.name.empty() ? 0 : 1;
+  tree.change = std::max(tree.change + 1, tx.context().index);
+  put_tree(tx, snapshot.root, std::move(tree));
+  return {};
+}
+
+Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
+  Result<InodeRecord> directory = find_directory(op.tx, snapshot.directory);
+  if (!directory) return directory.error();
+  Result<void> done = may_snapshot(op.tx, snapshot.user, *directory);
+  if (done && snapshot.remove) {
+    const SnapshotRecord* found = find_snapshot(op.tx, snapshot.directory, snapshot.name);
+    if (!found) return Error(ErrorCode::kNotFound, "there is no snapshot with this name: see 'cairn snapshot list'");
+    done = delete_snapshot(op.tx, found->epoch);
+    return done ? Result<MutationReply>(MutationReply{}) : done.error();
+  }
+  if (done) done = check_snapshot_name(op.tx, snapshot.directory, snapshot.name);
+  if (done) done = check_name_index(op.tx);
+  if (done) done = check_frozen(op.tx, snapshot.sessions_below);
+  if (!done) return done.error();
+  Result<uint64_t> made = make_snapshot(op.tx, snapshot.directory, snapshot.name, false);
+  return made ? Result<MutationReply>(MutationReply{}) : made.error();
+}
+
+// A directory that fails stops no other one. The reply has its position and the reason.
+Reply apply_command(Transaction& tx, const MakeSnapshots& make) {
+  if (Result<void> frozen = check_frozen(tx, make.sessions_below); !frozen) return frozen.error();
+  MutationReply reply;
+  for (uint32_t i = 0; i < make.directories.size(); ++i) {
+    const TreeRecord* tree = tx.trees.find(make.directories[i]);
+    if (!tree || tree->schedule.every_ms == 0) continue;
+    tx.savepoint();
+    Result<void> named = check_snapshot_name(tx, make.directories[i], make.name);
+    Result<uint64_t> made = named ? make_snapshot(tx, make.directories[i], make.name, true) : named.error();
+    if (made) continue;
+    tx.rollback();
+    reply.refusals.push_back({i, static_cast<uint16_t>(made.code()), made.error().context});
+  }
+  return ReplyBody{std::move(reply)};
+}
+
+Reply apply_command(Transaction& tx, const DeleteSnapshots& remove) {
+  for (uint64_t epoch : remove.epochs)
+    (void)delete_snapshot(tx, epoch);  // the leader tries again if a clone still needs it
+  return ReplyBody{EmptyReply{}};
+}
+
+}  // namespace cairn

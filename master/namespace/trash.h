@@ -1,0 +1,29 @@
+// The trash: one more holder of inodes without a name. Such an inode keeps its record, chunks and attributes, and has a
+// TrashRecord. A removed directory stays as well, because it is a part of the paths of what was in it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "master/namespace/transaction.h"
+#include "master/namespace/tree.h"
+
+namespace cairn {
+
+// Call this when the inode has lost its last name. If a trash time applies, writes a TrashRecord and sets
+// InodeRecord::trash_due_ms. The inode is not written.
+void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal);
+// Erases the TrashRecord, and clears InodeRecord::trash_due_ms. The inode is not written.
+void take_from_trash(Transaction& tx, InodeRecord& inode);
+// Also removes the inode, unless a session has it open.
+void purge_inode(Transaction& tx, InodeRecord inode);
+// Purges up to `budget` entries: those that are due, and then the next ones until they add up to `stored_bytes`.
+void purge_trash(Transaction& tx, uint64_t stored_bytes, uint32_t budget);
+
+// The path of the entry's directory below `top`, as in path_below(). If a directory on the way is gone, the path is
+// "lost-INODE/" below the directory whose trash time applied.
+std::optional<std::string> trash_path(const RecordReader& records, const InodeRecord& inode, const TrashRecord& entry,
+                                      InodeId top);
+
+}  // namespace cairn

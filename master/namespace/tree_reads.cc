@@ -1,0 +1,197 @@
+#include "master/namespace/tree_reads.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "common/base/units.h"
+#include "master/namespace/accounts.h"
+#include "master/namespace/snapshot_view.h"
+#include "master/namespace/trash.h"
+#include "master/namespace/tree_settings.h"
+
+namespace cairn {
+namespace {
+
+// A page ends when it has this size. The item that exceeds it adds at most a path.
+constexpr size_t kPageBytes = 10'000;
+constexpr size_t kPathBytesMax = 4096;
+constexpr size_t kTrashItemBytes = 64, kAccountItemBytes = 192;  // in a message, without names
+constexpr uint32_t kTrashLookedAtMax = 4096;                     // for one page
+
+std::string shortened(std::string path) {
+  return path.size() <= kPathBytesMax ? path : "..." + path.substr(path.size() - kPathBytesMax + 3);
+}
+
+std::vector<InodeId> limited_trees(const RecordReader& records, const InodeRecord& inode) {
+  std::vector<InodeId> trees;
+  for (AccountId id : accounts_of(records, inode)) {
+    if (id.kind == AccountKind::kTree && records.accounts.find(id)->limits.any()) trees.emplace_back(id.number);
+  }
+  return trees;
+}
+
+// SnapshotRecord::kept_bytes, summed for each tree with an account.
+std::map<InodeId, uint64_t> snapshot_bytes(const RecordReader& records) {
+  std::map<InodeId, uint64_t> sums;
+  records.snapshots.each([&](uint64_t, const SnapshotRecord& snapshot) {
+    if (snapshot.deleting || snapshot.kept_bytes == 0) return;
+    for (InodeId tree : trees_above(records, snapshot.root))
+      sums[tree] += snapshot.kept_bytes;
+  });
+  return sums;
+}
+
+AccountInfo info_of(const RecordReader& records, AccountId id, uint64_t log_time_ms) {
+  const AccountRecord& account = *records.accounts.find(id);
+  auto grace_left = [&](uint64_t over_ms) -> std::optional<uint64_t> {
+    if (over_ms == 0) return std::nullopt;
+    const uint64_t end_ms = over_ms + account.limits.grace_ms;
+    return end_ms - std::min(end_ms, log_time_ms);
+  };
+  const bool counted = account.counted_below == kAllCounted;
+  const uint64_t percent = account.inodes_seen * 100 / std::max<uint64_t>(records.counters().inodes, 1);
+  return {.account = id,
+          .path = id.kind == AccountKind::kTree ? shortened(path_of(records, InodeId{id.number})) : "",
+          .usage = account.usage,
+          .limits = account.limits,
+          .counted = counted,
+          .counted_percent = static_cast<uint8_t>(counted ? 100 : std::min<uint64_t>(percent, 99)),
+          .bytes_grace_ms = grace_left(account.over_soft_ms.bytes),
+          .files_grace_ms = grace_left(account.over_soft_ms.files),
+          .trash_files = account.trash_files,
+          .trash_bytes = account.trash_bytes};
+}
+
+// Some of them may not exist.
+Result<std::vector<AccountId>> chosen_accounts(const RecordReader& records, const AccountsRequest& request) {
+  const User& user = request.user;
+  std::vector<AccountId> own{{AccountKind::kUser, user.uid}, {AccountKind::kGroup, user.gid}};
+  for (uint32_t group : user.groups) {
+    if (group != user.gid) own.push_back({AccountKind::kGroup, group});
+  }
+  std::vector<AccountId> chosen;
+  if (request.choice == AccountChoice::kMine) {
+    for (InodeId tree : trees_above(records, request.directory))
+      chosen.push_back({AccountKind::kTree, tree.value});
+    chosen.insert(chosen.end(), own.begin(), own.end());
+  } else if (request.choice == AccountChoice::kOne && request.account.kind == AccountKind::kTree) {
+    chosen.push_back({AccountKind::kTree, request.directory.value});
+  } else if (request.choice == AccountChoice::kOne && (user.admin || std::ranges::count(own, request.account) > 0)) {
+    chosen.push_back(request.account);
+  } else if (user.admin) {
+    records.accounts.each([&](AccountId id, const AccountRecord&) {
+      if (id > request.account) chosen.push_back(id);
+    });
+  } else {
+    return Error(ErrorCode::kPermission, "only root on a mount with all rights may see the accounts of others");
+  }
+  return chosen;
+}
+
+}  // namespace
+
+Result<TermsReply> read_terms(const RecordReader& records, InodeId id) {
+  Result<InodeRecord> inode = find_inode(records, id);
+  if (!inode) return inode.error();
+  if (in_snapshot(id)) return TermsReply{};
+  const bool directory = inode->attributes.type == FileType::kDirectory;
+  return TermsReply{.limited = limited_trees(records, *inode), .trash = directory && trash_time(records, id).ms > 0};
+}
+
+Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request) {
+  if (Result<InodeRecord> directory = find_directory(records, request.directory); !directory) return directory.error();
+  TreeInfoReply reply;
+  reply.trash_ms = trash_time(records, request.directory).ms;
+  reply.owner_snapshots = owners_may_snapshot(records, request.directory);
+  reply.unfilled = records.counters().trees.unfilled;
+  const TreeRecord* tree = records.trees.find(request.directory);
+  if (!tree) return reply;
+  reply.schedule = tree->schedule;
+  size_t bytes = 0;
+  for (auto epoch = std::ranges::upper_bound(tree->epochs, request.after); epoch != tree->epochs.end(); ++epoch) {
+    const SnapshotRecord* snapshot = records.snapshots.find(*epoch % kSnapshotSlots);
+    if (!snapshot || snapshot->name.empty()) continue;
+    reply.more = bytes >= kPageBytes;
+    if (reply.more) break;
+    reply.snapshots.push_back({snapshot->name, *epoch, snapshot->created, snapshot->kept_bytes, snapshot->scheduled});
+    bytes += kTrashItemBytes + snapshot->name.size();
+  }
+  return reply;
+}
+
+Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRequest& request, uint64_t log_time_ms) {
+  if (Result<InodeRecord> directory = find_directory(records, request.directory); !directory) return directory.error();
+  ListTrashReply reply;
+  std::map<std::pair<InodeId, InodeId>, std::optional<std::string>> paths;  // by directory and TrashRecord::root
+  size_t bytes = 0;
+  uint32_t looked_at = 0;
+  const std::string first = keys::trash(records.counters().trees.trash_from_ms, {});
+  records.scan(keys::prefix(keys::Kind::kTrash), std::max(first, request.from), [&](std::string_view key, std::string_view value) {
+    if (bytes >= kPageBytes || ++looked_at > kTrashLookedAtMax) {
+      reply.next = key;
+      return false;
+    }
+    const std::optional<TrashRecord> entry = records.decoded<TrashRecord>(value);
+    const std::optional<InodeRecord> inode = records.inode(InodeId{keys::second_id(key)});
+    if (!entry || !inode || entry->restored) return true;
+    const Attributes& a = inode->attributes;
+    if (!request.user.admin && a.uid != request.user.uid) return true;
+    auto [path, is_new] = paths.try_emplace({inode->parent, entry->root});
+    if (is_new) path->second = trash_path(records, *inode, *entry, request.directory);
+    if (!path->second) return true;
+    reply.entries.push_back({.inode = a.inode,
+                             .path = shortened(*path->second + entry->name),
+                             .directory = a.type == FileType::kDirectory,
+                             .owner = a.uid,
+                             .size = a.size,
+                             .removed_by = entry->removed_by,
+                             .removed = entry->removed,
+                             .left_ms = inode->trash_due_ms - std::min(inode->trash_due_ms, log_time_ms)});
+    bytes += kTrashItemBytes + reply.entries.back().path.size();
+    return true;
+  });
+  return reply;
+}
+
+Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsRequest& request, uint64_t log_time_ms) {
+  Result<std::vector<AccountId>> chosen = chosen_accounts(records, request);
+  if (!chosen) return chosen.error();
+  std::map<InodeId, uint64_t> in_snapshots = snapshot_bytes(records);
+  AccountsReply reply;
+  size_t bytes = 0;
+  for (AccountId id : *chosen) {
+    if (!records.accounts.find(id)) continue;
+    reply.more = bytes >= kPageBytes;
+    if (reply.more) break;
+    AccountInfo& info = reply.accounts.emplace_back(info_of(records, id, log_time_ms));
+    if (id.kind == AccountKind::kTree) info.snapshot_bytes = in_snapshots[InodeId{id.number}];
+    bytes += kAccountItemBytes + info.path.size();
+  }
+  return reply;
+}
+
+Result<StatFsReply> limit_space(const RecordReader& records, InodeId id, StatFsReply space) {
+  const std::optional<InodeRecord> inode = in_snapshot(id) ? std::nullopt : records.inode(id);
+  if (!inode || inode->attributes.type != FileType::kDirectory) return space;  // fallocate gets EDQUOT, not ENOSPC
+  uint64_t least_bytes = UINT64_MAX, least_files = UINT64_MAX;
+  for (InodeId tree : limited_trees(records, *inode)) {
+    const AccountRecord& account = *records.accounts.find({AccountKind::kTree, tree.value});
+    const Amount used = amount_of(account.usage), &hard = account.limits.hard, &soft = account.limits.soft;
+    const Amount limit{hard.bytes != 0 ? hard.bytes : soft.bytes, hard.files != 0 ? hard.files : soft.files};
+    const Amount left{limit.bytes - std::min(limit.bytes, used.bytes), limit.files - std::min(limit.files, used.files)};
+    if (limit.bytes != 0 && left.bytes < least_bytes) {
+      least_bytes = left.bytes;
+      space.total_bytes = limit.bytes;
+      space.free_bytes = std::min(space.free_bytes, left.bytes);
+    }
+    if (limit.files != 0 && left.files < least_files) {
+      least_files = left.files;
+      space.inodes = used.files;
+      space.inodes_free = std::min(space.inodes_free, left.files);
+    }
+  }
+  return space;
+}
+
+}  // namespace cairn

@@ -1,0 +1,19 @@
+// The answers to requests about trash, snapshots and quotas. Call these through Machine::read(). Each answer fits into
+// the ioctl through which a command receives it (fs/fuse/tree_ioctl.h).
+#pragma once
+
+#include <optional>
+
+#include "common/proto/tree_types.h"
+#include "master/namespace/record_reader.h"
+
+namespace cairn {
+
+Result<TermsReply> read_terms(const RecordReader& records, InodeId inode);
+Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request);
+Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRequest& request, uint64_t log_time_ms);
+Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsRequest& request, uint64_t log_time_ms);
+// Lowers the sizes of `space` to the limits of the trees that contain the inode.
+Result<StatFsReply> limit_space(const RecordReader& records, InodeId inode, StatFsReply space);
+
+}  // namespace cairn

@@ -1,0 +1,182 @@
+// The records of trash, snapshots and quotas as values, with their encodings (docs/internals/formats.md, "Records of
+// trees"). Plain values; no thread or lifetime rules.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/base/result.h"
+#include "common/proto/tree_types.h"
+
+namespace cairn {
+
+// The snapshots of the directory `root` whose epochs are in [first, last]. Root 0: those of all directories.
+struct Span {
+  InodeId root;
+  uint64_t first = 0, last = 0;
+  auto operator<=>(const Span&) const = default;
+};
+using Spans = std::vector<Span>;
+
+// Which snapshots contain an inode, and which show its present records (history.h). Each number is the cluster's last
+// epoch at the time of a change, so only snapshots with higher epochs show that change.
+struct Stamps {
+  uint64_t since = 0;         // the inode's record was written
+  uint64_t xattrs_since = 0;  // an extended attribute was changed
+  uint64_t placed = 0;        // it gained or lost a name
+  Spans was_in;               // the snapshots up to `placed` that contain it
+  bool operator==(const Stamps&) const = default;
+};
+
+// Where an inode has a name (name_places.h).
+struct NamePlace {
+  InodeId directory;
+  uint64_t cookie = 0;  // 0: unknown
+  bool operator==(const NamePlace&) const = default;
+};
+
+// The progress of the task that fills in NamePlaces and parents of older inodes.
+enum class NameIndex : uint8_t { kOff = 0, kBuilding = 1, kComplete = 2 };
+
+// A part of CounterRecord.
+struct TreeCounters {
+  NameIndex name_index = NameIndex::kOff;
+  NamePlace index_next;    // kBuilding: the entry with which it continues
+  uint64_t indexed = 0;    // kBuilding: entries so far
+  uint64_t last_epoch = 0;
+  uint64_t deleting = 0;  // snapshots
+  uint64_t counting = 0;  // accounts
+  uint64_t rules_version = 0;
+  uint64_t trash_trees = 0;     // directories with a trash time above 0
+  uint64_t limited_trees = 0;   // accounts with limits
+  uint64_t limited_owners = 0;  // likewise, of users and groups
+  uint64_t trash_entries = 0;
+  uint64_t trash_stored_bytes = 0;  // with all copies
+  uint64_t trash_from_ms = 0;       // no entry is due earlier
+  uint64_t unfilled = 0;            // FillRecords
+  InodeId fill_from;                // none has a lower number
+  uint64_t clone_links = 0;         // records of the kind kCloneLink
+
+  TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
+  bool operator==(const TreeCounters&) const = default;
+};
+
+// Key: a directory. Exists only while it has settings or snapshots.
+struct TreeRecord {
+  std::optional<uint64_t> trash_ms;  // no value: inherited
+  std::optional<bool> owner_snapshots;
+  Schedule schedule;
+  int64_t scheduled = 0;         // when the schedule was set, or has last made a snapshot
+  std::vector<uint64_t> epochs;  // of its snapshots, ascending, except those that are being deleted
+  uint32_t named = 0;            // how many of them have a name
+  uint64_t change = 0;           // Attributes::change of its `.snapshots`
+  bool operator==(const TreeRecord&) const = default;
+};
+
+// Key: the slot, which is the epoch modulo kSnapshotSlots.
+struct SnapshotRecord {
+  uint64_t epoch = 0;
+  InodeId root;
+  std::string name;  // empty: hidden; it exists only until a clone is filled
+  int64_t created = 0;
+  bool scheduled = false;
+  uint64_t kept_bytes = 0;  // allocated bytes of the ChunkRefs in its list of versions
+  uint64_t unfilled = 0;    // FillRecords that refer to it
+  bool deleting = false;
+  std::string deleted_to;  // deleting: the key of the version with which this continues
+};
+
+// An old record that snapshots show. Key: the live key, with the cluster's last epoch at the time of the change.
+struct VersionRecord {
+  uint64_t since = 0;
+  Spans spans;  // the snapshots that show it
+  std::string value;
+};
+// VersionRecord::value for the extended attributes of an inode, which are kept together.
+struct Xattr {
+  std::string name, value;
+};
+using Xattrs = std::vector<Xattr>;
+
+inline constexpr uint64_t kAllCounted = UINT64_MAX;
+struct AccountRecord {
+  struct Escrow {
+    SessionId session;  // void once it has ended
+    Amount amount;
+  };
+  Usage usage;
+  Limits limits;
+  uint64_t counted_below = 0;  // `usage` includes the inodes with lower numbers
+  uint64_t inodes_seen = 0;    // by the count
+  Amount over_soft_ms;         // log time since when each soft limit is exceeded; 0: it is not
+  std::vector<Escrow> escrow;
+  uint64_t created_index = 0;  // of the log entry
+  uint64_t trash_files = 0, trash_bytes = 0;
+};
+
+// Key: (InodeRecord::trash_due_ms, inode). The directory is InodeRecord::parent.
+struct TrashRecord {
+  std::string name;
+  InodeId root;  // the directory whose trash time applied
+  uint32_t removed_by = kUnknownUser;
+  int64_t removed = 0;
+  uint64_t removed_index = 0;  // of the log entry
+  uint64_t bytes = 0, stored_bytes = 0;
+  std::vector<InodeId> trees;        // the accounts whose `trash_files` include it
+  std::optional<uint64_t> trash_ms;  // of a directory: its own setting
+  bool restored = false;             // a directory that only remains for the paths of other entries
+};
+
+// Key: a directory of a clone whose entries are still to be copied.
+struct FillRecord {
+  InodeId source;       // in a snapshot
+  uint64_t cookie = 0;  // of the next entry
+  InodeId clone;        // the top directory
+  uint64_t stamp = 0;   // the cluster's last epoch when the clone was made
+};
+
+// Key: a number from 1 on. Lets inode numbers from after a recovery fit into those of snapshots (snapshot_view.h).
+struct BlockRecord {
+  uint64_t high_bits = 0;
+};
+
+// The kinds that are always in memory.
+struct TreeTables {
+  std::map<InodeId, TreeRecord> trees;
+  std::map<uint64_t, SnapshotRecord> snapshots;
+  std::map<AccountId, AccountRecord> accounts;
+  std::map<uint64_t, BlockRecord> blocks;
+};
+
+// The parts of an inode record that this header adds.
+struct InodeExtras {
+  Stamps stamps;
+  std::vector<NamePlace> names;
+  uint64_t trash_due_ms = 0;
+};
+
+// decode() returns kCorrupt if the bytes cannot be decoded.
+#define CAIRN_TREE_RECORDS(X) \
+  X(TreeCounters)             \
+  X(TreeRecord)               \
+  X(SnapshotRecord)           \
+  X(VersionRecord)            \
+  X(Spans)                    \
+  X(Xattrs)                   \
+  X(AccountRecord)            \
+  X(TrashRecord)              \
+  X(FillRecord)               \
+  X(BlockRecord)              \
+  X(InodeExtras)
+#define CAIRN_DECLARE_RECORD(type)  \
+  std::string encode(const type& r); \
+  Result<void> decode(std::string_view bytes, type& r);
+CAIRN_TREE_RECORDS(CAIRN_DECLARE_RECORD)
+#undef CAIRN_DECLARE_RECORD
+
+}  // namespace cairn

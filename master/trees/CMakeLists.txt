@@ -1,0 +1,14 @@
+# What the leader does for trash, snapshots and quotas.
+cairn_library(master_trees
+  SOURCES
+    clone_filler.cc
+    freezer.cc
+    orders.cc
+    retention.cc
+    schedules.cc
+    snapshot_gate.cc
+    tending.cc
+    tree_warnings.cc
+    trees.cc
+  DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_leases cairn::master_namespace
+       cairn::proto cairn::runtime cairn::base)

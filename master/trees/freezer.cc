@@ -1,0 +1,107 @@
+#include "master/trees/freezer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn {
+
+namespace {
+constexpr Duration kFreezeMax = std::chrono::seconds(1);  // of the first attempt; doubled for the next
+constexpr Duration kFreezeAgain = std::chrono::milliseconds(100);
+constexpr Duration kAnnounceWait = std::chrono::seconds(1);
+constexpr uint32_t kOpenChunksLookedAt = 1024;
+}  // namespace
+
+Freezer::Freezer(MasterCore& core, Sessions& sessions, Chunks& chunks, Orders& orders)
+    : core_(core),
+      sessions_(sessions),
+      chunks_(chunks),
+      orders_(orders),
+      pauses_(core.world().metrics().histogram("cairn_master_freeze_seconds",
+                                               "Time for which mounts were frozen for a snapshot or a quota.",
+                                               latency_bounds_seconds())),
+      never_(core.world().executor()) {}
+
+Result<std::vector<SessionId>> Freezer::mounts(bool all) const {
+  std::vector<SessionId> found;
+  for (const SessionEntry& entry : core_.machine().sessions()) {
+    if (entry.session.ended || entry.session.mountpoint.empty()) continue;
+    if (sessions_.takes_orders(entry.id)) {
+      found.push_back(entry.id);
+    } else if (all) {
+      return Error(ErrorCode::kNotSupported, "the mount " + orders_.name_of(entry.id) + " runs an older version (" +
+                                                 entry.session.program + "): upgrade it, and mount again");
+    }
+  }
+  return found;
+}
+
+Task<void> Freezer::pause() {
+  Clock& clock = core_.world().clock();
+  (void)co_await never_.wait_until(clock, clock.now() + kFreezeAgain);
+}
+
+// A dead mount's files get their final size when its chunks are recovered. A snapshot must include that, because the
+// mount may have confirmed the data. Chunks whose servers are down are not waited for.
+Task<Result<void>> Freezer::wait_recovered(TimePoint deadline) {
+  for (SessionId session : core_.machine().ended_sessions()) {
+    for (ChunkId after;;) {
+      auto ask = [session, after](Machine& machine) { return machine.open_chunks(session, after, kOpenChunksLookedAt); };
+      Result<std::vector<ChunkEntry>> open = co_await core_.read_blocking(ask);
+      if (!open) co_return open.error();
+      const bool waits = std::ranges::any_of(*open, [this](const ChunkEntry& entry) {
+        return entry.chunk.refs > 0 && !chunks_.cannot_recover(entry.chunk.owner);
+      });
+      if (!waits && open->size() < kOpenChunksLookedAt) break;
+      if (!waits) after = open->back().id;
+      if (waits && core_.world().clock().now() >= deadline)
+        co_return Error(ErrorCode::kOverload, "the files of a mount that has died are still being recovered");
+      if (waits) co_await pause();
+    }
+  }
+  co_return Result<void>();
+}
+
+Task<Result<uint64_t>> Freezer::try_freeze(bool all, Duration pause_max, TimePoint deadline) {
+  Result<void> done = co_await sessions_.wait_reclaimed(deadline);
+  if (!done) co_return done.error();
+  const uint64_t sessions_below = core_.machine().counters().next_session;
+  Result<std::vector<SessionId>> sessions = mounts(all);
+  if (!sessions) co_return sessions.error();
+  orders_.give(OrderKind::kFlush);
+  done = co_await orders_.wait_done(*sessions, deadline);
+  std::erase_if(*sessions, [this](SessionId session) { return !core_.machine().session(session); });
+  if (done) done = co_await wait_recovered(deadline);
+  if (!done) co_return done.error();
+
+  frozen_at_ = core_.world().clock().now();
+  orders_.give(OrderKind::kFreeze);
+  done = co_await orders_.wait_done(*sessions, std::min(deadline, frozen_at_ + pause_max));
+  if (done && !std::ranges::all_of(*sessions, [this](SessionId session) { return orders_.is_done(session); }))
+    done = Error(ErrorCode::kOverload, "a mount has ended meanwhile");
+  if (done) co_return sessions_below;
+  thaw();
+  co_return done.error();
+}
+
+Task<Result<uint64_t>> Freezer::freeze(bool all, TimePoint deadline) {
+  for (Duration pause_max = kFreezeMax;; pause_max = 2 * kFreezeMax) {
+    Result<uint64_t> frozen = co_await try_freeze(all, pause_max, deadline);
+    if (!frozen.failed_with(ErrorCode::kOverload)) co_return frozen;
+    co_await pause();
+    if (!core_.leading()) co_return core_.not_leader();
+    if (core_.world().clock().now() + kFreezeAgain >= deadline) co_return frozen;
+  }
+}
+
+void Freezer::thaw() {
+  pauses_.observe(std::chrono::duration<double>(core_.world().clock().now() - frozen_at_).count());
+  orders_.give(OrderKind::kRun);
+}
+
+Task<void> Freezer::announce() {
+  orders_.give(OrderKind::kRun);
+  (void)co_await orders_.wait_done(*mounts(false), core_.world().clock().now() + kAnnounceWait);
+}
+
+}  // namespace cairn

@@ -1,0 +1,22 @@
+// What `cairn status` reports about trash, snapshots and quotas.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "master/namespace/record_reader.h"
+
+namespace cairn {
+
+struct TreeSituation {
+  int64_t now = 0;                          // nanoseconds since 1970
+  bool nearly_full = false;                 // even without the trash
+  std::map<InodeId, std::string> failures;  // of schedules, by directory
+};
+
+// A few sentences for each of: overdue schedules, exceeded soft limits, snapshots that a full cluster should delete.
+std::vector<std::string> tree_warnings(const RecordReader& records, const TreeSituation& situation);
+
+}  // namespace cairn

@@ -1,0 +1,206 @@
+#include "master/trees/trees.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/namespace/quota_errors.h"
+#include "master/namespace/ops/ops.h"
+#include "master/namespace/tree.h"
+#include "master/namespace/tree_reads.h"
+#include "master/trees/tree_warnings.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kTreesIdle = std::chrono::seconds(1);
+// Between two steps of background work, which take a few milliseconds each. Other work comes first.
+constexpr Duration kStepPause = std::chrono::milliseconds(5);
+constexpr Duration kStepLimit = std::chrono::seconds(20);
+constexpr Duration kAnswerMargin = std::chrono::milliseconds(500);  // so that the client learns the reason of a failure
+constexpr Duration kReclaimPause = std::chrono::milliseconds(10);
+// For so long after a reclaim, sessions get only what they need. Otherwise they would take the rest again before the
+// refused operation is repeated.
+constexpr Duration kTightTime = std::chrono::milliseconds(200);
+constexpr uint64_t kNearlyFullPart = 10;
+}  // namespace
+
+Trees::Trees(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks)
+    : core_(core),
+      chunks_(chunks),
+      orders_(core),
+      freezer_(core, sessions, chunks, orders_),
+      gate_(core, sessions, kept.recalls, freezer_),
+      schedules_(core, gate_),
+      clones_(core, sessions, kept.recalls),
+      tending_(core, kept, sessions, chunks),
+      work_(core.world().executor()),
+      tasks_(core.world().executor(), core.world().clock()) {}
+
+void Trees::start_leading() {
+  stop_leading();
+  tending_.start_leading();
+  tasks_.spawn(tend(leadership_));
+  tasks_.spawn(fill_clones(leadership_));
+  tasks_.spawn(keep_schedules(leadership_));
+}
+
+void Trees::stop_leading() {
+  ++leadership_;
+  orders_.reset();
+  reclaimed_.clear();
+  work_.notify_all();
+}
+
+Task<void> Trees::stop() {
+  stop_leading();
+  co_await tasks_.stop();
+}
+
+// ---------------------------------------------------------------- operations of sessions
+
+// Once the state has a name index, every master knows these operations, even if it is down.
+Task<Result<void>> Trees::begin_using() {
+  if (core_.machine().counters().trees.name_index != NameIndex::kOff) co_return Result<void>();
+  if (!core_.all_since(kFourthRelease))
+    co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
+  Result<ReplyBody> begun = co_await core_.propose(TendTrees{});
+  work_.notify_all();
+  co_return begun ? Result<void>() : begun.error();
+}
+
+// The state machine checks this, too. But users without the right must not be able to freeze all mounts.
+Task<Result<void>> Trees::check_user(const MetaOp& op) {
+  const auto* snapshot = std::get_if<SnapshotOp>(&op);
+  const auto* clone = std::get_if<CloneTreeOp>(&op);
+  if (!snapshot && !clone) {
+    const bool admin = std::get<SetQuotaOp>(op).user.admin;
+    co_return admin ? Result<void>() : Error(ErrorCode::kPermission, "only root may do this");
+  }
+  auto ask = [user = snapshot ? snapshot->user : clone->user, id = snapshot ? snapshot->directory : clone->source](
+                 Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<void> {
+      Result<InodeRecord> directory = find_directory(records, id);
+      return directory ? may_snapshot(records, user, *directory) : directory.error();
+    });
+  };
+  Result<void> allowed = co_await core_.read(std::move(ask));
+  co_return allowed;
+}
+
+Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
+  Result<void> done = co_await begin_using();
+  if (!done) co_return done;
+  if (auto* escrow = std::get_if<EscrowOp>(&op)) {
+    auto reclaimed = reclaimed_.find(escrow->account);
+    escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;
+  }
+  const auto* snapshot = std::get_if<SnapshotOp>(&op);
+  const bool freezes = describe(op).freezes;
+  const bool indexed = core_.machine().counters().trees.name_index == NameIndex::kComplete;
+  if (!freezes && !snapshot) co_return done;
+  if (!indexed) co_return name_index_incomplete(core_.machine().counters());
+  done = co_await check_user(op);
+  if (!done) co_return done;
+  using Freeze = SnapshotGate::Freeze;
+  const Freeze freeze = !freezes ? Freeze::kNo : std::holds_alternative<SetQuotaOp>(op) ? Freeze::kNewMounts : Freeze::kAllMounts;
+  std::vector<InodeId> directories;
+  if (snapshot) directories.push_back(snapshot->directory);
+  done = co_await gate_.enter(pass, std::move(directories), freeze, deadline - kAnswerMargin);
+  auto set_sessions = [&pass](auto& one) {
+    if constexpr (requires { one.sessions_below; }) one.sessions_below = pass.sessions_below();
+  };
+  std::visit(set_sessions, op);
+  co_return done;
+}
+
+Task<void> Trees::applied() {
+  work_.notify_all();
+  co_await gate_.announce_rules();
+}
+
+void Trees::refused(const Error& error) {
+  const std::optional<AccountId> id = account_in_the_way(error);
+  if (!id) return;
+  const TimePoint now = core_.world().clock().now();
+  std::erase_if(reclaimed_, [now](const auto& entry) { return now > entry.second + kTightTime; });
+  auto [reclaimed, is_new] = reclaimed_.try_emplace(*id, now);
+  if (!is_new && now < reclaimed->second + kReclaimPause) return;
+  reclaimed->second = now;
+  auto holders = [&](const RecordReader& records) -> Result<std::vector<AccountRecord::Escrow>> {
+    const AccountRecord* account = records.accounts.find(*id);
+    return account ? account->escrow : std::vector<AccountRecord::Escrow>();
+  };
+  const std::vector<AccountRecord::Escrow> all = *core_.machine().read(ReadMode::kMemoryOnly, holders);
+  for (const AccountRecord::Escrow& escrow : all)
+    orders_.reclaim_escrow(escrow.session);
+}
+
+// ---------------------------------------------------------------- reports
+
+Task<Result<StatFsReply>> Trees::adjust_space(InodeId inode, uint8_t goal, StatFsReply space) {
+  const TreeCounters trees = core_.machine().counters().trees;
+  const uint64_t trash_bytes = trees.trash_stored_bytes / std::max<uint8_t>(copies_of(goal), 1);
+  if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
+  if (trees.limited_trees == 0) co_return space;
+  auto ask = [inode, space](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) { return limit_space(records, inode, space); });
+  };
+  Result<StatFsReply> limited = co_await core_.read(ask);
+  co_return limited;
+}
+
+Task<std::vector<std::string>> Trees::warnings() {
+  const TreeCounters trees = core_.machine().counters().trees;
+  if (trees.last_epoch == 0 && trees.rules_version == 0 && schedules_.failures().empty())
+    co_return std::vector<std::string>();
+  const ClusterRecord cluster = core_.machine().cluster();
+  const auto [total, free] = chunks_.overview().space(cluster.default_goal, cluster.default_min_copies);
+  TreeSituation situation{.now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
+  for (const auto& [directory, failure] : schedules_.failures())
+    situation.failures[directory] = failure.reason;
+  auto ask = [situation](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<std::vector<std::string>> {
+      return tree_warnings(records, situation);
+    });
+  };
+  Result<std::vector<std::string>> found = co_await core_.read(std::move(ask));
+  co_return found.value_or(std::vector<std::string>());
+}
+
+// ---------------------------------------------------------------- in the background
+
+Task<bool> Trees::rest(Duration time, uint64_t leadership) {
+  Clock& clock = core_.world().clock();
+  if (leadership == leadership_) (void)co_await work_.wait_until(clock, clock.now() + time);
+  co_return leadership == leadership_;
+}
+
+Task<void> Trees::tend(uint64_t leadership) {
+  for (bool busy = false;;) {
+    const bool leads = co_await rest(busy ? kStepPause : kTreesIdle, leadership);
+    if (!leads) co_return;
+    busy = co_await tending_.step();
+  }
+}
+
+Task<void> Trees::fill_clones(uint64_t leadership) {
+  for (bool busy = false;;) {
+    const bool leads = co_await rest(busy ? kStepPause : kTreesIdle, leadership);
+    if (!leads) co_return;
+    Result<void> filled(ErrorCode::kNotFound);
+    if (clones_.has_work()) filled = co_await clones_.step({}, core_.world().clock().now() + kStepLimit);
+    busy = filled.has_value();
+  }
+}
+
+// Wakes just after each full second.
+Task<void> Trees::keep_schedules(uint64_t leadership) {
+  while (leadership == leadership_) {
+    const std::chrono::nanoseconds wall(core_.world().clock().wall().ns);
+    Result<void> slept = co_await tasks_.sleep_for(kTreesIdle - wall % kTreesIdle + kStepPause);
+    if (!slept || leadership != leadership_) co_return;
+    co_await schedules_.run();
+  }
+}
+
+}  // namespace cairn

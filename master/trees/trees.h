@@ -1,0 +1,65 @@
+// Trees: what the leader does for trash, snapshots and quotas. The state machine has the records and the rules
+// (master/namespace). This class connects the parts that prepare its commands and run in the background.
+//
+// Loop thread only. Await stop() before destroying it.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "common/namespace/operations.h"
+#include "common/runtime/task_group.h"
+#include "master/trees/clone_filler.h"
+#include "master/trees/schedules.h"
+#include "master/trees/tending.h"
+
+namespace cairn {
+
+class Trees {
+ public:
+  Trees(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks);
+  void start_leading();
+  void stop_leading();
+  Task<void> stop();
+
+  Orders& orders() { return orders_; }
+  CloneFiller& clones() { return clones_; }
+
+  // ---- operations of sessions
+  // For those with Description::about_trees, just before they are proposed. Completes the operation, and prepares the
+  // mounts. Keep `pass` until it is applied.
+  Task<Result<void>> prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline);
+  // For the same, after `pass` has ended.
+  Task<void> applied();
+  // For all operations that have failed. If escrow was in the way, asks the mounts to return it.
+  void refused(const Error& error);
+
+  // Adds the trash to the free space, and applies the limits of trees.
+  Task<Result<StatFsReply>> adjust_space(InodeId inode, uint8_t goal, StatFsReply space);
+  Task<std::vector<std::string>> warnings();
+
+ private:
+  Task<Result<void>> begin_using();
+  Task<Result<void>> check_user(const MetaOp& op);
+  Task<void> tend(uint64_t leadership);
+  Task<void> fill_clones(uint64_t leadership);
+  Task<void> keep_schedules(uint64_t leadership);
+  // Waits for `time`, or until an operation may have left work. False: stop working.
+  Task<bool> rest(Duration time, uint64_t leadership);
+
+  MasterCore& core_;
+  Chunks& chunks_;
+  Orders orders_;
+  Freezer freezer_;
+  SnapshotGate gate_;
+  Schedules schedules_;
+  CloneFiller clones_;
+  Tending tending_;
+  uint64_t leadership_ = 0;
+  std::map<AccountId, TimePoint> reclaimed_;  // when escrow of these accounts was last reclaimed
+  Condition work_;
+  TaskGroup tasks_;
+};
+
+}  // namespace cairn
