@@ -308,7 +308,8 @@ Task<Result<void>> StoreWriter::take_zeros(ChunkPtr chunk, uint32_t offset, uint
   }
   if (whole_to > whole_from) {
     uint32_t used = (chunk->length_bytes + kBlockSizeBytes - 1) / kBlockSizeBytes;
-    uint32_t hole_to = std::min(whole_to, used);
+    // A copy that is being filled has blocks past its length, which is only set at the end.
+    uint32_t hole_to = chunk->install ? whole_to : std::min(whole_to, used);
     if (hole_to > whole_from) chunk->map.put_hole(whole_from, hole_to - whole_from, unused);
     if (chunk->install) {
       for (uint32_t block = whole_from; block < whole_to; ++block)

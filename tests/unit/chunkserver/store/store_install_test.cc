@@ -97,6 +97,18 @@ TEST_P(Install, ATruncationCutsWhatIsFilledLater) {
   EXPECT_EQ(t.read(kA, 2, 0, 50'000).value(), expected);
 }
 
+TEST_P(Install, ZerosAndATruncationReplaceBlocksThatWereFilledBefore) {
+  ASSERT_TRUE(begin(2, 10));
+  ASSERT_TRUE(fill(2, 0, filled(100'000, 'n')));
+  ASSERT_TRUE(t.zero(kA, 2, 11, 10'000, 10'000));
+  ASSERT_TRUE(t.truncate(kA, 2, 12, 50'000));
+  ASSERT_TRUE(finish(2, 100'000, /*seal=*/false));
+  ASSERT_TRUE(t.write(kA, 2, 13, 99'999, filled(1, 'w')));
+  std::string expected = std::string(50'000, 'n') + std::string(49'999, '\0') + "w";
+  expected.replace(10'000, 10'000, std::string(10'000, '\0'));
+  EXPECT_TRUE(t.read(kA, 2, 0, 100'000).value() == expected);
+}
+
 TEST_P(Install, BytesThatDoNotMatchAreNotFilled) {
   ASSERT_TRUE(begin(2, 1));
   Buffer data = filled(8192, 'n');
