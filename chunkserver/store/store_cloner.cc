@@ -1,6 +1,7 @@
 #include "chunkserver/store/store_cloner.h"
 
 #include <algorithm>
+#include <cstring>
 #include <fmt/format.h>
 #include <memory>
 #include <string>
@@ -13,8 +14,24 @@
 namespace cairn {
 namespace {
 
+// For a chunk without unsynced data.
+StoredChunkRecord record_of(const Chunk& chunk) {
+  StoredChunkRecord record;
+  record.body = chunk.body;
+  record.version = chunk.version;
+  record.state = chunk.state;
+  record.synced_sequence = chunk.synced_sequence;
+  record.length_bytes = chunk.length_bytes;
+  record.allocated_blocks = chunk.allocated_blocks;
+  record.boot = chunk.boot;
+  record.owner = chunk.owner;
+  return record;
+}
+
+}  // namespace
+
 // The extents and small data of the source, which the target's records repeat.
-struct Content {
+struct StoreCloner::Content {
   std::vector<std::pair<uint32_t, ExtentGroup>> groups;
   std::vector<std::pair<uint32_t, std::string>> inline_blocks;
 
@@ -31,7 +48,7 @@ struct Content {
   }
 };
 
-Result<Content> read_content(const KvStore& kv, BodyId source) {
+Result<StoreCloner::Content> StoreCloner::read_content(const KvStore& kv, BodyId source) {
   Content content;
   std::unique_ptr<KvIterator> it = kv.iterate();
   std::string extents = store_keys::prefix(store_keys::kExtentsLetter, source.value);
@@ -53,28 +70,13 @@ Result<Content> read_content(const KvStore& kv, BodyId source) {
   return content;
 }
 
-// For a chunk without unsynced data.
-StoredChunkRecord record_of(const Chunk& chunk) {
-  StoredChunkRecord record;
-  record.body = chunk.body;
-  record.version = chunk.version;
-  record.state = chunk.state;
-  record.synced_sequence = chunk.synced_sequence;
-  record.length_bytes = chunk.length_bytes;
-  record.allocated_blocks = chunk.allocated_blocks;
-  record.boot = chunk.boot;
-  record.owner = chunk.owner;
-  return record;
-}
-
-}  // namespace
-
-StoreCloner::StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, SegmentRecords& segments,
+StoreCloner::StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs, SegmentRecords& segments,
                          BatchQueue& batches, SpaceGuard& space, StoreNumbers& numbers, StoreHealth& health,
                          TaskGroup& tasks)
     : chunks_(chunks),
       log_(log),
       reader_(reader),
+      runs_(runs),
       segments_(segments),
       batches_(batches),
       space_(space),
@@ -85,6 +87,37 @@ StoreCloner::StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, Se
 Task<Result<ReplicaStatus>> StoreCloner::clone(ChunkId source, uint64_t source_version, ChunkId target,
                                                uint64_t target_version, OwnerHint owner) {
   return run_owned(tasks_, clone_now(source, source_version, target, target_version, owner));
+}
+
+Task<Result<void>> StoreCloner::move_to_log(ChunkPtr chunk, Content* content) {
+  for (const auto& [number, extents] : content->groups)
+    chunk->map.load(number, extents);
+  auto piece = std::make_shared<Piece>();
+  piece->data = Buffer::zeros(content->inline_blocks.size() * kBlockSizeBytes);
+  std::vector<BlockBytes> data;
+  std::vector<ExtentMap::Pending> moves;
+  for (const auto& [block, bytes] : content->inline_blocks) {
+    const ExtentGroup* extents = chunk->map.committed(block / kBlocksPerGroup);
+    const BlockEntry entry = extents ? extents->at(block % kBlocksPerGroup) : BlockEntry{};
+    if (entry.kind != BlockKind::kInline || bytes.size() > kBlockSizeBytes) co_return Result<void>{};  // damaged
+    const auto index = static_cast<uint32_t>(data.size());
+    std::memcpy(piece->data.mutable_span().data() + index * kBlockSizeBytes, bytes.data(), bytes.size());
+    piece->checksums.push_back(entry.checksum);  // the old one, so that readers still notice damaged data
+    data.push_back({piece, index});
+    moves.push_back({.block = block, .bytes = data.back()});
+  }
+  Result<std::vector<LogPlace>> places = co_await runs_.store(std::move(data));
+  if (!places) co_return health_.usable();
+  for (size_t i = 0; i < moves.size(); ++i)
+    moves[i].place = (*places)[i];
+  Result<void> written = co_await batches_.commit(
+      [this, &chunk, &moves](BatchWriter& writer) { segments_.add(writer, *chunk, chunk->map.plan(moves)); });
+  if (!written) co_return written;
+  content->inline_blocks.clear();
+  for (auto& [number, extents] : content->groups)
+    extents = *chunk->map.committed(number);
+  chunks_.touched(chunk->id);
+  co_return Result<void>{};
 }
 
 Task<Result<ReplicaStatus>> StoreCloner::clone_now(ChunkId source, uint64_t source_version, ChunkId target,
@@ -114,6 +147,10 @@ Task<Result<ReplicaStatus>> StoreCloner::clone_now(ChunkId source, uint64_t sour
   }
   Result<void> space = co_await space_.take((content->inline_blocks.size() + 1) * kBlockSizeBytes);
   if (!space) co_return space.error();
+  if (runs_.wants_log(static_cast<uint32_t>(content->inline_blocks.size()))) {
+    Result<void> moved = co_await move_to_log(from, &*content);
+    if (!moved) co_return moved.error();
+  }
   std::vector<LogPlace> shared = content->log_places();
   auto missing = std::ranges::find_if(shared, [this](const LogPlace& place) { return !log_.find(place.segment); });
   if (missing != shared.end()) {

@@ -1,4 +1,5 @@
-// StoreCloner creates chunks that share their data with another one.
+// StoreCloner creates chunks that share their data with another one. Only blocks of the value log can be shared; small
+// data in the key-value store is copied. If the source has more of it than the inline limit, it moves to the log first.
 //
 // Event-loop thread only.
 #pragma once
@@ -8,6 +9,7 @@
 #include "chunkserver/store/batch_queue.h"
 #include "chunkserver/store/chunk_table.h"
 #include "chunkserver/store/kv_reader.h"
+#include "chunkserver/store/log_runs.h"
 #include "chunkserver/store/segment_records.h"
 #include "chunkserver/store/space_guard.h"
 #include "chunkserver/store/store_health.h"
@@ -19,20 +21,25 @@ namespace cairn {
 
 class StoreCloner {
  public:
-  StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, SegmentRecords& segments, BatchQueue& batches,
-              SpaceGuard& space, StoreNumbers& numbers, StoreHealth& health, TaskGroup& tasks);
+  StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs, SegmentRecords& segments,
+              BatchQueue& batches, SpaceGuard& space, StoreNumbers& numbers, StoreHealth& health, TaskGroup& tasks);
 
   // As in ChunkStore.
   Task<Result<ReplicaStatus>> clone(ChunkId source, uint64_t source_version, ChunkId target, uint64_t target_version,
                                     OwnerHint owner);
 
  private:
+  struct Content;
+  static Result<Content> read_content(const KvStore& kv, BodyId source);
+  // The caller holds the commit_mutex. Updates `content`. Leaves the blocks inline if the log has no space for them.
+  Task<Result<void>> move_to_log(ChunkPtr chunk, Content* content);
   Task<Result<ReplicaStatus>> clone_now(ChunkId source, uint64_t source_version, ChunkId target,
                                         uint64_t target_version, OwnerHint owner);
 
   ChunkTable& chunks_;
   ValueLog& log_;
   KvReader& reader_;
+  LogRuns& runs_;
   SegmentRecords& segments_;
   BatchQueue& batches_;
   SpaceGuard& space_;
