@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "chunkserver/store/family_copy.h"
 #include "common/base/log.h"
 #include "common/rpc/retry.h"
 #include "common/rpc/rpc_typed.h"
@@ -16,6 +17,13 @@ bool worth_another_attempt(ErrorCode code) {
   return worth_retrying(code) || code == ErrorCode::kCorrupt;
 }
 
+uint64_t bytes_of(const std::vector<ChunkMapReply::Range>& ranges) {
+  uint64_t bytes = 0;
+  for (const ChunkMapReply::Range& range : ranges)
+    bytes += range.length;
+  return bytes;
+}
+
 }  // namespace
 
 ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers)
@@ -25,6 +33,8 @@ ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, Ch
       peers_(peers),
       copied_bytes_(
           world.metrics().counter("cairn_chunkserver_copied_bytes_total", "Bytes fetched from other replicas")),
+      shared_bytes_(world.metrics().counter("cairn_chunkserver_copy_shared_bytes_total",
+                                            "Bytes that copies shared with local chunks instead of fetching them")),
       copies_(world.metrics().counter("cairn_chunkserver_copies_total", "Chunks copied from another replica")),
       failures_(world.metrics().counter("cairn_chunkserver_copy_failures_total", "Copies of chunks that failed")),
       memory_(world.executor(), kCopyMemoryBytes),
@@ -84,12 +94,16 @@ Task<Result<ReplicaStatus>> ChunkCopier::do_copy(RunPtr run) {
   if (!map) co_return map.error();
   ReplicaView source = view_of(map->status);
   OwnerHint owner{.inode = map->status.inode, .index = map->status.index};
+  std::vector<ChunkId> relatives;
+  if (bytes_of(map->data) > kCopiedWholeBytes) relatives = co_await common_relatives(run);
+  const ChunkId nearest = relatives.empty() ? ChunkId{} : relatives.front();
   // From here on, writes of this version go to the copy. Their numbers continue the source's, and writes that the
   // source accepts while it is read also arrive here.
-  Result<void> began = co_await store_.begin_install(order.chunk, order.version, source.taken, owner);
+  Result<void> began = co_await store_.begin_install(order.chunk, order.version, source.taken, owner, nearest);
   if (!began) co_return began.error();
   run->began = true;
   chunks_.copy_began(order.chunk, order.version, source.taken);
+  if (nearest) map->data = co_await share(run, std::move(relatives), std::move(map->data));
   run->pieces = pieces_of(map->data);
   Result<void> fetched = co_await fetch_pieces(run);
   if (!fetched) co_return fetched.error();
@@ -132,6 +146,37 @@ Task<Result<ChunkMapReply>> ChunkCopier::fetch_map_once(RunPtr run) {
   }
   if (!sound || end > kChunkSizeBytes) co_return Error(ErrorCode::kBadMessage, at);
   co_return std::move(map);
+}
+
+template <class Reply, class Request>
+Task<Reply> ChunkCopier::ask_source(RunPtr run, Request request) {
+  for (int attempt = 1;; ++attempt) {
+    Result<ChunkPeers::Client> client = peers_.client(run->order.source.address);
+    if (!client) co_return Reply{};
+    RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
+    auto answer = co_await typed_call(**client, request, options);
+    if (answer) co_return std::move(answer->reply);
+    bool once_more = co_await again(run, attempt, answer.code());
+    if (!once_more) co_return Reply{};
+  }
+}
+
+Task<std::vector<ChunkId>> ChunkCopier::common_relatives(RunPtr run) {
+  ChunkRelativesRequest request{run->order.capability, run->order.chunk, run->order.version};
+  ChunkRelativesReply reply = co_await ask_source<ChunkRelativesReply>(run, std::move(request));
+  std::vector<ChunkId> present = co_await present_relatives(store_, std::move(reply.relatives));
+  co_return present;
+}
+
+Task<std::vector<ChunkMapReply::Range>> ChunkCopier::share(RunPtr run, std::vector<ChunkId> relatives,
+                                                           std::vector<ChunkMapReply::Range> data) {
+  const CopyChunkRequest& order = run->order;
+  SharedBlocksRequest request{order.capability, order.chunk, order.version, std::move(relatives)};
+  SharedBlocksReply reply = co_await ask_source<SharedBlocksReply>(run, std::move(request));
+  const uint64_t all_bytes = bytes_of(data);
+  data = co_await share_blocks(store_, order.chunk, order.version, std::move(reply.shared), std::move(data));
+  shared_bytes_.add(static_cast<double>(all_bytes - bytes_of(data)));
+  co_return data;
 }
 
 std::vector<ChunkCopier::Run::Piece> ChunkCopier::pieces_of(const std::vector<ChunkMapReply::Range>& data) {

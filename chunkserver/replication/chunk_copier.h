@@ -1,6 +1,7 @@
 // ChunkCopier makes this server's replica of a chunk equal to another server's: for repair, for joining a chunk that is
 // being written, and for recovery (docs/internals/protocol.md, "Versions" 6 to 8). It fetches the data in pieces into a
-// new copy, which replaces the existing one when it is complete and on disk.
+// new copy, which replaces the existing one when it is complete and on disk. Blocks that the chunk shares with a
+// relative on the source are not fetched if this server has the relative, too (docs/decisions/019).
 //
 // A copy continues when its caller stops waiting; repeating the order waits for the same copy.
 //
@@ -71,6 +72,14 @@ class ChunkCopier {
   Task<Result<ReplicaStatus>> do_copy(RunPtr run);
   Task<Result<ChunkMapReply>> fetch_map(RunPtr run);
   Task<Result<ChunkMapReply>> fetch_map_once(RunPtr run);
+  // The chunk's relatives on the source that this server has, too.
+  Task<std::vector<ChunkId>> common_relatives(RunPtr run);
+  // Shares blocks with these relatives. Returns the parts of `data` that must still be fetched.
+  Task<std::vector<ChunkMapReply::Range>> share(RunPtr run, std::vector<ChunkId> relatives,
+                                                std::vector<ChunkMapReply::Range> data);
+  // Asks the source about sharing. After an error, the reply is empty: the chunk can still be copied whole.
+  template <class Reply, class Request>
+  Task<Reply> ask_source(RunPtr run, Request request);
   Task<Result<void>> fetch_pieces(RunPtr run);
   Task<void> work(RunPtr run);
   Task<Result<void>> keep_pace(RunPtr run, uint32_t bytes);
@@ -85,6 +94,7 @@ class ChunkCopier {
   OpenChunks& chunks_;
   ChunkPeers& peers_;
   Counter& copied_bytes_;
+  Counter& shared_bytes_;
   Counter& copies_;
   Counter& failures_;
   std::map<ChunkId, RunPtr> runs_;

@@ -26,6 +26,8 @@ void ChunkService::add_to(RpcServer& server) {
   add_handler(server, this, &ChunkService::sync);
   add_handler(server, this, &ChunkService::read);
   add_handler(server, this, &ChunkService::map);
+  add_handler(server, this, &ChunkService::relatives);
+  add_handler(server, this, &ChunkService::shared_blocks);
   add_handler(server, this, &ChunkService::raise);
   add_handler(server, this, &ChunkService::copy);
   add_handler(server, this, &ChunkService::seal);
@@ -123,6 +125,29 @@ Task<Result<ChunkMapReply>> ChunkService::map(ChunkMapRequest request, RpcReques
   reply.status = map->status;
   reply.data = std::move(map->data);
   co_return reply;
+}
+
+Task<Result<ChunkRelativesReply>> ChunkService::relatives(ChunkRelativesRequest request, RpcRequest raw) {
+  Result<void> ready = co_await parts_.access.wait_ready(raw.deadline);
+  if (!ready) co_return ready.error();
+  Result<Capability> allowed =
+      parts_.access.verify(request.capability, request.chunk, request.version, CapabilityRights::kCopy);
+  if (!allowed) co_return allowed.error();
+  Result<std::vector<ChunkId>> found = co_await parts_.store.relatives(request.chunk, request.version);
+  if (!found) co_return found.error();
+  co_return ChunkRelativesReply{std::move(*found)};
+}
+
+Task<Result<SharedBlocksReply>> ChunkService::shared_blocks(SharedBlocksRequest request, RpcRequest raw) {
+  Result<void> ready = co_await parts_.access.wait_ready(raw.deadline);
+  if (!ready) co_return ready.error();
+  Result<Capability> allowed =
+      parts_.access.verify(request.capability, request.chunk, request.version, CapabilityRights::kCopy);
+  if (!allowed) co_return allowed.error();
+  Result<std::vector<SharedBlocks>> found =
+      co_await parts_.store.shared_blocks(request.chunk, request.version, std::move(request.relatives));
+  if (!found) co_return found.error();
+  co_return SharedBlocksReply{std::move(*found)};
 }
 
 // ---- orders from masters

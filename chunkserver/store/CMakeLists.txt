@@ -12,6 +12,7 @@ cairn_library(chunk_store
     disk_leveller.cc
     disk_watch.cc
     extent_map.cc
+    family_copy.cc
     identity.cc
     key_layout.cc
     kv_chunk_store.cc
@@ -33,9 +34,11 @@ cairn_library(chunk_store
     store_reader.cc
     store_reclaimer.cc
     store_recovery.cc
+    store_relatives.cc
     store_remover.cc
     store_set.cc
     store_writer.cc
     table_merger.cc
     value_log.cc
+    verified_blocks.cc
   DEPS cairn::base cairn::runtime cairn::kv)

@@ -25,12 +25,15 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/units.h"
+#include "common/proto/chunk_sharing_types.h"
 #include "common/proto/chunk_types.h"
 #include "common/proto/control_types.h"
 #include "common/runtime/task.h"
 #include "common/runtime/world.h"
 
 namespace cairn {
+
+class VerifiedBlocks;
 
 inline constexpr uint64_t kAnyVersion = 0;
 inline constexpr Duration kMaxUnsyncedAge = 5s;
@@ -178,8 +181,17 @@ class ChunkStore {
   virtual Task<Result<ChunkPage>> list(ChunkId after, size_t limit) = 0;
 
   // Reads the range from the disk, not from caches if the disk supports that, and verifies it: kCorrupt, kIo. Skips
-  // data that is not durable yet. Other errors are those of read().
-  virtual Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) = 0;
+  // data that is not durable yet. Other errors are those of read(). With `verified`, the store of a single directory
+  // skips the shared blocks in it, and adds those that it finds intact.
+  virtual Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
+                                    VerifiedBlocks* verified = nullptr) = 0;
+
+  // Up to kRelativesMax chunks that share blocks with this one, judged by a sample of its blocks. Some may have been
+  // removed. The next lower id comes first, then the next higher one, and so on. Errors are those of map().
+  virtual Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) = 0;
+  // The blocks that the chunk shares with these relatives, each listed for the first one that has it. Reads no data.
+  virtual Task<Result<std::vector<SharedBlocks>>> shared_blocks(ChunkId chunk, uint64_t version,
+                                                                std::vector<ChunkId> relatives) = 0;
 
   // ---- orders from the master
 
@@ -204,8 +216,15 @@ class ChunkStore {
   // is being written. They are numbered from `sequence` + 1, and take precedence over filled data, whichever arrives
   // first. An unfinished copy does not survive a restart.
 
-  // kOldVersion if the existing chunk is newer than `version`. Repeating it discards what was filled.
-  virtual Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) = 0;
+  // kOldVersion if the existing chunk is newer than `version`. Repeating it discards what was filled. A new chunk goes
+  // to the directory of `relative` if possible, because only chunks of one directory can share blocks.
+  virtual Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
+                                           ChunkId relative = {}) = 0;
+  // Fills blocks by sharing them with this store's replica of a relative. `blocks` comes from the source's
+  // shared_blocks(). Returns the ranges that it has shared; the caller must fill the others. kConflict if the replica
+  // differs from the source's; kNotFound, kInvalid.
+  virtual Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version,
+                                                                SharedBlocks blocks) = 0;
   // Adds whole blocks at a multiple of 4096 (the last one may be short), in the format of ReadResult. Verifies them
   // (kCorrupt). Blocks that are never filled read as zeros.
   virtual Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,

@@ -84,6 +84,11 @@ Task<void> DataDisks::close() {
 
 // Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
 // everything.
+bool DataDisks::accepts_chunks(uint32_t number) const {
+  const Member& member = *members_[number];
+  return !member.out && !member.draining && member.store->space().free_bytes >= kChunkSizeBytes;
+}
+
 std::optional<uint32_t> DataDisks::choose() {
   uint64_t total = 0;
   std::optional<uint32_t> emptiest;

@@ -41,6 +41,8 @@ class DataDisks {
   void check(uint32_t number);
   // Draws a directory for a new chunk. None: all have failed.
   std::optional<uint32_t> choose();
+  // True if the directory is in use, is not being drained, and has space for a whole chunk.
+  bool accepts_chunks(uint32_t number) const;
 
   struct InUse {
     uint32_t number = 0;

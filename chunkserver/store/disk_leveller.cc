@@ -1,8 +1,10 @@
 #include "chunkserver/store/disk_leveller.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
+#include "chunkserver/store/family_copy.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -90,7 +92,7 @@ Task<bool> DiskLeveller::move_from(const Place& from, size_t count) {
     const std::vector<Place> others = others_with_room(from.number);
     if (others.empty() || from.store->failed() || others.front().store->failed()) co_return false;
     if (!chunk.complete) continue;
-    Result<void> done = co_await move(chunk.chunk, from, others.front());
+    Result<void> done = co_await move_family(chunk.chunk, from, others.front());
     if (done) {
       moved = true;
       --count;
@@ -102,19 +104,46 @@ Task<bool> DiskLeveller::move_from(const Place& from, size_t count) {
   co_return moved || !page->last;
 }
 
-Task<Result<void>> DiskLeveller::move(ChunkId chunk, Place from, Place to) {
-  Result<ReplicaStatus> copied = co_await copy(chunk, *from.store, *to.store);
-  if (!copied) co_return copied.error();
-  Result<void> same = co_await unchanged(*copied, *from.store);
+// Each original stays until the next member is copied, because the old directory must compare the two. The newest
+// member, which may be in use, comes last and does not wait.
+Task<Result<void>> DiskLeveller::move_family(ChunkId chunk, Place from, Place to) {
+  Result<std::vector<ChunkId>> relatives = co_await from.store->relatives(chunk, kAnyVersion);
+  std::vector<ChunkId> family = relatives.value_or(std::vector<ChunkId>());
+  family.push_back(chunk);
+  std::ranges::sort(family);
+  Result<void> result = Error(ErrorCode::kConflict);  // of `chunk`
+  std::optional<ReplicaStatus> previous;
+  for (size_t i = 0; i <= family.size(); ++i) {
+    std::optional<ReplicaStatus> next;
+    if (i < family.size() && !tasks_.stop_requested() && to.store->space().free_bytes >= kChunkSizeBytes) {
+      Result<ReplicaStatus> copied = co_await copy(family[i], *from.store, *to.store);
+      if (!copied) {
+        if (family[i] == chunk) result = copied.error();
+        continue;
+      }
+      next = *copied;
+    }
+    if (previous) {
+      Result<void> switched = co_await switch_to_copy(*previous, from, to);
+      if (previous->chunk == chunk) result = switched;
+    }
+    previous = next;
+  }
+  co_return result;
+}
+
+Task<Result<void>> DiskLeveller::switch_to_copy(ReplicaStatus copied, Place from, Place to) {
+  const ChunkId chunk = copied.chunk;
+  Result<void> same = co_await unchanged(copied, *from.store);
   if (same) {
     moved_(chunk, to.number);
     // The original may have been written during this check; the copy would lack that write. Requests now go to the
     // copy, so a second check is final.
-    same = co_await unchanged(*copied, *from.store);
-    if (same) same = co_await from.store->remove(chunk, copied->version);
+    same = co_await unchanged(copied, *from.store);
+    if (same) same = co_await from.store->remove(chunk, copied.version);
     if (!same) moved_(chunk, from.number);
   }
-  if (!same) (void)co_await to.store->remove(chunk, copied->version);
+  if (!same) (void)co_await to.store->remove(chunk, copied.version);
   co_return same;
 }
 
@@ -132,6 +161,10 @@ Task<Result<ReplicaStatus>> DiskLeveller::copy(ChunkId chunk, ChunkStore& from, 
   OwnerHint owner{.inode = status.inode, .index = status.index};
   Result<void> done = co_await to.begin_install(chunk, status.version, status.sequence, owner);
   if (!done) co_return done.error();
+  Result<std::vector<ChunkId>> relatives = co_await from.relatives(chunk, status.version);
+  std::vector<ChunkId> present = co_await present_relatives(to, relatives.value_or(std::vector<ChunkId>()));
+  Result<std::vector<SharedBlocks>> shared = co_await from.shared_blocks(chunk, status.version, std::move(present));
+  if (shared) map->data = co_await share_blocks(to, chunk, status.version, std::move(*shared), std::move(map->data));
   for (const ChunkMapReply::Range& range : map->data) {
     for (uint32_t at = 0; at < range.length && done; at += kPieceBytes) {
       const uint32_t length = std::min(kPieceBytes, range.length - at);

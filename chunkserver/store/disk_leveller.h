@@ -42,7 +42,10 @@ class DiskLeveller {
   Task<bool> move_from(const Place& from, size_t count);
   // The other directories with space for a chunk, the emptiest first.
   std::vector<Place> others_with_room(uint32_t except) const;
-  Task<Result<void>> move(ChunkId chunk, Place from, Place to);
+  // Moves the chunk and its relatives, which then share their blocks in the new directory.
+  Task<Result<void>> move_family(ChunkId chunk, Place from, Place to);
+  // Redirects requests to the copy and removes the original. If the original has changed, removes the copy: kConflict.
+  Task<Result<void>> switch_to_copy(ReplicaStatus copied, Place from, Place to);
   // Returns the chunk's state at the source when the copy began.
   Task<Result<ReplicaStatus>> copy(ChunkId chunk, ChunkStore& from, ChunkStore& to);
   static Task<Result<void>> unchanged(ReplicaStatus copied, ChunkStore& from);

@@ -417,6 +417,22 @@ ExtentMap::Plan ExtentMap::plan_moves(const std::vector<Move>& moves, std::vecto
   return plan;
 }
 
+ExtentMap::Plan ExtentMap::plan_shares(const std::vector<std::pair<uint32_t, BlockEntry>>& blocks) {
+  Plan plan;
+  std::map<uint32_t, ExtentGroup> before;
+  for (const auto& [block, shared] : blocks) {
+    Group& node = group_for(group_of(block));
+    BlockEntry& entry = node.committed.at(in_group(block));
+    CHECK(node.loaded && entry.kind == BlockKind::kHole);
+    before.try_emplace(group_of(block), node.committed);
+    entry = shared;
+    node.generation = next_generation_++;
+  }
+  for (const auto& [group, extents] : before)
+    plan.groups.push_back(change_of(group, extents, group_for(group).committed));
+  return plan;
+}
+
 void ExtentMap::finish(const std::vector<Pending>& pending) {
   for (const Pending& done : pending) {
     Group& node = group_for(group_of(done.block));

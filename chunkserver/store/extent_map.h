@@ -15,6 +15,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "common/base/buffer.h"
@@ -185,6 +186,9 @@ class ExtentMap {
   // The same for moved blocks. Skips blocks that were changed during the move, and appends their new places to
   // `unused`.
   Plan plan_moves(const std::vector<Move>& moves, std::vector<LogPlace>& unused);
+  // The same for blocks of the value log that another chunk has, too. They must be holes so far. The caller adds the
+  // references.
+  Plan plan_shares(const std::vector<std::pair<uint32_t, BlockEntry>>& blocks);
   // Call it when the plan is durable. Removes the blocks from the overlay, except for those that were written again.
   void finish(const std::vector<Pending>& pending);
   // Call it if the commit failed before plan(). Returns places that are no longer needed.

@@ -43,8 +43,19 @@ class KvChunkStore final : public ChunkStore {
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override { return parts_.reader.map(chunk, version); }
   Task<Result<ReplicaStatus>> status(ChunkId chunk) override { return parts_.chunks.status(chunk); }
   Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override { return parts_.chunks.list(after, limit); }
-  Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) override {
-    return parts_.reader.verify(chunk, version, offset, length);
+  Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
+                            VerifiedBlocks* verified) override {
+    return parts_.reader.verify(chunk, version, offset, length, verified);
+  }
+  Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) override {
+    return parts_.relatives.find(chunk, version);
+  }
+  Task<Result<std::vector<SharedBlocks>>> shared_blocks(ChunkId chunk, uint64_t version,
+                                                        std::vector<ChunkId> relatives) override {
+    return parts_.relatives.compare(chunk, version, std::move(relatives));
+  }
+  Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version, SharedBlocks blocks) override {
+    return parts_.relatives.share(chunk, version, std::move(blocks));
   }
   Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) override {
     return parts_.committer.raise(chunk, from_version, to_version);
@@ -59,7 +70,8 @@ class KvChunkStore final : public ChunkStore {
                                     OwnerHint owner) override {
     return parts_.cloner.clone(source, source_version, target, target_version, owner);
   }
-  Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) override {
+  Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
+                                   ChunkId) override {
     return parts_.installer.begin(chunk, version, sequence, owner);
   }
   Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,

@@ -41,6 +41,7 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       remover(chunks, log, batches, flusher, purger, numbers, *tasks),
       installer(chunks, runs, space, flusher, committer, remover, numbers, health, *tasks),
       cloner(chunks, log, kv_reader, runs, segments, batches, space, numbers, health, *tasks),
+      relatives(chunks, log, kv_reader, segments, reader, committer, space, *tasks),
       cleaner(options.clean_bytes_per_second, chunks, log, kv_reader, runs, segments, batches, space, health, *tasks),
       reclaimer(log, segments, cleaner, merger, space, health, *tasks) {
   for (const auto& [number, record] : recovered.segments)

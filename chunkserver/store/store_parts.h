@@ -21,6 +21,7 @@
 #include "chunkserver/store/store_reader.h"
 #include "chunkserver/store/store_reclaimer.h"
 #include "chunkserver/store/store_recovery.h"
+#include "chunkserver/store/store_relatives.h"
 #include "chunkserver/store/store_remover.h"
 #include "chunkserver/store/store_writer.h"
 #include "chunkserver/store/table_merger.h"
@@ -68,6 +69,7 @@ struct StoreParts {
   StoreRemover remover;
   StoreInstaller installer;
   StoreCloner cloner;
+  StoreRelatives relatives;
   SegmentCleaner cleaner;
   StoreReclaimer reclaimer;
 };

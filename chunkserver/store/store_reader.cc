@@ -6,6 +6,7 @@
 
 #include "chunkserver/store/block_checksum.h"
 #include "chunkserver/store/key_layout.h"
+#include "chunkserver/store/verified_blocks.h"
 #include "common/base/check.h"
 #include "common/base/crc32c.h"
 
@@ -44,7 +45,8 @@ Buffer zero_buffer(size_t size_bytes) {
 
 }  // namespace
 
-Result<StoreReader::Plan> StoreReader::plan_read(const ChunkPtr& chunk, uint32_t first_block, uint32_t blocks) {
+Result<StoreReader::Plan> StoreReader::plan_read(const ChunkPtr& chunk, uint32_t first_block, uint32_t blocks,
+                                                 VerifiedBlocks* skipped) {
   using From = Part::From;
   using Where = ExtentMap::View::Where;
   Plan plan;
@@ -53,6 +55,7 @@ Result<StoreReader::Plan> StoreReader::plan_read(const ChunkPtr& chunk, uint32_t
   for (uint32_t block = first_block; block < first_block + blocks; ++block) {
     ExtentMap::View view = chunk->map.view(block);
     CHECK(view.where != Where::kUnknown);
+    if (skipped && view.where == Where::kLog && skipped->skip(view.place)) view.where = Where::kHole;
     plan.checksums.push_back(view.where == Where::kHole ? zero_block_checksum() : view.checksum);
     Part part;
     part.first_block = block;
@@ -297,7 +300,8 @@ Task<Result<ReadResult>> StoreReader::read(ChunkId id, uint64_t version, uint32_
   co_return result;
 }
 
-Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t offset, uint32_t length) {
+Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t offset, uint32_t length,
+                                       VerifiedBlocks* verified) {
   if (uint64_t{offset} + length > kChunkSizeBytes)
     co_return Error(ErrorCode::kInvalid, "the range exceeds the chunk's 64 MiB");
   Result<ChunkPtr> found = co_await chunks_.find_version(id, version);
@@ -309,7 +313,7 @@ Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t of
   uint32_t blocks = static_cast<uint32_t>((end - 1) / kBlockSizeBytes) - first + 1;
   Result<void> loaded = co_await chunks_.load_groups(chunk, chunk->map.missing_groups(first, blocks));
   if (!loaded) co_return loaded;
-  Result<Plan> plan = plan_read(chunk, first, blocks);
+  Result<Plan> plan = plan_read(chunk, first, blocks, verified);
   if (!plan) co_return plan.error();
   ValueLog::Pin pin = log_.pin();
   std::vector<std::pair<uint32_t, uint64_t>> generations = plan->generations;
@@ -334,6 +338,8 @@ Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t of
       health_.report_bad(id, error);
       co_return error;
     }
+    ValueLog::SegmentPtr segment = verified && part.place ? log_.find(part.place.segment) : nullptr;
+    if (segment && segment->record.shared_ranges > 0) verified->add({part.place, part.blocks});
   }
   co_return Result<void>{};
 }

@@ -21,15 +21,17 @@ class StoreReader {
   // As in ChunkStore.
   Task<Result<ReadResult>> read(ChunkId id, uint64_t version, uint32_t offset, uint32_t length);
   Task<Result<ChunkMap>> map(ChunkId id, uint64_t version);
-  Task<Result<void>> verify(ChunkId id, uint64_t version, uint32_t offset, uint32_t length);
+  Task<Result<void>> verify(ChunkId id, uint64_t version, uint32_t offset, uint32_t length,
+                            VerifiedBlocks* verified = nullptr);
   // One block, verified: kCorrupt. Without a piece, it consists of zeros.
   Task<Result<BlockBytes>> load_block(ChunkPtr chunk, uint32_t block);
 
  private:
   struct Part;
   struct Plan;
-  // The groups must be loaded.
-  Result<Plan> plan_read(const ChunkPtr& chunk, uint32_t first_block, uint32_t blocks);
+  // The groups must be loaded. Blocks in `skipped` are planned like holes.
+  Result<Plan> plan_read(const ChunkPtr& chunk, uint32_t first_block, uint32_t blocks,
+                         VerifiedBlocks* skipped = nullptr);
   Task<Result<Plan>> read_blocks(ChunkPtr chunk, uint32_t first_block, uint32_t blocks);
   static Result<Plan> run_read(const KvStore& kv, BodyId body, Plan plan, bool past_cache);
   static bool read_without_waiting(Plan& plan);

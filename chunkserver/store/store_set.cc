@@ -114,14 +114,14 @@ Task<Result<std::optional<uint32_t>>> StoreSet::locate(ChunkId chunk) {
   co_return best;
 }
 
-Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk) {
+Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred) {
   Result<std::optional<uint32_t>> found = co_await locate(chunk);
   if (!found) co_return found.error();
   if (*found) co_return **found;
   // Another request may have placed it in the meantime.
   std::optional<uint32_t> known = places_.find(chunk);
   if (known && disks_.in_use(*known)) co_return *known;
-  std::optional<uint32_t> chosen = disks_.choose();
+  std::optional<uint32_t> chosen = preferred && disks_.accepts_chunks(*preferred) ? preferred : disks_.choose();
   if (!chosen) co_return Error(ErrorCode::kIo, "all data directories have failed");
   places_.put(chunk, *chosen);
   placed_.notify_all();
@@ -213,8 +213,23 @@ Task<Result<ReplicaStatus>> StoreSet::status(ChunkId chunk) {
   return ask(chunk, [=](ChunkStore& store) { return store.status(chunk); });
 }
 
-Task<Result<void>> StoreSet::verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) {
+// Ignores the verified blocks, because they belong to a single directory.
+Task<Result<void>> StoreSet::verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
+                                    VerifiedBlocks*) {
   return ask(chunk, [=](ChunkStore& store) { return store.verify(chunk, version, offset, length); });
+}
+
+Task<Result<std::vector<ChunkId>>> StoreSet::relatives(ChunkId chunk, uint64_t version) {
+  return ask(chunk, [=](ChunkStore& store) { return store.relatives(chunk, version); });
+}
+
+Task<Result<std::vector<SharedBlocks>>> StoreSet::shared_blocks(ChunkId chunk, uint64_t version,
+                                                                std::vector<ChunkId> relatives) {
+  return ask(chunk, [=](ChunkStore& store) { return store.shared_blocks(chunk, version, relatives); });
+}
+
+Task<Result<std::vector<ChunkMapReply::Range>>> StoreSet::share(ChunkId chunk, uint64_t version, SharedBlocks blocks) {
+  return ask(chunk, [=](ChunkStore& store) { return store.share(chunk, version, blocks); });
 }
 
 Task<Result<ReplicaStatus>> StoreSet::raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) {
@@ -252,8 +267,14 @@ Task<Result<ReplicaStatus>> StoreSet::clone(ChunkId source, uint64_t source_vers
   co_return done;
 }
 
-Task<Result<void>> StoreSet::begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) {
-  Result<uint32_t> number = co_await locate_or_place(chunk);
+Task<Result<void>> StoreSet::begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
+                                           ChunkId relative) {
+  std::optional<uint32_t> preferred;
+  if (relative) {
+    Result<std::optional<uint32_t>> found = co_await locate(relative);
+    if (found) preferred = *found;
+  }
+  Result<uint32_t> number = co_await locate_or_place(chunk, preferred);
   if (!number) co_return number.error();
   Result<void> done = co_await disks_.store(*number).begin_install(chunk, version, sequence, owner);
   disks_.check(*number);

@@ -44,13 +44,19 @@ class StoreSet final : public ChunkStore {
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override;
   Task<Result<ReplicaStatus>> status(ChunkId chunk) override;
   Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override;
-  Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) override;
+  Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
+                            VerifiedBlocks* verified) override;
+  Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) override;
+  Task<Result<std::vector<SharedBlocks>>> shared_blocks(ChunkId chunk, uint64_t version,
+                                                        std::vector<ChunkId> relatives) override;
+  Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version, SharedBlocks blocks) override;
   Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) override;
   Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) override;
   Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) override;
   Task<Result<ReplicaStatus>> clone(ChunkId source, uint64_t source_version, ChunkId target, uint64_t target_version,
                                     OwnerHint owner) override;
-  Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) override;
+  Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
+                                   ChunkId relative) override;
   Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,
                           std::vector<uint32_t> checksums) override;
   Task<Result<ReplicaStatus>> finish_install(ChunkId chunk, uint64_t version, uint32_t length_bytes,
@@ -74,8 +80,8 @@ class StoreSet final : public ChunkStore {
   auto ask(ChunkId chunk, Request request) -> std::invoke_result_t<Request&, ChunkStore&>;
   // Returns the directory that has the chunk, or none.
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
-  // The same, but chooses a directory if the chunk does not exist.
-  Task<Result<uint32_t>> locate_or_place(ChunkId chunk);
+  // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
+  Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);
   Task<void> report_lost(uint32_t number, bool hangs);
   Task<Result<std::vector<Result<WriteResult>>>> sync_some(uint32_t number, std::vector<SyncItem> items);
 

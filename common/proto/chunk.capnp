@@ -203,6 +203,39 @@ struct ChunkMapReply {
   data @1 :List(Range);           # in ascending order
 }
 
+struct ChunkRelativesRequest {
+  # Which chunks share blocks with this one on the chunkserver's disk. The capability must permit copying.
+
+  capability @0 :Data;
+  chunk @1 :UInt64;
+  version @2 :UInt64;
+}
+
+struct ChunkRelativesReply {
+  relatives @0 :List(UInt64) $itemsMax("kRelativesMax");  # at most 256: the next lower id, the next higher, and so on
+}
+
+struct SharedBlocksRequest {
+  # Which blocks a chunk shares with these relatives. The capability must permit copying.
+
+  capability @0 :Data;
+  chunk @1 :UInt64;
+  version @2 :UInt64;
+  relatives @3 :List(UInt64) $itemsMax("kComparedMax");  # at most 8; a block is listed for the first one that has it
+}
+
+struct SharedBlocks {
+  relative @0 :UInt64;
+  version @1 :UInt64;             # of the relative
+  sequence @2 :UInt64;            # the relative has exactly the writes up to this one
+  ranges @3 :List(ChunkMapReply.Range);  # whole blocks, in ascending order; the same offsets in both chunks
+  checksum @4 :UInt32;            # CRC32C of the blocks' checksums, each as 4 bytes, little-endian
+}
+
+struct SharedBlocksReply {
+  shared @0 :List(SharedBlocks) $itemsMax("kComparedMax");  # omits relatives without any such block
+}
+
 # ---------------------------------------------------------------- cairn rescue, when all masters are lost
 
 struct ListChunksRequest {

@@ -21,6 +21,7 @@
 
 #include "common/base/result.h"
 #include "common/base/units.h"
+#include "common/proto/chunk_sharing_types.h"
 #include "common/proto/chunk_types.h"
 #include "common/proto/chunk_write_many_types.h"
 #include "common/proto/control_types.h"
@@ -120,6 +121,10 @@ inline constexpr size_t kMessageTextMax = 1000;
   X(ChunkReadReply)             \
   X(ChunkMapRequest)            \
   X(ChunkMapReply)              \
+  X(ChunkRelativesRequest)      \
+  X(ChunkRelativesReply)        \
+  X(SharedBlocksRequest)        \
+  X(SharedBlocksReply)          \
   X(RaiseVersionRequest)        \
   X(RaiseVersionReply)          \
   X(CopyChunkRequest)           \

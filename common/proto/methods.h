@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "common/proto/callers.h"
+#include "common/proto/chunk_sharing_types.h"
 #include "common/proto/chunk_types.h"
 #include "common/proto/chunk_write_many_types.h"
 #include "common/proto/control_types.h"
@@ -68,6 +69,8 @@ CAIRN_METHOD(102, "chunk_read", ChunkReadRequest, ChunkReadReply, kAnybody)
 CAIRN_METHOD(103, "chunk_map", ChunkMapRequest, ChunkMapReply, kAnybody)
 CAIRN_METHOD(104, "chunk_write_many", ChunkWriteManyRequest, ChunkWriteReply, kAnybody)
 CAIRN_METHOD(105, "write_files", WriteFilesRequest, WriteFilesReply, kAnybody)
+CAIRN_METHOD(106, "chunk_relatives", ChunkRelativesRequest, ChunkRelativesReply, kAnybody)
+CAIRN_METHOD(107, "shared_blocks", SharedBlocksRequest, SharedBlocksReply, kAnybody)
 // master to chunkserver
 CAIRN_METHOD(150, "raise_version", RaiseVersionRequest, RaiseVersionReply, kMasters)
 CAIRN_METHOD(151, "copy_chunk", CopyChunkRequest, RaiseVersionReply, kMasters)
