@@ -10,6 +10,7 @@ namespace {
 constexpr uint32_t kScrubReadBytes = 1 * kMiB;
 constexpr size_t kPageChunks = 256;
 constexpr int kPartOfTime = 10;
+constexpr uint32_t kSkipsPerRead = 64;  // for the pace: skipping this many blocks costs as much as reading one
 
 }  // namespace
 
@@ -40,6 +41,7 @@ Task<void> Scrubber::run() {
   while (true) {
     rate_ = rate();
     bool on = co_await scrub_all();
+    verified_ = {};
     if (!on) co_return;
     ++progress_.rounds;
     Result<void> slept = co_await tasks_.sleep_for(options_.pause);
@@ -71,7 +73,8 @@ Task<bool> Scrubber::scrub_chunk(ReplicaStatus status) {
   for (uint32_t at = 0; at < status.length; at += kScrubReadBytes) {
     uint32_t part = std::min(kScrubReadBytes, status.length - at);
     const TimePoint begun = clock_.now();
-    Result<void> verified = co_await store_.verify(status.chunk, status.version, at, part);
+    Result<void> verified = co_await store_.verify(status.chunk, status.version, at, part, &verified_);
+    const uint32_t skipped = std::min(part, verified_.take_skipped_bytes());
     const Duration took = clock_.now() - begun;
     if (verified.failed_with(ErrorCode::kCorrupt) || verified.failed_with(ErrorCode::kIo)) {
       ++progress_.bad;
@@ -79,8 +82,9 @@ Task<bool> Scrubber::scrub_chunk(ReplicaStatus status) {
       break;
     }
     if (!verified) break;  // removed, or its version bumped, since it was listed
-    progress_.bytes += part;
-    Duration rest = Duration(uint64_t{part} * 1'000'000'000 / rate_) - took;
+    progress_.bytes += part - skipped;
+    const uint64_t paced_bytes = part - skipped + skipped / kSkipsPerRead;
+    Duration rest = Duration(paced_bytes * 1'000'000'000 / rate_) - took;
     if (options_.round_within > Duration::zero()) rest = std::max(rest, took * (kPartOfTime - 1));
     Result<void> paced = co_await tasks_.sleep_for(std::max(rest, Duration::zero()));
     if (!paced) co_return false;

@@ -1,6 +1,7 @@
 // Scrubber slowly reads and verifies all chunks of one disk, to find damaged ones while another replica is still good.
 // It includes open chunks, because a store does not learn of every seal
-// (docs/decisions/002-sealing-with-the-commit-of-a-close.md). The store skips data that is being written.
+// (docs/decisions/002-sealing-with-the-commit-of-a-close.md). The store skips data that is being written. Blocks that
+// several chunks share are read once per pass.
 //
 // Event-loop thread only. The World and the store must outlive it. Await stop() before destroying it.
 #pragma once
@@ -9,6 +10,7 @@
 #include <functional>
 
 #include "chunkserver/store/chunk_store.h"
+#include "chunkserver/store/verified_blocks.h"
 #include "common/runtime/task_group.h"
 
 namespace cairn {
@@ -55,6 +57,7 @@ class Scrubber {
   uint64_t rate_ = 0;
   std::function<void(ChunkId, const Error&)> bad_;
   ScrubProgress progress_;
+  VerifiedBlocks verified_;  // in this pass
   TaskGroup tasks_;
 };
 

@@ -11,6 +11,7 @@ cairn_test(chunk_store_test APART
     store_install_test.cc
     store_parts_test.cc
     store_random_test.cc
+    store_relatives_test.cc
     store_requests_test.cc
     store_set_test.cc
     store_space_test.cc
