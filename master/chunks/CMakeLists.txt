@@ -10,6 +10,7 @@ cairn_library(master_chunks
     chunks.cc
     down_copies.cc
     failed_replicas.cc
+    families.cc
     garbage.cc
     handovers.cc
     held_page.cc

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <set>
 
 #include "common/base/log.h"
 #include "master/placement/levelled.h"
@@ -219,6 +220,7 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
     const ServerView* from = view.find(move.from);
     const ServerView* to = view.find(move.to);
     std::vector<RepairStep> found;
+    std::set<ChunkId> shared;
     if (!from || !to) return found;
     for (const ChunkEntry& entry : *entries) {
       const ChunkRecord& chunk = entry.chunk;
@@ -233,6 +235,7 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
       }
       const uint8_t label = label_of(chunk.goal);
       if (!sound || objection_to(*to, others, label) > objection_to(*from, others, label)) continue;
+      if (chunk.shared) shared.insert(entry.id);
       found.push_back({.chunk = entry.id,
                        .version = chunk.version,
                        .source = move.from,
@@ -241,7 +244,8 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
                        .copies = chunk.current_copies(),
                        .bytes = chunk.allocated_bytes});
     }
-    std::ranges::sort(found, std::greater<>(), &RepairStep::bytes);
+    std::ranges::sort(found, std::greater<>(),
+                      [&](const RepairStep& step) { return std::pair(!shared.contains(step.chunk), step.bytes); });
     uint64_t bytes = 0;
     std::erase_if(found, [&](const RepairStep& step) {
       const bool fits = most > 0 && step.bytes > 0 && bytes + step.bytes <= move.bytes_max;

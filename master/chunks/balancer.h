@@ -63,7 +63,8 @@ class Balancer {
   void forget_old();
   // How many more moves the server can take part in now.
   size_t free_moves(const ServerView& server);
-  // Chunks on `move.from` that would be placed as well on `move.to`: the largest ones of a sample.
+  // Chunks on `move.from` that would be placed as well on `move.to`: the largest ones of a sample. Shared chunks
+  // come last: their relatives move with them, so the size of the move is unknown.
   Task<std::vector<RepairStep>> find_chunks(BalanceMove move, size_t most);
   // True if chunks are moving, or heartbeats may not show yet what that has freed.
   bool moves_some() const;

@@ -47,6 +47,40 @@ uint64_t RepairSteps::pace_of(const RepairStep& step) const {
 }
 
 Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
+  const std::vector<ChunkId> relatives = co_await families_.relatives(step);
+  if (!relatives.empty()) {
+    co_await families_.begin_turn(step, relatives);
+    const ServerId target = co_await families_.target(step, relatives);
+    count(step, false);
+    step.target = target;
+    count(step, true);
+  }
+  const bool done = co_await carry_out(step);
+  if (!relatives.empty()) {
+    const bool moved = done && step.kind == RepairStep::Kind::kCopy && step.need == RepairNeed::kMove && step.replaced;
+    if (moved) co_await take_along(step, relatives);
+    families_.end_turn(step.chunk);
+  }
+  count(step, false);
+  --running_;
+  if (ended) ended(done);
+  room_.repaired.notify_all();
+}
+
+Task<void> RepairSteps::take_along(RepairStep moved, std::vector<ChunkId> relatives) {
+  const uint64_t leadership = room_.leadership;
+  const bool shares = co_await families_.can_share(moved.target, moved);
+  if (!shares) co_return;
+  for (ChunkId relative : relatives) {
+    std::optional<RepairStep> step = co_await families_.follower(moved, relative);
+    if (!room_.current(leadership) || tasks_.stop_requested() || families_.repair_waits()) co_return;
+    if (!step || !room_.running.insert(relative).second) continue;
+    const bool done = co_await carry_out(*step);
+    if (!done) co_return;
+  }
+}
+
+Task<bool> RepairSteps::carry_out(RepairStep step) {
   const ChunkId chunk = step.chunk;
   Result<void> done;
   switch (step.kind) {
@@ -60,8 +94,6 @@ Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
       done = co_await join(step);
       break;
   }
-  count(step, false);
-  --running_;
   if (done) {
     room_.retry.succeeded(chunk);
     if (step.kind != RepairStep::Kind::kDrop) rate_.copied(step.bytes, room_.now());
@@ -72,8 +104,7 @@ Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
   room_.running.erase(chunk);
   // Another of its copies may be misplaced, too.
   if (done && step.need == RepairNeed::kMove) room_.look_again(chunk);
-  if (ended) ended(done.has_value());
-  room_.repaired.notify_all();
+  co_return done.has_value();
 }
 
 Task<Result<void>> RepairSteps::copy(RepairStep step) {

@@ -1,6 +1,6 @@
 // RepairSteps carries out what repair and rebalancing have planned (master/placement/repair_plan.h): it orders the
 // copy, then logs the new set of replicas. Each step is a compare-and-swap on the chunk's version, so an outdated step
-// does no harm.
+// does no harm. A chunk that shares blocks with others may get another target, and take them along (families.h).
 //
 // Event-loop thread only. Await stop() before destroying it.
 #pragma once
@@ -10,6 +10,7 @@
 
 #include "common/runtime/task_group.h"
 #include "master/chunks/copy_rate.h"
+#include "master/chunks/families.h"
 #include "master/chunks/garbage.h"
 #include "master/chunks/raises.h"
 #include "master/placement/repair_plan.h"
@@ -22,6 +23,7 @@ class RepairSteps {
       : room_(room),
         raises_(raises),
         garbage_(garbage),
+        families_(room),
         tasks_(room.core.world().executor(), room.core.world().clock()) {}
   // `ended` (may be empty) is called at the end, with false if the step has failed.
   void begin(RepairStep step, std::function<void(bool done)> ended = nullptr);
@@ -32,6 +34,10 @@ class RepairSteps {
 
  private:
   Task<void> run(RepairStep step, std::function<void(bool)> ended);
+  // Carries out the step, and notes its result. False if it has failed.
+  Task<bool> carry_out(RepairStep step);
+  // Moves the relatives of a chunk that has just moved.
+  Task<void> take_along(RepairStep moved, std::vector<ChunkId> relatives);
   Task<Result<void>> copy(RepairStep step);
   Task<Result<void>> drop(RepairStep step);
   Task<Result<void>> join(RepairStep step);
@@ -42,6 +48,7 @@ class RepairSteps {
   ChunkRoom& room_;
   Raises& raises_;
   Garbage& garbage_;
+  Families families_;
   size_t running_ = 0;
   CopyRate rate_;
   TaskGroup tasks_;

@@ -131,6 +131,12 @@ cairn_test(repair_test
   LABELS sim
   TIMEOUT 60)
 
+cairn_test(sharing_test
+  SOURCES sharing_test.cc
+  DEPS cairn::sim_cluster
+  LABELS sim
+  TIMEOUT 60)
+
 cairn_test(dead_writer_test
   SOURCES dead_writer_test.cc
   DEPS cairn::sim_cluster

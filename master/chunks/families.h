@@ -1,0 +1,48 @@
+// Families keeps chunks that share blocks together when they are copied, so that they share the blocks on the target,
+// too (docs/decisions/019-copies-keep-sharing.md). A chunk and its relatives are a family. The records do not name
+// them: the source of each copy finds them on its disk.
+//
+// Event-loop thread only. Its tasks must end before it is destroyed.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <set>
+#include <vector>
+
+#include "master/chunks/chunk_room.h"
+#include "master/placement/repair_plan.h"
+
+namespace cairn {
+
+class Families {
+ public:
+  explicit Families(ChunkRoom& room) : room_(room), turn_ended_(room.core.world().executor()) {}
+
+  // The relatives of the step's chunk on its source, the nearest first. None if the step copies nothing, or if the
+  // source does not answer: repair never depends on it.
+  Task<std::vector<ChunkId>> relatives(RepairStep step);
+  // False if the server does not answer, or if its release copies all chunks whole.
+  Task<bool> can_share(ServerId server, RepairStep step);
+
+  // Members of a family are copied one at a time, because a copy can only share with relatives that have arrived.
+  Task<void> begin_turn(RepairStep step, std::vector<ChunkId> relatives);
+  void end_turn(ChunkId chunk);
+  // True if a chunk that lacks copies waits for its turn.
+  bool repair_waits() const { return repairs_waiting_ > 0; }
+
+  // A server with a relative, if one is as well placed as the step's target. Otherwise that target.
+  Task<ServerId> target(RepairStep step, std::vector<ChunkId> relatives);
+  // The step that moves `relative` between the same servers as `moved`. Nullopt if it should stay.
+  Task<std::optional<RepairStep>> follower(RepairStep moved, ChunkId relative);
+
+ private:
+  Task<Result<ChunkRelativesReply>> ask(ServerId server, RepairStep step);
+
+  ChunkRoom& room_;
+  std::set<ChunkId> turns_;  // the chunks that have their family's turn
+  size_t repairs_waiting_ = 0;
+  Condition turn_ended_;
+};
+
+}  // namespace cairn
