@@ -291,6 +291,12 @@ cairn_script_test(
   LABELS system
   TIMEOUT 200
   NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME sharing_system_test
+  SCRIPT sharing_test.py
+  LABELS system
+  TIMEOUT 120
+  NEEDS cairn cairn-master cairn-chunkserver)
 # ACLs, set-id bits, capabilities and namespaces of extended attributes behave as on a local ext4.
 cairn_script_test(
   NAME permissions_test
