@@ -115,6 +115,8 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
     Result<ChunkRecord> found = co_await room_.record(step.chunk);
     if (!found) co_return found.error();
     if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();
+    // It has followed a relative since the step was planned.
+    if (step.need == RepairNeed::kMove && step.replaced && !found->replica_on(*step.replaced)) co_return Result<void>();
   }
   Result<bool> replaces_garbage = co_await garbage_.hold(step.target, step.chunk, step.version);
   if (!replaces_garbage) co_return replaces_garbage.error();

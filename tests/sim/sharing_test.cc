@@ -31,9 +31,9 @@ Task<Result<void>> close_file(FS& fs, FS::HandleId handle) {
 
 class Sharing : public RepairFixture {
  protected:
-  void start(SimClusterOptions options, uint8_t goal = 3) {
+  void start(SimClusterOptions options, uint8_t goal = 3, uint64_t seed = 71) {
     options.master.chunks.repair_delay_ms = 15'000;
-    cluster_.emplace(71, options);
+    cluster_.emplace(seed, options);
     ASSERT_TRUE(cluster_->start());
     run<void>([&](FS&) { return set_goal_of_root(cluster_->mount_node(0), goal); });
   }
@@ -144,6 +144,34 @@ TEST_F(Sharing, RepairDoesTheSameForClonesOfClones) {
   start({.chunkservers = 7});
   make_family(/*chain=*/true);
   expect_repair_to_keep_sharing();
+}
+
+class SharingWithFaults : public Sharing, public testing::WithParamInterface<uint64_t> {};
+INSTANTIATE_TEST_SUITE_P(Seeds, SharingWithFaults, testing::Range<uint64_t>(1, 9));
+
+TEST_P(SharingWithFaults, CopiesAreRightIfTheFileIsWrittenAndTheTargetLosesPower) {
+  start({.chunkservers = 4}, 3, GetParam());
+  const OpenFile current = make_family();
+  const std::set<size_t> before = holders();
+  size_t target = 0;
+  while (before.contains(target))
+    ++target;
+  const ServerId drained = cluster_->chunk_server(*before.begin())->server();
+  ask(*cluster_, "master:9400", CareForServerRequest{.server = drained, .care = ServerCare::kDrain});
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return fetched_bytes() > 0; }, 60s));
+  for (uint32_t i = 0; i < 40; ++i) {
+    const std::string change(5000, static_cast<char>('A' + i));
+    contents_[current.inode].replace(i * 50'000, change.size(), change);
+    run<void>([&](FS& fs) { return overwrite(fs, current.handle, i * 50'000, change); });
+    if (i != 3 * GetParam()) continue;
+    cluster_->server(target).crash(Crash::kPower);
+    cluster_->start_server(target);
+  }
+  run<void>([&](FS& fs) { return close_file(fs, current.handle); });
+  cluster_->simulator().run_for(120s);
+  EXPECT_FALSE(holders().contains(*before.begin()));
+  EXPECT_LE(fetched_bytes(), 2 * kFamilyBytes) << "since the restart";
+  expect_intact_without(before);
 }
 
 TEST_F(Sharing, ADrainMovesTheOnlyCopiesTogether) {
