@@ -20,6 +20,8 @@ EXAMPLES = {
   cairn status                           # servers, free space, chunk health, mounts
   cairn info /mnt/cairn/file             # the chunks of a file and the servers that store them
   cairn goal set -r /mnt/cairn/data 2    # keep two replicas
+  cairn trash set /mnt/cairn/data 7d     # keep removed files for a week
+  cairn snapshot create /mnt/cairn/data  # a read-only version in data/.snapshots
   cairn help server drain                # options of a command
 """,
     "cairn-master": """\

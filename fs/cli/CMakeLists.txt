@@ -1,6 +1,9 @@
+cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::base)
+
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn
   SOURCES
+    clones.cc
     cluster_files.cc
     cluster_place.cc
     cmd_client.cc
@@ -18,8 +21,11 @@ cairn_executable(cairn
     cmd_metadata.cc
     cmd_mount.cc
     cmd_ok_to_stop.cc
+    cmd_quota.cc
     cmd_server.cc
+    cmd_snapshot.cc
     cmd_status.cc
+    cmd_trash.cc
     fsck_report.cc
     join_token.cc
     local_cluster.cc
@@ -30,7 +36,13 @@ cairn_executable(cairn
     mount_namespace.cc
     mount_tools.cc
     mount_words.cc
+    mounted_directory.cc
     mounted_file.cc
     output.cc
+    owners.cc
+    snapshot_diff.cc
+    snapshot_restore.cc
+    trash_restore.cc
+    trash_selection.cc
     usage.cc
-  DEPS cairn::master_check cairn::master_commands cairn::fuse cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::typed_values cairn::master_check cairn::master_commands cairn::fuse cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -24,6 +24,9 @@ int main(int argc, char** argv) {
   cairn::add_ok_to_stop_command(app, action);
   cairn::add_info_command(app, action);
   cairn::add_clone_command(app, action);
+  cairn::add_trash_commands(app, action);
+  cairn::add_snapshot_commands(app, action);
+  cairn::add_quota_commands(app, action);
   cairn::add_goal_commands(app, action);
   cairn::add_server_commands(app, action);
   cairn::add_master_commands(app, action);

@@ -123,6 +123,21 @@ std::string Table::str() const {
   return out;
 }
 
+std::string counted(uint64_t count, std::string_view one, std::string_view many) {
+  return fmt::format("{} {}", count, count == 1 ? one : many);
+}
+
+void ProgressLine::show(std::string_view text) {
+  if (::isatty(STDERR_FILENO) != 1) return;
+  // Line wrapping is off meanwhile: a wrapped line could not be overwritten.
+  std::fprintf(stderr, "\r\033[K\033[?7l%s\033[?7h", printable(text).c_str());
+  shown_ = true;
+}
+
+void ProgressLine::erase() {
+  if (std::exchange(shown_, false)) std::fputs("\r\033[K", stderr);
+}
+
 int complain(std::string_view what) {
   std::fprintf(stderr, "cairn: %s\n", printable(what).c_str());
   return kExitFailed;
@@ -130,6 +145,12 @@ int complain(std::string_view what) {
 
 int complain(std::string_view what, const Error& error) {
   return complain(fmt::format("{}: {}", what, error.context.empty() ? error.message() : error.context));
+}
+
+int complain_about(std::string_view command, std::string_view path, const Error& error) {
+  const bool named =
+      error.context.starts_with(fmt::format("{}:", path)) || error.context.starts_with(fmt::format("{} is ", path));
+  return complain(named || path.empty() ? std::string(command) : fmt::format("{} {}", command, path), error);
 }
 
 }  // namespace cairn

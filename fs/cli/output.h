@@ -81,8 +81,28 @@ class Table {
   std::vector<std::vector<Text>> rows_;
 };
 
+// "1 file", "2 files".
+std::string counted(uint64_t count, std::string_view one, std::string_view many);
+
+// A line on standard error that is overwritten as work proceeds, and erased at the end. Only on a terminal.
+class ProgressLine {
+ public:
+  ProgressLine() = default;
+  ProgressLine(const ProgressLine&) = delete;
+  ProgressLine& operator=(const ProgressLine&) = delete;
+  ~ProgressLine() { erase(); }
+
+  void show(std::string_view text);
+  void erase();
+
+ private:
+  bool shown_ = false;
+};
+
 // Prints "cairn: what: why" on standard error. Returns kExitFailed.
 int complain(std::string_view what, const Error& error);
 int complain(std::string_view what);
+// Prints "cairn: command path: why", and leaves out the path if the error begins with it.
+int complain_about(std::string_view command, std::string_view path, const Error& error);
 
 }  // namespace cairn

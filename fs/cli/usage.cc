@@ -12,6 +12,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 
 namespace cairn {
 
@@ -77,6 +78,14 @@ std::string missing_argument(const CLI::App& command) {
   return "an argument is missing";
 }
 
+std::string unexpected_arguments(const std::vector<std::string>& words) {
+  const std::string amount = "1" + (words.empty() ? "" : words.front());
+  const bool unit = amount.find_first_of("0123456789", 1) == amount.npos && amount.size() > 1 &&
+                    (parse_typed_bytes(amount) || parse_typed_duration_ms(amount));
+  return fmt::format("unexpected argument '{}'{}", fmt::join(words, " "),
+                     unit ? "; write a number and its unit without a space, or in quotes" : "");
+}
+
 int show_help(const CLI::App& app, const std::vector<std::string>& words) {
   const CLI::App* command = &app;
   std::string path = app.get_name();
@@ -121,7 +130,7 @@ std::string explain_usage(const CLI::App* app, const CLI::Error& error) {
       std::ranges::transform(commands_of(*command), std::back_inserter(names), &CLI::App::get_name);
       what = fmt::format("a command is missing: {}", fmt::join(names, ", "));
     } else {
-      what = missing ? missing_argument(*command) : fmt::format("unexpected argument '{}'", fmt::join(unknown, " "));
+      what = missing ? missing_argument(*command) : unexpected_arguments(unknown);
     }
   }
   return fmt::format("{0}: {1}\nTry '{0} --help'.\n", path, printable(what));

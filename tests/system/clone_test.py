@@ -241,7 +241,7 @@ def test_tools_copy_without_moving_data(cluster):
         run(["cmp", small, f"{mount}/small-{name}"])
     clone = f"{mount}/clone"
     assert os.stat(clone).st_mode & 0o7777 == 0o750 and os.getxattr(clone, "user.colour") == b"blue"
-    for arguments, said in (([file, clone], "--force"), ([mount, f"{mount}/x"], "is a directory"), ([file, mount], "is a directory"),
+    for arguments, said in (([file, clone], "--force"), ([mount, f"{mount}/x"], "clone -r"), ([file, mount], "is a directory"),
                             ([file, "/tmp/elsewhere"], "not on a Cairn mount"), ([f"{mount}/none", f"{mount}/x"], "none")):
         refused = run([CAIRN, "clone", *arguments], check=False)
         assert refused.returncode == 1 and said in refused.stdout, refused.stdout

@@ -18,6 +18,8 @@ RUN_ELSEWHERE = {"cmd_metadata.cc": ["master/restore/rescue.cc"], "cmd_cluster.c
 FORMER_NAMES = {"client revoke": "cluster revoke", "client revoked": "cluster revoked"}
 # A local cluster has its own certificates.
 LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc")
+# A mount sends these requests, with its own certificate.
+THROUGH_A_MOUNT = ("mounted_directory.cc",)
 
 
 def methods():
@@ -44,7 +46,7 @@ def commands(*words):
 
 
 def file_of(command):
-    pattern = re.compile(rf'\bapp\.add_subcommand\(\s*"{command.split()[0]}"')
+    pattern = re.compile(rf'\b(?:app\.add_subcommand\(|add\(app,)\s*"{command.split()[0]}"')
     return next(path for path in sorted((SOURCE / "fs/cli").glob("*.cc")) if pattern.search(path.read_text()))
 
 
@@ -52,7 +54,7 @@ def sent_by(path):
     """Requests that the file sends, directly or through the parts of fs/cli that it uses."""
     included = re.findall(r'#include "(fs/cli/\w+)\.h"', path.read_text())
     files = [path, *(SOURCE / f"{part}.cc" for part in included), *(SOURCE / other for other in RUN_ELSEWHERE.get(path.name, []))]
-    text = "".join(file.read_text() for file in files if file.exists() and file.name not in LOCAL_CLUSTER)
+    text = "".join(file.read_text() for file in files if file.exists() and file.name not in LOCAL_CLUSTER + THROUGH_A_MOUNT)
     known = methods()
     sent = {known[request][0] for request in re.findall(r"\b\w+Request\b", text) if request in known}
     return sent | ({"mutate"} if "link.mutate(" in text else set())

@@ -1,0 +1,308 @@
+// cairn snapshot create|list|delete|diff|restore|schedule|allow|deny (docs/snapshots.md).
+#include <algorithm>
+#include <chrono>
+#include <climits>
+#include <cstdio>
+#include <fmt/core.h>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/namespace/snapshot_inodes.h"
+#include "fs/cli/commands.h"
+#include "fs/cli/exit_status.h"
+#include "fs/cli/mounted_directory.h"
+#include "fs/cli/output.h"
+#include "fs/cli/snapshot_diff.h"
+#include "fs/cli/snapshot_restore.h"
+#include "fs/cli/typed_option.h"
+#include "fs/cli/typed_values.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr int kDefaultNamesMax = 100;  // for snapshots within one second
+
+struct SnapshotArguments {
+  std::string path;  // a directory, or a path in a snapshot
+  std::string name, newer_name, to;
+  std::vector<std::string> names;
+  std::optional<uint64_t> every_ms;
+  std::optional<std::vector<KeepRule>> keep;
+  bool off = false;
+  bool json = false;
+};
+
+std::string path_of_snapshot(const std::string& directory, const std::string& name) {
+  return without_trailing_slashes(directory) / kSnapshotsName / name;
+}
+
+// Accepts the trailing slash that a shell's completion adds.
+Result<std::string> parse_snapshot_name(const std::string& text) {
+  const std::string name = without_trailing_slashes(text);
+  if (!name.empty() && name != "." && name != ".." && !name.contains('/') && name.size() <= NAME_MAX) return name;
+  return Error(ErrorCode::kInvalid,
+               fmt::format("'{}' is not a valid name of a snapshot: use 1 to {} bytes without '/'", text, NAME_MAX));
+}
+
+Error no_such_snapshot(const std::string& name) {
+  return Error(ErrorCode::kNotFound,
+               fmt::format("it has no snapshot '{}'; 'cairn snapshot list' shows the names", name));
+}
+
+// Returns the name, which is made from the time.
+Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory) {
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  std::string stem = utc_time_text(now.count());
+  std::ranges::replace(stem, ':', '-');  // rsync and Windows clients cannot use colons
+  for (int number = 1;; ++number) {
+    const std::string name = number == 1 ? stem : fmt::format("{}-{}", stem, number);
+    Result<void> done = directory.apply(SnapshotOp{.name = name});
+    if (done) return name;
+    if (done.code() != ErrorCode::kExists || number == kDefaultNamesMax) return done.error();
+  }
+}
+
+Result<void> create_snapshot(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  if (!directory) return directory.error();
+  Result<std::string> name = arguments.name;
+  if (arguments.name.empty()) {
+    name = create_unnamed_snapshot(*directory);
+  } else if (Result<void> done = directory->apply(SnapshotOp{.name = arguments.name}); !done) {
+    return done;
+  }
+  if (!name) return name.error();
+  print_line("{}", path_of_snapshot(arguments.path, *name));
+  return {};
+}
+
+boost::json::value schedule_json(const Schedule& schedule) {
+  if (schedule.every_ms == 0) return nullptr;
+  boost::json::array keep;
+  for (const KeepRule& rule : schedule.keep)
+    keep.push_back(boost::json::object{{"for_ms", rule.for_ms}, {"every_ms", rule.every_ms}});
+  return boost::json::object{{"every_ms", schedule.every_ms}, {"keep", std::move(keep)}};
+}
+
+void print_schedule(const std::string& directory, const Schedule& schedule) {
+  if (schedule.every_ms == 0) return print_line("{}: no schedule", directory);
+  print_line("{}: a snapshot every {}, keep {}", directory, duration_text(schedule.every_ms),
+             keep_rules_text(schedule.keep));
+}
+
+void print_owner_right(const std::string& directory, bool allowed) {
+  print_line("{}: {} may snapshot and clone directories", directory, allowed ? "owners" : "only administrators");
+}
+
+void print_snapshots_json(const std::string& directory, const TreeInfoReply& info) {
+  boost::json::array snapshots;
+  for (const SnapshotInfo& snapshot : info.snapshots) {
+    snapshots.push_back(boost::json::object{{"name", snapshot.name},
+                                            {"created", utc_time_text(snapshot.created)},
+                                            {"kept_bytes", snapshot.kept_bytes},
+                                            {"scheduled", snapshot.scheduled}});
+  }
+  print_json({{"path", directory},
+              {"snapshots", std::move(snapshots)},
+              {"schedule", schedule_json(info.schedule)},
+              {"owners_allowed", info.owner_snapshots},
+              {"unfilled_directories", info.unfilled}});
+}
+
+Result<void> list_snapshots(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  if (!directory) return directory.error();
+  Result<TreeInfoReply> info = directory->settings_and_snapshots();
+  if (!info) return info.error();
+  if (arguments.json) {
+    print_snapshots_json(arguments.path, *info);
+    return {};
+  }
+  Table table({"CREATED", "KEEPS", "NAME"});
+  for (const SnapshotInfo& snapshot : info->snapshots)
+    table.add({local_time_text(snapshot.created), human_bytes(snapshot.kept_bytes), snapshot.name});
+  if (info->snapshots.empty()) print_line("{}: no snapshots", arguments.path);
+  if (!info->snapshots.empty()) std::fputs(table.str().c_str(), stdout);
+  if (info->schedule.every_ms != 0) print_schedule(arguments.path, info->schedule);
+  if (info->owner_snapshots) print_owner_right(arguments.path, true);
+  return {};
+}
+
+// Deletes as many as it can, and returns the last error.
+Result<void> delete_named_snapshots(const std::string& path, const std::vector<std::string>& names) {
+  Result<MountedDirectory> directory = MountedDirectory::open(path);
+  if (!directory) return directory.error();
+  Result<void> result;
+  for (const std::string& typed : names) {
+    const std::string name = without_trailing_slashes(typed);
+    Result<void> done = directory->apply(SnapshotOp{.name = name, .remove = true});
+    if (done) continue;
+    if (!result) complain_about("snapshot delete", path, result.error());
+    result = done.code() == ErrorCode::kNotFound ? no_such_snapshot(name) : done.error().in(name);
+  }
+  return result;
+}
+
+Result<void> delete_snapshots(const SnapshotArguments& arguments) {
+  Result<SnapshotPath> first = find_snapshot_path(arguments.path);
+  if (!first && !arguments.names.empty()) return delete_named_snapshots(arguments.path, arguments.names);
+  if (!first) return first.error();
+  // All words are paths of snapshots, as from DIRECTORY/.snapshots/auto-*.
+  std::vector<std::string> paths = arguments.names;
+  paths.insert(paths.begin(), arguments.path);
+  std::vector<SnapshotPath> places;
+  for (const std::string& path : paths) {
+    Result<SnapshotPath> place = find_snapshot_path(path);
+    if (!place) return place.error();
+    if (!place->below.empty())
+      return Error(ErrorCode::kReadOnly, path + " is only a part of a snapshot, which cannot be deleted alone");
+    places.push_back(std::move(*place));
+  }
+  for (const SnapshotPath& place : places) {
+    if (Result<void> done = delete_named_snapshots(place.directory, {place.name}); !done) return done;
+  }
+  return {};
+}
+
+void print_differences(const std::vector<Difference>& differences, bool json) {
+  boost::json::array changes;
+  for (const Difference& one : differences) {
+    const bool renamed = one.kind == DifferenceKind::kRenamed;
+    if (json) {
+      boost::json::object change{{"change", to_string(one.kind)}, {"path", one.path}, {"directory", one.directory}};
+      if (renamed) change["old_path"] = one.old_path;
+      changes.push_back(std::move(change));
+    } else {
+      const char* slash = one.directory ? "/" : "";
+      print_line("{:<10}  {}{}{}", to_string(one.kind), renamed ? one.old_path + slash + " -> " : "", one.path, slash);
+    }
+  }
+  if (json) print_json(boost::json::object{{"changes", std::move(changes)}});
+}
+
+Result<void> diff_snapshots(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  if (!directory) return directory.error();
+  Result<TreeInfoReply> info = directory->settings_and_snapshots();
+  if (!info) return info.error();
+  for (const std::string& name : {arguments.name, arguments.newer_name}) {
+    if (!name.empty() && std::ranges::count(info->snapshots, name, &SnapshotInfo::name) == 0)
+      return no_such_snapshot(name);
+  }
+  Result<std::vector<Difference>> differences = compare_trees(
+      path_of_snapshot(arguments.path, arguments.name),
+      arguments.newer_name.empty() ? arguments.path : path_of_snapshot(arguments.path, arguments.newer_name));
+  if (!differences) return differences.error();
+  print_differences(*differences, arguments.json);
+  return {};
+}
+
+Result<void> restore_from_snapshot(const SnapshotArguments& arguments) {
+  Result<SnapshotRestored> restored = restore_snapshot(arguments.path, arguments.to);
+  if (!restored) return restored.error();
+  print_line("restored {}", restored->path.string());
+  if (!restored->previous.empty()) print_line("its previous content is in {}", restored->previous.string());
+  return {};
+}
+
+Result<void> schedule_snapshots(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  if (!directory) return directory.error();
+  Result<TreeInfoReply> settings = directory->settings();
+  if (!settings) return settings.error();
+  Schedule schedule = arguments.off ? Schedule{} : settings->schedule;
+  schedule.every_ms = arguments.every_ms.value_or(schedule.every_ms);
+  schedule.keep = arguments.keep.value_or(schedule.keep);
+  if (arguments.keep && schedule.every_ms == 0)
+    return Error(ErrorCode::kInvalid, "it has no schedule yet: add --every");
+  if (arguments.off || arguments.every_ms || arguments.keep) {
+    if (Result<void> done = directory->apply(SetTreeOp{.schedule = schedule}); !done) return done;
+  }
+  if (arguments.json) print_json({{"path", arguments.path}, {"schedule", schedule_json(schedule)}});
+  if (!arguments.json) print_schedule(arguments.path, schedule);
+  return {};
+}
+
+template <bool kAllowed>
+Result<void> set_owner_right(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  if (!directory) return directory.error();
+  Result<void> done = directory->apply(SetTreeOp{.owner_snapshots = kAllowed});
+  if (done) print_owner_right(arguments.path, kAllowed);
+  return done;
+}
+
+Result<uint64_t> parse_schedule_interval_ms(const std::string& text) {
+  Result<uint64_t> ms = parse_typed_duration_ms(text);
+  if (!ms || *ms >= kScheduleEveryMinMs) return ms;
+  return Error(ErrorCode::kInvalid, fmt::format("'{}' is too short: use at least 1s, or --off", text));
+}
+
+void add_schedule_options(CLI::App& command, SnapshotArguments& arguments) {
+  CLI::Option* every = add_typed_option(command, "--every", arguments.every_ms, parse_schedule_interval_ms, "DURATION",
+                                        "Time between snapshots, such as 15min, 1h or 1d");
+  CLI::Option* keep = add_typed_option(command, "--keep", arguments.keep, parse_keep_rules, "RULES",
+                                       "AGE:INTERVAL,...: keep one snapshot per interval up to this age; or 'all'");
+  command.add_flag("--off", arguments.off, "End the schedule; its snapshots stay")->excludes(every, keep);
+  command.add_flag("--json", arguments.json, "Print JSON");
+  command.footer(
+      "Examples:\n"
+      "  cairn snapshot schedule /mnt/cairn/home --every 1h --keep 24h:1h,30d:1d   # hourly for a day, daily for 30");
+}
+
+}  // namespace
+
+void add_snapshot_commands(CLI::App& app, Action& action) {
+  auto arguments = std::make_shared<SnapshotArguments>();
+  CLI::App* snapshot = app.add_subcommand("snapshot", "Keep read-only versions of a directory, and restore them");
+  snapshot->require_subcommand(1);
+  const auto add = [&](const std::string& name, const std::string& help, Result<void> (*run)(const SnapshotArguments&),
+                       const char* first = "directory", const char* first_help = "Directory on a Cairn mount") {
+    CLI::App* command = snapshot->add_subcommand(name, help);
+    command->add_option(first, arguments->path, first_help)->required();
+    command->callback([=, &action] {
+      action = [=] {
+        Result<void> done = run(*arguments);
+        return done ? kExitOk : complain_about("snapshot " + name, arguments->path, done.error());
+      };
+    });
+    return command;
+  };
+
+  CLI::App* create = add("create", "Take a snapshot of a directory, and print its path", create_snapshot);
+  add_typed_option(*create, "name", arguments->name, parse_snapshot_name, "TEXT", "Name (default: the time in UTC)");
+  create->footer("Examples:\n  cairn snapshot create /mnt/cairn/db before-upgrade");
+
+  add("list", "List the snapshots of a directory", list_snapshots)->add_flag("--json", arguments->json, "Print JSON");
+
+  add("delete", "Delete snapshots", delete_snapshots, "directory", "Directory, or DIRECTORY/.snapshots/NAME")
+      ->add_option("name", arguments->names, "Names of the directory's snapshots");
+
+  CLI::App* diff = add("diff", "List the changes between two snapshots", diff_snapshots);
+  add_typed_option(*diff, "older", arguments->name, parse_snapshot_name, "TEXT", "Name of a snapshot")->required();
+  add_typed_option(*diff, "newer", arguments->newer_name, parse_snapshot_name, "TEXT",
+                   "Name of another snapshot (default: the directory as it is now)");
+  diff->add_flag("--json", arguments->json, "Print JSON");
+
+  CLI::App* restore = add("restore", "Restore a snapshot, or a file or directory in it", restore_from_snapshot,
+                          "snapshot", "DIRECTORY/.snapshots/NAME, or a path below it");
+  restore
+      ->add_option("path", arguments->to,
+                   "Path of a new, writable copy (default: the original place; its content moves aside)")
+      ->check([](const std::string& text) { return text.empty() ? "it is empty" : ""; });
+  restore->footer(
+      "Examples:\n"
+      "  cairn snapshot restore /mnt/cairn/db/.snapshots/monday                      # roll back\n"
+      "  cairn snapshot restore /mnt/cairn/db/.snapshots/monday /mnt/cairn/db-test   # a writable copy\n"
+      "  cairn snapshot restore /mnt/cairn/db/.snapshots/monday/my.cnf               # one file");
+
+  add_schedule_options(*add("schedule", "Show or change the schedule of automatic snapshots", schedule_snapshots),
+                       *arguments);
+  add("allow", "Let owners snapshot and clone their directories, here and below", set_owner_right<true>);
+  add("deny", "Let only administrators snapshot and clone directories, here and below", set_owner_right<false>);
+}
+
+}  // namespace cairn

@@ -1,0 +1,215 @@
+// cairn trash set|get|list|restore|empty: removed files that the masters keep for a while (docs/trash.md).
+#include <algorithm>
+#include <chrono>
+#include <cstdio>
+#include <fmt/core.h>
+#include <map>
+#include <memory>
+#include <ranges>
+#include <string>
+#include <vector>
+
+#include "fs/cli/commands.h"
+#include "fs/cli/exit_status.h"
+#include "fs/cli/output.h"
+#include "fs/cli/owners.h"
+#include "fs/cli/trash_restore.h"
+#include "fs/cli/typed_option.h"
+#include "fs/cli/typed_values.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kFailuresShownMax = 20;
+
+struct TrashArguments {
+  TrashFilter filter;
+  TrashRestoreOptions restore;
+  uint64_t time_ms = 0;
+  bool json = false;
+};
+
+void print_trash_time(const std::string& directory, uint64_t time_ms) {
+  if (time_ms == 0) return print_line("{}: removed files are not kept", directory);
+  print_line("{}: removed files are kept for {}", directory, duration_text(time_ms));
+}
+
+Result<void> set_trash_time(const TrashArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
+  if (!directory) return directory.error();
+  Result<void> done = directory->apply(SetTreeOp{.trash_ms = arguments.time_ms});
+  if (done) print_trash_time(arguments.filter.directory, arguments.time_ms);
+  return done;
+}
+
+Result<void> get_trash_time(const TrashArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
+  if (!directory) return directory.error();
+  Result<TreeInfoReply> settings = directory->settings();
+  if (!settings) return settings.error();
+  if (arguments.json) print_json({{"path", arguments.filter.directory}, {"trash_ms", settings->trash_ms}});
+  if (!arguments.json) print_trash_time(arguments.filter.directory, settings->trash_ms);
+  return {};
+}
+
+void print_trash_json(const TrashSelection& selection) {
+  boost::json::array entries;
+  for (const TrashEntry& entry : selection.chosen) {
+    const bool known = entry.removed_by != kUnknownUser;
+    entries.push_back(boost::json::object{{"id", entry.inode.value},
+                                          {"path", entry.path},
+                                          {"directory", entry.directory},
+                                          {"owner", entry.owner},
+                                          {"size_bytes", entry.size},
+                                          {"removed", utc_time_text(entry.removed)},
+                                          {"removed_by", known ? boost::json::value(entry.removed_by) : nullptr},
+                                          {"left_ms", entry.left_ms}});
+  }
+  print_json({{"path", selection.base_path.string()}, {"entries", std::move(entries)}});
+}
+
+void print_trash_table(const TrashSelection& selection) {
+  std::map<uint32_t, std::string> names = {{kUnknownUser, "?"}};
+  const auto name_of = [&names](uint32_t uid) {
+    if (!names.contains(uid)) names[uid] = user_name(uid);
+    return names[uid];
+  };
+  Table table({"ID", "REMOVED", "BY", "OWNER", "SIZE", "LEFT", "PATH"});
+  uint64_t bytes = 0;
+  for (const TrashEntry& entry : selection.chosen) {
+    table.add({std::to_string(entry.inode.value), local_time_text(entry.removed), name_of(entry.removed_by),
+               name_of(entry.owner), entry.directory ? "-" : human_bytes(entry.size),
+               rough_duration_text(entry.left_ms), "./" + entry.path + (entry.directory ? "/" : "")});
+    if (!entry.directory) bytes += entry.size;
+  }
+  std::fputs(table.str().c_str(), stdout);
+  print_line("{} with {}, removed below {}", counted(selection.chosen.size(), "entry", "entries"), human_bytes(bytes),
+             selection.base_path.string());
+}
+
+// Explains why a command has found nothing.
+std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter& filter) {
+  const TrashFilter all;
+  if (filter.since_ns != all.since_ns || filter.before_ns != all.before_ns)
+    return "the trash has nothing from that time";
+  Result<TreeInfoReply> settings = selection.base.settings();
+  if (settings && settings->trash_ms == 0) return "the trash is empty, and turned off; 'cairn trash set' turns it on";
+  return "the trash is empty";
+}
+
+Result<void> list_trash(const TrashArguments& arguments) {
+  Result<TrashSelection> selection = select_trash(arguments.filter);
+  if (!selection) return selection.error();
+  if (arguments.json) {
+    print_trash_json(*selection);
+  } else if (selection->chosen.empty()) {
+    print_line("{}: {}", arguments.filter.directory, nothing_in_trash(*selection, arguments.filter));
+  } else {
+    print_trash_table(*selection);
+  }
+  return {};
+}
+
+Result<void> restore_from_trash(const TrashArguments& arguments) {
+  Result<TrashSelection> selection = select_trash(arguments.filter);
+  if (!selection) return selection.error();
+  if (selection->chosen.empty()) return Error(ErrorCode::kNotFound, nothing_in_trash(*selection, arguments.filter));
+  TrashRestoreOptions options = arguments.restore;
+  options.all_versions = !arguments.filter.ids.empty();
+  Result<TrashRestoreReport> report = restore_trash(*selection, options);
+  if (!report) return report.error();
+  for (const std::string& path : report->renamed)
+    print_line("restored as {}", path);
+  print_line("restored {} and {}", counted(report->files, "file", "files"),
+             counted(report->directories, "directory", "directories"));
+  if (report->failures.empty()) return {};
+  std::fflush(stdout);
+  for (const Error& failure : report->failures | std::views::take(kFailuresShownMax))
+    complain("not restored", failure);
+  const bool taken = std::ranges::count(report->failures, ErrorCode::kExists, &Error::code) > 0;
+  return Error(report->failures.front().code,
+               counted(report->failures.size(), "path was", "paths were") + " not restored" +
+                   (taken ? "; if a name is taken, use --keep-both or --to DIRECTORY" : ""));
+}
+
+Result<void> empty_trash(const TrashArguments& arguments) {
+  Result<TrashSelection> selection = select_trash(arguments.filter);
+  if (!selection) return selection.error();
+  std::vector<TrashEntry>& entries = selection->chosen;
+  // The masters find an entry through the removed directories above it, so those go last.
+  std::ranges::sort(entries, std::greater<>(),
+                    [](const TrashEntry& entry) { return entry.directory ? entry.path.size() : SIZE_MAX; });
+  ProgressLine progress;
+  PurgeTrashOp purge;
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < entries.size(); ++i) {
+    purge.inodes.push_back(entries[i].inode);
+    if (!entries[i].directory) bytes += entries[i].size;
+    if (purge.inodes.size() < kPurgedAtOnceMax && i + 1 < entries.size()) continue;
+    if (Result<void> done = selection->base.apply(purge); !done) return done;
+    purge.inodes.clear();
+    progress.show(fmt::format("deleted {} of {} entries", i + 1, entries.size()));
+  }
+  progress.erase();
+  print_line("deleted {} with {}", counted(entries.size(), "entry", "entries"), human_bytes(bytes));
+  return {};
+}
+
+void add_trash_filter(CLI::App& command, TrashFilter& filter) {
+  const auto parse_time = [](const std::string& text) {
+    const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+    return parse_typed_time_ns(text, now.count());
+  };
+  command.add_option("path", filter.paths, "Only these files and directories (default: everything)");
+  command.add_option("--id", filter.ids, "Only the entry with this id; may be repeated")->allow_extra_args(false);
+  add_typed_option(command, "--since", filter.since_ns, parse_time, "TIME",
+                   "Only entries removed since then: an age (2h) or a time ('2026-12-25 18:00')");
+  add_typed_option(command, "--before", filter.before_ns, parse_time, "TIME", "Only entries removed before then");
+}
+
+}  // namespace
+
+void add_trash_commands(CLI::App& app, Action& action) {
+  auto arguments = std::make_shared<TrashArguments>();
+  CLI::App* trash = app.add_subcommand("trash", "Keep removed files for a while, and restore them");
+  trash->require_subcommand(1);
+  const auto add = [&](const std::string& name, const std::string& help, Result<void> (*run)(const TrashArguments&)) {
+    CLI::App* command = trash->add_subcommand(name, help);
+    command->add_option("directory", arguments->filter.directory, "Directory on a Cairn mount")->required();
+    command->callback([=, &action] {
+      action = [=] {
+        Result<void> done = run(*arguments);
+        return done ? kExitOk : complain_about("trash " + name, arguments->filter.directory, done.error());
+      };
+    });
+    return command;
+  };
+
+  CLI::App* set = add("set", "Set how long files removed below a directory are kept", set_trash_time);
+  add_typed_option(*set, "time", arguments->time_ms, parse_typed_duration_ms, "DURATION",
+                   "Such as 12h, 7d or 2w; 0 turns the trash off")
+      ->required();
+  set->footer("Examples:\n  cairn trash set /mnt/cairn/home 7d");
+
+  add("get", "Show how long files removed below a directory are kept", get_trash_time)
+      ->add_flag("--json", arguments->json, "Print JSON");
+
+  CLI::App* list = add("list", "List the files that were removed below a directory", list_trash);
+  add_trash_filter(*list, arguments->filter);
+  list->add_flag("--json", arguments->json, "Print JSON");
+
+  CLI::App* restore = add("restore", "Restore the newest version of removed files", restore_from_trash);
+  add_trash_filter(*restore, arguments->filter);
+  restore->add_option("--to", arguments->restore.to, "Restore below this directory, on the same mount");
+  restore->add_flag("--keep-both", arguments->restore.keep_both, "If a name is taken, restore as NAME.restored");
+  restore->footer(
+      "Examples:\n"
+      "  cairn trash restore ~/project                      # undo 'rm -rf ~/project'\n"
+      "  cairn trash restore ~ --since 10min                # everything from the last ten minutes\n"
+      "  cairn trash restore ~ notes.txt --keep-both        # the previous version, as notes.txt.restored");
+
+  add_trash_filter(*add("empty", "Delete files from the trash permanently", empty_trash), arguments->filter);
+}
+
+}  // namespace cairn

@@ -1,0 +1,142 @@
+#include "fs/cli/mounted_directory.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <dirent.h>
+#include <fcntl.h>
+#include <memory>
+#include <sys/stat.h>
+#include <thread>
+
+#include "common/proto/codec.h"
+#include "common/proto/methods.h"
+#include "fs/cli/mount_tools.h"
+#include "fs/cli/output.h"
+#include "fs/fuse/tree_ioctl.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr std::chrono::milliseconds kRepeatPauseMin(10), kRepeatPauseMax(500);
+
+Result<std::string> call_mount(int directory, uint16_t method, const std::string& message) {
+  TreeIoctl exchange{.method = method, .length = static_cast<uint32_t>(message.size())};
+  if (message.size() > exchange.bytes.size()) return Error(ErrorCode::kNameTooLong, "the name is too long");
+  std::ranges::copy(message, exchange.bytes.begin());
+  if (::ioctl(directory, kTreeIoctl, &exchange) != 0) {
+    if (errno != ENOTTY) return errno_error("the mount");
+    return Error(ErrorCode::kNotSupported, "the mount runs an older version of Cairn: upgrade it, and mount again");
+  }
+  std::string answer(exchange.bytes.data(), std::min<size_t>(exchange.length, exchange.bytes.size()));
+  if (exchange.error == 0) return answer;
+  const ErrorCode code = error_code_from_wire(exchange.error);
+  return Error(code, answer.empty() ? std::strerror(to_errno(code)) : answer);
+}
+
+}  // namespace
+
+Result<MountedDirectory> MountedDirectory::open(const std::string& path) {
+  Descriptor descriptor(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (descriptor.get() < 0) return errno_error(path.empty() ? "''" : path);
+  struct statx found{};
+  if (::statx(descriptor.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &found) != 0) return errno_error(path);
+  if (Result<KernelMount> mount = mount_with_device(found, path); !mount) return mount.error();
+  return MountedDirectory(std::move(descriptor));
+}
+
+Result<std::string> MountedDirectory::call(uint16_t method, const std::string& message) const {
+  ProgressLine progress;
+  for (std::chrono::milliseconds pause = kRepeatPauseMin;; pause = std::min(2 * pause, kRepeatPauseMax)) {
+    Result<std::string> answer = call_mount(descriptor(), method, message);
+    if (!answer.failed_with(ErrorCode::kAgain)) return answer;
+    progress.show("waiting: " + answer.error().context);
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+template <class Request>
+auto MountedDirectory::ask(const Request& request) const {
+  using Reply = Method<Request>::Reply;
+  Result<std::string> answer = call(Method<Request>::kId, encode(request));
+  return answer ? decode<Reply>(*answer) : Result<Reply>(answer.error());
+}
+
+Result<void> MountedDirectory::apply(const MetaOp& op) const {
+  Result<std::string> answer = call(Method<MutateRequest>::kId, encode(op));
+  if (!answer) return answer.error();
+  return {};
+}
+
+Result<TreeInfoReply> MountedDirectory::settings() const {
+  return ask(TreeInfoRequest{});
+}
+
+Result<TreeInfoReply> MountedDirectory::settings_and_snapshots() const {
+  Result<TreeInfoReply> all = settings();
+  while (all && all->more && !all->snapshots.empty()) {
+    TreeInfoRequest request;
+    request.after = all->snapshots.back().epoch;
+    Result<TreeInfoReply> page = ask(request);
+    if (!page) return page;
+    std::ranges::move(page->snapshots, std::back_inserter(all->snapshots));
+    all->more = page->more;
+  }
+  return all;
+}
+
+Result<std::vector<TrashEntry>> MountedDirectory::trash() const {
+  std::vector<TrashEntry> entries;
+  ListTrashRequest request;
+  do {
+    Result<ListTrashReply> page = ask(request);
+    if (!page) return page.error();
+    std::ranges::move(page->entries, std::back_inserter(entries));
+    request.from = std::move(page->next);
+  } while (!request.from.empty());
+  return entries;
+}
+
+Result<std::vector<AccountInfo>> MountedDirectory::accounts(AccountChoice choice, AccountId account) const {
+  std::vector<AccountInfo> accounts;
+  AccountsRequest request;
+  request.choice = choice;
+  request.account = account;
+  while (true) {
+    Result<AccountsReply> page = ask(request);
+    if (page.failed_with(ErrorCode::kNotFound) && choice == AccountChoice::kOne) return accounts;
+    if (!page) return page.error();
+    std::ranges::move(page->accounts, std::back_inserter(accounts));
+    if (!page->more || page->accounts.empty() || choice != AccountChoice::kAll) return accounts;
+    request.account = accounts.back().account;
+  }
+}
+
+std::filesystem::path without_trailing_slashes(std::string path) {
+  while (path.size() > 1 && path.ends_with('/'))
+    path.pop_back();
+  return path;
+}
+
+Result<std::vector<std::string>> names_in(int directory, const std::string& path) {
+  const int own = ::openat(directory, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+  if (own < 0) return errno_error(path);
+  const std::unique_ptr<DIR, int (*)(DIR*)> listing(::fdopendir(own), ::closedir);
+  if (!listing) {
+    const Descriptor unused(own);
+    return errno_error(path);
+  }
+  std::vector<std::string> names;
+  while (true) {
+    errno = 0;
+    const dirent* entry = ::readdir(listing.get());
+    if (!entry && errno != 0) return errno_error(path);
+    if (!entry) return names;
+    const std::string_view name = entry->d_name;
+    if (name != "." && name != "..") names.emplace_back(name);
+  }
+}
+
+}  // namespace cairn

@@ -1,0 +1,51 @@
+// An open directory on a Cairn mount, through which commands reach the masters (fs/fuse/tree_ioctl.h). Blocking.
+// Several threads may send requests in parallel.
+//
+// While the masters answer "not yet" (kAgain), requests are repeated, and a terminal shows the reason. Errors of the
+// masters do not contain the path.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/proto/meta_types.h"
+#include "fs/cli/descriptor.h"
+
+namespace cairn {
+
+class MountedDirectory {
+ public:
+  // Follows symbolic links.
+  static Result<MountedDirectory> open(const std::string& path);
+
+  int descriptor() const { return descriptor_.get(); }
+
+  // `op` is one of the operations in common/proto/tree_types.h. The mount fills in `directory` and `user`.
+  Result<void> apply(const MetaOp& op) const;
+
+  // The settings, without the complete list of snapshots.
+  Result<TreeInfoReply> settings() const;
+  // The settings and all snapshots.
+  Result<TreeInfoReply> settings_and_snapshots() const;
+  Result<std::vector<TrashEntry>> trash() const;
+  // Empty if no such account exists.
+  Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
+
+ private:
+  explicit MountedDirectory(Descriptor descriptor) : descriptor_(std::move(descriptor)) {}
+
+  template <class Request>
+  auto ask(const Request& request) const;
+  Result<std::string> call(uint16_t method, const std::string& message) const;
+
+  Descriptor descriptor_;
+};
+
+// "a/b//" becomes "a/b"; "/" stays.
+std::filesystem::path without_trailing_slashes(std::string path);
+// The names in an open directory, without "." and "..".
+Result<std::vector<std::string>> names_in(int directory, const std::string& path);
+
+}  // namespace cairn
