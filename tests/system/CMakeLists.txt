@@ -414,6 +414,52 @@ cairn_script_test(
   TIMEOUT 1200
   NEEDS cairn cairn-master cairn-chunkserver)
 
+# Trash, snapshots and quotas (tree_tools.py).
+cairn_script_test(
+  NAME trash_system_test
+  SCRIPT trash_test.py
+  LABELS system
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME snapshot_system_test
+  SCRIPT snapshot_test.py
+  LABELS system
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME snapshot_long_test
+  SCRIPT snapshot_test.py
+  ARGS a_stopped_mount_delays_a_snapshot_until_its_session_ends
+  LABELS system long
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME snapshot_programs_test
+  SCRIPT snapshot_programs_test.py
+  LABELS system
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME snapshot_programs_long_test
+  SCRIPT snapshot_programs_test.py
+  ARGS postgresql_starts_from_a_snapshot
+  LABELS system long
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME quota_system_test
+  SCRIPT quota_test.py
+  LABELS system
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME trees_system_test
+  SCRIPT trees_test.py
+  LABELS system
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver)
+
 # Disks that fail temporarily, lose power or are missing. The failing one is a filesystem of the test itself, used by a
 # loop device.
 add_executable(failing_disk failing_disk.cc)

@@ -4,6 +4,7 @@ the earlier release first.
     upgrade_test.py [COMMIT...]        default: the releases below
 """
 
+import errno
 import json
 import os
 import subprocess
@@ -12,6 +13,7 @@ import sys
 import local_cluster
 from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
+from tree_tools import MIB, assert_consistent, assert_tree, assert_usage, cairn, describe, fails, make_varied_tree, read, refused, write
 from upkeep_test import Load
 
 # Whether a downgrade is possible when all masters are new: the first release does not support the formats that are used
@@ -73,6 +75,7 @@ def there_and_back(cluster, old, goes_back):
     cluster.up()
     assert os.readlink(f"/proc/{cluster.pid('master')}/exe").startswith(os.path.realpath(old)), "it is not the release that runs"
     mnt = cluster.mount()
+    make_varied_tree(f"{mnt}/tree")
     os.mkdir(f"{mnt}/load")
     with Load(f"{mnt}/load", workers=2) as load:
         wait_for("some files", lambda: len(load.files[0]) > 5, 30)
@@ -99,6 +102,40 @@ def there_and_back(cluster, old, goes_back):
         load.check_all()
     checked = run([os.path.join(NEW, "cairn"), "fsck", "--master", cluster.masters()], check=False)
     assert checked.returncode == 0, checked.stdout
+    return mnt
+
+
+def new_features_cover_old_files(cluster, old, old_mount):
+    """The earlier release has created the tree, and still runs `old_mount`."""
+    tree = cluster.mount("features") + "/tree"
+    refused("older version", "trash", "get", old_mount)
+    cairn("trash", "set", tree, "1d")
+    cairn("usage", "on", tree)
+    cairn("quota", "set", tree, "--bytes", str(assert_usage(tree)["bytes"] + MIB))
+    with fails(errno.EDQUOT), open(f"{old_mount}/tree/too large", "wb") as f:
+        f.write(b"x" * (2 * MIB))
+        f.flush()
+        os.fsync(f.fileno())
+    os.unlink(f"{old_mount}/tree/too large")
+    write(f"{old_mount}/tree/removed", b"by the old mount")
+    os.unlink(f"{old_mount}/tree/removed")
+    cairn("trash", "restore", tree, "removed")
+    assert read(f"{tree}/removed") == read(f"{old_mount}/tree/removed") == b"by the old mount"
+    refused("mount", "snapshot", "create", tree)
+
+    cluster.umount(old_mount)
+    before = describe(tree)
+    cairn("snapshot", "create", tree, "upgraded")
+    # A mount of the earlier release that connects later leaves the snapshot unchanged.
+    cluster.use(old)
+    mount = cluster.mount("old")
+    with open(f"{mount}/tree/large", "r+b") as f:
+        f.write(b"changed")
+    run(["rm", "-r", f"{mount}/tree/a"])
+    cluster.umount(mount)
+    assert_tree(f"{tree}/.snapshots/upgraded", before)
+    assert_usage(tree)
+    assert_consistent(cluster)
 
 
 def main():
@@ -106,7 +143,8 @@ def main():
         old = build(commit)
         cluster = Mixed(chunkservers=4, masters=3)
         try:
-            there_and_back(cluster, old, RELEASES.get(commit, True))
+            old_mount = there_and_back(cluster, old, RELEASES.get(commit, True))
+            new_features_cover_old_files(cluster, old, old_mount)
             cluster.check_logs()
             print(f"ok      from {commit}{', and back' if RELEASES.get(commit, True) else ''}", flush=True)
         except BaseException:

@@ -1,0 +1,175 @@
+"""cairn quota and cairn du: limits are exact on all mounts, and the masters' sums equal a count of the files."""
+
+import concurrent.futures
+import errno
+import itertools
+import os
+import time
+
+from local_cluster import main, run, wait_for
+from tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails, make_directory,
+                        make_varied_tree, refused, repeating, start, write)
+
+WRITERS = 10
+
+
+def until_refused(step):
+    """Returns how many steps succeeded before EDQUOT."""
+    with fails(errno.EDQUOT):
+        for done in itertools.count():
+            assert done < 100_000, "the limit does not hold"
+            step(done)
+    return done
+
+
+def ten_writers_meet_one_limit_exactly(cluster):
+    mounts = start(cluster, 4)
+    tree = make_directory(f"{mounts[0]}/tree")
+    for i in range(WRITERS):
+        make_directory(f"{tree}/{i}")
+    cairn("quota", "set", tree, "--bytes", "40M", "--files", "1500")
+    places = [f"{mounts[i % len(mounts)]}/tree/{i}" for i in range(WRITERS)]
+    block = os.urandom(64 * KIB)
+
+    def fill(place):
+        with open(f"{place}/data", "wb", buffering=0) as f:
+            blocks = until_refused(lambda _: f.write(block))
+            os.fsync(f.fileno())  # accepted data must never be refused later
+        return blocks
+
+    def create(place):
+        return until_refused(lambda number: write(f"{place}/{number}", b""))
+
+    with concurrent.futures.ThreadPoolExecutor(WRITERS) as pool:
+        for _ in range(2):  # removed files free their part of the limit
+            assert sum(pool.map(fill, places)) * len(block) == 40 * MIB
+            assert sum(pool.map(create, places)) == 1500 - 1 - 2 * WRITERS
+            usage = assert_usage(tree)
+            assert usage["bytes"] == 40 * MIB and usage["files"] + usage["directories"] == 1500, usage
+            assert "full" in cairn("quota", "get", places[1])
+            run(["find", tree, "-type", "f", "-delete"])
+    assert_consistent(cluster)
+
+
+def every_call_that_adds_is_limited(cluster):
+    one, two = start(cluster, 2)
+    tree, inner = make_directory(f"{one}/tree"), make_directory(f"{one}/tree/inner")
+    write(f"{inner}/file", b"f" * (3 * MIB))
+    write(f"{one}/outside", b"o" * (2 * MIB))
+    cairn("quota", "set", f"{two}/tree", "--bytes", "4MiB")
+    cairn("quota", "set", f"{two}/tree/inner", "--bytes", "1G")
+    space = os.statvfs(tree)
+    assert (space.f_blocks * space.f_frsize, space.f_bavail * space.f_frsize) == (4 * MIB, MIB), space
+    with open(f"{inner}/file", "r+b", buffering=0) as f, open(f"{one}/outside", "rb") as outside:
+        for change in (lambda: f.truncate(5 * MIB), lambda: os.posix_fallocate(f.fileno(), 0, 5 * MIB), lambda: os.pwrite(f.fileno(), b"x", 4 * MIB),
+                       lambda: os.copy_file_range(outside.fileno(), f.fileno(), 2 * MIB, 0, 64 * MIB),
+                       lambda: os.rename(outside.name, f"{inner}/in"), lambda: os.link(outside.name, f"{inner}/in")):
+            with fails(errno.EDQUOT):
+                change()
+        assert os.pwrite(f.fileno(), b"x", 4 * MIB - 1) == 1
+        assert os.pwrite(f.fileno(), b"y" * MIB, 0) == MIB  # overwriting adds nothing
+    os.link(f"{inner}/file", f"{tree}/second name")
+    assert assert_usage(tree)["bytes"] == 4 * MIB
+
+    cairn("quota", "set", tree, "--files", "3")
+    assert [account["hard_bytes"] for account in cairn_json("quota", "list", two)["accounts"]] == [4 * MIB, 1 << 30]
+    for change in (lambda: write(f"{inner}/new", b""), lambda: os.mkdir(f"{inner}/new"), lambda: os.symlink("x", f"{inner}/new"),
+                   lambda: os.mkfifo(f"{two}/tree/new")):
+        with fails(errno.EDQUOT):
+            change()
+
+    # The trash does not count, so a restored file must fit again.
+    cairn("trash", "set", tree, "1d")
+    run(["rm", f"{tree}/second name", f"{inner}/file"])
+    os.rename(f"{one}/outside", f"{inner}/in")
+    refused("quota", "trash", "restore", tree)
+    cairn("quota", "remove", tree)
+    cairn("trash", "restore", tree)
+    assert assert_usage(inner)["bytes"] == 6 * MIB
+
+
+def users_groups_and_soft_limits(cluster):
+    one, two = start(cluster, 2)
+    shared = make_directory(f"{one}/shared", mode=0o777)
+    write(f"{shared}/old", b"o" * MIB, uid=ALICE)
+    cairn("quota", "set", one, "--user", str(ALICE), "--bytes", "2M")
+    cairn("quota", "set", one, "--group", str(STAFF), "--files", "1")
+    assert "quota exceeded" in as_user(ALICE, "dd", "if=/dev/zero", f"of={two}/shared/new", "bs=64K", "count=100", check=False).stdout
+    assert os.path.getsize(f"{shared}/new") == MIB
+    as_user(BOB, "dd", "if=/dev/zero", f"of={shared}/of-bob", "bs=1M", "count=3")
+    with fails(errno.EDQUOT):
+        os.chown(f"{shared}/of-bob", ALICE, -1)
+    os.chown(f"{shared}/of-bob", -1, STAFF)
+    with fails(errno.EDQUOT):
+        os.chown(f"{shared}/old", -1, STAFF)
+    mine = cairn_json("quota", "get", shared, uid=ALICE, groups=[STAFF])["accounts"]
+    assert sorted((account["kind"], account["id"], account["bytes"]) for account in mine) == [("group", STAFF, 3 * MIB), ("user", ALICE, 2 * MIB)], mine
+    for words in (["set", shared, "--user", str(ALICE), "--bytes", "1T"], ["remove", shared, "--user", str(ALICE)], ["list", shared]):
+        refused("administrator", "quota", *words, uid=ALICE)
+    cairn("quota", "remove", one, "--user", str(ALICE))
+    os.chown(f"{shared}/of-bob", ALICE, -1)
+
+    soft = make_directory(f"{one}/soft")
+    cairn("quota", "set", soft, "--soft-bytes", "1M")
+    assert cairn_json("du", soft)["grace_ms"] == 7 * 24 * 3600 * 1000
+    cairn("quota", "set", soft, "--grace", "2s")
+    with open(f"{two}/soft/file", "wb", buffering=0) as f:
+        f.write(b"s" * (2 * MIB))
+        os.fsync(f.fileno())
+        assert "over soft limit" in cairn("quota", "get", soft)
+        wait_for("a warning", lambda: any("soft" in warning for warning in cluster.status()["warnings"]), 20)
+        wait_for("the grace period to end", lambda: cairn_json("du", soft)["bytes_grace_left_ms"] == 0, 20)
+        with fails(errno.EDQUOT):
+            f.write(b"x")
+        f.truncate(0)
+        assert os.pwrite(f.fileno(), b"s" * (2 * MIB), 0) == 2 * MIB  # a new grace period
+
+
+def du_equals_a_count(cluster):
+    one, two = start(cluster, 2)
+    tree = f"{one}/tree"
+    make_varied_tree(tree, 150)
+    refused("cairn usage on", "du", tree)
+    numbers = itertools.count()
+
+    def churn():
+        number = next(numbers)
+        write(f"{two}/tree/a/busy{number % 20}", b"b" * (number % 5000))
+        if number % 3 == 0:
+            os.rename(f"{two}/tree/a/busy{number % 20}", f"{two}/tree/empty/moved{number % 7}")
+        time.sleep(0.001)
+
+    with repeating(churn):
+        cairn("usage", "on", tree)
+        cairn("usage", "on", f"{tree}/a")
+    for change in (lambda: None, lambda: write(f"{two}/tree/a/unsynced", b"u" * 12345), lambda: os.link(f"{tree}/sparse", f"{one}/outside"),
+                   lambda: os.truncate(f"{two}/outside", 1000), lambda: os.unlink(f"{tree}/large"),
+                   lambda: run(["mv", f"{tree}/a/deep", f"{one}/deep"]), lambda: run(["mv", f"{two}/deep", f"{two}/tree/back"]),
+                   lambda: os.rename(f"{tree}/back", f"{tree}/empty/back")):
+        change()
+        assert_usage(tree)
+        assert_usage(f"{two}/tree/a")
+    with fails(errno.EXDEV):
+        os.rename(f"{tree}/empty", f"{tree}/a/empty")
+    cairn("clone", "-r", f"{tree}/empty", f"{tree}/a/clone")
+    count_tree(tree)  # the entries of a clone count when they are filled in
+    assert_usage(tree)
+
+    small = make_directory(f"{one}/small")
+    cairn("usage", "on", small)
+    cairn("trash", "set", small, "1d")
+    write(f"{small}/overwritten", os.urandom(2 * MIB))
+    cairn("snapshot", "create", small)
+    assert cairn_json("du", small)["stored_bytes"] == 3 * 2 * MIB
+    os.truncate(f"{small}/overwritten", 0)
+    write(f"{small}/removed", os.urandom(MIB))
+    os.unlink(f"{small}/removed")
+    usage = assert_usage(small)
+    assert (usage["snapshot_bytes"], usage["trash_files"], usage["trash_bytes"]) == (2 * MIB, 1, MIB), usage
+    assert_consistent(cluster)
+    cairn("usage", "off", small)
+    refused("cairn usage on", "du", small)
+
+
+if __name__ == "__main__":
+    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, users_groups_and_soft_limits, du_equals_a_count])

@@ -1,0 +1,297 @@
+"""cairn snapshot and cairn clone -r: snapshots equal the tree of one instant on every mount, and can be compared and
+restored.
+
+    snapshot_test.py [NAME...]      only by name: a_stopped_mount_delays_a_snapshot_until_its_session_ends
+"""
+
+import errno
+import itertools
+import os
+import signal
+import subprocess
+import time
+
+from export_test import Guests, close, exports
+from local_cluster import CAIRN, main, run, wait_for
+from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory, make_varied_tree,
+                        read, refused, repeating, snapshot_names, start, trash_paths, write)
+
+
+def change_everything(tree):
+    with open(f"{tree}/large", "r+b") as f:
+        f.write(b"changed")
+    os.truncate(f"{tree}/sparse", 5)
+    os.setxattr(f"{tree}/a", "user.colour", b"red")
+    os.setxattr(tree, "user.new", b"new")
+    os.chown(tree, BOB, BOB)
+    os.chmod(tree, 0o777)
+    os.rename(f"{tree}/a/deep", f"{tree}/moved")
+    run(["rm", "-rf", f"{tree}/with space", f"{tree}/link"])
+    write(f"{tree}/new")
+
+
+def a_snapshot_keeps_everything(cluster):
+    one, two = start(cluster, 2)
+    tree, kept = f"{one}/tree", f"{two}/tree/.snapshots/first"
+    make_varied_tree(tree)
+    before = describe(tree)
+    assert not os.path.exists(f"{two}/tree/.snapshots")
+    assert cairn("snapshot", "create", f"{tree}/", "first") == f"{tree}/.snapshots/first\n"
+    run(["diff", "-r", "--exclude=fifo", tree, kept])
+    change_everything(tree)
+    after = describe(tree)
+    second = cairn("snapshot", "create", f"{two}/tree").strip()
+    assert_tree(kept, before)
+    assert_tree(f"{tree}/.snapshots/first", before)
+    assert_tree(second, after)
+    assert ".snapshots" not in os.listdir(tree)
+    assert sorted(os.listdir(f"{tree}/.snapshots")) == sorted(snapshot_names(tree)) == [os.path.basename(second), "first"]
+    assert os.stat(f"{kept}/sparse").st_blocks < 100
+    assert "Permission denied" in as_user(BOB, "cat", f"{kept}/large", check=False).stdout  # the mode of that instant
+
+    run(["cp", "-a", kept, f"{two}/copied"])
+    run(["rsync", "-aHAXS", f"{kept}/", f"{two}/synced"])
+    assert_tree(f"{one}/copied", before)
+    assert_tree(f"{one}/synced", before)
+
+    file = f"{kept}/large"
+    for change in (lambda: open(file, "r+b"), lambda: write(f"{kept}/new"), lambda: os.unlink(file), lambda: os.mkdir(f"{kept}/new"),
+                   lambda: os.rmdir(f"{kept}/empty"), lambda: os.chmod(file, 0), lambda: os.truncate(file, 0), lambda: os.utime(file),
+                   lambda: os.setxattr(file, "user.new", b""), lambda: os.rename(file, f"{two}/out"), lambda: os.symlink("x", f"{kept}/new"),
+                   lambda: os.rename(f"{two}/copied", f"{kept}/in"), lambda: os.mkdir(f"{two}/tree/.snapshots/new"), lambda: os.rmdir(kept)):
+        with fails(errno.EROFS):
+            change()
+
+    run(["find", tree, "-mindepth", "1", "-delete"])
+    with fails(errno.EBUSY):
+        os.rmdir(tree)
+    cairn("snapshot", "delete", second)
+    assert_tree(kept, before)
+    assert_consistent(cluster)
+    cairn("snapshot", "delete", tree, "first")
+    assert not os.path.exists(kept) and not os.path.exists(f"{two}/tree/.snapshots")
+    os.rmdir(tree)
+    assert_tree(f"{one}/copied", before)
+    assert_consistent(cluster)
+
+
+def diff_names_each_change(cluster):
+    (mount,) = start(cluster)
+    tree = f"{mount}/tree"
+    make_directory(f"{tree}/directory")
+    for name in ("same", "written", "removed", "renamed", "saved", "private", "directory/inside"):
+        write(f"{tree}/{name}")
+    cairn("snapshot", "create", tree, "a")
+    assert cairn("snapshot", "diff", tree, "a") == ""
+    write(f"{tree}/written", b"more")
+    write(f"{tree}/added")
+    write(f"{tree}/temporary")
+    os.rename(f"{tree}/temporary", f"{tree}/saved")
+    os.unlink(f"{tree}/removed")
+    os.rename(f"{tree}/directory", f"{tree}/moved")
+    os.rename(f"{tree}/renamed", f"{tree}/moved/new name")
+    os.chmod(f"{tree}/private", 0o600)
+    cairn("snapshot", "create", tree, "b")
+    expected = ["added       added", "renamed     directory/ -> moved/", "renamed     renamed -> moved/new name", "attributes  private",
+                "removed     removed", "replaced    saved", "modified    written"]
+    for newer in (["b"], []):
+        found = cairn("snapshot", "diff", tree, "a", *newer).splitlines()
+        assert found == expected, found
+    changes = cairn_json("snapshot", "diff", tree, "b", "a")["changes"]
+    assert {"change": "renamed", "path": "directory", "old_path": "moved", "directory": True} in changes, changes
+
+
+def clones_and_restores_equal_the_original(cluster):
+    one, two = start(cluster, 2)
+    tree, kept = f"{one}/tree", f"{one}/tree/.snapshots/good"
+    make_varied_tree(tree)
+    cairn("trash", "set", tree, "1d")
+    before, inode = describe(tree), os.stat(tree).st_ino
+    cairn("clone", "-r", tree, f"{one}/clone/")
+    cairn("clone", "-r", f"{two}/clone", f"{two}/clone of clone")
+    cairn("snapshot", "create", tree, "good")
+    change_everything(f"{two}/clone")
+    assert_tree(tree, before)
+    change_everything(tree)
+    after = describe(tree)
+    assert_tree(f"{one}/clone of clone", before)
+    cairn("snapshot", "restore", kept, f"{one}/copy")
+    assert_tree(f"{two}/copy", before)
+
+    trash = trash_paths(tree)
+    assert f"{one}/tree.before-good" in cairn("snapshot", "restore", f"{kept}/")
+    assert_tree(f"{two}/tree", before)
+    found = describe(f"{two}/tree.before-good")
+    found[""]["mtime"] = after[""]["mtime"]
+    assert found == after
+    assert os.stat(tree).st_ino == inode and snapshot_names(tree) == ["good"] and len(trash_paths(tree)) <= len(trash)
+
+    # Parts: a file that has changed, and a link and a directory that are missing.
+    write(f"{tree}/sparse", b"newer")
+    run(["rm", "-r", f"{tree}/link", f"{tree}/with space"])
+    for name in ("sparse", "link", "with space"):
+        cairn("snapshot", "restore", f".snapshots/good/{name}", cwd=tree)
+    assert read(f"{tree}/sparse.before-good") == b"newer"
+    os.unlink(f"{tree}/sparse.before-good")
+    os.utime(tree, ns=(0, before[""]["mtime"]))
+    assert_tree(f"{two}/tree", before)
+
+    # The previous content cannot leave a tree with an account, or the mount.
+    cairn("usage", "on", tree)
+    assert f"{tree}/.before-good" in cairn("snapshot", "restore", kept)
+    cairn("snapshot", "create", one, "all")
+    write(f"{one}/late")
+    assert f"{one}/.before-all" in cairn("snapshot", "restore", f"{one}/.snapshots/all")
+    assert os.path.exists(f"{two}/.before-all/late") and not os.path.exists(f"{two}/late")
+    assert_tree(f"{two}/copy", before)
+    assert_consistent(cluster)
+
+
+def an_interrupted_restore_loses_nothing(cluster):
+    (mount,) = start(cluster)
+    tree = make_directory(f"{mount}/tree")
+    for i in range(600):
+        write(f"{tree}/old{i}", b"")
+    before = describe(tree)
+    cairn("snapshot", "create", tree, "s")
+    for i in range(600):
+        os.rename(f"{tree}/old{i}", f"{tree}/new{i}")
+    with subprocess.Popen([CAIRN, "snapshot", "restore", f"{tree}/.snapshots/s"], stdout=subprocess.DEVNULL) as restore:
+        while restore.poll() is None and not os.path.exists(f"{tree}/.before-s"):
+            pass
+        restore.kill()
+    cairn("snapshot", "restore", f"{tree}/.snapshots/s")
+    assert_tree(tree, before)
+    assert sum(name.startswith("new") for _, _, names in os.walk(mount) for name in names) == 600
+
+
+def a_snapshot_is_one_instant(cluster):
+    """A writer takes turns on three mounts, without fsync. Each snapshot must have a prefix of its steps."""
+    mounts = start(cluster, 3)
+    tree = f"{mounts[0]}/tree"
+    for i in range(3):
+        make_directory(f"{tree}/{i}")
+    logs = [open(f"{mount}/tree/{i}/log", "wb", buffering=0) for i, mount in enumerate(mounts)]
+    done = [0]
+
+    def step():
+        number, i = done[0] // 2, done[0] // 2 % 3
+        if done[0] % 2 == 0:
+            logs[i].write(b"%7d\n" % number)
+        else:
+            os.mkdir(f"{mounts[i]}/tree/{i}/{number}")
+        done[0] += 1
+        time.sleep(0.001)
+
+    bounds = []
+    with repeating(step):
+        for i in range(12):
+            least = done[0]
+            cairn("snapshot", "create", f"{mounts[i % 3]}/tree", str(i))
+            bounds.append((least, done[0] + 1))
+            wait_for("more steps", lambda: done[0] > bounds[-1][1] + 10, 30)
+    for log in logs:
+        log.close()
+    for number, (least, most) in enumerate(bounds):
+        top = f"{tree}/.snapshots/{number}"
+        steps = sorted([2 * int(line) for i in range(3) for line in read(f"{top}/{i}/log").split()] +
+                       [2 * int(name) + 1 for i in range(3) for name in os.listdir(f"{top}/{i}") if name != "log"])
+        assert steps == list(range(len(steps))), f"snapshot {number} lacks steps {sorted(set(range(steps[-1])) - set(steps))[:10]}"
+        assert least <= len(steps) <= most, f"snapshot {number} has {len(steps)} steps, not {least} to {most}"
+
+
+def a_schedule_survives_a_failover(cluster):
+    cluster.master_count = 3
+    (mount,) = start(cluster)
+    tree = make_directory(f"{mount}/tree")
+    cairn("snapshot", "create", tree, "by hand")
+    cairn("snapshot", "schedule", tree, "--every", "1s")
+    cairn("snapshot", "schedule", tree, "--keep", "3s:1s")
+    assert cairn_json("snapshot", "schedule", tree)["schedule"] == {"every_ms": 1000, "keep": [{"for_ms": 3000, "every_ms": 1000}]}
+    wait_for("a scheduled snapshot", lambda: len(snapshot_names(tree)) > 1, 20)
+    first = snapshot_names(tree)[1]
+    assert first.startswith("auto-"), first
+    cluster.kill(cluster.leader())
+    write(f"{tree}/after")
+    wait_for("a snapshot by the new leader", lambda: os.path.exists(f"{tree}/.snapshots/{snapshot_names(tree)[-1]}/after"), 30)
+    wait_for("the oldest to be deleted", lambda: first not in snapshot_names(tree), 20)
+    assert "no schedule" in cairn("snapshot", "schedule", tree, "--off")
+    names = snapshot_names(tree)
+    assert names[0] == "by hand" and 2 <= len(names) <= 6, names
+
+
+def create_while_stopped(cluster, resume):
+    one, two = start(cluster, 2)
+    tree = make_directory(f"{one}/tree")
+    write(f"{tree}/confirmed")
+    pid = int(cluster.mount_pids(two)["pid"])
+    file = os.open(f"{two}/tree/unwritten", os.O_WRONLY | os.O_CREAT)
+    os.write(file, b"u" * MIB)
+    # Started first: closing the inherited file would wait for the stopped mount.
+    command = ["sh", "-c", 'echo; read go; exec "$0" snapshot create "$1" s', CAIRN, tree]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as create:
+        create.stdout.readline()
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            create.stdin.close()
+            end, longest = time.monotonic() + (2 if resume else 30), 0
+            for i in itertools.takewhile(lambda _: create.poll() is None and time.monotonic() < end, itertools.count()):
+                begin = time.monotonic()
+                os.mkdir(f"{one}/other work {i}")
+                longest = max(longest, time.monotonic() - begin)
+                time.sleep(0.05)
+            assert (create.poll() is None) == resume, "the snapshot must wait for the mount, but only while its session lasts"
+        finally:
+            os.kill(pid, signal.SIGCONT)
+        assert create.wait(30) == 0
+    assert longest < 2, f"other work waited for {longest:.1f} s"
+    assert read(f"{tree}/.snapshots/s/confirmed") == b"data"
+    return tree, file
+
+
+def a_snapshot_waits_for_a_stopped_mount(cluster):
+    tree, file = create_while_stopped(cluster, resume=True)
+    os.close(file)
+    assert read(f"{tree}/.snapshots/s/unwritten") == b"u" * MIB
+
+
+def a_stopped_mount_delays_a_snapshot_until_its_session_ends(cluster):
+    _, file = create_while_stopped(cluster, resume=False)
+    with fails(errno.EIO):
+        os.close(file)
+    assert_consistent(cluster)
+
+
+def owners_and_exports_limit_access(cluster):
+    (mount,) = start(cluster)
+    home, secret = make_directory(f"{mount}/home/alice", ALICE), make_directory(f"{mount}/secret")
+    as_user(ALICE, "sh", "-c", f"mkdir {home}/work {home}/work/read-only; echo text >{home}/work/file; chmod 555 {home}/work/read-only")
+    for words in (["snapshot", "create", home], ["snapshot", "allow", home], ["snapshot", "schedule", home, "--every", "1h"],
+                  ["clone", "-r", f"{home}/work", f"{home}/copy"]):
+        refused("administrator", *words, uid=ALICE)
+    cairn("snapshot", "allow", f"{mount}/home")
+    cairn("snapshot", "create", f"{home}/work", "mine", uid=ALICE)
+    cairn("clone", "-r", f"{home}/work", f"{home}/copy", uid=ALICE)
+    cairn("snapshot", "restore", f"{home}/work/.snapshots/mine", uid=ALICE)
+    assert_tree(f"{home}/work", describe(f"{home}/copy"))
+    refused("owner", "snapshot", "create", home, uid=BOB)
+    refused("owner", "snapshot", "delete", f"{home}/work", "mine", uid=BOB)
+    refused("secret", "clone", "-r", secret, f"{home}/taken", uid=ALICE)
+    cairn("snapshot", "deny", home)
+    refused("administrator", "snapshot", "create", home, uid=ALICE)
+
+    write(f"{secret}/file")
+    cairn("snapshot", "create", mount, "all")
+    exports(cluster, "add", "/home", "--client", "laptop", "--root-squash")
+    close(cluster)
+    guest = Guests(cluster).mount("laptop")
+    assert read(f"{guest}/home/alice/work/.snapshots/mine/file") == b"text\n"
+    assert not os.path.exists(f"{guest}/.snapshots/all/secret/file")
+    refused("administrator", "snapshot", "create", f"{guest}/home")
+    refused("administrator", "quota", "set", f"{guest}/home", "--files", "5")
+
+
+if __name__ == "__main__":
+    main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
+          a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
+         only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

@@ -1,0 +1,131 @@
+"""cairn trash: removed and replaced files come back as they were, on any mount, for their owners, and until their time
+ends."""
+
+import os
+import shutil
+
+from local_cluster import main, run, wait_for
+from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, make_directory, make_varied_tree, read,
+                        refused, start, trash_paths, write)
+
+
+def a_removed_tree_comes_back(cluster):
+    one, two = start(cluster, 2)
+    make_varied_tree(f"{one}/home/tree", 400, hard_links=False)  # more than one page of the list
+    assert cairn_json("trash", "get", f"{one}/home")["trash_ms"] == 0
+    cairn("trash", "set", f"{two}/home", "1w")
+    cairn("trash", "set", f"{two}/home/tree/a", "2d")
+    assert "kept for 7d" in cairn("trash", "get", f"{one}/home/tree/with space/")
+    before = describe(f"{one}/home/tree", directory_times=False)
+    for remover, restorer in ((one, two), (two, two)):
+        run(["rm", "-rf", f"{remover}/home/tree"])
+        assert len(trash_paths(f"{restorer}/home")) == len(before)
+        assert "\x1b" not in cairn("trash", "list", f"{restorer}/home")
+        cairn("trash", "restore", f"{restorer}/home/tree")
+        for mount in (one, two):
+            assert_tree(f"{mount}/home/tree", before, directory_times=False)
+        assert trash_paths(f"{one}/home") == []
+    assert "kept for 2d" in cairn("trash", "get", f"{one}/home/tree/a/deep")
+
+    # A part of a removed tree comes back with its parents, and the rest is merged into them.
+    run(["rm", "-rf", f"{one}/home/tree"])
+    cairn("trash", "restore", f"{one}/home", "tree/a/deep/")
+    assert os.listdir(f"{two}/home/tree") == ["a"] and os.listdir(f"{two}/home/tree/a") == ["deep"]
+    cairn("trash", "restore", f"{one}/home")
+    assert_tree(f"{two}/home/tree", before, directory_times=False)
+
+    run(["rm", "-rf", f"{one}/home/tree"])
+    assert_consistent(cluster)
+    assert f"deleted {len(before)} entries" in cairn("trash", "empty", f"{two}/home")
+    assert trash_paths(f"{one}/home") == []
+    assert_consistent(cluster)
+
+
+def versions_of_one_path(cluster):
+    one, two = start(cluster, 2)
+    home = make_directory(f"{one}/home")
+    cairn("trash", "set", home, "1h")
+    for version in (b"first", b"second", b"third"):  # as an editor saves, without fsync
+        write(f"{home}/new", version)
+        os.rename(f"{home}/new", f"{home}/notes")
+    entries = cairn_json("trash", "list", f"{two}/home")["entries"]
+    assert [(entry["path"], entry["size_bytes"], entry["removed_by"]) for entry in entries] == [("notes", 5, 0), ("notes", 6, 0)], entries
+    refused("--keep-both", "trash", "restore", home)
+    assert read(f"{home}/notes") == b"third"
+    cairn("trash", "restore", "notes", "--keep-both", cwd=home)
+    cairn("trash", "restore", home, "--id", str(entries[0]["id"]), "--to", f"{one}/found/here")
+    assert read(f"{two}/home/notes.restored") == b"second" and read(f"{two}/found/here/notes") == b"first"
+
+    # Data that was written just before the removal, or after it, is kept.
+    write(f"{home}/fresh", b"f" * (2 * MIB))
+    os.unlink(f"{home}/fresh")
+    with open(f"{home}/open", "wb") as f:
+        f.write(b"before ")
+        f.flush()
+        os.unlink(f"{two}/home/open")
+        f.write(b"after")
+    assert trash_paths(home, "--since", "1h") == ["fresh", "open"] and trash_paths(home, "--before", "1h") == []
+    cairn("trash", "restore", f"{two}/home", f"{two}/home/fresh", "./open")
+    assert read(f"{two}/home/fresh") == b"f" * (2 * MIB) and read(f"{two}/home/open") == b"before after"
+
+    # Only the last name goes to the trash.
+    os.link(f"{home}/open", f"{home}/other name")
+    os.unlink(f"{home}/open")
+    assert trash_paths(home) == []
+    os.unlink(f"{home}/other name")
+    assert trash_paths(home) == ["other name"]
+
+    # A symbolic link in the place of a removed directory is not followed.
+    write(make_directory(f"{home}/sub") + "/file")
+    shutil.rmtree(f"{home}/sub")
+    os.symlink("../found", f"{home}/sub")
+    refused("sub exists", "trash", "restore", home, "sub")
+    assert os.listdir(f"{one}/found") == ["here"]
+
+
+def owners_see_only_their_files(cluster):
+    (mount,) = start(cluster)
+    shared = make_directory(f"{mount}/shared", mode=0o777)
+    refused("shared", "trash", "set", shared, "1d", uid=ALICE)
+    cairn("trash", "set", make_directory(f"{mount}/alice", ALICE), "1d", uid=ALICE)
+    cairn("trash", "set", shared, "1d")
+    write(f"{shared}/of alice", uid=ALICE)
+    write(f"{shared}/of bob", uid=BOB)
+    as_user(BOB, "rm", "-f", f"{shared}/of alice", f"{shared}/of bob")
+    (entry,) = cairn_json("trash", "list", shared, uid=ALICE)["entries"]
+    assert (entry["path"], entry["owner"], entry["removed_by"]) == ("of alice", ALICE, BOB), entry
+    refused("no entry has the id", "trash", "restore", shared, "--id", str(entry["id"]), uid=BOB)
+    cairn("trash", "empty", shared, uid=BOB)
+    assert trash_paths(shared) == ["of alice"]
+    refused("not restored", "trash", "restore", shared, "--to", make_directory(f"{mount}/closed"), uid=ALICE)
+    cairn("trash", "restore", shared, uid=ALICE)
+    assert os.listdir(shared) == ["of alice"]
+
+
+def entries_expire_and_count_as_free(cluster):
+    cluster.configure({"master": {"cluster": {"delete_grace": '"1s"'}}, "chunkserver": {"store": {"reserve": '"24MiB"'}}})
+    for i in (1, 2, 3):
+        cluster.give_disk(f"chunkserver-{i}", "300m")
+    (mount,) = start(cluster)
+
+    def free_mib():
+        space = os.statvfs(mount)
+        return space.f_bavail * space.f_frsize / MIB
+
+    for name, time in (("long", "1d"), ("short", "2s"), ("long/off", "0")):
+        cairn("trash", "set", make_directory(f"{mount}/{name}"), time)
+    empty = free_mib()
+    write(f"{mount}/long/large", os.urandom(40 * MIB))
+    cairn("sync", mount)
+    wait_for("df to show the file", lambda: free_mib() < empty - 35, 20)
+    write(f"{mount}/short/file")
+    write(f"{mount}/long/off/file")
+    for path in ("long/large", "long/off/file", "short/file"):
+        os.unlink(f"{mount}/{path}")
+    assert trash_paths(mount) == ["long/large", "short/file"]
+    wait_for("df to count the trash as free", lambda: abs(free_mib() - empty) < 8, 20)
+    wait_for("the entry to expire", lambda: trash_paths(mount) == ["long/large"], 20)
+
+
+if __name__ == "__main__":
+    main([a_removed_tree_comes_back, versions_of_one_path, owners_see_only_their_files, entries_expire_and_count_as_free])
