@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unistd.h>
 #include <vector>
 
 #include "common/namespace/snapshot_inodes.h"
@@ -61,7 +62,9 @@ Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory) {
     const std::string name = number == 1 ? stem : fmt::format("{}-{}", stem, number);
     Result<void> done = directory.apply(SnapshotOp{.name = name});
     if (done) return name;
-    if (done.code() != ErrorCode::kExists || number == kDefaultNamesMax) return done.error();
+    const bool taken = done.code() == ErrorCode::kExists &&
+                       ::faccessat(directory.descriptor(), path_of_snapshot(".", name).c_str(), F_OK, 0) == 0;
+    if (!taken || number == kDefaultNamesMax) return done.error();
   }
 }
 

@@ -16,9 +16,12 @@ namespace cairn {
 
 namespace {
 
+// A live inode and its versions share only these bits after a recovery of the metadata (master/namespace/snapshot_view.h).
+constexpr uint64_t kLiveInodeMask = (uint64_t{1} << 36) - 1;
+
 // One name of a file, in one version of the tree.
 struct NameVersion {
-  uint64_t parent = 0, file = 0;  // the same in all versions
+  uint64_t parent = 0, file = 0;  // inode numbers
   std::string path;
   mode_t mode = 0;
   uid_t uid = 0;
@@ -28,7 +31,7 @@ struct NameVersion {
 
   NameVersion(uint64_t parent_in, std::string path_in, const struct stat& st)
       : parent(parent_in),
-        file(snapshot_file(InodeId(st.st_ino))),
+        file(st.st_ino),
         path(std::move(path_in)),
         mode(st.st_mode),
         uid(st.st_uid),
@@ -73,6 +76,18 @@ Result<NameVersions> read_tree_version(const std::string& top) {
   if (Result<void> read = read_names_below(directory.get(), names.front(), top, st.st_dev, names); !read)
     return read.error();
   return names;
+}
+
+// Makes the numbers of one file equal in both versions.
+void align_inode_numbers(NameVersions& older, NameVersions& newer) {
+  const bool live = !in_snapshot(InodeId(older.front().file)) || !in_snapshot(InodeId(newer.front().file));
+  const auto aligned = [live](uint64_t inode) { return live ? inode & kLiveInodeMask : snapshot_file(InodeId(inode)); };
+  for (NameVersions* names : {&older, &newer}) {
+    for (NameVersion& name : *names) {
+      name.parent = aligned(name.parent);
+      name.file = aligned(name.file);
+    }
+  }
 }
 
 // Calls `pair` for names of both versions that have the same key, and removes these names.
@@ -123,6 +138,7 @@ Result<std::vector<Difference>> compare_trees(const std::string& older, const st
   Result<NameVersions> b = read_tree_version(newer), a = reading.get();
   if (!a) return a.error();
   if (!b) return b.error();
+  align_inode_numbers(*a, *b);
 
   std::vector<Difference> out;
   const auto kept = [&](const NameVersion& x, const NameVersion& y) { compare_versions(x, y, false, out); };

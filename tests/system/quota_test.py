@@ -105,7 +105,7 @@ def users_groups_and_soft_limits(cluster):
     mine = cairn_json("quota", "get", shared, uid=ALICE, groups=[STAFF])["accounts"]
     assert sorted((account["kind"], account["id"], account["bytes"]) for account in mine) == [("group", STAFF, 3 * MIB), ("user", ALICE, 2 * MIB)], mine
     for words in (["set", shared, "--user", str(ALICE), "--bytes", "1T"], ["remove", shared, "--user", str(ALICE)], ["list", shared]):
-        refused("administrator", "quota", *words, uid=ALICE)
+        refused("only root", "quota", *words, uid=ALICE)
     cairn("quota", "remove", one, "--user", str(ALICE))
     os.chown(f"{shared}/of-bob", ALICE, -1)
 

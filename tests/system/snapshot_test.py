@@ -268,7 +268,7 @@ def owners_and_exports_limit_access(cluster):
     as_user(ALICE, "sh", "-c", f"mkdir {home}/work {home}/work/read-only; echo text >{home}/work/file; chmod 555 {home}/work/read-only")
     for words in (["snapshot", "create", home], ["snapshot", "allow", home], ["snapshot", "schedule", home, "--every", "1h"],
                   ["clone", "-r", f"{home}/work", f"{home}/copy"]):
-        refused("administrator", *words, uid=ALICE)
+        refused("only root", *words, uid=ALICE)
     cairn("snapshot", "allow", f"{mount}/home")
     cairn("snapshot", "create", f"{home}/work", "mine", uid=ALICE)
     cairn("clone", "-r", f"{home}/work", f"{home}/copy", uid=ALICE)
@@ -278,7 +278,7 @@ def owners_and_exports_limit_access(cluster):
     refused("owner", "snapshot", "delete", f"{home}/work", "mine", uid=BOB)
     refused("secret", "clone", "-r", secret, f"{home}/taken", uid=ALICE)
     cairn("snapshot", "deny", home)
-    refused("administrator", "snapshot", "create", home, uid=ALICE)
+    refused("only root", "snapshot", "create", home, uid=ALICE)
 
     write(f"{secret}/file")
     cairn("snapshot", "create", mount, "all")
@@ -287,8 +287,8 @@ def owners_and_exports_limit_access(cluster):
     guest = Guests(cluster).mount("laptop")
     assert read(f"{guest}/home/alice/work/.snapshots/mine/file") == b"text\n"
     assert not os.path.exists(f"{guest}/.snapshots/all/secret/file")
-    refused("administrator", "snapshot", "create", f"{guest}/home")
-    refused("administrator", "quota", "set", f"{guest}/home", "--files", "5")
+    refused("only root", "snapshot", "create", f"{guest}/home")
+    refused("only root", "quota", "set", f"{guest}/home", "--files", "5")
 
 
 if __name__ == "__main__":
