@@ -11,6 +11,7 @@ DIR1 and DIR2 are mounts of one filesystem. Each workload runs on all filesystem
   sqlite     a process on each mount commits 12 transactions, while a third runs VACUUM on each mount
   listing    `ls -l` of a directory on one mount, while a process on each mount creates files there
   creates    a process on each mount creates empty files in one directory
+  additions  the same in a directory that has many files already
   removal    `rm -r` of 1,000 files that the other mount has just listed
 
 Standard library only.
@@ -26,6 +27,7 @@ import shutil
 import sqlite3
 import statistics
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -142,14 +144,34 @@ def creates(run: Run) -> float:
     return 1000 * run.seconds / sum_of_both(run, functools.partial(create_until, time.monotonic() + run.seconds))
 
 
-def listing(run: Run) -> float:
+def fill(run: Run) -> None:
     for n in range(run.files):
         touch(f"{run.two}/old-{n}")
-    with on_both(run, functools.partial(create_until, time.monotonic() + run.seconds + 2)):
-        time.sleep(2)
-        begin = time.monotonic()
-        lines = subprocess.run(["ls", "-l", run.one], check=True, capture_output=True).stdout.count(b"\n")
-        return 1000 * (time.monotonic() - begin) / lines
+
+
+def additions(run: Run) -> float:
+    fill(run)
+    return creates(run)
+
+
+def create_while(path: str, directory: str, index: int) -> int:
+    count = 0
+    while os.path.exists(path):
+        touch(f"{directory}/{index}-{count}")
+        count += 1
+    return count
+
+
+def listing(run: Run) -> float:
+    fill(run)
+    with tempfile.NamedTemporaryFile() as flag, on_both(run, functools.partial(create_while, flag.name)):
+        try:
+            time.sleep(1)
+            begin = time.monotonic()
+            lines = subprocess.run(["ls", "-l", run.one], check=True, capture_output=True).stdout.count(b"\n")
+            return 1000 * (time.monotonic() - begin) / lines
+        finally:
+            flag.close()
 
 
 def removal(run: Run) -> float:
@@ -169,6 +191,7 @@ WORKLOADS: dict[str, tuple[Callable[[Run], float], str]] = {
     "sqlite": (sqlite, "run"),
     "listing": (listing, "file"),
     "creates": (creates, "file"),
+    "additions": (additions, "file"),
     "removal": (removal, "run"),
 }
 
@@ -199,7 +222,7 @@ def main() -> None:
     parser.add_argument("--mounts", action="append", required=True, metavar="NAME=DIR1,DIR2")
     parser.add_argument("--reps", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=3)
-    parser.add_argument("--files", type=int, default=3000, help="in the directory before `listing` begins")
+    parser.add_argument("--files", type=int, default=3000, help="in the directory before `listing` and `additions`")
     parser.add_argument("--only", default=",".join(WORKLOADS), metavar="WORKLOAD,...")
     parser.add_argument("--keep", action="store_true", help="do not remove the files, which can take longer than the workload")
     arguments = parser.parse_args()
