@@ -23,6 +23,7 @@ Names::Directory& Names::directory_of(InodeId inode) {
 }
 
 void Names::set_name(Directory& directory, const std::string& name, Name value) {
+  value.generation = directory.generation;
   if (directory.names.insert_or_assign(name, value).second) ++names_;
 }
 
@@ -36,10 +37,11 @@ void Names::drop_listing(Directory& directory) {
   directory.listed = directory.listing_goes_on = false;
 }
 
+// Names that are valid under their inodes' leases stay. A program that lists the directory has just got them, and would
+// have to look each of them up.
 void Names::drop_names(Directory& directory) {
   drop_listing(directory);
-  names_ -= directory.names.size();
-  directory.names = {};
+  ++directory.generation;
   directory.complete = directory.lent = false;
 }
 
@@ -99,7 +101,7 @@ std::optional<InodeId> Names::find(InodeId inode, const std::string& name) {
   directory.used = ++clock_;
   auto known = directory.names.find(name);
   if (known == directory.names.end()) return directory.complete ? std::optional<InodeId>(InodeId{}) : std::nullopt;
-  return known->second.certain ? std::optional<InodeId>(known->second.inode) : std::nullopt;
+  return directory.certain(known->second) ? std::optional<InodeId>(known->second.inode) : std::nullopt;
 }
 
 void Names::placed(InodeId inode, const std::string& name, const Attributes& attributes) {
@@ -110,7 +112,7 @@ void Names::placed(InodeId inode, const std::string& name, const Attributes& att
   Directory& directory = directory_of(inode);
   auto [entry, is_new] = directory.names.try_emplace(name, Name{.certain = false, .inode = attributes.inode});
   if (is_new) ++names_;
-  if (entry->second.certain && entry->second.inode != attributes.inode) return;
+  if (directory.certain(entry->second) && entry->second.inode != attributes.inode) return;
   entry->second.inode = attributes.inode;
   entry->second.edition = known->edition;
   make_room();
@@ -219,12 +221,16 @@ std::optional<Names::Page> Names::page(InodeId inode, uint64_t cookie, uint32_t 
   return page;
 }
 
-Names::Ask Names::ask(InodeId inode, uint64_t entries) {
+Names::Ask Names::ask(InodeId inode, uint64_t entries, uint64_t tenure) {
   if (names_ + 2 * entries > entries_max_) return Ask::kOne;
   Directory& directory = directory_of(inode);
   if (entries > (directory.by_turns ? kNamedAtOnceMax : kListedAtOnceMax)) return Ask::kOne;
   const uint64_t worth = directory.by_turns ? kNamesOfOneQuestion : kEntriesOfOneQuestion;
-  if (directory.complete || directory.lent || ++directory.asked < kAskedMin + entries / worth) return Ask::kOne;
+  if (directory.complete || directory.lent) return Ask::kOne;
+  // Each lookup in a turn waits until the journal is on the masters' disks, and a listing ends this for all later
+  // turns.
+  const bool in_turn = directory.by_turns && tenure != 0 && std::exchange(directory.listed_in, tenure) != tenure;
+  if (!in_turn && ++directory.asked < kAskedMin + entries / worth) return Ask::kOne;
   directory.asked = 0;
   return directory.by_turns ? Ask::kAllNames : Ask::kAll;
 }

@@ -75,8 +75,9 @@ class Names {
 
   // How to look up an unknown name in a directory with `entries` entries. After several lookups, it costs no more to
   // list the whole directory: with attributes (kAll), or only the names if other mounts also change them (kAllNames).
+  // `tenure`: of the directory's exclusive lease; 0 without it.
   enum class Ask { kOne, kAll, kAllNames };
-  Ask ask(InodeId directory, uint64_t entries);
+  Ask ask(InodeId directory, uint64_t entries, uint64_t tenure = 0);
   // Call this when the directory is held exclusively, but a change there needs the masters, because the inode is not.
   // They grant the leases of unused inodes with a listing. Returns whether it costs no more than such changes have cost
   // so far; once per tenure of the directory's lease.
@@ -101,8 +102,12 @@ class Names {
     bool certain = true;   // valid under the directory's lease; otherwise it may exist or not
     InodeId inode;         // 0: the name does not exist
     uint64_t edition = 0;  // valid under the inode's lease, while this is its cache generation; 0: not
+    uint64_t generation = 0;  // Directory::generation when `certain` was set
   };
   struct Directory {
+    bool certain(const Name& name) const { return name.certain && name.generation == generation; }
+
+    uint64_t generation = 0;  // names of earlier generations are not valid under the directory's lease
     uint64_t change = 0;    // the newest Attributes::change that came with names
     bool complete = false;  // names that are not in `names` do not exist
     bool lent = false;      // was complete at `lent_at`, but other sessions may have changed it since
@@ -118,6 +123,7 @@ class Names {
     InodeId parent;
     uint64_t used = 0;
     uint32_t asked = 0;       // single lookups
+    uint64_t listed_in = 0;   // the last tenure in which ask() chose a listing for a turn
     uint32_t changed = 0;     // see worth_taking()
     uint64_t changed_in = 0;  // the tenure in which `changed` was counted
   };
@@ -126,7 +132,7 @@ class Names {
   void set_name(Directory& directory, const std::string& name, Name value);
   void erase_name(Directory& directory, const std::string& name);
   void drop_listing(Directory& directory);
-  void drop_names(Directory& directory);  // keeps `asked`
+  void drop_names(Directory& directory);
   void make_room();
 
   Inodes& inodes_;

@@ -9,6 +9,7 @@ constexpr uint32_t kCollisionsMin = 32;  // a short burst is not worth the names
 constexpr uint64_t kTurnMs = 10;
 constexpr size_t kNamesMin = 8;  // per turn; with fewer, asking for each name is faster
 constexpr uint64_t kDelayMs = 50;
+constexpr uint64_t kTurnMaxMs = 500;  // with all delays; enough to list 100,000 names
 constexpr uint64_t kIdleMs = 1'000;
 constexpr size_t kSessionsMax = 32;  // with more, each would wait too long
 }  // namespace
@@ -35,10 +36,11 @@ bool DirectoryTurns::due(SessionId session, InodeId directory) const {
 void DirectoryTurns::began(InodeId directory, uint64_t now_ms) {
   Known* known = find(directory);
   if (!known) return;
-  if (known->ends_ms != 0 && known->names < kNamesMin) {
+  if (known->began_ms != 0 && known->names < kNamesMin) {
     known_.erase(directory);
     return;
   }
+  known->began_ms = now_ms;
   known->ends_ms = now_ms + kTurnMs;
   known->names = 0;
 }
@@ -52,7 +54,7 @@ void DirectoryTurns::used(InodeId directory, size_t names, uint64_t now_ms) {
 
 void DirectoryTurns::delay(InodeId directory, uint64_t now_ms) {
   Known* known = find(directory);
-  if (known && known->ends_ms != 0) known->ends_ms = std::max(known->ends_ms, now_ms + kDelayMs);
+  if (known) known->ends_ms = std::min(now_ms + kDelayMs, known->began_ms + kTurnMaxMs);
 }
 
 uint64_t DirectoryTurns::ends_ms(InodeId directory) const {

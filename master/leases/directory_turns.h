@@ -27,7 +27,7 @@ class DirectoryTurns {
   void began(InodeId directory, uint64_t now_ms);
   // This many names were changed in the current turn.
   void used(InodeId directory, size_t names, uint64_t now_ms);
-  // Delays the next turn, so that a waiting request is not overtaken by it.
+  // Delays the next turn, so that it does not overtake a waiting request or interrupt a listing.
   void delay(InodeId directory, uint64_t now_ms);
   // When the next turn may begin.
   uint64_t ends_ms(InodeId directory) const;
@@ -41,7 +41,8 @@ class DirectoryTurns {
     std::set<SessionId> sessions;  // that have changed names since the first collision
     uint32_t collisions = 0;
     uint64_t changed_ms = 0;
-    uint64_t ends_ms = 0;  // of the current turn; 0 before the first one
+    uint64_t began_ms = 0;  // of the current turn; 0 before the first one
+    uint64_t ends_ms = 0;
     size_t names = 0;      // changed in the current turn
   };
   Known* find(InodeId directory);

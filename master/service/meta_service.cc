@@ -318,6 +318,8 @@ Task<Result<RefreshReply>> MetaService::refresh(RefreshRequest request, RpcReque
 }
 
 Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryRequest request, RpcRequest rpc) {
+  Result<void> turn = co_await leases_.take_turn(request.session, request.directory, rpc.deadline);
+  if (!turn) co_return turn.error();
   Result<void> told = co_await leases_.wait_told(request.session, request.directory, rpc.deadline);
   if (!told) co_return told.error();
   uint32_t count = std::clamp<uint32_t>(request.count_max, 1, kDirectoryEntriesMax);
@@ -335,6 +337,7 @@ Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryReques
   }
   bool may_hold = sessions_.may_hold(request.session);
   bool alone = table_.writer(request.directory) == request.session;
+  if (alone && !request.plus) turns_.delay(request.directory);  // the holder needs all names to use its turns
   for (DirectoryEntry& entry : reply->entries) {
     if (!entry.attributes) continue;
     Lease lease = leases_.share(request.session, *entry.attributes, mark, may_hold);

@@ -68,8 +68,6 @@ class LeaseKeeper {
   uint64_t newest_recall(const Inode& inode) const { return inode.recalls ? inode.recalls->newest : 0; }
   // Changes with each recall of the inode.
   uint64_t last_recall(const Inode& inode) const { return past_.last(inode.id()); }
-  // Whether it was recalled in the last minute or so: other mounts use it, too.
-  bool recalled(InodeId inode) const { return past_.last(inode) != 0; }
   // How long the kernel may cache what the lease covers: at most for the rest of the session's time. Zero: not at all.
   Duration left(const Inode& inode) const;
   // Identifies this period of holding the exclusive lease. 0: it is not held.

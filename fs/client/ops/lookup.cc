@@ -43,7 +43,8 @@ Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   const Inode* directory = client.inodes.find(parent);
   bool leased = directory && directory->edition != 0 && client.leases.usable(*directory);
   Names::Ask ask = Names::Ask::kOne;
-  if (!there && leased && name != kSnapshotsName) ask = client.names.ask(parent, directory->attributes.size);
+  if (!there && leased && name != kSnapshotsName)
+    ask = client.names.ask(parent, directory->attributes.size, client.leases.tenure(*directory));
   if (ask != Names::Ask::kOne) {
     // The program waits for this, because its own changes would make a concurrent listing outdated.
     co_await list_all(client, parent, ask == Names::Ask::kAll);

@@ -218,7 +218,25 @@ TEST_F(NamesTest, WhatChangedMeanwhileNobodyKnows) {
   EXPECT_EQ(names_.find(kFolder, "b"), InodeId(12));
   names_.lent(kFolder);  // only some names were known
   EXPECT_EQ(names_.known_at(kFolder), 0u);
-  EXPECT_EQ(names_.size(), 0u);
+  EXPECT_EQ(names_.find(kFolder, "b"), std::nullopt);
+}
+
+TEST_F(NamesTest, NamesUnderTheirInodesLeasesOutlastOtherMountsTurns) {
+  heard(file(5));
+  names_.looked_up(folder(1), "f", kFile);
+  names_.placed(kFolder, "f", file(5));
+  names_.lent(kFolder);
+  EXPECT_EQ(names_.find(kFolder, "f"), std::nullopt);
+  EXPECT_EQ(names_.placed(kFolder, "f"), kFile);
+}
+
+TEST_F(NamesTest, AllNamesAreListedWithTheFirstLookupOfATurn) {
+  names_.looked_up(folder(1), "f", kFile);
+  EXPECT_EQ(names_.ask(kFolder, 10, 1), Names::Ask::kOne);
+  names_.lent(kFolder);
+  EXPECT_EQ(names_.ask(kFolder, 10, 0), Names::Ask::kOne);
+  EXPECT_EQ(names_.ask(kFolder, 10, 2), Names::Ask::kAllNames);
+  EXPECT_EQ(names_.ask(kFolder, 10, 2), Names::Ask::kOne) << "the listing has failed";
 }
 
 }  // namespace

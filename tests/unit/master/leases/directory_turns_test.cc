@@ -43,6 +43,8 @@ TEST_F(Turns, LastTenMillisecondsUnlessARequestWaits) {
   EXPECT_EQ(turns_.ends_ms(kDirectory), now_ + 10);
   turns_.delay(kDirectory, now_ + 8);
   EXPECT_EQ(turns_.ends_ms(kDirectory), now_ + 58);
+  turns_.delay(kDirectory, now_ + 490);
+  EXPECT_EQ(turns_.ends_ms(kDirectory), now_ + 500);
 }
 
 TEST_F(Turns, EndAfterOneWithFewChanges) {
