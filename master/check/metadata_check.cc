@@ -47,6 +47,8 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kDentry:
     case keys::Kind::kXattr:
       return key.size() > 1 + kId + 1 + kEpoch && key[key.size() - kEpoch - 1] == '\0';
+    default:
+      break;
   }
   return false;
 }

@@ -106,7 +106,9 @@ std::vector<SessionId> keepers(const Client& client) {
 
 Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<NameChange> names, InodeId inode) {
   std::optional<Result<MutationReply>> alone = co_await try_locally(client, op);
-  if (!alone && co_await take_files(client, names)) alone = co_await try_locally(client, op);
+  bool taken = false;
+  if (!alone) taken = co_await take_files(client, names);
+  if (taken) alone = co_await try_locally(client, op);
   if (alone && *alone && (*alone)->attributes.nlink > 0) {
     for (const NameChange& change : names) {
       if (change.there) client.names.placed(change.directory, change.name, (*alone)->attributes);
