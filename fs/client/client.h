@@ -61,6 +61,7 @@ class Client final : public FileSystem {
   Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) override {
     return ops::link(*this, inode, new_parent, std::move(new_name));
   }
+  bool has_trash() const override { return escrow.rules().trash; }
   Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override {
     return ops::unlink(*this, parent, std::move(name), by);
   }

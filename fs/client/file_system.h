@@ -144,6 +144,7 @@ class FileSystem {
   virtual Task<Result<Entry>> make_directory(InodeId parent, std::string name, uint32_t mode, Caller caller) = 0;
   virtual Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) = 0;
   virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) = 0;
+  virtual bool has_trash() const { return false; }  // anywhere in the cluster
   // `by`: the calling user, for the trash.
   virtual Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) = 0;
   virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) = 0;

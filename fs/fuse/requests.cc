@@ -133,7 +133,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       answers_(file_system, inodes, limit_),
       privileges_(file_system, channel, inodes, notifier, callers_),
       moves_(world, inodes),
-      names_(file_system, inodes, answers_, moves_),
+      names_(file_system, inodes, answers_, moves_, callers_),
       directories_(world, file_system, inodes, directories, notifier, answers_, tasks_, limits.listing_entries),
       attributes_(file_system, inodes, notifier, answers_, privileges_, callers_, moves_),
       commands_(file_system, callers_),
@@ -212,16 +212,16 @@ struct Requests::Callbacks {
   }
   static void unlink(fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(own.names_.unlink(own.reply_to(request), InodeId(parent), name, caller_of(request).uid));
+    own.start(own.names_.unlink(own.reply_to(request), InodeId(parent), name, caller_of(request)));
   }
   static void rmdir(fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(own.names_.remove_directory(own.reply_to(request), InodeId(parent), name, caller_of(request).uid));
+    own.start(own.names_.remove_directory(own.reply_to(request), InodeId(parent), name, caller_of(request)));
   }
   static void rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t new_parent,
                      const char* new_name, unsigned flags) {
     Requests& own = requests_of(request);
-    own.start(own.names_.rename(own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name, flags, caller_of(request).uid));
+    own.start(own.names_.rename(own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name, flags, caller_of(request)));
   }
   static void readlink(fuse_req_t request, fuse_ino_t inode) {
     Requests& own = requests_of(request);

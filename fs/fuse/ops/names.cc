@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <sys/stat.h>
 #include <utility>
+#include "fs/fuse/own_users.h"
 
 namespace cairn {
 
@@ -142,22 +143,30 @@ Task<void> NameOps::link(Reply reply, InodeId inode, InodeId new_parent, std::st
 
 // ---------------------------------------------------------------- removing and renaming
 
-Task<void> NameOps::unlink(Reply reply, InodeId parent, std::string name, uint32_t by) {
+// The user whom the trash records. With FUSE_ALLOW_IDMAP only /proc knows, so this is looked up only if there is a trash.
+std::optional<uint32_t> NameOps::remover(const Caller& caller) const {
+  if (!file_system_.has_trash()) return std::nullopt;
+  if (caller.uid != kUnknownUser) return caller.uid;
+  const std::optional<Callers::Identity> who = callers_.identity(static_cast<int>(caller.pid));
+  return who ? std::optional(own_users().outside(who->uid)) : std::nullopt;
+}
+
+Task<void> NameOps::unlink(Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(inodes_.get(parent));
-  Result<void> removed = co_await file_system_.unlink(parent, std::move(name), by);
+  Result<void> removed = co_await file_system_.unlink(parent, std::move(name), remover(caller));
   directory->names_change();
   answer_in_directory(reply, removed);
 }
 
-Task<void> NameOps::remove_directory(Reply reply, InodeId parent, std::string name, uint32_t by) {
+Task<void> NameOps::remove_directory(Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(inodes_.get(parent));
-  Result<void> removed = co_await file_system_.remove_directory(parent, std::move(name), by);
+  Result<void> removed = co_await file_system_.remove_directory(parent, std::move(name), remover(caller));
   directory->names_change();
   answer_in_directory(reply, removed);
 }
 
 Task<void> NameOps::rename(Reply reply, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                           uint32_t flags, uint32_t by) {
+                           uint32_t flags, Caller caller) {
   OwnChange from(inodes_.get(parent));
   OwnChange to(inodes_.get(new_parent));
   // Called twice, because names in the directories may get longer timeouts during the rename.
@@ -166,7 +175,7 @@ Task<void> NameOps::rename(Reply reply, InodeId parent, std::string name, InodeI
     if ((flags & RENAME_EXCHANGE) != 0) to->name_moves_to(*from);
   };
   names_move();
-  Result<void> renamed = co_await file_system_.rename(parent, name, new_parent, new_name, flags, by);
+  Result<void> renamed = co_await file_system_.rename(parent, name, new_parent, new_name, flags, remover(caller));
   if (renamed) {
     inodes_.renamed(parent, name);
     inodes_.renamed(new_parent, new_name);
