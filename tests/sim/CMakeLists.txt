@@ -166,6 +166,9 @@ cairn_library(random_workload
     kernel_stores.cc
     lock_history.cc
     lost_names.cc
+    tree_model.cc
+    tree_run.cc
+    tree_writer.cc
     workload_check.cc
     workload_copy.cc
     workload_faults.cc
@@ -174,6 +177,12 @@ cairn_library(random_workload
     workload_ops.cc
     workload_run.cc
   DEPS cairn::client cairn::master_check cairn::sim_cluster cairn::sim_kernel)
+
+cairn_test(trees_test
+  SOURCES trees_test.cc
+  DEPS cairn::random_workload
+  LABELS sim
+  TIMEOUT 120)
 
 cairn_test(judges_test
   SOURCES judges_test.cc
@@ -195,6 +204,8 @@ cairn_seeds_test(sim_masters_seeds_b PROGRAM cairn_sim SEED 1101 COUNT 100 TIMEO
 # Mounts change names locally.
 cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --names TIMEOUT 300)
 cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --kernel --names TIMEOUT 300)
+# Snapshots, clones, trash and quotas.
+cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 100 ARGS --trees TIMEOUT 300)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 200 ARGS --kernel --faults none TIMEOUT 300)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 100 ARGS --kernel TIMEOUT 300)

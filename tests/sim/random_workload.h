@@ -80,5 +80,7 @@ RunResult run_seed(uint64_t seed, const WorkloadOptions& options);
 // Runs applications on two or three mounts with simulated kernels instead (kernel_run.h), on a few names and files.
 // Only uses the faults that concern a mount and its master.
 RunResult run_kernel_seed(uint64_t seed, const WorkloadOptions& options);
+// Runs writers in a tree with snapshots, a trash and a quota instead (tree_run.cc). It has its own kinds of faults.
+RunResult run_tree_seed(uint64_t seed, const WorkloadOptions& options);
 
 }  // namespace cairn

@@ -26,6 +26,7 @@ struct Arguments {
   bool kernel = false;
   bool copies = false;
   bool names = false;
+  bool trees = false;
   double bound = 0;
 };
 
@@ -34,7 +35,7 @@ double seconds(Duration duration) {
 }
 
 bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& options) {
-  auto run_workload = arguments.kernel ? run_kernel_seed : run_seed;
+  auto run_workload = arguments.trees ? run_tree_seed : arguments.kernel ? run_kernel_seed : run_seed;
   RunResult result = run_workload(seed, options);
   if (arguments.twice && result.failure.empty()) {
     RunResult again = run_workload(seed, options);
@@ -53,6 +54,7 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   if (!ok) {
     fmt::print("  {}\n  again: cairn_sim {}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,
                arguments.kernel   ? "--kernel "
+               : arguments.trees  ? "--trees "
                : arguments.copies ? "--copies "
                                   : "",
                arguments.names ? "--names " : "", seed, result.masters, options.operations,
@@ -79,6 +81,7 @@ int run(int argc, char** argv) {
       ->capture_default_str();
   app.add_flag("--kernel", arguments.kernel,
                "Instead: applications on mounts with a model of the kernel, and what they may see");
+  app.add_flag("--trees", arguments.trees, "Instead: snapshots, clones, a trash and a quota; with or without faults");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names by themselves, and tell the masters afterwards");

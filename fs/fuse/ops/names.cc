@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <sys/stat.h>
 #include <utility>
+
 #include "fs/fuse/own_users.h"
 
 namespace cairn {

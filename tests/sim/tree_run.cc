@@ -1,0 +1,335 @@
+// `cairn_sim --trees`: writers on several mounts work in one tree with a trash and a quota, while another mount makes
+// and deletes snapshots and clones of it, and servers and mounts fail.
+#include <algorithm>
+#include <deque>
+#include <fmt/core.h>
+#include <utility>
+
+#include "tests/sim/random_workload.h"
+#include "tests/sim/tree_writer.h"
+#include "tests/support/check_machine.h"
+
+namespace cairn {
+namespace {
+
+using std::chrono::milliseconds;
+using std::chrono::seconds;
+
+constexpr size_t kObserver = 0;  // the mount of the commands; it has no faults
+constexpr size_t kWritingMounts = 3;
+constexpr uint64_t kQuotaBytes = 500'000;
+// Faults come only at the start of each round. Each new leader waits 10 s for dead mounts, so without a rest calls
+// would time out.
+constexpr Duration kFaultRound = seconds(50), kFaultTime = seconds(20);
+constexpr Duration kRunMax = seconds(1200);
+
+class TreeRun {
+ public:
+  TreeRun(uint64_t seed, const WorkloadOptions& options)
+      : options_(options), random_(make_seeded_random(seed)), cluster_(seed, cluster_options(seed, options)) {
+    result_.masters = cluster_.masters();
+  }
+
+  RunResult run() {
+    if (!cluster_.start()) fail("the cluster did not start");
+    observe(&TreeRun::prepare);
+    for (size_t i = 0; i < 2 * kWritingMounts && ok(); ++i)
+      start_writer(1 + i % kWritingMounts);
+    if (ok()) cluster_.mount_node(kObserver).spawn(make_copies());
+    const TimePoint began = simulator().now();
+    while (ok() && is_working() && simulator().now() < TimePoint{} + kRunMax) {
+      simulator().run_for(milliseconds(random_->below(400)));
+      const bool rests = (simulator().now() - began) % kFaultRound > kFaultTime;
+      if (options_.faults != 0 && !rests && is_working() && random_->chance(1, 3)) make_fault();
+    }
+    ending_ = true;
+    if (!simulator().run_until([this] { return !ok() || (!is_working() && copier_done_); }, kRunMax))
+      fail("the programs did not end");
+    simulator().run_for(seconds(15));  // dead sessions end
+    observe(&TreeRun::check_copies);
+    observe(&TreeRun::check_quota);
+    observe(&TreeRun::check_trash);
+    check_masters();
+    result_.trace_hash = simulator().trace_hash();
+    result_.events = simulator().events();
+    result_.simulated = simulator().now().time_since_epoch();
+    return result_;
+  }
+
+ private:
+  struct Program {
+    TreeWriter writer;
+    size_t mount = 0;
+    bool running = true;
+    uint64_t started = UINT64_MAX;  // when its directory was made
+    // From then on, its mount may have lost changes. Only snapshots from before are compared with its history.
+    uint64_t doubtful = UINT64_MAX;
+  };
+  // A snapshot or a clone of the tree.
+  struct Copy {
+    std::string path;  // from the root
+    Period call;
+    std::optional<TreeState> first_read = {};
+  };
+
+  static SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
+    SimClusterOptions cluster;
+    cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
+    cluster.chunkservers = 4;
+    cluster.mounts = 1 + kWritingMounts;
+    cluster.client.names_local = seed % 4 != 0;
+    return cluster;
+  }
+  Simulator& simulator() { return cluster_.simulator(); }
+  FileSystem& observer() { return *cluster_.file_system(kObserver); }
+  bool ok() const { return result_.failure.empty(); }
+  bool is_working() const { return std::ranges::any_of(programs_, &Program::running); }
+  void fail(const std::string& why) {
+    if (ok()) result_.failure = why;
+  }
+  void tell(const std::string& line) {
+    if (options_.story) options_.story(fmt::format("{:.3f} #{} {}", simulator().now().time_since_epoch() / std::chrono::duration<double>(1), order_, line));
+  }
+  Task<void> sleep(size_t mount, Duration time) {
+    Condition never(cluster_.mount_node(mount).executor());
+    Clock& clock = cluster_.mount_node(mount).clock();
+    (void)co_await never.wait_until(clock, clock.now() + time);
+  }
+  void observe(Task<Result<void>> (TreeRun::*task)()) {
+    if (!ok()) return;
+    const auto done = cluster_.run<Result<void>>(kObserver, [&](FileSystem&) { return (this->*task)(); }, kRunMax);
+    if (!done || !*done) fail(done ? done->error().message() : "a check did not end");
+  }
+
+  Task<Result<void>> prepare() {
+    Result<Entry> made = co_await observer().make_directory(kRootInode, "t", 0755, {});
+    if (!made) co_return made.error();
+    top_ = made->attributes.inode;
+    Result<MutationReply> set = co_await change_trees(observer(), top_, SetTreeOp{.trash_ms = 24 * 3600 * 1000});
+    if (set) set = co_await change_trees(observer(), top_, SetQuotaOp{.limits = Limits{.hard = {.bytes = kQuotaBytes}}});
+    co_return set ? Result<void>() : set.error();
+  }
+
+  // ---------------------------------------------------------------- the programs
+
+  void start_writer(size_t mount) {
+    programs_.push_back({TreeWriter(fmt::format("w{}", programs_.size()), random_->next_u64(), order_), mount});
+    cluster_.mount_node(mount).spawn(write(programs_.back()));
+  }
+
+  Task<void> write(Program& program) {
+    FileSystem& fs = *cluster_.file_system(program.mount);
+    TreeWriter& writer = program.writer;
+    Result<void> done = co_await writer.start(fs, top_);
+    if (done) program.started = ++order_;
+    for (uint32_t i = 0; i < options_.operations && done && program.doubtful == UINT64_MAX; ++i) {
+      if (random_->chance(1, 2)) co_await sleep(program.mount, milliseconds(random_->below(60)));
+      const TimePoint began = simulator().now();
+      done = co_await writer.step(fs);
+      tell(fmt::format("{} {}: {}", writer.name(), writer.last_call(), done ? "ok" : done.error().message()));
+      result_.longest = std::max(result_.longest, simulator().now() - began);
+      ++result_.operations;
+      if (done.failed_with(ErrorCode::kQuota)) ++result_.errors;
+      if (done.failed_with(ErrorCode::kQuota)) done = {};
+    }
+    if (done) done = co_await writer.finish(fs);
+    if (done) done = co_await fs.sync_all(kNever);
+    program.running = false;
+    if (program.doubtful == UINT64_MAX && !done)
+      fail(fmt::format("{} {}: {}", writer.name(), writer.last_call(), done.error().message()));
+  }
+
+  Task<void> make_copies() {
+    for (int i = 0; !ending_ && ok(); ++i) {
+      co_await sleep(kObserver, milliseconds(random_->below(300)));
+      const std::string name = fmt::format("s{}", i);
+      const bool clones = random_->chance(1, 4);
+      Copy copy{.path = clones ? name : "t/.snapshots/" + name, .call = {.begin = ++order_}};
+      Result<MutationReply> made =
+          co_await (clones ? change_trees(observer(), kRootInode, CloneTreeOp{.name = name, .source = top_})
+                           : change_trees(observer(), top_, SnapshotOp{.name = name}));
+      copy.call.end = ++order_;
+      tell(fmt::format("{} from #{}: {}", copy.path, copy.call.begin, made ? "made" : made.error().message()));
+      if (!made && !made.failed_with(ErrorCode::kAgain)) fail(copy.path + ": " + made.error().message());
+      if (!made) continue;
+      ++result_.copies;
+      Result<void> done;
+      if (random_->chance(1, 3)) done = co_await check_copy(copy);
+      copies_.push_back(std::move(copy));
+      if (done && random_->chance(1, 3)) done = co_await delete_a_snapshot();
+      if (!done) fail(done.error().message());
+    }
+    copier_done_ = true;
+  }
+
+  Task<Result<void>> delete_a_snapshot() {
+    const auto copy = copies_.begin() + static_cast<ptrdiff_t>(random_->below(copies_.size()));
+    const std::string path = copy->path;
+    if (!path.contains('/')) co_return Result<void>();
+    copies_.erase(copy);
+    const SnapshotOp op{.name = path.substr(path.rfind('/') + 1), .remove = true};
+    Result<MutationReply> deleted = co_await change_trees(observer(), top_, op);
+    if (!deleted) co_return deleted.error().in("deleting " + path);
+    Result<InodeId> found = co_await find_path(observer(), kRootInode, path);
+    co_return found ? Error(ErrorCode::kExists, path + " is deleted, but can be found") : Result<void>();
+  }
+
+  // ---------------------------------------------------------------- faults
+
+  void make_fault() {
+    ++result_.faults;
+    const size_t mount = 1 + random_->below(kWritingMounts);
+    const size_t master = cluster_.leading_master().value_or(0);
+    const size_t server = random_->below(cluster_.servers());
+    const Duration time = milliseconds(random_->below(2500));
+    const Crash crash = random_->chance(1, 2) ? Crash::kPower : Crash::kProcess;
+    switch (random_->below(6)) {
+      case 0:
+        tell(fmt::format("master {} dies", master));
+        cluster_.master(master).crash(crash);
+        simulator().run_for(time);
+        return cluster_.start_master(master);
+      case 1:
+        tell(fmt::format("chunkserver {} dies", server));
+        cluster_.server(server).crash(crash);
+        simulator().run_for(time);
+        cluster_.start_server(server);
+        return simulator().run_for(seconds(2));
+      case 2:
+        tell(fmt::format("master {} is stopped", master));
+        return stop_for(cluster_.master(master), time);
+      case 3:
+        tell(fmt::format("mount {} is stopped", mount));
+        return stop_for(cluster_.mount_node(mount), time);
+      case 4:
+        tell(fmt::format("mount {} loses its connection", mount));
+        return simulator().reset_connections(cluster_.mount_node(mount), cluster_.master(master));
+      default:
+        return random_->chance(1, 2) && programs_.size() < 10 ? lose_mount(mount) : void();
+    }
+  }
+
+  void stop_for(SimNode& node, Duration time) {
+    node.pause();
+    simulator().run_for(time);
+    node.resume();
+    simulator().run_for(seconds(1));
+  }
+
+  void lose_mount(size_t mount) {
+    const bool hangs = random_->chance(1, 2);
+    tell(fmt::format("mount {} {}", mount, hangs ? "hangs until its session has ended" : "dies"));
+    for (Program& program : programs_) {
+      if (program.mount == mount && program.running) program.doubtful = std::min(program.doubtful, ++order_);
+      if (program.mount == mount && !hangs) program.running = false;
+    }
+    if (hangs) {
+      stop_for(cluster_.mount_node(mount), seconds(13));
+    } else {
+      cluster_.mount_node(mount).crash(Crash::kProcess);
+      cluster_.start_mount(mount);
+      if (!cluster_.wait_for_mount(mount)) return fail("a mount did not start");
+    }
+    start_writer(mount);
+  }
+
+  // ---------------------------------------------------------------- checks
+
+  // A copy never changes, and shows the directories of all writers at one instant within its call.
+  Task<Result<void>> check_copy(Copy& copy) {
+    Result<InodeId> top = co_await find_path(observer(), kRootInode, copy.path);
+    if (!top) co_return top.error().in(copy.path);
+    Result<TreeState> read = co_await read_tree(observer(), *top);
+    if (!read) co_return read.error().in(copy.path);
+    if (copy.first_read && *copy.first_read != *read)
+      fail(copy.path + " has changed from" + summary_of(*copy.first_read) + " to" + summary_of(*read));
+    copy.first_read = std::move(*read);
+    co_return Result<void>();
+  }
+
+  void judge(const Copy& copy) {
+    std::vector<std::vector<Period>> periods;
+    for (const Program& program : programs_) {
+      const std::string prefix = program.writer.name() + '/';
+      if (program.doubtful < copy.call.end) continue;
+      if (program.started < copy.call.begin && !copy.first_read->contains(prefix)) fail(copy.path + " lacks " + prefix);
+      TreeState state;
+      for (const auto& [path, content] : *copy.first_read) {
+        if (path.starts_with(prefix) && path != prefix) state[path.substr(prefix.size())] = content;
+      }
+      // The call that a lost mount was making is not in its history.
+      periods.push_back(program.writer.history().periods_of(state));
+      if (program.doubtful != UINT64_MAX && periods.back().empty()) periods.pop_back();
+      if (!share_an_instant(copy.call, periods))
+        return fail(copy.path + " shows " + prefix + " at no instant of the others:" + summary_of(state));
+    }
+  }
+
+  Task<Result<void>> check_copies() {
+    for (Copy& copy : copies_) {
+      Result<void> read = co_await check_copy(copy);
+      if (!read) co_return read;
+      judge(copy);
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> check_quota() {
+    Result<TreeState> all = co_await read_tree(observer(), top_);
+    if (!all) co_return all.error();
+    Result<AccountsReply> reply = co_await ask_about_trees(observer(), top_, AccountsRequest{});
+    if (!reply) co_return reply.error();
+    const Usage usage = reply->accounts.at(0).usage;
+    if (usage.bytes != bytes_in(*all) || usage.files + usage.directories != all->size() + 1)
+      fail(fmt::format("the account has {} bytes, the tree {}", usage.bytes, bytes_in(*all)));
+    // The recovery of a dead mount's files may add to them.
+    const bool all_lived = std::ranges::all_of(programs_, [](const Program& one) { return one.doubtful == UINT64_MAX; });
+    if (all_lived && usage.bytes > kQuotaBytes) fail(fmt::format("the tree exceeds its quota: {} bytes", usage.bytes));
+    for (const Copy& copy : copies_) {
+      if (all_lived && bytes_in(*copy.first_read) > kQuotaBytes) fail(copy.path + " exceeds the quota");
+    }
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> check_trash() {
+    for (const Program& program : programs_) {
+      if (program.doubtful != UINT64_MAX) continue;
+      for (const auto& [inode, content] : program.writer.removed()) {
+        const RestoreTrashOp op{.inode = inode, .new_parent = kRootInode, .new_name = "restored-" + to_string(inode)};
+        Result<MutationReply> restored = co_await change_trees(observer(), kRootInode, op);
+        if (!restored) co_return restored.error().in("restoring inode " + to_string(inode));
+        Result<Payload> data = co_await read_range(observer(), inode, 0, kMiB);
+        if (!data) co_return data.error().in("reading the restored inode " + to_string(inode));
+        if (flatten(*data).view() != content) fail("the trash has changed inode " + to_string(inode));
+      }
+    }
+    co_return Result<void>();
+  }
+
+  void check_masters() {
+    if (!cluster_.fatal().empty()) fail(cluster_.fatal());
+    if (!ok()) return;
+    simulator().run_until([this] { return cluster_.leading_master().has_value(); }, seconds(60));
+    const Machine& machine = cluster_.master_server(cluster_.leading_master().value_or(0))->machine();
+    const std::string errors = testing::errors_of(testing::check_machine(machine));
+    if (!errors.empty()) fail("fsck: " + errors);
+  }
+
+  const WorkloadOptions& options_;
+  std::unique_ptr<Random> random_;
+  RunResult result_;
+  uint64_t order_ = 0;
+  InodeId top_;
+  std::deque<Program> programs_;
+  std::vector<Copy> copies_;
+  bool ending_ = false, copier_done_ = false;
+  SimCluster cluster_;  // last: its tasks use the other members
+};
+
+}  // namespace
+
+RunResult run_tree_seed(uint64_t seed, const WorkloadOptions& options) {
+  return TreeRun(seed, options).run();
+}
+
+}  // namespace cairn

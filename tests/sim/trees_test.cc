@@ -1,0 +1,188 @@
+// Trash, snapshots and quotas in a complete cluster, with faults at chosen moments. `cairn_sim --trees` has random ones.
+#include <chrono>
+#include <gtest/gtest.h>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "tests/sim/sim_files.h"
+#include "tests/sim/tree_model.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+using FS = FileSystem;
+using HandleId = FS::HandleId;
+
+// Leaves the file open, and its data unsynced.
+Task<Result<HandleId>> start_file(FS& fs, InodeId directory, std::string name, std::string content) {
+  Result<Entry> made = co_await fs.create(directory, name, 0644, {});
+  if (!made) co_return made.error();
+  Result<HandleId> handle = fs.opened_by_create(made->attributes.inode, {.read = true, .write = true});
+  if (!handle) co_return handle;
+  Result<void> written = co_await fs.write(*handle, 0, Buffer::copy_of(content));
+  if (written) co_return handle;
+  co_await fs.release(*handle);
+  co_return written.error();
+}
+
+Task<Result<void>> write_file(FS& fs, InodeId directory, std::string name, std::string content) {
+  Result<HandleId> handle = co_await start_file(fs, directory, name, content);
+  if (!handle) co_return handle.error();
+  Result<void> synced = co_await fs.fsync(*handle, false);
+  co_await fs.release(*handle);
+  co_return synced;
+}
+
+Task<Result<TreeState>> read_path(FS& fs, std::string path) {
+  Result<InodeId> top = co_await find_path(fs, kRootInode, path);
+  if (!top) co_return top.error();
+  Result<TreeState> state = co_await read_tree(fs, *top);
+  co_return state;
+}
+
+Task<void> change_later(FS* fs, InodeId directory, MetaOp op, std::shared_ptr<std::optional<bool>> succeeded) {
+  Result<MutationReply> reply = co_await change_trees(*fs, directory, std::move(op));
+  *succeeded = reply.has_value();
+}
+
+// A cluster with three mounts, and the directory "t".
+class Trees : public testing::Test {
+ protected:
+  void start(size_t masters = 1, uint64_t seed = 1) {
+    cluster_ = std::make_unique<SimCluster>(seed, SimClusterOptions{.masters = masters, .mounts = 3});
+    ASSERT_TRUE(cluster_->start());
+    top_ = on<Entry>(0, [](FS& fs) { return fs.make_directory(kRootInode, "t", 0755, {}); })->attributes.inode;
+  }
+  template <class T>
+  Result<T> on(size_t mount, std::function<Task<Result<T>>(FS&)> call, Duration limit = 120s) {
+    return cluster_->run<Result<T>>(mount, std::move(call), limit).value_or(Error(ErrorCode::kTimeout, "did not end"));
+  }
+  void change(const MetaOp& op) {
+    Result<MutationReply> reply = on<MutationReply>(0, [&](FS& fs) { return change_trees(fs, top_, op); });
+    ASSERT_TRUE(reply) << reply.error().message();
+  }
+  std::shared_ptr<std::optional<bool>> begin_change(const MetaOp& op) {
+    auto succeeded = std::make_shared<std::optional<bool>>();
+    cluster_->mount_node(0).spawn(change_later(cluster_->file_system(0), top_, op, succeeded));
+    return succeeded;
+  }
+  Result<void> write(size_t mount, const std::string& name, const std::string& content, Duration limit = 120s) {
+    return on<void>(mount, [&](FS& fs) { return write_file(fs, top_, name, content); }, limit);
+  }
+  Result<HandleId> write_unsynced(size_t mount, const std::string& name, const std::string& content) {
+    return on<HandleId>(mount, [&](FS& fs) { return start_file(fs, top_, name, content); });
+  }
+  Result<void> remove(const std::string& name) {
+    return on<void>(0, [&](FS& fs) { return fs.unlink(top_, name); });
+  }
+  TreeState read(const std::string& path) {
+    Result<TreeState> state = on<TreeState>(0, [&](FS& fs) { return read_path(fs, path); });
+    return state ? *state : TreeState{{"error", state.error().message()}};
+  }
+  size_t snapshots() {
+    return on<TreeInfoReply>(0, [&](FS& fs) { return ask_about_trees(fs, top_, TreeInfoRequest{}); })->snapshots.size();
+  }
+  uint64_t chunks_after(Duration time) {
+    simulator().run_for(time);
+    return cluster_->master_server()->machine().counters().chunks;
+  }
+  Simulator& simulator() { return cluster_->simulator(); }
+
+  std::unique_ptr<SimCluster> cluster_;
+  InodeId top_;
+};
+
+TEST_F(Trees, ASnapshotHasUnsyncedDataOfAllMountsAndNothingLater) {
+  start();
+  const Result<HandleId> open = write_unsynced(1, "a", "first");
+  ASSERT_TRUE(open && write_unsynced(2, "b", "second"));
+  change(SnapshotOp{.name = "s"});
+  ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.write(*open, 0, Buffer::copy_of("FIRST and more")); }));
+  EXPECT_EQ(read("t"), (TreeState{{"a", "FIRST and more"}, {"b", "second"}}));
+  EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"a", "first"}, {"b", "second"}}));
+}
+
+TEST_F(Trees, AStoppedMountDelaysOnlyTheSnapshot) {
+  start();
+  cluster_->mount_node(2).pause();
+  const auto made = begin_change(SnapshotOp{.name = "s"});
+  simulator().run_for(2s);
+  EXPECT_TRUE(write(1, "meanwhile", "x", 500ms));
+  EXPECT_FALSE(made->has_value());
+  simulator().run_until([&] { return made->has_value(); }, 15s);
+  EXPECT_EQ(*made, true);
+  EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"meanwhile", "x"}}));
+}
+
+TEST_F(Trees, TheLeaderMayDieAtAnyMomentOfASnapshot) {
+  for (Duration delay = 0ms; delay < 40ms; delay += 2ms) {
+    start(3, static_cast<uint64_t>(delay.count()));
+    ASSERT_TRUE(write_unsynced(1, "a", "before"));
+    const auto made = begin_change(SnapshotOp{.name = "s"});
+    simulator().run_for(delay);
+    cluster_->master(*cluster_->leading_master()).crash(Crash::kPower);
+    simulator().run_until([&] { return made->has_value(); }, 30s);
+    ASSERT_EQ(*made, true) << delay.count();
+    ASSERT_TRUE(write(1, "b", "after", 5s)) << "the mount stayed frozen";
+    EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"a", "before"}}));
+    EXPECT_EQ(snapshots(), 1u);
+  }
+}
+
+TEST_F(Trees, ANewLeaderContinuesASchedule) {
+  start(3);
+  change(SetTreeOp{.schedule = Schedule{.every_ms = 10'000, .keep = {{.for_ms = 45'000, .every_ms = 10'000}}}});
+  simulator().run_for(21s);
+  EXPECT_GE(snapshots(), 2u);
+  cluster_->master(*cluster_->leading_master()).crash(Crash::kProcess);
+  simulator().run_for(100s);
+  EXPECT_GE(snapshots(), 4u);
+  EXPECT_LE(snapshots(), 6u);
+}
+
+TEST_F(Trees, ARemovedFileIsFreedWithItsLastSnapshot) {
+  start();
+  ASSERT_TRUE(write(0, "a", "content"));
+  change(SnapshotOp{.name = "s1"});
+  change(SnapshotOp{.name = "s2"});
+  const uint64_t with_file = chunks_after(300s);
+  ASSERT_TRUE(remove("a"));
+  change(SnapshotOp{.name = "s2", .remove = true});
+  EXPECT_EQ(chunks_after(300s), with_file);
+  EXPECT_EQ(read("t/.snapshots/s1"), (TreeState{{"a", "content"}}));
+  change(SnapshotOp{.name = "s1", .remove = true});
+  EXPECT_EQ(chunks_after(300s), with_file - 1);
+}
+
+TEST_F(Trees, TheTrashFreesAFileWhenItsTimeIsOver) {
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  ASSERT_TRUE(write(0, "a", "content"));
+  const uint64_t with_file = chunks_after(300s);
+  ASSERT_TRUE(remove("a"));
+  EXPECT_EQ(chunks_after(590s), with_file);
+  EXPECT_EQ(chunks_after(300s), with_file - 1);
+}
+
+TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
+  start();
+  change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
+  simulator().run_for(2s);
+  ASSERT_TRUE(write_unsynced(1, "a", "x"));
+  EXPECT_TRUE(write(2, "b", std::string(999, 'x'), 2s));
+  EXPECT_TRUE(write(1, "c", "x").failed_with(ErrorCode::kQuota));
+}
+
+TEST_F(Trees, ADeadMountsPartOfAQuotaIsFreed) {
+  start();
+  change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
+  simulator().run_for(2s);
+  ASSERT_TRUE(write(1, "a", "x"));
+  cluster_->mount_node(1).crash(Crash::kProcess);
+  EXPECT_TRUE(write(2, "b", std::string(999, 'x')));
+}
+
+}  // namespace
+}  // namespace cairn
