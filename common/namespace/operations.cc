@@ -121,7 +121,8 @@ Description describe_one(const SetTreeOp& op) {
 }
 // The leader also recalls the directory's `.snapshots`, whose number only the masters know.
 Description describe_one(const SnapshotOp& op) {
-  return {.rights = {{op.directory, Need::kManage}}, .frees_space = op.remove, .about_trees = true, .freezes = !op.remove};
+  return {
+      .rights = {{op.directory, Need::kManage}}, .frees_space = op.remove, .about_trees = true, .freezes = !op.remove};
 }
 Description describe_one(const CloneTreeOp& op) {
   return {.names = {{op.directory, op.name, NameAfter::kObject}},

@@ -16,7 +16,8 @@ namespace cairn {
 
 namespace {
 
-// A live inode and its versions share only these bits after a recovery of the metadata (master/namespace/snapshot_view.h).
+// A live inode and its versions share only these bits after a recovery of the metadata
+// (master/namespace/snapshot_view.h).
 constexpr uint64_t kLiveInodeMask = (uint64_t{1} << 36) - 1;
 
 // One name of a file, in one version of the tree.

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/base/log.h"
-
 #include "common/namespace/snapshot_inodes.h"
 
 namespace cairn {

@@ -68,8 +68,8 @@ class Client final : public FileSystem {
   Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override {
     return ops::remove_directory(*this, parent, std::move(name), by);
   }
-  Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                            uint32_t flags, std::optional<uint32_t> by = {}) override {
+  Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name, uint32_t flags,
+                            std::optional<uint32_t> by = {}) override {
     return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags, by);
   }
   Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message) override {

@@ -221,7 +221,8 @@ struct Requests::Callbacks {
   static void rename(fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t new_parent,
                      const char* new_name, unsigned flags) {
     Requests& own = requests_of(request);
-    own.start(own.names_.rename(own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name, flags, caller_of(request)));
+    own.start(own.names_.rename(own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name, flags,
+                                caller_of(request)));
   }
   static void readlink(fuse_req_t request, fuse_ino_t inode) {
     Requests& own = requests_of(request);

@@ -43,7 +43,7 @@ class DirectoryTurns {
     uint64_t changed_ms = 0;
     uint64_t began_ms = 0;  // of the current turn; 0 before the first one
     uint64_t ends_ms = 0;
-    size_t names = 0;      // changed in the current turn
+    size_t names = 0;  // changed in the current turn
   };
   Known* find(InodeId directory);
 

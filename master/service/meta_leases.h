@@ -14,7 +14,8 @@ namespace cairn {
 
 class MetaLeases {
  public:
-  MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones, ObjectLocks& objects);
+  MetaLeases(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones,
+             ObjectLocks& objects);
 
   // ---- requests of clients
   Task<Result<WriteLeaseReply>> write_lease(WriteLeaseRequest request, TimePoint deadline);

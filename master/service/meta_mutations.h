@@ -13,16 +13,16 @@
 #include "master/service/meta_decisions.h"
 #include "master/service/meta_leases.h"
 #include "master/service/object_locks.h"
-#include "master/trees/trees.h"
 #include "master/sessions/removals.h"
 #include "master/sessions/sessions.h"
+#include "master/trees/trees.h"
 
 namespace cairn {
 
 class MetaMutations {
  public:
-  MetaMutations(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, Trees& trees, Removals& removals,
-                ObjectLocks& objects, MetaLeases& leases, MetaDecisions& decisions)
+  MetaMutations(MasterCore& core, Sessions::Kept kept, Sessions& sessions, Chunks& chunks, Trees& trees,
+                Removals& removals, ObjectLocks& objects, MetaLeases& leases, MetaDecisions& decisions)
       : core_(core),
         kept_(kept),
         sessions_(sessions),

@@ -412,7 +412,8 @@ Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcR
 }
 
 Task<Result<ListTrashReply>> MetaService::list_trash(ListTrashRequest request, RpcRequest rpc) {
-  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) ClientRights::limit(*client, request.user);
+  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
+    ClientRights::limit(*client, request.user);
   return read_records(core_, [request, now_ms = core_.log_time_ms()](const RecordReader& records) {
     return read_trash(records, request, now_ms);
   });

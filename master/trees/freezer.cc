@@ -46,7 +46,9 @@ Task<void> Freezer::pause() {
 Task<Result<void>> Freezer::wait_recovered(TimePoint deadline) {
   for (SessionId session : core_.machine().ended_sessions()) {
     for (ChunkId after;;) {
-      auto ask = [session, after](Machine& machine) { return machine.open_chunks(session, after, kOpenChunksLookedAt); };
+      auto ask = [session, after](Machine& machine) {
+        return machine.open_chunks(session, after, kOpenChunksLookedAt);
+      };
       Result<std::vector<ChunkEntry>> open = co_await core_.read_blocking(ask);
       if (!open) co_return open.error();
       const bool waits = std::ranges::any_of(*open, [this](const ChunkEntry& entry) {

@@ -21,11 +21,12 @@ std::string scheduled_name(int64_t now) {
   const auto midnight = std::chrono::floor<std::chrono::days>(time);
   const std::chrono::year_month_day day(midnight);
   const std::chrono::hh_mm_ss of_day(time - midnight);
-  return fmt::format("auto-{}-{:02}-{:02}T{:02}-{:02}-{:02}Z", int{day.year()}, unsigned{day.month()}, unsigned{day.day()},
-                     of_day.hours().count(), of_day.minutes().count(), of_day.seconds().count());
+  return fmt::format("auto-{}-{:02}-{:02}T{:02}-{:02}-{:02}Z", int{day.year()}, unsigned{day.month()},
+                     unsigned{day.day()}, of_day.hours().count(), of_day.minutes().count(), of_day.seconds().count());
 }
 
-std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const std::vector<KeepRule>& rules, int64_t now) {
+std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const std::vector<KeepRule>& rules,
+                                      int64_t now) {
   std::vector<size_t> expired;
   for (size_t i = 0; i + 1 < created.size() && !rules.empty(); ++i) {
     auto keeps = [&](const KeepRule& rule) {

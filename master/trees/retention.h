@@ -16,6 +16,7 @@ int64_t next_due(const Schedule& schedule, int64_t last);
 std::string scheduled_name(int64_t now);
 // The positions in `created` (ascending) of the snapshots that no rule keeps. The newest one always stays. Without
 // rules all stay.
-std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const std::vector<KeepRule>& rules, int64_t now);
+std::vector<size_t> expired_snapshots(const std::vector<int64_t>& created, const std::vector<KeepRule>& rules,
+                                      int64_t now);
 
 }  // namespace cairn

@@ -33,7 +33,8 @@ Schedules::Due Schedules::find_due(const RecordReader& records) const {
     }
     const size_t before = due.expired.size();
     for (size_t i : expired_snapshots(created, tree.schedule.keep, now)) {
-      if (scheduled[i]->unfilled == 0 && due.expired.size() < kScheduledAtOnce) due.expired.push_back(scheduled[i]->epoch);
+      if (scheduled[i]->unfilled == 0 && due.expired.size() < kScheduledAtOnce)
+        due.expired.push_back(scheduled[i]->epoch);
     }
     if (due.expired.size() > before) due.to_thin.push_back(directory);
   });

@@ -19,7 +19,8 @@ std::vector<Touched> touched_by_snapshots(const RecordReader& records, const std
 }
 }  // namespace
 
-Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, Freeze freeze, TimePoint deadline) {
+Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, Freeze freeze,
+                                       TimePoint deadline) {
   const uint64_t term = core_.term();
   Result<Semaphore::Permit> turn = co_await mutex_.acquire_until(1, core_.world().clock(), deadline);
   if (!turn) co_return Error(ErrorCode::kOverload, "other snapshots are still being made");

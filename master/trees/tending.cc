@@ -37,7 +37,8 @@ Task<bool> Tending::step() {
   const TreeCounters trees = core_.machine().counters().trees;
   const TimePoint now = core_.world().clock().now();
   recall_deleted_ = trees.last_epoch > 0 && (recall_deleted_ || trees.deleting > 0);
-  if (recall_deleted_ && sessions_.all_reclaimed() && now >= recalled_at_ + kRecallDeletedPause) co_await recall_deleted();
+  if (recall_deleted_ && sessions_.all_reclaimed() && now >= recalled_at_ + kRecallDeletedPause)
+    co_await recall_deleted();
   const uint64_t trash_bytes = trash_to_purge(trees);
   if (trash_bytes == 0 && !needs_tending(trees, core_.log_time_ms())) co_return false;
   Result<ReplyBody> done = co_await core_.propose(TendTrees{trash_bytes}, true);

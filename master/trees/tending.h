@@ -26,7 +26,7 @@ class Tending {
   const Sessions::Kept kept_;
   Sessions& sessions_;
   Chunks& chunks_;
-  TimePoint purged_at_{};          // for a writer without space
+  TimePoint purged_at_{};                   // for a writer without space
   uint64_t trash_goal_bytes_ = UINT64_MAX;  // purge until the trash has no more than this
   bool recall_deleted_ = false;
   TimePoint recalled_at_{};

@@ -17,7 +17,8 @@ constexpr size_t kWarningsMax = 5;  // of each kind
 constexpr int64_t kSecondNs = 1'000'000'000;
 constexpr int64_t kOverdueNs = 15 * kSecondNs;  // without a failure; longer than a dead mount can delay a snapshot
 
-void warn_of_schedules(const RecordReader& records, const TreeSituation& situation, std::vector<std::string>& warnings) {
+void warn_of_schedules(const RecordReader& records, const TreeSituation& situation,
+                       std::vector<std::string>& warnings) {
   size_t count = 0;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
     if (tree.schedule.every_ms == 0) return;
@@ -28,7 +29,8 @@ void warn_of_schedules(const RecordReader& records, const TreeSituation& situati
     warnings.push_back(fmt::format("the scheduled snapshot of {} is overdue by {} s{}", path_of(records, directory),
                                    late / kSecondNs, failed ? ": " + failure->second : ""));
   });
-  if (count > kWarningsMax) warnings.push_back(fmt::format("{} more scheduled snapshots are overdue", count - kWarningsMax));
+  if (count > kWarningsMax)
+    warnings.push_back(fmt::format("{} more scheduled snapshots are overdue", count - kWarningsMax));
 }
 
 void warn_of_quotas(const RecordReader& records, std::vector<std::string>& warnings) {
@@ -59,10 +61,11 @@ void warn_of_space(const RecordReader& records, std::vector<std::string>& warnin
   for (const auto& [bytes, tree] : by_bytes) {
     if (++count > kWarningsMax) break;
     const std::string path = path_of(records, tree.first);
-    warnings.push_back(fmt::format(
-        "the cluster is nearly full, and the snapshots of {0} keep up to {1} MiB of old data per copy: delete the oldest "
-        "first, with 'cairn snapshot delete MOUNTPOINT{0} {2}'",
-        path, (bytes + kMiB - 1) / kMiB, tree.second));
+    warnings.push_back(
+        fmt::format("the cluster is nearly full, and the snapshots of {0} keep up to {1} MiB of old data per copy: "
+                    "delete the oldest "
+                    "first, with 'cairn snapshot delete MOUNTPOINT{0} {2}'",
+                    path, (bytes + kMiB - 1) / kMiB, tree.second));
   }
 }
 

@@ -102,7 +102,9 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   done = co_await check_user(op);
   if (!done) co_return done;
   using Freeze = SnapshotGate::Freeze;
-  const Freeze freeze = !freezes ? Freeze::kNo : std::holds_alternative<SetQuotaOp>(op) ? Freeze::kNewMounts : Freeze::kAllMounts;
+  const Freeze freeze = !freezes                                 ? Freeze::kNo
+                        : std::holds_alternative<SetQuotaOp>(op) ? Freeze::kNewMounts
+                                                                 : Freeze::kAllMounts;
   std::vector<InodeId> directories;
   if (snapshot) directories.push_back(snapshot->directory);
   done = co_await gate_.enter(pass, std::move(directories), freeze, deadline - kAnswerMargin);
@@ -155,7 +157,8 @@ Task<std::vector<std::string>> Trees::warnings() {
     co_return std::vector<std::string>();
   const ClusterRecord cluster = core_.machine().cluster();
   const auto [total, free] = chunks_.overview().space(cluster.default_goal, cluster.default_min_copies);
-  TreeSituation situation{.now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
+  TreeSituation situation{
+      .now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
   for (const auto& [directory, failure] : schedules_.failures())
     situation.failures[directory] = failure.reason;
   auto ask = [situation](Machine& machine, ReadMode mode) {

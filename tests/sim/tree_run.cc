@@ -88,7 +88,9 @@ class TreeRun {
     if (ok()) result_.failure = why;
   }
   void tell(const std::string& line) {
-    if (options_.story) options_.story(fmt::format("{:.3f} #{} {}", simulator().now().time_since_epoch() / std::chrono::duration<double>(1), order_, line));
+    if (options_.story)
+      options_.story(fmt::format(
+          "{:.3f} #{} {}", simulator().now().time_since_epoch() / std::chrono::duration<double>(1), order_, line));
   }
   Task<void> sleep(size_t mount, Duration time) {
     Condition never(cluster_.mount_node(mount).executor());
@@ -106,7 +108,8 @@ class TreeRun {
     if (!made) co_return made.error();
     top_ = made->attributes.inode;
     Result<MutationReply> set = co_await change_trees(observer(), top_, SetTreeOp{.trash_ms = 24 * 3600 * 1000});
-    if (set) set = co_await change_trees(observer(), top_, SetQuotaOp{.limits = Limits{.hard = {.bytes = kQuotaBytes}}});
+    if (set)
+      set = co_await change_trees(observer(), top_, SetQuotaOp{.limits = Limits{.hard = {.bytes = kQuotaBytes}}});
     co_return set ? Result<void>() : set.error();
   }
 
@@ -283,7 +286,8 @@ class TreeRun {
     if (usage.bytes != bytes_in(*all) || usage.files + usage.directories != all->size() + 1)
       fail(fmt::format("the account has {} bytes, the tree {}", usage.bytes, bytes_in(*all)));
     // The recovery of a dead mount's files may add to them.
-    const bool all_lived = std::ranges::all_of(programs_, [](const Program& one) { return one.doubtful == UINT64_MAX; });
+    const bool all_lived =
+        std::ranges::all_of(programs_, [](const Program& one) { return one.doubtful == UINT64_MAX; });
     if (all_lived && usage.bytes > kQuotaBytes) fail(fmt::format("the tree exceeds its quota: {} bytes", usage.bytes));
     for (const Copy& copy : copies_) {
       if (all_lived && bytes_in(*copy.first_read) > kQuotaBytes) fail(copy.path + " exceeds the quota");

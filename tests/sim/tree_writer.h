@@ -17,7 +17,8 @@ namespace cairn {
 class TreeWriter {
  public:
   // `order` counts the begins and ends of the calls of all programs.
-  TreeWriter(std::string name, uint64_t seed, uint64_t& order) : name_(std::move(name)), random_(make_seeded_random(seed)), order_(order) {}
+  TreeWriter(std::string name, uint64_t seed, uint64_t& order)
+      : name_(std::move(name)), random_(make_seeded_random(seed)), order_(order) {}
 
   Task<Result<void>> start(FileSystem& fs, InodeId top);
   // kQuota: the call had no effect.

@@ -1,4 +1,5 @@
-// Trash, snapshots and quotas in a complete cluster, with faults at chosen moments. `cairn_sim --trees` has random ones.
+// Trash, snapshots and quotas in a complete cluster, with faults at chosen moments. `cairn_sim --trees` has random
+// ones.
 #include <chrono>
 #include <gtest/gtest.h>
 #include <memory>

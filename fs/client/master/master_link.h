@@ -93,7 +93,8 @@ class MasterLink {
                                                             bool patiently = false);
 
   // Makes a change that means the same in any session: if the session has ended, it is made in the next one. An answer
-  // that arrives after the session was replaced contains no lease. Repeats it if a quota may allow it soon (QuotaRetry).
+  // that arrives after the session was replaced contains no lease. Repeats it if a quota may allow it soon
+  // (QuotaRetry).
   Task<Result<MutationReply>> mutate(MetaOp op);
   // Makes a change in the current session. kSessionEnded: the session has ended, and the change was not made. kIo, or
   // is_masters_trouble(): it may have been made.

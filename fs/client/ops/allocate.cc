@@ -49,7 +49,9 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   }
   if (done && change != FileSystem::RangeChange::kPunch) {
     auto end = [&](uint64_t size) { return keep_size ? size : offset + length; };
-    auto allocate = [&](const StillWanted& paid) { return without_offset(writer.allocate(offset, length, keep_size, paid)); };
+    auto allocate = [&](const StillWanted& paid) {
+      return without_offset(writer.allocate(offset, length, keep_size, paid));
+    };
     done = co_await change_content(client, inode, end, wanted, allocate);
   }
   if (!done && !done.failed_with(ErrorCode::kInterrupted)) client.handles.error_told(id);  // unless no caller gets it

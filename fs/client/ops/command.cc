@@ -15,7 +15,8 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   request->directory = directory;
   if constexpr (requires { request->user; }) request->user = std::move(user);
   // The answer must include what programs on this mount have just done.
-  if constexpr (std::is_same_v<Request, AccountsRequest>) (void)co_await sync_all(client, client.for_writers.deadline());
+  if constexpr (std::is_same_v<Request, AccountsRequest>)
+    (void)co_await sync_all(client, client.for_writers.deadline());
   (void)co_await client.journal.wait_told({}, client.for_writers.deadline());
   auto reply = co_await client.master.ask(std::move(*request));
   if (!reply) co_return reply.error();
@@ -46,7 +47,8 @@ Task<Result<std::string>> change_for_user(Client& client, InodeId directory, Use
     if (client.view.kernel()) co_await client.view.kernel()->forget_name(name.directory, std::move(name.name));
   }
   if (!reply) co_return reply.error();
-  if (client.view.kernel() && reply->attributes.inode) co_await client.view.kernel()->forget_attributes(reply->attributes.inode);
+  if (client.view.kernel() && reply->attributes.inode)
+    co_await client.view.kernel()->forget_attributes(reply->attributes.inode);
   co_return encode(*reply);
 }
 }  // namespace

@@ -65,7 +65,8 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   Result<void> room = co_await client.journal.wait_for_room(deadline);
   if (!room) co_return room.error();
   Result<std::optional<Escrow::Charge>> charge = std::optional(Escrow::Charge{});
-  if (client.escrow.any_limits() || !client.gate.is_open()) charge = co_await prepare_local_change(client, op, deadline);
+  if (client.escrow.any_limits() || !client.gate.is_open())
+    charge = co_await prepare_local_change(client, op, deadline);
   if (!charge) co_return charge.error();
   const bool creates = std::holds_alternative<CreateOp>(op);
   std::optional<LocalResult> done = *charge ? change_locally(client, op) : std::nullopt;

@@ -44,8 +44,9 @@ class Pricer {
     if (!inode || !ops::holds_exclusively(client_, *inode)) return std::nullopt;
     const Attributes now = client_.view.seen(inode->attributes);
     const Amount amount{.bytes = now.type == FileType::kRegular ? now.size : 0, .files = 1};
-    return Charge{escrow_.accounts({}, op.uid == now.uid ? std::nullopt : op.uid, op.gid == now.gid ? std::nullopt : op.gid),
-                  amount};
+    return Charge{
+        escrow_.accounts({}, op.uid == now.uid ? std::nullopt : op.uid, op.gid == now.gid ? std::nullopt : op.gid),
+        amount};
   }
   std::optional<Charge> operator()(const auto&) { return Charge{}; }
 
@@ -102,7 +103,8 @@ Task<Result<std::optional<Charge>>> prepare_local_change(Client& client, const M
       done = co_await client.escrow.provide(std::move(*charge), deadline);
     }
     // The masters may have a better reason than the quota, such as a name that exists.
-    if (done.failed_with(ErrorCode::kQuota) || client.world.clock().now() >= deadline) co_return std::optional<Charge>();
+    if (done.failed_with(ErrorCode::kQuota) || client.world.clock().now() >= deadline)
+      co_return std::optional<Charge>();
     if (!done) co_return done.error();
   }
 }

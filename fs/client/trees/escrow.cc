@@ -33,7 +33,8 @@ const std::vector<InodeId>* Escrow::trees_of(const Attributes& inode, bool fresh
   auto known = terms_.find(inode.inode);
   if (known == terms_.end()) return nullptr;
   const uint64_t tenure = known->second.tenure;
-  const bool valid = fresh || inode.type == FileType::kDirectory || (tenure != 0 && tenure == leases_.tenure(inode.inode));
+  const bool valid =
+      fresh || inode.type == FileType::kDirectory || (tenure != 0 && tenure == leases_.tenure(inode.inode));
   return valid ? &known->second.reply.limited : nullptr;
 }
 
@@ -87,7 +88,8 @@ Amount Escrow::lacking(AccountId account, Amount amount) const {
 }
 
 bool Escrow::covers(const Charge& charge) const {
-  return std::ranges::all_of(charge.accounts, [&](AccountId account) { return lacking(account, charge.amount) == Amount{}; });
+  return std::ranges::all_of(charge.accounts,
+                             [&](AccountId account) { return lacking(account, charge.amount) == Amount{}; });
 }
 
 void Escrow::take(const Charge& charge) {
@@ -133,7 +135,8 @@ Task<Result<void>> Escrow::provide(Charge charge, TimePoint deadline) {
 
 Task<void> Escrow::give_back(TimePoint deadline) {
   left_.clear();
-  (void)co_await master_.mutate_until(EscrowOp{.account = {}, .give_back = true}, deadline);  // or it is reclaimed again
+  (void)co_await master_.mutate_until(EscrowOp{.account = {}, .give_back = true},
+                                      deadline);  // or it is reclaimed again
 }
 
 }  // namespace cairn

@@ -51,7 +51,8 @@ Task<void> OrderTaker::take_forever() {
   MasterLink& master = client_.master;
   Clock& clock = client_.world.clock();
   while (!tasks_.stop_requested()) {
-    const TakeOrderRequest request{.session = {}, .term = order_.term, .number = order_.number, .reclaims = order_.reclaims};
+    const TakeOrderRequest request{
+        .session = {}, .term = order_.term, .number = order_.number, .reclaims = order_.reclaims};
     Result<Order> order = co_await master.ask_session(request, clock.now() + kOrderWait, true);
     if (order) hear(*order);
     if (order || order.failed_with(ErrorCode::kTimeout)) continue;

@@ -144,7 +144,8 @@ Task<void> NameOps::link(Reply reply, InodeId inode, InodeId new_parent, std::st
 
 // ---------------------------------------------------------------- removing and renaming
 
-// The user whom the trash records. With FUSE_ALLOW_IDMAP only /proc knows, so this is looked up only if there is a trash.
+// The user whom the trash records. With FUSE_ALLOW_IDMAP only /proc knows, so this is looked up only if there is a
+// trash.
 std::optional<uint32_t> NameOps::remover(const Caller& caller) const {
   if (!file_system_.has_trash()) return std::nullopt;
   if (caller.uid != kUnknownUser) return caller.uid;

@@ -17,7 +17,8 @@ namespace cairn {
 
 class NameOps {
  public:
-  NameOps(FileSystem& file_system, KernelInodes& inodes, Answers& answers, DirectoryMoves& moves, const Callers& callers)
+  NameOps(FileSystem& file_system, KernelInodes& inodes, Answers& answers, DirectoryMoves& moves,
+          const Callers& callers)
       : file_system_(file_system), inodes_(inodes), answers_(answers), moves_(moves), callers_(callers) {}
 
   // Only NFS servers look up "." and "..".
