@@ -167,7 +167,7 @@ Task<Result<FileChunk>> Unsharing::own_chunk(InodeId inode, uint64_t index) {
     if (layout->empty() || layout->front().index != index) co_return Error(ErrorCode::kNotFound, "no chunk there");
     FileChunk part = std::move(layout->front());
     if (!part.chunk.shared && !part.frozen) co_return part;
-    // A snapshot may have been made before a chunk that nobody writes any more was sealed.
+    // A snapshot may have been made before a chunk without a writer was sealed.
     if ((part.chunk.state == ChunkState::kOpen || part.chunk.pending) && attempt < kAttemptsMax) {
       Result<void> sealed = co_await raises_.recover(part.id);
       if (!sealed) co_return sealed.error();
