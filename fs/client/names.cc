@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/namespace/snapshot_inodes.h"
+
 namespace cairn {
 
 namespace {
@@ -107,7 +109,8 @@ std::optional<InodeId> Names::find(InodeId inode, const std::string& name) {
 void Names::placed(InodeId inode, const std::string& name, const Attributes& attributes) {
   Inode* known = inodes_.find(attributes.inode);
   bool late = !known || known->edition == 0 || known->attributes.change != attributes.change;
-  if (late) return;
+  // Deleting a snapshot recalls its name only from `.snapshots`.
+  if (late || in_snapshot(attributes.inode)) return;
   known->parent = inode;
   Directory& directory = directory_of(inode);
   auto [entry, is_new] = directory.names.try_emplace(name, Name{.certain = false, .inode = attributes.inode});
