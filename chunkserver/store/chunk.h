@@ -108,7 +108,7 @@ struct Chunk {
   uint64_t synced_sequence = 0;
   ChunkState state = ChunkState::kOpen;
   uint32_t allocated_blocks = 0;
-  uint32_t boot = 0;
+  uint32_t boot = 0;   // the machine's count of restarts when this copy was last known to be complete
   bool in_kv = false;  // the key-value store has data of it
 
   // These take effect immediately, before the batch that records them.
@@ -122,6 +122,7 @@ struct Chunk {
   FlushState flush;
 
   bool sealed() const { return state == ChunkState::kSealed; }
+  // False for a chunk that was open when the machine restarted: it may have lost accepted writes.
   bool verified(uint32_t current_boot) const { return sealed() || boot == current_boot; }
   bool unsynced() const { return !in_kv || map.has_overlay() || sequence > synced_sequence; }
   // kOldVersion, kNewVersion. During a version bump, only the new version is right.

@@ -56,7 +56,7 @@ struct StoreOptions {
   std::string folder;
   KvKind kv = KvKind::kLevelDb;
   // If a batch of commits adds at most this much data, the data is stored in the key-value store, with the extents;
-  // otherwise in the value log. kChunkSizeBytes: always in the key-value store.
+  // otherwise in the value log, except for mostly empty blocks. kChunkSizeBytes: always in the key-value store.
   uint32_t inline_limit_bytes = 64 * kKiB;
   uint64_t segment_size_bytes = 256 * kMiB;
   uint64_t unsynced_limit_bytes = 256 * kMiB;   // data in memory that is not durable yet; at this limit, writers wait
@@ -195,14 +195,15 @@ class ChunkStore {
 
   // ---- orders from the master
 
-  // Bumps the version. Lower versions are refused as soon as it is called. When it returns, everything accepted so far
-  // is durable under `to_version`, and a sealed chunk is open again. Can be repeated. kOldVersion if the chunk is above
-  // `to_version`, kNewVersion if it is below `from_version`.
+  // Bumps the version. Writes, syncs and seals with a lower version are refused immediately; reads work until the new
+  // version is recorded. When it returns, everything accepted so far is durable under `to_version`, and a sealed chunk
+  // is open again. Can be repeated. kOldVersion if the chunk is above `to_version`, kNewVersion if it is below
+  // `from_version`.
   virtual Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) = 0;
   // kMissingWrites if fewer than `sequence` writes were accepted, kConflict if more. Can be repeated.
   virtual Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) = 0;
-  // Removes the chunk, and a copy that is being filled, if its version is at most `up_to_version` (otherwise
-  // kConflict). Succeeds if it does not exist.
+  // Removes a copy that is being filled, whatever its version. Then removes the chunk if its version is at most
+  // `up_to_version` (otherwise kConflict). Succeeds if it does not exist.
   virtual Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) = 0;
   // Creates the sealed chunk `target`, which shares the data of `source`. kConflict if `source` is not sealed. kExists
   // if `target` exists with another version.

@@ -7,7 +7,8 @@
 // A block is reclaimed when a synced batch has removed its last reference, and no read that may need it and no write to
 // it is in progress.
 //
-// Event-loop thread only; file operations run on a pool. The store treats every disk error as fatal.
+// Event-loop thread only; file operations run on a pool. A failed write or sync fails the whole store. A failed read
+// only marks that chunk as bad.
 #pragma once
 
 #include <cstdint>

@@ -80,8 +80,8 @@ class LeaseTable {
   // the same time.
   ChangeId begin_change(SessionId by, std::vector<Touched> touched);
   // Returns the recalls to send now; each becomes pending. Call this again when all are answered, until it returns
-  // none: a session with an exclusive lease is first asked to lower it, so that it commits size and times, and then to
-  // drop what the change affects.
+  // none. For kName and kAttributes, a session first lowers its exclusive lease, which commits size and times, and is
+  // then asked to drop what the change affects. For kContent and kWriter, one recall takes its whole lease.
   struct Asked {
     SessionId session;
     Recall recall;
@@ -95,7 +95,7 @@ class LeaseTable {
   Answered answered(SessionId session, const RecallAnswer& answer);
   // The session has an unanswered recall of this inode.
   bool recalled(SessionId session, InodeId inode) const;
-  // The same, but only for recalls of everything that the session has of the inode.
+  // The same, but only for recalls of the whole lease (kContent, kWriter).
   bool asked_for_all(SessionId session, InodeId inode) const;
   // The number of unanswered recalls of this change.
   size_t pending(ChangeId change) const;
@@ -136,8 +136,8 @@ class LeaseTable {
   Result<void> reclaim(SessionId session, const std::vector<HeldLease>& leases);
   // Informs the session that its locks on the inode were removed. Its answer changes no lease.
   Asked locks_broken(SessionId session, InodeId inode);
-  // Removes shared leases that the session returns, but no exclusive ones. Grants with numbers up to mark() are void
-  // afterwards.
+  // Removes shared leases that the session returns, but no exclusive ones. Send the session the current mark(), so
+  // that it ignores earlier grants for these inodes that arrive late.
   void give_back(SessionId session, const std::vector<InodeId>& inodes);
   // Removes everything that belongs to the session; its pending recalls count as answered. Returns the changes for
   // which they were the last ones missing.

@@ -2,7 +2,7 @@
 // no new version (docs/internals/protocol.md, "Versions" 14).
 //
 // Pure. Loop thread only. Not part of the log: a release that is not known here only costs a version bump. Bounded: the
-// oldest chunk is forgotten first.
+// chunk with the lowest id is forgotten first.
 #pragma once
 
 #include <cstddef>

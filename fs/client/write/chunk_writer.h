@@ -1,6 +1,7 @@
 // ChunkWriter writes one chunk that this session has open. It numbers the writes, sends them to all replicas, keeps
 // them until every replica has them on disk, and sends them again after a replica has failed
-// (docs/internals/protocol.md, "Versions" 1, 2 and 5).
+// (docs/internals/protocol.md, "Versions" 1, 2 and 5). Large writes go to the first replica, which forwards them to the
+// next one: the replicas form a chain.
 //
 // Event-loop thread only. Await stop() before destroying it. Calls that still wait then return kCancelled, and must
 // keep the object alive until they do.

@@ -38,14 +38,14 @@ class Committer {
   Committer(WriterShared& shared, const Inode& inode, WrittenChunks& chunks, PendingAttributes& pending, Sender& sender,
             WriteErrors& errors, TaskGroup& tasks, std::function<bool()> open);
 
-  // Makes everything that was written so far durable, and reports it to the masters. Takes at most one request timeout,
-  // whatever it waits for.
+  // Makes everything that was written so far durable, and reports it to the masters. Most waits end after one request
+  // timeout. Those for a running write before sealing, and for a chunk's new version, can take longer.
   Task<Result<void>> sync(Kind kind);
   bool syncing() const { return syncing_; }
   // While the permit exists, no commit is in flight, and none begins.
   Task<Semaphore::Permit> pause() { return mutex_.lock(); }
-  // Frees the memory of chunks that were retired. Returns those that never became part of the file, because their data
-  // would take space on the chunkservers until the session ends.
+  // Frees the memory of chunks that were retired. Gives those that never became part of the file back to the
+  // GrantPool; otherwise their data would take space on the chunkservers until the session ends.
   Task<void> clean_up();
 
  private:

@@ -81,7 +81,7 @@ class FileWriter {
   bool open() const { return handles_ > 0; }
   // Call when the last handle that can write was closed. Begins to make everything durable, and to seal the chunks.
   void last_close();
-  // Write errors, which each handle returns once. The count increases with each new error.
+  // Each handle returns the latest new write error once. The count increases with each new error.
   uint64_t error_count() const { return errors_.count(); }
   const Error& last_error() const { return errors_.last(); }
 

@@ -1,8 +1,8 @@
 // Outcome: the result of writes for which a caller waits, or that were to become durable in the background. It
 // determines what write(), fsync() and close() return, which errors the file's handles get, and what is tried again.
 //
-// WriteErrors: the errors of one file's writes. Each handle returns each error once, so an operation must know which
-// ones were reported while it was waiting.
+// WriteErrors: the errors of one file's writes. Each handle returns the latest new error once, so an operation must
+// know which ones were reported while it was waiting.
 //
 // Pure; event-loop thread only.
 #pragma once

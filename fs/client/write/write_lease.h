@@ -1,5 +1,5 @@
 // WriteLease manages the exclusive lease of one file for its writer. It requests the lease when something is written,
-// and keeps it until it is recalled.
+// and keeps it until it is recalled, or lowered after a pause in writing (FileWriter::may_lower).
 //
 // Dirty pages of mappings are different. A recall can be answered only after the kernel has written them, so they are
 // written during the recall, in a turn that the masters assign (docs/decisions/007-recalls.md).
