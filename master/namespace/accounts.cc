@@ -9,15 +9,6 @@
 namespace cairn {
 namespace {
 
-// `sign`: 1 or -1. Sums are modulo 2^64.
-void add_usage(Usage& sum, const Usage& usage, int sign) {
-  const auto times = static_cast<uint64_t>(sign);
-  sum.files += times * usage.files;
-  sum.directories += times * usage.directories;
-  sum.bytes += times * usage.bytes;
-  sum.stored_bytes += times * usage.stored_bytes;
-}
-
 bool counts_alike(const InodeRecord& a, const InodeRecord& b) {
   return usage_of(a) == usage_of(b) && a.attributes.uid == b.attributes.uid && a.attributes.gid == b.attributes.gid &&
          a.parent == b.parent && a.names == b.names;
@@ -95,6 +86,19 @@ Usage usage_of(const InodeRecord& inode) {
   return {.files = 1,
           .bytes = a.type == FileType::kRegular ? a.size : 0,
           .stored_bytes = a.allocated_bytes * copies_of(a.goal)};
+}
+
+void add_usage(Usage& sum, const Usage& usage, int sign) {
+  const auto times = static_cast<uint64_t>(sign);
+  sum.files += times * usage.files;
+  sum.directories += times * usage.directories;
+  sum.bytes += times * usage.bytes;
+  sum.stored_bytes += times * usage.stored_bytes;
+}
+
+// An account that was created in the same log entry may be the successor of the one that the entry names.
+bool has_counted(const AccountRecord& account, const TrashRecord& entry) {
+  return account.created_index < entry.removed_index;
 }
 
 Amount amount_of(const Usage& usage) {

@@ -20,6 +20,10 @@ std::vector<InodeId> trees_above(const RecordReader& records, InodeId directory)
 std::vector<AccountId> accounts_of(const RecordReader& records, const InodeRecord& inode);
 Usage usage_of(const InodeRecord& inode);
 Amount amount_of(const Usage& usage);
+// `sign`: 1 or -1. Sums are modulo 2^64.
+void add_usage(Usage& sum, const Usage& usage, int sign);
+// Whether AccountRecord::trash_files of one of TrashRecord::trees includes the entry.
+bool has_counted(const AccountRecord& account, const TrashRecord& entry);
 
 // Call this when an inode is created (no `before`), changed, or erased (no `after`).
 void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after);

@@ -11,19 +11,23 @@ namespace cairn {
 namespace {
 
 // `sign`: 1 or -1.
-void count_trash(Transaction& tx, const InodeRecord& inode, const TrashRecord& entry, int sign) {
+void count_trash(Transaction& tx, const TrashRecord& entry, int sign) {
   const auto times = static_cast<uint64_t>(sign);
   tx.counters().trees.trash_entries += times;
   tx.counters().trees.trash_stored_bytes += times * entry.stored_bytes;
-  if (inode.attributes.type == FileType::kDirectory) return;
   for (InodeId tree : entry.trees) {
     const AccountId id{AccountKind::kTree, tree.value};
     const AccountRecord* known = tx.accounts.find(id);
-    if (!known || known->created_index > entry.removed_index) continue;  // not the account that has counted it
+    if (!known || !has_counted(*known, entry)) continue;
     AccountRecord& account = tx.accounts.edit(id);
     account.trash_files += times;
     account.trash_bytes += times * entry.bytes;
   }
+}
+
+void erase_entry(Transaction& tx, std::string key) {
+  if (const std::optional<TrashRecord> entry = tx.find<TrashRecord>(key)) count_trash(tx, *entry, -1);
+  tx.erase(std::move(key));
 }
 
 }  // namespace
@@ -40,7 +44,7 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
                           .removed_index = tx.context().index,
                           .bytes = a.type == FileType::kRegular ? a.size : 0,
                           .stored_bytes = a.allocated_bytes * copies_of(a.goal),
-                          .trees = trees_above(tx, removal.place.directory),
+                          .trees = directory ? std::vector<InodeId>() : trees_above(tx, removal.place.directory),
                           .trash_ms = time.root == a.inode ? std::optional(time.ms) : std::nullopt};
   // A directory must outlast the files that were in it, also if they were removed in the same millisecond.
   inode.trash_due_ms = tx.counters().log_time_ms + time.ms + (directory ? 1 : 0);
@@ -48,13 +52,11 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
   if (counters.trash_entries == 0 || inode.trash_due_ms < counters.trash_from_ms)
     counters.trash_from_ms = inode.trash_due_ms;
   tx.put(keys::trash(inode.trash_due_ms, a.inode), encode(entry));
-  count_trash(tx, inode, entry, 1);
+  count_trash(tx, entry, 1);
 }
 
 void take_from_trash(Transaction& tx, InodeRecord& inode) {
-  std::string key = keys::trash(std::exchange(inode.trash_due_ms, 0), inode.attributes.inode);
-  if (const std::optional<TrashRecord> entry = tx.find<TrashRecord>(key)) count_trash(tx, inode, *entry, -1);
-  tx.erase(std::move(key));
+  erase_entry(tx, keys::trash(std::exchange(inode.trash_due_ms, 0), inode.attributes.inode));
 }
 
 void purge_inode(Transaction& tx, InodeRecord inode) {
@@ -83,7 +85,7 @@ void purge_trash(Transaction& tx, uint64_t stored_bytes, uint32_t budget) {
     if (inode && inode->trash_due_ms == due_ms) {
       purge_inode(tx, std::move(*inode));
     } else {
-      tx.erase(keys::trash(due_ms, id));  // damaged
+      erase_entry(tx, keys::trash(due_ms, id));  // damaged
     }
   }
 }
