@@ -110,6 +110,20 @@ void put_version(Transaction& tx, const std::string& live_key, VersionRecord ver
   tx.put(key, encode(version));
 }
 
+// The stamp that a lost record had at least.
+uint64_t lost_stamp(const RecordReader& records, const std::string& live_key) {
+  uint64_t stamp = 0;
+  records.scan(keys::versions(live_key), keys::versions(live_key), [&](std::string_view key, std::string_view) {
+    stamp = keys::version_epoch(key);
+    return true;
+  });
+  return stamp;
+}
+
+Span all_snapshots(const RecordReader& records) {
+  return {{}, 1, records.counters().trees.last_epoch};
+}
+
 }  // namespace
 
 Spans snapshots_with(const RecordReader& records, const InodeRecord& inode) {
@@ -118,7 +132,7 @@ Spans snapshots_with(const RecordReader& records, const InodeRecord& inode) {
   Spans above;
   for (InodeId directory : parents.directories)
     add_spans(above, spans_of_directory(records, directory), 0);
-  if (!parents.complete) above.push_back({{}, 1, records.counters().trees.last_epoch});
+  if (!parents.complete) above.push_back(all_snapshots(records));
   return spans_below(records, inode, above);
 }
 
@@ -176,6 +190,31 @@ void stamp_inode(const Transaction& tx, const std::optional<InodeRecord>& stored
                      parents_of(*stored) != parents_of(inode);
   stamps.placed = moved ? stamps.since : stored->stamps.placed;
   stamps.was_in = !stored ? Spans() : living_spans(tx, moved ? snapshots_with(tx, *stored) : stored->stamps.was_in, 0);
+}
+
+void put_misplaced_inode(Transaction& tx, const InodeRecord& inode) {
+  const InodeId id = inode.attributes.inode;
+  const std::string key = keys::inode(id);
+  auto widen = [&](InodeRecord record) {
+    record.stamps.was_in = {all_snapshots(tx)};
+    tx.put(key, encode(record));
+  };
+  const std::optional<InodeRecord> stored = tx.inode(id);
+  if (stored && !tx.snapshots.empty()) widen(*stored);
+  tx.put_inode(inode);
+  if (std::optional<InodeRecord> added = stored || tx.snapshots.empty() ? std::nullopt : tx.inode(id)) {
+    added->stamps.since = lost_stamp(tx, key);
+    added->stamps.xattrs_since = lost_stamp(tx, keys::xattrs(id));
+    widen(*added);
+  }
+  tx.known_spans.clear();
+  tx.known_trees.clear();
+}
+
+void keep_lost_xattrs(Transaction& tx, InodeId id) {
+  const uint64_t since = lost_stamp(tx, keys::xattrs(id));
+  Spans spans = living_spans(tx, {all_snapshots(tx)}, since);
+  if (!spans.empty()) put_version(tx, keys::xattrs(id), {since, std::move(spans), encode(tx.xattrs(id))});
 }
 
 void drop_versions(Transaction& tx, uint64_t slot, uint32_t budget) {

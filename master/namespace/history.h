@@ -36,6 +36,12 @@ void keep_xattrs(Transaction& tx, InodeRecord& inode);
 // Sets the stamps of an inode that replaces `stored`, or is new.
 void stamp_inode(const Transaction& tx, const std::optional<InodeRecord>& stored, InodeRecord& inode);
 
+// For repairs of an inode whose record was missing or had wrong places. Like Transaction::put_inode(), but from now on
+// all existing snapshots count as containing the inode. Those that showed a missing record show the new one.
+void put_misplaced_inode(Transaction& tx, const InodeRecord& inode);
+// Like keep_xattrs(), for an inode whose record is missing.
+void keep_lost_xattrs(Transaction& tx, InodeId id);
+
 // Continues to delete a snapshot, with up to `budget` versions. Removes its record at the end.
 void drop_versions(Transaction& tx, uint64_t slot, uint32_t budget);
 

@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/history.h"
 #include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
+#include "master/namespace/trash.h"
 #include "master/namespace/tree.h"
 
 namespace cairn {
@@ -70,6 +72,8 @@ Result<void> repair_inode(Transaction& tx, const RepairMetadata& repair) {
   a.size = wanted->attributes.size;
   tx.counters().allocated_bytes += wanted->attributes.allocated_bytes - a.allocated_bytes;
   a.allocated_bytes = wanted->attributes.allocated_bytes;
+  const bool misplaced = inode->parent != wanted->parent || inode->names != wanted->names;
+  if (inode->trash_due_ms != 0 && wanted->trash_due_ms == 0) take_from_trash(tx, *inode);
   inode->parent = wanted->parent;
   inode->names = wanted->names;
   inode->next_cookie = std::max(inode->next_cookie, wanted->next_cookie);
@@ -78,7 +82,11 @@ Result<void> repair_inode(Transaction& tx, const RepairMetadata& repair) {
   inode->xattr_bytes = wanted->xattr_bytes;
   inode->xattr_name_bytes = wanted->xattr_name_bytes;
   touch(*inode, tx.context().wall_ns);
-  tx.put_inode(*inode);
+  if (misplaced) {
+    put_misplaced_inode(tx, *inode);
+  } else {
+    tx.put_inode(*inode);
+  }
   return {};
 }
 
@@ -108,6 +116,7 @@ Result<void> drop_bad_name(Transaction& tx, const RepairMetadata& repair) {
   std::optional<InodeRecord> inode = tx.inode(entry->inode);
   const bool second = inode && is_directory(*inode) && inode->parent != repair.inode;
   if (inode && !second) return changed_meanwhile();
+  keep_entry(tx, repair.inode, repair.name, *entry);  // a snapshot may have an older version of the inode
   tx.erase(keys::dentry(repair.inode, repair.name));
   std::optional<CookieRecord> place = tx.cookie(repair.inode, entry->cookie);
   if (place && place->name == repair.name) tx.erase(keys::cookie(repair.inode, entry->cookie));
@@ -132,8 +141,10 @@ Result<void> repair_unnamed(Transaction& tx, const RepairMetadata& repair) {
   Result<InodeRecord> inode = unchanged_inode(tx, repair);
   if (!inode) return inode.error();
   if (repair.inode == kRootInode || is_kept_dump(repair.inode) || tx.orphan(repair.inode)) return changed_meanwhile();
+  if (tx.exists(keys::trash(inode->trash_due_ms, repair.inode))) return changed_meanwhile();
+  inode->trash_due_ms = 0;
   if (Result<void> named = name_lost(tx, *inode); !named) return named;
-  tx.put_inode(*inode);
+  put_misplaced_inode(tx, *inode);
   return {};
 }
 
@@ -159,7 +170,7 @@ Result<void> repair_lost_inode(Transaction& tx, const RepairMetadata& repair) {
   } else if (Result<void> named = name_lost(tx, *inode); !named) {
     return named;
   }
-  tx.put_inode(*inode);
+  put_misplaced_inode(tx, *inode);
   ++tx.counters().inodes;
   tx.counters().allocated_bytes += a.allocated_bytes;
   return {};
@@ -173,6 +184,7 @@ Result<void> remove_remains(Transaction& tx, const RepairMetadata& repair) {
     return false;
   });
   if (has_refs || tx.inode(repair.inode)) return changed_meanwhile();
+  keep_lost_xattrs(tx, repair.inode);
   push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = repair.inode});
   return {};
 }

@@ -28,7 +28,7 @@ Result<void> put_back(Transaction& tx, const RepairMetadata& repair, const Chunk
                     index * kChunkSizeBytes < inode->attributes.size;
   if (!free) return changed_meanwhile();
   const ChunkRef ref{.chunk = repair.chunk, .allocated_bytes = chunk.allocated_bytes, .epoch = inode->epoch};
-  tx.put(keys::ref(repair.inode, index), encode(ref));
+  tx.put_ref(repair.inode, index, ref);
   touch(*inode, tx.context().wall_ns);
   tx.put_inode(*inode);
   return {};
@@ -67,6 +67,18 @@ void set_present(Transaction& tx, std::string key, bool present) {
   } else {
     tx.erase(std::move(key));
   }
+}
+
+void repair_tree_totals(TreeCounters& now, const TreeCounters& seen, const TreeCounters& wanted) {
+  for (uint64_t TreeCounters::* total :
+       {&TreeCounters::deleting, &TreeCounters::counting, &TreeCounters::trash_trees, &TreeCounters::limited_trees,
+        &TreeCounters::limited_owners, &TreeCounters::trash_entries, &TreeCounters::trash_stored_bytes,
+        &TreeCounters::unfilled, &TreeCounters::clone_links})
+    now.*total += wanted.*total - seen.*total;
+  now.last_epoch = std::max(now.last_epoch, wanted.last_epoch);
+  now.trash_from_ms = std::min(now.trash_from_ms, wanted.trash_from_ms);
+  now.fill_from = std::min(now.fill_from, wanted.fill_from);
+  if (seen.rules() != wanted.rules()) ++now.rules_version;
 }
 
 }  // namespace
@@ -131,6 +143,7 @@ Result<void> repair_totals(Transaction& tx, const RepairMetadata& repair) {
   for (uint64_t CounterRecord::* next : {&CounterRecord::next_inode, &CounterRecord::next_chunk,
                                          &CounterRecord::next_session, &CounterRecord::next_work})
     now.*next = std::max(now.*next, wanted.*next);
+  repair_tree_totals(now.trees, seen.trees, wanted.trees);
   cluster->totals_index = tx.context().index;
   tx.put(keys::cluster(), encode(*cluster));
   return {};
