@@ -73,6 +73,23 @@ void ChunkCheck::count_ref(std::string_view key, std::string_view value) {
   }
 }
 
+// An old version of a ref holds a reference of its own.
+void ChunkCheck::count_version(std::string_view key, std::string_view value) {
+  VersionRecord version;
+  ChunkRef ref;
+  if (keys::version_kind(key) != keys::Kind::kRef || !decode(value, version) || !findings_.read(key, version.value, ref)) return;
+  const std::string live = keys::live_key(key);
+  if (CountedChunk* chunk = objects_.chunks.find(ref.chunk.value)) {
+    ++chunk->refs;
+    chunk->where += mixed(keys::first_id(live), keys::ref_index(live));
+    return;
+  }
+  findings_.add({.what = "chunk-missing",
+                 .text = "in a snapshot, the data from byte " + std::to_string(keys::ref_index(live) * kChunkSizeBytes) +
+                         " on is gone: there is no record of chunk " + to_string(ref.chunk) + ". It reads as zeros",
+                 .inode = InodeId{keys::first_id(live)}});
+}
+
 void ChunkCheck::count_attention(std::string_view key) {
   const ChunkId id{keys::first_id(key)};
   if (CountedChunk* chunk = objects_.chunks.find(id.value)) {

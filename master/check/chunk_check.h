@@ -21,6 +21,7 @@ class ChunkCheck {
 
   // Second pass.
   void count_ref(std::string_view key, std::string_view value);
+  void count_version(std::string_view key, std::string_view value);
   void count_attention(std::string_view key);
   void count_listed(keys::Kind kind, std::string_view key);  // in the list of a chunkserver or a session
 

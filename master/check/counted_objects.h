@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/proto/meta_types.h"
+#include "master/namespace/tree_records.h"
 
 namespace cairn {
 
@@ -56,6 +57,8 @@ struct CountedInode {
     kWalking = 8,        // is being followed,
     kInCircle = 16,      // or leads back to itself, so that it must be moved
     kLoose = 32,         // it has lost references to some of its chunks, and is correct otherwise
+    kTrashed = 64,  // the trash has an entry for it
+    kUnfilled = 128,  // a directory of a clone that still lacks entries
   };
   uint64_t id = 0;
   union {
@@ -66,6 +69,7 @@ struct CountedInode {
     uint64_t listing = 0;  // of a directory: checksum of its names minus that of its listing; 0 if they match
     uint64_t allocated;    // of a file: bytes in its chunks
   };
+  uint64_t places = 0;  // checksum of where its names are minus where its record has them; 0 if they match
   uint32_t names = 0;    // that refer to it
   uint32_t entries = 0;  // of a directory: names in it; of a file: references to chunks
   uint32_t folders = 0;  // of a directory: its subdirectories
@@ -74,6 +78,10 @@ struct CountedInode {
 
   bool is(Mark mark) const { return (marks & mark) != 0; }
   void set(Mark mark) { marks |= mark; }
+};
+
+struct TrashedInode {
+  uint64_t id = 0, due_ms = 0;
 };
 
 struct CountedChunk {
@@ -101,6 +109,9 @@ struct CountedObjects {
   };
   SortedTable<CountedInode> inodes;
   SortedTable<CountedChunk> chunks;
+  SortedTable<TrashedInode> trashed;  // according to their own records
+  TreeTables tables;
+  bool has_name_index = false;  // it is complete
   std::map<InodeId, LostInode> lost;
   std::set<SessionId> sessions;
   std::set<ServerId> servers;
@@ -120,6 +131,11 @@ inline uint64_t mixed(uint64_t a, uint64_t b = 0, uint64_t c = 0, uint64_t d = 0
 }
 inline uint64_t mixed(std::string_view text) {
   return std::hash<std::string_view>()(text);
+}
+
+// For CountedInode::places. The cookies of files are left out, because their records need not have them.
+inline uint64_t mixed(NamePlace place, FileType type) {
+  return mixed(place.directory.value, type == FileType::kDirectory ? place.cookie : 0);
 }
 
 // Compares two lists that must have the same items, each in its own kind of record. Pass both lists, the first one

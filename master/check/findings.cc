@@ -6,6 +6,12 @@ namespace {
 constexpr size_t kDepthMax = 10'000;
 }  // namespace
 
+void compare(std::string& out, const char* what, uint64_t recorded, uint64_t found) {
+  if (recorded == found) return;
+  if (!out.empty()) out += "; ";
+  out += std::string(what) + " " + std::to_string(recorded) + ", expected " + std::to_string(found);
+}
+
 void Findings::add(Finding finding) {
   const bool error = finding.weight == Finding::Weight::kError;
   if (!error) ++report_.notes_of[finding.what];

@@ -17,6 +17,9 @@ namespace cairn {
 using RecordStep = std::function<void(keys::Kind kind, std::string_view key, std::string_view value)>;
 using RecordPass = std::function<Result<void>(const RecordStep& step)>;
 
+// Appends "WHAT 2, expected 3" if the numbers differ.
+void compare(std::string& out, const char* what, uint64_t recorded, uint64_t found);
+
 class Findings {
  public:
   Findings(CheckReport& report, size_t most) : report_(report), most_(most) {}

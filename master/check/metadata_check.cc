@@ -1,12 +1,15 @@
 #include "master/check/metadata_check.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "master/check/account_check.h"
 #include "master/check/chunk_check.h"
 #include "master/check/counted_objects.h"
 #include "master/check/findings.h"
 #include "master/check/holder_check.h"
 #include "master/check/placement_audit.h"
+#include "master/check/snapshot_check.h"
 #include "master/check/tree_check.h"
 #include "master/namespace/keys.h"
 
@@ -30,6 +33,10 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kServer:
     case keys::Kind::kWork:
     case keys::Kind::kLocks:
+    case keys::Kind::kTree:
+    case keys::Kind::kSnapshot:
+    case keys::Kind::kBlock:
+    case keys::Kind::kFill:
       return key.size() == 1 + kId;
     case keys::Kind::kInode:
     case keys::Kind::kServerChunk:
@@ -38,22 +45,28 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kSessionOrphan:
     case keys::Kind::kGarbage:
     case keys::Kind::kSessionLocks:
+    case keys::Kind::kCloneLink:
+    case keys::Kind::kTrash:
+    case keys::Kind::kAccount:
       return key.size() == 1 + 2 * kId;
     case keys::Kind::kCookie:
     case keys::Kind::kGarbageDue:
       return key.size() == 1 + 3 * kId;
     case keys::Kind::kRef:
-      return key.size() == 1 + kId + 4 + kEpoch || key.size() == 1 + kId + 4 + kId + kEpoch;
+      return key.size() == 1 + kId + 4 + (key.substr(std::min(key.size(), 1 + kId), 4) == "\xFF\xFF\xFF\xFF" ? kId : 0) + kEpoch;
+    case keys::Kind::kVersion:
+      return key.size() >= 2 + kId + kEpoch &&
+             (keys::version_kind(key) != keys::Kind::kRef || well_formed(key.substr(1)));
+    case keys::Kind::kVersionList:
+      return key.size() > 1 + kId;
     case keys::Kind::kDentry:
     case keys::Kind::kXattr:
       return key.size() > 1 + kId + 1 + kEpoch && key[key.size() - kEpoch - 1] == '\0';
-    default:
-      break;
   }
   return false;
 }
 
-// Whether a record belongs to the current state. Old states have other epochs at the end of their keys.
+// False for keys of live records that do not end in kHeadEpoch. Nothing reads them.
 bool is_of_now(std::string_view key) {
   switch (static_cast<keys::Kind>(key.front())) {
     case keys::Kind::kInode:
@@ -65,6 +78,40 @@ bool is_of_now(std::string_view key) {
     default:
       return true;
   }
+}
+
+// The checksum of the places that an inode's record has for its names.
+uint64_t recorded_places(const InodeRecord& inode) {
+  const FileType type = inode.attributes.type;
+  const bool listed = std::ranges::count(inode.names, inode.parent, &NamePlace::directory) > 0;
+  uint64_t sum = listed || inode.attributes.nlink == 0 ? 0 : mixed({inode.parent, 0}, type);
+  for (const NamePlace& place : inode.names)
+    sum += mixed(place, type);
+  // Of the other inodes, only those with one name have no list.
+  return sum + (inode.names.size() == 1 && type != FileType::kDirectory ? 1 : 0);
+}
+
+// Makes `recorded` agree with `counted`, and returns the differences.
+std::string correct_tree_totals(const TreeCounters& counted, TreeCounters& recorded) {
+  std::string text;
+  auto correct = [&](const char* what, uint64_t& total, uint64_t wanted) {
+    compare(text, what, std::exchange(total, wanted), wanted);
+  };
+  correct("snapshots to delete", recorded.deleting, counted.deleting);
+  correct("accounts to count", recorded.counting, counted.counting);
+  correct("directories with a trash", recorded.trash_trees, counted.trash_trees);
+  correct("trees with quotas", recorded.limited_trees, counted.limited_trees);
+  correct("users and groups with quotas", recorded.limited_owners, counted.limited_owners);
+  correct("entries of the trash", recorded.trash_entries, counted.trash_entries);
+  correct("bytes in the trash", recorded.trash_stored_bytes, counted.trash_stored_bytes);
+  correct("unfilled directories", recorded.unfilled, counted.unfilled);
+  correct("hard links of clones", recorded.clone_links, counted.clone_links);
+  correct("last snapshot", recorded.last_epoch, std::max(recorded.last_epoch, counted.last_epoch));
+  if (counted.trash_entries > 0)
+    correct("first time in the trash", recorded.trash_from_ms, std::min(recorded.trash_from_ms, counted.trash_from_ms));
+  if (counted.unfilled > 0)
+    correct("first unfilled directory", recorded.fill_from.value, std::min(recorded.fill_from, counted.fill_from).value);
+  return text;
 }
 
 class Checker {
@@ -111,6 +158,13 @@ void Checker::gather(keys::Kind kind, std::string_view key, std::string_view val
       CountedInode& state = objects_.inodes.add(id);
       state.type = record.attributes.type;
       if (state.type == FileType::kDirectory) state.parent = record.parent.value;
+      if (id != kRootInode.value) state.places -= recorded_places(record);
+      if (record.trash_due_ms != 0) objects_.trashed.add(id).due_ms = record.trash_due_ms;
+      return;
+    }
+    case keys::Kind::kAccount: {
+      AccountRecord record;
+      if (findings_.read(key, value, record)) objects_.tables.accounts[keys::account_of(key)] = std::move(record);
       return;
     }
     case keys::Kind::kChunk: {
@@ -202,6 +256,7 @@ void Checker::judge_totals() {
       add(std::string("the next ") + next.name + " would get the number of an existing one");
     wanted.*next.at = std::max(counters_.*next.at, least);
   }
+  if (std::string trees = correct_tree_totals(report_.counted.trees, wanted.trees); !trees.empty()) add(std::move(trees));
   if (text.empty()) return;
   findings_.add(
       {.what = "totals",
@@ -212,41 +267,55 @@ void Checker::judge_totals() {
 }
 
 Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answering) {
-  Result<void> read = read_all([this](auto kind, auto key, auto value) { gather(kind, key, value); });
+  SnapshotCheck snapshots(objects_, findings_, report_.counted.trees);
+  Result<void> read = read_all([&](keys::Kind kind, std::string_view key, std::string_view value) {
+    gather(kind, key, value);
+    snapshots.gather(kind, key, value);
+  });
   if (!read) return read.error();
   if (!has_cluster_ || counters_seen_.empty()) return Error(ErrorCode::kNotFound, "these records contain no cluster");
+  objects_.has_name_index = counters_.trees.name_index == NameIndex::kComplete;
 
   const PlacementAudit audit(report_.servers, report_.cluster.labels, answering);
   ChunkCheck chunks(objects_, findings_, report_.counted, audit);
   TreeCheck tree(objects_, chunks, findings_, report_);
   HolderCheck holders(objects_, findings_);
+  AccountCheck accounts(objects_, findings_, report_.counted.trees);
   read = read_all([&](keys::Kind kind, std::string_view key, std::string_view value) {
     if (kind == keys::Kind::kDentry) tree.count_name(key, value);
     if (kind == keys::Kind::kCookie) tree.count_listing(key, value);
     if (kind == keys::Kind::kXattr) tree.count_xattr(key, value);
     if (kind == keys::Kind::kRef) chunks.count_ref(key, value);
+    if (kind == keys::Kind::kVersion) chunks.count_version(key, value);
+    if (kind == keys::Kind::kTrash) accounts.count_trash(key, value);
     if (kind == keys::Kind::kAttention) chunks.count_attention(key);
     if (kind == keys::Kind::kServerChunk || kind == keys::Kind::kOpenChunk) chunks.count_listed(kind, key);
     if (key.size() > 1) holders.read(kind, key, value);
+    snapshots.read(kind, key, value);
   });
   if (!read) return read.error();
   findings_.all_read();
   holders.conclude();
+  snapshots.conclude();
   tree.conclude();
 
   read = read_all([&](keys::Kind kind, std::string_view key, std::string_view value) {
     if (kind == keys::Kind::kInode) tree.judge_inode(key, value);
+    if (kind == keys::Kind::kInode) accounts.count_inode(key, value);
     if (kind == keys::Kind::kDentry) tree.judge_name(key, value);
     if (kind == keys::Kind::kCookie) tree.judge_listing(key, value);
     if (kind == keys::Kind::kChunk) chunks.judge_chunk(key, value);
     if (kind == keys::Kind::kRef) chunks.judge_ref(key, value);
     if (kind == keys::Kind::kServerChunk || kind == keys::Kind::kOpenChunk) chunks.judge_listed(kind, key);
     if (key.size() > 1) holders.read(kind, key, value);
+    snapshots.read(kind, key, value);
   });
   if (!read) return read.error();
   chunks.finish();
   tree.finish();
   holders.finish();
+  snapshots.finish();
+  accounts.finish();
   judge_totals();
   read = findings_.find_paths([this](const RecordStep& step) { return read_all(step); }, objects_.inodes);
   if (!read) return read.error();

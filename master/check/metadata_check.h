@@ -1,7 +1,8 @@
 // Checks the records of a metadata state against each other: names, inodes, chunks and the lists of them, sessions,
-// chunkservers and totals. Each problem becomes a Finding, with a repair (ops/repair.cc) if there is a safe one.
+// chunkservers, snapshots, the trash, accounts and totals. Each problem becomes a Finding, with a repair
+// (ops/repair.cc) if there is a safe one.
 //
-// Pure: reads the records of one moment several times, in order. Needs about 50 bytes of memory per inode and 40 per
+// Pure: reads the records of one moment several times, in order. Needs about 60 bytes of memory per inode and 40 per
 // chunk. Lists at most `findings_max` errors and as many notes. Not thread-safe.
 #pragma once
 

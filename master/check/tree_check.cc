@@ -4,6 +4,7 @@
 
 #include "common/base/units.h"
 #include "common/proto/chunk_types.h"
+#include "master/namespace/name_places.h"
 
 namespace cairn {
 namespace {
@@ -12,13 +13,6 @@ using Kind = RepairMetadata::Kind;
 
 uint64_t sum_of_entry(uint64_t cookie, InodeId inode, FileType type, std::string_view name) {
   return mixed(cookie, inode.value, static_cast<uint64_t>(type), mixed(name));
-}
-
-// Appends "WHAT 2, expected 3" if the numbers differ.
-void compare(std::string& out, const char* what, uint64_t recorded, uint64_t found) {
-  if (recorded == found) return;
-  if (!out.empty()) out += "; ";
-  out += std::string(what) + " " + std::to_string(recorded) + ", expected " + std::to_string(found);
 }
 
 std::string differences(const InodeRecord& record, const InodeRecord& wanted) {
@@ -35,10 +29,23 @@ std::string differences(const InodeRecord& record, const InodeRecord& wanted) {
   if (!directory && a.size != w.size)
     out += (out.empty() ? "" : "; ") +
            ("size " + std::to_string(a.size) + ", but there is data up to " + std::to_string(w.size));
-  if (record.parent != wanted.parent)
+  if (record.trash_due_ms != wanted.trash_due_ms)
+    out += (out.empty() ? "" : "; ") + std::string("it has a name, but is marked as being in the trash");
+  if (record.names != wanted.names || (!directory && record.parent != wanted.parent))
+    out += (out.empty() ? "" : "; ") + std::string("its record does not have the places of its names");
+  if (directory && record.parent != wanted.parent)
     out += (out.empty() ? "" : "; ") +
            ("\"..\" is inode " + to_string(record.parent) + ", but its name is in " + to_string(wanted.parent));
   return out;
+}
+
+// True if the record of a file only lacks some of the places. That happens after it has had too many names.
+bool has_only_real_places(const InodeRecord& file, const std::vector<NamePlace>& places) {
+  std::map<InodeId, size_t> left;
+  for (const NamePlace& place : places)
+    ++left[place.directory];
+  if (file.parent && !left.contains(file.parent)) return false;
+  return std::ranges::all_of(file.names, [&](const NamePlace& place) { return left[place.directory]-- > 0; });
 }
 
 }  // namespace
@@ -83,6 +90,7 @@ void TreeCheck::count_name(std::string_view key, std::string_view value) {
   if (!inode) return;
   if (folder && led_here && entry.inode != kRootInode) inode->set(CountedInode::kNamedByParent);
   ++inode->names;
+  inode->places += mixed({parent, entry.cookie}, inode->type);
   if (inode->type == entry.type) return;
   findings_.add({.what = "entry-type",
                  .text = "the name has a different file type than its inode",
@@ -122,6 +130,8 @@ void TreeCheck::conclude() {
   report_odd_names();
   report_lost_inodes();
   find_circles();
+  if (!objects_.has_name_index) return;
+  objects_.inodes.for_each([this](const CountedInode& inode) { any_misplaced_ = any_misplaced_ || inode.places != 0; });
 }
 
 void TreeCheck::report_odd_names() {
@@ -236,9 +246,13 @@ InodeRecord TreeCheck::wanted(CountedInode& state, const InodeRecord& record) {
   wanted.xattr_count = xattrs ? xattrs->count : 0;
   wanted.xattr_bytes = xattrs ? xattrs->bytes : 0;
   wanted.xattr_name_bytes = xattrs ? xattrs->name_bytes : 0;
+  if (state.names > 0) wanted.trash_due_ms = 0;
   if (a.type == FileType::kDirectory) {
-    a.nlink = 2 + state.folders;
-    a.size = state.entries;
+    const bool removed = state.is(CountedInode::kTrashed) && state.names == 0;
+    // An unfilled directory already counts the entries that it will get.
+    const bool unfilled = state.is(CountedInode::kUnfilled);
+    a.nlink = removed ? 0 : std::max(2 + state.folders, unfilled ? a.nlink : 0);
+    a.size = std::max<uint64_t>(state.entries, unfilled ? a.size : 0);
     wanted.parent = a.inode == kRootInode ? kRootInode : InodeId{state.parent};
     return wanted;
   }
@@ -255,6 +269,24 @@ InodeRecord TreeCheck::wanted(CountedInode& state, const InodeRecord& record) {
   const bool beyond = state.data_end > 0 && (state.data_end - 1) / kChunkSizeBytes * kChunkSizeBytes >= a.size;
   if (beyond && record.cuts.empty()) a.size = state.data_end;
   return wanted;
+}
+
+// Corrects `parent` and `names` (master/namespace/name_places.h). Returns true if they were only incomplete.
+bool TreeCheck::correct_places(InodeRecord& wanted) {
+  auto found = misplaced_.find(wanted.attributes.inode);
+  if (found == misplaced_.end()) return false;
+  std::vector<NamePlace>& places = found->second;
+  if (wanted.attributes.type == FileType::kDirectory) {
+    std::erase_if(places, [&](const NamePlace& place) { return place.directory != wanted.parent; });
+    if (places.size() == 1) wanted.names = places;  // otherwise its second name is reported
+    return false;
+  }
+  const bool incomplete = has_only_real_places(wanted, places);
+  if (incomplete && wanted.names.size() == kNamePlacesMax) return false;
+  wanted.parent = places.front().directory;
+  places.resize(places.size() == 1 ? 0 : std::min(places.size(), kNamePlacesMax));
+  wanted.names = places;
+  return incomplete;
 }
 
 void TreeCheck::judge_inode(std::string_view key, std::string_view value) {
@@ -278,7 +310,7 @@ void TreeCheck::judge_inode(std::string_view key, std::string_view value) {
   }
 
   const bool orphan = state->is(CountedInode::kOrphan);
-  const bool unnamed = state->names == 0 && !orphan && id != kRootInode;
+  const bool unnamed = state->names == 0 && !orphan && !state->is(CountedInode::kTrashed) && id != kRootInode;
   if (unnamed || state->is(CountedInode::kInCircle)) {
     findings_.add({.what = unnamed ? "unnamed" : "circle",
                    .text = unnamed ? "no name refers to inode " + to_string(id)
@@ -289,12 +321,15 @@ void TreeCheck::judge_inode(std::string_view key, std::string_view value) {
     return;
   }
 
-  if (record.attributes.type == FileType::kDirectory) ++report_.directories;
-  const InodeRecord wanted = this->wanted(*state, record);
+  if (record.attributes.type == FileType::kDirectory && !state->is(CountedInode::kTrashed)) ++report_.directories;
+  InodeRecord wanted = this->wanted(*state, record);
+  const bool counts_match = wanted == record;
+  const bool incomplete = correct_places(wanted);
   if (wanted != record) {
     const bool links = wanted.attributes.nlink != record.attributes.nlink;
     findings_.add(
-        {.what = links ? "link-count" : "inode-counts",
+        {.weight = counts_match && incomplete ? Finding::Weight::kNote : Finding::Weight::kError,
+         .what = links ? "link-count" : counts_match ? "name-places" : "inode-counts",
          .text = differences(record, wanted),
          .inode = id,
          .repair =
@@ -320,8 +355,11 @@ void TreeCheck::judge_inode(std::string_view key, std::string_view value) {
 void TreeCheck::judge_name(std::string_view key, std::string_view value) {
   const CountedInode* directory = directory_of(key);
   DentryRecord entry;
-  if (!directory || directory->listing == 0 || !findings_.read(key, value, entry)) return;
+  if (!directory || (directory->listing == 0 && !any_misplaced_) || !findings_.read(key, value, entry)) return;
   const InodeId id{directory->id};
+  const CountedInode* inode = any_misplaced_ ? objects_.inodes.find(entry.inode.value) : nullptr;
+  if (inode && inode->places != 0) misplaced_[entry.inode].push_back({id, entry.cookie});
+  if (directory->listing == 0) return;
   const std::string name(keys::name_of(key));
   auto [place, is_free] = places_.try_emplace({id, entry.cookie}, Name{id, name, entry.inode, entry.type});
   if (is_free) return;

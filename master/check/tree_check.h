@@ -49,6 +49,7 @@ class TreeCheck {
   void report_lost_inodes();
   void find_circles();
   InodeRecord wanted(CountedInode& state, const InodeRecord& record);
+  bool correct_places(InodeRecord& wanted);
 
   CountedObjects& objects_;
   const ChunkCheck& chunks_;
@@ -58,6 +59,8 @@ class TreeCheck {
   CountedInode* last_parent_ = nullptr;                  // names are ordered by directory
   std::vector<Name> odd_names_;                          // refer to no inode, or to a directory with another ".."
   std::map<std::pair<InodeId, uint64_t>, Name> places_;  // names of directories whose listings differ, by cookie
+  bool any_misplaced_ = false;
+  std::map<InodeId, std::vector<NamePlace>> misplaced_;  // the real places of inodes whose records have others
 };
 
 }  // namespace cairn

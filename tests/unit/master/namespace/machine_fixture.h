@@ -160,6 +160,11 @@ class Leader {
   }
 
   void make_cluster(MakeCluster make = {}) {
+    make_old_cluster(make);
+    ASSERT_TRUE(tell(TendTrees{}));
+  }
+  // As released versions do: the cluster has no index of names.
+  void make_old_cluster(MakeCluster make = {}) {
     make.cluster = ClusterId{7};
     make.session_ms = kSessionMs;
     make.delete_grace_ms = kGraceMs;
