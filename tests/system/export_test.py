@@ -405,6 +405,7 @@ def wrong_words_are_explained(cluster):
     assert re.search(r'audit.refused method=set_export peer=\S+ name="?guest', log), log[-3000:]
 
 
-main([a_client_sees_what_is_exported_to_it, a_change_disturbs_only_what_it_takes_away, without_an_export_calls_fail_at_once,
-      a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
-      what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, wrong_words_are_explained], tcp=True)
+if __name__ == "__main__":
+    main([a_client_sees_what_is_exported_to_it, a_change_disturbs_only_what_it_takes_away, without_an_export_calls_fail_at_once,
+          a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
+          what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, wrong_words_are_explained], tcp=True)
