@@ -14,6 +14,9 @@ constexpr Duration kTellAgain = std::chrono::milliseconds(500);
 constexpr Duration kKeepLease = std::chrono::seconds(5);  // after the last lock or unlock
 // After this many locks in a row without a competitor, take the exclusive lease even if other mounts have shared ones.
 constexpr uint32_t kAloneMax = 4;
+// After a request had to wait, this many more probably must, too. They wait first, because an attempt that fails costs
+// an entry in the masters' log, and delays the unlock that it waits for.
+constexpr uint32_t kWaitFirst = 16;
 
 Error session_ended() {
   return {ErrorCode::kSessionEnded, "the session with the master has ended"};
@@ -115,7 +118,7 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
   Using state(*this, inode);
   const SessionId session = master_.session();
   uint64_t place = 0;
-  for (;;) {
+  for (bool first = true;; first = false) {
     {
       // Before waiting for the mutex: if the process is killed meanwhile, releasing its locks must find this owner.
       if (lock.mode != LockMode::kUnlock) state->used[lock.owner].insert(handle);
@@ -126,17 +129,16 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
         co_return Result<void>();
       std::vector<FileLock> had = state->mine.within(lock);
       if (lock.mode != LockMode::kUnlock) state->used[lock.owner].insert(handle);
-      Result<std::optional<FileLock>> in_the_way = co_await try_set(inode, *state, lock);
-      if (in_the_way.failed_with(ErrorCode::kSessionEnded)) co_return in_the_way.error();
-      // Programs seldom check whether an unlock succeeded: the next report to the master must not lock the range again.
-      if (!in_the_way && lock.mode == LockMode::kUnlock) apply_unsure(inode, *state, lock);
-      if (!in_the_way) co_return in_the_way.error();
-      if (!*in_the_way && wait && wait->given_up()) {
-        co_await put_back(inode, *state, lock, std::move(had));
-        co_return Error(ErrorCode::kInterrupted);
+      if (first && wait && state->wait_first > 0 && lock.mode != LockMode::kUnlock && had.empty() &&
+          !decides(inode, *state)) {
+        --state->wait_first;
+      } else {
+        Result<bool> got = co_await attempt(inode, *state, lock, std::move(had), wait);
+        if (!got) co_return got.error();
+        if (*got) co_return Result<void>();
+        if (!wait) co_return Error(ErrorCode::kAgain);
+        state->wait_first = kWaitFirst;
       }
-      if (!*in_the_way) co_return Result<void>();
-      if (!wait) co_return Error(ErrorCode::kAgain);
       if (wait->given_up()) co_return Error(ErrorCode::kInterrupted);
       ++state->waiting;
       // All waiters wait at the master, which detects deadlocks.
@@ -150,6 +152,20 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
     --state->waiting;
     if (!waited) co_return waited;
   }
+}
+
+Task<Result<bool>> FileLocks::attempt(InodeId inode, State& state, FileLock lock, std::vector<FileLock> had,
+                                      std::shared_ptr<LockWait> wait) {
+  Result<std::optional<FileLock>> in_the_way = co_await try_set(inode, state, lock);
+  if (in_the_way.failed_with(ErrorCode::kSessionEnded)) co_return in_the_way.error();
+  // Programs seldom check whether an unlock succeeded: the next report to the master must not lock the range again.
+  if (!in_the_way && lock.mode == LockMode::kUnlock) apply_unsure(inode, state, lock);
+  if (!in_the_way) co_return in_the_way.error();
+  if (!*in_the_way && wait && wait->given_up()) {
+    co_await put_back(inode, state, lock, std::move(had));
+    co_return Error(ErrorCode::kInterrupted);
+  }
+  co_return !*in_the_way;
 }
 
 Task<Result<std::optional<FileLock>>> FileLocks::try_set(InodeId inode, State& state, FileLock lock) {

@@ -67,6 +67,7 @@ class FileLocks {
     uint32_t users = 0;
     uint32_t waiting = 0;  // requests that wait at the master, which must then know all locks
     uint32_t alone = 0;    // consecutive answers without locks of other sessions
+    uint32_t wait_first = 0;  // so many more requests wait at the master before they try to set their lock
     bool unsure = false;   // an answer was lost, so `known` may be wrong
     TimePoint last_use{};
   };
@@ -76,6 +77,9 @@ class FileLocks {
   bool decides(InodeId inode, const State& state) const;
   // Call these with the state's mutex held. An optional result is the conflicting lock.
   Task<Result<std::optional<FileLock>>> try_set(InodeId inode, State& state, FileLock lock);
+  // Returns whether the lock was set. If the wait was given up meanwhile, restores the owner's previous locks, `had`.
+  Task<Result<bool>> attempt(InodeId inode, State& state, FileLock lock, std::vector<FileLock> had,
+                             std::shared_ptr<LockWait> wait);
   Task<Result<std::optional<FileLock>>> set_at_master(InodeId inode, State& state, FileLock lock);
   Task<Result<void>> tell_all(InodeId inode, State& state);
   // Applies a change that the master may not know, because the program regards it as done. Reports it later.

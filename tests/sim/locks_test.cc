@@ -159,6 +159,23 @@ TEST_F(Locks, WhoWaitsGetsItWhenTheOtherLetsGo) {
   EXPECT_TRUE(ends(back, 500ms));
 }
 
+TEST_F(Locks, AfterAConflictWaitersMakeNoAttemptThatFails) {
+  const Counter& attempts =
+      cluster_.mount_node(1).metrics().counter("cairn_client_locks_total", "", {{"decided", "at_master"}});
+  for (int round = 0; round < 3; ++round) {
+    ASSERT_TRUE(got(0, posix(1, kExclusive)));
+    const double before = attempts.value();
+    auto attempt = wait_for(1, posix(1, kExclusive));
+    EXPECT_FALSE(ends(attempt, 100ms));
+    ASSERT_TRUE(got(0, posix(1, kUnlock)));
+    ASSERT_TRUE(ends(attempt, 100ms) && *attempt->done);
+    EXPECT_EQ(attempts.value() - before, round == 0 ? 2 : 1);
+    ASSERT_TRUE(got(1, posix(1, kUnlock)));
+  }
+  auto free = wait_for(1, posix(1, kExclusive));
+  EXPECT_TRUE(ends(free, 100ms) && *free->done);
+}
+
 TEST_F(Locks, TwoOnOneMountWaitForEachOtherToo) {
   for (LockKind kind : {LockKind::kPosix, LockKind::kFlock}) {
     FileLock first = posix(1, kExclusive), second = posix(2, kExclusive);
