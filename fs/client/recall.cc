@@ -162,11 +162,12 @@ Task<void> forget_lease(Client& client, InodeId id) {
   client.files.unpark(*inode);
   client.files.not_here_only(*inode);
   if (inode->reader()) inode->reader()->forget_layout();
-  bool pages = inode->file && std::exchange(inode->file->pages_given, false);
+  if (inode->file) inode->file->pages_given = false;
   KernelCaches* kernel = client.view.kernel();
   if (!kernel) co_return;
   const bool directory = inode->attributes.type == FileType::kDirectory;
-  co_await (pages ? kernel->forget_pages(id) : kernel->forget_attributes(id));
+  // Also if the file was never read: the kernel keeps the pages that programs have written.
+  co_await (directory ? kernel->forget_attributes(id) : kernel->forget_pages(id));
   if (directory) co_await kernel->forget_names(id);
 }
 

@@ -253,6 +253,20 @@ TEST_F(Kernels, ALateAnswerToALinkClearsNothing) {
   }
 }
 
+// A mount returns a lease after several recalls without a use. It gets no recall for the next write.
+TEST_F(Kernels, WrittenPagesAreDroppedWithTheLease) {
+  start(settings());
+  SimKernel::FilePtr ours = open(0, "/x");
+  write(0, ours, 0, std::string(8192, 'a'));
+  EXPECT_EQ(0, run(0, kernel(0).close(ours)));
+  cluster_->simulator().run_for(3s);
+  for (uint32_t mode = 0600; mode < 0610; ++mode)
+    EXPECT_EQ(0, run(1, kernel(1).chmod("/x", mode)));
+  cluster_->simulator().run_for(1s);
+  write(1, open(1, "/x", O_RDWR), 0, std::string(8192, 'b'));
+  EXPECT_EQ("bbbb", read(0, open(0, "/x", O_RDONLY), 0, 4));
+}
+
 TEST_F(Kernels, WhatIsCachedCostsNoRequest) {
   start(settings());
   EXPECT_EQ(0, run(0, kernel(0).mkdir("/d")));
