@@ -267,6 +267,22 @@ TEST_F(Kernels, WrittenPagesAreDroppedWithTheLease) {
   EXPECT_EQ("bbbb", read(0, open(0, "/x", O_RDONLY), 0, 4));
 }
 
+TEST_F(Kernels, AReadAfterAnotherMountsWriteIsNotRepeated) {
+  start(settings());
+  const std::array<SimKernel::FilePtr, 2> files{open(0, "/x"), open(1, "/x")};
+  write(0, files[0], 0, "-");
+  EXPECT_EQ("-", read(1, files[1], 0, 1));
+  for (char letter = 'a'; letter <= 'z'; ++letter) {
+    const std::string data(1, letter);
+    write(0, files[0], 0, data);
+    const uint64_t answers = kernel(1).answers();
+    EXPECT_EQ(data, run(1, kernel(1).load(files[1], 0, 1)).value);
+    cluster_->simulator().run_for(50ms);
+    EXPECT_EQ(data, run(1, kernel(1).load(files[1], 0, 1)).value);
+    EXPECT_EQ(answers + 1, kernel(1).answers());
+  }
+}
+
 TEST_F(Kernels, WhatIsCachedCostsNoRequest) {
   start(settings());
   EXPECT_EQ(0, run(0, kernel(0).mkdir("/d")));

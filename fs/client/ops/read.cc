@@ -104,14 +104,14 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   Using use(inode);
   while (inode.file->hold_reads && client.leases.recalling(inode))
     (void)co_await client.leases.wait_news(kNever);
-  inode.file->pages_given = true;  // the kernel already has the pages of this READ request
   Result<void> prepared = co_await prepare_read(client, inode);
   if (!prepared) co_return prepared.error();
+  // Not earlier: new attributes would then invalidate the pages of this very request, and the kernel would repeat it.
+  inode.file->pages_given = true;
   Attributes seen = client.view.seen(inode.attributes);
   if (!no_atime) client.view.note_read(seen, false);
   if (offset >= seen.size) co_return Payload{};
   uint32_t within = static_cast<uint32_t>(std::min<uint64_t>(size, seen.size - offset));
-  inode.file->pages_given = true;
   if (client.leases.usable(inode)) {
     std::optional<Payload> own = read_back(client, inode, offset, within);
     if (own) co_return std::move(*own);
