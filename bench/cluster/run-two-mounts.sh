@@ -1,6 +1,7 @@
 #!/bin/bash
 # run-two-mounts.sh [two_mounts.py options]: measures Cairn and MooseFS, each with two mounts on this machine, with
 # two_mounts.py, then Cairn's requests per file. Stops everything at the end, unless KEEP=1.
+# With HARNESS=handovers.py, runs that benchmark instead, also with both processes on one mount of Cairn.
 set -eu
 HERE=$(cd "$(dirname "$0")" && pwd)
 PEERS=${PEERS:-/tmp/peers}; export PEERS
@@ -26,7 +27,12 @@ mkdir -p "$(second moosefs)"
 spawn "$PEERS/moosefs/run/second.pid" "$PEERS/moosefs/log/second.log" peers-mfs mfsmount -f "$(second moosefs)" -o mfsmaster=10.99.0.1
 wait_for 30 "the second mfsmount" mounted "$(second moosefs)"
 
-python3 "$HERE/two_mounts.py" --mounts "cairn=$PEERS/cairn/mnt,$(second cairn)" \
-  --mounts "moosefs-3=$PEERS/moosefs/mnt/goal3,$(second moosefs)/goal3" "$@"
+MOUNTS=(--mounts "cairn=$PEERS/cairn/mnt,$(second cairn)"
+  --mounts "moosefs-3=$PEERS/moosefs/mnt/goal3,$(second moosefs)/goal3")
+if [ "${HARNESS:-}" = handovers.py ]; then
+  python3 "$HERE/handovers.py" "${MOUNTS[@]}" --mounts "one-mount=$PEERS/cairn/mnt,$PEERS/cairn/mnt" "$@"
+  exit
+fi
+python3 "$HERE/two_mounts.py" "${MOUNTS[@]}" "$@"
 echo
 python3 "$HERE/two_mounts.py" --requests "$PEERS/cairn/mnt"
