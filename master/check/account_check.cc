@@ -11,7 +11,8 @@ namespace {
 
 std::string label_of(AccountId id) {
   if (id.kind == AccountKind::kTree) return "the usage of this tree";
-  return std::string("the usage of ") + (id.kind == AccountKind::kUser ? "user " : "group ") + std::to_string(id.number);
+  return std::string("the usage of ") + (id.kind == AccountKind::kUser ? "user " : "group ") +
+         std::to_string(id.number);
 }
 
 }  // namespace
@@ -50,7 +51,8 @@ const std::vector<AccountId>& AccountCheck::trees_above(InodeId directory) {
   }
   std::vector<AccountId> trees = way.empty() ? std::vector<AccountId>() : trees_[at];
   for (auto below = way.rbegin(); below != way.rend(); ++below) {
-    if (const AccountId id{AccountKind::kTree, below->value}; objects_.tables.accounts.contains(id)) trees.push_back(id);
+    if (const AccountId id{AccountKind::kTree, below->value}; objects_.tables.accounts.contains(id))
+      trees.push_back(id);
     trees_[*below] = trees;
   }
   return trees_[directory];
@@ -80,7 +82,8 @@ void AccountCheck::judge(AccountId id, const AccountRecord& account) {
   const InodeId directory{id.kind == AccountKind::kTree ? id.number : 0};
   const CountedInode* inode = objects_.inodes.find(directory.value);
   if (directory && (!inode || inode->type != FileType::kDirectory || inode->is(CountedInode::kTrashed))) {
-    findings_.add({.what = "account", .text = "directory " + to_string(directory) + " does not exist, but has an account"});
+    findings_.add(
+        {.what = "account", .text = "directory " + to_string(directory) + " does not exist, but has an account"});
     return;
   }
   const Counted& counted = counted_[id];
@@ -92,9 +95,10 @@ void AccountCheck::judge(AccountId id, const AccountRecord& account) {
   compare(text, "files in the trash", account.trash_files, counted.trash_files);
   compare(text, "bytes in the trash", account.trash_bytes, counted.trash_bytes);
   if (text.empty()) return;
-  findings_.add({.what = "usage",
-                 .text = label_of(id) + ": " + text + ". To count it again, remove its quota or accounting and set it again",
-                 .inode = directory});
+  findings_.add(
+      {.what = "usage",
+       .text = label_of(id) + ": " + text + ". To count it again, remove its quota or accounting and set it again",
+       .inode = directory});
 }
 
 void AccountCheck::finish() {

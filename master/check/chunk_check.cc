@@ -77,7 +77,9 @@ void ChunkCheck::count_ref(std::string_view key, std::string_view value) {
 void ChunkCheck::count_version(std::string_view key, std::string_view value) {
   VersionRecord version;
   ChunkRef ref;
-  if (keys::version_kind(key) != keys::Kind::kRef || !decode(value, version) || !findings_.read(key, version.value, ref)) return;
+  if (keys::version_kind(key) != keys::Kind::kRef || !decode(value, version) ||
+      !findings_.read(key, version.value, ref))
+    return;
   const std::string live = keys::live_key(key);
   if (CountedChunk* chunk = objects_.chunks.find(ref.chunk.value)) {
     ++chunk->refs;
@@ -85,7 +87,8 @@ void ChunkCheck::count_version(std::string_view key, std::string_view value) {
     return;
   }
   findings_.add({.what = "chunk-missing",
-                 .text = "in a snapshot, the data from byte " + std::to_string(keys::ref_index(live) * kChunkSizeBytes) +
+                 .text = "in a snapshot, the data from byte " +
+                         std::to_string(keys::ref_index(live) * kChunkSizeBytes) +
                          " on is gone: there is no record of chunk " + to_string(ref.chunk) + ". It reads as zeros",
                  .inode = InodeId{keys::first_id(live)}});
 }

@@ -57,8 +57,8 @@ struct CountedInode {
     kWalking = 8,        // is being followed,
     kInCircle = 16,      // or leads back to itself, so that it must be moved
     kLoose = 32,         // it has lost references to some of its chunks, and is correct otherwise
-    kTrashed = 64,  // the trash has an entry for it
-    kUnfilled = 128,  // a directory of a clone that still lacks entries
+    kTrashed = 64,       // the trash has an entry for it
+    kUnfilled = 128,     // a directory of a clone that still lacks entries
   };
   uint64_t id = 0;
   union {
@@ -69,7 +69,7 @@ struct CountedInode {
     uint64_t listing = 0;  // of a directory: checksum of its names minus that of its listing; 0 if they match
     uint64_t allocated;    // of a file: bytes in its chunks
   };
-  uint64_t places = 0;  // checksum of where its names are minus where its record has them; 0 if they match
+  uint64_t places = 0;   // checksum of where its names are minus where its record has them; 0 if they match
   uint32_t names = 0;    // that refer to it
   uint32_t entries = 0;  // of a directory: names in it; of a file: references to chunks
   uint32_t folders = 0;  // of a directory: its subdirectories

@@ -53,7 +53,8 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kGarbageDue:
       return key.size() == 1 + 3 * kId;
     case keys::Kind::kRef:
-      return key.size() == 1 + kId + 4 + (key.substr(std::min(key.size(), 1 + kId), 4) == "\xFF\xFF\xFF\xFF" ? kId : 0) + kEpoch;
+      return key.size() ==
+             1 + kId + 4 + (key.substr(std::min(key.size(), 1 + kId), 4) == "\xFF\xFF\xFF\xFF" ? kId : 0) + kEpoch;
     case keys::Kind::kVersion:
       return key.size() >= 2 + kId + kEpoch &&
              (keys::version_kind(key) != keys::Kind::kRef || well_formed(key.substr(1)));
@@ -110,7 +111,8 @@ std::string correct_tree_totals(const TreeCounters& counted, TreeCounters& recor
   if (counted.trash_entries > 0)
     correct("first time in the trash", recorded.trash_from_ms, std::min(recorded.trash_from_ms, counted.trash_from_ms));
   if (counted.unfilled > 0)
-    correct("first unfilled directory", recorded.fill_from.value, std::min(recorded.fill_from, counted.fill_from).value);
+    correct("first unfilled directory", recorded.fill_from.value,
+            std::min(recorded.fill_from, counted.fill_from).value);
   return text;
 }
 
@@ -256,7 +258,8 @@ void Checker::judge_totals() {
       add(std::string("the next ") + next.name + " would get the number of an existing one");
     wanted.*next.at = std::max(counters_.*next.at, least);
   }
-  if (std::string trees = correct_tree_totals(report_.counted.trees, wanted.trees); !trees.empty()) add(std::move(trees));
+  if (std::string trees = correct_tree_totals(report_.counted.trees, wanted.trees); !trees.empty())
+    add(std::move(trees));
   if (text.empty()) return;
   findings_.add(
       {.what = "totals",

@@ -134,8 +134,8 @@ void SnapshotCheck::judge_tree(InodeId directory, const TreeRecord& tree) {
   const bool needs_directory = tree.named > 0 || tree.trash_ms || tree.owner_snapshots || tree.schedule.every_ms != 0;
   const CountedInode* inode = objects_.inodes.find(directory.value);
   if (!needs_directory || (inode && inode->type == FileType::kDirectory && !inode->is(CountedInode::kTrashed))) return;
-  findings_.add({.what = "tree",
-                 .text = "directory " + to_string(directory) + " does not exist, but has settings or snapshots"});
+  findings_.add(
+      {.what = "tree", .text = "directory " + to_string(directory) + " does not exist, but has settings or snapshots"});
 }
 
 void SnapshotCheck::judge_snapshot(uint64_t slot, const SnapshotRecord& snapshot) {
@@ -146,8 +146,10 @@ void SnapshotCheck::judge_snapshot(uint64_t slot, const SnapshotRecord& snapshot
     findings_.add({.weight = weight, .what = what, .text = label_of(snapshot) + text, .inode = snapshot.root});
   };
   auto tree = objects_.tables.trees.find(snapshot.root);
-  const bool listed = tree != objects_.tables.trees.end() && std::ranges::count(tree->second.epochs, snapshot.epoch) > 0;
-  if (!listed || slot != snapshot.epoch % kSnapshotSlots || !inode_in_slot(TableReader(objects_.tables), slot, snapshot.root))
+  const bool listed =
+      tree != objects_.tables.trees.end() && std::ranges::count(tree->second.epochs, snapshot.epoch) > 0;
+  if (!listed || slot != snapshot.epoch % kSnapshotSlots ||
+      !inode_in_slot(TableReader(objects_.tables), slot, snapshot.root))
     report(Finding::Weight::kError, "snapshot-list", " cannot be reached: recover the metadata from a backup");
   const Counted& counted = counted_[snapshot.epoch];
   if (counted.unfilled != snapshot.unfilled || (snapshot.name.empty() && counted.unfilled == 0)) {

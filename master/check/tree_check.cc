@@ -329,7 +329,9 @@ void TreeCheck::judge_inode(std::string_view key, std::string_view value) {
     const bool links = wanted.attributes.nlink != record.attributes.nlink;
     findings_.add(
         {.weight = counts_match && incomplete ? Finding::Weight::kNote : Finding::Weight::kError,
-         .what = links ? "link-count" : counts_match ? "name-places" : "inode-counts",
+         .what = links          ? "link-count"
+                 : counts_match ? "name-places"
+                                : "inode-counts",
          .text = differences(record, wanted),
          .inode = id,
          .repair =

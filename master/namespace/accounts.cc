@@ -135,17 +135,18 @@ void count_accounts(Transaction& tx, uint32_t budget) {
   });
   uint64_t next = kAllCounted;
   uint32_t seen = 0;
-  tx.scan(keys::prefix(keys::Kind::kInode), keys::inode(InodeId{from}), [&](std::string_view key, std::string_view value) {
-    const InodeId id{keys::first_id(key)};
-    if (seen++ == budget) next = id.value;
-    std::optional<InodeRecord> inode = next == kAllCounted ? tx.decoded<InodeRecord>(value) : std::nullopt;
-    if (!inode) return false;
-    inode->attributes.inode = id;
-    for (AccountId account : accounts_of(tx, *inode)) {
-      if (id.value >= tx.accounts.find(account)->counted_below) add_usage(found[account], usage_of(*inode), 1);
-    }
-    return true;
-  });
+  tx.scan(keys::prefix(keys::Kind::kInode), keys::inode(InodeId{from}),
+          [&](std::string_view key, std::string_view value) {
+            const InodeId id{keys::first_id(key)};
+            if (seen++ == budget) next = id.value;
+            std::optional<InodeRecord> inode = next == kAllCounted ? tx.decoded<InodeRecord>(value) : std::nullopt;
+            if (!inode) return false;
+            inode->attributes.inode = id;
+            for (AccountId account : accounts_of(tx, *inode)) {
+              if (id.value >= tx.accounts.find(account)->counted_below) add_usage(found[account], usage_of(*inode), 1);
+            }
+            return true;
+          });
   for (const auto& [id, usage] : found) {
     AccountRecord& account = tx.accounts.edit(id);
     add_usage(account.usage, usage, 1);

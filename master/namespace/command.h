@@ -365,14 +365,13 @@ struct FillDirectory {
 template <int kNumber>
 struct ReservedCommand {};
 
-using Command =
-    std::variant<SessionMutation, MakeCluster, RotateKeys, Tick, OpenSession, RenewSessions, EndSession, RegisterServer,
-                 RemoveServer, BeginRaise, FinishRaise, AbandonRaise, SealChunk, SetReplicas, MarkReplica, MarkReplicas,
-                 AddGarbage, RemoveGarbage, CloseInodes, DropServer, BeginRestore, AdoptReplicas, FinishRestore,
-                 AcceptRestore, AttachFound, BeginKeptDump, GrantKeptDumpChunk, FinishKeptDump, BreakLocks,
-                 UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
-                 RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
-                 FillDirectory>;
+using Command = std::variant<SessionMutation, MakeCluster, RotateKeys, Tick, OpenSession, RenewSessions, EndSession,
+                             RegisterServer, RemoveServer, BeginRaise, FinishRaise, AbandonRaise, SealChunk,
+                             SetReplicas, MarkReplica, MarkReplicas, AddGarbage, RemoveGarbage, CloseInodes, DropServer,
+                             BeginRestore, AdoptReplicas, FinishRestore, AcceptRestore, AttachFound, BeginKeptDump,
+                             GrantKeptDumpChunk, FinishKeptDump, BreakLocks, UnshareChunk, ReservedCommand<30>,
+                             RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport,
+                             KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots, FillDirectory>;
 
 struct LogEntry {
   LogContext context;

@@ -131,7 +131,10 @@ std::string xattrs(InodeId inode) {
   return pair(Kind::kXattr, inode.value, kHeadEpoch);
 }
 std::string version(std::string_view live_key, uint64_t epoch) {
-  return KeyBuilder(Kind::kVersion, live_key.size() + 1).bytes(live_key.substr(0, live_key.size() - 8)).u64(epoch).take();
+  return KeyBuilder(Kind::kVersion, live_key.size() + 1)
+      .bytes(live_key.substr(0, live_key.size() - 8))
+      .u64(epoch)
+      .take();
 }
 std::string versions(std::string_view live_key) {
   return KeyBuilder(Kind::kVersion, live_key.size()).bytes(live_key.substr(0, live_key.size() - 8)).take();

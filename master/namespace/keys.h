@@ -1,8 +1,8 @@
 // The keys of the metadata store: one byte for the kind of record, then big-endian ids, so that keys sort like numbers.
 // Formats: docs/internals/formats.md, "Metadata records".
 //
-// The keys of records that snapshots show (inodes, names, refs, xattrs) end in kHeadEpoch. The key of an old version has
-// the last epoch in which it was valid there.
+// The keys of records that snapshots show (inodes, names, refs, xattrs) end in kHeadEpoch. The key of an old version
+// has the last epoch in which it was valid there.
 #pragma once
 
 #include <cstdint>

@@ -104,10 +104,11 @@ void RecordReader::each_living_ref(const InodeRecord& inode, uint64_t first, uin
     return;
   }
   if (in_snapshot(id)) return snapshot_view::each_ref(*this, id, first, living);
-  scan(keys::prefix(keys::Kind::kRef, id.value), keys::ref(id, first), [&](std::string_view key, std::string_view value) {
-    std::optional<ChunkRef> found = decoded<ChunkRef>(value);
-    return found && living(keys::ref_index(key), *found);
-  });
+  scan(keys::prefix(keys::Kind::kRef, id.value), keys::ref(id, first),
+       [&](std::string_view key, std::string_view value) {
+         std::optional<ChunkRef> found = decoded<ChunkRef>(value);
+         return found && living(keys::ref_index(key), *found);
+       });
 }
 
 void RecordReader::each_above(InodeId directory, const std::function<bool(InodeId)>& visit) const {

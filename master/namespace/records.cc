@@ -498,7 +498,9 @@ Result<void> decode(std::string_view bytes, CounterRecord& out) {
     if (has_trees) read_nested(r, out.trees);
   };
   return decode_body(bytes, "counter record", body,
-                     has_trees ? kTreeCountersFormat : has_reserved ? kReservedFormat : kFormat);
+                     has_trees      ? kTreeCountersFormat
+                     : has_reserved ? kReservedFormat
+                                    : kFormat);
 }
 
 }  // namespace cairn

@@ -103,7 +103,8 @@ class ShownRange {
 // Calls visit(live key, record) in the order of the keys, until it returns false. A snapshot shows at most one record
 // for each key.
 template <class Record>
-void scan_at(const RecordReader& records, const std::string& prefix, const std::string& from, uint64_t epoch, auto visit) {
+void scan_at(const RecordReader& records, const std::string& prefix, const std::string& from, uint64_t epoch,
+             auto visit) {
   ShownRange<Record> live(records, prefix, from, epoch);
   ShownRange<Record> old(records, keys::prefix(keys::Kind::kVersion) + prefix, keys::versions(from), epoch);
   while (live.front() || old.front()) {

@@ -21,7 +21,8 @@ class Table {
   bool empty() const { return size_ == 0; }
   // Null if there is none. The pointer does not show a later edit().
   const Record* find(const Key& key) const {
-    if (auto changed = changes_.find(key); changed != changes_.end()) return changed->second ? &*changed->second : nullptr;
+    if (auto changed = changes_.find(key); changed != changes_.end())
+      return changed->second ? &*changed->second : nullptr;
     auto stored = stored_.find(key);
     return stored == stored_.end() ? nullptr : &stored->second;
   }

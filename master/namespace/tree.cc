@@ -123,7 +123,7 @@ InodeRecord empty_copy(Transaction& tx, const InodeRecord& source) {
 
 void put_entry(Transaction& tx, InodeId directory, std::string_view name, const DentryRecord& entry) {
   tx.put(keys::dentry(directory, name), encode(entry));
-  tx.put(keys::cookie(directory, entry.cookie), 
+  tx.put(keys::cookie(directory, entry.cookie),
          encode(CookieRecord{entry.inode, entry.type, std::string(name), entry.since}));
 }
 
@@ -166,7 +166,8 @@ void remove_inode(Transaction& tx, const InodeRecord& inode) {
   if (!chunks_gone || !xattrs_gone) {
     // The stored record may still have its last name, and with it its place in snapshots.
     const std::optional<InodeRecord> stored = tx.inode(id);
-    push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id, .spans = snapshots_with(tx, stored.value_or(inode))});
+    push_work(
+        tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id, .spans = snapshots_with(tx, stored.value_or(inode))});
   }
   tx.erase_inode(id);
   --tx.counters().inodes;

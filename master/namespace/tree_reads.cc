@@ -127,30 +127,31 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
   size_t bytes = 0;
   uint32_t looked_at = 0;
   const std::string first = keys::trash(records.counters().trees.trash_from_ms, {});
-  records.scan(keys::prefix(keys::Kind::kTrash), std::max(first, request.from), [&](std::string_view key, std::string_view value) {
-    if (bytes >= kPageBytes || ++looked_at > kTrashLookedAtMax) {
-      reply.next = key;
-      return false;
-    }
-    const std::optional<TrashRecord> entry = records.decoded<TrashRecord>(value);
-    const std::optional<InodeRecord> inode = records.inode(InodeId{keys::second_id(key)});
-    if (!entry || !inode || entry->restored) return true;
-    const Attributes& a = inode->attributes;
-    if (!request.user.admin && a.uid != request.user.uid) return true;
-    auto [path, is_new] = paths.try_emplace({inode->parent, entry->root});
-    if (is_new) path->second = trash_path(records, *inode, *entry, request.directory);
-    if (!path->second) return true;
-    reply.entries.push_back({.inode = a.inode,
-                             .path = shortened(*path->second + entry->name),
-                             .directory = a.type == FileType::kDirectory,
-                             .owner = a.uid,
-                             .size = a.size,
-                             .removed_by = entry->removed_by,
-                             .removed = entry->removed,
-                             .left_ms = inode->trash_due_ms - std::min(inode->trash_due_ms, log_time_ms)});
-    bytes += kTrashItemBytes + reply.entries.back().path.size();
-    return true;
-  });
+  records.scan(keys::prefix(keys::Kind::kTrash), std::max(first, request.from),
+               [&](std::string_view key, std::string_view value) {
+                 if (bytes >= kPageBytes || ++looked_at > kTrashLookedAtMax) {
+                   reply.next = key;
+                   return false;
+                 }
+                 const std::optional<TrashRecord> entry = records.decoded<TrashRecord>(value);
+                 const std::optional<InodeRecord> inode = records.inode(InodeId{keys::second_id(key)});
+                 if (!entry || !inode || entry->restored) return true;
+                 const Attributes& a = inode->attributes;
+                 if (!request.user.admin && a.uid != request.user.uid) return true;
+                 auto [path, is_new] = paths.try_emplace({inode->parent, entry->root});
+                 if (is_new) path->second = trash_path(records, *inode, *entry, request.directory);
+                 if (!path->second) return true;
+                 reply.entries.push_back({.inode = a.inode,
+                                          .path = shortened(*path->second + entry->name),
+                                          .directory = a.type == FileType::kDirectory,
+                                          .owner = a.uid,
+                                          .size = a.size,
+                                          .removed_by = entry->removed_by,
+                                          .removed = entry->removed,
+                                          .left_ms = inode->trash_due_ms - std::min(inode->trash_due_ms, log_time_ms)});
+                 bytes += kTrashItemBytes + reply.entries.back().path.size();
+                 return true;
+               });
   return reply;
 }
 

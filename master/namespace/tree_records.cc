@@ -46,7 +46,8 @@ static void visit(auto& io, AccountRecord& v) {
      v.trash_bytes);
 }
 static void visit(auto& io, TrashRecord& v) {
-  io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms, v.restored);
+  io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
+     v.restored);
 }
 static void visit(auto& io, FillRecord& v) {
   io(v.source, v.cookie, v.clone, v.stamp);

@@ -46,8 +46,8 @@ enum class NameIndex : uint8_t { kOff = 0, kBuilding = 1, kComplete = 2 };
 // A part of CounterRecord.
 struct TreeCounters {
   NameIndex name_index = NameIndex::kOff;
-  NamePlace index_next;    // kBuilding: the entry with which it continues
-  uint64_t indexed = 0;    // kBuilding: entries so far
+  NamePlace index_next;  // kBuilding: the entry with which it continues
+  uint64_t indexed = 0;  // kBuilding: entries so far
   uint64_t last_epoch = 0;
   uint64_t deleting = 0;  // snapshots
   uint64_t counting = 0;  // accounts
@@ -173,7 +173,7 @@ struct InodeExtras {
   X(FillRecord)               \
   X(BlockRecord)              \
   X(InodeExtras)
-#define CAIRN_DECLARE_RECORD(type)  \
+#define CAIRN_DECLARE_RECORD(type)   \
   std::string encode(const type& r); \
   Result<void> decode(std::string_view bytes, type& r);
 CAIRN_TREE_RECORDS(CAIRN_DECLARE_RECORD)

@@ -10,7 +10,8 @@ namespace {
 
 // The nearest directory, from this one up, that has the setting.
 template <class T>
-std::pair<T, InodeId> inherited(const RecordReader& records, InodeId directory, std::optional<T> TreeRecord::* setting) {
+std::pair<T, InodeId> inherited(const RecordReader& records, InodeId directory,
+                                std::optional<T> TreeRecord::* setting) {
   std::pair<T, InodeId> found{};
   records.each_above(directory, [&](InodeId above) {
     const TreeRecord* tree = records.trees.find(above);
@@ -25,7 +26,8 @@ std::optional<std::string> own_name(const RecordReader& records, const InodeReco
     auto entry = records.find<TrashRecord>(keys::trash(directory.trash_due_ms, directory.attributes.inode));
     return entry ? std::optional(std::move(entry->name)) : std::nullopt;
   }
-  auto entry = directory.names.empty() ? std::nullopt : records.cookie(directory.parent, directory.names.front().cookie);
+  auto entry =
+      directory.names.empty() ? std::nullopt : records.cookie(directory.parent, directory.names.front().cookie);
   return entry ? std::optional(std::move(entry->name)) : std::nullopt;
 }
 

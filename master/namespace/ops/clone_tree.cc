@@ -63,7 +63,8 @@ InodeRecord copy_inode(Transaction& tx, const InodeRecord& source, NamePlace pla
   if (a.type == FileType::kDirectory) {
     a.nlink = source.attributes.nlink;
     copy.next_cookie = source.next_cookie;
-    if (a.size > 0) add_unfilled(tx, a.inode, {source.attributes.inode, 0, fill.clone ? fill.clone : a.inode, fill.stamp});
+    if (a.size > 0)
+      add_unfilled(tx, a.inode, {source.attributes.inode, 0, fill.clone ? fill.clone : a.inode, fill.stamp});
   }
   gain_name(tx, copy, place);
   copy_refs(tx, source, copy);
@@ -186,8 +187,8 @@ Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone) {
     source = find_directory(tx, inode_in_slot(tx, *epoch % kSnapshotSlots, clone.source));
     if (!source) return source.error();
   }
-  const InodeRecord copy =
-      copy_inode(tx, *source, {clone.directory, parent->next_cookie}, {.source = {}, .clone = {}, .stamp = current_stamp(tx)});
+  const InodeRecord copy = copy_inode(tx, *source, {clone.directory, parent->next_cookie},
+                                      {.source = {}, .clone = {}, .stamp = current_stamp(tx)});
   add_entry(tx, *parent, clone.name, copy.attributes.inode, FileType::kDirectory);
   add_name(parent->attributes, FileType::kDirectory, op.now);
   tx.put_inode(*parent);
@@ -204,10 +205,11 @@ Reply apply_command(Transaction& tx, const FillDirectory& fill) {
   if (!fill.directory) {
     directories.clear();
     TreeCounters& counters = tx.counters().trees;
-    tx.scan(keys::prefix(keys::Kind::kFill), keys::fill(counters.fill_from), [&](std::string_view key, std::string_view) {
-      directories.emplace_back(keys::first_id(key));
-      return directories.size() < kFilledAtOnce / kDirectoryCost;
-    });
+    tx.scan(keys::prefix(keys::Kind::kFill), keys::fill(counters.fill_from),
+            [&](std::string_view key, std::string_view) {
+              directories.emplace_back(keys::first_id(key));
+              return directories.size() < kFilledAtOnce / kDirectoryCost;
+            });
     if (directories.empty()) return Error(ErrorCode::kNotFound, "no directory is left to fill");
     counters.fill_from = directories.front();
   }

@@ -139,7 +139,8 @@ Error name_index_incomplete(const CounterRecord& counters);
 Result<void> check_frozen(const Transaction& tx, uint64_t sessions_below);
 Result<void> may_snapshot(const RecordReader& records, const User& user, const InodeRecord& directory);
 // The directory, if the user may add this name to it.
-Result<InodeRecord> directory_for_name(const RecordReader& records, const User& user, InodeId id, std::string_view name);
+Result<InodeRecord> directory_for_name(const RecordReader& records, const User& user, InodeId id,
+                                       std::string_view name);
 
 // ---------------------------------------------------------------- repair_chunks.cc
 Result<void> repair_chunk(Transaction& tx, const RepairMetadata& repair);

@@ -103,7 +103,8 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
     const uint64_t limit = account.limits.soft.*part != 0 ? account.limits.soft.*part : account.limits.hard.*part;
     if (limit == 0) continue;
     const uint64_t left = limit - std::min(limit, used.*part + promised.*part);
-    const uint64_t share = escrow.exact || escrow.amount.*part == 0 ? 0 : std::min(left / kEscrowShare, kEscrowMax.*part);
+    const uint64_t share =
+        escrow.exact || escrow.amount.*part == 0 ? 0 : std::min(left / kEscrowShare, kEscrowMax.*part);
     reply.escrow.*part = std::max(escrow.amount.*part, share);
     own->amount.*part += reply.escrow.*part;
   }

@@ -105,8 +105,8 @@ void move(OpContext& op, const RenameOp& rename, Rename& r) {
     return;
   }
   if (rename.whiteout) {
-    replace_entry(op.tx, rename.parent, rename.name, r.source_entry, make_whiteout(op, r.old_directory, r.source_entry.cookie),
-                  FileType::kCharDevice);
+    replace_entry(op.tx, rename.parent, rename.name, r.source_entry,
+                  make_whiteout(op, r.old_directory, r.source_entry.cookie), FileType::kCharDevice);
   } else {
     remove_entry(op.tx, rename.parent, rename.name, r.source_entry);
   }

@@ -18,7 +18,8 @@ Result<Trashed> find_trashed(const Transaction& tx, const User& user, InodeId to
   std::optional<InodeRecord> inode = tx.inode(id);
   std::optional<TrashRecord> entry;
   if (inode && inode->trash_due_ms != 0) entry = tx.find<TrashRecord>(keys::trash(inode->trash_due_ms, id));
-  if (!entry || !trash_path(tx, *inode, *entry, top)) return Error(ErrorCode::kNotFound, "it is no longer in the trash");
+  if (!entry || !trash_path(tx, *inode, *entry, top))
+    return Error(ErrorCode::kNotFound, "it is no longer in the trash");
   if (!user.admin && user.uid != inode->attributes.uid)
     return Error(ErrorCode::kPermission, "only its owner or root may do this");
   return Trashed{std::move(*inode), std::move(*entry)};

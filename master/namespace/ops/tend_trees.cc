@@ -44,7 +44,8 @@ void drop_clone_links(Transaction& tx) {
 
 bool needs_tending(const TreeCounters& trees, uint64_t log_time_ms) {
   return trees.name_index == NameIndex::kBuilding || trees.counting > 0 || trees.deleting > 0 ||
-         (trees.trash_entries > 0 && trees.trash_from_ms <= log_time_ms) || (trees.clone_links > 0 && trees.unfilled == 0);
+         (trees.trash_entries > 0 && trees.trash_from_ms <= log_time_ms) ||
+         (trees.clone_links > 0 && trees.unfilled == 0);
 }
 
 Reply apply_command(Transaction& tx, const TendTrees& tend) {

@@ -15,7 +15,8 @@ Result<void> check_name_index(const Transaction& tx) {
 }
 
 Error name_index_incomplete(const CounterRecord& counters) {
-  const uint64_t percent = std::min<uint64_t>(99, counters.trees.indexed * 100 / std::max<uint64_t>(counters.inodes, 1));
+  const uint64_t percent =
+      std::min<uint64_t>(99, counters.trees.indexed * 100 / std::max<uint64_t>(counters.inodes, 1));
   return Error(ErrorCode::kAgain,
                "the masters first index the files of this upgraded cluster: " + std::to_string(percent) + " % done");
 }
@@ -37,7 +38,8 @@ Result<void> may_snapshot(const RecordReader& records, const User& user, const I
   return Error(ErrorCode::kPermission, "only root may do this here; root can allow it with 'cairn snapshot allow'");
 }
 
-Result<InodeRecord> directory_for_name(const RecordReader& records, const User& user, InodeId id, std::string_view name) {
+Result<InodeRecord> directory_for_name(const RecordReader& records, const User& user, InodeId id,
+                                       std::string_view name) {
   if (Result<void> named = check_name(name); !named) return named.error();
   Result<InodeRecord> directory = find_directory(records, id);
   if (!directory) return directory;
