@@ -10,21 +10,25 @@ RUNTIME = ["common/runtime/*", "common/sim/*", "tests/unit/common/runtime/*"]
 # Tests of thread-safe code need threads. Logging uses one, so that no code waits for the log file.
 THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/unit/common/*", "bench/*"]
 RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
+# These commands only make blocking calls on a mount, like any other program. They have no event loop, and never run in
+# the simulator.
+ON_A_MOUNT = [f"fs/cli/{name}.cc" for name in
+              ("cmd_quota", "cmd_snapshot", "cmd_trash", "mounted_directory", "snapshot_diff", "trash_restore")]
 
 # Pattern in code without comments and literals -> reason, and the files that may use it.
 RAW_SEAMS = [
     (r"\basio\s*::\s*(?:steady|system|high_resolution|deadline|basic_waitable)_timer\b",
      "a raw timer: use the Clock of common/runtime", RUNTIME),
     (r"\b(?:steady|system|high_resolution|utc|file)_clock\b",
-     "a raw clock: use the Clock of common/runtime", RUNTIME + ["bench/*", "common/base/log.cc"]),
+     "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + ["bench/*", "common/base/log.cc"]),
     (r"\b(?:clock_gettime|gettimeofday|std\s*::\s*time|timerfd_create)\s*\(",
      "a raw clock: use the Clock of common/runtime", RUNTIME + ["bench/*"]),
     (r"\bstd\s*::\s*(?:jthread|thread|async)\b(?!\s*::\s*(?:id|hardware_concurrency))|\bpthread_create\b",
-     "a raw thread: use the pools of common/runtime", THREADS),
+     "a raw thread: use the pools of common/runtime", THREADS + ON_A_MOUNT),
     (r"\b(?:random_device|getrandom|getentropy|RAND_bytes|arc4random)\b|\bs?rand\s*\(",
      "raw randomness: use the Random that is passed in", RANDOMNESS),
     (r"\bthis_thread\s*::\s*sleep_\w+|\b(?:usleep|nanosleep|clock_nanosleep)\s*\(|(?<!\w)::\s*sleep\s*\(",
-     "a sleep: if code or a test wants to sleep, a seam is missing", ["common/runtime/*"]),
+     "a sleep: if code or a test wants to sleep, a seam is missing", ["common/runtime/*", *ON_A_MOUNT]),
 ]
 
 # The event loop of a mount must not wait for anything that a program using this mount can block. Any path may lead into
