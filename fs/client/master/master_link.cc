@@ -175,6 +175,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   if (create && create->open) creating_.insert(request.sequence);
   Result<MutationReply> result(ErrorCode::kIo);
   bool unknown = false;  // an attempt without an answer may have made the change
+  std::string obstacle;  // why the masters have put it off
   for (;;) {
     request.first_unacknowledged =
         in_flight_.empty() ? request.sequence : std::min(*in_flight_.begin(), request.sequence);
@@ -186,6 +187,8 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
       break;
     }
     Error error = reply.error();
+    if (error.code == ErrorCode::kOverload) obstacle = error.context;
+    if (error.code == ErrorCode::kTimeout && !obstacle.empty()) error.context = obstacle;
     unknown = unknown || error.code != ErrorCode::kSessionEnded;
     // A change belongs to its session. In another one, it would be a different change, and could be made twice.
     bool again = co_await may_retry(error, deadline, request.session);
