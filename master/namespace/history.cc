@@ -132,7 +132,9 @@ Spans snapshots_with(const RecordReader& records, const InodeRecord& inode) {
   Spans above;
   for (InodeId directory : parents.directories)
     add_spans(above, spans_of_directory(records, directory), 0);
-  if (!parents.complete) above.push_back(all_snapshots(records));
+  const bool file = inode.attributes.type != FileType::kDirectory;
+  if (!parents.complete || (file && awaits_names(records, inode.attributes.inode)))
+    above.push_back(all_snapshots(records));
   return spans_below(records, inode, above);
 }
 
@@ -145,6 +147,15 @@ uint64_t newest_snapshot(const RecordReader& records, const Spans& spans, uint64
 
 bool is_frozen(const RecordReader& records, InodeId inode, const ChunkRef& ref) {
   return may_be_shown(records, ref.since) && newest_snapshot(records, spans_of_file(records, inode), ref.since) != 0;
+}
+
+bool awaits_names(const RecordReader& records, InodeId file) {
+  const TreeCounters& counters = records.counters().trees;
+  return counters.unfilled > 0 && counters.clone_links > 0 && records.exists(linked_copy_key(file));
+}
+
+std::string linked_copy_key(InodeId file) {
+  return keys::clone_link({}, file);
 }
 
 uint64_t current_stamp(const Transaction& tx) {

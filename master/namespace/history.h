@@ -23,6 +23,11 @@ Spans snapshots_with(const RecordReader& records, const InodeRecord& inode);
 uint64_t newest_snapshot(const RecordReader& records, const Spans& spans, uint64_t since);
 // A snapshot shows this ref, so its chunk must not be written.
 bool is_frozen(const RecordReader& records, InodeId inode, const ChunkRef& ref);
+// True for the copy of a file with hard links while clones are being filled. It may still get names in directories that
+// snapshots already contain, so all snapshots count as containing it.
+bool awaits_names(const RecordReader& records, InodeId file);
+// The key of the empty record that marks such a copy. It is dropped with the other records of its kind.
+std::string linked_copy_key(InodeId file);
 // The stamp for a record that is written now.
 uint64_t current_stamp(const Transaction& tx);
 

@@ -130,15 +130,18 @@ class Filler {
     const bool linked = entry.type != FileType::kDirectory && source->attributes.nlink > 1;
     const std::string link_key = linked ? keys::clone_link(fill.clone, entry.inode) : std::string();
     const std::optional<DentryRecord> link = linked ? tx_.find<DentryRecord>(link_key) : std::nullopt;
-    std::optional<InodeRecord> copy = link ? tx_.inode(link->inode) : std::nullopt;
+    std::optional<InodeRecord> copy = link && awaits_names(tx_, link->inode) ? tx_.inode(link->inode) : std::nullopt;
     if (copy && copy->attributes.nlink > 0 && copy->attributes.nlink < kMaxLinks) {
       if (link->inode != recalled_ && link->inode.value < first_new_) to_recall_ = link->inode;
       if (to_recall_) return false;
       link_copy(tx_, *copy, place, fill.stamp);
     } else {
       copy = copy_inode(tx_, *source, place, fill);
-      if (linked && !link) ++tx_.counters().trees.clone_links;
-      if (linked) tx_.put(link_key, encode(DentryRecord{copy->attributes.inode, entry.type}));
+      if (linked) {
+        tx_.counters().trees.clone_links += link ? 1 : 2;
+        tx_.put(link_key, encode(DentryRecord{copy->attributes.inode, entry.type}));
+        tx_.put(linked_copy_key(copy->attributes.inode), {});
+      }
       used_ += copy->chunk_count + copy->xattr_count;
     }
     ++used_;

@@ -1,6 +1,7 @@
 // Restores and purges entries of the trash at a user's request.
 #include <utility>
 
+#include "master/namespace/history.h"
 #include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/trash.h"
@@ -38,6 +39,13 @@ InodeRecord recreate_directory(Transaction& tx, Trashed& old) {
   return directory;
 }
 
+// Snapshots from the file's time in the trash cannot show it. So names that a clone still lacks get another copy.
+void stop_awaiting_names(Transaction& tx, InodeId file) {
+  if (!awaits_names(tx, file)) return;
+  tx.erase(linked_copy_key(file));
+  --tx.counters().trees.clone_links;
+}
+
 }  // namespace
 
 Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
@@ -53,6 +61,7 @@ Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
   } else {
     take_from_trash(tx, inode);
     forget_orphan(tx, a.inode);
+    stop_awaiting_names(tx, a.inode);
     add_link(a, op.now);
   }
   gain_name(tx, inode, add_entry(tx, *parent, restore.new_name, a.inode, a.type));
