@@ -127,7 +127,9 @@ class Filler {
   bool copy_entry(NamePlace place, CookieRecord entry, const FillRecord& fill) {
     const std::optional<InodeRecord> source = tx_.inode(entry.inode);
     if (!source) return true;  // damaged
-    const bool linked = entry.type != FileType::kDirectory && source->attributes.nlink > 1;
+    // In an unfilled clone, the link count of the source may still be too low.
+    const bool linked = entry.type != FileType::kDirectory &&
+                        (source->attributes.nlink > 1 || awaits_names(tx_, live_inode(tx_, entry.inode)));
     const std::string link_key = linked ? keys::clone_link(fill.clone, entry.inode) : std::string();
     const std::optional<DentryRecord> link = linked ? tx_.find<DentryRecord>(link_key) : std::nullopt;
     std::optional<InodeRecord> copy = link && awaits_names(tx_, link->inode) ? tx_.inode(link->inode) : std::nullopt;
