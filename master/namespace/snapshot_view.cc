@@ -126,9 +126,11 @@ InodeId top_of(const RecordReader& records, const SnapshotRecord& snapshot) {
 std::optional<InodeRecord> snapshots_directory(const RecordReader& records, InodeId id) {
   const InodeId live = live_inode(records, id);
   const TreeRecord* tree = records.trees.find(live);
-  const std::optional<InodeRecord> directory = tree && tree->named > 0 ? records.inode(live) : std::nullopt;
-  if (!directory) return std::nullopt;
-  const FileTime newest = records.snapshots.find(tree->epochs.back() % kSnapshotSlots)->created;
+  if (!tree || tree->named == 0 || tree->epochs.empty()) return std::nullopt;
+  const std::optional<InodeRecord> directory = records.inode(live);
+  const SnapshotRecord* last = records.snapshots.find(tree->epochs.back() % kSnapshotSlots);
+  if (!directory || !last) return std::nullopt;
+  const FileTime newest = last->created;
   InodeRecord inode;
   inode.attributes = {.inode = id,
                       .type = FileType::kDirectory,
