@@ -40,6 +40,10 @@ std::optional<Reply> stored_reply(Transaction& tx, const SessionRecord& session,
   if (!reply) return Reply(reply.error());
   if (!*reply) return Reply(reply->error());
   (*reply)->repeated = true;
+  for (Attributes* a : {&(*reply)->attributes, &(*reply)->parent, &(*reply)->new_parent, &(*reply)->replaced}) {
+    const TreeRecord* tree = tx.trees.find(a->inode);
+    a->has_snapshots = tree && tree->named > 0;  // this is not stored
+  }
   std::erase_if((*reply)->touched, [&tx](Attributes& touched) {
     std::optional<InodeRecord> inode = tx.inode(touched.inode);
     if (inode) touched = inode->attributes;
