@@ -34,9 +34,19 @@ Result<std::unique_ptr<KvStore>> open_store(Disk& disk, const std::string& folde
   return std::unique_ptr<KvStore>(std::move(*store));
 }
 
+RecoveryTime recovery_time(const ImportOptions& options, const DumpHeader& header) {
+  return {.now_ns = std::max(options.wall_ns, header.wall_ns), .dumped_ns = header.wall_ns};
+}
+
+uint64_t first_log_time_ms(const ImportOptions& options, const DumpHeader& header) {
+  return first_number(recovery_time(options, header), kTermsPerMs, header.log_time_ms);
+}
+
+// Log time jumps ahead by `jump_ms` in a recovery, usually by decades. The times of the trash and the grace times of
+// quotas move with it, or all of them would end immediately.
 class Loader {
  public:
-  explicit Loader(KvStore& store) : store_(store) {}
+  Loader(KvStore& store, uint64_t jump_ms) : store_(store), jump_ms_(jump_ms) {}
 
   Result<void> take(std::string_view key, std::string_view value) {
     switch (static_cast<keys::Kind>(key.front())) {
@@ -50,6 +60,14 @@ class Loader {
         return {};  // a restored cluster starts without locks
       case keys::Kind::kCounters:
         return take_counters(value);
+      case keys::Kind::kTrash:
+        if (key.size() != keys::trash(0, {}).size()) return put(key, value);  // damaged
+        has_trash_ = true;
+        return put(keys::trash(keys::first_id(key) + jump_ms_, InodeId{keys::second_id(key)}), value);
+      case keys::Kind::kInode:
+        return take_inode(key, value);
+      case keys::Kind::kAccount:
+        return take_account(key, value);
       default:
         return put(key, value);
     }
@@ -65,7 +83,23 @@ class Loader {
     CounterRecord counters;
     if (Result<void> read = decode(value, counters); !read) return read;
     counters.garbage = 0;
+    if (counters.trees.trash_entries > 0 && counters.trees.trash_from_ms != UINT64_MAX)
+      counters.trees.trash_from_ms += jump_ms_;
     return put(keys::counters(), encode(counters));
+  }
+  Result<void> take_inode(std::string_view key, std::string_view value) {
+    InodeRecord inode;
+    if (!has_trash_ || !decode(value, inode) || inode.trash_due_ms == 0) return put(key, value);
+    inode.trash_due_ms += jump_ms_;
+    return put(key, encode(inode));
+  }
+  Result<void> take_account(std::string_view key, std::string_view value) {
+    AccountRecord account;
+    if (Result<void> read = decode(value, account); !read) return read;
+    for (uint64_t* since_ms : {&account.over_soft_ms.bytes, &account.over_soft_ms.files}) {
+      if (*since_ms != 0) *since_ms += jump_ms_;
+    }
+    return put(key, encode(account));
   }
   Result<void> put(std::string_view key, std::string_view value) {
     batch_.put(key, value);
@@ -78,6 +112,8 @@ class Loader {
   }
 
   KvStore& store_;
+  const uint64_t jump_ms_;
+  bool has_trash_ = false;  // its keys come before those of inodes
   WriteBatch batch_;
   size_t bytes_ = 0;
 };
@@ -91,11 +127,11 @@ Result<void> begin_restore(KvStore& store, const ImportOptions& options, ImportR
   if (cluster.cluster != header.cluster || (*machine)->applied_index() != header.applied_index)
     return Error(ErrorCode::kCorrupt, "the dump's records do not match its header");
   const CounterRecord dumped = (*machine)->counters();
-  const RecoveryTime time{.now_ns = std::max(options.wall_ns, header.wall_ns), .dumped_ns = header.wall_ns};
+  const RecoveryTime time = recovery_time(options, header);
   LogEntry entry;
   entry.context.index = header.applied_index;
   entry.context.term = first_number(time, kTermsPerMs, header.applied_term);
-  entry.context.log_time_ms = first_number(time, kTermsPerMs, header.log_time_ms);
+  entry.context.log_time_ms = first_log_time_ms(options, header);
   entry.context.wall_ns = options.wall_ns;
   auto apply = [&](Command command) -> Result<Reply> {
     ++entry.context.index;
@@ -123,8 +159,9 @@ Result<void> begin_restore(KvStore& store, const ImportOptions& options, ImportR
   return {};
 }
 
-Result<void> fill(KvStore& store, Disk& disk, const ImportOptions& options, ImportResult& result) {
-  Loader loader(store);
+Result<void> fill(KvStore& store, Disk& disk, const ImportOptions& options, const DumpHeader& header,
+                  ImportResult& result) {
+  Loader loader(store, first_log_time_ms(options, header) - header.log_time_ms);
   Result<DumpSummary> read = read_dump(
       disk, options.dump, [&](std::string_view key, std::string_view value) { return loader.take(key, value); });
   if (!read) return read.error();
@@ -169,7 +206,7 @@ Result<ImportResult> import_dump(Disk& disk, const ImportOptions& options) {
   {
     Result<std::unique_ptr<KvStore>> store = open_store(disk, scratch, options.memory_store);
     if (!store) return store.error();
-    if (Result<void> filled = fill(**store, disk, options, result); !filled) return filled.error();
+    if (Result<void> filled = fill(**store, disk, options, whole->header, result); !filled) return filled.error();
     const RestoredFolder restored{.folder = options.folder,
                                   .cluster = result.dump.header.cluster,
                                   .master = options.master,

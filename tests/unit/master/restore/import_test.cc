@@ -10,7 +10,9 @@
 #include "master/consensus/master_folder.h"
 #include "master/consensus/recovery.h"
 #include "master/core/machine_adapter.h"
+#include "master/namespace/tree_reads.h"
 #include "master/service/export_service.h"
+#include "tests/support/check_machine.h"
 
 namespace cairn {
 namespace {
@@ -104,6 +106,44 @@ TEST_F(ImportTest, AMasterRecoversWhatWasExported) {
   EXPECT_EQ((machine.session(session_)).code(), ErrorCode::kSessionEnded);
   EXPECT_FALSE(machine.restore()->finished);
   EXPECT_EQ(recovered->folder.identity().master, MasterId{9});
+}
+
+TEST_F(ImportTest, SnapshotsTrashAndQuotasSurviveWithTheirTimes) {
+  constexpr uint64_t kHourMs = 3'600'000;
+  const User admin{.admin = true};
+  apply(TendTrees{});
+  const MetaOp ops[] = {SetQuotaOp{kRootInode, {}, Limits{.soft = {.files = 5}, .grace_ms = kHourMs}, false, admin},
+                        SetTreeOp{.directory = kRootInode, .trash_ms = kHourMs, .user = admin},
+                        SnapshotOp{kRootInode, "s", false, admin}, CloneTreeOp{kRootInode, "clone", kRootInode, admin},
+                        UnlinkOp{kRootInode, "f1"}};
+  for (uint64_t sequence = 100; const MetaOp& op : ops) {
+    ++sequence;
+    apply(MutateRequest{.session = session_, .sequence = sequence, .first_unacknowledged = sequence, .op = op});
+  }
+  apply(TendTrees{});
+  ASSERT_TRUE(import(dump()));
+  MachineAdapter adapter(disk_, {.memory_store = true});
+  ReplicatedLogOptions log;
+  log.folder = "/restored";
+  log.cluster = kCluster;
+  ASSERT_TRUE(recover_master(disk_, log, "boot", adapter));
+  const Machine& machine = adapter.machine();
+  EXPECT_EQ(testing::errors_of(testing::check_machine(machine)), "");
+
+  InodeId inode = kRootInode;
+  for (const char* name : {".snapshots", "s", "f1"})
+    inode = machine.lookup(inode, name, ReadMode::kMayBlock).value().attributes.inode;
+  EXPECT_TRUE(inode);
+  const uint64_t now_ms = machine.log_time_ms();
+  EXPECT_FALSE(needs_tending(machine.counters().trees, now_ms));
+  const Result<ListTrashReply> trash = machine.read(ReadMode::kMayBlock, [&](const RecordReader& records) {
+    return read_trash(records, {.directory = kRootInode, .user = admin}, now_ms);
+  });
+  EXPECT_EQ(trash.value().entries.at(0).left_ms, kHourMs - 1);
+  const Result<AccountsReply> accounts = machine.read(ReadMode::kMayBlock, [&](const RecordReader& records) {
+    return read_accounts(records, {.directory = kRootInode, .user = admin}, now_ms);
+  });
+  EXPECT_GE(accounts.value().accounts.at(0).files_grace_ms, kHourMs);
 }
 
 // Mounts and chunkservers compare these numbers, but the dump contains nothing about the first recovery.
