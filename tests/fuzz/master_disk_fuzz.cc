@@ -29,6 +29,14 @@ void record(std::string_view bytes) {
   CHECK(encode(twice) == said);
 }
 
+// Shares a reader with the counters, so that the first bytes in the corpus keep their meaning.
+void counters_and_trees(std::string_view bytes) {
+  record<CounterRecord>(bytes);
+#define CAIRN_READ(type) record<type>(bytes);
+  CAIRN_TREE_RECORDS(CAIRN_READ)
+#undef CAIRN_READ
+}
+
 void command(std::string_view bytes) {
   Result<Command> once = decode_command(bytes);
   if (!once) return;
@@ -74,7 +82,7 @@ constexpr std::array kReaders{Reader(record<InodeRecord>),
                               Reader(record<OrphanRecord>),
                               Reader(record<WorkRecord>),
                               Reader(record<ClusterRecord>),
-                              Reader(record<CounterRecord>),
+                              Reader(counters_and_trees),
                               Reader(command),
                               Reader(log),
                               Reader(group),

@@ -68,6 +68,15 @@ inline void randomize(ServerCare& value, Random& random) {
 inline void randomize(ExportRule::Squash& value, Random& random) {
   value = static_cast<ExportRule::Squash>(random.below(3));
 }
+inline void randomize(AccountKind& value, Random& random) {
+  value = static_cast<AccountKind>(1 + random.below(3));
+}
+inline void randomize(AccountChoice& value, Random& random) {
+  value = static_cast<AccountChoice>(1 + random.below(3));
+}
+inline void randomize(OrderKind& value, Random& random) {
+  value = static_cast<OrderKind>(random.below(3));
+}
 inline void randomize(WriteKind& value, Random& random) {
   value = static_cast<WriteKind>(1 + random.below(3));
 }

@@ -28,6 +28,7 @@ TEST(CommandLimits, LongestOfEachCommandFitsTheLog) {
       RemoveGarbage{.chunks = all(kDeletedInCommandMax, chunk)},
       RenewSessions{.sessions = all(kSessionsInCommandMax, session)},
       CloseInodes{.inodes = all(kInodesInCommandMax, inode)},
+      SessionMutation{.op = PurgeTrashOp{inode, all(kPurgedAtOnceMax, inode)}},
       SessionMutation{.op = UnlinkOp{kRootInode, name, all(kHoldersListedMax, session)}},
       SessionMutation{.op = RenameOp{.parent = inode,
                                      .name = name,
@@ -37,6 +38,20 @@ TEST(CommandLimits, LongestOfEachCommandFitsTheLog) {
   };
   for (const Command& command : longest)
     EXPECT_LE(encode_command(command).size(), kMaxCommandBytes) << "command " << command.index();
+}
+
+TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
+  const std::vector<std::pair<Command, std::vector<uint8_t>>> cases{
+      {TendTrees{3}, {1, 40, 3}},
+      {MakeSnapshots{{InodeId{3}, InodeId{4}}, "n", 5}, {1, 41, 2, 3, 4, 1, 'n', 5}},
+      {DeleteSnapshots{{3, 4}}, {1, 42, 2, 3, 4}},
+      {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}}};
+  for (const auto& [command, bytes] : cases) {
+    const std::string text(bytes.begin(), bytes.end());
+    EXPECT_EQ(encode_command(command), text);
+    EXPECT_EQ(encode_command(decode_command(text).value()), text);
+    EXPECT_FALSE(decode_command(text.substr(0, text.size() - 1)));
+  }
 }
 
 TEST(CommandLimits, FileThatEveryMountHasOpenCanBeRemoved) {

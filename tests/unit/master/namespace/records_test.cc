@@ -146,6 +146,62 @@ TEST(Records, DamageIsRefused) {
   expect_damage_is_refused(CounterRecord{.reserved_bytes = 4096});
 }
 
+// The bytes are those of docs/internals/formats.md. Each field has another value, so that their order is tested.
+template <class Record>
+void expect_bytes(const Record& record, std::vector<uint8_t> bytes) {
+  const std::string text(bytes.begin(), bytes.end());
+  EXPECT_EQ(encode(record), text);
+  EXPECT_EQ(encode(round_trip(record)), text);
+  expect_damage_is_refused(record);
+}
+
+TEST(Records, OfTreesHaveTheirDocumentedBytes) {
+  const Spans spans{{InodeId{2}, 3, 4}};
+  expect_bytes(spans, {1, 1, 2, 3, 4});
+  expect_bytes(TreeRecord{2, true, {3, {{4, 5}}}, 6, {7, 8}, 9, 10}, {1, 1, 2, 1, 1, 3, 1, 4, 5, 6, 2, 7, 8, 9, 10});
+  expect_bytes(SnapshotRecord{2, InodeId{3}, "n", 4, true, 5, 6, false, "k"}, {1, 2, 3, 1, 'n', 4, 1, 5, 6, 0, 1, 'k'});
+  expect_bytes(VersionRecord{5, spans, "v"}, {1, 5, 1, 2, 3, 4, 1, 'v'});
+  expect_bytes(Xattrs{{"n", "v"}}, {1, 1, 1, 'n', 1, 'v'});
+  expect_bytes(
+      AccountRecord{{2, 3, 4, 5}, {{6, 7}, {8, 9}, 10}, 11, 12, {13, 14}, {{SessionId{15}, {16, 17}}}, 18, 19, 20},
+      {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 1, 15, 16, 17, 18, 19, 20});
+  expect_bytes(TrashRecord{"n", InodeId{2}, 3, 4, 5, 6, 7, {InodeId{8}}, 9, true},
+               {1, 1, 'n', 2, 3, 4, 5, 6, 7, 1, 8, 1, 9, 1});
+  expect_bytes(FillRecord{InodeId{2}, 3, InodeId{4}, 5}, {1, 2, 3, 4, 5});
+  expect_bytes(BlockRecord{300}, {1, 0xAC, 2});
+  expect_bytes(InodeExtras{{5, 6, 7, spans}, {{InodeId{8}, 9}}, 10}, {1, 5, 6, 7, 1, 2, 3, 4, 1, 8, 9, 10});
+  expect_bytes(
+      TreeCounters{NameIndex::kComplete, {InodeId{3}, 4}, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, InodeId{17}, 18},
+      {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18});
+}
+
+TEST(Records, GetANewFormatOnlyWithStampsOrTrees) {
+  expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4}, {1, 3, 1, 4});
+  expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4, 5}, {2, 3, 1, 4, 5});
+  expect_bytes(CookieRecord{InodeId{3}, FileType::kRegular, "n", 5}, {2, 3, 1, 1, 'n', 5});
+  expect_bytes(ChunkRef{ChunkId{3}, 4, 5, 6, 7}, {2, 3, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 5, 6, 7});
+  expect_bytes(WorkRecord{.inode = InodeId{3}, .spans = {{InodeId{4}, 5, 6}}},
+               {2, 1, 3, 0, 0, 0, 0, 0, 5, 1, 1, 4, 5, 6});
+
+  InodeRecord inode = ahead_inode();
+  inode.stamps = {1, 2, 3, {{InodeId{4}, 5, 6}}};
+  inode.names = {{InodeId{7}, 8}};
+  inode.trash_due_ms = 9;
+  EXPECT_EQ(encode(inode).front(), 4);
+  EXPECT_EQ(round_trip(inode), inode);
+  expect_damage_is_refused(inode);
+
+  const CounterRecord counters{.trees = {.last_epoch = 1}};
+  EXPECT_EQ(encode(counters).front(), 3);
+  EXPECT_EQ(round_trip(counters), counters);
+  expect_damage_is_refused(counters);
+
+  MutationReply reply;
+  reply.escrow = {.bytes = 1, .files = kNoLimit.files};
+  EXPECT_EQ(encode_reply(reply).front(), 4);
+  EXPECT_EQ(**decode_reply(encode_reply(reply)), reply);
+}
+
 TEST(Records, AnOrphanThatNeverHadANameSaysSo) {
   EXPECT_FALSE(round_trip(OrphanRecord{{SessionId{1}}}).never_named);
   const OrphanRecord unnamed = round_trip(OrphanRecord{.holders = {SessionId{1}}, .never_named = true});
@@ -279,6 +335,15 @@ TEST(Keys, SortByIdAndName) {
   EXPECT_LT(keys::cookie_start(InodeId{1}, 3), keys::cookie(InodeId{1}, 3));
   EXPECT_GT(keys::cookie_start(InodeId{1}, 3), keys::cookie(InodeId{1}, 2));
   EXPECT_LT(keys::garbage_due(ServerId{1}, 10, ChunkId{9}), keys::garbage_due(ServerId{1}, 11, ChunkId{1}));
+}
+
+TEST(Keys, OfVersionsSortByTheirLiveKeyAndThenByEpoch) {
+  const std::string live = keys::dentry(InodeId{1}, "a"), key = keys::version(live, 256);
+  EXPECT_LT(keys::version(live, 255), key);
+  EXPECT_LT(key, keys::version(keys::dentry(InodeId{1}, "ab"), 1));
+  EXPECT_TRUE(key.starts_with(keys::versions(live)));
+  EXPECT_EQ(keys::live_key(key), live);
+  EXPECT_EQ(keys::version_epoch(key), 256u);
 }
 
 TEST(Keys, GiveTheirPartsBack) {
