@@ -7,6 +7,11 @@ namespace {
 
 class Parents : public MachineTest {
  protected:
+  // Without the index of names, which gives all files a parent.
+  void SetUp() override {
+    leader.make_old_cluster();
+    session = leader.open_session();
+  }
   InodeId make(InodeId parent, const std::string& name, FileType type = FileType::kRegular) {
     return create(parent, name, type, 0755)->attributes.inode;
   }
