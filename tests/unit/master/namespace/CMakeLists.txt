@@ -26,3 +26,15 @@ cairn_test(master_namespace_random_test
   DEPS cairn::master_check cairn::master_namespace cairn::kv cairn::runtime
   LABELS unit
   TIMEOUT 240)
+
+cairn_test(master_namespace_random_trees_test
+  SOURCES random_trees_test.cc
+  DEPS cairn::master_check cairn::master_namespace cairn::kv cairn::runtime
+  LABELS unit
+  TIMEOUT 120)
+
+cairn_test(master_namespace_trees_test
+  SOURCES clone_tree_test.cc damaged_trees_test.cc quota_test.cc snapshot_test.cc trash_test.cc upgrade_test.cc
+  DEPS cairn::master_check cairn::master_namespace cairn::kv cairn::runtime
+  LABELS unit
+  TIMEOUT 120)

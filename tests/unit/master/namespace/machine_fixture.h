@@ -83,6 +83,9 @@ class DescribedChanges {
         if (changed.recall || describe(op).commits) recalled.insert(changed.inode);
       }
     }
+    // No mount can reach a file in the trash.
+    if (const auto* purge = std::get_if<PurgeTrashOp>(&op))
+      described_.insert(purge->inodes.begin(), purge->inodes.end());
     for (InodeId inode : described_) {
       if (!recalled.contains(inode)) unrecalled_[inode] = change_of(inode);
     }

@@ -1,0 +1,117 @@
+// Clones of trees, and how they are filled.
+#include "tests/unit/master/namespace/trees_fixture.h"
+
+namespace cairn {
+namespace {
+
+using TreeClones = TreesTest;
+
+// The source has one file with the names a/x and b/y. In the clone, only `a` is filled.
+class LinksInClones : public TreesTest {
+ protected:
+  void SetUp() override {
+    TreesTest::SetUp();
+    const InodeId original = written(directory(d, "a"), "x");
+    ASSERT_TRUE(link(original, directory(d, "b"), "y"));
+    top = clone(d, "clone");
+    fill(top);
+    a = find(top, "a");
+    b = find(top, "b");
+    fill(a);
+    x = find(a, "x");
+  }
+  InodeId top, a, b, x;
+};
+
+TEST_F(TreeClones, ShowTheInstantAtWhichTheyWereMade) {
+  const InodeId f = written(d, "f");
+  create_many(d, 1100);
+  const ChunkId data = first_chunk(f).id;
+  const InodeId copy = clone(d, "clone");
+  ASSERT_TRUE(unlink(d, "f"));
+  ASSERT_TRUE(leader.tell(FillDirectory{copy}));
+  EXPECT_EQ(counters().unfilled, 1u) << "one command copies a limited number of entries";
+  EXPECT_EQ(errors(), "");
+  fill();
+  EXPECT_EQ(names(copy).size(), 1101u);
+  EXPECT_EQ(first_chunk(find(copy, "f")).id, data);
+  tend();
+  EXPECT_EQ(count_records(machine(), "KkStf"), 0u) << "the hidden snapshot is gone";
+}
+
+TEST_F(TreeClones, RefuseChangesOfNamesUntilTheyAreFilled) {
+  file(d, "f");
+  const InodeId copy = clone(d, "clone");
+  EXPECT_ERROR(create(copy, "f"), ErrorCode::kBusy);
+  EXPECT_ERROR(rename(d, "f", copy, "g"), ErrorCode::kBusy);
+  EXPECT_ERROR(mutate(CloneTreeOp{copy, "inner", d, kAdmin}), ErrorCode::kBusy);
+  EXPECT_ERROR(rmdir(kRootInode, "clone"), ErrorCode::kNotEmpty);
+  fill();
+  EXPECT_ERROR(create(copy, "f"), ErrorCode::kExists);
+}
+
+TEST_F(TreeClones, KeepTheirSnapshotUntilTheyAreFilled) {
+  file(d, "f");
+  clone(snapshot(d, "s"), "clone");
+  EXPECT_ERROR(delete_snapshot(d, "s"), ErrorCode::kBusy);
+  fill();
+  EXPECT_TRUE(delete_snapshot(d, "s"));
+}
+
+TEST_F(TreeClones, OutliveTheirSource) {
+  file(d, "f");
+  const InodeId copy = clone(d, "clone");
+  ASSERT_TRUE(unlink(d, "f") && rmdir(kRootInode, "d"));
+  EXPECT_EQ(errors(), "");
+  fill();
+  EXPECT_TRUE(find(copy, "f"));
+}
+
+TEST_F(TreeClones, NeedTheRightsOfTheirUser) {
+  const InodeId own = directory(kRootInode, "own");
+  EXPECT_ERROR(mutate(CloneTreeOp{own, "c", d, kOwner}), ErrorCode::kPermission);
+  ASSERT_TRUE(mutate(SetTreeOp{.directory = kRootInode, .owner_snapshots = true, .user = kAdmin}));
+  EXPECT_ERROR(mutate(CloneTreeOp{own, "c", d, kStranger}), ErrorCode::kAccess);
+  EXPECT_TRUE(mutate(CloneTreeOp{own, "c", d, kOwner}));
+  set_quota(own, {.hard = {.files = 100}});
+  EXPECT_ERROR(mutate(CloneTreeOp{own, "limited", d, kOwner}), ErrorCode::kPermission);
+}
+
+TEST_F(LinksInClones, StayLinksAfterTheLeaderHasRecalledTheFile) {
+  EXPECT_EQ(leader.ask<MutationReply>(FillDirectory{b})->attributes.inode, x);
+  EXPECT_FALSE(find(b, "y"));
+  fill();
+  EXPECT_EQ(find(b, "y"), x);
+  EXPECT_EQ(attributes(x).nlink, 2u);
+  tend();
+  EXPECT_EQ(count_records(machine(), "j"), 0u);
+}
+
+TEST_F(LinksInClones, AreInTheSnapshotOfADirectoryThatIsFilledLater) {
+  const InodeId old = snapshot(b, "s");
+  ASSERT_TRUE(resize(x, 0));
+  fill();
+  ASSERT_TRUE(find(old, "y"));
+  EXPECT_EQ(attributes(find(old, "y")).size, 4096u);
+  EXPECT_EQ(attributes(find(b, "y")).size, 0u);
+}
+
+TEST_F(LinksInClones, AreInASnapshotFromWhileTheFileWasInTheTrash) {
+  set_trash(top, 10'000);
+  ASSERT_TRUE(unlink(a, "x"));
+  const InodeId old = snapshot(b, "s");
+  ASSERT_TRUE(mutate(RestoreTrashOp{top, x, a, "x", kAdmin}));
+  fill();
+  EXPECT_TRUE(find(old, "y"));
+}
+
+TEST_F(LinksInClones, StayLinksInTheCloneOfAnUnfilledClone) {
+  const InodeId second = clone(top, "second");
+  fill(second);
+  fill(find(second, "a"));
+  fill();
+  EXPECT_EQ(find(find(second, "a"), "x"), find(find(second, "b"), "y"));
+}
+
+}  // namespace
+}  // namespace cairn

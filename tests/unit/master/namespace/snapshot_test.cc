@@ -1,0 +1,197 @@
+// The single rules of snapshots. random_trees_test.cc compares their contents.
+#include "tests/unit/master/namespace/trees_fixture.h"
+
+namespace cairn {
+namespace {
+
+using ::testing::ElementsAre;
+using Snapshots = TreesTest;
+
+TEST_F(Snapshots, AreInADirectoryThatListingsDoNotShow) {
+  EXPECT_FALSE(find(d, kSnapshotsName));
+  const InodeId f = file(d, "f");
+  const InodeId top = snapshot(d, "one");
+  snapshot(d, "two");
+  EXPECT_THAT(names(d), ElementsAre("f"));
+  EXPECT_THAT(names(find(d, kSnapshotsName)), ElementsAre("one", "two"));
+  EXPECT_EQ(find(find(top, ".."), ".."), d);
+  EXPECT_NE(find(top, "f"), f);
+  EXPECT_FALSE(find(top, kSnapshotsName));
+}
+
+TEST_F(Snapshots, NeedAFreeAndValidName) {
+  snapshot(d, "s");
+  EXPECT_ERROR(mutate(SnapshotOp{.directory = d, .name = "s", .user = kAdmin}), ErrorCode::kExists);
+  for (const char* name : {"", "..", "a/b"})
+    EXPECT_ERROR(mutate(SnapshotOp{.directory = d, .name = name, .user = kAdmin}), ErrorCode::kInvalid);
+  EXPECT_ERROR(delete_snapshot(d, "other"), ErrorCode::kNotFound);
+  file(kRootInode, ".snapshots");
+  EXPECT_ERROR(mutate(SnapshotOp{.directory = kRootInode, .name = "s", .user = kAdmin}), ErrorCode::kExists);
+}
+
+TEST_F(Snapshots, AreForOwnersOnlyWhereRootAllowsIt) {
+  const InodeId sub = directory(d, "sub");
+  EXPECT_ERROR(mutate(SnapshotOp{.directory = sub, .name = "s", .user = kOwner}), ErrorCode::kPermission);
+  EXPECT_ERROR(mutate(SetTreeOp{.directory = sub, .schedule = Schedule{1000}, .user = kOwner}), ErrorCode::kPermission);
+  EXPECT_ERROR(mutate(SetTreeOp{.directory = d, .owner_snapshots = true, .user = kOwner}), ErrorCode::kPermission);
+  ASSERT_TRUE(mutate(SetTreeOp{.directory = d, .owner_snapshots = true, .user = kAdmin}));
+  EXPECT_ERROR(mutate(SnapshotOp{.directory = sub, .name = "s", .user = kStranger}), ErrorCode::kPermission);
+  EXPECT_TRUE(mutate(SnapshotOp{.directory = sub, .name = "s", .user = kOwner}));
+  EXPECT_ERROR(mutate(SnapshotOp{sub, "s", true, kStranger}), ErrorCode::kPermission);
+  EXPECT_TRUE(mutate(SnapshotOp{sub, "s", true, kOwner}));
+}
+
+TEST_F(Snapshots, AreReadOnly) {
+  const InodeId live = written(d, "f");
+  const InodeId top = snapshot(d, "s"), f = find(top, "f"), list = find(d, kSnapshotsName);
+  const std::vector<MetaOp> changes{CreateOp{.parent = top, .name = "new"},
+                                    CreateOp{.parent = list, .name = "new"},
+                                    CreateOp{.parent = top, .open = true, .unnamed = true},
+                                    UnlinkOp{top, "f"},
+                                    RmdirOp{list, "s"},
+                                    LinkOp{f, d, "new"},
+                                    RenameOp{top, "f", d, "new"},
+                                    RenameOp{d, "f", top, "new"},
+                                    SetAttributesOp{.inode = f, .size = 0},
+                                    SetAttributesOp{.inode = f, .mtime_now = true},
+                                    SetXattrOp{f, "user.a", "1"},
+                                    RemoveXattrOp{f, "user.a"},
+                                    SetGoalOp{f, 1},
+                                    CommitOp{.inode = f, .size_at_least = 9000},
+                                    CloneRangeOp{live, 0, f, 0, 4096},
+                                    SnapshotOp{top, "s", false, kAdmin},
+                                    CloneTreeOp{top, "new", d, kAdmin},
+                                    SetTreeOp{.directory = top, .trash_ms = 1, .user = kAdmin},
+                                    SetQuotaOp{.directory = top, .user = kAdmin}};
+  for (const MetaOp& change : changes)
+    EXPECT_EQ(mutate(change).code(), ErrorCode::kReadOnly) << "operation " << change.index();
+}
+
+TEST_F(Snapshots, KeepTheirDirectoryFromBeingRemoved) {
+  snapshot(d, "s");
+  directory(kRootInode, "other");
+  EXPECT_ERROR(rmdir(kRootInode, "d"), ErrorCode::kBusy);
+  EXPECT_ERROR(rename(kRootInode, "other", kRootInode, "d"), ErrorCode::kBusy);
+  ASSERT_TRUE(delete_snapshot(d, "s"));
+  EXPECT_TRUE(rmdir(kRootInode, "d"));
+}
+
+TEST_F(Snapshots, WaitForAMountThatHasJustStarted) {
+  const uint64_t frozen_below = leader.open_session().value;
+  EXPECT_ERROR(mutate(SnapshotOp{d, "s", false, kAdmin, frozen_below}), ErrorCode::kAgain);
+  EXPECT_TRUE(mutate(SnapshotOp{d, "s", false, kAdmin, frozen_below + 1}));
+}
+
+TEST_F(Snapshots, KeepWritersFromTheirChunks) {
+  const InodeId f = written(d, "f");
+  const ChunkId id = first_chunk(f).id;
+  snapshot(d, "s");
+  EXPECT_TRUE(first_chunk(f).frozen);
+  EXPECT_ERROR(leader.tell(raise(id, {1, 2, 3})), ErrorCode::kConflict);
+  EXPECT_ERROR(leader.tell(PassChunk{id, 1, session, session}), ErrorCode::kConflict);
+  EXPECT_ERROR(commit(f, 0, {.chunk = id, .version = 1}), ErrorCode::kStale);
+  ASSERT_TRUE(delete_snapshot(d, "s"));
+  EXPECT_TRUE(leader.tell(raise(id, {1, 2, 3})));
+}
+
+TEST_F(Snapshots, CostNothingOutsideTheirTree) {
+  const InodeId outside = written(kRootInode, "outside");
+  snapshot(d, "s");
+  EXPECT_FALSE(first_chunk(outside).frozen);
+  ASSERT_TRUE(resize(outside, 100));
+  ASSERT_TRUE(unlink(kRootInode, "outside"));
+  EXPECT_EQ(count_records(machine(), "Kk"), 0u);
+}
+
+TEST_F(Snapshots, KeepWhatWasMovedOutOfTheirTree) {
+  const InodeId sub = directory(d, "sub");
+  written(sub, "f");
+  const TreeCopy before = copy_of(d);
+  const InodeId top = snapshot(d, "s");
+  ASSERT_TRUE(rename(d, "sub", kRootInode, "sub"));
+  ASSERT_TRUE(unlink(sub, "f"));
+  EXPECT_EQ(difference(before, copy_of(top)), "");
+}
+
+TEST_F(Snapshots, PassTheirVersionsOnAndAreDeletedInSteps) {
+  constexpr size_t kFiles = 300;  // three versions each
+  create_many(d, kFiles);
+  written(d, "data");
+  const TreeCopy before = copy_of(d);
+  const InodeId older = snapshot(d, "older"), newer = snapshot(d, "newer");
+  mutate_many(kFiles, [&](size_t i) { return UnlinkOp{d, std::to_string(i)}; });
+  ASSERT_TRUE(unlink(d, "data"));
+  ASSERT_TRUE(delete_snapshot(d, "newer"));
+  EXPECT_ERROR(machine().get_attributes(newer, ReadMode::kMayBlock), ErrorCode::kStale);
+  EXPECT_EQ(tend(), 2);
+  EXPECT_EQ(difference(before, copy_of(older)), "");
+  EXPECT_EQ(read([&](auto& records) { return read_tree_info(records, {.directory = d}); })->snapshots.at(0).kept_bytes,
+            4096u);
+  ASSERT_TRUE(delete_snapshot(d, "older"));
+  tend();
+  EXPECT_EQ(count_records(machine(), "KkStc"), 0u);
+}
+
+TEST_F(Snapshots, SkipUsedSlotsWhenTheEpochsWrap) {
+  const InodeId first = snapshot(d, "first");
+  file(d, "f");
+  CounterRecord changed = machine().counters();
+  changed.trees.last_epoch = kSnapshotSlots - 2;
+  WriteBatch batch;
+  batch.put(keys::counters(), encode(changed));
+  ASSERT_TRUE(leader.store().write(batch, false));
+  leader.restart();
+  EXPECT_EQ(snapshot_slot(snapshot(d, "last")), kSnapshotSlots - 1);
+  file(d, "g");
+  const InodeId wrapped = snapshot(d, "wrapped");
+  EXPECT_EQ(snapshot_slot(wrapped), 2u);
+  ASSERT_TRUE(unlink(d, "f"));
+  EXPECT_THAT(names(first), ElementsAre());
+  EXPECT_THAT(names(wrapped), ElementsAre("f", "g"));
+  EXPECT_THAT(names(find(d, kSnapshotsName)), ElementsAre("first", "last", "wrapped"));
+}
+
+TEST_F(Snapshots, KeepAFileWithMoreNamesThanItsRecordLists) {
+  const InodeId f = written(kRootInode, "f");
+  mutate_many(1030, [&](size_t i) { return LinkOp{f, kRootInode, std::to_string(i)}; });
+  ASSERT_TRUE(link(f, d, "unlisted"));
+  const TreeCopy before = copy_of(d);
+  const InodeId top = snapshot(d, "s");
+  ASSERT_TRUE(resize(f, 0));
+  EXPECT_EQ(difference(before, copy_of(top)), "");
+  mutate_many(1030, [&](size_t i) { return UnlinkOp{kRootInode, std::to_string(i)}; });
+  ASSERT_TRUE(unlink(kRootInode, "f"));
+  const TreeCopy later = copy_of(d);
+  const InodeId second = snapshot(d, "second");
+  ASSERT_TRUE(resize(f, 5));
+  EXPECT_EQ(difference(later, copy_of(second)), "");
+}
+
+TEST_F(Snapshots, ShowInodesFromAfterARecovery) {
+  ASSERT_TRUE(leader.tell(BeginRestore{.first = (uint64_t{1} << 52) - 1}));
+  ASSERT_TRUE(leader.tell(FinishRestore{}) && leader.tell(AcceptRestore{}));
+  session = leader.open_session();
+  const InodeId sub = directory(d, "sub");
+  file(sub, "in the next block");
+  const TreeCopy before = copy_of(sub);
+  const InodeId top = snapshot(sub, "s");
+  ASSERT_TRUE(unlink(sub, "in the next block"));
+  leader.restart();
+  EXPECT_EQ(difference(before, copy_of(top)), "");
+  EXPECT_EQ(count_records(machine(), "N"), 2u);
+}
+
+TEST_F(Snapshots, OfAScheduleFailOneByOne) {
+  const InodeId other = directory(kRootInode, "other"), unscheduled = directory(kRootInode, "unscheduled");
+  for (InodeId top : {d, other})
+    ASSERT_TRUE(mutate(SetTreeOp{.directory = top, .schedule = Schedule{1000}, .user = kAdmin}));
+  snapshot(d, "noon");
+  const MutationReply reply = leader.ask<MutationReply>(MakeSnapshots{{unscheduled, d, other}, "noon"}).value();
+  ASSERT_EQ(reply.refusals.size(), 1u);
+  EXPECT_EQ(reply.refusals[0].entry, 1u);
+  EXPECT_TRUE(attributes(other).has_snapshots);
+  EXPECT_FALSE(attributes(unscheduled).has_snapshots);
+}
+
+}  // namespace
+}  // namespace cairn

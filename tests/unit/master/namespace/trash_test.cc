@@ -1,0 +1,139 @@
+// The trash: what it keeps, for how long, under which path, and for whom.
+#include "tests/unit/master/namespace/trees_fixture.h"
+
+namespace cairn {
+namespace {
+
+using ::testing::ElementsAre;
+
+class Trash : public TreesTest {
+ protected:
+  static constexpr uint64_t kTrashMs = 5000;
+  void SetUp() override {
+    TreesTest::SetUp();
+    set_trash(d, kTrashMs);
+  }
+  std::vector<std::string> paths(InodeId top, const User& user = kAdmin) {
+    std::vector<std::string> found;
+    ListTrashRequest request{.directory = top, .user = user};
+    do {
+      const ListTrashReply page =
+          read([&](auto& records) { return read_trash(records, request, leader.log_time_ms()); }).value();
+      for (const TrashEntry& entry : page.entries)
+        found.push_back(entry.path);
+      request.from = page.next;
+    } while (!request.from.empty());
+    return found;
+  }
+};
+
+TEST_F(Trash, RestoresAFileWithItsDataAndAttributes) {
+  const InodeId f = written(d, "f");
+  ASSERT_TRUE(mutate(SetXattrOp{f, "user.a", "1"}));
+  const std::string content = copy_of(f).at("").content;
+  ASSERT_TRUE(unlink(d, "f"));
+  EXPECT_ERROR(machine().get_attributes(f, ReadMode::kMayBlock), ErrorCode::kStale);
+  file(d, "f");
+  EXPECT_ERROR(mutate(RestoreTrashOp{d, f, d, "f", kOwner}), ErrorCode::kExists);
+  ASSERT_TRUE(mutate(RestoreTrashOp{d, f, d, "g", kOwner}));
+  EXPECT_EQ(copy_of(find(d, "g")).at("").content, content);
+  EXPECT_THAT(paths(d), ElementsAre());
+}
+
+TEST_F(Trash, TakesReplacedFilesButNoFurtherNames) {
+  ASSERT_TRUE(link(file(d, "linked"), d, "second"));
+  file(d, "replaced");
+  ASSERT_TRUE(unlink(d, "second"));
+  ASSERT_TRUE(rename(d, "linked", d, "replaced"));
+  EXPECT_THAT(paths(d), ElementsAre("replaced"));
+}
+
+TEST_F(Trash, IsInheritedUnlessADirectoryTurnsItOff) {
+  const InodeId on = directory(d, "on"), off = directory(d, "off");
+  set_trash(off, 0);
+  for (InodeId parent : {on, off, kRootInode}) {
+    file(parent, "f");
+    ASSERT_TRUE(unlink(parent, "f"));
+  }
+  EXPECT_THAT(paths(kRootInode), ElementsAre("d/on/f"));
+}
+
+TEST_F(Trash, HasPathsThroughRemovedAndRenamedDirectories) {
+  const InodeId a = directory(d, "a"), b = directory(a, "b");
+  file(b, "f");
+  ASSERT_TRUE(unlink(b, "f") && rmdir(a, "b") && rename(d, "a", d, "new"));
+  EXPECT_THAT(paths(d), ElementsAre("new/b/f", "new/b"));
+  EXPECT_THAT(paths(a), ElementsAre("b/f", "b"));
+  EXPECT_THAT(paths(directory(d, "elsewhere")), ElementsAre());
+  ASSERT_TRUE(mutate(PurgeTrashOp{d, {b}, kOwner}));
+  EXPECT_THAT(paths(d), ElementsAre("lost-" + to_string(b) + "/f"));
+}
+
+TEST_F(Trash, RestoresADirectoryAsANewOneWithItsSetting) {
+  const InodeId f = file(d, "f");
+  ASSERT_TRUE(unlink(d, "f") && rmdir(kRootInode, "d"));
+  EXPECT_EQ(errors(), "");
+  const Attributes again = mutate(RestoreTrashOp{kRootInode, d, kRootInode, "d", kAdmin}).value().attributes;
+  EXPECT_NE(again.inode, d);
+  EXPECT_EQ(again.uid, kOwner.uid);
+  EXPECT_THAT(paths(kRootInode), ElementsAre("d/f"));
+  ASSERT_TRUE(mutate(RestoreTrashOp{kRootInode, f, again.inode, "f", kOwner}));
+  ASSERT_TRUE(unlink(again.inode, "f"));
+  EXPECT_THAT(paths(again.inode), ElementsAre("f"));
+}
+
+TEST_F(Trash, ShowsAndGivesUsersOnlyTheirOwnFiles) {
+  const InodeId f = file(d, "f");
+  ASSERT_TRUE(unlink(d, "f"));
+  EXPECT_THAT(paths(d, kOwner), ElementsAre("f"));
+  EXPECT_THAT(paths(d, kStranger), ElementsAre());
+  EXPECT_ERROR(mutate(RestoreTrashOp{d, f, d, "f", kStranger}), ErrorCode::kPermission);
+  EXPECT_ERROR(mutate(PurgeTrashOp{d, {f}, kStranger}), ErrorCode::kPermission);
+  EXPECT_ERROR(mutate(RestoreTrashOp{d, f, kRootInode, "f", kOwner}), ErrorCode::kAccess);
+  EXPECT_ERROR(mutate(RestoreTrashOp{directory(d, "sub"), f, d, "f", kOwner}), ErrorCode::kNotFound);
+  EXPECT_ERROR(mutate(SetTreeOp{.directory = d, .trash_ms = 0, .user = kStranger}), ErrorCode::kPermission);
+}
+
+TEST_F(Trash, IsListedInPagesAndPurgedInStepsWhenItsTimeEnds) {
+  create_many(d, 600);
+  mutate_many(600, [&](size_t i) { return UnlinkOp{d, std::to_string(i)}; });
+  leader.pass(kTrashMs - 1);
+  EXPECT_EQ(tend(), 0);
+  EXPECT_EQ(paths(d).size(), 600u);
+  leader.pass(1);
+  EXPECT_EQ(tend(), 2);
+  EXPECT_EQ(machine().counters().inodes, 2u);
+}
+
+TEST_F(Trash, GivesUpTheOldestFilesIfSpaceRunsOut) {
+  for (const char* name : {"old", "middle", "new"}) {
+    written(d, name);
+    ASSERT_TRUE(unlink(d, name));
+    leader.pass(10);
+  }
+  ASSERT_TRUE(leader.tell(TendTrees{.trash_bytes = 3 * 4096}));
+  EXPECT_THAT(paths(d), ElementsAre("middle", "new"));
+}
+
+TEST_F(Trash, AndHoldersKeepAFileIndependently) {
+  const InodeId purged = written(d, "purged"), closed = written(d, "closed");
+  ASSERT_TRUE(unlink(d, "purged", {session}) && unlink(d, "closed", {session}));
+  ASSERT_TRUE(mutate(PurgeTrashOp{d, {purged}, kAdmin}));
+  EXPECT_EQ(attributes(purged).size, 4096u);
+  ASSERT_TRUE(mutate(ReleaseOrphansOp{{purged, closed}}));
+  EXPECT_EQ(machine().counters().chunks, 1u);
+  EXPECT_TRUE(mutate(RestoreTrashOp{d, closed, d, "closed", kAdmin}));
+}
+
+TEST_F(Trash, IsNotSubtractedFromAnAccountThatNeverCountedIt) {
+  set_quota(d);
+  const InodeId f = written(d, "f");
+  const MetaOp ops[] = {UnlinkOp{d, "f"}, SetQuotaOp{.directory = d, .remove = true, .user = kAdmin},
+                        SetQuotaOp{.directory = d, .user = kAdmin}};
+  mutate_many(std::size(ops), [&](size_t i) { return ops[i]; });
+  ASSERT_TRUE(mutate(PurgeTrashOp{d, {f}, kAdmin}));
+  EXPECT_EQ(account(d).trash_files, 0u);
+}
+
+}  // namespace
+}  // namespace cairn
