@@ -166,7 +166,7 @@ def an_interrupted_restore_loses_nothing(cluster):
 
 
 def a_snapshot_is_one_instant(cluster):
-    """A writer takes turns on three mounts, without fsync. Each snapshot must have a prefix of its steps."""
+    """A writer alternates between three mounts, without fsync. Each snapshot must have a prefix of its steps."""
     mounts = start(cluster, 3)
     tree = f"{mounts[0]}/tree"
     for i in range(3):
@@ -222,11 +222,11 @@ def a_schedule_survives_a_failover(cluster):
 
 def create_while_stopped(cluster, resume):
     one, two = start(cluster, 2)
-    tree = make_directory(f"{one}/tree")
+    tree, other = make_directory(f"{one}/tree"), make_directory(f"{one}/work/unknown to the stopped mount")
     write(f"{tree}/confirmed")
     pid = int(cluster.mount_pids(two)["pid"])
-    file = os.open(f"{two}/tree/unwritten", os.O_WRONLY | os.O_CREAT)
-    os.write(file, b"u" * MIB)
+    file = open(f"{two}/tree/unwritten", "wb", buffering=0)
+    file.write(b"u" * MIB)
     # Started first: closing the inherited file would wait for the stopped mount.
     command = ["sh", "-c", 'echo; read go; exec "$0" snapshot create "$1" s', CAIRN, tree]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as create:
@@ -237,7 +237,7 @@ def create_while_stopped(cluster, resume):
             end, longest = time.monotonic() + (2 if resume else 30), 0
             for i in itertools.takewhile(lambda _: create.poll() is None and time.monotonic() < end, itertools.count()):
                 begin = time.monotonic()
-                os.mkdir(f"{one}/other work {i}")
+                os.mkdir(f"{other}/{i}")
                 longest = max(longest, time.monotonic() - begin)
                 time.sleep(0.05)
             assert (create.poll() is None) == resume, "the snapshot must wait for the mount, but only while its session lasts"
@@ -251,18 +251,19 @@ def create_while_stopped(cluster, resume):
 
 def a_snapshot_waits_for_a_stopped_mount(cluster):
     tree, file = create_while_stopped(cluster, resume=True)
-    os.close(file)
+    file.close()
     assert read(f"{tree}/.snapshots/s/unwritten") == b"u" * MIB
 
 
 def a_stopped_mount_delays_a_snapshot_until_its_session_ends(cluster):
     _, file = create_while_stopped(cluster, resume=False)
     with fails(errno.EIO):
-        os.close(file)
+        file.close()
     assert_consistent(cluster)
 
 
 def owners_and_exports_limit_access(cluster):
+    cluster.tcp = True  # for the guest's certificate
     (mount,) = start(cluster)
     home, secret = make_directory(f"{mount}/home/alice", ALICE), make_directory(f"{mount}/secret")
     as_user(ALICE, "sh", "-c", f"mkdir {home}/work {home}/work/read-only; echo text >{home}/work/file; chmod 555 {home}/work/read-only")
@@ -287,7 +288,7 @@ def owners_and_exports_limit_access(cluster):
     guest = Guests(cluster).mount("laptop")
     assert read(f"{guest}/home/alice/work/.snapshots/mine/file") == b"text\n"
     assert not os.path.exists(f"{guest}/.snapshots/all/secret/file")
-    refused("only root", "snapshot", "create", f"{guest}/home")
+    refused("owner or root", "snapshot", "create", f"{guest}/home")
     refused("only root", "quota", "set", f"{guest}/home", "--files", "5")
 
 
