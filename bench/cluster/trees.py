@@ -218,14 +218,15 @@ def measure_pause(arguments: argparse.Namespace) -> None:
 def measure_metadata(arguments: argparse.Namespace) -> None:
     count, snapshots = 2000, 100
     with running(f"{arguments.dir}/metadata") as cluster:
-        tree, rows, sizes = f"{cluster.mount}/tree", [], [cluster.dump_bytes()]
+        tree, rows = f"{cluster.mount}/tree", []
+        create_files(cluster, f"{tree}/files", count)
+        sizes = [cluster.dump_bytes()]  # the masters allow four dumps per minute
 
         def note(label: str, items: int) -> None:
             sizes.append(cluster.dump_bytes())
-            rows.append([label, f"{(sizes[-1] - sizes[-2]) / items:+.0f}"])
+            rows.append([label, f"{(sizes[-1] - sizes[-2]) / items:.0f}"])
 
-        create_files(cluster, f"{tree}/files", count)
-        note("a file of 4 KiB", count)
+        rows.append(["a file of 4 KiB", f"{sizes[0] / count:.0f}"])
         for _ in range(snapshots):
             cluster.cairn("snapshot", "create", tree)
         note("a snapshot", snapshots)
