@@ -140,6 +140,7 @@ def du_equals_a_count(cluster):
         time.sleep(0.001)
 
     with repeating(churn):
+        wait_for("changes", lambda: os.path.exists(f"{two}/tree/a/busy19"), 30)
         cairn("usage", "on", tree)
         cairn("usage", "on", f"{tree}/a")
     for change in (lambda: None, lambda: write(f"{two}/tree/a/unsynced", b"u" * 12345), lambda: os.link(f"{tree}/sparse", f"{one}/outside"),
@@ -147,6 +148,7 @@ def du_equals_a_count(cluster):
                    lambda: run(["mv", f"{tree}/a/deep", f"{one}/deep"]), lambda: run(["mv", f"{two}/deep", f"{two}/tree/back"]),
                    lambda: os.rename(f"{tree}/back", f"{tree}/empty/back")):
         change()
+        cairn("sync", two)  # `cairn du` waits only for its own mount
         assert_usage(tree)
         assert_usage(f"{two}/tree/a")
     with fails(errno.EXDEV):

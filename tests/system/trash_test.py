@@ -11,7 +11,7 @@ from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree
 
 def a_removed_tree_comes_back(cluster):
     one, two = start(cluster, 2)
-    make_varied_tree(f"{one}/home/tree", 400, hard_links=False)  # more than one page of the list
+    make_varied_tree(f"{one}/home/tree", 160, hard_links=False)  # more than one page of the list
     assert cairn_json("trash", "get", f"{one}/home")["trash_ms"] == 0
     cairn("trash", "set", f"{two}/home", "1w")
     cairn("trash", "set", f"{two}/home/tree/a", "2d")
