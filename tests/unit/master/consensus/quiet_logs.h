@@ -7,10 +7,10 @@
 
 namespace cairn {
 
-class QuietLogs : public testing::Environment {
+class QuietLogs : public ::testing::Environment {
  public:
   void SetUp() override { set_log_level(LogLevel::kOff); }
 };
-inline const auto* const kQuietLogs = testing::AddGlobalTestEnvironment(new QuietLogs);
+inline const auto* const kQuietLogs = ::testing::AddGlobalTestEnvironment(new QuietLogs);
 
 }  // namespace cairn

@@ -139,7 +139,7 @@ TEST(SurvivingMaster, ACrashLeavesTheOldMasterOrTheNewOne) {
     ++(there == kNew ? fresh : old);
     expect_sound(disk, there);
     if (there == kLeft) EXPECT_TRUE(form(disk));
-    if (testing::Test::HasFailure()) return;
+    if (::testing::Test::HasFailure()) return;
   }
   EXPECT_GT(old, 10u);
   EXPECT_GT(fresh, 10u);
