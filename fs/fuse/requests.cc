@@ -133,7 +133,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       answers_(file_system, inodes, limit_),
       privileges_(file_system, channel, inodes, notifier, callers_),
       moves_(world, inodes),
-      names_(file_system, inodes, answers_, moves_, callers_),
+      names_(world.clock(), file_system, inodes, answers_, moves_, callers_),
       directories_(world, file_system, inodes, directories, notifier, answers_, tasks_, limits.listing_entries),
       attributes_(file_system, inodes, notifier, answers_, privileges_, callers_, moves_),
       commands_(file_system, callers_),

@@ -10,6 +10,9 @@ namespace cairn {
 
 namespace {
 
+// Reading /proc for each file would slow `rm -r` down by a third.
+constexpr Duration kRemoverKnown = std::chrono::milliseconds(5);
+
 Result<FileType> node_type(uint32_t mode) {
   switch (mode & S_IFMT) {
     case 0:
@@ -146,11 +149,15 @@ Task<void> NameOps::link(Reply reply, InodeId inode, InodeId new_parent, std::st
 
 // The user whom the trash records. With FUSE_ALLOW_IDMAP only /proc knows, so this is looked up only if there is a
 // trash.
-std::optional<uint32_t> NameOps::remover(const Caller& caller) const {
+std::optional<uint32_t> NameOps::remover(const Caller& caller) {
   if (!file_system_.has_trash()) return std::nullopt;
   if (caller.uid != kUnknownUser) return caller.uid;
-  const std::optional<Callers::Identity> who = callers_.identity(static_cast<int>(caller.pid));
-  return who ? std::optional(own_users().outside(who->uid)) : std::nullopt;
+  if (caller.pid != last_remover_.pid || clock_.now() >= last_remover_.until) {
+    const std::optional<Callers::Identity> who = callers_.identity(static_cast<int>(caller.pid));
+    last_remover_ = {.pid = caller.pid, .until = clock_.now() + kRemoverKnown};
+    if (who) last_remover_.uid = own_users().outside(who->uid);
+  }
+  return last_remover_.uid;
 }
 
 Task<void> NameOps::unlink(Reply reply, InodeId parent, std::string name, Caller caller) {

@@ -17,9 +17,14 @@ namespace cairn {
 
 class NameOps {
  public:
-  NameOps(FileSystem& file_system, KernelInodes& inodes, Answers& answers, DirectoryMoves& moves,
+  NameOps(Clock& clock, FileSystem& file_system, KernelInodes& inodes, Answers& answers, DirectoryMoves& moves,
           const Callers& callers)
-      : file_system_(file_system), inodes_(inodes), answers_(answers), moves_(moves), callers_(callers) {}
+      : clock_(clock),
+        file_system_(file_system),
+        inodes_(inodes),
+        answers_(answers),
+        moves_(moves),
+        callers_(callers) {}
 
   // Only NFS servers look up "." and "..".
   Task<void> lookup(Reply reply, InodeId parent, std::string name);
@@ -36,13 +41,19 @@ class NameOps {
  private:
   Task<void> lookup_self(Reply reply, InodeId directory);
   Task<void> lookup_parent(Reply reply, InodeId directory);
-  std::optional<uint32_t> remover(const Caller& caller) const;
+  std::optional<uint32_t> remover(const Caller& caller);
 
+  Clock& clock_;
   FileSystem& file_system_;
   KernelInodes& inodes_;
   Answers& answers_;
   DirectoryMoves& moves_;
   const Callers& callers_;
+  struct Remover {
+    uint32_t pid = 0;
+    TimePoint until = {};
+    std::optional<uint32_t> uid = {};
+  } last_remover_;
 };
 
 }  // namespace cairn
