@@ -118,6 +118,7 @@ def new_features_cover_old_files(cluster, old, old_mount):
         os.fsync(f.fileno())
     os.unlink(f"{old_mount}/tree/too large")
     write(f"{old_mount}/tree/removed", b"by the old mount")
+    cairn("sync", old_mount)  # it knows no trash, and would discard the unwritten data of a removed file
     os.unlink(f"{old_mount}/tree/removed")
     cairn("trash", "restore", tree, "removed")
     assert read(f"{tree}/removed") == read(f"{old_mount}/tree/removed") == b"by the old mount"
