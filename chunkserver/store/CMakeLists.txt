@@ -17,6 +17,7 @@ cairn_library(chunk_store
     key_layout.cc
     kv_chunk_store.cc
     log_runs.cc
+    move_gate.cc
     scrubber.cc
     segment_cleaner.cc
     segment_content.cc

@@ -19,7 +19,10 @@ bool is_the_configurations(ErrorCode code) {
 }
 
 DataDisks::DataDisks(World& world, std::function<void(uint32_t, bool)> lost)
-    : world_(world), lost_(std::move(lost)), pool_(world.make_pool("disks", 1)) {}
+    : world_(world),
+      lost_(std::move(lost)),
+      pool_(world.make_pool("disks", 1)),
+      requests_(world.executor(), world.clock()) {}
 
 Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, StoreIdentity identity,
                                             std::vector<std::string> left_out, bool goes_on_empty) {
@@ -78,6 +81,7 @@ Task<void> DataDisks::close() {
   }
   for (const auto& member : members_)
     co_await member->store->close();
+  co_await requests_.stop();
 }
 
 // ---- choosing
@@ -123,6 +127,8 @@ void DataDisks::take_out(uint32_t number, std::string why) {
   member.out = true;
   member.why_out = std::move(why);
   log_error("store_set.taken_out", "directory={} why={}", member.folder, quoted(member.why_out));
+  for (const auto& fail : member.waiters)
+    fail(Error(ErrorCode::kIo, member.folder + " has failed"));
   lost_(number, /*hangs=*/!member.why_out.empty());
 }
 

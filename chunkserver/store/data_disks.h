@@ -1,5 +1,5 @@
 // DataDisks has the data directories of a chunkserver, with one store per disk. It chooses a directory for each new
-// chunk, and stops using those that fail, hang, or are much too slow.
+// chunk, and stops using those that fail, hang, or are much too slow. They stay out of use until the next open().
 //
 // A directory is identified by its number, in the order of the configuration. Event-loop thread only. Await close()
 // before destroying it.
@@ -7,14 +7,18 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/data_folders.h"
 #include "chunkserver/store/disk_watch.h"
+#include "common/runtime/future.h"
+#include "common/runtime/task_group.h"
 
 namespace cairn {
 
@@ -37,8 +41,10 @@ class DataDisks {
   ChunkStore& store(uint32_t number) const { return *members_[number]->store; }
   const std::string& folder(uint32_t number) const { return members_[number]->folder; }
   bool in_use(uint32_t number) const { return !members_[number]->out; }
-  // Call it after each request to the store: notices that it has failed, and stops using it.
-  void check(uint32_t number);
+  // Runs a request of store(number), and stops using the directory if its store has failed. If the directory goes out
+  // of use first, returns kIo immediately: the request may hang forever, and its caller may hold locks or memory.
+  template <class T>
+  Task<Result<T>> ask(uint32_t number, Task<Result<T>> request);
   // Draws a directory for a new chunk. None: all have failed.
   std::optional<uint32_t> choose();
   // True if the directory is in use, is not being drained, and has space for a whole chunk.
@@ -57,6 +63,7 @@ class DataDisks {
   std::vector<KnownFolder> folders() const;
 
  private:
+  using Waiters = std::list<std::function<void(const Error&)>>;
   struct Member {
     std::string folder;
     std::unique_ptr<ChunkStore> store;
@@ -64,7 +71,11 @@ class DataDisks {
     bool draining = false;
     std::string why_out;  // if the store itself has not failed
     std::unique_ptr<DiskWatch> watch;
+    Waiters waiters;  // one for each running request
   };
+  template <class T>
+  static Task<void> answer(Task<Result<T>> request, Promise<T> promise, Waiters& waiters);
+  void check(uint32_t number);
   void take_out(uint32_t number, std::string why);
   // Stops using a directory whose disk hangs or is much too slow. Returns false if there is no other one.
   bool give_up(uint32_t number, const Error& error);
@@ -75,6 +86,26 @@ class DataDisks {
   std::vector<std::unique_ptr<Member>> members_;
   std::vector<std::string> unusable_;   // "DIRECTORY: reason" for directories that could not be opened
   std::unique_ptr<BlockingPool> pool_;  // for the DRAINING files
+  TaskGroup requests_;
 };
+
+template <class T>
+Task<Result<T>> DataDisks::ask(uint32_t number, Task<Result<T>> request) {
+  if (!in_use(number)) co_return Error(ErrorCode::kIo, folder(number) + " has failed");
+  Promise<T> promise(world_.executor());
+  Future<T> future = promise.future();
+  requests_.spawn(answer<T>(std::move(request), std::move(promise), members_[number]->waiters));
+  Result<T> result = co_await std::move(future);
+  check(number);
+  co_return result;
+}
+
+template <class T>
+Task<void> DataDisks::answer(Task<Result<T>> request, Promise<T> promise, Waiters& waiters) {
+  auto waiter = waiters.insert(waiters.end(), [&promise](const Error& error) { promise.set(error); });
+  Result<T> result = co_await std::move(request);
+  waiters.erase(waiter);
+  promise.set(std::move(result));
+}
 
 }  // namespace cairn

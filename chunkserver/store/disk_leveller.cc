@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 #include "chunkserver/store/family_copy.h"
@@ -23,17 +24,27 @@ double percent_used(const StoreSpace& space) {
 }
 }  // namespace
 
-DiskLeveller::DiskLeveller(World& world, std::function<std::vector<Place>()> places,
-                           std::function<void(ChunkId, uint32_t)> moved)
+bool is_ahead(const ReplicaStatus& a, const ReplicaStatus& b) {
+  auto rank = [](const ReplicaStatus& copy) {
+    return std::tuple(copy.version, copy.complete, copy.sequence, copy.state == ChunkState::kSealed);
+  };
+  return rank(a) > rank(b);
+}
+
+DiskLeveller::DiskLeveller(World& world, MoveGate& gate, Directories directories)
     : world_(world),
-      places_(std::move(places)),
-      moved_(std::move(moved)),
+      gate_(gate),
+      directories_(std::move(directories)),
       wanted_(world.executor()),
       tasks_(world.executor(), world.clock()) {}
 
 void DiskLeveller::start() {
   tasks_.on_stop([this] { wanted_.notify_all(); });
   tasks_.spawn(run());
+}
+
+void DiskLeveller::disk_hangs(uint32_t number) {
+  if (std::ranges::find(switching_, number) != switching_.end()) gate_.open();
 }
 
 Task<void> DiskLeveller::stop() {
@@ -48,16 +59,16 @@ Task<void> DiskLeveller::run() {
 }
 
 std::vector<DiskLeveller::Place> DiskLeveller::others_with_room(uint32_t except) const {
-  std::vector<Place> others = places_();
+  std::vector<Place> others = directories_.in_use();
   std::erase_if(others, [except](const Place& place) {
     return place.number == except || place.draining || place.store->space().free_bytes < kChunkSizeBytes;
   });
-  std::ranges::sort(others, std::greater<>(), [](const Place& place) { return place.store->space().free_bytes; });
+  std::ranges::sort(others, {}, [](const Place& place) { return percent_used(place.store->space()); });
   return others;
 }
 
 Task<bool> DiskLeveller::move_some() {
-  const std::vector<Place> places = places_();
+  const std::vector<Place> places = directories_.in_use();
   for (const Place& place : places) {
     if (!place.draining || place.store->space().chunks == 0) continue;
     bool moved = co_await move_from(place, kChunksAPart);
@@ -116,7 +127,9 @@ Task<Result<void>> DiskLeveller::move_family(ChunkId chunk, Place from, Place to
   for (size_t i = 0; i <= family.size(); ++i) {
     std::optional<ReplicaStatus> next;
     if (i < family.size() && !tasks_.stop_requested() && to.store->space().free_bytes >= kChunkSizeBytes) {
-      Result<ReplicaStatus> copied = co_await copy(family[i], *from.store, *to.store);
+      Result<void> served = co_await check_served(family[i], from);
+      Result<ReplicaStatus> copied = Error(ErrorCode::kNotFound);
+      if (served) copied = co_await copy(family[i], *from.store, *to.store);
       if (!copied) {
         if (family[i] == chunk) result = copied.error();
         continue;
@@ -132,25 +145,51 @@ Task<Result<void>> DiskLeveller::move_family(ChunkId chunk, Place from, Place to
   co_return result;
 }
 
+ChunkStore* DiskLeveller::store_in_use(uint32_t number) const {
+  const std::vector<Place> places = directories_.in_use();
+  auto found = std::ranges::find(places, number, &Place::number);
+  return found == places.end() || found->store->failed() ? nullptr : found->store;
+}
+
+Task<Result<void>> DiskLeveller::check_served(ChunkId chunk, Place from) {
+  Result<std::optional<uint32_t>> number = co_await directories_.locate(chunk);
+  if (!number) co_return number.error();
+  if (*number == from.number) co_return Result<void>();
+  ChunkStore* serving = *number ? store_in_use(**number) : nullptr;
+  if (!serving) co_return ErrorCode::kNotFound;
+  Result<ReplicaStatus> leftover = co_await from.store->status(chunk);
+  Result<ReplicaStatus> served = co_await serving->status(chunk);
+  if (leftover && served && served->complete && !is_ahead(*leftover, *served))
+    (void)co_await from.store->remove(chunk, leftover->version);
+  co_return ErrorCode::kNotFound;
+}
+
 Task<Result<void>> DiskLeveller::switch_to_copy(ReplicaStatus copied, Place from, Place to) {
   const ChunkId chunk = copied.chunk;
-  Result<void> same = co_await unchanged(copied, *from.store);
-  if (same) {
-    moved_(chunk, to.number);
-    // The original may have been written during this check; the copy would lack that write. Requests now go to the
-    // copy, so a second check is final.
-    same = co_await unchanged(copied, *from.store);
-    if (same) same = co_await from.store->remove(chunk, copied.version);
-    if (!same) moved_(chunk, from.number);
+  // If the original's directory is out of use, the copy may already serve requests.
+  if (!store_in_use(from.number) || !store_in_use(to.number)) co_return ErrorCode::kConflict;
+  switching_ = {from.number, to.number};
+  const bool idle = co_await gate_.close(chunk);
+  Result<void> done = Error(ErrorCode::kConflict);
+  if (idle) done = co_await unchanged(copied, *to.store);
+  if (done) done = co_await unchanged(copied, *from.store);
+  if (done && !store_in_use(to.number)) done = Error(ErrorCode::kConflict);
+  if (done) {
+    done = co_await from.store->remove(chunk, copied.version);
+    if (!store_in_use(from.number)) done = Result<void>();
   }
-  if (!same) (void)co_await to.store->remove(chunk, copied.version);
-  co_return same;
+  if (done) directories_.redirect(chunk, to.number);
+  gate_.open();
+  switching_.clear();
+  if (!done && store_in_use(from.number)) (void)co_await to.store->remove(chunk, copied.version);
+  co_return done;
 }
 
 Task<Result<void>> DiskLeveller::unchanged(ReplicaStatus copied, ChunkStore& from) {
   Result<ReplicaStatus> now = co_await from.status(copied.chunk);
   if (!now) co_return now.error();
-  if (now->version != copied.version || now->sequence != copied.sequence) co_return ErrorCode::kConflict;
+  if (now->version != copied.version || now->sequence != copied.sequence || now->state != copied.state)
+    co_return ErrorCode::kConflict;
   co_return Result<void>();
 }
 

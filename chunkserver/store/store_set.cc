@@ -15,21 +15,22 @@ Error not_here(ChunkId chunk) {
   return {ErrorCode::kNotFound, "chunk " + to_string(chunk)};
 }
 
+Task<Result<std::vector<Result<WriteResult>>>> sync_in(ChunkStore& store, std::vector<SyncItem> items) {
+  std::vector<Result<WriteResult>> results = co_await store.sync(std::move(items));
+  co_return results;
+}
+
 }  // namespace
 
 StoreSet::StoreSet(World& world)
     : world_(world),
       disks_(world, [this](uint32_t number, bool hangs) { tasks_.spawn(report_lost(number, hangs)); }),
       placed_(world.executor()),
-      leveller_(
-          world,
-          [this] {
-            std::vector<DiskLeveller::Place> places;
-            for (const DataDisks::InUse& one : disks_.all_in_use())
-              places.push_back({&disks_.store(one.number), one.number, one.draining});
-            return places;
-          },
-          [this](ChunkId chunk, uint32_t number) { places_.put(chunk, number); }),
+      gate_(world),
+      leveller_(world, gate_,
+                {.in_use = [this] { return places_in_use(); },
+                 .locate = [this](ChunkId chunk) { return locate(chunk); },
+                 .redirect = [this](ChunkId chunk, uint32_t number) { places_.put(chunk, number); }}),
       tasks_(world.executor(), world.clock()) {}
 
 Task<Result<std::unique_ptr<ChunkStore>>> StoreSet::open_set(World& world, std::vector<StoreOptions> options,
@@ -54,8 +55,7 @@ Task<void> StoreSet::close() {
 
 Task<Result<void>> StoreSet::join_cluster(ClusterId cluster) {
   for (const DataDisks::InUse& one : disks_.all_in_use()) {
-    Result<void> joined = co_await disks_.store(one.number).join_cluster(cluster);
-    disks_.check(one.number);
+    Result<void> joined = co_await disks_.ask(one.number, disks_.store(one.number).join_cluster(cluster));
     if (!joined) co_return joined;
   }
   identity_.cluster = cluster;
@@ -93,21 +93,27 @@ void StoreSet::on_bad_chunk(std::function<void(ChunkId, const Error&)> callback)
 
 // ---- where a chunk is
 
+std::vector<DiskLeveller::Place> StoreSet::places_in_use() {
+  std::vector<DiskLeveller::Place> places;
+  for (const DataDisks::InUse& one : disks_.all_in_use())
+    places.push_back({&disks_.store(one.number), one.number, one.draining});
+  return places;
+}
+
 Task<Result<std::optional<uint32_t>>> StoreSet::locate(ChunkId chunk) {
   std::optional<uint32_t> known = places_.find(chunk);
   if (known && disks_.in_use(*known)) co_return known;
   std::optional<uint32_t> best;
   if (places_.absent(chunk)) co_return best;
-  uint64_t best_version = 0;
+  ReplicaStatus best_status;
   for (uint32_t number = 0; number < disks_.size(); ++number) {
     if (!disks_.in_use(number)) continue;
-    Result<ReplicaStatus> status = co_await disks_.store(number).status(chunk);
-    disks_.check(number);
+    Result<ReplicaStatus> status = co_await disks_.ask(number, disks_.store(number).status(chunk));
     if (!status && !status.failed_with(ErrorCode::kNotFound) && disks_.in_use(number)) co_return status.error();
-    // Two directories have it only if one was missing for a while: the newer version counts.
-    if (status && (!best || status->version > best_version)) {
+    // Two directories have it if one was missing for a while, or after a crash during a move.
+    if (status && (!best || is_ahead(*status, best_status))) {
       best = number;
-      best_version = status->version;
+      best_status = *status;
     }
   }
   if (best) places_.put(chunk, *best);
@@ -131,6 +137,7 @@ Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<ui
 // Reports all chunks that the failed directory is known to have, or can still list. The next full report shows the
 // others as missing.
 Task<void> StoreSet::report_lost(uint32_t number, bool hangs) {
+  if (hangs) leveller_.disk_hangs(number);
   Error error(ErrorCode::kIo, disks_.folder(number) + " has failed");
   ChunkId after;
   while (!tasks_.stop_requested()) {
@@ -160,25 +167,27 @@ Task<void> StoreSet::report_lost(uint32_t number, bool hangs) {
 
 template <class Request>
 auto StoreSet::ask(ChunkId chunk, Request request) -> std::invoke_result_t<Request&, ChunkStore&> {
+  const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
   Result<std::optional<uint32_t>> found = co_await locate(chunk);
   if (!found) co_return found.error();
   if (!*found) co_return not_here(chunk);
-  auto answer = co_await request(disks_.store(**found));
-  disks_.check(**found);
+  auto answer = co_await disks_.ask(**found, request(disks_.store(**found)));
   co_return answer;
 }
 
 Task<Result<ReplicaStatus>> StoreSet::create(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) {
+  const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
   Result<uint32_t> number = co_await locate_or_place(chunk);
   if (!number) co_return number.error();
-  Result<ReplicaStatus> made = co_await disks_.store(*number).create(chunk, version, sequence, owner);
-  disks_.check(*number);
+  Result<ReplicaStatus> made =
+      co_await disks_.ask(*number, disks_.store(*number).create(chunk, version, sequence, owner));
   if (made.failed_with(ErrorCode::kNoSpace)) places_.forget(chunk);  // another attempt may choose another directory
   co_return made;
 }
 
 Task<Result<WriteResult>> StoreSet::write(ChunkWrite write, TimePoint deadline) {
   const ChunkId chunk = write.chunk;
+  const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
   const bool first = write.sequence == 1;
   std::optional<uint32_t> number;
   while (!number) {
@@ -195,8 +204,7 @@ Task<Result<WriteResult>> StoreSet::write(ChunkWrite write, TimePoint deadline) 
     Result<void> waited = co_await placed_.wait_until(world_.clock(), deadline);
     if (!waited) co_return not_here(chunk);
   }
-  Result<WriteResult> done = co_await disks_.store(*number).write(std::move(write), deadline);
-  disks_.check(*number);
+  Result<WriteResult> done = co_await disks_.ask(*number, disks_.store(*number).write(std::move(write), deadline));
   if (first && done.failed_with(ErrorCode::kNoSpace)) places_.forget(chunk);
   co_return done;
 }
@@ -242,10 +250,10 @@ Task<Result<ReplicaStatus>> StoreSet::seal(ChunkId chunk, uint64_t version, uint
 
 // From every directory, because one that was missing for a while may have an old copy.
 Task<Result<void>> StoreSet::remove(ChunkId chunk, uint64_t up_to_version) {
+  const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
   for (uint32_t number = 0; number < disks_.size(); ++number) {
     if (!disks_.in_use(number)) continue;
-    Result<void> done = co_await disks_.store(number).remove(chunk, up_to_version);
-    disks_.check(number);
+    Result<void> done = co_await disks_.ask(number, disks_.store(number).remove(chunk, up_to_version));
     if (!done && disks_.in_use(number)) co_return done;
   }
   places_.erase(chunk);
@@ -254,21 +262,22 @@ Task<Result<void>> StoreSet::remove(ChunkId chunk, uint64_t up_to_version) {
 
 Task<Result<ReplicaStatus>> StoreSet::clone(ChunkId source, uint64_t source_version, ChunkId target,
                                             uint64_t target_version, OwnerHint owner) {
+  const MoveGate::Ticket ticket = co_await gate_.enter(source);
   Result<std::optional<uint32_t>> number = co_await locate(source);
   if (!number) co_return number.error();
   if (!*number) co_return not_here(source);
   Result<std::optional<uint32_t>> there = co_await locate(target);
   if (!there) co_return there.error();
   if (*there && *there != *number) co_return Error(ErrorCode::kExists, "chunk " + to_string(target));
-  Result<ReplicaStatus> done =
-      co_await disks_.store(**number).clone(source, source_version, target, target_version, owner);
-  disks_.check(**number);
+  Result<ReplicaStatus> done = co_await disks_.ask(
+      **number, disks_.store(**number).clone(source, source_version, target, target_version, owner));
   if (done) places_.put(target, **number);
   co_return done;
 }
 
 Task<Result<void>> StoreSet::begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
                                            ChunkId relative) {
+  const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
   std::optional<uint32_t> preferred;
   if (relative) {
     Result<std::optional<uint32_t>> found = co_await locate(relative);
@@ -276,8 +285,8 @@ Task<Result<void>> StoreSet::begin_install(ChunkId chunk, uint64_t version, uint
   }
   Result<uint32_t> number = co_await locate_or_place(chunk, preferred);
   if (!number) co_return number.error();
-  Result<void> done = co_await disks_.store(*number).begin_install(chunk, version, sequence, owner);
-  disks_.check(*number);
+  Result<void> done =
+      co_await disks_.ask(*number, disks_.store(*number).begin_install(chunk, version, sequence, owner));
   if (!done) places_.forget(chunk);
   co_return done;
 }
@@ -306,7 +315,10 @@ Task<Result<void>> StoreSet::abandon_install(ChunkId chunk, uint64_t version) {
 Task<std::vector<Result<WriteResult>>> StoreSet::sync(std::vector<SyncItem> items) {
   std::vector<Result<WriteResult>> results(items.size(), Result<WriteResult>(Error(ErrorCode::kNotFound)));
   std::map<uint32_t, std::vector<size_t>> by_directory;  // the items of each
+  std::vector<MoveGate::Ticket> tickets;
   for (size_t i = 0; i < items.size(); ++i) {
+    MoveGate::Ticket ticket = co_await gate_.enter(items[i].chunk);
+    tickets.push_back(std::move(ticket));
     Result<std::optional<uint32_t>> found = co_await locate(items[i].chunk);
     if (!found) {
       results[i] = found.error();
@@ -322,7 +334,8 @@ Task<std::vector<Result<WriteResult>>> StoreSet::sync(std::vector<SyncItem> item
     std::vector<SyncItem> some;
     for (size_t i : indexes)
       some.push_back(items[i]);
-    parts.emplace_back(indexes, start_owned(tasks_, sync_some(number, std::move(some))));
+    parts.emplace_back(indexes,
+                       start_owned(tasks_, disks_.ask(number, sync_in(disks_.store(number), std::move(some)))));
   }
   for (auto& [indexes, future] : parts) {
     Result<Answers> done = co_await std::move(future);
@@ -337,12 +350,6 @@ Task<std::vector<Result<WriteResult>>> StoreSet::sync(std::vector<SyncItem> item
   co_return results;
 }
 
-Task<Result<std::vector<Result<WriteResult>>>> StoreSet::sync_some(uint32_t number, std::vector<SyncItem> items) {
-  std::vector<Result<WriteResult>> results = co_await disks_.store(number).sync(std::move(items));
-  disks_.check(number);
-  co_return results;
-}
-
 Task<Result<ChunkPage>> StoreSet::list(ChunkId after, size_t limit) {
   struct Found {
     ReplicaStatus status;
@@ -352,13 +359,12 @@ Task<Result<ChunkPage>> StoreSet::list(ChunkId after, size_t limit) {
   ChunkId complete_up_to = ChunkPlaces::kAllChunks;
   for (uint32_t number = 0; number < disks_.size(); ++number) {
     if (!disks_.in_use(number)) continue;
-    Result<ChunkPage> page = co_await disks_.store(number).list(after, limit);
-    disks_.check(number);
+    Result<ChunkPage> page = co_await disks_.ask(number, disks_.store(number).list(after, limit));
     if (!page && !disks_.in_use(number)) continue;
     if (!page) co_return page;
     for (const ReplicaStatus& status : page->chunks) {
       auto [it, added] = merged.try_emplace(status.chunk, Found{status, number});
-      if (!added && status.version > it->second.status.version) it->second = {status, number};
+      if (!added && is_ahead(status, it->second.status)) it->second = {status, number};
     }
     if (!page->last && !page->chunks.empty()) complete_up_to = std::min(complete_up_to, page->chunks.back().chunk);
   }

@@ -1,6 +1,7 @@
 // StoreSet combines several data directories, with one store per disk, into one ChunkStore. A new chunk goes to a
 // random directory, weighted by free space. If a disk fails, the set stops using its directory and reports its chunks
-// as bad, so that they are restored in other directories.
+// as bad, so that they are restored in other directories. If the disk hangs or is too slow (StoreOptions::watched), the
+// set reports only the chunks in ChunkPlaces. The next full report to the masters shows the others as missing.
 //
 // Threads and lifetime are those of ChunkStore. Opening fails if a directory has an error of the configuration (another
 // cluster, in use, a newer format, other files). Directories that are unusable for another reason are left out, counted
@@ -36,13 +37,14 @@ class StoreSet final : public ChunkStore {
   Task<void> close() override;
   const StoreIdentity& identity() const override { return identity_; }
   Task<Result<void>> join_cluster(ClusterId cluster) override;
-  bool failed() const override;
+  bool failed() const override;  // true if all directories have failed; one that hangs does not count as failed
   Task<Result<ReplicaStatus>> create(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) override;
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override;
   Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items) override;
   Task<Result<ReadResult>> read(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) override;
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override;
   Task<Result<ReplicaStatus>> status(ChunkId chunk) override;
+  // May omit a chunk that is being moved, or show the state of its copy. status() asks the directory that serves it.
   Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override;
   Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                             VerifiedBlocks* verified) override;
@@ -52,6 +54,7 @@ class StoreSet final : public ChunkStore {
   Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version, SharedBlocks blocks) override;
   Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) override;
   Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) override;
+  // Removes the chunk from every directory in use.
   Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) override;
   Task<Result<ReplicaStatus>> clone(ChunkId source, uint64_t source_version, ChunkId target, uint64_t target_version,
                                     OwnerHint owner) override;
@@ -78,19 +81,21 @@ class StoreSet final : public ChunkStore {
   // Passes a request to the directory that has the chunk: `request` maps its ChunkStore to the answer. kNotFound.
   template <class Request>
   auto ask(ChunkId chunk, Request request) -> std::invoke_result_t<Request&, ChunkStore&>;
-  // Returns the directory that has the chunk, or none.
+  // Returns the directory that has the chunk, or none. If the place is unknown, asks all directories in use. Of several
+  // copies, the one that is_ahead() wins, then the first in the configuration.
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
   // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
   Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);
+  std::vector<DiskLeveller::Place> places_in_use();
   Task<void> report_lost(uint32_t number, bool hangs);
-  Task<Result<std::vector<Result<WriteResult>>>> sync_some(uint32_t number, std::vector<SyncItem> items);
 
   World& world_;
   StoreIdentity identity_;
   std::function<void(ChunkId, const Error&)> bad_chunk_;
   DataDisks disks_;
   ChunkPlaces places_;
-  Condition placed_;
+  Condition placed_;  // a new chunk got a directory: wakes writes that arrived before its first one
+  MoveGate gate_;
   DiskLeveller leveller_;
   TaskGroup tasks_;
 };

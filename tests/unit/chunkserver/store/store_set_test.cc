@@ -1,6 +1,8 @@
 // StoreSet: several data directories that work as one store.
 #include "chunkserver/store/store_set.h"
 
+#include <map>
+
 #include "common/base/log.h"
 #include "tests/unit/chunkserver/store/store_fixture.h"
 
@@ -16,6 +18,7 @@ class OneFolderFails final : public Disk {
  public:
   explicit OneFolderFails(Disk& disk) : disk_(disk) {}
   void fail(std::string prefix) { prefix_ = std::move(prefix); }
+  void report_space(const std::string& folder, DiskSpace space) { spaces_[folder] = space; }
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenFlags flags) override {
     if (bad(path)) return failure(path);
@@ -35,7 +38,10 @@ class OneFolderFails final : public Disk {
   Result<void> rename(const std::string& from, const std::string& to) override { return disk_.rename(from, to); }
   Result<void> link(const std::string& from, const std::string& to) override { return disk_.link(from, to); }
   Result<void> sync_folder(const std::string& folder) override { return disk_.sync_folder(folder); }
-  Result<DiskSpace> space(const std::string& folder) override { return disk_.space(folder); }
+  Result<DiskSpace> space(const std::string& folder) override {
+    auto found = spaces_.find(folder);
+    return found == spaces_.end() ? disk_.space(folder) : found->second;
+  }
   Result<std::unique_ptr<FolderLock>> lock_folder(const std::string& folder) override {
     return disk_.lock_folder(folder);
   }
@@ -79,6 +85,7 @@ class OneFolderFails final : public Disk {
 
   Disk& disk_;
   std::string prefix_;
+  std::map<std::string, DiskSpace> spaces_;
 };
 
 class StoreSetTest : public testing::Test {
@@ -268,6 +275,102 @@ TEST_F(StoreSetTest, ADirectoryIsEmptiedIntoTheOthersWithAllThatWasWritten) {
   EXPECT_TRUE(world.wait(set->drain_disk("/d3", true)).failed_with(ErrorCode::kInvalid)) << "it is the last one";
 }
 
+class StoreSetMoveTest : public StoreSetTest {
+ protected:
+  static std::string folder(size_t number) { return "/d" + std::to_string(number + 1); }
+  void drain(size_t number, bool draining) { ASSERT_TRUE(world.wait(set->drain_disk(folder(number), draining))); }
+  void write_synced(ChunkId chunk, uint64_t sequence, char byte) {
+    ASSERT_TRUE(write(chunk, sequence, filled(5000, byte)));
+    ASSERT_TRUE(world.wait(set->sync({{.chunk = chunk, .version = 1, .sequence = sequence}})).front());
+  }
+  // Leaves `from` as the only directory that accepts chunks. `from` and `to` are 0 and 1, in any order.
+  void write_only_to(size_t from, size_t to) {
+    drain(from, false);
+    drain(to, true);
+    drain(2, true);
+  }
+  void begin_move(size_t from, size_t to) {
+    drain(to, false);
+    drain(from, true);
+  }
+  void run_steps(uint64_t steps) {
+    for (uint64_t i = 0; i < steps; ++i)
+      world.step(false);
+  }
+  // Writes after `steps` steps of a move, and crashes `more` steps later. Returns whether the move had finished before.
+  bool write_and_crash(size_t from, uint64_t steps, uint64_t more) {
+    const ChunkId chunk(++last_chunk);
+    write_only_to(from, 1 - from);
+    write_synced(chunk, 1, 'a');
+    begin_move(from, 1 - from);
+    run_steps(steps);
+    const bool moved = set->disks()[from]->space().chunks == 0;
+    write_synced(chunk, 2, 'b');
+    run_steps(more);
+    world.drop_everything();
+    set.reset();
+    EXPECT_TRUE(open());
+    EXPECT_EQ(read(chunk, 4), "bbbb") << "from " << from << " after " << steps << " and " << more << " steps";
+    EXPECT_TRUE(world.wait(set->remove(chunk, 1)));
+    return moved;
+  }
+  uint64_t last_chunk = 0;
+};
+
+TEST_F(StoreSetMoveTest, AWriteAtAnyStepSurvivesACrash) {
+  ASSERT_TRUE(open());
+  for (size_t from = 0; from < 2; ++from) {
+    for (uint64_t more = 0; more < 12; more += 2) {
+      uint64_t steps = 0;
+      while (!write_and_crash(from, steps, more) && !HasFailure())
+        ASSERT_LT(++steps, 1000u);
+      ASSERT_GT(steps, 10u);
+    }
+  }
+}
+
+// The first of two relatives waits for its switch while the second is copied.
+TEST_F(StoreSetMoveTest, TheOriginalStaysIfTheTargetFails) {
+  ASSERT_TRUE(open());
+  write_only_to(0, 1);
+  ASSERT_TRUE(write(ChunkId(1), 1, filled(kMiB, 'a')));
+  ASSERT_TRUE(world.wait(set->seal(ChunkId(1), 1, 1)));
+  ASSERT_TRUE(world.wait(set->clone(ChunkId(1), 1, ChunkId(2), 1, {})));
+  begin_move(0, 1);
+  for (bool copied = false; !copied;) {
+    ASSERT_TRUE(world.step(false));
+    Result<ReplicaStatus> copy = world.wait(set->disks()[1]->status(ChunkId(1)));
+    copied = copy && copy->complete;
+  }
+  disk.fail("/d2");
+  world.run_for(30s);
+  EXPECT_EQ(read(ChunkId(1), 4), "aaaa");
+  EXPECT_EQ(read(ChunkId(2), 4), "aaaa");
+}
+
+TEST_F(StoreSetTest, RebalancingFillsANewDiskThatIsSmallerThanTheOthers) {
+  disk.report_space("/d1", {.total_bytes = 100 * kGiB, .free_bytes = 40 * kGiB});
+  disk.report_space("/d2", {.total_bytes = 100 * kGiB, .free_bytes = 41 * kGiB});
+  disk.report_space("/d3", {.total_bytes = 10 * kGiB, .free_bytes = 10 * kGiB});
+  ASSERT_TRUE(open());
+  ASSERT_TRUE(world.wait(set->disks()[0]->create(ChunkId(1), 1, 0, {})));
+  ASSERT_TRUE(world.wait(set->disks()[0]->seal(ChunkId(1), 1, 0)));
+  world.run_for(30s);
+  EXPECT_EQ(set->disks()[2]->space().chunks, 1u);
+}
+
+TEST_F(StoreSetTest, ALeftoverOfAMoveDoesNotReplaceTheChunk) {
+  ASSERT_TRUE(open());
+  const ChunkId chunk(1);
+  ASSERT_TRUE(world.wait(set->disks()[0]->create(chunk, 1, 0, {})));
+  for (size_t i : {size_t{1}, size_t{2}})
+    ASSERT_TRUE(world.wait(set->disks()[i]->create(chunk, 2, 0, {})));
+  ASSERT_TRUE(world.wait(set->drain_disk("/d1", true)));
+  world.run_for(30s);
+  EXPECT_EQ(set->disks()[0]->space().chunks, 0u);
+  EXPECT_EQ(world.wait(set->status(chunk)).value().version, 2u);
+}
+
 TEST_F(StoreSetTest, ACloneLiesBesideItsSource) {
   ASSERT_TRUE(open());
   for (uint64_t i = 1; i <= 10; ++i) {
@@ -278,6 +381,32 @@ TEST_F(StoreSetTest, ACloneLiesBesideItsSource) {
     ASSERT_TRUE(world.wait(set->remove(ChunkId(i), 1)));
     EXPECT_EQ(read(ChunkId(100 + i), 100'000), std::string(100'000, 'a'));
   }
+}
+
+Task<Result<void>> wait_for(Future<void> end) {
+  Result<void> ended = co_await std::move(end);
+  co_return ended;
+}
+
+TEST(DataDisks, ARequestThatHangsFailsWhenItsDirectoryGoesOutOfUse) {
+  MemoryDisk memory;
+  OneFolderFails disk{memory};
+  LocalWorld world{disk, 5};
+  DataDisks disks(world, [](uint32_t, bool) {});
+  ASSERT_TRUE(world.wait(disks.open({{.folder = "/d1", .kv = KvKind::kMemory}}, kTestIdentity, {}, true)));
+  Promise<void> end(world);
+  std::optional<Result<void>> answer;
+  TaskGroup callers(world, world);
+  callers.spawn(LocalWorld::keep(disks.ask(0, wait_for(end.future())), &answer));
+  world.run_for(1s);
+  EXPECT_FALSE(answer);
+  disk.fail("/d1");
+  (void)world.wait(disks.ask(0, disks.store(0).create(ChunkId(1), 1, 0, {})));
+  (void)world.wait(disks.ask(0, disks.store(0).seal(ChunkId(1), 1, 0)));
+  world.run_for(1s);
+  EXPECT_TRUE(answer && answer->failed_with(ErrorCode::kIo));
+  end.set({});
+  world.wait(disks.close());
 }
 
 TEST(DataDisks, ANewChunkGoesToADirectoryWithSpaceThatIsNotDrained) {
