@@ -2,7 +2,8 @@
 // share the sync. Batches are written one after another, in the order of commit().
 //
 // Event-loop thread only. The task that writes belongs to the given group. A batch that fails fails the store, because
-// the changes have already been applied in memory.
+// the changes have already been applied in memory. On a full disk, the queue first reclaims space and retries for about
+// 5 s. Later commits wait meanwhile.
 #pragma once
 
 #include <deque>
@@ -41,7 +42,8 @@ class BatchQueue {
     Promise<void> done;
   };
   Task<void> run();
-  // Returns how many jobs can be in the next batch.
+  // Moves the jobs' blocks to the value log if together they exceed the inline limit, and the log has space. Leaves out
+  // jobs whose blocks are less than half full on average. Returns how many jobs can be in the next batch.
   Task<size_t> place_together();
   Task<Result<void>> write(std::shared_ptr<BatchWriter> writer);
 

@@ -122,7 +122,8 @@ struct Chunk {
   FlushState flush;
 
   bool sealed() const { return state == ChunkState::kSealed; }
-  // False for a chunk that was open when the machine restarted: it may have lost accepted writes.
+  // False for a chunk that was open when the machine restarted: it may have lost accepted writes. A seal updates
+  // `boot`, and so does a version bump of a sealed chunk. A version bump of an open chunk does not.
   bool verified(uint32_t current_boot) const { return sealed() || boot == current_boot; }
   bool unsynced() const { return !in_kv || map.has_overlay() || sequence > synced_sequence; }
   // kOldVersion, kNewVersion. During a version bump, only the new version is right.

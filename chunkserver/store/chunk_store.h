@@ -11,8 +11,8 @@
 // clone() and finish_install() return when their result is on disk. Other data is written back within kMaxUnsyncedAge.
 //
 // Versions: a request with a lower version than the chunk's fails with kOldVersion, with a higher one with kNewVersion.
-// kAnyVersion skips this check, for tools and scrubbing. After its disk has failed, a store answers all requests with
-// kIo, and failed() is true.
+// Requests that only read may pass kAnyVersion to skip this check. After its disk has failed, a store answers all
+// requests with kIo, and failed() is true.
 #pragma once
 
 #include <cstdint>
@@ -55,8 +55,9 @@ enum class KvKind : uint8_t {
 struct StoreOptions {
   std::string folder;
   KvKind kv = KvKind::kLevelDb;
-  // If a batch of commits adds at most this much data, the data is stored in the key-value store, with the extents;
-  // otherwise in the value log, except for mostly empty blocks. kChunkSizeBytes: always in the key-value store.
+  // If one write or one commit has more than this in whole blocks, they go to the value log, whatever they contain.
+  // Smaller commits are stored in the key-value store, unless they exceed it together in a batch (batch_queue.h).
+  // kChunkSizeBytes: always in the key-value store.
   uint32_t inline_limit_bytes = 64 * kKiB;
   uint64_t segment_size_bytes = 256 * kMiB;
   uint64_t unsynced_limit_bytes = 256 * kMiB;   // data in memory that is not durable yet; at this limit, writers wait
@@ -162,6 +163,8 @@ class ChunkStore {
   // exist. Also waits until the deadline while too much data is unsynced (then kOverload). kOldVersion (also if the
   // chunk is sealed: it then needs a version bump), kNewVersion, kNotFound, kInvalid, kNoSpace, kCorrupt (the data does
   // not match its checksums, or the existing data of a partly written block is damaged).
+  // A repeated write succeeds even if the chunk is sealed, but not after a version bump. A write that fails changes no
+  // data, but may have created the chunk.
   virtual Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) = 0;
 
   // Makes all accepted writes of each item's chunk durable. Returns one result per item, in the same order.
@@ -180,9 +183,10 @@ class ChunkStore {
   // had.
   virtual Task<Result<ChunkPage>> list(ChunkId after, size_t limit) = 0;
 
-  // Reads the range from the disk, not from caches if the disk supports that, and verifies it: kCorrupt, kIo. Skips
-  // data that is not durable yet. Other errors are those of read(). With `verified`, the store of a single directory
-  // skips the shared blocks in it, and adds those that it finds intact.
+  // Reads the range from the disk and verifies it: kCorrupt, kIo. Reads of the value log bypass the page cache if the
+  // disk supports that. Skips blocks that the store has in memory, whether unsynced or cached. Other errors are those
+  // of read(). With `verified`, the store of a single directory skips the shared blocks in it, and adds those that it
+  // finds intact.
   virtual Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                                     VerifiedBlocks* verified = nullptr) = 0;
 
@@ -200,7 +204,8 @@ class ChunkStore {
   // is open again. Can be repeated. kOldVersion if the chunk is above `to_version`, kNewVersion if it is below
   // `from_version`.
   virtual Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) = 0;
-  // kMissingWrites if fewer than `sequence` writes were accepted, kConflict if more. Can be repeated.
+  // Waits for a write that is being applied, but not for missing ones. kMissingWrites if fewer than `sequence` writes
+  // were accepted, kConflict if more. Can be repeated; a sealed chunk answers any other `sequence` with kConflict.
   virtual Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) = 0;
   // Removes a copy that is being filled, whatever its version. Then removes the chunk if its version is at most
   // `up_to_version` (otherwise kConflict). Succeeds if it does not exist.
@@ -215,7 +220,7 @@ class ChunkStore {
   // begin_install() starts an empty copy next to the existing one. The existing one continues to serve reads until
   // finish_install() replaces it atomically. New writes of `version` go to the copy, so a replica can join a chunk that
   // is being written. They are numbered from `sequence` + 1, and take precedence over filled data, whichever arrives
-  // first. An unfinished copy does not survive a restart.
+  // first. An unfinished copy does not survive a restart. status() and list() show it only if no existing one hides it.
 
   // kOldVersion if the existing chunk is newer than `version`. Repeating it discards what was filled. A new chunk goes
   // to the directory of `relative` if possible, because only chunks of one directory can share blocks.

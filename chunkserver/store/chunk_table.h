@@ -1,5 +1,6 @@
 // ChunkTable finds the chunks of a store. It loads their records and extents from the key-value store when they are
-// needed, and drops the least recently used ones when the cache is full. Chunks in use or with unsynced data stay.
+// needed, and drops the least recently used ones when the cache is full. A chunk stays while a task holds its
+// ChunkPtr, or while it has unsynced data.
 //
 // Each id has up to two copies: the chunk, and one that is being filled to replace it ("incoming").
 //

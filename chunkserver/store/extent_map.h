@@ -181,7 +181,8 @@ class ExtentMap {
   // Only one commit at a time.
   std::vector<Pending> snapshot();
   static std::vector<uint32_t> groups(const std::vector<Pending>& pending);
-  // Applies `pending` to the committed layer, and returns the changes to write. Every group must be loaded.
+  // Applies `pending` to the committed layer before it is durable, and returns the changes to write. Every group must
+  // be loaded.
   Plan plan(const std::vector<Pending>& pending);
   // The same for moved blocks. Skips blocks that were changed during the move, and appends their new places to
   // `unused`.

@@ -34,7 +34,7 @@ inline constexpr char kSegmentLetter = 's';
 
 std::string store();                                              // -> StoreRecord
 std::string chunk(ChunkId chunk);                                 // -> StoredChunkRecord
-std::string doomed(BodyId body);                                  // a body without a chunk, to be deleted
+std::string doomed(BodyId body);                                  // a removed or unfinished copy: a restart deletes it
 std::string extents(BodyId body, uint32_t group);                 // -> ExtentGroup
 std::string freed(LogPlace place);                                // -> number of blocks: only from earlier versions
 // -> nothing. It always exists, and stops iterators over the keys before it. Without it, LevelDB would search through

@@ -1,6 +1,10 @@
 // SegmentCleaner frees the space of dead data in the value log that reclaiming alone does not: it turns short dead
 // ranges into holes, or moves the data that is left in a segment, so that the segment can be removed.
 //
+// It moves segments that are mostly holes (kCleanBelow). When dead data exceeds an eighth of the free space, it also
+// cleans the segment with the most dead data: it moves it if that is cheaper and there is space, or else punches holes.
+// It moves only closed segments without shared blocks.
+//
 // Event-loop thread only. Its tasks belong to the given group.
 #pragma once
 

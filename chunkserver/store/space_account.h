@@ -1,5 +1,5 @@
 // SpaceAccount computes the free space for writers. The disk is asked regularly; in between, each accepted byte is
-// counted, so that a write is refused immediately if there is no space to store it later.
+// counted, so that a write is not accepted if there is no space to store it later.
 //
 // Pure. Owned by the store, on the event loop.
 #pragma once

@@ -22,7 +22,8 @@ class SpaceGuard {
   SpaceGuard(World& world, BlockingPool& pool, uint64_t reserve_bytes, const StoreFlusher& flusher, const ValueLog& log,
              StoreHealth& health, std::function<void()> reclaim);
 
-  // Call it before accepting data. kNoSpace.
+  // Call it before accepting data; zero and truncate writes do not. If the account has too little, waits for a new
+  // sample(). If it still has too little, starts reclaiming and returns kNoSpace without waiting for that.
   Task<Result<void>> take(uint64_t bytes);
   // Asks the disk.
   Task<Result<void>> sample();

@@ -1,5 +1,6 @@
-// StoreFlusher makes old data durable. It counts the data in memory that is not durable yet, commits each chunk before
-// its data is kMaxUnsyncedAge old, or earlier if there is much, and lets writers wait at the limit.
+// StoreFlusher makes old data durable. It counts the data in memory that is not durable yet, and lets writers wait at
+// the limit. It starts a chunk's commit after 4 s, when the chunk has 16 MiB unsynced, or when the total reaches half
+// of the limit. A slow disk can therefore exceed kMaxUnsyncedAge.
 //
 // Event-loop thread only. Its tasks belong to the given group.
 #pragma once

@@ -1,6 +1,9 @@
 // StoreInstaller fills a copy from another replica, next to the existing one, while new writes may already go to it
 // (ChunkStore, "filling a copy from another replica").
 //
+// Commits store the data of an unfinished copy, but no chunk record. Its first batch marks its body as doomed, so a
+// restart deletes it. One batch in finish() writes the record, erases that mark, and marks the old body as doomed.
+//
 // Event-loop thread only.
 #pragma once
 

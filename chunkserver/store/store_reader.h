@@ -1,5 +1,5 @@
-// StoreReader reads chunks. Data in memory is returned immediately, data in the page cache is read on the event loop,
-// and everything else on a pool.
+// StoreReader reads chunks. Data in memory is returned immediately. Up to 128 KiB of the value log are read on the
+// event loop if they are in the page cache. All other reads run on a pool, including those of uncached inline blocks.
 //
 // Event-loop thread only.
 #pragma once
@@ -23,7 +23,7 @@ class StoreReader {
   Task<Result<ChunkMap>> map(ChunkId id, uint64_t version);
   Task<Result<void>> verify(ChunkId id, uint64_t version, uint32_t offset, uint32_t length,
                             VerifiedBlocks* verified = nullptr);
-  // One block, verified: kCorrupt. Without a piece, it consists of zeros.
+  // One block. Verifies it (kCorrupt), unless it is in the overlay or cached. Without a piece, it consists of zeros.
   Task<Result<BlockBytes>> load_block(ChunkPtr chunk, uint32_t block);
 
  private:

@@ -34,8 +34,8 @@ namespace cairn {
 inline constexpr uint32_t kMaxLogRunBlocks = 4 * kMiB / kBlockSizeBytes;  // per write
 inline constexpr uint64_t kReserveStepBytes = 32 * kMiB;                  // disk space reserved in advance
 inline constexpr size_t kOpenSegmentsMax = 256;
-// Segments with less than 1 / kCleanBelow live data are rewritten. The copying costs at most a third of the original
-// writes.
+// Closed, unshared segments are rewritten if their live data is below 1 / kCleanBelow of the full segment size. For a
+// segment that was full, the copying costs at most a third of the original writes. See segment_cleaner.h for others.
 inline constexpr uint64_t kCleanBelow = 4;
 inline constexpr uint32_t kHoleBlocksMin = 16;
 
@@ -89,7 +89,8 @@ class ValueLog {
   // The longest run that allocate() returns.
   uint32_t max_run_blocks() const;
 
-  // Segments found by recovery. `next_segment` must be higher than all numbers ever used.
+  // Segments found by recovery. `next_segment` must be higher than all segments that have a file or a record. So the
+  // number of a removed segment may be used again after a restart.
   void add_recovered(uint32_t number, SegmentRecord record);
   void start(uint32_t next_segment) { next_segment_ = next_segment; }
   const std::map<uint32_t, SegmentPtr>& segments() const { return segments_; }
@@ -149,7 +150,8 @@ class ValueLog {
   void punched(const SegmentPtr& segment, uint32_t blocks);
   // Waits until all reads that began before the call have finished.
   Task<void> wait_for_readers();
-  // A read holds a pin from looking up its extents until it has the data.
+  // A read on a pool holds a pin from looking up its extents until it has the data. A read that completes on the event
+  // loop, without an await, needs none.
   class Pin {
    public:
     Pin() = default;

@@ -1,6 +1,6 @@
 // VerifiedBlocks remembers the blocks of one value log that the scrubber has found intact in this pass, so that it
 // reads a shared block only once. Damaged blocks are not added: each chunk that has one is reported. The log never
-// reuses a place, so an entry cannot refer to newer data.
+// reuses a place while the store is open, so an entry cannot refer to newer data.
 //
 // Pure. Not thread-safe; owned by the Scrubber.
 #pragma once
