@@ -1,10 +1,13 @@
 // DirectoryOffers: decides when a session should get a directory's exclusive lease, to change names there without
-// asking (docs/decisions/009-journals.md): with its second change of names within 5 s, or when it creates or finds a
-// directory that no other session uses. After another session has asked for a directory, neither that directory nor
-// new ones in it are offered in this second way for 5 s; if that happens again soon, for 10 s, and so on up to 5 min.
+// asking (docs/decisions/009-journals.md). There are two ways:
+// 1. with its second change of names in a row within 5 s
+// 2. when it creates the directory, or finds it unused in a parent that it holds exclusively
+// When another session asks for a directory, the second way pauses for it and for new directories in it. The pause is
+// 5 s, and doubles up to 5 min if that happens again soon.
 //
-// Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: further directories
-// are not offered.
+// Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: when the table is
+// full, changed() and is_shared() return false for further directories. These are offered only in the second way, and
+// without a pause.
 #pragma once
 
 #include <cstddef>
@@ -34,7 +37,7 @@ class DirectoryOffers {
   struct Known {
     SessionId last;  // the last session that changed names
     uint64_t changed_ms = 0;
-    uint64_t free_ms = 0;  // not offered before this time
+    uint64_t free_ms = 0;  // the end of the pause
     uint64_t pause_ms = 0;
   };
   Known* find(InodeId directory);

@@ -1,6 +1,6 @@
 // DirectoryTurns: lets sessions whose changes of names in one directory keep colliding hold its exclusive lease in
 // turns (docs/decisions/009-journals.md). Turns begin after 32 collisions, last 10 ms each, and end with the first turn
-// in which few names change.
+// in which fewer than 8 names change. The sessions also wait for their turn before they read the directory.
 //
 // Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: further directories
 // have no turns.
@@ -21,18 +21,21 @@ class DirectoryTurns {
 
   // The session is about to change names in the directory. `collides`: another session's change is under way there.
   void works(SessionId session, InodeId directory, bool collides, uint64_t now_ms);
-  // Whether the session should get the exclusive lease when the current turn is over.
+  // Whether the session should get the exclusive lease when the current turn is over. Only the first 32 sessions since
+  // the first collision get turns.
   bool due(SessionId session, InodeId directory) const;
-  // Call this when the previous holder has reported all its changes.
+  // Call this once per turn, when the previous holder has reported all its changes. Ends the turns if the previous turn
+  // changed too few names.
   void began(InodeId directory, uint64_t now_ms);
-  // This many names were changed in the current turn.
+  // Adds to the number of names changed in the current turn.
   void used(InodeId directory, size_t names, uint64_t now_ms);
-  // Delays the next turn, so that it does not overtake a waiting request or interrupt a listing.
+  // Delays the next turn, so that it does not overtake a waiting request or interrupt a listing. The current turn
+  // then ends in 50 ms, but at most 500 ms after it began. No effect before the first turn.
   void delay(InodeId directory, uint64_t now_ms);
   // When the next turn may begin.
   uint64_t ends_ms(InodeId directory) const;
 
-  // Forgets directories without recent changes. Call this regularly.
+  // Forgets directories without a change for 1 s, which ends their turns. Call this regularly.
   void expire(uint64_t now_ms);
   void clear() { known_.clear(); }
 

@@ -1,9 +1,9 @@
 // LeaseTable: the leases that the leader has granted, the changes under way, and the unanswered recalls
-// (docs/decisions/007-recalls.md). Not part of the log.
+// (docs/decisions/007-recalls.md). Not part of the log. One counter per term numbers grants, recalls and marks.
 //
 // Pure: no clock, no I/O, no waiting. Recalls (master/sessions) delivers the recalls and waits for answers. Loop thread
 // only. Bounded: at `leases_max` shared leases no more are granted, and the session with the most is asked to return
-// some.
+// some. Lowering an exclusive lease and reclaim() can exceed this limit.
 //
 // Memory: a lease takes 8 bytes in the set of its session, and 16 in the table of inodes (4 if several sessions share
 // the inode): about 45 bytes with the unused slots of both tables. bench/micro/leases_bench measures it.
@@ -28,7 +28,7 @@ namespace cairn {
 
 struct LeaseTableOptions {
   size_t leases_max = 10'000'000;
-  size_t session_max = 1'000'000;  // per session
+  size_t session_max = 1'000'000;  // per session; shared and exclusive leases count separately
   size_t slots = 64 * 1024;        // see Slot; a power of two
 };
 
@@ -64,12 +64,13 @@ class LeaseTable {
   };
   Mark mark() const { return {term_, sequence_}; }
   // Call this with the answer to a read. Grants a shared lease, or one of duration 0 (none) if
-  // - the inode may have changed since `mark`, is being changed, or another session has or had it exclusively
+  // - the inode may have changed since `mark`, is being changed, or another session has held it exclusively since
   // - this session has an unanswered recall of it: the answer must not remove a lease that was granted later
-  // - a limit is reached, or `may_hold` is false: the session cannot answer recalls, because it is not a mount
+  // - a limit is reached, unless the session already has a lease on the inode
+  // - `may_hold` is false: the session is not a mount, or the caller cannot rely on what it has read
   //
-  // A granted lease has duration_ms 1, but lasts as long as the session. Here and below, `exclusive` is set in the
-  // result if the session has the exclusive lease.
+  // A granted lease has duration_ms 1, but lasts as long as the session. Here and below, a grant has `exclusive` set
+  // if the session has the exclusive lease. A refusal never has it set, and does not end a lease.
   Lease share(SessionId session, InodeId inode, Mark mark, bool may_hold);
   // The session with the exclusive lease.
   std::optional<SessionId> writer(InodeId inode) const;
@@ -81,13 +82,16 @@ class LeaseTable {
   ChangeId begin_change(SessionId by, std::vector<Touched> touched);
   // Returns the recalls to send now; each becomes pending. Call this again when all are answered, until it returns
   // none. For kName and kAttributes, a session first lowers its exclusive lease, which commits size and times, and is
-  // then asked to drop what the change affects. For kContent and kWriter, one recall takes its whole lease.
+  // then asked to drop what the change affects. For kContent and kWriter, one recall takes its whole lease. The
+  // session that makes the change gets no recall.
   struct Asked {
     SessionId session;
     Recall recall;
   };
   std::vector<Asked> recalls_for(ChangeId change);
-  // Processes a session's answer, and changes its lease as the kind of the recall requires.
+  // Processes a session's answer. kContent and kWriter end its lease, kReader lowers it to a shared one, and kName and
+  // kAttributes keep it. With RecallAnswer::returned, all five end it, so the change sends no second recall. Answers to
+  // kGiveBack and kLocksBroken change no lease.
   struct Answered {
     bool known = false;     // if false, no such recall is pending: the answer is late or repeated, and is ignored
     ChangeId complete = 0;  // a change for which this was the last missing answer
@@ -102,26 +106,30 @@ class LeaseTable {
   // No other change of this inode is under way, so that the exclusive lease can be granted.
   bool no_others(ChangeId change, InodeId inode) const;
   // Grants a lease on an inode in the state right after the change, to the session that makes the change. Call it
-  // before end_change(). Duration 0 if another session has changed the inode since this change began, because it is
-  // unknown which of the two was later. (Of two changes by one session, the one with the higher Attributes::change is
-  // later.) If the change did not touch the inode, this equals share() with a mark from the beginning of the change.
+  // before end_change(). Duration 0 if another session is changing the inode or may have changed it since this change
+  // began, because it is unknown which of the two is later. (Of two changes by one session, the one with the higher
+  // Attributes::change is later.) Exclusive leases, recalls, limits and `may_hold` apply as in share(). If the change
+  // did not touch the inode, this equals share() with a mark from the beginning of the change.
   Lease share_changed(ChangeId change, InodeId inode, bool may_hold);
   // Pending recalls of the change must still be answered.
   void end_change(ChangeId change);
 
   // ---- exclusive
-  // Grants the exclusive lease after a change with kWriter, when no recall is pending and no_others() is true. It
-  // replaces the session's shared lease. Duration 0: another session has a lease, this one has not answered a recall,
-  // or it has too many.
+  // Grants the exclusive lease, which replaces the session's shared one. Call it before end_change(), when the change's
+  // recalls are answered. Duration 0 if the session has an unanswered recall of the inode. Unless it has the lease
+  // already, also if another session has a lease, no_others() is false, or it has `session_max` exclusive leases.
   Lease make_exclusive(ChangeId change, SessionId session, InodeId inode);
   // Grants the exclusive lease of an inode that was just created, or read with a shared lease. Duration 0: another
-  // session has a lease or is changing the inode, or this session has too many.
+  // session has a lease or is changing the inode, or this session has too many. Does not check for unanswered recalls.
   Lease make_exclusive_new(SessionId session, InodeId inode);
-  // Returns the session's exclusive lease with a new number. Duration 0: it has none, or must return it.
+  // Returns the session's exclusive lease with a new number. Duration 0: it has none, or has an unanswered recall of
+  // the inode, of any kind.
   Lease exclusive_of(SessionId session, InodeId inode);
-  // The recall (kReader) that makes the exclusive holder commit what it has written, so that `reader` can see it. None
-  // if no other session has the exclusive lease, or if it has already been asked: see reader_pending().
+  // The recall (kReader) that makes the exclusive holder commit what it has written, so that `reader` can see it. The
+  // answer lowers the lease to a shared one. None if no other session has the exclusive lease, or if reader_pending().
   std::optional<Asked> recall_for_reader(InodeId inode, SessionId reader);
+  // The exclusive holder has an unanswered kReader or kWriter recall of the inode. Changes send their own recalls, so
+  // there can be several.
   bool reader_pending(InodeId inode) const;
   // Recalls everything that the session has of the inode, independently of any change. None if it has nothing, or was
   // already asked for everything.
@@ -131,23 +139,23 @@ class LeaseTable {
 
   // ---- sessions
   // Adds the leases that a session reports after a change of leaders. kConflict: a lease conflicts with another
-  // session's, or there are too many. End the session then; it keeps the leases before the conflicting one until it has
-  // ended.
+  // session's, its inode is being changed, or the session already has 2 * `session_max` leases (`leases_max` is not
+  // checked). End the session then; it keeps the leases before the conflicting one until it has ended.
   Result<void> reclaim(SessionId session, const std::vector<HeldLease>& leases);
   // Informs the session that its locks on the inode were removed. Its answer changes no lease.
   Asked locks_broken(SessionId session, InodeId inode);
   // Removes shared leases that the session returns, but no exclusive ones. Send the session the current mark(), so
   // that it ignores earlier grants for these inodes that arrive late.
   void give_back(SessionId session, const std::vector<InodeId>& inodes);
-  // Removes everything that belongs to the session; its pending recalls count as answered. Returns the changes for
-  // which they were the last ones missing.
+  // Removes the session's leases; its pending recalls count as answered. Returns the changes for which they were the
+  // last ones missing. Changes that the session began stay until end_change().
   std::vector<ChangeId> end_session(SessionId session);
   // Pending recalls of the session with numbers above `after`, in ascending order, at most `count`.
   std::vector<Recall> pending_of(SessionId session, uint64_t after, size_t count = SIZE_MAX) const;
   // The number of the oldest one, or 0.
   uint64_t oldest_pending(SessionId session) const;
-  // Asks a session to return some leases: the one with the most, if it is near its own limit or all together are near
-  // theirs. A session is not asked again before it has answered.
+  // Asks the session with the most shared leases to return an eighth, if it is near `session_max` or the total is near
+  // `leases_max`. Skips sessions that have not answered such a request, so the next call may ask the next largest.
   std::optional<Asked> greediest();
 
   // ---- diagnosis and metrics

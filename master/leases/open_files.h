@@ -1,5 +1,7 @@
-// OpenFiles: which session has which inode open. Not part of the log: the sessions report their open files to a new
-// leader (reclaim()).
+// OpenFiles: the inodes that each session has reported as open. They are kept when they lose their last name. A mount
+// need not report a file while it holds it exclusively. Opens are not counted: one close() undoes them all.
+//
+// Not part of the log: the sessions report their open files to a new leader (reclaim()).
 //
 // Pure. Loop thread only.
 #pragma once

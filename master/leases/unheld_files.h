@@ -22,9 +22,11 @@ class UnheldFiles {
   explicit UnheldFiles(const LeaseTable& leases, size_t watched_max = 1'000'000)
       : leases_(leases), watched_max_(watched_max) {}
 
-  // The first call for a file starts the measurement. Returns now_ms while a session holds the file.
+  // The first call for a file starts the measurement. Returns now_ms while a session holds the file exclusively, and
+  // for further files while `watched_max` files are watched.
   uint64_t unheld_since(InodeId inode, uint64_t now_ms);
-  // A session has got the file's exclusive lease.
+  // Restarts the measurement. Call this whenever a session may begin to write: unheld_since() misses a lease that
+  // begins and ends between two calls.
   void taken(InodeId inode) { watched_.erase(inode); }
   // Call this regularly.
   void expire(uint64_t now_ms);
