@@ -43,7 +43,9 @@ Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) 
   bool is_open = std::ranges::any_of(open_files_.holders(inode), [&](SessionId holder) { return holder != session; });
   if (is_open) return lease;
   Lease alone = leases_.make_exclusive_new(session, inode);
-  return alone.duration_ms != 0 ? alone : lease;
+  if (alone.duration_ms == 0) return lease;
+  unheld_.taken(inode);
+  return alone;
 }
 
 bool MetaLeases::is_told(SessionId session, InodeId inode) const {
@@ -78,7 +80,6 @@ Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, T
   bool takes = turns_.due(session, directory) && sessions_.may_have_directories(session) && all_lend(directory);
   if (!takes || leases_.exclusive_of(session, directory).duration_ms != 0) co_return Result<void>();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
-  if (lease) turns_.began(directory);
   co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
 }
 
@@ -166,6 +167,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   Lease lease = leases_.make_exclusive(change.id(), session, inode);
   if (lease.duration_ms == 0) co_return Error(ErrorCode::kOverload, "this mount has too many exclusive leases");
   unheld_.taken(inode);
+  if (turn) turns_.began(inode);
   co_return lease;
 }
 
