@@ -1,6 +1,7 @@
 #include "master/chunks/check_server.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "master/chunks/held_page.h"
@@ -9,6 +10,10 @@
 namespace cairn {
 
 namespace {
+
+// After an election, chunkservers need a moment to find the new leader.
+constexpr Duration kReturnWait = std::chrono::seconds(5);
+constexpr Duration kReturnPause = std::chrono::milliseconds(100);
 
 struct Page : HeldPage {
   bool copying = false;  // the server may have new copies that are not in the records yet
@@ -66,9 +71,51 @@ Error of_server(const Error& error) {
   return error.code == ErrorCode::kNotLeader ? error : Error(ErrorCode::kIo, error.message());
 }
 
+Task<void> wait_for_first_contact(ChunkRoom& room, ServerId id) {
+  const TimePoint until = room.now() + kReturnWait;
+  const auto expected = [&room, id] {
+    const LiveServer* server = room.servers.find(id);
+    return server && server->incarnation == 0 && !room.servers.gone(id);
+  };
+  while (expected() && room.now() < until && room.core.leading())
+    (void)co_await room.work.wait_until(room.core.world().clock(), room.now() + kReturnPause);
+}
+
+// Asks the server again, because chunks may have arrived after it made its list.
+Task<Result<std::vector<UnknownChunk>>> still_absent(ChunkRoom& room, ServerId server,
+                                                     std::vector<UnknownChunk> missing) {
+  std::vector<UnknownChunk> absent;
+  for (size_t begin = 0; begin < missing.size(); begin += kListedAtOnce) {
+    const auto some = std::span(missing).subspan(begin, std::min<size_t>(missing.size() - begin, kListedAtOnce));
+    StatChunksRequest again;
+    for (const UnknownChunk& chunk : some)
+      again.chunks.push_back(chunk.chunk);
+    Result<StatChunksReply> there = co_await room.order(server, std::move(again));
+    if (!there) co_return of_server(there.error());
+    for (const UnknownChunk& chunk : some) {
+      if (std::ranges::find(there->chunks, chunk.chunk, &ReplicaStatus::chunk) == there->chunks.end())
+        absent.push_back(chunk);
+    }
+  }
+  co_return absent;
+}
+
+// Reads the records again, because files may have been removed, or their chunks moved, since the comparison. Blocks.
+Result<std::vector<UnknownChunk>> still_expected(const Machine& machine, ServerId server,
+                                                 const std::vector<UnknownChunk>& absent) {
+  std::vector<UnknownChunk> missing;
+  for (const UnknownChunk& one : absent) {
+    Result<ChunkRecord> chunk = machine.chunk(one.chunk, ReadMode::kMayBlock);
+    if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
+    if (chunk && must_hold(server, *chunk)) missing.push_back(one);
+  }
+  return missing;
+}
+
 }  // namespace
 
 Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest request) {
+  if (!request.report_again) co_await wait_for_first_contact(room, request.server);
   LiveServer* server = room.servers.find(request.server);
   if (!server) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
   if (room.restoring())
@@ -95,20 +142,14 @@ Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest 
   auto compare = [page = std::move(page)](Machine& machine) { return compare_page(machine, page); };
   Result<CheckServerReply> reply = co_await room.look(std::move(compare));
   if (!reply) co_return reply.error();
-  // These chunks may have arrived after the list was made: ask again.
-  std::vector<UnknownChunk> missing = std::exchange(reply->missing, {});
-  for (size_t begin = 0; begin < missing.size(); begin += kListedAtOnce) {
-    const size_t some = std::min<size_t>(missing.size() - begin, kListedAtOnce);
-    StatChunksRequest again;
-    for (size_t i = begin; i < begin + some; ++i)
-      again.chunks.push_back(missing[i].chunk);
-    Result<StatChunksReply> there = co_await room.order(request.server, std::move(again));
-    if (!there) co_return of_server(there.error());
-    for (size_t i = begin; i < begin + some; ++i) {
-      if (std::ranges::find(there->chunks, missing[i].chunk, &ReplicaStatus::chunk) == there->chunks.end())
-        reply->missing.push_back(missing[i]);
-    }
-  }
+  Result<std::vector<UnknownChunk>> missing = co_await still_absent(room, request.server, std::move(reply->missing));
+  if (!missing) co_return missing.error();
+  auto recheck = [id = request.server, absent = *missing](Machine& machine) {
+    return still_expected(machine, id, absent);
+  };
+  if (!missing->empty()) missing = co_await room.look(std::move(recheck));
+  if (!missing) co_return missing.error();
+  reply->missing = std::move(*missing);
   reply->next = end;
   reply->last = last;
   co_return reply;

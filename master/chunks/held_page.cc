@@ -7,6 +7,11 @@
 
 namespace cairn {
 
+bool must_hold(ServerId server, const ChunkRecord& chunk) {
+  const ReplicaRecord* replica = chunk.replica_on(server);
+  return replica && replica->state == ReplicaState::kCurrent && chunk.refs > 0;
+}
+
 Result<std::vector<ChunkEntry>> not_held(const Machine& machine, const HeldPage& page) {
   std::vector<ChunkEntry> missing;
   for (ChunkId after = page.after; after < page.end;) {
@@ -16,10 +21,8 @@ Result<std::vector<ChunkEntry>> not_held(const Machine& machine, const HeldPage&
     after = named->back().id;
     for (ChunkEntry& entry : *named) {
       if (entry.id > page.end || entry.id >= page.next_chunk) continue;
-      const ReplicaRecord* replica = entry.chunk.replica_on(page.server);
-      const bool counts = replica && replica->state == ReplicaState::kCurrent && entry.chunk.refs > 0;
       const bool held = std::ranges::binary_search(page.held, entry.id, {}, &ReplicaStatus::chunk);
-      if (counts && !held) missing.push_back(std::move(entry));
+      if (must_hold(page.server, entry.chunk) && !held) missing.push_back(std::move(entry));
     }
   }
   return missing;

@@ -16,6 +16,9 @@ struct HeldPage {
   std::vector<ReplicaStatus> held;  // ascending
 };
 
+// Whether a file uses the chunk, and the server has a current copy according to the record.
+bool must_hold(ServerId server, const ChunkRecord& chunk);
+
 // Chunks that the server should have according to the records, but does not. They may have arrived after the page was
 // made. Blocks.
 Result<std::vector<ChunkEntry>> not_held(const Machine& machine, const HeldPage& page);

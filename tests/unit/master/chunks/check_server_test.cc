@@ -33,5 +33,29 @@ TEST(CheckServerTest, NamesWhatIsMissingAndWhatNobodyKnows) {
   EXPECT_EQ(checked->unknown.front().chunk, there.chunk);
 }
 
+TEST(CheckServerTest, AFileThatIsRemovedMeanwhileIsNotMissing) {
+  SimServers servers(3);
+  const SimServers::File file = servers.write("f");
+  servers[1].chunks.erase(file.chunk);  // as if it arrived after the list
+  servers[1].stat_delay = 500ms;
+  auto checked = servers.client.begin(CheckServerRequest{.server = ServerId{1}, .after = {}});
+  servers.run_for(100ms);
+  ASSERT_TRUE(servers.client.mutate(UnlinkOp{.parent = kRootInode, .name = file.name, .holders = {}}));
+  ASSERT_TRUE(servers.master.done(checked, 5s) && **checked);
+  EXPECT_TRUE((**checked)->missing.empty());
+}
+
+TEST(CheckServerTest, ANewLeaderWaitsForTheChunkserver) {
+  SimServers servers(3);
+  servers[1].kill();
+  servers.master.restart();
+  servers.run_for(1s);
+  auto checked = servers.client.begin(CheckServerRequest{.server = ServerId{1}, .after = {}});
+  EXPECT_FALSE(servers.master.done(checked, 1s));
+  servers[1].start(servers.master);
+  ASSERT_TRUE(servers.master.done(checked, 5s));
+  EXPECT_TRUE(**checked) << (*checked)->error().message();
+}
+
 }  // namespace
 }  // namespace cairn

@@ -53,6 +53,7 @@ class SimServer {
   SpaceReport space;
   bool hangs = false;                  // takes orders and never answers them
   std::optional<ErrorCode> refuses{};  // refuses all orders
+  Duration stat_delay{};               // before it looks which chunks it has
 
  private:
   struct Program {
@@ -158,6 +159,7 @@ class SimServer {
       co_return status_of(request.target);
     }
     Task<Result<StatChunksReply>> stat(StatChunksRequest request, RpcRequest) {
+      if (self.stat_delay > Duration::zero()) (void)co_await tasks.sleep_for(self.stat_delay);
       StatChunksReply reply{.chunks = {}, .incarnation = 1};
       for (ChunkId chunk : request.chunks) {
         if (self.chunks.contains(chunk)) reply.chunks.push_back(self.chunks[chunk]);
