@@ -1,5 +1,6 @@
 #include "master/service/export_service.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
@@ -31,6 +32,16 @@ void ExportService::drop_idle() {
   });
 }
 
+// A finished export stays only in case its last part was lost.
+void ExportService::drop_oldest_finished() {
+  const auto asked = [](const auto& entry) {
+    const Export& one = *entry.second;
+    return !one.busy && one.maker->ended() ? one.asked : TimePoint::max();
+  };
+  const auto oldest = std::ranges::min_element(exports_, {}, asked);
+  if (asked(*oldest) != TimePoint::max()) exports_.erase(oldest);
+}
+
 Task<void> ExportService::watch() {
   watching_ = true;
   while (!exports_.empty()) {
@@ -51,6 +62,7 @@ Task<Result<std::shared_ptr<ExportService::Export>>> ExportService::begin(bool l
   Result<void> current = co_await core_.log().read_barrier();
   if (!current) co_return current.error();
   drop_idle();
+  if (exports_.size() >= kExportsMax) drop_oldest_finished();
   if (exports_.size() >= kExportsMax)
     co_return Error(ErrorCode::kOverload, "too many metadata dumps are in progress: try again later");
   auto made = std::make_shared<Export>();

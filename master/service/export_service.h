@@ -41,6 +41,7 @@ class ExportService {
   Task<Result<Answer<ExportReply>>> part(ExportRequest request, RpcRequest rpc);
   Task<Result<std::shared_ptr<Export>>> begin(bool locks);
   void drop_idle();
+  void drop_oldest_finished();
   Task<void> watch();
 
   MasterCore& core_;

@@ -70,7 +70,8 @@ def nothing_is_found_while_programs_work_and_servers_die(cluster):
     done = run([CAIRN, "fsck", "--file", dump])
     assert "no errors" in done.stdout and done.stdout.count("\n") == 1, done.stdout
     assert f"cluster {cluster.status()['cluster']}: " in done.stdout, done.stdout
-    report = clean(cluster)
+    for _ in range(5):  # more than the dumps that may be in progress
+        report = clean(cluster)
     assert report["chunks"] > 100, report
     cluster.kill("chunkserver-3")
     assert fsck(cluster)[0] == 8, "one chunkserver could not be asked"
