@@ -60,14 +60,13 @@ uint64_t Garbage::due_time(ServerId server) const {
 }
 
 void Garbage::note_removals() {
-  const uint64_t allocated = room_.core.machine().counters().allocated_bytes;
-  if (allocated < allocated_bytes_) removed_at_ = room_.now();
-  allocated_bytes_ = allocated;
+  const uint64_t removals = room_.core.machine().removals();
+  if (std::exchange(removals_, removals) != removals) removed_at_ = room_.now();
 }
 
 bool Garbage::frees_room() const {
   const CounterRecord counters = room_.core.machine().counters();
-  const bool removed = counters.allocated_bytes < allocated_bytes_ || room_.now() < removed_at_ + kRemovedLately;
+  const bool removed = room_.core.machine().removals() != removals_ || room_.now() < removed_at_ + kRemovedLately;
   return removed && (counters.garbage > 0 || counters.work > 0);  // large files are removed step by step
 }
 

@@ -52,8 +52,8 @@ class Garbage {
   ChunkRoom& room_;
   std::map<ServerId, Deleting> deleting_;
   Deleted deleted_;
-  uint64_t allocated_bytes_ = 0;             // of all files, at the last note_removals()
-  TimePoint removed_at_ = TimePoint::min();  // when that last decreased
+  uint64_t removals_ = 0;                    // Machine::removals() at the last note_removals()
+  TimePoint removed_at_ = TimePoint::min();  // when that last grew
   TaskGroup tasks_;
 };
 

@@ -137,15 +137,18 @@ Result<std::vector<Reply>> Machine::Impl::apply(const LogContext& context, std::
   }
   std::vector<Reply> replies;
   replies.reserve(commands.size());
+  uint64_t removals = 0;
   for (const Command* command : commands) {
+    const uint64_t allocated_bytes = counters.allocated_bytes;
     replies.push_back(run(tx, *command));
+    removals += counters.allocated_bytes < allocated_bytes;
     if (tx.failed()) return tx.failure().in("applying entry " + std::to_string(context.index));
   }
   tx.finish();
 
   WriteBatch batch;
   std::lock_guard store_guard(store_lock);
-  publish(tx, batch);
+  publish(tx, batch, removals);
   if (Result<void> written = store.write(batch, false); !written) return written.error();
   cache.unpin_all();
   return replies;
@@ -167,7 +170,7 @@ static bool is_of_files(std::string_view key) {
   }
 }
 
-void Machine::Impl::publish(Transaction& tx, WriteBatch& batch) {
+void Machine::Impl::publish(Transaction& tx, WriteBatch& batch, uint64_t removals) {
   batch.reserve(tx.changes().size());
   for (const auto& [key, value] : tx.changes()) {
     if (!value) {
@@ -179,6 +182,7 @@ void Machine::Impl::publish(Transaction& tx, WriteBatch& batch) {
     }
   }
   std::lock_guard memory_guard(memory_lock);
+  tables.removals += removals;
   for (const auto& [key, value] : tx.changes()) {
     // These records were just encoded, so decoding cannot fail.
     CHECK(update_tables(key, value).has_value());

@@ -90,6 +90,8 @@ class Machine {
   // The last entry that changed files, names, servers or the cluster's settings, as far as this process knows. A
   // metadata dump from after it is up to date.
   uint64_t files_changed_at() const;
+  // Grows with each command that frees space of files. It is not stored.
+  uint64_t removals() const;
   uint64_t applied_term() const;
   uint64_t log_time_ms() const;
   bool work_pending() const;  // true if the next Tick has something to do

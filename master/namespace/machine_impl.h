@@ -64,7 +64,7 @@ class Machine::Impl {
   Transaction::Tables tables;  // guarded by memory_lock; written by apply only
 
  private:
-  void publish(Transaction& tx, WriteBatch& batch);
+  void publish(Transaction& tx, WriteBatch& batch, uint64_t removals);
   Result<void> update_session(SessionId id, const std::optional<std::string>& value);
   Result<void> update_tables(std::string_view key, const std::optional<std::string>& value);
 };

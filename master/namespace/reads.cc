@@ -58,6 +58,10 @@ uint64_t Machine::files_changed_at() const {
   std::shared_lock lock(impl_->memory_lock);
   return impl_->tables.files_changed_at;
 }
+uint64_t Machine::removals() const {
+  std::shared_lock lock(impl_->memory_lock);
+  return impl_->tables.removals;
+}
 uint64_t Machine::applied_term() const {
   return counters().applied_term;
 }

@@ -36,6 +36,7 @@ class Transaction final : public RecordReader {
     std::map<InodeId, InodeLocks> locks;
     TreeTables trees;
     uint64_t files_changed_at = 0;  // Machine::files_changed_at()
+    uint64_t removals = 0;          // Machine::removals()
   };
 
   Transaction(const KvStore& store, RecordCache& cache, const LogContext& context, const Tables& before);

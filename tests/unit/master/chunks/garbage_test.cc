@@ -1,6 +1,7 @@
 // Chunks that no longer belong to a file are deleted on each chunkserver.
 #include <gtest/gtest.h>
 
+#include "common/rpc/room_hint.h"
 #include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
@@ -51,6 +52,22 @@ TEST(GarbageTest, WhereThereIsLittleRoomItGoesSooner) {
   servers.run_for(10s);
   EXPECT_FALSE(servers[1].chunks.contains(file.chunk));
   EXPECT_TRUE(servers[2].chunks.contains(file.chunk));
+}
+
+TEST(GarbageTest, AWriterWaitsForARemovedFileEvenIfOthersHaveGrownByAsMuch) {
+  SimServers servers(3, {.delete_grace = 60s});
+  const SimServers::File file = servers.write("f");
+  servers.run_for(4s);
+  servers.write("other");
+  remove_file(servers, file);
+  for (uint64_t id = 1; id <= 3; ++id) {
+    servers[id].hangs = true;
+    servers[id].space.free_bytes = 0;
+  }
+  servers.run_for(2s);
+  auto granted = servers.client.mutate(GrantChunksOp{.goal = 3, .placements = std::vector<std::vector<ServerId>>(1)});
+  ASSERT_FALSE(granted);
+  EXPECT_TRUE(waits_for_room(granted.error())) << granted.error().message();
 }
 
 }  // namespace
