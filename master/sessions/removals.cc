@@ -17,14 +17,21 @@ std::vector<SessionId>* holders_in(MetaOp& op) {
 Removals::Hold Removals::begin(SessionId session, InodeId inode, bool keeps, MetaOp& op) {
   ++removing_[inode];
   bool opened = keeps && !open_files_.has(session, inode);
-  if (opened) open_files_.open(session, inode);
-  *holders_in(op) = open_files_.holders(inode);
+  if (opened) {
+    open_files_.open(session, inode);
+    opened_.emplace(inode, session);
+  }
+  // Another session may be removing another name. If this one is the last, that session never closes the file.
+  std::vector<SessionId> holders = open_files_.holders(inode);
+  std::erase_if(holders, [&](SessionId holder) { return holder != session && opened_.contains({inode, holder}); });
+  *holders_in(op) = std::move(holders);
   return {this, session, inode, opened};
 }
 
 Removals::Hold::~Hold() {
   if (!removals_) return;
-  if (opened_) removals_->open_files_.close(session_, inode_);
+  if (opened_) removals_->opened_.erase({inode_, session_});
+  if (opened_ && !kept_) removals_->open_files_.close(session_, inode_);
   auto found = removals_->removing_.find(inode_);
   if (--found->second == 0) removals_->removing_.erase(found);
   removals_->over_.notify_all();

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -29,12 +30,13 @@ class Removals {
         : removals_(std::exchange(other.removals_, nullptr)),
           session_(other.session_),
           inode_(other.inode_),
-          opened_(other.opened_) {}
+          opened_(other.opened_),
+          kept_(other.kept_) {}
     Hold& operator=(Hold&&) = delete;
     ~Hold();
     InodeId inode() const { return inode_; }
     // Call this when the last name was removed: the file stays open for the session that removed it.
-    void keep() { opened_ = false; }
+    void keep() { kept_ = true; }
 
    private:
     friend class Removals;
@@ -44,6 +46,7 @@ class Removals {
     SessionId session_;
     InodeId inode_;
     bool opened_;  // it is registered as open for this removal only
+    bool kept_ = false;
   };
   // Call this before a name of the inode is removed. Writes into `op` which sessions have the file open. `keeps`: the
   // session's kernel may continue to use it.
@@ -54,6 +57,7 @@ class Removals {
   Clock& clock_;
   OpenFiles& open_files_;
   std::map<InodeId, uint32_t> removing_;  // with the number of operations that are about to remove a name of it
+  std::set<std::pair<InodeId, SessionId>> opened_;  // for a removal only
   Condition over_;
 };
 
