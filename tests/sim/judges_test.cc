@@ -168,6 +168,17 @@ TEST_F(LostNamesJudge, AMountKeepsItsChangesUpToSomePoint) {
   EXPECT_FALSE(may_be(0, 2));
 }
 
+// The masters were making `b` when the mount made `a` alone. Found by seed 35000264 with --names.
+TEST_F(LostNamesJudge, AChangeMayOvertakeOnlyThoseThatHadNotEndedWhenItBegan) {
+  const std::vector<NameChanges> made{{{&a_, nullptr, file(1)}}, {{&b_, nullptr, file(2)}}};
+  lost_.lose(made, {}, {0, 0});
+  EXPECT_TRUE(may_be(0, 2));
+  lost_ = {};
+  a_.frozen = b_.frozen = false;
+  lost_.lose(made, {}, {0, 1});
+  EXPECT_FALSE(may_be(0, 2));
+}
+
 // One mount has renamed `a` to `b`, and the other one was creating `a`. Found by seed 20011770 with --names.
 TEST_F(LostNamesJudge, ANameThatTwoDeadMountsWereChangingMayBeAnything) {
   File old = file(1);

@@ -22,12 +22,12 @@ void LostNames::freeze(const NameChange& change) {
   }
 }
 
-void LostNames::lose(std::vector<NameChanges> made, std::vector<NameChanges> unanswered) {
+void LostNames::lose(std::vector<NameChanges> made, std::vector<NameChanges> unanswered, std::vector<size_t> follows) {
   for (const NameChanges& changes : unanswered) {
     for (const NameChange& change : changes)
       change.slot->busy = false;
   }
-  Lost lost{.made = std::move(made), .unanswered = std::move(unanswered)};
+  Lost lost{.made = std::move(made), .unanswered = std::move(unanswered), .follows = std::move(follows)};
   NameChanges all;
   for (const std::vector<NameChanges>* part : {&lost.made, &lost.unanswered}) {
     for (const NameChanges& changes : *part)
@@ -68,8 +68,17 @@ Result<LostNames::Names> LostNames::settle(const Found& found) {
   return all;
 }
 
-// The object at each name if the first `count` changes have reached the masters, and those in `also` of the changes
-// without a reply.
+// The later changes that began before the first lost one, at `count`, had ended.
+std::vector<size_t> LostNames::overtaking(const Lost& lost, size_t count) {
+  std::vector<size_t> found;
+  for (size_t i = count + 1; i < lost.follows.size(); ++i) {
+    if (lost.follows[i] <= count) found.push_back(i);
+  }
+  return found;
+}
+
+// The object at each name if the first `count` changes have reached the masters. `also` has a bit for each change
+// without a reply, and then one for each of overtaking().
 LostNames::Names LostNames::names_after(const Lost& lost, size_t count, size_t also) {
   Names names;
   auto apply = [&names](const NameChanges& changes, bool done) {
@@ -78,8 +87,11 @@ LostNames::Names LostNames::names_after(const Lost& lost, size_t count, size_t a
       if (done) known->second = change.after;
     }
   };
-  for (size_t i = 0; i < lost.made.size(); ++i)
-    apply(lost.made[i], i < count);
+  const std::vector<size_t> others = overtaking(lost, count);
+  for (size_t i = 0, bit = lost.unanswered.size(); i < lost.made.size(); ++i) {
+    const bool may_overtake = std::ranges::binary_search(others, i);
+    apply(lost.made[i], may_overtake ? (also >> bit++ & 1) != 0 : i < count);
+  }
   for (size_t i = 0; i < lost.unanswered.size(); ++i)
     apply(lost.unanswered[i], (also >> i & 1) != 0);
   return names;
@@ -87,7 +99,8 @@ LostNames::Names LostNames::names_after(const Lost& lost, size_t count, size_t a
 
 std::optional<LostNames::Names> LostNames::names_that_are(const Lost& lost, const Found& found) const {
   for (size_t count = lost.made.size() + 1; count-- > 0;) {
-    for (size_t also = 0; also < size_t{1} << lost.unanswered.size(); ++also) {
+    const size_t uncertain = lost.unanswered.size() + overtaking(lost, count).size();
+    for (size_t also = 0; also < size_t{1} << uncertain; ++also) {
       Names names = names_after(lost, count, also);
       bool same = std::ranges::all_of(names, [&](const auto& name) {
         const auto& [slot, object] = name;

@@ -67,7 +67,8 @@ class LostNames {
 
   // A mount has died. `made`: its changes that may not have reached the masters, the oldest first. `unanswered`: its
   // changes without a reply. Their names, and the files that had one of them, are frozen: not used until settle().
-  void lose(std::vector<NameChanges> made, std::vector<NameChanges> unanswered);
+  // `follows`: for each of `made`, how many of them had ended when it began; it may overtake the others. Empty: all.
+  void lose(std::vector<NameChanges> made, std::vector<NameChanges> unanswered, std::vector<size_t> follows = {});
   // Call it after a change by a living mount. Returns true if the result depends on a dead mount's changes, and is only
   // known after settle().
   bool meets(const NameChanges& changes);
@@ -78,7 +79,9 @@ class LostNames {
   struct Lost {  // by one mount
     std::vector<NameChanges> made;
     std::vector<NameChanges> unanswered;
+    std::vector<size_t> follows;
   };
+  static std::vector<size_t> overtaking(const Lost& lost, size_t count);
   static Names names_after(const Lost& lost, size_t count, size_t also);
   static std::string describe(const Lost& lost, const Found& found);
   std::optional<Names> names_that_are(const Lost& lost, const Found& found) const;

@@ -21,8 +21,9 @@ void WorkloadRun::note_told_by_time() {
   if (well) told_until_ = now - kToldWithin;
 }
 
-void WorkloadRun::names_changed(size_t mount, const NameChanges& changes) {
-  if (options_.names) untold_[mount].push_back({.changes = changes, .at = cluster_.simulator().now()});
+void WorkloadRun::names_changed(const Worker& worker, const NameChanges& changes) {
+  if (options_.names)
+    untold_[worker.mount].push_back({.changes = changes, .at = cluster_.simulator().now(), .began = worker.began});
 }
 
 // Another mount has read the directory: its names have reached the masters, with all earlier changes.
@@ -48,10 +49,15 @@ void WorkloadRun::names_told(size_t mount, const std::function<bool(const Change
 // Call it when the mount has died.
 void WorkloadRun::lose_names(size_t mount, std::vector<NameChanges> unanswered) {
   std::vector<NameChanges> made;
+  std::vector<TimePoint> ends;
+  std::vector<size_t> follows;
   for (Made& one : std::exchange(untold_[mount], {})) {
-    if (one.at >= told_until_) made.push_back(std::move(one.changes));
+    if (one.at < told_until_) continue;
+    made.push_back(std::move(one.changes));
+    follows.push_back(static_cast<size_t>(std::ranges::upper_bound(ends, one.began) - ends.begin()));
+    ends.push_back(one.at);
   }
-  lost_names_.lose(std::move(made), std::move(unanswered));
+  lost_names_.lose(std::move(made), std::move(unanswered), std::move(follows));
 }
 
 // ---- at the end

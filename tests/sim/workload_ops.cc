@@ -58,6 +58,7 @@ Task<void> WorkloadRun::one(FileSystem& fs, Worker& worker) {
   uint64_t drawn = random_->below(100);
   if (slot.busy || slot.frozen) co_return;
   bool object_busy = slot.now && (slot.now->busy || slot.now->frozen);
+  worker.began = cluster_.simulator().now();
   if (drawn < 5) {
     co_await do_create(fs, worker, slot, true);
   } else if (drawn < 15 || !slot.now) {
@@ -118,7 +119,7 @@ bool WorkloadRun::end_names(Worker& worker, const std::string& what, std::option
     unsure_names_.push_back(std::move(changes));  // their slots stay unchanged until the end
     return false;
   }
-  if (done) names_changed(worker.mount, changes);
+  if (done) names_changed(worker, changes);
   for (Change& change : changes) {
     names_seen(worker.mount, change.slot->folder);
     if (done) {

@@ -43,10 +43,12 @@ class WorkloadRun {
     NameChanges changes;  // pending changes of names
     ObjectPtr object;     // the object that it works on
     ObjectPtr source;     // the source of a copy to it
+    TimePoint began{};    // its current operation
   };
   struct Made {  // a change that was acknowledged
     NameChanges changes;
     TimePoint at{};
+    TimePoint began{};
   };
   // Names a running operation, and checks its time limit.
   class Running {
@@ -131,7 +133,7 @@ class WorkloadRun {
 
   // workload_names.cc
   void note_told_by_time();
-  void names_changed(size_t mount, const NameChanges& changes);
+  void names_changed(const Worker& worker, const NameChanges& changes);
   void names_seen(size_t mount, size_t folder);
   void names_synced(size_t mount, const ObjectPtr& object);
   void names_told(size_t mount, const std::function<bool(const Change&)>& last);
