@@ -34,6 +34,10 @@ constexpr Duration kDoubtLasts = std::chrono::seconds(10);
 constexpr Duration kRowHangs = std::chrono::milliseconds(500);
 constexpr size_t kSyncItemsMax = 256;  // about 200 bytes each, well below the limit for a message
 
+void log_slow(const ReplicaAddress& replica, const char* delays) {
+  log_warning("client.server_slow", "server={} address={} delays={}", replica.server, quoted(replica.address), delays);
+}
+
 // Gives each request its acknowledgement, or the error of the whole message.
 template <class Pending, class Reply>
 void answer_each(std::vector<Pending>& batch, Result<Answer<Reply>> answer, const std::string& address) {
@@ -255,7 +259,8 @@ Task<void> ServerPool::watch() {
     if (laggards.empty() && slow_.in_doubt(now)) doubt_until_ = now + kDoubtLasts;
     for (const std::string& address : laggards) {
       Server& laggard = server(address);
-      note_slow({.server = laggard.id, .address = address});
+      if (!slow_.slow(address, now)) log_slow({.server = laggard.id, .address = address}, "writes");
+      slow_.mark(address, now);
       laggard.client->drop("it responds much more slowly than the others");
     }
   }
@@ -270,12 +275,10 @@ void ServerPool::note_read(const std::string& address, TimePoint asked, uint64_t
   slow_.read(address, world_.clock().now() - asked, bytes);
 }
 
-void ServerPool::note_slow(const ReplicaAddress& replica) {
+void ServerPool::note_late_read(const ReplicaAddress& replica) {
   const TimePoint now = world_.clock().now();
-  server(replica.address).id = replica.server;
-  if (!slow_.slow(replica.address, now))
-    log_warning("client.server_slow", "server={} address={}", replica.server, quoted(replica.address));
-  slow_.mark(replica.address, now);
+  if (!slow_.slow_for_reads(replica.address, now)) log_slow(replica, "reads");
+  slow_.mark_for_reads(replica.address, now);
 }
 
 bool ServerPool::slow(const std::string& address) const {
@@ -327,9 +330,10 @@ Task<void> ServerPool::probe(Server& server) {
 }
 
 bool ServerPool::avoid(const std::string& address) const {
+  const TimePoint now = world_.clock().now();
   auto found = servers_.find(address);
-  return found != servers_.end() &&
-         (found->second->silent || found->second->avoid_until > world_.clock().now() || slow(address));
+  const bool failed = found != servers_.end() && (found->second->silent || found->second->avoid_until > now);
+  return failed || slow_.slow_for_reads(address, now);
 }
 
 bool ServerPool::is_news(ServerId server) {

@@ -50,9 +50,9 @@ class ServerPool {
   // How long to wait for a read before asking another replica.
   Duration patience(uint64_t bytes) const { return slow_.patience(bytes); }
   void note_read(const std::string& address, TimePoint asked, uint64_t bytes);
-  // The caller has stopped waiting for this server. It is asked last for a while.
-  void note_slow(const ReplicaAddress& replica);
-  // Whether the server responds much more slowly than the others.
+  // A read has stopped waiting for this server. Reads ask it last for a while.
+  void note_late_read(const ReplicaAddress& replica);
+  // Whether the server answers writes much more slowly than the others.
   bool slow(const std::string& address) const;
   // A server in a chain is slow, and it is unknown which one. Until this is known, large writes go directly to each
   // replica.
@@ -62,6 +62,7 @@ class ServerPool {
   // failure took long, the server counts as silent: it gets no more requests until it answers a ping in the background.
   void note_failure(const ReplicaAddress& replica, TimePoint asked);
   void note_success(const ReplicaAddress& replica);
+  // Whether reads should ask the server last.
   bool avoid(const std::string& address) const;
   // Whether to log a failure of the server as a warning: once in a while, not for each chunk that was being written.
   bool is_news(ServerId server);

@@ -95,18 +95,27 @@ bool SlowServers::in_doubt(TimePoint now) const {
   return std::ranges::any_of(servers_, [now](const auto& entry) { return overdue(entry.second, now); });
 }
 
+bool SlowServers::Pause::begin(TimePoint now) {
+  if (now < until) return false;
+  const bool again = now < until + length;
+  length = again ? std::min<Duration>(length * 2, kSlowForMax) : kSlowForMin;
+  until = now + length;
+  return true;
+}
+
 void SlowServers::mark(const std::string& address, TimePoint now) {
   Server& server = servers_[address];
-  if (now < server.slow_until) return;
-  const bool again = now < server.slow_until + server.slow_for;
-  server.slow_for = again ? std::min<Duration>(server.slow_for * 2, kSlowForMax) : kSlowForMin;
-  server.slow_until = now + server.slow_for;
-  server.answers = 0;
+  if (server.for_all.begin(now)) server.answers = 0;
 }
 
 bool SlowServers::slow(const std::string& address, TimePoint now) const {
   auto found = servers_.find(address);
-  return found != servers_.end() && now < found->second.slow_until;
+  return found != servers_.end() && now < found->second.for_all.until;
+}
+
+bool SlowServers::slow_for_reads(const std::string& address, TimePoint now) const {
+  auto found = servers_.find(address);
+  return found != servers_.end() && now < std::max(found->second.for_all.until, found->second.for_reads.until);
 }
 
 }  // namespace cairn

@@ -1,5 +1,6 @@
 // SlowServers finds chunkservers that respond much more slowly than the others, for whatever reason. The mount avoids
-// them for a while: reads ask other replicas first, and chunks that are being written continue without them.
+// them for a while. After a late read, reads ask other replicas first. After late writes, chunks that are being written
+// also continue without the server. That can cost a copy, so a late read is not enough for it.
 //
 // Pure: time arrives as an argument. Event-loop thread only.
 #pragma once
@@ -33,12 +34,22 @@ class SlowServers {
   bool in_doubt(TimePoint now) const;
 
   // ---- Results.
+  // The server delays writes. Reads avoid it, too.
   void mark(const std::string& address, TimePoint now);
   bool slow(const std::string& address, TimePoint now) const;
+  void mark_for_reads(const std::string& address, TimePoint now) { servers_[address].for_reads.begin(now); }
+  bool slow_for_reads(const std::string& address, TimePoint now) const;
   // Call when a server returns after a failure: its old times no longer apply.
   void forget(const std::string& address) { servers_.erase(address); }
 
  private:
+  // A time in which a server is avoided. It doubles if the server is slow again soon after it.
+  struct Pause {
+    TimePoint until{};
+    Duration length{};
+    // Returns false if the previous pause has not ended.
+    bool begin(TimePoint now);
+  };
   struct Server {
     Duration usual{};  // average time of a read
     uint32_t reads = 0;
@@ -47,8 +58,8 @@ class SlowServers {
     Duration newest_took{};         // how long that one took
     Duration usual_answer{};        // average time of recent writes and syncs
     uint32_t answers = 0;           // since the last mark(); counts up to kAnswersNeeded
-    TimePoint slow_until{};
-    Duration slow_for{};
+    Pause for_all;
+    Pause for_reads;
   };
   static bool overdue(const Server& server, TimePoint now);
 

@@ -73,7 +73,7 @@ Task<Result<void>> FileReader::read_replica(ReplicaAddress replica, ChunkFinder:
   if (!answer) {
     ErrorCode code = answer.error().code;
     if (hurries && code == ErrorCode::kTimeout) {
-      servers.note_slow(replica);
+      servers.note_late_read(replica);
       co_return answer.error().in("reading " + to_string(place.chunk) + " from " + replica.address);
     }
     if (code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout) shared_.servers.note_failure(replica, asked);

@@ -105,6 +105,16 @@ TEST_F(ServerPoolTest, AnOlderServerGetsThemOneByOne) {
   EXPECT_EQ(20, seen_.alone);
 }
 
+TEST_F(ServerPoolTest, ALateReadDoesNotCostNewChunksACopy) {
+  start();
+  pool_->note_late_read(kServer);
+  EXPECT_TRUE(pool_->avoid(kServer.address));
+  EXPECT_FALSE(pool_->slow(kServer.address));
+  EXPECT_TRUE(pool_->silent_servers().empty());
+  sim_.run_for(31s);
+  EXPECT_FALSE(pool_->avoid(kServer.address));
+}
+
 TEST_F(ServerPoolTest, WhereNobodyAnswersAllFail) {
   start();
   server_->crash(Crash::kProcess);
