@@ -118,7 +118,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     FileWriter* writer = inode_.writer();
     if (writer && last.code == ErrorCode::kOldVersion && writer->superseded(index)) continue;
     std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
-    if (last.code == ErrorCode::kOldVersion && open) co_await open->refused_as_old(place->version);
+    if (last.code == ErrorCode::kOldVersion && open) co_await open->refused_as_old(place->version, give_up);
     moved = says_moved(last.code);
     if (last.code == ErrorCode::kMissingWrites && open) {  // sync() sends them again
       Result<void> synced = co_await open->sync(give_up);

@@ -402,7 +402,11 @@ Task<bool> ChunkWriter::take_another() {
   co_return true;
 }
 
-Task<void> ChunkWriter::refused_as_old(uint64_t version) {
+Task<void> ChunkWriter::refused_as_old(uint64_t version, TimePoint deadline) {
+  while (repairing_ && grant_.version == version) {
+    Result<void> waited = co_await wait_until(deadline);
+    if (!waited) co_return;
+  }
   co_await repair({.chunk = grant_.chunk, .version = version}, {}, "a read used an old version");
 }
 

@@ -39,7 +39,7 @@ class ChunkWriter {
     InodeId inode;
     uint64_t index = 0;
   };
-  // Replaces a new chunk whose servers are all down.
+  // Replaces a new chunk whose servers are all down. Only used while none of its writes is durable.
   using Another = std::function<Task<Result<ChunkGrant>>(ChunkId unusable, TimePoint deadline)>;
   // `limit`: from OpenChunkReply; the chunk is truncated there before any write. `another`: for new chunks only.
   ChunkWriter(World& world, MasterLink& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,
@@ -64,8 +64,9 @@ class ChunkWriter {
   // Replaces an old capability; they expire after an hour. Call before using grant().
   Task<void> renew_capability();
   // A replica has refused a read because `version` is too old: the master has bumped it, for example for a replica that
-  // has returned. Returns when the new chain is known, or cannot be obtained.
-  Task<void> refused_as_old(uint64_t version);
+  // has returned. Returns when the new chain is known, or cannot be obtained. Waits for a repair that is already
+  // running only until `deadline`.
+  Task<void> refused_as_old(uint64_t version, TimePoint deadline);
 
   ChunkId chunk() const { return grant_.chunk; }
   uint64_t version() const { return grant_.version; }
@@ -119,6 +120,8 @@ class ChunkWriter {
                     std::string& reason, std::vector<ReplicaAck>& behind) const;
   // Sends a replica the writes after `from`, which it has lost in a restart.
   Task<Result<void>> catch_up(ServerId server, uint64_t from, Chain chain);
+  // Asks the master for a chain without `failed`, and sends the unsynced writes again. The version may stay the same.
+  // Only a final refusal breaks the chunk. Returns immediately if another repair is running.
   Task<void> repair(Chain chain, std::vector<ServerId> failed, std::string reason);
   void begin_chain(ChunkGrant grant);
   Task<bool> take_another();
@@ -151,7 +154,8 @@ class ChunkWriter {
   TaskGroup tasks_;
 };
 
-// Limits for one chunk: messages of up to 1 MiB each, and the writes in them.
+// Thresholds of wait_for_room() for one chunk: messages of up to 1 MiB each, and the writes in them. The last message
+// can exceed kWritesInFlightMax, and a repair ignores both.
 inline constexpr uint64_t kMessagesInFlightMax = 16;
 inline constexpr uint64_t kWritesInFlightMax = 1024;
 

@@ -222,7 +222,7 @@ Task<bool> Committer::ask_versions(Versions refused, WriteErrors::Moment began) 
     const WrittenChunk* chunk = chunks_.find(index);
     if (chunk) {
       std::shared_ptr<ChunkWriter> writer = chunk->writer;
-      co_await writer->refused_as_old(version);
+      co_await writer->refused_as_old(version, shared_.deadline());
       moved = moved || (!writer->broken() && writer->version() > version);
     } else {
       moved = true;

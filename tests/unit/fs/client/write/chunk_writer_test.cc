@@ -178,5 +178,24 @@ TEST_F(ChunkWriterTest, FullServersAreReportedAsNoSpaceAtTheDeadline) {
   EXPECT_TRUE(synced->failed_with(ErrorCode::kNoSpace)) << synced->error().message();
 }
 
+Task<void> ask_for_new_chain(ChunkWriter* writer, TimePoint deadline, bool* returned) {
+  co_await writer->refused_as_old(writer->version(), deadline);
+  *returned = true;
+}
+
+// Otherwise the caller would find the old version, and give up data that the new chain can still take.
+TEST_F(ChunkWriterTest, ARefusedCommitWaitsForARunningRepair) {
+  start();
+  replicas_.at("tcp:c1:9410").full = true;
+  std::optional<Result<void>> synced;
+  SimNode& client = *nodes_.front();
+  client.spawn(write_and_sync(writer_, &client.clock(), &synced));
+  sim_.run_for(1s);
+  bool returned = false;
+  client.spawn(ask_for_new_chain(writer_, client.clock().now() + 2s, &returned));
+  EXPECT_FALSE(sim_.run_until([&] { return returned; }, 1s));
+  EXPECT_TRUE(sim_.run_until([&] { return returned; }, 2s));
+}
+
 }  // namespace
 }  // namespace cairn
