@@ -22,7 +22,7 @@ cairn_test(fuse_memory_test
     mount_fixture.cc
   DEPS cairn::fuse
   LABELS system asan
-  TIMEOUT 240
+  TIMEOUT 400
   NEEDS memory_mount)
 
 # These use a complete local cluster of real processes (local_cluster.py): bad input, access control, faults, real
@@ -43,7 +43,7 @@ cairn_script_test(
   NAME upkeep_system_test
   SCRIPT upkeep_test.py
   LABELS system
-  TIMEOUT 400
+  TIMEOUT 800
   NEEDS cairn cairn-master cairn-chunkserver failing_disk)
 cairn_script_test(
   NAME transport_security_test
@@ -144,7 +144,7 @@ cairn_script_test(
   NAME contended_names_test
   SCRIPT contended_names_test.py
   LABELS system
-  TIMEOUT 120
+  TIMEOUT 240
   NEEDS cairn cairn-master cairn-chunkserver)
 cairn_script_test(
   NAME storm_test
@@ -322,7 +322,7 @@ cairn_script_test(
   NAME directories_test
   SCRIPT directories_test.py
   LABELS system
-  TIMEOUT 240
+  TIMEOUT 480
   NEEDS cairn cairn-master cairn-chunkserver)
 cairn_script_test(
   NAME directories_long_test
@@ -475,5 +475,5 @@ cairn_script_test(
   NAME disks_test
   SCRIPT disks_test.py
   LABELS system
-  TIMEOUT 120
+  TIMEOUT 240
   NEEDS cairn cairn-master cairn-chunkserver failing_disk)

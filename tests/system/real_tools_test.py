@@ -89,7 +89,8 @@ def copying_tools_agree(cluster):
     os.makedirs(original)
     make_tree(original, 800)
     run(["cp", "-a", original, os.path.join(mnt, "cp")])
-    run(["rsync", "-aH", original + "/", os.path.join(mnt, "rsync")])
+    # By default, rsync does not set the time of a new link or directory if the second is already right.
+    run(["rsync", "-aH", "--modify-window=-1", original + "/", os.path.join(mnt, "rsync")])
     same_trees(original, os.path.join(mnt, "cp"))
     same_trees(original, os.path.join(mnt, "rsync"))
     again = run(["rsync", "-aH", "--itemize-changes", original + "/", os.path.join(mnt, "rsync")]).stdout

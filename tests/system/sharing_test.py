@@ -52,6 +52,7 @@ def a_replaced_chunkserver_keeps_the_sharing(cluster):
     mnt = cluster.mount()
     hashes = make_generations(mnt)
     cluster.umount(mnt)
+    wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0, 60)
 
     name = "chunkserver-1"
     known = {s["server"] for s in cluster.status()["servers"]}

@@ -50,7 +50,7 @@ def a_snapshot_keeps_everything(cluster):
     assert "Permission denied" in as_user(BOB, "cat", f"{kept}/large", check=False).stdout  # the mode of that instant
 
     run(["cp", "-a", kept, f"{two}/copied"])
-    run(["rsync", "-aHAXS", f"{kept}/", f"{two}/synced"])
+    run(["rsync", "-aHAXS", "--modify-window=-1", f"{kept}/", f"{two}/synced"])  # compares nanoseconds, too
     assert_tree(f"{one}/copied", before)
     assert_tree(f"{one}/synced", before)
 

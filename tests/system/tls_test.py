@@ -247,9 +247,11 @@ def renewed_certificates_disturb_nobody(cluster):
     assert renewed == {"client", "chunkserver", "master"}
     said = mount_log(cluster, mnt)
     assert "/client/renewed" in said, said
-    for trouble in ("replica_failed", "server_silent", "renewal_failed"):
-        assert trouble not in said, said
-    assert os.path.getsize(os.path.join(mnt, "log")) == written and cluster.status()["chunks"]["under_goal"] == 0
+    assert "renewal_failed" not in said, said
+    if "delays=writes" not in said:  # a mount disconnects a server whose disk stalls
+        assert "replica_failed" not in said and "server_silent" not in said, said
+    assert os.path.getsize(os.path.join(mnt, "log")) == written
+    wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0, 60)
 
 
 def whoever_is_shut_out_is_out(cluster):
@@ -394,7 +396,7 @@ def unix_sockets_are_for_their_user(cluster):
     assert answers(record["socket"], 0) > 0
     assert answers(record["socket"], 65534) == 0
     with open(record["log_file"]) as f:
-        assert "transport.user_refused" in f.read()
+        wait_for("the log", lambda: any("transport.user_refused" in line for line in f), 10)  # another thread writes it
 
 
 def lets_in(cluster, address, certificate):

@@ -29,7 +29,7 @@ class Load:
 
     def __init__(self, folder, workers=3):
         self.folder, self.ended, self.failures, self.slowest = folder, threading.Event(), [], 0.0
-        self.files = [{} for _ in range(workers)]
+        self.files, self.paused = [{} for _ in range(workers)], False
         self.threads = [threading.Thread(target=self._work, args=(i,)) for i in range(workers)]
 
     def __enter__(self):
@@ -51,6 +51,9 @@ class Load:
         rng, files = random.Random(number), self.files[number]
         try:
             while not self.ended.is_set():
+                if self.paused:
+                    self.ended.wait(0.05)
+                    continue
                 begin = time.monotonic()
                 name = f"{number}-{rng.randrange(1 << 40)}"
                 size = rng.choice([1, 5000, 300 * KIB, 3 * MIB])
@@ -122,6 +125,16 @@ def wait_all_well(cluster, seconds=120):
     except AssertionError as error:
         status = cluster.status() or {}
         raise AssertionError(f"{error}: {status.get('repair')} {status.get('chunks')} {status.get('warnings')}") from None
+
+
+def wait_all_well_beside(cluster, load):
+    """While a mount avoids slow servers, its new files may lack a copy. So the programs pause after a minute."""
+    with contextlib.suppress(AssertionError):
+        return wait_all_well(cluster, 60)
+    print("        the programs pause", flush=True)
+    load.paused = True
+    wait_all_well(cluster, 60)
+    load.paused = False
 
 
 def emptied(cluster, name):
@@ -258,7 +271,7 @@ def run_with_events(cluster, network, seconds):
             print(f"        {event.__name__} {name}", flush=True)
             event(cluster, name)
             # Only one at a time, or a chunk might lose all its copies.
-            wait_all_well(cluster)
+            wait_all_well_beside(cluster, load)
             rounds += 1
         load.end()
         print(f"        {rounds} events, the longest step of a program took {load.slowest:.1f} s", flush=True)
@@ -347,20 +360,42 @@ def a_directory_is_emptied_into_the_others_of_its_server(cluster):
     assert done.returncode == 1 and "/nowhere" in done.stdout, done.stdout
 
 
+def write_resting_files(mnt):
+    """Files that no program changes or removes, so that only repair can restore their copies."""
+    paths = [f"{mnt}/resting-{i}" for i in range(12)]
+    for path in paths:
+        with open(path, "wb") as f:
+            f.write(content(path, 300 * KIB))
+    run([CAIRN, "sync", mnt])
+    return paths
+
+
+def wait_repaired_then_end(cluster, load, paths):
+    """The resting files must get their copies while the programs work. New files need not have all of them at any one
+    moment: a mount avoids a server that it found slow, for up to five minutes, and there is no fourth server."""
+    def has_copies(path):
+        chunks = json.loads(run([CAIRN, "info", path, "--json"]).stdout)["chunks"]
+        return all([replica["state"] for replica in chunk["replicas"]] == ["ok"] * 3 for chunk in chunks)
+
+    wait_for("the resting files to have their copies", lambda: all(has_copies(path) for path in paths), 120)
+    load.end()
+    wait_all_well(cluster)
+    load.check_all()
+
+
 def a_disk_that_hangs_is_left_out_and_its_server_goes_on(cluster):
     cluster.configure({"master": {"cluster": {"delete_grace": '"5s"'}}})
     disk = Disk(cluster.folder, os.path.join(cluster.folder, "hanging"))
     folders = [os.path.join(cluster.folder, name) for name in ("hanging/cairn", "other")]
     try:
         mnt = mount_with_directories(cluster, folders)
+        resting = write_resting_files(mnt)
         with Load(f"{mnt}/load") as load:
             time.sleep(5)
             disk.process.send_signal(signal.SIGSTOP)
             wait_for("the disk to be given up", lambda: disks(cluster)[folders[0]]["state"] == "failed", 90)
             assert "hangs" in disks(cluster)[folders[0]]["reason"]
-            wait_all_well(cluster)
-            load.end()
-            load.check_all()
+            wait_repaired_then_end(cluster, load, resting)
         print(f"        the longest step of a program took {load.slowest:.1f} s", flush=True)
     finally:
         disk.process.send_signal(signal.SIGCONT)
@@ -375,6 +410,7 @@ def a_chunkserver_goes_on_when_its_only_disk_is_well_again(cluster):
     disk = Disk(cluster.folder, os.path.join(cluster.folder, "failing"))
     try:
         mnt = mount_with_directories(cluster, [os.path.join(cluster.folder, "failing/cairn")])
+        resting = write_resting_files(mnt)
         with Load(f"{mnt}/load") as load:
             time.sleep(3)
             with disk.failing():
@@ -383,9 +419,7 @@ def a_chunkserver_goes_on_when_its_only_disk_is_well_again(cluster):
             disk.attach()
             run(["mount", disk.loop, disk.place])
             wait_for("the server to be back", lambda: server(cluster, "chunkserver-1")["alive"], 30)
-            wait_all_well(cluster)
-            load.end()
-            load.check_all()
+            wait_repaired_then_end(cluster, load, resting)
         print(f"        the longest step of a program took {load.slowest:.1f} s", flush=True)
     finally:
         with contextlib.suppress(AssertionError):
