@@ -441,6 +441,13 @@ TEST_F(NotifierTest, ANameIsForgottenIfTheKernelMayHoldIt) {
   run(forget_names());
 }
 
+TEST_F(NotifierTest, AllNamesOfADirectoryAreForgottenByTheEpoch) {
+  make();
+  at(2)->name_time(10s);
+  run(notifier_->forget_names(InodeId(2)));
+  EXPECT_EQ(1u, kernel_.count("epoch"));
+}
+
 Task<void> NotifierTest::forget_name_while_changing() {
   at(2)->name_time(10s);
   OwnChange change(at(2));

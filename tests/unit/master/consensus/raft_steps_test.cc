@@ -56,6 +56,36 @@ TEST(RaftSteps, LeaderIsElectedByAMajorityAndCommitsWithIt) {
   EXPECT_EQ(test.steps.committed(), test.steps.last_index());
 }
 
+TEST(RaftSteps, ARejectionThatAConfirmationHasOvertakenIsIgnored) {
+  TestSteps test(3);
+  ASSERT_TRUE(test.lead());
+  auto submit = [&test](int count) {
+    for (int i = 0; i < count; ++i)
+      EXPECT_TRUE(test.steps.submit(TestSteps::command("a"), 1000));
+    test.loop.drain();
+  };
+  auto reject = [&test](uint64_t rejected, uint64_t last_index) {
+    RaftMessage result = TestSteps::from(2, CAIRN_RAFT_MESSAGE_APPEND_ENTRIES_RESULT, test.steps.term());
+    result.core.rejected = rejected;
+    result.core.index = last_index;
+    result.core.features = 1;
+    result.core.capacity_kib = 1000;
+    test.steps.receive(result, true, 1000);
+  };
+  submit(5);
+  test.confirm_all(2);
+  const uint64_t confirmed = test.steps.last_index();
+  submit(2);
+  reject(confirmed + 1, confirmed);  // the leader now probes just after the confirmed index
+  test.sent.clear();
+  reject(confirmed, confirmed - 3);
+  test.loop.advance(100ms);
+  std::erase_if(test.sent, [](const CairnRaftMessage& message) { return message.peer != 2; });
+  ASSERT_FALSE(test.sent.empty());
+  for (const CairnRaftMessage& message : test.sent)
+    EXPECT_GE(message.index, confirmed);
+}
+
 TEST(RaftSteps, StoppedHoldsNoElection) {
   TestSteps test(3);
   test.steps.stop();
