@@ -51,6 +51,7 @@ struct SessionStatus {
   sharedLeases @6 :UInt64;
   exclusiveLeases @7 :UInt64;
   unansweredRecalls @8 :UInt64;   # recalls that it has not answered
+  restarts @9 :Sessions.MountRestarts $omitDefault;
 }
 
 struct ChunkHealth {

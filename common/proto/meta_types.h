@@ -528,6 +528,15 @@ struct HeldLease {
   bool writing = false;  // not exclusive: it writes in its turn during a recall, and has not committed yet
   bool operator==(const HeldLease&) const = default;
 };
+struct MountRestarts {  // how often the process of a mount was replaced
+  uint32_t count = 0;
+  std::string reason;    // of the last time
+  bool planned = false;  // the last time was a remount, not a crash or a hang
+  uint64_t ago_ms = 0;   // since the last time
+  std::string program;   // that runs now, with its version
+
+  bool operator==(const MountRestarts&) const = default;
+};
 struct RenewSessionRequest {
   SessionId session;
   uint64_t known_term = 0;
@@ -538,6 +547,7 @@ struct RenewSessionRequest {
   std::vector<uint64_t> unanswered = {};
   bool lends_directories = false;         // as in OpenSessionRequest
   bool takes_orders = false;              // as in OpenSessionRequest
+  MountRestarts restarts = {};
 };
 struct RenewSessionReply {
   uint64_t term = 0;

@@ -102,6 +102,16 @@ struct HeldLease {
   writing @2 :Bool;               # not exclusive: it writes in its turn during a recall, and has not committed yet
 }
 
+struct MountRestarts {
+  # How often the process of a mount was replaced.
+
+  count @0 :UInt32;
+  reason @1 :Text;                # of the last time
+  planned @2 :Bool;               # the last time was a remount, not a crash or a hang
+  agoMs @3 :UInt64;               # since the last time
+  program @4 :Text;               # that runs now, with its version
+}
+
 struct RenewSessionRequest {
   session @0 :UInt64;
   knownTerm @1 :UInt64;           # of the last answer
@@ -112,6 +122,7 @@ struct RenewSessionRequest {
   obsoleteKeepsJournal @6 :Bool;
   lendsDirectories @7 :Bool;      # as in OpenSessionRequest
   takesOrders @8 :Bool;           # as in OpenSessionRequest
+  restarts @9 :MountRestarts $omitDefault;
 }
 
 struct RenewSessionReply {

@@ -141,6 +141,9 @@ void ControlService::add_sessions(StatusReply& reply, const StatusRequest& reque
     session.host = entry.session.host;
     session.mountpoint = entry.session.mountpoint;
     session.program = entry.session.program;
+    session.restarts = sessions_.restarts().of(entry.id);
+    if (!session.restarts.program.empty()) session.program = session.restarts.program;
+    bytes += session.restarts.reason.size() + 2 * session.restarts.program.size();
     session.idle_ms = reply.log_time_ms - std::min(reply.log_time_ms, entry.session.renewed_ms);
     session.open_files = open_files_.count(entry.id);
     session.shared_leases = leases_.shared_of(entry.id);

@@ -6,5 +6,6 @@ cairn_library(master_sessions
     recalls.cc
     recent_names.cc
     removals.cc
+    restart_reports.cc
     sessions.cc
   DEPS cairn::master_core cairn::master_leases cairn::locks cairn::proto cairn::runtime cairn::base)

@@ -23,6 +23,7 @@ Sessions::Sessions(MasterCore& core, Kept kept)
     : core_(core),
       kept_(kept),
       reclaimed_(core.world().executor()),
+      restarts_(core.world()),
       tasks_(core.world().executor(), core.world().clock()) {
   kept_.recalls.on_fence([this](SessionId session) { return fence(session); });
   kept_.recalls.set_all_known([this] { return all_reclaimed(); });
@@ -52,6 +53,7 @@ void Sessions::start_leading() {
   lending_.clear();
   ordered_.clear();
   unaware_.clear();
+  restarts_.clear();
   kept_.locks.stop_leading();
   kept_.recalls.start_leading({unclaimed_.begin(), unclaimed_.end()});
   tasks_.spawn(run(leadership_));
@@ -113,6 +115,7 @@ void Sessions::forget(SessionId session, bool by_itself) {
   lending_.erase(session);
   ordered_.erase(session);
   unaware_.erase(session);
+  restarts_.forget(session);
   has_claimed(session);
 }
 
@@ -301,6 +304,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
   if (request.takes_orders) ordered_.insert(request.session);
+  restarts_.hear(request.session, std::move(request.restarts));
   bool unclaimed = unclaimed_.contains(request.session);
   if (unclaimed && claims) {
     Result<void> reclaimed = kept_.leases.reclaim(request.session, request.leases);

@@ -23,6 +23,7 @@
 #include "master/sessions/lock_requests.h"
 #include "master/sessions/name_turns.h"
 #include "master/sessions/recalls.h"
+#include "master/sessions/restart_reports.h"
 
 namespace cairn {
 
@@ -98,6 +99,8 @@ class Sessions {
   // Called when this process did not run for a while: timeouts for others must begin again.
   void on_stalled(std::function<void()> callback) { stalled_ = std::move(callback); }
 
+  const RestartReports& restarts() const { return restarts_; }
+
   uint64_t now_ms() const;
 
  private:
@@ -129,6 +132,7 @@ class Sessions {
   bool renewing_ = false;
   std::unordered_map<SessionId, uint64_t> connections_;  // the newest one of each session
   std::unordered_map<SessionId, Owner> owners_;
+  RestartReports restarts_;
   std::function<void()> stalled_;
   mutable std::set<SessionId> confirming_;
   mutable std::set<SessionId> confirmed_ended_;  // ids are never reused, so this stays true
