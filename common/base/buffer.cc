@@ -6,6 +6,7 @@
 #include <cstring>
 #include <mutex>
 #include <new>
+#include <utility>
 
 #include "common/base/check.h"
 #include "common/base/units.h"
@@ -120,6 +121,14 @@ Buffer Buffer::copy_of(std::span<const std::byte> bytes) {
 
 Buffer Buffer::copy_of(std::string_view bytes) {
   return copy_of(std::as_bytes(std::span(bytes)));
+}
+
+Buffer Buffer::adopt(std::shared_ptr<std::byte> memory, size_t memory_bytes) {
+  Buffer buffer;
+  buffer.data_ = memory.get();
+  buffer.memory_ = std::move(memory);
+  buffer.size_ = buffer.memory_bytes_ = memory_bytes;
+  return buffer;
 }
 
 Buffer Buffer::slice(size_t offset, size_t size) const {

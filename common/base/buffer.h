@@ -22,6 +22,8 @@ class Buffer {
   static Buffer zeros(size_t size_bytes);
   static Buffer copy_of(std::span<const std::byte> bytes);
   static Buffer copy_of(std::string_view bytes);
+  // Uses `memory_bytes` of memory from another allocator, with any alignment. The deleter of `memory` returns it.
+  static Buffer adopt(std::shared_ptr<std::byte> memory, size_t memory_bytes);
 
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }

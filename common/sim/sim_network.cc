@@ -361,6 +361,7 @@ Task<Result<size_t>> SimNetwork::receive(ConnectionPtr connection, int side, std
       size_t here = end.received.take(out.subspan(got));
       got += here;
       consumed(connection, side, here);
+      (void)end.node->survives();
       if (!all) break;
       continue;
     }
@@ -396,6 +397,7 @@ Task<Result<void>> SimNetwork::send(ConnectionPtr connection, int side, Pieces p
       (void)woken;
       continue;
     }
+    if (!end.node->survives()) co_return Error(ErrorCode::kCancelled, "the process has died");
     // Streams do not preserve the boundaries of messages, so sometimes split the data at a random position.
     size_t most = std::min(kWindowBytes - end.unread_by_peer, kSegmentBytesMax);
     if (random_->chance(1, 16)) most = 1 + random_->below(most);
@@ -412,6 +414,7 @@ Task<Result<void>> SimNetwork::send(ConnectionPtr connection, int side, Pieces p
     }
     end.unread_by_peer += segment.data.size();
     transmit(connection, side, std::move(segment));
+    (void)end.node->survives();
   }
 }
 

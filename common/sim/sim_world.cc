@@ -309,7 +309,7 @@ void SimNode::crash(Crash kind) {
   simulator_.record(simulator_.now_, name_, Simulator::EventKind::kNote, "crash", static_cast<uint64_t>(kind));
   bool power = kind != Crash::kProcess;
   running_ = false;  // from now on, posts, timers and pool work are dropped
-  paused_ = false;
+  paused_ = dead_ = false;
   simulator_.network_->crash(*this, power);
   for (SimPool* pool : pools_)
     pool->crash();
@@ -329,6 +329,11 @@ void SimNode::crash(Crash kind) {
   powered_ = false;
   ++boots_;
   disk_.crash(kind == Crash::kPowerKeepsPart ? machine_random_.get() : nullptr);
+}
+
+bool SimNode::survives() {
+  if (running_ && !dead_ && dies_ && dies_()) dead_ = paused_ = true;
+  return running_ && !dead_;
 }
 
 void SimNode::pause() {

@@ -172,6 +172,11 @@ class SimNode final : public World {
   // Ends the process immediately: its posts, timers and pool results never run, its objects are destroyed, and its
   // connections break according to `kind`. Must not be called from the node's own events.
   void crash(Crash kind);
+  // `dies` is asked before and after each message of the process. If it returns true, the process has died at that
+  // point: the rest of its event sends nothing, and its other events wait for crash().
+  void may_die(std::function<bool()> dies) { dies_ = std::move(dies); }
+  // Marks such a point. False if the process is dead.
+  bool survives();
   // Like SIGSTOP and SIGCONT: the program's events wait, but its kernel still accepts connections and data.
   void pause();
   void resume();
@@ -201,6 +206,8 @@ class SimNode final : public World {
   uint64_t life_ = 0;     // counts starts of the process
   bool running_ = false;  // between start and crash
   bool paused_ = false;
+  bool dead_ = false;  // see may_die()
+  std::function<bool()> dies_;
   bool powered_ = true;          // false between a power crash and the next start
   TimePoint clock_base_true_{};  // the start of the machine, in true time and on its own clock
   TimePoint clock_base_local_{};
