@@ -59,6 +59,28 @@ Task<Result<FS::HandleId>> make_and_keep_open(FS& fs) {
   co_return file->handle;
 }
 
+TEST(OpenForReading, BringsTheLayoutSoThatTheFirstReadNeedsNoMaster) {
+  SimCluster cluster(1, {.mounts = 2});
+  ASSERT_TRUE(cluster.start());
+  auto file = cluster.run<Result<OpenFile>>(0, [](FileSystem& fs) { return make_open_file(fs, "file"); });
+  ASSERT_TRUE(file && *file);
+  const OpenFile made = **file;
+  auto written = cluster.run<Result<void>>(
+      0, [&](FileSystem& fs) { return fs.write(made.handle, 0, Buffer::copy_of(std::string("text"))); });
+  ASSERT_TRUE(written && *written);
+  auto seen = cluster.run<Result<AttributesView>>(1, [&](FileSystem& fs) { return fs.get_attributes(made.inode); });
+  ASSERT_TRUE(seen && *seen);
+  auto opened =
+      cluster.run<Result<FileSystem::Opened>>(1, [&](FileSystem& fs) { return fs.open(made.inode, {.read = true}); });
+  ASSERT_TRUE(opened && *opened);
+  cluster.simulator().run_for(10ms);
+  cluster.master().pause();
+  auto read = cluster.run<Result<Payload>>(1, [&](FileSystem& fs) { return fs.read((*opened)->handle, 0, 4); }, 100ms);
+  cluster.master().resume();
+  ASSERT_TRUE(read && *read);
+  EXPECT_EQ(flatten(**read).view(), "text");
+}
+
 // A master that cannot read the latest state must not report the chunk as deleted: the writer would discard its data.
 // Found by simulation seed 1125 with three masters.
 TEST(CutOffMaster, ThatIsToldOfAFailedReplicaDoesNotSayThatTheChunkIsGone) {

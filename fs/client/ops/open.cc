@@ -19,6 +19,19 @@ Task<Result<void>> open_at_master(Client& client, InodeId id, OpenFlagsFs flags)
   co_return Result<void>();
 }
 
+// Whether a READ request is likely to follow the open, and the file's layout can be cached until then.
+bool will_read(const Client& client, const Inode& inode, OpenFlagsFs flags) {
+  const bool in_kernel = inode.file && inode.file->pages_given;
+  return flags.read && !flags.write && !flags.truncate && !in_kernel && !inode.writer() && inode.attributes.size > 0 &&
+         client.leases.usable(inode);
+}
+
+Task<void> prefetch_layout(Client& client, InodeId id) {
+  Inode& inode = client.inodes.get(id);
+  Using use(inode);
+  co_await client.files.reader(inode).prefetch_layout();
+}
+
 // Whether the masters need not know that the file is open here. Other mounts cannot remove its last name without a
 // recall of the exclusive lease. And if this mount does, the masters keep the file until the kernel has forgotten it
 // (keepers()).
@@ -39,6 +52,7 @@ Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs 
     (void)client.inodes.file_of(inode);
     co_await client.view.learn_and_forget_pages(inode.attributes);
   } else {
+    if (will_read(client, inode, flags)) client.tasks.spawn(prefetch_layout(client, inode.id()));  // in one round trip
     Result<void> told = co_await open_at_master(client, inode.id(), flags);
     if (!told) co_return told;
   }

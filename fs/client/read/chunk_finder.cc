@@ -41,6 +41,10 @@ Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index)
   co_return std::move(reply->chunks);
 }
 
+Task<void> ChunkFinder::prefetch() {
+  if (!layout_.find(0)) (void)co_await ask_layout(0);
+}
+
 void ChunkFinder::forget_let_go() {
   FileWriter* writer = inode_.writer();
   if (!writer) return;

@@ -22,6 +22,7 @@ class FileReader {
   Task<Result<uint64_t>> seek(uint64_t offset, uint64_t end, bool data) {
     return search_data(shared_, chunks_, offset, end, data);
   }
+  Task<void> prefetch_layout() { return chunks_.prefetch(); }
   // Chunks have moved or changed: drops the cached layout.
   void forget_layout() { chunks_.forget(); }
 
