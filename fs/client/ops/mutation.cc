@@ -21,7 +21,14 @@ class Changing {
     }
     touch(inode);
   }
+  // For a change of one inode.
+  Changing(Client& client, const MetaOp& op, InodeId inode) : Changing(client, std::vector<NameChange>(), inode) {
+    const auto* set = std::get_if<SetAttributesOp>(&op);
+    truncates_ = set && set->size && inode;
+    if (truncates_) ++inodes_.back()->truncating;
+  }
   ~Changing() {
+    if (truncates_) --inodes_.back()->truncating;
     for (Inode* inode : inodes_)
       --inode->changing;
     for (Names::Change name : names_)
@@ -43,6 +50,7 @@ class Changing {
   Client& client_;
   std::vector<Inode*> inodes_;
   std::vector<Names::Change> names_;
+  bool truncates_ = false;
 };
 
 void take_name(Client& client, const NameChange& change, const MutationReply& reply) {
@@ -159,7 +167,7 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
 Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode) {
   std::optional<Result<MutationReply>> alone = co_await try_locally(client, op);
   if (alone) co_return std::move(*alone);
-  Changing changing(client, {}, inode);
+  Changing changing(client, op, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op));
   if (reply) {
     client.inodes.changed_there(reply->attributes);

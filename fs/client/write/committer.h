@@ -1,6 +1,10 @@
 // Committer makes a file's written data durable on all replicas, and then reports size, time and chunks to the masters
 // (a commit). One sync runs at a time, and others wait for it.
 //
+// A sealed chunk is identical and on disk on all replicas. It must be opened again before the next write.
+//
+// Writes wait while a sync holds the Sender's turn: to send the collected data, and during a commit that seals chunks.
+//
 // Event-loop thread only.
 #pragma once
 
@@ -28,8 +32,8 @@ inline constexpr size_t kCommitChunksMax = 1024;
 class Committer {
  public:
   enum class Kind : uint8_t {
-    kFsync,      // by a program: may omit the commit if the data survives this mount without it
-    kFdatasync,  // likewise, and may leave times for later
+    kFsync,      // by a program: may omit the commit, times included, while PendingAttributes::ahead()
+    kFdatasync,  // likewise, and also if the masters already know the file's size and chunks
     kAll,
     kBackground,  // no caller waits. Also seals the chunks if no handle can write any more
     kSeal,        // like kAll, and seals all chunks: the next write opens them again
@@ -40,6 +44,8 @@ class Committer {
 
   // Makes everything that was written so far durable, and reports it to the masters. Most waits end after one request
   // timeout. Those for a running write before sealing, and for a chunk's new version, can take longer.
+  // The handles get errors too, unless a background sync keeps the data (Outcome). Lost data of a removed file that no
+  // handle can write is not an error.
   Task<Result<void>> sync(Kind kind);
   bool syncing() const { return syncing_; }
   // While the permit exists, no commit is in flight, and none begins.
@@ -78,7 +84,10 @@ class Committer {
   Task<Result<MutationReply>> send(Kind kind, CommitOp op, TimePoint until);
   std::vector<CommitOp::Chunk> chunks_to_commit(const Written& written, bool seal) const;
   void committed(const CommitOp& op, const MutationReply& reply);
+  Task<Result<Semaphore::Permit>> lock_for(Kind kind, TimePoint until);
+  // Waits for the answer to a truncation in flight. False: none came in time.
   Task<bool> cut_answered(TimePoint until);
+  // True if the master has bumped a version in `refused`, so that the commit can be repeated.
   Task<bool> ask_versions(Versions refused, WriteErrors::Moment began);
   // For a session that has ended since.
   Result<void> what_was_lost(const Written& written) const;

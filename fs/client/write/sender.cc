@@ -177,7 +177,9 @@ Task<Result<void>> Sender::flush(TimePoint until) {
     std::shared_ptr<ChunkWriter> writer = chunk->writer;
     WriteErrors::Moment began = errors_.now();
     Result<void> accepted = co_await writer->wait_accepted(until);
-    if (accepted) continue;
+    // A truncation has dropped the chunk meanwhile, which is not a loss.
+    const bool truncated = accepted.failed_with(ErrorCode::kCancelled) && !errors_.any_since(began);
+    if (accepted || truncated) continue;
     Outcome outcome = errors_.outcome(accepted, std::nullopt, began);
     if (outcome.kind != Outcome::Kind::kTold) failed(outcome.error);
     co_return outcome.result();

@@ -1,0 +1,111 @@
+// One program opens a file with O_TRUNC while another one on the same mount writes it. The kernel does not order these.
+#include <gtest/gtest.h>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "common/base/units.h"
+#include "tests/sim/sim_files.h"
+
+namespace cairn {
+namespace {
+
+using FS = FileSystem;
+using namespace std::chrono_literals;
+
+struct Race {
+  OpenFile file;
+  bool syncs = false;
+  size_t line_bytes = 0;
+  bool master_stalls = false;
+  std::optional<Result<void>> written, truncated;
+};
+
+Task<Result<void>> append_lines(FS& fs, const Race& race, int count, char letter) {
+  for (int i = 0; i < count; ++i) {
+    Result<uint64_t> at = co_await fs.append(race.file.handle, Buffer::copy_of(std::string(race.line_bytes, letter)));
+    if (!at) co_return at.error();
+    Task<Result<void>> finish = race.syncs ? fs.fsync(race.file.handle, false) : fs.flush(race.file.handle);
+    Result<void> done = co_await std::move(finish);
+    if (!done) co_return done;
+  }
+  co_return Result<void>();
+}
+
+Task<void> write_side(FS& fs, Race& race) {
+  race.written = co_await append_lines(fs, race, race.master_stalls ? 1 : 3, 'a');
+}
+
+Task<void> truncate_side(FS& fs, Race& race) {
+  Result<FS::Opened> opened = co_await fs.open(race.file.inode, {.write = true, .truncate = true});
+  if (opened) co_await fs.release(opened->handle);
+  race.truncated = opened ? Result<void>() : Result<void>(opened.error());
+}
+
+// Leaves an empty file whose lease this mount holds, so that the next write needs no master.
+Task<Result<void>> write_and_truncate(FS& fs, Race& race) {
+  Result<void> done = co_await append_lines(fs, race, 1, 'a');
+  if (!done) co_return done;
+  co_await truncate_side(fs, race);
+  co_return *std::exchange(race.truncated, std::nullopt);
+}
+
+void run_race(SimCluster& cluster, Race& race, Duration writer_later) {
+  if (race.master_stalls) {
+    auto prepared = cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_truncate(fs, race); });
+    ASSERT_TRUE(prepared && *prepared);
+    cluster.master().pause();
+  }
+  auto write = [&] { cluster.mount_node(0).spawn(write_side(*cluster.file_system(0), race)); };
+  auto truncate = [&] { cluster.mount_node(0).spawn(truncate_side(*cluster.file_system(0), race)); };
+  writer_later > 0ns ? truncate() : write();
+  cluster.simulator().run_for(std::chrono::abs(writer_later));
+  writer_later > 0ns ? write() : truncate();
+  if (race.master_stalls) {
+    cluster.simulator().run_for(50ms);
+    cluster.master().resume();
+  }
+  ASSERT_TRUE(cluster.simulator().run_until([&] { return race.written && race.truncated; }, 300s));
+  ASSERT_TRUE(*race.written) << race.written->error().message();
+  ASSERT_TRUE(*race.truncated) << race.truncated->error().message();
+}
+
+// After one more append, both mounts must see whole lines, and that line last.
+void check_file(SimCluster& cluster, const Race& race) {
+  auto before = cluster.run<Result<AttributesView>>(0, [&](FS& fs) { return fs.get_attributes(race.file.inode); });
+  ASSERT_TRUE(before && *before);
+  auto appended = cluster.run<Result<void>>(0, [&](FS& fs) { return append_lines(fs, race, 1, 'z'); });
+  ASSERT_TRUE(appended && *appended) << (appended ? appended->error().message() : "no end");
+  std::string seen[2];
+  for (size_t mount = 0; mount < 2; ++mount) {
+    auto read =
+        cluster.run<Result<Payload>>(mount, [&](FS& fs) { return read_range(fs, race.file.inode, 0, 4 * kMiB); });
+    ASSERT_TRUE(read && *read);
+    seen[mount] = flatten(**read).view();
+  }
+  ASSERT_EQ(seen[0].size(), seen[1].size());
+  ASSERT_EQ(seen[0].size(), (*before)->attributes.size + race.line_bytes);
+  const std::string expected = std::string(seen[0].size() - race.line_bytes, 'a') + std::string(race.line_bytes, 'z');
+  ASSERT_TRUE(seen[0] == expected && seen[1] == expected) << seen[0].size() << " bytes";
+}
+
+TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
+  for (uint64_t seed = 1; seed <= 8; ++seed) {
+    SimClusterOptions options{.mounts = 2};
+    options.client.names_local = seed % 2 == 0;
+    SimCluster cluster(seed, options);
+    ASSERT_TRUE(cluster.start());
+    for (int i = 0; i < 240; ++i) {
+      SCOPED_TRACE("seed " + std::to_string(seed) + ", round " + std::to_string(i));
+      auto file = cluster.run<Result<OpenFile>>(0, [i](FS& fs) { return make_open_file(fs, std::to_string(i)); });
+      ASSERT_TRUE(file && *file);
+      Race race{
+          .file = **file, .syncs = i % 2 == 0, .line_bytes = i % 4 < 2 ? 100 : 300 * kKiB, .master_stalls = seed > 4};
+      ASSERT_NO_FATAL_FAILURE(run_race(cluster, race, (i / 4 - 40) * 200us));
+      ASSERT_NO_FATAL_FAILURE(check_file(cluster, race));
+    }
+  }
+}
+
+}  // namespace
+}  // namespace cairn
