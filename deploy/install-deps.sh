@@ -13,7 +13,7 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
   --check   for contributors: GoogleTest, sanitizers, formatters and linters
   --test    tools that the system tests use (fio, rsync, sqlite3, podman, ...)
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
-  --long    what `tests/run.sh --long` needs beyond that: QEMU, for Debian's own kernel, and PostgreSQL
+  --long    what `tests/run.sh --long` needs beyond that: QEMU, for Debian's own kernel
   --bench   Google Benchmark, and MooseFS for the comparison in bench/
   --list    print the chosen packages and stop
 
@@ -62,12 +62,12 @@ database_packages=(mariadb-server-core mariadb-client-core redis-tools python3 p
 test_packages=(
   "${database_packages[@]}" "${package_packages[@]}"
   python3 git make curl ca-certificates xz-utils
-  fio rsync sqlite3 attr acl
+  fio rsync sqlite3 "$postgresql" attr acl
   iproute2 procps psmisc strace
   nodejs podman podman-compose "$container_names" runc busybox-static
   mmdebstrap  # a fresh Debian 12, to install Cairn on
 )
-long_packages=(liburing-dev qemu-system-x86 busybox-static cpio kmod "$postgresql")
+long_packages=(liburing-dev qemu-system-x86 busybox-static cpio kmod)
 bench_packages=(libbenchmark-dev moosefs-master moosefs-chunkserver moosefs-client moosefs-cli)
 
 # Debian 12's own libraft (0.15) loses acknowledged entries, so this library alone comes from bookworm-backports. Only
@@ -214,7 +214,14 @@ install_packages() {
     check_raft_candidate
   fi
   say "installing $# packages and what they depend on"
-  as_root "${apt[@]}" install -y --no-install-recommends "$@"
+  # The tests need only PostgreSQL's programs. Without this setting, its package would also start a server.
+  local no_server=/etc/postgresql-common/createcluster.d/cairn.conf status=0
+  if [[ " $* " == *" $postgresql "* ]]; then
+    echo 'create_main_cluster = false' | as_root install -D -m 644 /dev/stdin "$no_server"
+  fi
+  as_root "${apt[@]}" install -y --no-install-recommends "$@" || status=$?
+  as_root rm -f "$no_server"
+  return "$status"
 }
 
 main() {

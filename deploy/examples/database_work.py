@@ -276,12 +276,12 @@ class PgBench:
         self.waits = []
         server.run("pgbench", "-h", server.local, "-i", "-q", "-s", str(scale), "postgres")
 
-    def start(self, seconds):
-        """Runs in the background for `seconds`, or until the server dies."""
+    def start(self, seconds: int, per_second: int = 0) -> None:
+        """Runs in the background for `seconds`, or until the server dies. `per_second`: a limit for transactions."""
         self.runs += 1
         self.prefix = f"{self.server.local}/pgbench-{self.runs}"
         command = [self.server.tool("pgbench"), "-h", self.server.local, "-n", "-c", str(self.connections), "-T", str(seconds), "-l",
-                   f"--log-prefix={self.prefix}", "postgres"]
+                   f"--log-prefix={self.prefix}", *([f"--rate={per_second}"] if per_second else []), "postgres"]
         self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                                         user=self.server.user, extra_groups=[], cwd=self.server.local, start_new_session=True)
 
@@ -293,7 +293,7 @@ class PgBench:
         for path in glob.glob(self.prefix + ".*"):
             with open(path) as f:
                 lines = [line.split() for line in f]
-            for _, _, took_us, _, seconds, micros in lines:
+            for _, _, took_us, _, seconds, micros, *_ in lines:
                 end = int(seconds) + int(micros) / 1e6 + offset
                 self.waits.append((end - int(took_us) / 1e6, end))
         self.acknowledged = len(self.waits)
