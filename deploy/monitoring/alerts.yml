@@ -55,6 +55,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} runs out in less than two weeks"
+      - alert: CairnMountRestarts
+        expr: sum without (instance) (increase(cairn_master_mount_restarts_total{cause="failure"}[1h])) > 2.5
+        labels: {severity: warning}
+        annotations:
+          summary: Processes of mounts keep crashing or hanging
       - alert: CairnServerDown
         expr: up{job=~"cairn.*"} == 0
         for: 5m

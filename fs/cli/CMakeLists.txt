@@ -22,6 +22,7 @@ cairn_executable(cairn
     cmd_mount.cc
     cmd_ok_to_stop.cc
     cmd_quota.cc
+    cmd_remount.cc
     cmd_server.cc
     cmd_snapshot.cc
     cmd_status.cc

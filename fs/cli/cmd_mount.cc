@@ -11,6 +11,7 @@
 
 #include "common/base/version.h"
 #include "common/runtime/real_world.h"
+#include "common/runtime/task_group.h"
 #include "fs/cli/cluster_files.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -27,6 +28,8 @@ namespace cairn {
 
 namespace {
 
+constexpr int kSuccessorWaitMs = 5000;
+
 struct MountArguments {
   std::string masters, mountpoint, subdir, mount_namespace;
   std::vector<std::string> options;
@@ -34,7 +37,22 @@ struct MountArguments {
   bool sloppy = false;
   bool fake = false;
   std::string log_file, log_level = "info";
+  std::string hold, take_over;
+  bool make_mountpoint = false;
+  bool only_check = false;
 };
+
+// The options with which the watchdog executes `cairn mount` again.
+std::vector<std::string> repeated_options(const MountArguments& arguments) {
+  std::vector<std::string> words{"--log-level=" + arguments.log_level};
+  for (const std::string& list : arguments.options)
+    words.push_back("-o," + list);  // the comma keeps an empty list, or one that begins with '-', a value
+  if (!arguments.subdir.empty()) words.push_back("--subdir=" + arguments.subdir);
+  if (!arguments.hold.empty()) words.push_back("--hold=" + arguments.hold);
+  if (arguments.foreground) words.emplace_back("--foreground");
+  if (arguments.sloppy) words.emplace_back("--sloppy");
+  return words;
+}
 
 std::string host_name() {
   char name[256] = {};
@@ -59,6 +77,7 @@ int mount(const MountArguments& arguments) {
   options.client.masters = *masters;
   options.client.host = host_name();
   options.client.cache_entries = default_cache_entries();
+  options.client.write_buffer_bytes = default_write_buffer_bytes();
   options.client.program = "cairn mount " + std::string(version());
   options.client.access_times = AccessTimeRule::kRelative;
   options.client.names_local = true;
@@ -79,6 +98,20 @@ int mount(const MountArguments& arguments) {
       }
     }
   }
+  options.source = arguments.masters;
+  options.arguments = repeated_options(arguments);
+  options.hold = arguments.hold;
+  options.makes_mountpoint = arguments.make_mountpoint;
+  options.only_check = arguments.only_check;
+  if (!options.restart) options.hold.clear();
+  if (!arguments.take_over.empty()) {
+    Result<Succession> succession = parse_succession(arguments.take_over);
+    if (!succession) {
+      complain("mount", succession.error());
+      return kExitUsage;
+    }
+    options.succession = std::move(*succession);
+  }
   if (arguments.fake) return kExitOk;
   if (arguments.mount_namespace.empty()) return run_mount(std::move(options));
   Result<int> mounted =
@@ -90,8 +123,14 @@ int mount(const MountArguments& arguments) {
 }
 
 Task<int> sync_mount(RealWorld& world, MountRecord record, bool& done) {
-  Result<ControlAnswer> answer =
-      co_await ask_mount(world, record.socket, "/sync", world.clock().now() + std::chrono::minutes(6));
+  const TimePoint deadline = world.clock().now() + std::chrono::minutes(6);
+  Result<ControlAnswer> answer = co_await ask_mount(world, record.socket, "/sync", deadline);
+  // The process that follows a dead one has all its data.
+  TaskGroup pauses(world.executor(), world.clock());
+  while (!answer && !is_alive(record.process) && is_served(record) && world.clock().now() < deadline) {
+    (void)co_await pauses.sleep_for(std::chrono::milliseconds(50));
+    answer = co_await ask_mount(world, record.socket, "/sync", deadline);
+  }
   if (!answer) co_return complain("sync " + record.mountpoint, answer.error());
   if (answer->status != 200) co_return complain("sync " + record.mountpoint + ": " + answer->body);
   done = true;
@@ -138,6 +177,12 @@ int sync(const std::string& path) {
 int unmount(const std::string& mountpoint, bool quiet) {
   std::unique_ptr<Disk> disk = make_command_disk();
   Result<MountRecord> record = find_mount(*disk, mountpoint);
+  // The watchdog is replacing the process, or the new one cannot write its run file.
+  for (int waited_ms = 0; record && !is_alive(record->process); waited_ms += 20) {
+    ::poll(nullptr, 0, 20);
+    record = find_mount(*disk, mountpoint);
+    if (record && waited_ms >= kSuccessorWaitMs) record->process = record->guardian;
+  }
   std::string target = record ? record->mountpoint : mountpoint;
   bool mounted = std::ranges::any_of(kernel_mounts(), [&](const KernelMount& m) { return m.mountpoint == target; });
   if (!mounted && !record) return complain("umount " + mountpoint + ": not a Cairn mount");
@@ -184,6 +229,13 @@ void add_mount_commands(CLI::App& app, Action& action) {
       ->add_option("-N,--namespace", arguments->mount_namespace,
                    "Mount in this mount namespace: the id of a process in it, or its file")
       ->excludes(foreground);
+  command
+      ->add_option("--hold", arguments->hold,
+                   "Keep the mount when this command ends: the socket of 'cairn hold', or 'systemd'")
+      ->needs(foreground);
+  command->add_flag("--mkdir", arguments->make_mountpoint, "Create the mountpoint if it does not exist");
+  CLI::Option* take_over = command->add_option("--take-over", arguments->take_over)->group("");  // for the watchdog
+  command->add_flag("--only-check", arguments->only_check)->needs(take_over)->group("");
   command->add_flag("--sloppy", arguments->sloppy, "Ignore unknown mount options (mount(8)'s -s)");
   command->add_flag("--fake", arguments->fake, "Check the arguments and mount nothing (mount(8)'s -f)");
   command->add_option("--log-file", arguments->log_file, "Log file (default: next to the mount's run file)");

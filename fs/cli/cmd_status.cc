@@ -72,7 +72,10 @@ boost::json::object json_of(const StatusReply& status, const SeenGroup& group) {
                         {"open_files", session.open_files},
                         {"shared_leases", session.shared_leases},
                         {"exclusive_leases", session.exclusive_leases},
-                        {"unanswered_recalls", session.unanswered_recalls}});
+                        {"unanswered_recalls", session.unanswered_recalls},
+                        {"restarts", session.restarts.count},
+                        {"restart_reason", session.restarts.reason},
+                        {"restart_ago_ms", session.restarts.ago_ms}});
   }
   for (const std::string& warning : status.warnings)
     warnings.push_back(boost::json::string(warning));
@@ -203,6 +206,12 @@ void print(const StatusReply& status, const SeenGroup& group) {
                     std::to_string(session.open_files), session.program});
     }
     std::fputs(sessions.str().c_str(), stdout);
+    for (const SessionStatus& session : status.sessions) {
+      const MountRestarts& restarts = session.restarts;
+      if (restarts.count == 0) continue;
+      print_line("{}:{}: restart {} of its process was {} ago ({})", session.host, session.mountpoint, restarts.count,
+                 human_duration_ms(restarts.ago_ms), restarts.reason);
+    }
   }
   if (!status.restricted)
     std::printf("\nevery client may do everything, also as root; 'cairn export' restricts access\n");

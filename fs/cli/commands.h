@@ -11,6 +11,7 @@ namespace cairn {
 using Action = std::function<int()>;
 
 void add_mount_commands(CLI::App& app, Action& action);      // mount, umount, sync
+void add_remount_commands(CLI::App& app, Action& action);
 void add_local_commands(CLI::App& app, Action& action);      // local up|down|status
 void add_cluster_commands(CLI::App& app, Action& action);    // cluster init|issue|token|show|revoke|revoked
 void add_revoke_commands(CLI::App& parent, Action& action);  // revoke, revoked

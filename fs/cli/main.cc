@@ -17,6 +17,7 @@ int main(int argc, char** argv) {
   app.require_subcommand(1);
   cairn::Action action;
   cairn::add_mount_commands(app, action);
+  cairn::add_remount_commands(app, action);
   cairn::add_local_commands(app, action);
   cairn::add_cluster_commands(app, action);
   cairn::add_join_command(app, action);

@@ -47,6 +47,8 @@ constexpr uint64_t kCacheMinBytes = 1 * kMiB;
 constexpr uint64_t kCacheDefaultMinBytes = 64 * kMiB;
 constexpr uint64_t kCacheDefaultMaxBytes = 1 * kGiB;  // a million leases: as many as a master gives one session
 constexpr uint64_t kPartOfMachine = 32;
+constexpr uint64_t kWriteBufferPart = 8;
+constexpr uint64_t kWriteBufferMinBytes = 8 * kMiB;
 
 bool is_without_effect(std::string_view option) {
   // TLS encrypts file data with both values of tls_data.
@@ -73,6 +75,10 @@ uint64_t cache_entries_for(uint64_t memory_bytes) {
 
 uint64_t default_cache_entries() {
   return cache_entries_for(part_of_memory(kPartOfMachine, kCacheDefaultMinBytes, kCacheDefaultMaxBytes));
+}
+
+uint64_t default_write_buffer_bytes() {
+  return part_of_memory(kWriteBufferPart, kWriteBufferMinBytes, ClientOptions().write_buffer_bytes);
 }
 
 Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
@@ -105,6 +111,8 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     mount.client.cache_entries = cache_entries_for(*bytes);
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {
     mount.client.names_local = option == "names=local";
+  } else if (option == "restart" || option == "norestart") {
+    mount.restart = option == "restart";
   } else if (option == "acl" || option == "noacl") {
     mount.kernel.acls = option == "acl";
   } else if (option == "kernel=6.1") {

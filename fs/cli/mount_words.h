@@ -17,6 +17,8 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option);
 // Converts a memory limit into ClientOptions::cache_entries. The default limit is a part of the machine's memory.
 uint64_t cache_entries_for(uint64_t memory_bytes);
 uint64_t default_cache_entries();
+// Unwritten data outlives a process that runs out of memory. So it must leave room for the next one.
+uint64_t default_write_buffer_bytes();
 
 // The arguments of `cairn` for `mount.cairn SOURCE DIR [-sfnv] [-N NAMESPACE] [-o OPTIONS] [-t TYPE]`, as mount(8) and
 // fstab call it ("External helpers"). Its -f (change nothing) is not the -f of `cairn mount` (foreground).

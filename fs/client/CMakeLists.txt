@@ -13,6 +13,7 @@ cairn_library(client
     server_pool.cc
     session_loss.cc
     slow_servers.cc
+    takeover.cc
     view.cc
     master/end_session.cc
     master/grant_pool.cc
@@ -48,6 +49,9 @@ cairn_library(client
     read/file_reader.cc
     read/layout_cache.cc
     read/nearby_reads.cc
+    state/effects.cc
+    state/slot_allocator.cc
+    state/state_memory.cc
     trees/charges.cc
     trees/escrow.cc
     trees/order_taker.cc
@@ -55,12 +59,14 @@ cairn_library(client
     write/chunk_writer.cc
     write/committer.cc
     write/file_writer.cc
+    write/kept_writes.cc
     write/known_holes.cc
     write/outcome.cc
     write/outside_changes.cc
     write/pending_attributes.cc
     write/piece_checksums.cc
     write/recent_writes.cc
+    write/replay_writes.cc
     write/retained_writes.cc
     write/sender.cc
     write/unsent_writes.cc

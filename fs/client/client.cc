@@ -33,11 +33,18 @@ struct Sizes {  // metrics: the sizes of the caches
   Gauge& leases;
   Gauge& entries_max;
 };
+
+ClientOptions with_memory(ClientOptions options) {
+  if (!options.memory) options.memory = std::make_shared<StateMemory>();
+  return options;
+}
 }  // namespace
 
 Client::Client(World& world_in, ClientOptions options_in)
     : world(world_in),
-      options(std::move(options_in)),
+      options(with_memory(std::move(options_in))),
+      memory(*options.memory),
+      effects(memory),
       session_loss(*this),
       master(world, options),
       leases(world, master, inodes, options.cache_entries, options.request_timeout),
@@ -48,6 +55,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       grants(world, master, servers),
       access_times(world, master, inodes, options),
       write_memory(world.executor(), options.write_buffer_bytes),
+      kept_memory(world.executor(), options.write_buffer_bytes),
       for_writers{.world = world,
                   .master = master,
                   .servers = servers,
@@ -55,17 +63,26 @@ Client::Client(World& world_in, ClientOptions options_in)
                   .leases = leases,
                   .journal = journal,
                   .memory = write_memory,
+                  .kept_memory = kept_memory,
+                  .kept_bytes_max = options.write_buffer_bytes,
+                  .effects = effects,
                   .recent = recent_writes,
                   .request_timeout = options.request_timeout,
                   .learned = [this](const Attributes& attributes, const Lease& lease,
                                     bool ours) { view.writer_heard(attributes, lease, ours); },
-                  .gave_up = [this](InodeId inode) { view.writer_gave_up(inode); }},
+                  .gave_up =
+                      [this](InodeId inode) {
+                        handles.keep_errors(inode);
+                        view.writer_gave_up(inode);
+                      }},
       for_readers{.world = world, .master = master, .servers = servers, .leases = leases},
       journal(world, master, inodes),
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),
+      handles(memory),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
       orders(*this, world),
+      takeover(*this),
       tasks(world.executor(), world.clock()) {}
 
 // Recall handlers and lock requests wait in other members, so they are destroyed first.
@@ -76,34 +93,69 @@ Client::~Client() {
 
 // ---------------------------------------------------------------- start
 
-Task<Result<void>> Client::start() {
+void Client::connect_parts() {
+  inodes.keep_in(memory);
   master.set_open_inodes([this] { return files.open_inodes(); });
   master.set_leases([this](uint64_t) { return held_leases(); }, [this](uint64_t term) { leases.told(term); });
   master.before_resuming([this] { return leases.catch_up(); });
   master.on_session_lost([this] { return session_loss.run(); });
   master.set_own_changes(&journal);
   journal.on_refused([this](const MetaOp& op, const std::vector<InodeId>& touched) { change_refused(op, touched); });
-  Result<void> opened = co_await master.open_session();
-  if (!opened) co_return opened;
-  journal.start();
-  orders.start();
   leases.set_busy([this](const Inode& inode) { return busy(inode); });
   leases.set_inodes_in([this](InodeId directory) { return inodes_in(*this, directory); });
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
   locks.on_lost([this](const std::set<HandleId>& lost) { handles.locks_lost(lost); });
-  leases.start([this](Recall recall) { return handle_recall(*this, std::move(recall)); },
-               [this](InodeId inode) { return forget_lease(*this, inode); });
+}
+
+Task<Result<void>> Client::start() {
+  connect_parts();
+  const bool takes_over = master.has_previous_session();
+  if (takes_over) {
+    takeover.restore();
+    master.resume_session();
+  } else {
+    Result<void> opened = co_await master.open_session();
+    if (!opened) co_return opened;
+    journal.start();
+    orders.begin_session();
+  }
+  leases.start([this](Recall recall) { return recalled(std::move(recall)); },
+               [this](InodeId inode) { return before_return(inode); });
+  if (takes_over) co_await takeover.resume();
+  orders.start();
   tasks.spawn(files.tell_closed());
   tasks.spawn(tidy_up());
   tasks.spawn(tell_access_times());
-  co_return opened;
+  co_return Result<void>();
+}
+
+void Client::kernel_is_served() {
+  takeover.kernel_is_served();
+  session_loss.kernel_is_served();
+}
+
+Task<bool> Client::recalled(Recall recall) {
+  co_await takeover.wait_for_kernel();
+  const bool kept = co_await handle_recall(*this, std::move(recall));
+  co_return kept;
+}
+
+Task<void> Client::before_return(InodeId inode) {
+  co_await takeover.wait_for_kernel();
+  co_await forget_lease(*this, inode);
+}
+
+bool Client::has_lease(InodeId id) const {
+  const Inode* inode = inodes.find(id);
+  return inode && inode->lease.stage == HeldState::Stage::kHeld;
 }
 
 std::vector<HeldLease> Client::held_leases() {
   std::vector<HeldLease> held = leases.held();
   for (HeldLease& lease : held) {
     const Inode* inode = inodes.find(lease.inode);
-    lease.writing = !lease.exclusive && inode->writer() && inode->writer()->writes_by_turn();
+    const bool writes = takeover.has_writes(lease.inode) || (inode->writer() && inode->writer()->writes_by_turn());
+    lease.writing = !lease.exclusive && writes;
   }
   return held;
 }
@@ -127,14 +179,14 @@ void Client::change_refused(const MetaOp& op, const std::vector<InodeId>& touche
 }
 
 Task<Result<void>> Client::set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
-                                   std::optional<Ownership> owned_by) {
+                                   std::optional<Ownership> owned_by, RequestId request) {
   SetXattrOp op;
   op.inode = inode;
   op.acl = kind;
   op.value = std::move(value);
   op.clear_set_gid = clear_set_gid;
   op.owned_by = owned_by;
-  return ops::set_xattr(*this, std::move(op));
+  return ops::set_xattr(*this, std::move(op), request);
 }
 
 // ---------------------------------------------------------------- background tasks
@@ -149,6 +201,7 @@ Task<void> Client::tidy_up() {
     co_await files.drop_idle();
     files.drop_removed_in_kernel();
     inodes.clean();
+    memory.trim();
   }
 }
 
@@ -163,6 +216,7 @@ Task<void> Client::tell_access_times() {
 // ---------------------------------------------------------------- shutdown
 
 Task<Result<void>> Client::close(TimePoint deadline) {
+  takeover.kernel_is_served();  // or it never will be
   Result<void> synced = co_await sync_all(deadline);
   // While data is dirty, wait for masters and chunkservers to return.
   while ((!synced || !unsynced().empty()) && world.clock().now() < deadline) {

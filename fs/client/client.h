@@ -22,6 +22,8 @@
 #include "fs/client/read/nearby_reads.h"
 #include "fs/client/server_pool.h"
 #include "fs/client/session_loss.h"
+#include "fs/client/state/effects.h"
+#include "fs/client/takeover.h"
 #include "fs/client/trees/escrow.h"
 #include "fs/client/trees/order_taker.h"
 #include "fs/client/view.h"
@@ -58,22 +60,25 @@ class Client final : public FileSystem {
   Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) override {
     return ops::make_symlink(*this, parent, std::move(name), std::move(target), caller);
   }
-  Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) override {
-    return ops::link(*this, inode, new_parent, std::move(new_name));
+  Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) override {
+    return ops::link(*this, inode, new_parent, std::move(new_name), request);
   }
   bool has_trash() const override { return escrow.rules().trash; }
-  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override {
-    return ops::unlink(*this, parent, std::move(name), by);
+  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+                            RequestId request = 0) override {
+    return ops::unlink(*this, parent, std::move(name), by, request);
   }
-  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override {
-    return ops::remove_directory(*this, parent, std::move(name), by);
+  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+                                      RequestId request = 0) override {
+    return ops::remove_directory(*this, parent, std::move(name), by, request);
   }
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name, uint32_t flags,
-                            std::optional<uint32_t> by = {}) override {
-    return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags, by);
+                            std::optional<uint32_t> by = {}, RequestId request = 0) override {
+    return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags, by, request);
   }
-  Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message) override {
-    return ops::command(*this, directory, std::move(user), method, std::move(message));
+  Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message,
+                                    RequestId request) override {
+    return ops::command(*this, directory, std::move(user), method, std::move(message), request);
   }
   Task<Result<std::string>> read_link(InodeId inode) override { return ops::read_link(*this, inode); }
   Task<Result<Listing>> read_directory(InodeId directory, uint64_t cookie, uint32_t count_max, bool plus) override {
@@ -88,18 +93,21 @@ class Client final : public FileSystem {
     return ops::get_xattr(*this, inode, std::move(name));
   }
   Task<Result<std::vector<std::string>>> list_xattr(InodeId inode) override { return ops::list_xattr(*this, inode); }
-  Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only,
-                               bool replace_only) override {
-    return ops::set_xattr(*this, {inode, std::move(name), std::move(value), create_only, replace_only});
+  Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only, bool replace_only,
+                               RequestId request = 0) override {
+    return ops::set_xattr(*this, {inode, std::move(name), std::move(value), create_only, replace_only}, request);
   }
-  Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by) override {
-    return ops::remove_xattr(*this, {inode, std::move(name), owned_by});
+  Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by,
+                                  RequestId request = 0) override {
+    return ops::remove_xattr(*this, {inode, std::move(name), owned_by}, request);
   }
   Task<Result<void>> set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
-                             std::optional<Ownership> owned_by) override;
+                             std::optional<Ownership> owned_by, RequestId request = 0) override;
   Task<Result<StatFsReply>> stat_fs(InodeId inode) override { return ops::stat_fs(*this, inode); }
 
-  Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags) override { return ops::open(*this, inode, flags); }
+  Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override {
+    return ops::open(*this, inode, flags, request);
+  }
   Result<HandleId> opened_by_create(InodeId inode, OpenFlagsFs flags) override {
     return ops::opened_by_create(*this, inode, flags);
   }
@@ -111,14 +119,15 @@ class Client final : public FileSystem {
     return ops::seek(*this, handle, offset, data);
   }
   Task<Result<Attributes>> prepare_write(HandleId handle) override { return ops::prepare_write(*this, handle); }
-  Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {}) override {
-    return ops::write(*this, handle, offset, std::move(data), std::move(wanted));
+  Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
+                           RequestId request = 0) override {
+    return ops::write(*this, handle, offset, std::move(data), std::move(wanted), request);
   }
   Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) override {
     return ops::write_pages(*this, handle, offset, std::move(data));
   }
-  Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}) override {
-    return ops::append(*this, handle, std::move(data), std::move(wanted));
+  Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}, RequestId request = 0) override {
+    return ops::append(*this, handle, std::move(data), std::move(wanted), request);
   }
   Task<Result<void>> change_range(HandleId handle, RangeChange change, uint64_t offset, uint64_t length, bool keep_size,
                                   StillWanted wanted) override {
@@ -132,6 +141,7 @@ class Client final : public FileSystem {
   Task<Result<void>> fsync(HandleId handle, bool data_only) override { return ops::fsync(*this, handle, data_only); }
   Task<Result<void>> fsync_directory(InodeId directory) override { return ops::fsync_directory(*this, directory); }
   Task<Result<void>> sync_all(TimePoint deadline) override { return ops::sync_all(*this, deadline); }
+  Task<Result<void>> drain(TimePoint deadline) override { return ops::drain(*this, deadline); }
   std::vector<Unsynced> unsynced() const override { return files.unsynced(); }
 
   Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) override {
@@ -147,6 +157,9 @@ class Client final : public FileSystem {
 
   // ---------------------------------------------------------------- kernel caches, and facts about the mount
   void set_kernel_caches(KernelCaches* caches) override { view.set_kernel(caches); }
+  void kernel_is_served() override;
+  bool has_lease(InodeId inode) const override;
+  bool answering(RequestId request) override { return effects.forget(request) || !memory.enabled(); }
   Duration lease_left(InodeId inode) const override { return view.left(inode); }
   void forget(InodeId inode) override { files.forgotten(inode); }
   std::vector<Address> masters() const override { return master.masters(); }
@@ -157,6 +170,8 @@ class Client final : public FileSystem {
   // The order of declaration matters: they are destroyed in reverse order.
   World& world;
   const ClientOptions options;
+  StateMemory& memory;
+  Effects effects;
   SessionLoss session_loss;
   MasterLink master;
   LeaseKeeper leases;
@@ -169,6 +184,7 @@ class Client final : public FileSystem {
   NearbyReads nearby;
   AccessTimes access_times;
   Semaphore write_memory;  // bytes that are not yet durable, over all files
+  Semaphore kept_memory;   // bytes that no commit has reported yet (KeptWrites)
   RecentWrites recent_writes;
   WriterShared for_writers;
   ReaderShared for_readers;
@@ -181,9 +197,13 @@ class Client final : public FileSystem {
   std::pair<InodeId, TimePoint> last_lowered;  // the last directory whose files were lowered together, and when
   size_t looked_up_again = 0;                  // files held open after lookup_again() (LocalFile::openable_until)
   OrderTaker orders;
+  Takeover takeover;
   TaskGroup tasks;
 
  private:
+  void connect_parts();
+  Task<bool> recalled(Recall recall);
+  Task<void> before_return(InodeId inode);  // of its lease
   std::vector<HeldLease> held_leases();
   bool busy(const Inode& inode) const;
   // The masters have refused a change that this mount had already answered.

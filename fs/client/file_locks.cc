@@ -1,6 +1,7 @@
 #include "fs/client/file_locks.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "common/base/log.h"
@@ -17,6 +18,8 @@ constexpr uint32_t kAloneMax = 4;
 // After a request had to wait, this many more probably must, too. They wait first, because an attempt that fails costs
 // an entry in the masters' log, and delays the unlock that it waits for.
 constexpr uint32_t kWaitFirst = 16;
+constexpr size_t kKeptHandlesMax = 16;  // per owner
+constexpr int kWaitBitsPerProcess = 32;
 
 Error session_ended() {
   return {ErrorCode::kSessionEnded, "the session with the master has ended"};
@@ -34,6 +37,17 @@ bool gives_up_first(const FileLock& wanted, const std::vector<FileLock>& had) {
 
 void give_up_before(const FileLock& wanted, InodeLocks& locks) {
   if (gives_up_first(wanted, locks.within(wanted))) (void)locks.set(unlocked(wanted));
+}
+
+// The locks that are certain while it is unknown whether the master has set `wanted`.
+InodeLocks at_least(InodeLocks locks, const FileLock& wanted) {
+  give_up_before(wanted, locks);
+  if (wanted.mode == LockMode::kExclusive) return locks;
+  for (FileLock piece : locks.within(wanted)) {
+    piece.mode = wanted.mode;
+    (void)locks.set(piece);
+  }
+  return locks;
 }
 
 // The calls of InodeLocks::set() that restore `had`, the locks that `lock` has replaced.
@@ -109,6 +123,63 @@ bool FileLocks::decides(InodeId inode, const State& state) const {
   return leases_.decides_locks(inode) && state.waiting == 0 && !state.unsure;
 }
 
+// ---------------------------------------------------------------- for the mount's next process
+
+void FileLocks::keep(InodeId inode, State& state, const InodeLocks& locks) {
+  if (!master_.memory().enabled()) return;
+  std::string tail;
+  std::set<uint64_t> owners;
+  for (const FileLock& lock : locks.all()) {
+    tail += bytes_of_record(KeptLock{.owner = lock.owner,
+                                     .start = lock.start,
+                                     .end = lock.end,
+                                     .pid = lock.pid,
+                                     .kind = static_cast<uint16_t>(lock.kind),
+                                     .mode = static_cast<uint16_t>(lock.mode)});
+    owners.insert(lock.owner);
+  }
+  for (uint64_t owner : owners) {
+    auto used = state.used.find(owner);
+    if (used == state.used.end()) continue;
+    // A record has a limited size. With fewer handles, a RELEASE could only end the owner's locks earlier.
+    for (HandleId handle : used->second | std::views::take(kKeptHandlesMax))
+      tail += bytes_of_record(KeptLockUse{.owner = owner, .handle = handle});
+  }
+  master_.memory().put(state.record, KeptLocks{.inode = inode.value, .locks = locks.all().size()}, tail);
+}
+
+void FileLocks::restore(const std::function<bool(HandleId)>& is_open) {
+  // The master may still have waits of the previous process.
+  next_wait_ = master_.memory().next_serial() << kWaitBitsPerProcess;
+  for (auto& [record, kept, tail, data] : master_.memory().take<KeptLocks>()) {
+    Using state(*this, InodeId(kept.inode));
+    std::vector<KeptLock> locks(kept.locks);
+    for (KeptLock& lock : locks)
+      lock = take_from_record<KeptLock>(tail);
+    while (!tail.empty()) {
+      const auto use = take_from_record<KeptLockUse>(tail);
+      if (is_open(use.handle)) state->used[use.owner].insert(use.handle);
+    }
+    for (const KeptLock& lock : locks) {
+      if (!state->used.contains(lock.owner)) continue;  // it was being released
+      state->mine.add({.session = {},
+                       .owner = lock.owner,
+                       .kind = static_cast<LockKind>(lock.kind),
+                       .mode = static_cast<LockMode>(lock.mode),
+                       .start = lock.start,
+                       .end = lock.end,
+                       .pid = lock.pid});
+    }
+    state->unsure = true;
+    state->record = std::move(record);
+  }
+}
+
+void FileLocks::report_restored() {
+  for (const auto& [inode, state] : states_)
+    tasks_->spawn(tell_later(inode, Duration::zero()));
+}
+
 // ---------------------------------------------------------------- setting
 
 Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) {
@@ -181,8 +252,8 @@ Task<Result<std::optional<FileLock>>> FileLocks::try_set(InodeId inode, State& s
     here_.add();
     give_up_before(lock, state.mine);
     std::optional<FileLock> in_the_way = state.mine.conflict(lock);
-    if (in_the_way) co_return in_the_way;
-    Result<void> set = state.mine.set(lock);
+    Result<void> set = in_the_way ? Result<void>() : state.mine.set(lock);
+    keep(inode, state, state.mine);
     if (!set) co_return set.error();
     co_return in_the_way;
   }
@@ -197,17 +268,20 @@ Task<Result<std::optional<FileLock>>> FileLocks::set_at_master(InodeId inode, St
   uint64_t tenure = leases_.tenure(inode);
   SessionId session = master_.session();
   SetLockOp op{.inode = inode, .lock = lock};
+  keep(inode, state, at_least(state.mine, lock));
   Result<MutationReply> reply = co_await master_.mutate_in(session, std::move(op));
   if (session != master_.session()) co_return session_ended();
   if (!reply) {
     // The lock may have been set or not. Report the locks of this mount as soon as a master responds.
     state.unsure = state.unsure || reply.failed_with(ErrorCode::kIo) || is_masters_trouble(reply.code());
     if (state.unsure) tasks_->spawn(tell_later(inode));
+    keep(inode, state, state.mine);
     co_return reply.error();
   }
   give_up_before(lock, state.mine);
   if (!reply->conflict) (void)state.mine.set(lock);
   state.known = state.mine;
+  keep(inode, state, state.mine);
   consider_lease(inode, state, *reply, tenure);
   co_return reply->conflict;
 }
@@ -238,6 +312,7 @@ Task<void> FileLocks::put_back(InodeId inode, State& state, FileLock lock, std::
 
 void FileLocks::apply_unsure(InodeId inode, State& state, const FileLock& lock) {
   (void)state.mine.set(lock);
+  keep(inode, state, state.mine);
   state.unsure = true;
   if (!stopping_) tasks_->spawn(tell_later(inode));
 }
@@ -256,8 +331,9 @@ Task<Result<void>> FileLocks::tell_all(InodeId inode, State& state) {
     std::set<HandleId> handles = handles_of(state);
     state.mine = {};
     state.unsure = true;
-    tasks_->spawn(tell_later(inode));
+    keep(inode, state, state.mine);
     if (on_lost_) on_lost_(handles);
+    tasks_->spawn(tell_later(inode));
     co_return Error(ErrorCode::kIo, "the locks of this file were lost");
   }
   bool gone = reply.failed_with(ErrorCode::kStale);  // the file was deleted, and its locks with it
@@ -288,8 +364,8 @@ Task<void> FileLocks::hand_over(InodeId inode) {
   }
 }
 
-Task<void> FileLocks::tell_later(InodeId inode) {
-  Result<void> slept = co_await tasks_->sleep_for(kTellAgain);
+Task<void> FileLocks::tell_later(InodeId inode, std::optional<Duration> delay) {
+  Result<void> slept = co_await tasks_->sleep_for(delay.value_or(kTellAgain));
   while (slept && find(inode)) {
     Using state(*this, inode);
     Semaphore::Permit turn = co_await state->mutex.lock();
@@ -390,6 +466,7 @@ Task<void> FileLocks::release(InodeId inode, std::vector<uint64_t> owners) {
     had = state->mine.release({SessionId(), owner}) || had;
   }
   if (!had || owners.empty()) co_return;
+  keep(inode, *state, state->mine);
   (decides(inode, *state) ? here_ : at_master_).add();
   if (decides(inode, *state)) co_return;
   if (before != state->known || state->unsure) {
@@ -442,18 +519,18 @@ std::set<FileLocks::HandleId> FileLocks::handles_of(const State& state) {
   return handles;
 }
 
-Task<std::set<FileLocks::HandleId>> FileLocks::broken(InodeId inode) {
-  std::set<HandleId> handles;
-  if (!find(inode)) co_return handles;
+Task<void> FileLocks::broken(InodeId inode) {
+  if (!find(inode)) co_return;
   Using state(*this, inode);
   Semaphore::Permit turn = co_await state->mutex.lock();
-  handles = handles_of(*state);
+  const std::set<HandleId> handles = handles_of(*state);
   state->mine = {};
+  keep(inode, *state, state->mine);
+  if (on_lost_) on_lost_(handles);
   // The program learns that all its locks are lost, so also remove any that were set since.
   state->unsure = true;
   Result<void> told = co_await tell_all(inode, *state);
   if (!told && !stopping_) tasks_->spawn(tell_later(inode));
-  co_return handles;
 }
 
 std::set<FileLocks::HandleId> FileLocks::lost() {
@@ -462,6 +539,7 @@ std::set<FileLocks::HandleId> FileLocks::lost() {
     all.merge(handles_of(*state));
     state->mine = state->known = {};
     state->unsure = false;
+    state->record.erase();
   }
   return all;
 }

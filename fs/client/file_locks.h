@@ -31,7 +31,7 @@ class FileLocks {
   ~FileLocks();
   // `want` takes the inode's exclusive lease in the background. Called when this would save requests for locks.
   void set_want_lease(std::function<void(InodeId)> want) { want_lease_ = std::move(want); }
-  // `callback` gets the handles that have lost their locks because another session has conflicting ones.
+  // `callback` gets the handles that have lost their locks to an administrator or to another session.
   void on_lost(std::function<void(const std::set<HandleId>&)> callback) { on_lost_ = std::move(callback); }
   Task<void> stop();
   void abandon() { tasks_.reset(); }  // instead of stop(), for a simulated crash
@@ -51,10 +51,15 @@ class FileLocks {
   // Drops the state of inodes without locks, and returns them: locks no longer need their leases. Call regularly.
   std::vector<InodeId> forget_unused();
 
-  // broken(): an administrator has removed all locks of the inode. lost(): all locks have ended with the session. Both
-  // return the handles that had locks.
-  Task<std::set<HandleId>> broken(InodeId inode);
+  // An administrator has removed all locks of the inode.
+  Task<void> broken(InodeId inode);
+  // All locks have ended with the session. Returns the handles that had some.
   std::set<HandleId> lost();
+
+  // Takes over the locks of the previous process. `is_open`: whether a handle still exists.
+  void restore(const std::function<bool(HandleId)>& is_open);
+  // Reports them to the master, which may know older ones.
+  void report_restored();
 
  private:
   // An inode that has locks on this mount, or had some a moment ago. The session in these locks is 0.
@@ -70,10 +75,13 @@ class FileLocks {
     uint32_t wait_first = 0;  // so many more requests wait at the master before they try to set their lock
     bool unsure = false;   // an answer was lost, so `known` may be wrong
     TimePoint last_use{};
+    Record record;  // KeptLocks
   };
   class Using;  // keeps a State while it is in use
 
   State* find(InodeId inode);
+  // Records `locks` for the next process. They must not include any that the master may have given to others.
+  void keep(InodeId inode, State& state, const InodeLocks& locks);
   bool decides(InodeId inode, const State& state) const;
   // Call these with the state's mutex held. An optional result is the conflicting lock.
   Task<Result<std::optional<FileLock>>> try_set(InodeId inode, State& state, FileLock lock);
@@ -89,7 +97,7 @@ class FileLocks {
                                     uint64_t& place);
   Task<void> cancel_wait(uint64_t number);
   Task<void> release(InodeId inode, std::vector<uint64_t> owners);
-  Task<void> tell_later(InodeId inode);
+  Task<void> tell_later(InodeId inode, std::optional<Duration> delay = {});
   void consider_lease(InodeId inode, State& state, const MutationReply& reply, uint64_t tenure);
   static std::set<HandleId> handles_of(const State& state);
 

@@ -25,7 +25,7 @@ Task<Result<Entry>> FileSystem::create_unnamed(InodeId, uint32_t, Caller) {
   co_return Error(ErrorCode::kNotSupported);
 }
 
-Task<Result<void>> FileSystem::set_acl(InodeId, AclKind, std::string, bool, std::optional<Ownership>) {
+Task<Result<void>> FileSystem::set_acl(InodeId, AclKind, std::string, bool, std::optional<Ownership>, RequestId) {
   co_return Error(ErrorCode::kNotSupported);
 }
 
@@ -45,7 +45,7 @@ Task<Result<uint64_t>> FileSystem::seek(HandleId, uint64_t, bool) {
   co_return Error(ErrorCode::kNotSupported);
 }
 
-Task<Result<std::string>> FileSystem::command(InodeId, User, uint16_t, std::string) {
+Task<Result<std::string>> FileSystem::command(InodeId, User, uint16_t, std::string, RequestId) {
   co_return Error(ErrorCode::kNotSupported, "the mount does not know this command: upgrade it");
 }
 

@@ -25,6 +25,12 @@
 
 namespace cairn {
 
+class StateMemory;
+
+// The kernel's number of the request that a call serves; 0: none. If the request comes again after a crash of the
+// mount's process, the call does not repeat its change (Effects).
+using RequestId = uint64_t;
+
 // Which reads of a file, directory or symlink update its atime.
 enum class AccessTimeRule : uint8_t {
   kRelative,  // relatime: if atime is not later than the last change, or is a day old
@@ -47,6 +53,11 @@ struct ClientOptions {
   uint64_t cache_entries = 500'000;                     // maximum each of names, attributes, leases and kernel inodes
   uint64_t clone_min_bytes = kMiB;                      // copy_range() copies less than this by reading and writing
   uint32_t reclaim_page = 32'768;                       // open files or leases in one message to a new leader
+  // Keeps the mount's state for its next process; null: nothing is kept. If it has the state of a previous process,
+  // connect() continues that session, and the caller must call FileSystem::kernel_is_served().
+  std::shared_ptr<StateMemory> memory;
+  bool starts_new_session = false;  // and reports what was lost with the previous one
+  MountRestarts restarts;           // for `cairn status`
 };
 
 // How long the kernel may cache an answer: at most for the rest of the session's time, and zero without a lease or
@@ -67,6 +78,7 @@ struct Caller {  // the calling process, whose user owns new files
   uint32_t gid = 0;
   uint32_t pid = 0;
   uint32_t umask = 0;  // ignored in directories with a default ACL
+  RequestId request = 0;
 };
 
 // KernelCaches invalidates what the kernel has cached. A mount does this through FUSE notifications; commands need
@@ -129,6 +141,14 @@ class FileSystem {
   virtual ~FileSystem() = default;
   virtual void set_kernel_caches(KernelCaches* caches) = 0;
 
+  // after the mount's process was replaced (ClientOptions::memory)
+  // The KernelCaches work, and the requests of the previous process have begun again.
+  virtual void kernel_is_served() {}
+  // Whether a recall precedes changes of the inode by others. If not, the kernel's pages may be outdated.
+  virtual bool has_lease(InodeId) const { return true; }
+  // Call it just before the answer to a request. Returns whether a change was recorded for the request.
+  virtual bool answering(RequestId) { return true; }
+
   // names
   virtual Task<Result<Entry>> lookup(InodeId parent, std::string name) = 0;  // a missing name is an Entry with inode 0
   // Like lookup(), after the kernel failed to open a file because it had been deleted. The file that is found now can
@@ -143,15 +163,19 @@ class FileSystem {
                                         Caller caller) = 0;
   virtual Task<Result<Entry>> make_directory(InodeId parent, std::string name, uint32_t mode, Caller caller) = 0;
   virtual Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) = 0;
-  virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) = 0;
+  virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) = 0;
   virtual bool has_trash() const { return false; }  // anywhere in the cluster
   // `by`: the calling user, for the trash.
-  virtual Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) = 0;
-  virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) = 0;
+  virtual Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+                                    RequestId request = 0) = 0;
+  virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+                                              RequestId request = 0) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                                    uint32_t flags, std::optional<uint32_t> by = {}) = 0;  // flags: RENAME_*
+                                    uint32_t flags, std::optional<uint32_t> by = {},
+                                    RequestId request = 0) = 0;  // flags: RENAME_*
   // Passes the request of a command to the masters, and returns their answer (fs/fuse/tree_ioctl.h).
-  virtual Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message);
+  virtual Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message,
+                                            RequestId request);
   virtual Task<Result<std::string>> read_link(InodeId inode) = 0;
   // Returns at most `count_max` entries after `cookie` (0: from the start), without "." and "..". `end`: see
   // ReadDirectoryReply. With `plus`, entries have attributes, which may be cached for lease_left() of their inodes.
@@ -180,17 +204,19 @@ class FileSystem {
     bool clear_set_gid = false;         // also if the group may not execute
     bool drop_capability = false;       // security.capability
     std::optional<Ownership> owned_by;  // kConflict unless this is still the owner
+    RequestId request = 0;
   };
   virtual Task<Result<AttributesView>> set_attributes(InodeId inode, Changes changes) = 0;
   virtual Task<Result<std::string>> get_xattr(InodeId inode, std::string name) = 0;
   virtual Task<Result<std::vector<std::string>>> list_xattr(InodeId inode) = 0;
   virtual Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only,
-                                       bool replace_only) = 0;
-  virtual Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by) = 0;
+                                       bool replace_only, RequestId request = 0) = 0;
+  virtual Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by,
+                                          RequestId request = 0) = 0;
   // Sets an access control list in the kernel's format; the mode changes with it. To read, list or remove it, use the
   // functions for extended attributes. `clear_set_gid`: the caller is not in the file's group.
   virtual Task<Result<void>> set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
-                                     std::optional<Ownership> owned_by);
+                                     std::optional<Ownership> owned_by, RequestId request = 0);
   virtual Task<Result<StatFsReply>> stat_fs(InodeId inode) = 0;
 
   // File data. Opens are counted per inode. Written data belongs to the inode, errors to its handles: each open handle
@@ -200,7 +226,7 @@ class FileSystem {
     HandleId handle = 0;
     Attributes attributes;
   };
-  virtual Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags) = 0;
+  virtual Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) = 0;
   virtual Result<HandleId> opened_by_create(InodeId inode,
                                             OpenFlagsFs flags) = 0;  // the handle for a file just made by create()
   // Up to `size` bytes; fewer only at the end of the file.
@@ -211,13 +237,15 @@ class FileSystem {
   // Called when a change of content has had to wait, and before each step of a long one. False: the caller has stopped
   // waiting, and others may have written there since. Nothing more is changed then (kInterrupted). Empty: always true.
   using StillWanted = std::function<bool()>;
-  virtual Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {}) = 0;
+  virtual Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
+                                   RequestId request = 0) = 0;
   // Writes dirty pages of a mapping at `offset`, whatever the handle's flags are. Must work while KernelCaches
   // invalidates the inode's pages, which waits for these writes.
   virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) = 0;
   // Like write(), but at the end that the file has when the write is applied, whatever the handle's flags are. Returns
   // the offset of the data.
-  virtual Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}) = 0;
+  virtual Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {},
+                                        RequestId request = 0) = 0;
   // fallocate(2). kAllocate reserves space for [offset, offset + length), or fails with kNoSpace. kPunch makes the
   // range read as zeros and frees its space. kZero makes it read as zeros and reserves it. Unless `keep_size`, the file
   // then extends at least to the end of the range.
@@ -253,6 +281,8 @@ class FileSystem {
 
   // Makes everything that this mount has written durable. `deadline` kNever: waits as long as necessary.
   virtual Task<Result<void>> sync_all(TimePoint deadline) = 0;
+  // Prepares the end of this process while programs go on: slows down writes for good, and syncs until little is left.
+  virtual Task<Result<void>> drain(TimePoint deadline) = 0;
   // Files with data that is not yet durable, for the message when a mount ends.
   struct Unsynced {
     InodeId inode;

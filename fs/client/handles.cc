@@ -1,16 +1,24 @@
 #include "fs/client/handles.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "fs/client/write/file_writer.h"
 
 namespace cairn {
 
+namespace {
+bool has_unseen_write_error(const Handles::Handle& handle) {
+  const FileWriter* writer = handle.inode.writer();
+  return writer && handle.flags.write && handle.errors_seen != writer->error_count();
+}
+}  // namespace
+
 Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags) {
   Id id = next_++;
-  Handle handle{.inode = inode, .flags = flags};
+  Handle handle{.inode = inode, .flags = flags, .id = id};
   if (flags.write) handle.errors_seen = inode.writer()->error_count();
-  handles_.emplace(id, handle);
+  keep(handles_.emplace(id, std::move(handle)).first->second);
   return id;
 }
 
@@ -19,12 +27,22 @@ Handles::Handle* Handles::find(Id id) {
   return found == handles_.end() ? nullptr : &found->second;
 }
 
+// ---------------------------------------------------------------- errors
+
+bool Handles::take_locks_lost(Handle& handle) {
+  if (!std::exchange(handle.locks_lost, false)) return false;
+  keep(handle);
+  return true;
+}
+
 Result<void> Handles::unseen_error(Handle& handle) {
-  if (std::exchange(handle.locks_lost, false)) return Error(ErrorCode::kIo, "locks of this handle were lost");
-  const FileWriter* writer = handle.inode.writer();
-  if (!writer || !handle.flags.write || handle.errors_seen == writer->error_count()) return {};
-  handle.errors_seen = writer->error_count();
-  return writer->last_error();
+  if (take_locks_lost(handle)) return Error(ErrorCode::kIo, "locks of this handle were lost");
+  if (!handle.earlier_error && !has_unseen_write_error(handle)) return {};
+  Error error = handle.earlier_error ? Error(*handle.earlier_error, "written data was lost")
+                                     : handle.inode.writer()->last_error();
+  handle.earlier_error.reset();
+  error_told(handle.id);
+  return error;
 }
 
 Result<void> Handles::unseen_error(Id id) {
@@ -34,12 +52,61 @@ Result<void> Handles::unseen_error(Id id) {
 
 void Handles::error_told(Id id) {
   Handle* handle = find(id);
-  if (handle && handle->inode.writer()) handle->errors_seen = handle->inode.writer()->error_count();
+  if (!handle) return;
+  if (handle->inode.writer()) handle->errors_seen = handle->inode.writer()->error_count();
+  keep(*handle);
 }
 
 void Handles::locks_lost(const std::set<Id>& handles) {
   for (Id id : handles) {
-    if (Handle* handle = find(id)) handle->locks_lost = true;
+    Handle* handle = find(id);
+    if (!handle) continue;
+    handle->locks_lost = true;
+    keep(*handle);
+  }
+}
+
+// ---------------------------------------------------------------- for the mount's next process
+
+void Handles::keep(Handle& handle) {
+  KeptHandle kept{.handle = handle.id, .inode = handle.inode.id().value};
+  if (handle.flags.read) kept.flags |= KeptHandle::kRead;
+  if (handle.flags.write) kept.flags |= KeptHandle::kWrite;
+  if (handle.flags.append) kept.flags |= KeptHandle::kAppend;
+  if (handle.flags.no_atime) kept.flags |= KeptHandle::kNoAtime;
+  if (handle.locks_lost) kept.flags |= KeptHandle::kLocksLost;
+  if (has_unseen_write_error(handle)) kept.error = static_cast<uint32_t>(handle.inode.writer()->last_error().code);
+  if (handle.earlier_error) kept.error = static_cast<uint32_t>(*handle.earlier_error);
+  memory_.put(handle.record, kept);
+}
+
+void Handles::keep_errors(InodeId inode) {
+  for (auto& [id, handle] : handles_) {
+    if (handle.inode.id() == inode && handle.record) keep(handle);
+  }
+}
+
+void Handles::restore(Inode& inode, const KeptHandle& kept, Record record) {
+  auto has = [&kept](KeptHandle::Flag flag) { return (kept.flags & flag) != 0; };
+  Handle handle{.inode = inode,
+                .flags = {.read = has(KeptHandle::kRead),
+                          .write = has(KeptHandle::kWrite),
+                          .append = has(KeptHandle::kAppend),
+                          .no_atime = has(KeptHandle::kNoAtime)},
+                .locks_lost = has(KeptHandle::kLocksLost),
+                .id = kept.handle,
+                .record = std::move(record)};
+  if (kept.error != 0) handle.earlier_error = error_code_from_wire(static_cast<uint16_t>(kept.error));
+  handles_.emplace(kept.handle, std::move(handle));
+  next_ = std::max(next_, kept.handle + 1);
+}
+
+void Handles::writes_lost(const Inode& inode) {
+  if (!inode.writer()) return;  // no handle can write
+  for (auto& [id, handle] : handles_) {
+    if (&handle.inode != &inode || !handle.flags.write) continue;
+    handle.earlier_error = ErrorCode::kIo;
+    keep(handle);
   }
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <unordered_map>
 
@@ -21,7 +22,12 @@ class Handles {
     OpenFlagsFs flags;
     uint64_t errors_seen = 0;
     bool locks_lost = false;  // and not reported yet
+    std::optional<ErrorCode> earlier_error;  // from a previous process, and not reported yet
+    Id id = 0;
+    Record record;
   };
+
+  explicit Handles(StateMemory& memory) : memory_(memory) {}
 
   Id add(Inode& inode, OpenFlagsFs flags);
   Handle* find(Id id);  // null if it does not exist; may be removed during any co_await
@@ -33,8 +39,20 @@ class Handles {
   // The caller returns the newest error itself, so the handle must not return it again.
   void error_told(Id id);
   void locks_lost(const std::set<Id>& handles);
+  // Returns whether the handle must report lost locks, which then counts as reported.
+  bool take_locks_lost(Handle& handle);
+
+  // ---- for the mount's next process
+  // Call it when the inode's writer has a new error.
+  void keep_errors(InodeId inode);
+  void restore(Inode& inode, const KeptHandle& kept, Record record);
+  // Data that the previous process had accepted for the inode is lost.
+  void writes_lost(const Inode& inode);
 
  private:
+  void keep(Handle& handle);
+
+  StateMemory& memory_;
   std::unordered_map<Id, Handle> handles_;
   Id next_ = 1;
 };

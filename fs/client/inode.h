@@ -17,6 +17,7 @@
 
 #include "common/proto/meta_types.h"
 #include "common/runtime/clock.h"
+#include "fs/client/state/state_memory.h"
 
 namespace cairn {
 
@@ -153,6 +154,8 @@ struct Inode {
   Counted counted = Counted::kNo;
   bool close_on_its_way = false;  // a close is being reported, and the next open waits for that
   std::unique_ptr<LocalFile> file;
+
+  Record record;  // KeptInode (Inodes::keep())
 };
 
 // Keeps an inode, its writer and its reader alive while an operation uses them.

@@ -41,6 +41,7 @@ void Inodes::heard(Inode& inode, const Attributes& attributes) {
     inode.edition = ++editions_;
   }
   inode.attributes = attributes;
+  if (attributes.type == FileType::kDirectory) keep(inode);  // the lease came before its type was known
 }
 
 void Inodes::heard_of(Inode& inode, const Attributes& attributes) {
@@ -71,6 +72,7 @@ void Inodes::changed_locally(const Attributes& attributes) {
     inode.edition = ++editions_;
   }
   inode.attributes = attributes;
+  if (attributes.type == FileType::kDirectory) keep(inode);
 }
 
 std::string Inodes::confirmed(const Attributes& attributes) {
@@ -84,7 +86,7 @@ std::string Inodes::confirmed(const Attributes& attributes) {
     // Other mounts may have changed an inode that is no longer cached. And while a request to change it is unanswered,
     // `attributes` may already include that change.
     const bool is_known = inode->edition != 0 || known.nlink == 0;
-    if (is_known && inode->changing == 0) difference = difference_of(known, attributes);
+    if (is_known && inode->changing == 0 && blind_changes_ == 0) difference = difference_of(known, attributes);
     FileTime atime = std::max(known.atime, attributes.atime);
     known = attributes;
     known.atime = atime;
@@ -146,6 +148,25 @@ std::vector<Inode*> Inodes::working() {
     it = works ? std::next(it) : working_.erase(it);
   }
   return found;
+}
+
+void Inodes::keep(Inode& inode) {
+  if (!memory_ || !memory_->enabled()) return;
+  KeptInode kept{.inode = inode.id().value, .type = static_cast<uint32_t>(inode.attributes.type)};
+  const HeldState& held = inode.lease;
+  if (held.stage == HeldState::Stage::kHeld || held.stage == HeldState::Stage::kReturning) {
+    kept.term = held.term;
+    kept.flags |= KeptInode::kLeased;
+    if (held.tenure != 0) kept.flags |= KeptInode::kExclusive;
+    if (held.claimed) kept.flags |= KeptInode::kClaimed;
+  }
+  if (inode.counted != Counted::kNo || inode.close_on_its_way) kept.flags |= KeptInode::kCounted;
+  if (inode.opening > 0) kept.flags |= KeptInode::kOpening;
+  if (inode.file && inode.file->removed == LocalFile::Removed::kKept) kept.flags |= KeptInode::kRemoved;
+  if (inode.changes_lost) kept.flags |= KeptInode::kChangesLost;
+  if (inode.synced) kept.flags |= KeptInode::kSynced;
+  if (kept.flags == 0) return inode.record.erase();
+  memory_->put(inode.record, kept);
 }
 
 void Inodes::clean() {

@@ -54,6 +54,9 @@ class Inodes {
   // The masters have applied such changes, and these are their attributes. Returns the differences to what this mount
   // has answered, or an empty string.
   std::string confirmed(const Attributes& attributes);
+  // Counts unanswered changes of names whose inodes this mount does not know. Any inode may lose a link by them.
+  void begin_blind_change() { ++blind_changes_; }
+  void end_blind_change() { --blind_changes_; }
   // Invalidates the cached attributes. The newest ones stay, for open files.
   void forget(Inode& inode);
   // For the end of the session: also accepts any attributes that follow.
@@ -73,6 +76,11 @@ class Inodes {
   // Sorted by inode number.
   std::vector<Inode*> working();
 
+  // ---- for the mount's next process
+  void keep_in(StateMemory& memory) { memory_ = &memory; }
+  // Call it after a change of anything that KeptInode contains.
+  void keep(Inode& inode);
+
   // ---- deleting unused inodes
   void let_go(const Inode& inode) { perhaps_unused_.push_back(inode.id()); }
   void clean();  // call regularly
@@ -83,9 +91,11 @@ class Inodes {
 
  private:
   std::unordered_map<InodeId, Inode> all_;
+  size_t blind_changes_ = 0;
   std::set<InodeId> working_;            // and possibly others, which working() removes
   std::vector<InodeId> perhaps_unused_;  // to be checked by clean(), including all new ones
   SyncedBefore synced_;                  // inodes whose records were deleted
+  StateMemory* memory_ = nullptr;
   uint64_t editions_ = 0;
   size_t known_ = 0;
   size_t files_ = 0;

@@ -69,6 +69,7 @@ void LocalFiles::set_counted(Inode& inode, Counted counted) {
   if (counted == Counted::kParked) parked_.push_back(inode.id());
   if (counted == Counted::kClosed) closed_.insert(inode.id());
   if (counted == Counted::kNo) inodes_.let_go(inode);
+  inodes_.keep(inode);
 }
 
 void LocalFiles::counted(Inode& inode) {
@@ -132,6 +133,7 @@ Task<void> LocalFiles::tell_closed() {
       Inode& inode = *inodes_.find(id);
       inode.close_on_its_way = false;
       if (!reply && inode.counted == Counted::kNo) not_opened(inode);
+      inodes_.keep(inode);
       inodes_.let_go(inode);
     }
     told_closed_.notify_all();
@@ -146,7 +148,10 @@ void LocalFiles::opened(Inode& inode, bool write) {
   LocalFile& file = inodes_.file_of(inode);
   ++file.opens;
   file.forgotten = false;
-  if (inode.attributes.nlink > 0) file.removed = LocalFile::Removed::kNo;  // it may have returned from the trash
+  if (inode.attributes.nlink > 0 && file.removed != LocalFile::Removed::kNo) {  // it has returned from the trash
+    file.removed = LocalFile::Removed::kNo;
+    inodes_.keep(inode);
+  }
   if (inode.counted != Counted::kNo) counted(inode);
   if (write) writer(inode).opened();
 }
@@ -193,6 +198,7 @@ void LocalFiles::removed(const Attributes& attributes) {
     // If another mount gave the file this name, this kernel may never have seen it. Then no FORGET follows.
     inode.file->forgotten = !view_.kernel()->knows(inode.id());
     counted(inode);
+    inodes_.keep(inode);
     kept_.emplace_back(world_.clock().now() + kKeptByKernel, inode.id());
   }
   // An open that is still in flight may have been answered before the removal.
@@ -205,6 +211,16 @@ void LocalFiles::drop_removed(Inode& inode) {
   inode.file->removed = LocalFile::Removed::kGone;
   if (inode.file->writer && inode.attributes.nlink == 0 && known_here_only(inode)) inode.file->writer->discard();
   if (counted_open(inode)) set_counted(inode, Counted::kClosed);
+  inodes_.keep(inode);
+}
+
+void LocalFiles::restore(Inode& inode, const KeptInode& kept) {
+  if ((kept.flags & KeptInode::kRemoved) != 0) {
+    inodes_.file_of(inode).removed = LocalFile::Removed::kKept;
+    kept_.emplace_back(world_.clock().now() + kKeptByKernel, inode.id());
+  }
+  if ((kept.flags & KeptInode::kCounted) != 0) set_counted(inode, in_use(inode) ? Counted::kOpen : Counted::kClosed);
+  if ((kept.flags & KeptInode::kOpening) != 0 && !in_use(inode)) not_opened(inode);
 }
 
 void LocalFiles::forgotten(InodeId id) {
@@ -257,6 +273,10 @@ void LocalFiles::drop_removed_in_kernel() {
     const Inode* inode = inodes_.find(id);
     bool in_kernel = inode && inode->file && inode->file->removed == LocalFile::Removed::kKept;
     if (!in_kernel || inode->file->forgotten) continue;
+    if (view_.kernel() && !view_.kernel()->knows(id)) {  // a previous process got the FORGET
+      forgotten(id);
+      continue;
+    }
     kept_.emplace_back(now + kKeptByKernel, id);
     if (inode->file->opens == 0) kept.push_back(id);
   }
@@ -280,6 +300,7 @@ void LocalFiles::lost() {
     if (file.removed == LocalFile::Removed::kKept) file.removed = LocalFile::Removed::kNo;
     file.pages_given = file.here_only = false;
   }
+  inodes_.each([this](Inode& inode) { inodes_.keep(inode); });
 }
 
 // Opens the files in the new session, if they still exist.

@@ -76,6 +76,9 @@ class LocalFiles {
   bool in_use(const Inode& inode) const;
   void forgotten(InodeId inode);  // the kernel has forgotten the inode
 
+  // For an inode of the previous process, whose handles are restored.
+  void restore(Inode& inode, const KeptInode& kept);
+
   // ---- when another mount needs the file
   // Ends a deferred close, which is then reported.
   void unpark(Inode& inode);

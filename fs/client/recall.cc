@@ -1,6 +1,5 @@
 #include "fs/client/recall.h"
 
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -115,8 +114,7 @@ Task<void> forget_in_kernel(KernelCaches& kernel, const Recall& recall, bool goe
 
 Task<bool> handle_recall(Client& client, Recall recall) {
   if (recall.kind == RecallKind::kLocksBroken) {
-    std::set<Handles::Id> handles = co_await client.locks.broken(recall.inode);
-    client.handles.locks_lost(handles);
+    co_await client.locks.broken(recall.inode);
     co_return true;
   }
   // First report this mount's changes: the session that causes the recall must see them.

@@ -1,5 +1,7 @@
 #include "fs/client/session_loss.h"
 
+#include <utility>
+
 #include "fs/client/client.h"
 
 namespace cairn {
@@ -12,7 +14,10 @@ constexpr Duration kForgetWait = std::chrono::seconds(1);
 SessionLoss::SessionLoss(Client& client) : client_(client), kernel_forgot_(client.world.executor()) {}
 
 Task<void> SessionLoss::run() {
+  // First: the steps below may commit, and the next process must then know that the kernel's caches are outdated.
+  if (client_.view.kernel()) client_.memory.put(record_, KeptForgetting{});
   client_.journal.lost();
+  client_.takeover.lost();
   client_.leases.lost();
   client_.orders.lost();
   client_.handles.locks_lost(client_.locks.lost());
@@ -23,8 +28,8 @@ Task<void> SessionLoss::run() {
   client_.grants.forget_all();
   client_.files.lost();
   client_.tasks.spawn(client_.files.open_again());
-  if (!client_.view.kernel()) co_return;
-  ++forgetting_;
+  if (!served_) forget_when_served();
+  if (!served_ || !client_.view.kernel()) co_return;
   // Answer no request before the kernel has dropped its caches. Otherwise programs could see old data after new data.
   auto done = std::make_shared<bool>(false);  // shared with the task that waits for the kernel
   TimePoint until = client_.world.clock().now() + kForgetWait;
@@ -34,10 +39,27 @@ Task<void> SessionLoss::run() {
 }
 
 Task<void> SessionLoss::forget_in_kernel(std::shared_ptr<bool> done) {
+  ++forgetting_;
+  client_.memory.put(record_, KeptForgetting{});
   co_await client_.view.kernel()->forget_everything();
-  --forgetting_;
+  if (--forgetting_ == 0) record_.erase();
   *done = true;
   kernel_forgot_.notify_all();
+}
+
+void SessionLoss::restore() {
+  served_ = false;
+  if (!client_.memory.take<KeptForgetting>().empty()) forget_when_served();
+}
+
+void SessionLoss::forget_when_served() {
+  deferred_ = true;
+  client_.memory.put(record_, KeptForgetting{});
+}
+
+void SessionLoss::kernel_is_served() {
+  served_ = true;
+  if (std::exchange(deferred_, false)) client_.tasks.spawn(forget_in_kernel(std::make_shared<bool>(false)));
 }
 
 }  // namespace cairn

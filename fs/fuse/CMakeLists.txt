@@ -9,7 +9,9 @@ cairn_library(fuse
     fuse_server.cc
     guardian.cc
     guardian_link.cc
+    hang_watch.cc
     inode_limit.cc
+    kept_requests.cc
     kernel_channel.cc
     kernel_connection.cc
     kernel_device.cc
@@ -38,6 +40,13 @@ cairn_library(fuse
     process_id.cc
     reply.cc
     requests.cc
+    restart/holder.cc
+    restart/mount_keeper.cc
+    restart/process_lock.cc
+    restart/remounts.cc
+    restart/socket_messages.cc
+    restart/succession.cc
+    restart/successor.cc
     run_files.cc
     run_mount.cc
     session.cc

@@ -44,7 +44,11 @@ void end_session(fuse_session* session) {
 }  // namespace
 
 FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& options, std::function<void()> give_up)
-    : channel_(options.features, options.root, options.max_background),
+    : clock_(world.clock()),
+      file_system_(file_system),
+      memory_(options.memory),
+      kept_(*memory_, [&file_system](uint64_t request) { return file_system.answering(request); }),
+      channel_(kept_, options.features, options.root, options.max_background),
       session_(nullptr, end_session),
       inodes_(world.clock(), options.conflict_time, options.root, options.pages),
       notifier_(world, channel_, inodes_, directories_, std::move(give_up),
@@ -53,6 +57,8 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
           world, file_system, channel_, inodes_, directories_, notifier_,
           Requests::Limits{.inodes = options.inodes_max, .listing_entries = options.listing_entries_max})) {
   context_ = {.channel = &channel_, .requests = requests_.get()};
+  inodes_.keep_in(*memory_);
+  directories_.keep_in(*memory_, inodes_, world.clock().now());
   file_system.set_kernel_caches(&notifier_);
 }
 
@@ -72,7 +78,35 @@ Result<void> FuseServer::open(const std::vector<std::string>& arguments) {
 }
 
 Result<void> FuseServer::attach(KernelDevice& device, int fd) {
+  device_ = &device;
   return channel_.attach(session_.get(), fd, device);
+}
+
+Result<void> FuseServer::take_over(KeptRequests::Blame blame) {
+  std::vector<StateMemory::Found<KeptInit>> init = memory_->take<KeptInit>();
+  if (init.empty()) return Error(ErrorCode::kCorrupt, "the state of the previous process is damaged");
+  init_ = std::move(init.front().record);
+  channel_.receive_init(init.front().tail);
+  process();
+  inodes_.set_epoch(init.front().value.has_epoch != 0);
+  agreed_ = true;
+  kept_.inherit(*device_, blame);
+  requests_->gate().taken_over(clock_.now());
+  // Before any recall: the notifier must know which requests hold pages and directories.
+  while (channel_.receive_inherited())
+    process();
+  notifier_.forget_inherited([this](InodeId inode) { return file_system_.has_lease(inode); });
+  file_system_.kernel_is_served();
+  return {};
+}
+
+void FuseServer::process() {
+  if (channel_.header().opcode == FUSE_INTERRUPT)
+    return requests_->gate().interrupted(channel_.argument<fuse_interrupt_in>().unique);
+  fuse_buf buffer{};
+  buffer.mem = channel_.message();
+  buffer.size = channel_.message_bytes();
+  fuse_session_process_buf(session_.get(), &buffer);
 }
 
 Result<FuseServer::Served> FuseServer::serve() {
@@ -82,16 +116,11 @@ Result<FuseServer::Served> FuseServer::serve() {
     if (!received) return received.error();
     if (*received == KernelChannel::Received::kNothing) return Served::kAll;
     if (*received == KernelChannel::Received::kEnded) return Served::kEnded;
-    if (channel_.header().opcode == FUSE_INTERRUPT) {
-      requests_->gate().interrupted(channel_.argument<fuse_interrupt_in>().unique);
-      continue;
-    }
-    fuse_buf buffer{};
-    buffer.mem = channel_.message();
-    buffer.size = channel_.message_bytes();
-    fuse_session_process_buf(session_.get(), &buffer);
+    process();
     if (!agreed_ && channel_.initialised()) {
       notifier_.begin();
+      memory_->put(init_, KeptInit{.has_epoch = inodes_.has_epoch() ? 1U : 0U}, channel_.agreed_init());
+      memory_->commit();
       agreed_ = true;
     }
   }

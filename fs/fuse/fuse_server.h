@@ -32,6 +32,7 @@ class FuseServer {
     uint32_t listing_entries_max = kListingEntriesMax;  // per request to the file system
     InodeId root = kRootInode;                          // the directory that is mounted
     KernelPages pages;
+    std::shared_ptr<StateMemory> memory = std::make_shared<StateMemory>();  // that of the file system
   };
   // Registers with `file_system` to invalidate this kernel's caches. `give_up` is called when a notification is stuck:
   // the connection must then be ended.
@@ -45,6 +46,9 @@ class FuseServer {
   fuse_session* session() { return session_.get(); }
   // Requests come from this device from now on. It must outlive the server. `fd` is the descriptor for libfuse.
   Result<void> attach(KernelDevice& device, int fd);
+
+  // Continues the connection of the previous process, and starts its requests again. Call it directly after attach().
+  Result<void> take_over(KeptRequests::Blame blame);
 
   enum class Served {
     kAll,    // no request is waiting
@@ -68,6 +72,14 @@ class FuseServer {
   void abandon();
 
  private:
+  void process();
+
+  const Clock& clock_;
+  FileSystem& file_system_;
+  const std::shared_ptr<StateMemory> memory_;
+  KernelDevice* device_ = nullptr;
+  KeptRequests kept_;
+  Record init_;
   KernelChannel channel_;
   FuseContext context_;
   std::unique_ptr<fuse_session, void (*)(fuse_session*)> session_;

@@ -1,100 +1,82 @@
 #include "fs/fuse/guardian_link.h"
 
-#include <cstring>
-#include <sys/socket.h>
-#include <sys/uio.h>
-#include <unistd.h>
+#include <array>
+#include <charconv>
 #include <utility>
 
 namespace cairn {
 
-namespace {
-
-enum class Kind : uint8_t { kMounted, kUnmounted, kSession, kEndedCleanly };
-
-struct Message {
-  Kind kind{};
-  uint64_t value = 0;  // the device number or the session
-};
-
-struct Control {
-  alignas(cmsghdr) char bytes[CMSG_SPACE(sizeof(KernelConnection::Files))]{};
-};
-
 // Sending fails only if the watchdog is gone. Its death also sends a signal, which ends this process.
-void tell(int fd, Message message, const KernelConnection::Files* files = nullptr) {
-  iovec piece{&message, sizeof message};
-  msghdr head{};
-  head.msg_iov = &piece;
-  head.msg_iovlen = 1;
-  Control control;
-  if (files) {
-    head.msg_control = control.bytes;
-    head.msg_controllen = sizeof control.bytes;
-    cmsghdr* rights = CMSG_FIRSTHDR(&head);
-    rights->cmsg_level = SOL_SOCKET;
-    rights->cmsg_type = SCM_RIGHTS;
-    rights->cmsg_len = CMSG_LEN(sizeof *files);
-    std::memcpy(CMSG_DATA(rights), files->data(), sizeof *files);
-  }
-  [[maybe_unused]] ssize_t sent = ::sendmsg(fd, &head, MSG_NOSIGNAL | MSG_DONTWAIT);
+
+void GuardianLink::mounted(const KernelConnection& connection, int device) {
+  // The kernel's control files cannot always be opened.
+  KernelConnection::Files control = connection.files();
+  if (control[0] < 0 || control[1] < 0) control = {-1, -1};
+  send_message(socket(), "mounted " + std::to_string(connection.device_minor()),
+               std::array{device, control[0], control[1]});
 }
 
-}  // namespace
-
-GuardianLink::~GuardianLink() {
-  ::close(fd_);
+void GuardianLink::ready() {
+  send_message(socket(), "ready");
 }
 
-void GuardianLink::mounted(const KernelConnection& connection) {
-  // If the kernel's control files could not be opened, only the device number is sent.
-  const KernelConnection::Files& files = connection.files();
-  bool whole = files[0] >= 0 && files[1] >= 0;
-  tell(fd_, {.kind = Kind::kMounted, .value = connection.device_minor()}, whole ? &files : nullptr);
+void GuardianLink::ending() {
+  send_message(socket(), "ending");
 }
 
 void GuardianLink::unmounted() {
-  tell(fd_, {.kind = Kind::kUnmounted});
+  send_message(socket(), "unmounted");
 }
 
 void GuardianLink::session(SessionId session) {
-  tell(fd_, {.kind = Kind::kSession, .value = session.value});
+  send_message(socket(), "session " + std::to_string(session.value));
 }
 
 void GuardianLink::ended_cleanly() {
-  tell(fd_, {.kind = Kind::kEndedCleanly});
+  send_message(socket(), "ended");
 }
 
-GuardianEar::~GuardianEar() {
-  ::close(fd_);
+void GuardianLink::handed_over() {
+  send_message(socket(), "handed-over");
+}
+
+GuardianLink::Order GuardianLink::hear() {
+  std::optional<SocketMessage> message = receive_message(socket());
+  if (!message) return Order::kNone;
+  return message->verb.empty() ? Order::kWatchdogGone : Order::kHandOver;
+}
+
+void GuardianEar::ask_to_hand_over() {
+  send_message(socket(), "hand-over");
 }
 
 void GuardianEar::hear() {
-  while (hear_one()) {
+  while (socket_) {
+    std::optional<SocketMessage> message = receive_message(socket());
+    if (!message) return;
+    take(std::move(*message));
   }
 }
 
-bool GuardianEar::hear_one() {
-  Message message;
-  iovec piece{&message, sizeof message};
-  Control control;
-  msghdr head{};
-  head.msg_iov = &piece;
-  head.msg_iovlen = 1;
-  head.msg_control = control.bytes;
-  head.msg_controllen = sizeof control.bytes;
-  if (::recvmsg(fd_, &head, MSG_DONTWAIT | MSG_CMSG_CLOEXEC) != sizeof message) return false;
-  if (message.kind == Kind::kEndedCleanly) clean_ = true;
-  if (message.kind == Kind::kUnmounted && connection_) connection_->forget_mountpoint();
-  if (message.kind == Kind::kSession) session_ = SessionId(message.value);
-  if (message.kind == Kind::kMounted) {
-    KernelConnection::Files files{-1, -1};
-    const cmsghdr* rights = CMSG_FIRSTHDR(&head);
-    if (rights && rights->cmsg_len == CMSG_LEN(sizeof files))
-      std::memcpy(files.data(), CMSG_DATA(rights), sizeof files);
-    connection_.emplace(static_cast<uint32_t>(message.value), mountpoint_, files);
+void GuardianEar::take(SocketMessage message) {
+  uint64_t number = 0;
+  std::from_chars(message.rest.data(), message.rest.data() + message.rest.size(), number);
+  if (message.verb.empty()) socket_ = {};
+  if (message.verb == "ready") heard_.ready = true;
+  if (message.verb == "ending") heard_.ending = true;
+  if (message.verb == "handed-over") heard_.handed_over = true;
+  if (message.verb == "ended") heard_.ended_cleanly = true;
+  if (message.verb == "session") heard_.session = SessionId(number);
+  if (message.verb == "unmounted") {
+    heard_.unmounted = true;
+    if (heard_.connection) heard_.connection->forget_mountpoint();
   }
-  return true;
+  if (message.verb == "mounted") {
+    message.files.resize(3);
+    heard_.device = std::move(message.files[0]);
+    heard_.connection.emplace(static_cast<uint32_t>(number), mountpoint_,
+                              KernelConnection::Files{message.files[1].release(), message.files[2].release()});
+  }
 }
 
 }  // namespace cairn

@@ -1,4 +1,4 @@
-// Messages from a mount's process to its watchdog (guardian.h).
+// Messages between a mount's process and its watchdog (guardian.h).
 #pragma once
 
 #include <cstdint>
@@ -8,21 +8,25 @@
 #include "common/base/ids.h"
 #include "fs/fuse/kernel_connection.h"
 #include "fs/fuse/loop_watch.h"
+#include "fs/fuse/restart/socket_messages.h"
 
 namespace cairn {
 
 // The mount's side.
 class GuardianLink {
  public:
-  // Takes ownership of `fd`. The watchdog reads `loop`.
-  GuardianLink(int fd, LoopWatch& loop) : fd_(fd), loop_(loop) {}
-  GuardianLink(const GuardianLink&) = delete;
-  GuardianLink& operator=(const GuardianLink&) = delete;
-  ~GuardianLink();
+  // Takes ownership of `fd`. The watchdog reads `loop`. `memory`: the StateMemory; -1 if this process cannot be
+  // replaced.
+  GuardianLink(int fd, LoopWatch& loop, int memory) : socket_(fd), loop_(loop), memory_(memory) {}
 
   LoopWatch& loop() { return loop_; }
-  // From now until ended_cleanly(), the watchdog ends the connection if this process dies or its loop hangs.
-  void mounted(const KernelConnection& connection);
+  int memory() const { return memory_; }
+  // From now until ended_cleanly(), the watchdog acts if this process dies or its loop hangs.
+  void mounted(const KernelConnection& connection, int device);
+  // Another process could continue from now on.
+  void ready();
+  // It was asked to unmount, so it must not be replaced.
+  void ending();
   // The mount is gone, and this process still writes back data. Another mount may be at the mountpoint by now.
   void unmounted();
   // Call it whenever the session with the masters is a new one.
@@ -30,34 +34,49 @@ class GuardianLink {
   // From now on, no program depends on this process.
   void ended_cleanly();
 
+  // Becomes readable for hear().
+  int socket() const { return socket_.fd(); }
+  enum class Order : uint8_t { kNone, kHandOver, kWatchdogGone };
+  Order hear();
+  // This process no longer uses the device and the memory.
+  void handed_over();
+
  private:
-  int fd_;
+  OwnedFile socket_;
   LoopWatch& loop_;
+  int memory_;
 };
 
 // The watchdog's side: the contents of the messages so far.
 class GuardianEar {
  public:
-  GuardianEar(int fd, std::string mountpoint) : fd_(fd), mountpoint_(std::move(mountpoint)) {}
-  GuardianEar(const GuardianEar&) = delete;
-  GuardianEar& operator=(const GuardianEar&) = delete;
-  ~GuardianEar();
+  GuardianEar(int fd, std::string mountpoint) : socket_(fd), mountpoint_(std::move(mountpoint)) {}
 
+  // Becomes readable for hear(); -1 once the process has closed it.
+  int socket() const { return socket_.fd(); }
   // Reads all waiting messages.
   void hear();
-  // Set once the filesystem is mounted.
-  std::optional<KernelConnection>& connection() { return connection_; }
-  SessionId session() const { return session_; }
-  bool ended_cleanly() const { return clean_; }
+  // Asks the process to make room for its successor.
+  void ask_to_hand_over();
+
+  struct Heard {
+    std::optional<KernelConnection> connection;  // set once the filesystem is mounted
+    OwnedFile device;
+    SessionId session;
+    bool ready = false;
+    bool ending = false;
+    bool unmounted = false;
+    bool handed_over = false;
+    bool ended_cleanly = false;
+  };
+  Heard& heard() { return heard_; }
 
  private:
-  bool hear_one();
+  void take(SocketMessage message);
 
-  int fd_;
+  OwnedFile socket_;
   std::string mountpoint_;
-  std::optional<KernelConnection> connection_;
-  SessionId session_;
-  bool clean_ = false;
+  Heard heard_;
 };
 
 }  // namespace cairn

@@ -15,9 +15,6 @@
 namespace cairn {
 
 namespace {
-// Smaller WRITEs are copied: they would keep a receive buffer of 1 MiB in memory for little data.
-constexpr size_t kStealMinBytes = kFuseMaxIoBytes / 2;
-
 // From <linux/fuse.h> of later kernels.
 constexpr uint32_t kCopyFileRange64 = 53;  // FUSE_COPY_FILE_RANGE_64, 6.18
 // The answer to FUSE_COPY_FILE_RANGE has 32 bits, so one call copies at most this much. Kernels since 2025 apply this
@@ -37,11 +34,8 @@ constexpr uint32_t kHasExpireOnly2 = FUSE_HAS_EXPIRE_ONLY >> 32;
 constexpr uint32_t kTmpfile = 51;  // FUSE_TMPFILE, 6.2: O_TMPFILE
 }  // namespace
 
-KernelChannel::KernelChannel(KernelFeatures features, InodeId root, uint32_t max_background)
-    : features_(features),
-      root_(root),
-      max_background_(max_background),
-      head_(new std::byte[kWriteHeadBytes + kFuseMaxIoBytes]) {}
+KernelChannel::KernelChannel(KeptRequests& requests, KernelFeatures features, InodeId root, uint32_t max_background)
+    : requests_(requests), features_(features), root_(root), max_background_(max_background) {}
 
 Result<void> KernelChannel::attach(fuse_session* session, int fd, KernelDevice& device) {
   device_ = &device;
@@ -52,64 +46,57 @@ Result<void> KernelChannel::attach(fuse_session* session, int fd, KernelDevice& 
 }
 
 Result<KernelChannel::Received> KernelChannel::receive() {
-  if (data_.empty()) data_ = Buffer::allocate(kFuseMaxIoBytes);
-  iovec pieces[2] = {{head_.get(), kWriteHeadBytes}, {data_.mutable_span().data(), kFuseMaxIoBytes}};
-  ssize_t got = device_->receive(pieces, 2);
+  const ssize_t got = requests_.receive(*device_);
   if (got < 0) {
     // ENOENT: the request was interrupted before it could be read.
     if (got == -EAGAIN || got == -EINTR || got == -ENOENT) return Received::kNothing;
     if (got == -ENODEV || got == -ENOTCONN || got == -ECONNABORTED) return Received::kEnded;
+    if (got == -EBADMSG) return Error(ErrorCode::kIo, "malformed request from /dev/fuse");
     errno = static_cast<int>(-got);
     return errno_error("reading /dev/fuse");
   }
-  auto bytes = static_cast<size_t>(got);
-  if (bytes < sizeof(fuse_in_header) || bytes != header().len) {
-    return Error(ErrorCode::kIo, "malformed request of " + std::to_string(bytes) + " bytes from /dev/fuse");
-  }
-  data_bytes_ = bytes > kWriteHeadBytes ? bytes - kWriteHeadBytes : 0;
-  message_bytes_ = bytes;
-  if (header().opcode == FUSE_WRITE) {
-    message_bytes_ = bytes - data_bytes_;
-    if (message_bytes_ < kWriteHeadBytes || argument<fuse_write_in>().size != data_bytes_) {
-      return Error(ErrorCode::kIo, "the size of a WRITE does not match its data");
-    }
-  } else if (data_bytes_ > 0) {
-    std::memcpy(head_.get() + kWriteHeadBytes, data_.data(), data_bytes_);
-  }
+  translate();
+  return Received::kRequest;
+}
+
+void KernelChannel::receive_init(std::string_view message) {
+  requests_.pretend(message);
+  repeats_init_ = true;
+  translate();
+}
+
+bool KernelChannel::receive_inherited() {
+  if (!requests_.next_inherited()) return false;
+  translate();
+  return true;
+}
+
+void KernelChannel::translate() {
+  message_bytes_ = requests_.message().size();
   if (header().opcode == FUSE_INIT) mask_init_request();
   if (header().opcode == FUSE_SETXATTR && extended_setxattr_) take_setxattr_flags();
   if (header().opcode == FUSE_COPY_FILE_RANGE) {
-    auto* copy = reinterpret_cast<fuse_copy_file_range_in*>(head_.get() + sizeof(fuse_in_header));
+    auto* copy = reinterpret_cast<fuse_copy_file_range_in*>(message() + sizeof(fuse_in_header));
     copy->len = std::min<uint64_t>(copy->len, kCopyMaxBytes);
   }
   // This request is the same except for its answer. That has a 64-bit number where the older one has 32 bits and
   // padding, so the bytes are equal.
-  if (header().opcode == kCopyFileRange64)
-    reinterpret_cast<fuse_in_header*>(head_.get())->opcode = FUSE_COPY_FILE_RANGE;
+  if (header().opcode == kCopyFileRange64) reinterpret_cast<fuse_in_header*>(message())->opcode = FUSE_COPY_FILE_RANGE;
   translate_nodes();
   // TMPFILE has the same arguments and answer as CREATE, which libfuse knows. Its name is "/", which no file can have.
-  if (header().opcode == kTmpfile) reinterpret_cast<fuse_in_header*>(head_.get())->opcode = FUSE_CREATE;
-  return Received::kRequest;
+  if (header().opcode == kTmpfile) reinterpret_cast<fuse_in_header*>(message())->opcode = FUSE_CREATE;
 }
 
 // From here on, node ids are inode numbers. Node ids of files in arguments (LINK) are never the root.
 void KernelChannel::translate_nodes() {
   if (root_.value == FUSE_ROOT_ID) return;
-  auto* head = reinterpret_cast<fuse_in_header*>(head_.get());
+  auto* head = reinterpret_cast<fuse_in_header*>(message());
   if (head->nodeid == FUSE_ROOT_ID) head->nodeid = root_.value;
   if (head->opcode != FUSE_RENAME && head->opcode != FUSE_RENAME2) return;
   // newdir is the first field of both requests' structs.
   if (message_bytes_ < sizeof(fuse_in_header) + sizeof(fuse_rename_in)) return;
-  auto* rename = reinterpret_cast<fuse_rename_in*>(head_.get() + sizeof(fuse_in_header));
+  auto* rename = reinterpret_cast<fuse_rename_in*>(message() + sizeof(fuse_in_header));
   if (rename->newdir == FUSE_ROOT_ID) rename->newdir = root_.value;
-}
-
-Buffer KernelChannel::take_written() {
-  CHECK(header().opcode == FUSE_WRITE);
-  if (data_bytes_ < kStealMinBytes) return Buffer::copy_of(data_.span().first(data_bytes_));
-  Buffer taken = data_.slice(0, data_bytes_);
-  data_ = {};
-  return taken;
 }
 
 // libfuse 3.14 knows only the shorter struct.
@@ -118,21 +105,21 @@ void KernelChannel::take_setxattr_flags() {
   constexpr size_t kRest = sizeof(fuse_in_header) + sizeof(fuse_setxattr_in);
   CHECK(message_bytes_ >= kRest);
   setxattr_flags_ = argument<fuse_setxattr_in>().setxattr_flags;
-  std::memmove(head_.get() + kRest - kAdded, head_.get() + kRest, message_bytes_ - kRest);
+  std::memmove(message() + kRest - kAdded, message() + kRest, message_bytes_ - kRest);
   message_bytes_ -= kAdded;
-  reinterpret_cast<fuse_in_header*>(head_.get())->len -= kAdded;
+  reinterpret_cast<fuse_in_header*>(message())->len -= kAdded;
 }
 
 // Hides disabled features, so that libfuse and the mount see an older kernel.
 void KernelChannel::mask_init_request() {
   CHECK(message_bytes_ >= sizeof(fuse_in_header) + 16);  // major, minor, max_readahead, flags
-  auto* init = reinterpret_cast<fuse_init_in*>(head_.get() + sizeof(fuse_in_header));
+  auto* init = reinterpret_cast<fuse_init_in*>(message() + sizeof(fuse_in_header));
   uint32_t off = 0;
   if (!features_.kill_privileges) off |= FUSE_HANDLE_KILLPRIV_V2;
   if (!features_.acls || !own_users().whole()) off |= FUSE_POSIX_ACL;  // ACLs contain ids, which nothing translates
   if (!features_.readdirplus) off |= FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO;
   if (!features_.parallel_dirops) off |= FUSE_PARALLEL_DIROPS;
-  init->flags &= ~off;
+  if (!repeats_init_) init->flags &= ~off;
   constexpr size_t kWithFlags2 = sizeof(fuse_in_header) + offsetof(fuse_init_in, flags2) + sizeof(uint32_t);
   const bool extended = (init->flags & FUSE_INIT_EXT) != 0 && message_bytes_ >= kWithFlags2;
   const uint32_t flags2 = extended ? init->flags2 : 0;
@@ -140,6 +127,7 @@ void KernelChannel::mask_init_request() {
   expires_names_ = (flags2 & kHasExpireOnly2) != 0;
   init_offered_ = init->flags;
   init_unique_ = header().unique;
+  init_.assign(reinterpret_cast<const char*>(message()), message_bytes_);
 }
 
 void KernelChannel::agree(fuse_conn_info& connection) const {
@@ -174,6 +162,7 @@ void KernelChannel::complete_init_answer(iovec* pieces, int count) {
   extended_setxattr_ = (init_offered_ & FUSE_SETXATTR_EXT) != 0;
   // Without this flag, the kernel sends only one lookup or listing of a directory at a time.
   answer->flags |= init_offered_ & FUSE_PARALLEL_DIROPS;
+  reinterpret_cast<fuse_init_in*>(init_.data() + sizeof(fuse_in_header))->flags &= answer->flags | FUSE_INIT_EXT;
   if (accepted2_ == 0 || pieces[1].iov_len < offsetof(fuse_init_out, flags2) + sizeof(uint32_t)) return;
   answer->flags |= FUSE_INIT_EXT;
   answer->flags2 |= accepted2_;
@@ -189,7 +178,9 @@ ssize_t KernelChannel::write_hook(int, iovec* pieces, int count, void* userdata)
   KernelChannel* channel = static_cast<FuseContext*>(userdata)->channel;
   bool init = !channel->initialised_ && channel->init_unique_ != 0;
   if (init) channel->complete_init_answer(pieces, count);
-  ssize_t written = channel->device_->send(pieces, count);
+  const auto& head = *static_cast<const fuse_out_header*>(pieces[0].iov_base);
+  ssize_t written = head.len;
+  if (!init || !channel->repeats_init_) written = channel->requests_.answer(*channel->device_, pieces, count);
   if (init && written > 0) channel->initialised_ = true;
   if (written < 0) errno = static_cast<int>(-written);
   return written < 0 ? -1 : written;

@@ -1,7 +1,7 @@
 // KernelChannel is between /dev/fuse and libfuse, and sees every buffer in both directions. libfuse 3.14 lacks flags
 // and notifications that newer kernels have and Cairn needs (docs/internals/design.md 3.1).
 //
-// It receives requests and passes them to libfuse. The data of a WRITE goes to a separate page-aligned Buffer, which
+// It receives requests and passes them to libfuse. The data of a WRITE goes to a separate Buffer, which
 // the handler takes without copying. The answer to INIT is completed before it is sent. Notifications bypass libfuse.
 //
 // Event-loop thread only. Must outlive the fuse_session.
@@ -18,6 +18,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/units.h"
+#include "fs/fuse/kept_requests.h"
 #include "fs/fuse/kernel_device.h"
 #include "fs/fuse/notifications.h"
 #include "fs/fuse/run_mount.h"
@@ -27,8 +28,6 @@ struct fuse_session;
 struct iovec;
 
 namespace cairn {
-
-inline constexpr uint32_t kFuseMaxIoBytes = 1 * kMiB;  // per READ or WRITE: 256 pages, the kernel's default limit
 
 class KernelChannel;
 class Requests;
@@ -43,7 +42,7 @@ class KernelChannel final : public KernelNotifications {
  public:
   // `root`: the inode that is node 1 for the kernel. Only this class translates between the two. `max_background`: how
   // many requests the kernel may have waiting here.
-  KernelChannel(KernelFeatures features, InodeId root, uint32_t max_background = 0);
+  KernelChannel(KeptRequests& requests, KernelFeatures features, InodeId root, uint32_t max_background = 0);
   KernelChannel(const KernelChannel&) = delete;
   KernelChannel& operator=(const KernelChannel&) = delete;
 
@@ -58,18 +57,26 @@ class KernelChannel final : public KernelNotifications {
   };
   Result<Received> receive();
 
+  // ---- for the mount's next process
+  // The kernel's INIT, reduced to what was agreed. Valid once initialised().
+  const std::string& agreed_init() const { return init_; }
+  // Like receive(), for that message: libfuse accepts no request before it. The answer is dropped.
+  void receive_init(std::string_view message);
+  // Like receive(), for the next request of the previous process. False: none is left.
+  bool receive_inherited();
+
   // The last request that was received; valid until the next receive().
-  const fuse_in_header& header() const { return *reinterpret_cast<const fuse_in_header*>(head_.get()); }
-  std::byte* message() { return head_.get(); }
+  const fuse_in_header& header() const { return requests_.header(); }
+  std::byte* message() { return requests_.message().data(); }
   // Without the data of a WRITE.
   size_t message_bytes() const { return message_bytes_; }
   // The kernel's struct after the header. T must match the opcode.
   template <class T>
   const T& argument() const {
-    return *reinterpret_cast<const T*>(head_.get() + sizeof(fuse_in_header));
+    return *reinterpret_cast<const T*>(requests_.message().data() + sizeof(fuse_in_header));
   }
   // The data of the WRITE. Call it once.
-  Buffer take_written();
+  Buffer take_written() { return requests_.take_written(); }
 
   // Requests the features that libfuse knows. complete_init_answer() adds the others.
   void agree(fuse_conn_info& connection) const;
@@ -98,26 +105,23 @@ class KernelChannel final : public KernelNotifications {
   InodeId root() const { return root_; }
 
  private:
-  // The kernel requires a buffer that can hold the largest WRITE: header, fuse_write_in, data.
-  static constexpr size_t kWriteHeadBytes = sizeof(fuse_in_header) + sizeof(fuse_write_in);
-
   static ssize_t read_hook(int fd, void* buffer, size_t size, void* userdata);
   static ssize_t write_hook(int fd, iovec* pieces, int count, void* userdata);
+  // Rewrites the current request into one that libfuse knows.
+  void translate();
   void translate_nodes();
   void mask_init_request();
   void take_setxattr_flags();
   void complete_init_answer(iovec* pieces, int count);
 
+  KeptRequests& requests_;
   const KernelFeatures features_;
   const InodeId root_;
   const uint32_t max_background_;
   KernelDevice* device_ = nullptr;
-  // A request is read into head_ and data_, so that the data of a WRITE is page-aligned. For all other requests, the
-  // part in data_ is then copied to head_.
-  std::unique_ptr<std::byte[]> head_;
   size_t message_bytes_ = 0;
-  Buffer data_;
-  size_t data_bytes_ = 0;
+  std::string init_;
+  bool repeats_init_ = false;
   uint64_t init_unique_ = 0;
   uint32_t init_offered_ = 0;
   uint32_t accepted2_ = 0;  // flags2 that are accepted in addition to libfuse's

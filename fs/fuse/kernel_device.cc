@@ -11,13 +11,19 @@
 
 namespace cairn {
 
-namespace {
-
 bool has_answer(uint32_t opcode) {
   return opcode != FUSE_FORGET && opcode != FUSE_BATCH_FORGET && opcode != FUSE_INTERRUPT;
 }
 
-}  // namespace
+// An answer to the request's INTERRUPT changes nothing else. The kernel refuses it with EINVAL if there was no signal,
+// and with ENOENT if the request has ended.
+bool KernelDevice::awaits(uint64_t request) {
+  constexpr uint64_t kInterruptBit = 1;
+  fuse_out_header head{.len = sizeof head, .error = -EAGAIN, .unique = request | kInterruptBit};
+  const iovec piece{&head, sizeof head};
+  const ssize_t sent = send(&piece, 1);
+  return sent >= 0 || sent == -EINVAL;
+}
 
 DeviceFile::DeviceFile(World& world, int fd, LoopWatch& watch)
     : clock_(world.clock()), fd_(fd), watch_(watch), pool_(world.make_pool("fuse-notify", kNotificationsAtOnce)) {}

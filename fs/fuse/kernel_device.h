@@ -22,6 +22,9 @@ namespace cairn {
 // How many notifications may block at the same time. Further ones wait for a free thread.
 inline constexpr size_t kNotificationsAtOnce = 32;
 
+// False for FORGET and INTERRUPT.
+bool has_answer(uint32_t opcode);
+
 class KernelDevice {
  public:
   virtual ~KernelDevice() = default;
@@ -29,6 +32,9 @@ class KernelDevice {
   virtual ssize_t receive(iovec* pieces, int count) = 0;
   // Sends an answer, or a notification that cannot block. Returns its size in bytes, or -errno.
   virtual ssize_t send(const iovec* pieces, int count) = 0;
+  // Whether the kernel still waits for the answer to a request that a previous process has read. If the caller has got
+  // a signal, the kernel sends its INTERRUPT again.
+  bool awaits(uint64_t request);
   // Sends a notification that may block behind unanswered requests. Returns 0 or -errno when the kernel's call returns.
   // `*begun` becomes true when the call starts, which may be later than now.
   virtual Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) = 0;

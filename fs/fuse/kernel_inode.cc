@@ -18,9 +18,11 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
   size_ = attributes.size;
   owner_told({.uid = attributes.uid, .gid = attributes.gid});
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
-  if (time <= Duration::zero()) return;
-  attributes_until_ = std::max(attributes_until_, all_.clock_.now() + time + kTakenWithin);
-  all_.used(*this);
+  if (time > Duration::zero()) {
+    attributes_until_ = std::max(attributes_until_, all_.clock_.now() + time + kTakenWithin);
+    all_.used(*this);
+  }
+  keep();
 }
 
 void KernelInode::attributes_change() {
@@ -35,8 +37,18 @@ std::optional<Attributes> KernelInode::removed_directory() const {
   return attributes;
 }
 
+void KernelInode::size_told(uint64_t size) {
+  size_ = size;
+  keep();
+}
+
 void KernelInode::size_written(uint64_t end) {
-  if (size_) size_ = std::max(*size_, end);
+  if (size_ && end > *size_) size_told(end);
+}
+
+void KernelInode::size_unknown() {
+  size_.reset();
+  keep();
 }
 
 void KernelInode::linked(InodeId directory) {
@@ -108,6 +120,7 @@ Duration KernelInode::name_time(Duration allowed) {
   own.names_until = std::max(names_until(), all_.clock_.now() + allowed + kTakenWithin);
   own.epoch = all_.epoch_;
   all_.all_names_until_ = std::max(all_.all_names_until_, own.names_until);
+  keep();
   return allowed;
 }
 
@@ -120,6 +133,7 @@ void KernelInode::name_moves_to(KernelInode& directory) const {
   if (until <= directory.names_until()) return;
   directory.directory().names_until = until;
   directory.directory().epoch = all_.epoch_;
+  directory.keep();
 }
 
 void KernelInode::names_change() {
@@ -132,8 +146,29 @@ bool KernelInode::names_changed_since(Moment moment) const {
 
 // ---------------------------------------------------------------- a file's pages
 
+void KernelInode::opened_for_mapping() {
+  ++mapping_handles_;
+  keep();
+}
+
+void KernelInode::closed_for_mapping() {
+  mapping_handles_ -= mapping_handles_ > 0 ? 1 : 0;
+  keep();
+}
+
 void KernelInode::pages_given() {
-  pages_ = ++all_.moment_;
+  if (std::exchange(pages_, ++all_.moment_) == 0) keep();
+}
+
+KernelInode::Dropping::Dropping(KernelInode& inode) : inode_(inode) {
+  ++inode_.drops_;
+  inode_.keep();
+}
+
+KernelInode::Dropping::~Dropping() {
+  --inode_.drops_;
+  inode_.drop_inherited_ = false;
+  inode_.keep();
 }
 
 void KernelInode::pages_dropped(Moment given_last) {
@@ -187,6 +222,65 @@ InodeRecall::InodeRecall(const InodeRef& inode, What what)
   } else {
     inode->attributes_change();
   }
+}
+
+// ---------------------------------------------------------------- for the mount's next process
+
+namespace {
+using Tenths = std::chrono::duration<uint32_t, std::deci>;
+
+uint32_t tenths_until(TimePoint time) {
+  return std::chrono::ceil<Tenths>(time.time_since_epoch()).count();
+}
+}  // namespace
+
+void KernelInode::keep() {
+  if (!all_.memory_ || !all_.memory_->enabled()) return;
+  if (lookups_ == 0) return record_.erase();
+  KeptKernelInode kept{.inode = id_.value,
+                       .lookups = lookups_,
+                       .attributes_until = tenths_until(attributes_until_),
+                       .names_until = tenths_until(names_until()),
+                       .uid = owners_.last.uid,
+                       .gid = owners_.last.gid,
+                       .mapping_handles = mapping_handles_,
+                       .mode = static_cast<uint16_t>(directory_ ? directory_->told.mode : 0),
+                       .type = static_cast<uint8_t>(type_)};
+  if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
+  if (dropping()) kept.flags |= KeptKernelInode::kDropping;
+  if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
+  all_.memory_->put(record_, kept, may_have_pages() && size_ ? bytes_of_record(*size_) : std::string_view());
+}
+
+void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
+  lookups_ = kept.lookups;
+  type_ = static_cast<FileType>(kept.type);
+  several_names_ = true;  // as far as this process knows
+  attributes_until_ = TimePoint(Tenths(kept.attributes_until));
+  owners_ = {.last = {.uid = kept.uid, .gid = kept.gid}, .before = {}, .possible = 3};
+  if ((kept.flags & KeptKernelInode::kOwnerKnown) != 0) owners_.possible = 1;
+  if ((kept.flags & KeptKernelInode::kPages) != 0) pages_ = ++all_.moment_;
+  drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
+  mapping_handles_ = kept.mapping_handles;
+  if (!tail.empty()) size_ = take_from_record<uint64_t>(tail);
+  if (!is_directory()) return;
+  directory().told = {.inode = id_, .type = type_, .mode = kept.mode, .uid = kept.uid, .gid = kept.gid};
+  directory().names_until = TimePoint(Tenths(kept.names_until));
+  all_.all_names_until_ = std::max(all_.all_names_until_, directory().names_until);
+}
+
+void KernelInodes::keep_in(StateMemory& memory) {
+  std::vector<StateMemory::Found<KeptKernelInode>> all = memory.take<KeptKernelInode>();
+  inodes_.reserve(all.size());
+  for (auto& [record, kept, tail, data] : all) {
+    const InodeId id(kept.inode);
+    KernelInode& inode = inodes_.try_emplace(id, *this, id).first->second;
+    inode.restore(kept, tail);
+    inode.record_ = std::move(record);
+    if (&inode != root_) uses_.push_back(inode);
+  }
+  inherited_names_until_ = all_names_until_;
+  memory_ = &memory;
 }
 
 // ---------------------------------------------------------------- all of them
@@ -243,6 +337,7 @@ bool KernelInodes::forget(InodeId inode, uint64_t count) {
   if (!known || known == root_ || known->lookups_ == 0) return false;
   if (known->lookups_ > count) {
     known->lookups_ -= count;
+    known->keep();
     return false;
   }
   uses_.erase(uses_.iterator_to(*known));
@@ -254,6 +349,8 @@ bool KernelInodes::forget(InodeId inode, uint64_t count) {
 // The kernel has forgotten everything about the inode.
 void KernelInode::forgotten() {
   lookups_ = 0;
+  record_.erase();
+  drop_inherited_ = false;
   attributes_until_ = {};
   size_.reset();
   owners_ = {};

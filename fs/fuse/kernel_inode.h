@@ -25,6 +25,7 @@
 #include "common/base/ids.h"
 #include "common/proto/meta_types.h"
 #include "common/runtime/clock.h"
+#include "fs/client/state/state_memory.h"
 #include "fs/fuse/kernel_pages.h"
 #include "fs/fuse/page_traffic.h"
 
@@ -71,9 +72,9 @@ class KernelInode {
   // The size that the kernel uses, as far as known: the last one that it received, or the end of a later write. None if
   // a READ that returned less than requested may have changed it.
   std::optional<uint64_t> size() const { return size_; }
-  void size_told(uint64_t size) { size_ = size; }
+  void size_told(uint64_t size);
   void size_written(uint64_t end);
-  void size_unknown() { size_.reset(); }
+  void size_unknown();
   // An answer to a LINK in `directory` was sent. The kernel applies the size in it even if it has received a newer one
   // since, and then fills the rest of the last page with zeros. So it must not receive another size until it has
   // applied that answer.
@@ -149,8 +150,8 @@ class KernelInode {
 
   // Handles that are open for reading and writing. Their programs may change pages through a mapping, which the kernel
   // reports later.
-  void opened_for_mapping() { ++mapping_handles_; }
-  void closed_for_mapping() { mapping_handles_ -= mapping_handles_ > 0 ? 1 : 0; }
+  void opened_for_mapping();
+  void closed_for_mapping();
   bool may_have_dirty_pages() const { return mapping_handles_ > 0 && may_have_pages(); }
   // A READ or WRITE: the kernel may have pages from now on.
   void pages_given();
@@ -159,6 +160,18 @@ class KernelInode {
   Moment pages_given_last() const { return pages_; }
   // All pages that were given up to then are gone.
   void pages_dropped(Moment given_last);
+  // Exists while its pages are outdated and being dropped. If this process dies meanwhile, the next one drops them.
+  class Dropping {
+   public:
+    explicit Dropping(KernelInode& inode);
+    ~Dropping();
+    Dropping(const Dropping&) = delete;
+    Dropping& operator=(const Dropping&) = delete;
+
+   private:
+    KernelInode& inode_;
+  };
+  bool dropping() const { return drops_ > 0 || drop_inherited_; }
   // The READs and WRITEs under way. Valid as long as the caller has an InodeRef.
   PageTraffic& traffic();
 
@@ -204,6 +217,8 @@ class KernelInode {
   void note_until(TimePoint Others::* which);
   bool noted(TimePoint Others::* which) const;
   void forgotten();
+  void keep();
+  void restore(const KeptKernelInode& kept, std::string_view tail);
 
   KernelInodes& all_;
   const InodeId id_;
@@ -211,6 +226,8 @@ class KernelInode {
   uint32_t references_ = 0;
   FileType type_ = FileType::kRegular;
   bool several_names_ = false;
+  bool drop_inherited_ = false;
+  uint32_t drops_ = 0;
   Owners owners_;
   TimePoint old_owner_until_{};  // answers with an old owner may be applied until then
   TimePoint attributes_until_{};
@@ -227,6 +244,7 @@ class KernelInode {
   std::unique_ptr<PageTraffic> traffic_;  // only while there are references
   using Use = boost::intrusive::list_member_hook<boost::intrusive::link_mode<boost::intrusive::normal_link>>;
   Use use_;
+  Record record_;  // KeptKernelInode
 };
 
 // Keeps a KernelInode alive while something is under way for it.
@@ -279,6 +297,11 @@ class KernelInodes {
   KernelInodes(const Clock& clock, Duration conflict_time, InodeId root = kRootInode, KernelPages pages = {});
   KernelInodes(const KernelInodes&) = delete;
   KernelInodes& operator=(const KernelInodes&) = delete;
+
+  // Records the inodes for the mount's next process from now on, and takes over those of the previous one.
+  void keep_in(StateMemory& memory);
+  // Until when the kernel may use names from the previous process. Their places are unknown.
+  TimePoint inherited_names_until() const { return inherited_names_until_; }
 
   KernelInode& root() { return *root_; }
   // Creates it if there is none.
@@ -345,6 +368,8 @@ class KernelInodes {
   const Clock& clock_;
   const Duration conflict_time_;
   const KernelPages pages_;
+  StateMemory* memory_ = nullptr;
+  TimePoint inherited_names_until_{};
   Moment moment_ = 0;
   Moment all_changed_ = 0;
   bool has_epoch_ = false;

@@ -22,6 +22,8 @@ constexpr Duration kDetachGrace = std::chrono::seconds(3);
 // signal on. If the watchdog is killed, one signal comes for each of its threads.
 constexpr Duration kOneRequest = std::chrono::seconds(1);
 constexpr size_t kUnsyncedLogged = 20;
+constexpr Duration kFlushForSuccessor = std::chrono::seconds(4);
+constexpr std::chrono::milliseconds kLogWaitInPause(20);
 
 Task<Result<std::unique_ptr<FileSystem>>> connect_file_system(World* world, MountOptions* options) {
   if (options->connect) {
@@ -115,6 +117,10 @@ Task<int> MountProcess::run() {
   if (!started) {
     readiness_.failed(started.error().context.empty() ? started.error().message() : started.error().context);
     log_error("mount.failed", "mountpoint={} error={}", quoted(options_.mountpoint), quoted(started.error().message()));
+    if (options_.succession) {  // the mount and its session must stay for the next attempt
+      flush_log(std::chrono::seconds(1));
+      std::_Exit(1);
+    }
     co_await detach();
   } else {
     readiness_.ready();
@@ -129,28 +135,123 @@ Task<int> MountProcess::run() {
 Task<Result<void>> MountProcess::start() {
   // While the kernel writes back pages of our own mount, memory allocations here must not wait for it.
   ::prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);  // ignores a missing permission: the flag is optional
+  Result<void> done = open_memory();
+  if (!done) co_return done;
   Result<std::unique_ptr<FileSystem>> connected = co_await connect_file_system(&world_, &options_);
   if (!connected) co_return connected.error();
   file_system_ = std::move(*connected);
+  if (options_.succession) {
+    done = take_over();
+  } else {
+    done = co_await mount_new();
+  }
+  if (!done) co_return done;
+  record_.cluster = file_system_->cluster();
+  if (guardian_.memory() >= 0) record_.watchdog_socket = watchdog_socket(record_.guardian.pid);
+  done = co_await run_files_.write(record_);
+  // Programs depend on a mount that exists already, so it continues even if the run directory is full.
+  record_outdated_ = !done;
+  recorded_ = done || options_.succession;
+  if (!done && recorded_) log_warning("mount.run_file", "error={}", quoted(done.error().message()));
+  // The previous process still has its socket open if the kernel holds it up while it exits.
+  const MountRecord socket{.socket = record_.socket};
+  if (options_.succession) co_await run_files_.remove(socket);
+  if (recorded_) done = control_.listen(record_.socket);
+  if (!done && !options_.succession) co_return done;
+  if (!done) log_warning("mount.run_file", "error={}", quoted(done.error().message()));
+  tasks_.spawn(note_masters());
+  orders_ = world_.watch_readable(guardian_.socket(), [this] { hear_watchdog(); });
+  guardian_.ready();
+  co_return Result<void>();
+}
+
+Task<Result<void>> MountProcess::mount_new() {
   if (signals_ > 0) co_return Error(ErrorCode::kCancelled, "stopped by a signal");
   Result<InodeId> root = co_await find_root(file_system_.get(), options_.subdir);
   if (!root) co_return root.error();
+  kept_.root = root->value;
+  keep_mount();
   session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, *root, guardian_.loop());
   Result<void> mounted = session_->mount();
   if (!mounted) co_return mounted;
-  guardian_.mounted(session_->connection());
+  guardian_.mounted(session_->connection(), session_->device());
   tell_session();
   tasks_.spawn(watch_session());
   Result<void> initialised = co_await session_->initialised();
-  if (!initialised) co_return initialised;
-  record_.cluster = file_system_->cluster();
-  Result<void> recorded = co_await run_files_.write(record_);
-  if (!recorded) co_return recorded;
-  recorded_ = true;
-  tasks_.spawn(note_masters());
-  Result<void> listening = control_.listen(record_.socket);
-  co_return listening;
+  co_return initialised;
 }
+
+// ---------------------------------------------------------------- the previous process, and the next one
+
+Result<void> MountProcess::open_memory() {
+  ClientOptions& client = options_.client;
+  client.memory = std::make_shared<StateMemory>();
+  Counter& restarts = world_.metrics().counter("cairn_mount_restarts_total", "times that the process was replaced");
+  if (guardian_.memory() < 0) return {};
+  if (options_.succession)
+    inherited_device_ = std::make_unique<DeviceFile>(world_, options_.succession->files.device, guardian_.loop());
+  Result<std::shared_ptr<StateMemory>> opened =
+      StateMemory::open(guardian_.memory(), [this](uint64_t request) { return inherited_device_->awaits(request); });
+  if (!opened) return opened.error();
+  client.memory = std::move(*opened);
+  if (!options_.succession) return {};
+  std::vector<StateMemory::Found<KeptMount>> found = client.memory->take<KeptMount>();
+  if (found.empty()) return Error(ErrorCode::kCorrupt, "the state of the previous process is damaged");
+  kept_ = found.front().value;
+  kept_record_ = std::move(found.front().record);
+  record_.masters = found.front().tail;
+  add_masters(client.masters, record_.masters);
+  restarts.add(static_cast<double>(++kept_.restarts));
+  keep_mount();
+  client.starts_new_session = options_.succession->failed_starts >= Succession::kFailedStartsTrusted;
+  client.restarts = {.count = static_cast<uint32_t>(kept_.restarts),
+                     .reason = options_.succession->reason,
+                     .planned = options_.succession->planned,
+                     .ago_ms = 0,
+                     .program = client.program};
+  return {};
+}
+
+void MountProcess::keep_mount() {
+  options_.client.memory->put(kept_record_, kept_, record_.masters);
+}
+
+Result<void> MountProcess::take_over() {
+  session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, InodeId(kept_.root), guardian_.loop());
+  Result<void> taken = session_->take_over(*options_.succession, std::move(inherited_device_));
+  if (!taken) return taken;
+  tell_session();
+  tasks_.spawn(watch_session());
+  return {};
+}
+
+void MountProcess::hear_watchdog() {
+  const GuardianLink::Order order = guardian_.hear();
+  if (order == GuardianLink::Order::kHandOver) tasks_.spawn(hand_over());
+  if (order != GuardianLink::Order::kNone) orders_.reset();
+}
+
+// Ends like a crash, so that both need only one path. Requests are served until then.
+Task<void> MountProcess::hand_over() {
+  log_info("mount.handing_over", "mountpoint={} pid={}", quoted(options_.mountpoint), ::getpid());
+  const TimePoint deadline = world_.clock().now() + kFlushForSuccessor;
+  tasks_.spawn(flush_for_successor(deadline));
+  for (Result<void> in_time; !flushed_ && in_time;)
+    in_time = co_await changed_.wait_until(world_.clock(), deadline);
+  if (over_ || signals_ > 0) co_return;
+  flush_log(kLogWaitInPause);
+  options_.client.memory->commit();
+  guardian_.handed_over();
+  std::_Exit(0);
+}
+
+Task<void> MountProcess::flush_for_successor(TimePoint deadline) {
+  (void)co_await file_system_->drain(deadline);  // the successor does the rest
+  flushed_ = true;
+  changed_.notify_all();
+}
+
+// ---------------------------------------------------------------- while mounted
 
 void MountProcess::tell_session() {
   if (file_system_->session() == session_told_) return;
@@ -185,10 +286,13 @@ Task<void> MountProcess::note_masters() {
     if (!slept) co_return;
     tell_session();
     std::string masters = text_of(file_system_->masters());
-    if (masters.empty() || masters == record_.masters) continue;
-    record_.masters = std::move(masters);
+    const bool changed = !masters.empty() && masters != record_.masters;
+    if (!changed && !record_outdated_) continue;
+    if (changed) record_.masters = std::move(masters);
+    keep_mount();
     Result<void> written = co_await run_files_.write(record_);
-    if (!written) log_warning("mount.run_file", "error={}", quoted(written.error().message()));
+    record_outdated_ = !written;
+    if (!written && changed) log_warning("mount.run_file", "error={}", quoted(written.error().message()));
   }
 }
 
@@ -203,6 +307,7 @@ Task<void> MountProcess::watch_signals() {
     if (signals_ > 0 && now < asked_to_end_ + kOneRequest) continue;
     asked_to_end_ = now;
     ++signals_;
+    guardian_.ending();
     log_info("mount.signal", "signal={} count={}", signal, signals_);
     changed_.notify_all();
     if (signals_ < 2) continue;
@@ -251,6 +356,8 @@ Task<void> MountProcess::detach_on(BlockingPool* pool, FuseSession* session) {
 
 Task<int> MountProcess::finish() {
   bool clean = end_ == SessionEnd::kUnmounted;
+  guardian_.ending();
+  orders_.reset();
   if (session_) {
     if (!over_ || !clean) session_->abort();
     co_await detach_on(pool_.get(), session_.get());  // still mounted unless the kernel ended the session

@@ -50,6 +50,13 @@ class MountProcess {
 
  private:
   Task<Result<void>> start();
+  Result<void> open_memory();
+  Task<Result<void>> mount_new();
+  Result<void> take_over();
+  void keep_mount();
+  void hear_watchdog();
+  Task<void> hand_over();
+  Task<void> flush_for_successor(TimePoint deadline);
   Task<void> wait_for_end();
   Task<void> show_that_it_turns();
   Task<void> leave_mountpoint();
@@ -70,9 +77,15 @@ class MountProcess {
   Readiness& readiness_;
   MountRecord record_;
   bool recorded_ = false;
+  bool record_outdated_ = false;        // writing it has failed
   SessionId session_told_;              // the last one that the watchdog knows
   std::unique_ptr<BlockingPool> pool_;  // for calls that may access our own mount
   RunFiles run_files_;
+  KeptMount kept_;
+  Record kept_record_;
+  std::unique_ptr<DeviceFile> inherited_device_;  // until the session has it
+  std::unique_ptr<RealWorld::Watch> orders_;      // from the watchdog
+  bool flushed_ = false;                          // for the successor
   std::unique_ptr<FileSystem> file_system_;
   std::unique_ptr<FuseSession> session_;
   ControlSocket control_;

@@ -9,6 +9,7 @@
 #include <iterator>
 #include <limits.h>
 #include <map>
+#include <ranges>
 #include <set>
 #include <string_view>
 #include <unistd.h>
@@ -44,9 +45,10 @@ std::string to_text(const MountRecord& record) {
   return fmt::format(
       "mountpoint={}\nmasters={}\ncluster={}\npid={}\nstart_time={}\nguardian_pid={}\nguardian_start_time={}\nsocket={}"
       "\n"
-      "log_file={}\nleft={:d}\n",
+      "log_file={}\nleft={:d}\nwatchdog_socket={}\n",
       record.mountpoint, record.masters, record.cluster, record.process.pid, record.process.start_time,
-      record.guardian.pid, record.guardian.start_time, record.socket, record.log_file, record.left);
+      record.guardian.pid, record.guardian.start_time, record.socket, record.log_file, record.left,
+      record.watchdog_socket);
 }
 
 template <class T>
@@ -73,19 +75,19 @@ MountRecord from_text(std::string_view text, std::string path) {
           .socket = values["socket"],
           .log_file = values["log_file"],
           .path = std::move(path),
+          .watchdog_socket = values["watchdog_socket"],
           .left = values["left"] == "1"};
 }
 
-// Does not access the mount: the last component is not resolved.
-std::string absolute_path(const std::string& path) {
+}  // namespace
+
+std::string absolute_mountpoint(const std::string& path) {
   std::error_code ignored;
   std::filesystem::path plain = std::filesystem::absolute(path, ignored).lexically_normal();
   if (!plain.has_filename()) plain = plain.parent_path();
   std::filesystem::path parent = std::filesystem::weakly_canonical(plain.parent_path(), ignored);
   return (parent / plain.filename()).string();
 }
-
-}  // namespace
 
 std::string mount_run_folder() {
   const char* given = std::getenv("CAIRN_RUN_DIR");
@@ -96,6 +98,16 @@ std::string mount_run_folder() {
   // Not in /tmp, where another user could have created the directory before.
   const char* home = std::getenv("HOME");
   return (home && *home ? std::string(home) : std::string()) + "/.cache/cairn/mounts";
+}
+
+std::string watchdog_socket(pid_t watchdog) {
+  // Processes in different PID namespaces can have the same id.
+  const uint64_t started = find_process(watchdog).value_or(ProcessId{}).start_time;
+  return fmt::format("{}/watchdog-{}-{}.sock", mount_run_folder(), watchdog, started);
+}
+
+bool is_served(const MountRecord& record) {
+  return is_alive(record.process) || (!record.watchdog_socket.empty() && is_alive(record.guardian));
 }
 
 Result<std::vector<MountRecord>> list_mounts(Disk& disk) {
@@ -111,7 +123,7 @@ Result<std::vector<MountRecord>> list_mounts(Disk& disk) {
     if (text.failed_with(ErrorCode::kNotFound)) continue;  // the mount has just ended
     if (!text) return text.error();
     MountRecord record = from_text(*text, path);
-    if (is_alive(record.process)) {
+    if (is_served(record)) {
       mounts.push_back(std::move(record));
     } else {
       remove_mount_record(disk, record);
@@ -124,7 +136,7 @@ Result<MountRecord> find_mount(Disk& disk, const std::string& mountpoint) {
   Result<std::vector<MountRecord>> mounts = list_mounts(disk);
   if (!mounts) return mounts.error();
   std::ranges::partition(*mounts, [](const MountRecord& record) { return !record.left; });
-  std::string wanted = absolute_path(mountpoint);
+  std::string wanted = absolute_mountpoint(mountpoint);
   for (MountRecord& record : *mounts) {
     if (record.mountpoint == wanted) return std::move(record);
   }
@@ -149,6 +161,13 @@ std::vector<KernelMount> mounts_without_record(const std::vector<KernelMount>& m
   return out;
 }
 
+void add_masters(std::vector<Address>& masters, std::string_view text) {
+  for (auto part : text | std::views::split(',')) {
+    Result<Address> master = parse_address(std::string_view(part));
+    if (master && std::ranges::find(masters, *master) == masters.end()) masters.push_back(std::move(*master));
+  }
+}
+
 MountRecord new_mount_record(const std::string& mountpoint, const std::string& masters) {
   std::string base = mount_run_folder() + "/" + key_of(mountpoint);
   return {.mountpoint = mountpoint,
@@ -165,6 +184,7 @@ MountRecord left_mount_record(const MountRecord& record) {
   std::string base = fmt::format("{}/{}-{}", mount_run_folder(), key_of(record.mountpoint), record.process.pid);
   out.path = base + std::string(kEnding);
   out.socket = base + ".sock";
+  out.watchdog_socket.clear();
   out.left = true;
   return out;
 }
@@ -176,7 +196,7 @@ Result<void> write_mount_record(Disk& disk, const MountRecord& record) {
 }
 
 void remove_mount_record(Disk& disk, const MountRecord& record) {
-  for (const std::string& path : {record.path, record.socket}) {
+  for (const std::string& path : {record.path, record.socket, record.watchdog_socket}) {
     if (path.empty()) continue;
     Result<void> removed = disk.remove(path);
     if (!removed && removed.code() != ErrorCode::kNotFound) {

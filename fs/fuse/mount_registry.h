@@ -8,6 +8,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "common/base/ids.h"
@@ -28,11 +29,17 @@ struct MountRecord {
   std::string socket;      // control socket: /metrics, /health, /sync
   std::string log_file;    // empty: standard error
   std::string path;        // of the run file itself
+  std::string watchdog_socket;  // for `cairn remount`; empty: the process cannot be replaced
   bool left = false;       // unmounted, but still writing back data
 };
 
+// Does not access the mount: the last component is not resolved.
+std::string absolute_mountpoint(const std::string& path);
 std::string mount_run_folder();
-// Mounts whose process is alive. Removes the run files of others.
+std::string watchdog_socket(pid_t watchdog);
+// Whether the mount's process is alive, or the watchdog is replacing it.
+bool is_served(const MountRecord& record);
+// Mounts that are served. Removes the run files of others.
 Result<std::vector<MountRecord>> list_mounts(Disk& disk);
 // Finds a mount by its mountpoint. Resolves symlinks as far as possible without accessing the mount. Returns a mount
 // that has left the mountpoint only if there is no other. kNotFound.
@@ -40,6 +47,9 @@ Result<MountRecord> find_mount(Disk& disk, const std::string& mountpoint);
 // Mounts that have no record: those of other users, and those whose process has died.
 std::vector<KernelMount> mounts_without_record(const std::vector<KernelMount>& mounts,
                                                const std::vector<MountRecord>& records);
+
+// Adds the addresses in MountRecord::masters that `masters` lacks.
+void add_masters(std::vector<Address>& masters, std::string_view text);
 
 // For the mount's process. Fills in `path`, `socket` and `log_file`. Writes nothing.
 MountRecord new_mount_record(const std::string& mountpoint, const std::string& masters);

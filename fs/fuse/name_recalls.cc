@@ -75,6 +75,11 @@ Task<void> NameRecalls::drop_all(InodeRef directory) {
 
 Task<void> NameRecalls::expire_name_of(InodeRef inode) {
   const KernelInode::Place place = inode->place();
+  const bool inherited = clock_.now() < inodes_.inherited_names_until() && &*inode != &inodes_.root();
+  if (!place.directory && inherited && inode->lookups() > 0) {
+    begin_all();
+    co_await finish_all();
+  }
   if (!place.directory) co_return;
   InodeRef directory = inodes_.get(place.directory);
   bool there = !place.several && (kernel_.expires_names() || !inode->is_directory());

@@ -53,6 +53,20 @@ void Notifier::begin() {
   notifications_.send({.kind = Notification::Kind::kAttributes, .inode = inodes_.root().id()});
 }
 
+// A lease ends in the client's tables before the kernel has dropped what it covered.
+void Notifier::forget_inherited(const std::function<bool(InodeId)>& has_lease) {
+  auto outdated = std::make_shared<std::vector<InodeId>>();  // shared by the workers
+  const TimePoint now = world_.clock().now();
+  for (InodeId id : inodes_.all()) {
+    const KernelInode& inode = *inodes_.find(id);
+    if (has_lease(id) && !inode.dropping()) continue;
+    if (inode.may_have_pages() || now < inode.attributes_until()) outdated->push_back(id);
+    if (now < inode.names_until()) notifications_.tasks().spawn(forget_names(id));
+  }
+  for (size_t i = 0; i < kForgetAtOnce; ++i)
+    notifications_.tasks().spawn(drop_known(outdated));
+}
+
 // ---------------------------------------------------------------- recalls
 
 Task<void> Notifier::forget_pages(InodeId id) {

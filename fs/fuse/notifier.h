@@ -30,6 +30,8 @@ class Notifier final : public KernelCaches {
 
   // Call it after INIT.
   void begin();
+  // Instead, in a process that takes over: invalidates what the previous one was invalidating when it died.
+  void forget_inherited(const std::function<bool(InodeId)>& has_lease);
 
   // Recalls.
   Task<void> forget_pages(InodeId inode) override;

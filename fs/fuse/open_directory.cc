@@ -70,7 +70,32 @@ bool OpenDirectory::plus_taken() {
 
 uint64_t OpenDirectories::open(InodeRef directory) {
   handles_.emplace(next_, std::make_shared<OpenDirectory>(std::move(directory)));
+  keep(next_);
   return next_++;
+}
+
+void OpenDirectories::keep(uint64_t handle) {
+  std::shared_ptr<OpenDirectory> open = find(handle);
+  if (!memory_ || !open) return;
+  memory_->put(open->record_,
+               KeptDirectoryHandle{
+                   .handle = handle, .inode = open->inode().id().value, .last_cookie = open->last_cookie_.value_or(0)});
+}
+
+void OpenDirectories::release(uint64_t handle) {
+  if (auto open = handles_.extract(handle)) open.mapped()->record_.erase();  // a request may still use it
+}
+
+void OpenDirectories::keep_in(StateMemory& memory, KernelInodes& inodes, TimePoint now) {
+  memory_ = &memory;
+  for (auto& [record, kept, tail, data] : memory.take<KeptDirectoryHandle>()) {
+    auto open = std::make_shared<OpenDirectory>(inodes.get(InodeId(kept.inode)));
+    if (kept.last_cookie != 0) open->last_cookie_ = kept.last_cookie;
+    open->plus_given(now);  // possibly
+    open->record_ = std::move(record);
+    handles_.emplace(kept.handle, std::move(open));
+    next_ = std::max(next_, kept.handle + 1);
+  }
 }
 
 std::shared_ptr<OpenDirectory> OpenDirectories::find(uint64_t handle) const {

@@ -90,6 +90,7 @@ class OpenDirectory {
   bool plus_taken();
 
  private:
+  friend class OpenDirectories;
   void cut_off(DirectoryPage& page) const;
 
   InodeRef directory_;
@@ -102,12 +103,17 @@ class OpenDirectory {
   uint64_t aheads_ = 0;                  // parts read ahead so far
   std::optional<TimePoint> plus_given_;  // answer that the kernel may not have processed
   bool proof_wanted_ = false;
+  Record record_;  // KeptDirectoryHandle
 };
 
 class OpenDirectories {
  public:
+  // Records the handles for the mount's next process from now on, and takes over those of the previous one.
+  void keep_in(StateMemory& memory, KernelInodes& inodes, TimePoint now);
   uint64_t open(InodeRef directory);
-  void release(uint64_t handle) { handles_.erase(handle); }
+  // Records where the handle's listing ends. Call it after OpenDirectory::store().
+  void keep(uint64_t handle);
+  void release(uint64_t handle);
   // Null if there is none. Shared with the requests that use it: if their callers are gone, the kernel may release the
   // handle before they end.
   std::shared_ptr<OpenDirectory> find(uint64_t handle) const;
@@ -121,6 +127,7 @@ class OpenDirectories {
  private:
   std::unordered_map<uint64_t, std::shared_ptr<OpenDirectory>> handles_;
   uint64_t next_ = 1;
+  StateMemory* memory_ = nullptr;
 };
 
 }  // namespace cairn

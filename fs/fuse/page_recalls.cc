@@ -39,6 +39,7 @@ Task<bool> PageRecalls::drop_all(InodeRef inode) {
   if (inode->lookups() == 0 || !inode->may_have_pages()) co_return false;
   TaskGroup& tasks = notifications_.tasks();
   PageTraffic& traffic = inode->traffic();
+  const KernelInode::Dropping dropping(*inode);
   while (traffic.in_pass())
     co_await passes_.wait();
   bool known = true;

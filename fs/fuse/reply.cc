@@ -101,6 +101,7 @@ void RequestGate::leave(Reply& reply) {
   --requests_;
   bytes_ -= reply.what_.bytes;
   replies_.erase(replies_.iterator_to(reply));
+  if (reply.given_up_ && when_ended_late_) when_ended_late_(reply.number());
   if (when_open_ && !full()) std::exchange(when_open_, nullptr)();
 }
 
@@ -135,6 +136,7 @@ Reply::Reply(Reply&& other) noexcept
       started_(other.started_),
       interrupted_(other.interrupted_),
       may_end_(other.may_end_),
+      given_up_(other.given_up_),
       when_interrupted_(std::move(other.when_interrupted_)) {
   other.what_.request = nullptr;
   if (!gate_) return;
@@ -170,6 +172,7 @@ bool Reply::tries_again() const {
 }
 
 void Reply::give_up() {
+  given_up_ = true;
   fuse_reply_err(take(), EINTR);
 }
 

@@ -58,6 +58,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   fuse_req* request() const { return what_.request; }  // null once answered
   // The caller still waits for an answer.
   bool wanted() const { return what_.request != nullptr; }
+  RequestId number() const { return what_.number; }
   TimePoint started() const { return started_; }
   int caller() const { return what_.caller; }
   // The caller got ESTALE a moment ago, and repeats its call (stale_callers.h).
@@ -106,6 +107,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   TimePoint started_;
   bool interrupted_ = false;
   bool may_end_ = false;
+  bool given_up_ = false;
   std::function<void()> when_interrupted_;
 };
 
@@ -118,6 +120,7 @@ class RequestGate {
 
   bool full() const { return requests_ >= kRequestsMax || bytes_ >= kBytesMax; }
   uint64_t requests() const { return requests_; }
+  void taken_over(TimePoint now) { stale_.taken_over(now); }
   // Calls `callback` once, when the gate is no longer full.
   void when_open(std::function<void()> callback) { when_open_ = std::move(callback); }
 
@@ -127,6 +130,8 @@ class RequestGate {
   // callback is set once, and called for each new one.
   std::vector<Reply*> doubtful();
   void when_doubtful(std::function<void()> callback) { when_doubtful_ = std::move(callback); }
+  // The callback is called when the operation of a request ends that was answered early (Reply::give_up()).
+  void when_ended_late(std::function<void(RequestId)> callback) { when_ended_late_ = std::move(callback); }
 
  private:
   friend class Reply;
@@ -138,6 +143,7 @@ class RequestGate {
   boost::intrusive::list<Reply, boost::intrusive::constant_time_size<false>> replies_;
   std::function<void()> when_open_;
   std::function<void()> when_doubtful_;
+  std::function<void(RequestId)> when_ended_late_;
   StaleCallers stale_;
 };
 

@@ -38,7 +38,8 @@ Caller caller_of(fuse_req_t request) {
   return {.uid = own_users().outside(context->uid),
           .gid = own_groups().outside(context->gid),
           .pid = static_cast<uint32_t>(context->pid),
-          .umask = context->umask};
+          .umask = context->umask,
+          .request = static_cast<FuseContext*>(fuse_req_userdata(request))->channel->header().unique};
 }
 
 // Nanoseconds in 64 bits cover the years 1677 to 2262. As on local disks, times outside become the nearest limit.
@@ -142,7 +143,9 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       watch_(gate_, callers_, tasks_),
       requests_(world.metrics().gauge("cairn_fuse_requests_waiting", "requests of the kernel in progress")),
       known_(world.metrics().gauge("cairn_fuse_inodes_known", "inodes that the kernel may refer to")),
-      tasks_(world.executor(), world.clock()) {}
+      tasks_(world.executor(), world.clock()) {
+  gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
+}
 
 void Requests::collect() {
   requests_.set(static_cast<double>(gate_.requests()));

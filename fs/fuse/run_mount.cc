@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <fstream>
 #include <poll.h>
+#include <sys/prctl.h>
 #include <unistd.h>
 #include <utility>
 
@@ -22,6 +23,7 @@
 #include "fs/fuse/kernel_mount.h"
 #include "fs/fuse/mount_process.h"
 #include "fs/fuse/mount_registry.h"
+#include "fs/fuse/restart/successor.h"
 #include "fs/fuse/user_mount.h"
 
 namespace cairn {
@@ -102,6 +104,7 @@ Result<void> prepare(MountOptions& options) {
   if (!absolute.has_filename()) absolute = absolute.parent_path();
   Result<void> existing = check_existing(absolute.string());
   if (!existing) return existing;
+  if (options.makes_mountpoint) std::filesystem::create_directories(absolute, failed);
   std::filesystem::path real = std::filesystem::canonical(absolute, failed);
   if (failed) {
     return Error(from_errno(failed.value()), "mountpoint " + absolute.string() + ": " + std::strerror(failed.value()));
@@ -152,11 +155,31 @@ void end_dead_session(const MountOptions& options, SessionId session) {
   world->run(end_session_of(world.get(), &options, session));
 }
 
+// A successor must not open a log on its own mount, which it does not serve yet.
+bool logs_to_mount(const MountOptions& options) {
+  return options.log_file.starts_with(options.mountpoint + "/");
+}
+
 // Describes the mount for its watchdog. `options` must outlive the result.
-GuardedMount guarded(const MountOptions& options) {
-  return {.mountpoint = options.mountpoint,
-          .loop_stands_at_most = options.loop_stands_at_most,
-          .end_session = [&options](SessionId session) { end_dead_session(options, session); }};
+GuardedMount guarded(const MountOptions& options, MountKeeper* keeper) {
+  GuardedMount mount{.mountpoint = options.mountpoint,
+                     .loop_stands_at_most = options.loop_stands_at_most,
+                     .end_session = [&options](SessionId session) { end_dead_session(options, session); },
+                     .arguments = {"cairn", "mount", options.source, options.mountpoint},
+                     .succession = options.succession};
+  if (!options.restart || options.source.empty()) return mount;
+  Result<int> memory =
+      options.succession ? options.succession->files.memory : StateMemory::create(options.client.write_buffer_bytes);
+  if (!memory) {
+    log_warning("mount.no_restarts", "error={}", cairn::quoted(memory.error().message()));
+    return mount;
+  }
+  mount.memory = *memory;
+  mount.keeper = keeper;
+  mount.reopens_log = !logs_to_mount(options);
+  mount.arguments.insert(mount.arguments.end(), options.arguments.begin(), options.arguments.end());
+  if (!options.log_file.empty()) mount.arguments.push_back("--log-file=" + options.log_file);
+  return mount;
 }
 
 void warn_of_request_timeout() {
@@ -227,30 +250,63 @@ int run_in_background(MountOptions options) {
   ::close(ends[0]);
   leave_terminal(options.log_file, ends[1]);
   start_logging("cairn-mount", options.log_level, options.log_file);
-  int status = run_guarded(guarded(options), [&options, &ends](GuardianLink& guardian) {
+  int status = run_guarded(guarded(options, nullptr), [&options, &ends](GuardianLink& guardian) {
     Readiness readiness(ends[1]);
     return serve(std::move(options), guardian, readiness);
   });
   ::_exit(status);
 }
 
-}  // namespace
-
-int run_mount(MountOptions options) {
-  Result<void> prepared = prepare(options);
-  if (!prepared) {
-    std::fprintf(stderr, "cairn: %s\n", printable(prepared.error().context).c_str());
-    return 1;
-  }
-  warn_of_request_timeout();
-  if (!options.foreground) return run_in_background(std::move(options));
-  start_logging("cairn-mount", options.log_level, options.log_file);
-  return run_guarded(guarded(options), [&options](GuardianLink& guardian) {
+// Also for a watchdog in the background that has executed this program: it has left its terminal before.
+int run_in_place(MountOptions options, MountKeeper* keeper) {
+  start_logging("cairn-mount", options.log_level,
+                options.succession && logs_to_mount(options) ? std::string() : options.log_file);
+  return run_guarded(guarded(options, keeper), [&options](GuardianLink& guardian) {
     Readiness readiness(-1);
     int status = serve(std::move(options), guardian, readiness);
     if (!readiness.untold().empty()) std::fprintf(stderr, "cairn: %s\n", printable(readiness.untold()).c_str());
     return status;
   });
+}
+
+int complain(const Error& error) {
+  std::fprintf(stderr, "cairn: %s\n", printable(error.context).c_str());
+  return 1;
+}
+
+}  // namespace
+
+int run_mount(MountOptions options) {
+  if (options.only_check) {
+    Result<void> able = check_successor(options, options.succession->files.memory);
+    if (able) std::puts("ready");
+    return able ? 0 : complain(able.error());
+  }
+  std::unique_ptr<MountKeeper> keeper;
+  if (options.succession) {
+    ::prctl(PR_SET_NAME, "cairn");  // instead of the number of the descriptor that was executed
+    for (int fd : options.succession->descriptors())
+      ::fcntl(fd, F_SETFD, FD_CLOEXEC);
+    if (!options.hold.empty()) keeper = MountKeeper::make(options.hold, options.mountpoint, options.succession->keeper);
+    return run_in_place(std::move(options), keeper.get());
+  }
+  if (!options.hold.empty()) {
+    options.mountpoint = absolute_mountpoint(options.mountpoint);
+    keeper = MountKeeper::make(options.hold, options.mountpoint, -1);
+    Result<std::optional<Succession>> held = take_held_mount(options, *keeper);
+    if (!held) return complain(held.error());
+    options.succession = std::move(*held);
+    if (options.succession) return run_in_place(std::move(options), keeper.get());
+  }
+  const std::string held_as = options.mountpoint;
+  Result<void> prepared = prepare(options);
+  if (!prepared) return complain(prepared.error());
+  // Resolving it would access the mount while no process serves it.
+  if (keeper && held_as != options.mountpoint)
+    return complain(
+        Error(ErrorCode::kInvalid, "with --hold, use " + options.mountpoint + " instead of a symlink to it"));
+  warn_of_request_timeout();
+  return options.foreground ? run_in_place(std::move(options), keeper.get()) : run_in_background(std::move(options));
 }
 
 }  // namespace cairn

@@ -15,6 +15,7 @@
 #include "common/runtime/real_world.h"
 #include "common/tls/tls_settings.h"
 #include "fs/client/file_system.h"
+#include "fs/fuse/restart/succession.h"
 
 namespace cairn {
 
@@ -55,9 +56,19 @@ struct MountOptions {
   // not notify the kernel.
   Duration conflict_time = std::chrono::seconds(5);
   KernelFeatures kernel;
-  // The watchdog ends a mount whose event loop has not run for this long; whole seconds. By then its session with the
-  // masters has expired, which takes 10 s without a message.
+  // The watchdog ends a mount whose event loop has not run for this long, unless it could replace the process; whole
+  // seconds. By then its session with the masters has expired, which takes 10 s without a message.
   Duration loop_stands_at_most = std::chrono::seconds(15);
+
+  // Whether the watchdog replaces the process if it dies. That needs `source` and `arguments`: the masters and the
+  // options as they were typed, without the log file.
+  bool restart = true;
+  std::string source;
+  std::vector<std::string> arguments;
+  std::string hold;                      // the MountKeeper; empty: none
+  bool makes_mountpoint = false;         // if it does not exist
+  std::optional<Succession> succession;  // the watchdog has executed this program
+  bool only_check = false;               // with `succession`: prints "ready" if this program could take over
 
   // For a mount in the background. Empty: next to the run file (mount_registry.h).
   std::string log_file;

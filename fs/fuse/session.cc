@@ -63,7 +63,8 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
                .max_background = options.max_background,
                .inodes_max = options.client.cache_entries,
                .root = root,
-               .pages = kernel_pages()},
+               .pages = kernel_pages(),
+               .memory = options.client.memory},
               [this] { give_up(); }),
       loop_(watch),
       agreed_(world.executor()),
@@ -88,6 +89,24 @@ Result<void> FuseSession::mount() {
   if (!attached) return attached;
   watch();
   return {};
+}
+
+Result<void> FuseSession::take_over(const Succession& succession, std::unique_ptr<DeviceFile> device) {
+  const MountFiles& files = succession.files;
+  connection_ = KernelConnection(files.device_minor, options_.mountpoint, files.control);
+  device_ = std::move(device);
+  KeptRequests::Blame blame = KeptRequests::Blame::kNone;
+  if (succession.own_fault)
+    blame = options_.client.starts_new_session ? KeptRequests::Blame::kAll : KeptRequests::Blame::kRequests;
+  Result<void> done = server_.open(arguments(options_));
+  if (done) done = server_.attach(*device_, files.device);
+  if (done) done = server_.take_over(blame);
+  if (done) watch();
+  return done;
+}
+
+int FuseSession::device() {
+  return fuse_session_fd(server_.session());
 }
 
 Task<Result<void>> FuseSession::initialised() {

@@ -35,10 +35,13 @@ class FuseSession {
 
   // Mounts and starts to serve. `options.mountpoint` must be absolute.
   Result<void> mount();
+  // Instead: continues the mount of a previous process. `device` reads from the descriptor in `succession`.
+  Result<void> take_over(const Succession& succession, std::unique_ptr<DeviceFile> device);
   // Completes when the kernel and libfuse have agreed on features.
   Task<Result<void>> initialised();
   // Valid after mount().
   const KernelConnection& connection() const { return connection_; }
+  int device();
   // Updates the gauges.
   void collect() { server_.collect(); }
   Task<SessionEnd> ended();

@@ -27,7 +27,10 @@ class StaleCallers {
   void opened(int thread) {
     if (thread != 0 && !threads_.empty()) threads_.erase(thread);
   }
+  // A previous process may have told any thread.
+  void taken_over(TimePoint now) { all_until_ = now + kAllAgain; }
   bool tries_again(int thread, TimePoint now) const {
+    if (now < all_until_) return true;
     auto found = threads_.find(thread);
     return found != threads_.end() && now - found->second <= kAgain;
   }
@@ -35,6 +38,9 @@ class StaleCallers {
 
  private:
   static constexpr size_t kThreadsMax = 1024;
+  // Short, because such lookups are slow. The calls that are repeated have been waiting for this process.
+  static constexpr Duration kAllAgain = std::chrono::milliseconds(200);
+  TimePoint all_until_{};
   std::unordered_map<int, TimePoint> threads_;  // when they last got it
 };
 

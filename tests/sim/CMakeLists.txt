@@ -161,6 +161,12 @@ cairn_test(kernel_rules_test
   LABELS sim
   TIMEOUT 60)
 
+cairn_test(sim_restart_test
+  SOURCES restart_test.cc
+  DEPS cairn::sim_kernel
+  LABELS sim
+  TIMEOUT 600)
+
 cairn_library(random_workload
   SOURCES
     file_model.cc
@@ -215,6 +221,11 @@ cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 100 ARGS --tre
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 200 ARGS --kernel --faults none TIMEOUT 300)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 100 ARGS --kernel TIMEOUT 300)
+# Their processes die at random messages, and are replaced.
+# Two mounts remove the last two names of a file at the same time.
+cairn_seeds_test(sim_last_names_seed PROGRAM cairn_sim SEED 34009554 COUNT 1 ARGS --kernel --names --masters 1 TIMEOUT 60)
+cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 60 ARGS --kernel --restarts --faults none TIMEOUT 300)
+cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 60 ARGS --kernel --restarts --names TIMEOUT 300)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice TIMEOUT 120)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice TIMEOUT 120)
 add_subdirectory(group)

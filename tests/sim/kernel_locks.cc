@@ -166,7 +166,7 @@ void KernelRun::watch_locks() {
   if (!wrong.empty()) fail("somebody waits for a lock: " + wrong);
   for (const auto& [number, call] : calls_) {
     if (call->signal_sent == kNever) continue;
-    bool away = cluster_.mount_node(call->mount).paused();
+    const bool away = cluster_.mount_node(call->mount).paused() || !mounted_[call->mount].process;
     if (away) call->signal_sent = now();
     if (now() - call->signal_sent > kLetGoWithin)
       fail(fmt::format("call {} ({}) goes on waiting after a signal", number, call->what));

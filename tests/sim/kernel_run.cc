@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <fmt/format.h>
 
+#include "master/namespace/keys.h"
 #include "tests/sim/workload_run.h"
 
 namespace cairn {
@@ -13,6 +14,7 @@ using namespace std::chrono_literals;
 constexpr size_t kWorkersPerMount = 3;
 constexpr size_t kFolders = 2;
 constexpr size_t kNames = 4;
+constexpr uint64_t kDiesOneInMin = 50;  // of the points before and after messages
 constexpr int64_t kDriftPpmMax = 500;
 constexpr Duration kBoundWithFaults = 75s;  // request_timeout, plus the possible cost of a stall
 constexpr Duration kBound = 15s;
@@ -64,11 +66,15 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
       cluster_(seed, [&] {
         SimClusterOptions cluster = cluster_options(seed, options);
         cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
-          auto process = std::make_unique<KernelMount>(world, fs, *kernel(mount));
-          mounted_[mount].process = process.get();
-          mounted_[mount].life = ++lives_;
+          SimWatchdog* watchdog = options_.restarts ? &watchdogs_[mount] : nullptr;
+          if (mounted_[mount].life == 0) mounted_[mount].life = ++lives_;
+          auto process = std::make_unique<KernelMount>(world, fs, *kernel(mount), watchdog);
+          if (!watchdog || watchdog->process_lives()) mounted_[mount].process = process.get();
+          mounted_[mount].served_at = now();
           return process;
         };
+        if (options.restarts)
+          cluster.before_mount = [this](size_t mount, ClientOptions& client) { watchdogs_[mount].prepare(client); };
         return cluster;
       }()) {
   for (size_t folder = 0; folder < kFolders; ++folder) {
@@ -80,7 +86,9 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
   for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
     for (size_t i = 0; i < kWorkersPerMount; ++i)
       workers_.push_back({.mount = mount, .left = options_.operations});
+    if (options_.restarts) watchdogs_.emplace_back(cluster_, mount, [this, mount] { return fate(mount); });
   }
+  if (options_.restarts) dies_one_in_ = kDiesOneInMin << random_->below(6);
 }
 
 void KernelRun::fail(const std::string& reason) {
@@ -234,6 +242,23 @@ std::string KernelRun::at_end() {
   return failure_;
 }
 
+// The inodes without a name, and the sessions that keep them.
+static std::string orphans(SimCluster& cluster) {
+  const std::optional<size_t> leader = cluster.leading_master();
+  if (!leader) return " no master leads";
+  const Machine& machine = cluster.master_server(*leader)->machine();
+  const std::string prefix = keys::prefix(keys::Kind::kOrphan);
+  const std::unique_ptr<KvIterator> records = machine.records();
+  std::string text;
+  for (records->seek(prefix); records->valid() && records->key().starts_with(prefix); records->next()) {
+    const InodeId inode(keys::first_id(records->key()));
+    text += fmt::format(" inode {}", inode.value);
+    for (SessionId session : machine.orphan_holders(inode, ReadMode::kMayBlock).value_or(std::vector<SessionId>()))
+      text += fmt::format(" (session {})", session.value);
+  }
+  return text;
+}
+
 // All applications have closed their files: those without a name must not keep their space.
 void KernelRun::wait_freed() {
   auto kept = [this]() -> uint64_t {
@@ -242,9 +267,10 @@ void KernelRun::wait_freed() {
   };
   for (TimePoint limit = std::max(now(), calm_at_) + kFreedWithin; kept() > 0 && !failed(); run_for(500ms)) {
     for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
-      if (kernel(mount)) kernel(mount)->drop_untimed_names();
+      // An old kernel drops a name only if the mount knows it, and a new process does not (docs/mount.md).
+      if (kernel(mount)) kernel(mount)->drop_untimed_names(options_.restarts && !settings_.epoch);
     }
-    if (now() > limit) fail(fmt::format("{} files without names are kept, and no application uses them", kept()));
+    if (now() > limit) fail("files without names are kept, and no application uses them:" + orphans(cluster_));
   }
 }
 
@@ -294,7 +320,22 @@ void KernelRun::later(Duration after, std::function<void()> what) {
   later_.emplace(when, std::move(what));
 }
 
+// Processes that die again and again would starve slow calls, and lose the session if they never renew it.
+std::optional<Duration> KernelRun::fate(size_t mount) {
+  Mounted& mounted = mounted_[mount];
+  if (!work_left() || !random_->chance(1, dies_one_in_)) return std::nullopt;
+  if (!mounted.process && now() > mounted.served_at + 1s) return std::nullopt;
+  auto starves = [this](const auto& call) { return !call.second->signal && now() > call.second->begin + 3s; };
+  if (std::ranges::any_of(calls_, starves)) return std::nullopt;
+  if (mounted.process) mounted.served_at = now();
+  mounted.process = nullptr;
+  ++result_.restarts;
+  tell(fmt::format("the process of mount{} dies", mount));
+  return some(random_->chance(1, 8) ? 300ms : 5ms);
+}
+
 void KernelRun::crash_mount(size_t mount) {
+  if (options_.restarts) watchdogs_[mount].forget();
   abandon(mount);
   dead_sessions_.mount_died(now());
   mounted_[mount] = {};

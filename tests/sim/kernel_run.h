@@ -3,7 +3,8 @@
 // call must end within a time limit. Private to tests/sim; the public interface is random_workload.h.
 //
 // One thread. An application is a task on its kernel's node. If a mount's process is killed, its machine is, too: its
-// applications are gone, and their pending calls may have taken effect or not.
+// applications are gone, and their pending calls may have taken effect or not. With --restarts, processes also die
+// alone, and applications must not notice that.
 #pragma once
 
 #include <array>
@@ -93,6 +94,7 @@ class KernelRun {
   TimePoint now() { return cluster_.simulator().now(); }
   Duration some(Duration most);
   void next_fault();
+  std::optional<Duration> fate(size_t mount);
   void crash_mount(size_t mount);
   void stop_mount(size_t mount, Duration duration);
   void cut_mount(size_t mount, Duration duration);
@@ -163,6 +165,8 @@ class KernelRun {
   const WorkloadOptions options_;
   std::unique_ptr<Random> random_;
   SimKernelSettings settings_;
+  std::deque<SimWatchdog> watchdogs_;  // by mount, with --restarts
+  uint64_t dies_one_in_ = 0;
   SimCluster cluster_;
   std::vector<Slot> slots_;
   std::map<uint64_t, FileHistoryPtr> files_;
@@ -180,9 +184,10 @@ class KernelRun {
   uint64_t next_call_ = 1;
   struct Mounted {
     KernelMount* process = nullptr;
-    uint64_t life = 0;     // counted over all processes of all mounts
+    uint64_t life = 0;     // counted over all kernels of all mounts
     bool stopped = false;  // for long, and has not replied since: its kernel may have old pages
     uint64_t answers = 0;  // before it continued
+    TimePoint served_at{};  // when a process last had a valid session
     bool ill = false;      // its session may end, and lose data that is not durable
   };
   std::vector<Mounted> mounted_;

@@ -56,6 +56,7 @@ struct WorkloadOptions {
   uint32_t faults = default_faults();
   bool copies = false;                          // also copy between files, on the servers
   bool names = false;                           // mounts change names locally (ClientOptions::names_local)
+  bool restarts = false;                        // with kernels: the mounts' processes die often, and are replaced
   Duration bound{};                             // with kernels: limit for each call; zero: allows for faults
   std::function<void(std::string_view)> story;  // receives a line for each operation and fault
   bool events = false;                          // and for each event of the simulator
@@ -70,6 +71,7 @@ struct RunResult {
   uint64_t errors = 0;   // operations that failed when they were allowed to
   uint64_t changes = 0;  // of the group of masters
   uint64_t copies = 0;   // copies that moved no data
+  uint64_t restarts = 0;  // of the mounts' processes
   size_t masters = 0;
   Duration simulated{};
   Duration longest{};  // the longest operation

@@ -27,6 +27,7 @@ struct Arguments {
   bool copies = false;
   bool names = false;
   bool trees = false;
+  bool restarts = false;
   double bound = 0;
 };
 
@@ -46,19 +47,20 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   bool ok = result.failure.empty();
   if (!ok || !arguments.quiet) {
     fmt::print(
-        "seed {} {} masters={} operations={} copies={} faults={} errors={} longest={:.2f}s simulated={:.0f}s events={} "
+        "seed {} {} masters={} operations={} copies={} restarts={} faults={} errors={} longest={:.2f}s "
+        "simulated={:.0f}s events={} "
         "trace={:016x}\n",
-        seed, ok ? "ok" : "FAILED", result.masters, result.operations, result.copies, result.faults, result.errors,
-        seconds(result.longest), seconds(result.simulated), result.events, result.trace_hash);
+        seed, ok ? "ok" : "FAILED", result.masters, result.operations, result.copies, result.restarts, result.faults,
+        result.errors, seconds(result.longest), seconds(result.simulated), result.events, result.trace_hash);
   }
   if (!ok) {
-    fmt::print("  {}\n  again: cairn_sim {}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,
+    fmt::print("  {}\n  again: cairn_sim {}{}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,
                arguments.kernel   ? "--kernel "
                : arguments.trees  ? "--trees "
                : arguments.copies ? "--copies "
                                   : "",
-               arguments.names ? "--names " : "", seed, result.masters, options.operations,
-               fault_names(options.faults));
+               arguments.names ? "--names " : "", arguments.restarts ? "--restarts " : "", seed, result.masters,
+               options.operations, fault_names(options.faults));
   }
   std::fflush(stdout);
   return ok;
@@ -85,6 +87,7 @@ int run(int argc, char** argv) {
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names by themselves, and tell the masters afterwards");
+  app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
   app.add_flag("--story", arguments.story, "Print each operation and fault, and what the programs log");
   app.add_flag("--trace", arguments.events, "Print each event of the simulator");
@@ -103,6 +106,7 @@ int run(int argc, char** argv) {
   options.masters = arguments.masters;
   options.copies = arguments.copies;
   options.names = arguments.names;
+  options.restarts = arguments.restarts;
   options.bound = std::chrono::duration_cast<Duration>(std::chrono::duration<double>(arguments.bound));
   if (arguments.story || arguments.events) {
     start_logging("cairn_sim", LogLevel::kInfo);

@@ -88,7 +88,8 @@ Task<Result<InodeId>> find_path(FileSystem& fs, InodeId directory, std::string p
 }
 
 Task<Result<MutationReply>> change_trees(FileSystem& fs, InodeId directory, MetaOp op) {
-  Result<std::string> answer = co_await fs.command(directory, {.admin = true}, Method<MutateRequest>::kId, encode(op));
+  Result<std::string> answer =
+      co_await fs.command(directory, {.admin = true}, Method<MutateRequest>::kId, encode(op), 0);
   if (!answer) co_return answer.error();
   co_return decode<MutationReply>(*answer);
 }

@@ -47,7 +47,8 @@ Task<Result<InodeId>> find_path(FileSystem& fs, InodeId directory, std::string p
 Task<Result<MutationReply>> change_trees(FileSystem& fs, InodeId directory, MetaOp op);
 template <class Request>
 Task<Result<typename Method<Request>::Reply>> ask_about_trees(FileSystem& fs, InodeId directory, Request request) {
-  Result<std::string> answer = co_await fs.command(directory, {.admin = true}, Method<Request>::kId, encode(request));
+  Result<std::string> answer =
+      co_await fs.command(directory, {.admin = true}, Method<Request>::kId, encode(request), 0);
   if (!answer) co_return answer.error();
   co_return decode<typename Method<Request>::Reply>(*answer);
 }

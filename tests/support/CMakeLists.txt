@@ -26,4 +26,5 @@ cairn_library(sim_kernel
     sim_kernel_listing.cc
     sim_kernel_names.cc
     sim_kernel_pages.cc
+    sim_watchdog.cc
   DEPS cairn::fuse cairn::runtime cairn::sim_cluster)

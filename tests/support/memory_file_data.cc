@@ -20,7 +20,7 @@ void grow(Buffer& block, uint64_t size) {
 }
 }  // namespace
 
-Task<Result<FileSystem::Opened>> MemoryFileSystem::open(InodeId id, OpenFlagsFs flags) {
+Task<Result<FileSystem::Opened>> MemoryFileSystem::open(InodeId id, OpenFlagsFs flags, RequestId) {
   Inode* inode = find(id);
   if (!inode) co_return Error(ErrorCode::kStale);
   if (flags.truncate && inode->attributes.size > 0) {
@@ -110,7 +110,7 @@ Task<Result<Attributes>> MemoryFileSystem::prepare_write(HandleId id) {
   co_return now;
 }
 
-Task<Result<void>> MemoryFileSystem::write(HandleId id, uint64_t offset, Buffer data, StillWanted) {
+Task<Result<void>> MemoryFileSystem::write(HandleId id, uint64_t offset, Buffer data, StillWanted, RequestId) {
   if (handles_.contains(id)) co_await may_begin(&MemoryFileSystem::held_writes_, handles_.at(id).inode);
   Result<Inode*> inode = writable(id);
   if (!inode) co_return inode.error();
@@ -119,7 +119,7 @@ Task<Result<void>> MemoryFileSystem::write(HandleId id, uint64_t offset, Buffer 
   co_return Result<void>();
 }
 
-Task<Result<uint64_t>> MemoryFileSystem::append(HandleId id, Buffer data, StillWanted) {
+Task<Result<uint64_t>> MemoryFileSystem::append(HandleId id, Buffer data, StillWanted, RequestId) {
   if (handles_.contains(id)) co_await may_begin(&MemoryFileSystem::held_writes_, handles_.at(id).inode);
   Result<Inode*> inode = writable(id);
   if (!inode) co_return inode.error();

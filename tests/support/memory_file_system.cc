@@ -157,7 +157,7 @@ Task<Result<Entry>> MemoryFileSystem::make_symlink(InodeId parent, std::string n
   co_return entry_of(inode);
 }
 
-Task<Result<Entry>> MemoryFileSystem::link(InodeId id, InodeId new_parent, std::string new_name) {
+Task<Result<Entry>> MemoryFileSystem::link(InodeId id, InodeId new_parent, std::string new_name, RequestId) {
   co_await change_may_begin(new_parent);
   Inode* inode = find(id);
   if (!inode || inode->attributes.nlink == 0) co_return Error(ErrorCode::kNotFound);
@@ -171,7 +171,7 @@ Task<Result<Entry>> MemoryFileSystem::link(InodeId id, InodeId new_parent, std::
   co_return entry_of(*inode);
 }
 
-Task<Result<void>> MemoryFileSystem::unlink(InodeId parent, std::string name, std::optional<uint32_t>) {
+Task<Result<void>> MemoryFileSystem::unlink(InodeId parent, std::string name, std::optional<uint32_t>, RequestId) {
   co_await change_may_begin(parent);
   Result<Inode::Named*> named = entry(parent, name);
   if (!named) co_return named.error();
@@ -182,7 +182,8 @@ Task<Result<void>> MemoryFileSystem::unlink(InodeId parent, std::string name, st
   co_return Result<void>();
 }
 
-Task<Result<void>> MemoryFileSystem::remove_directory(InodeId parent, std::string name, std::optional<uint32_t>) {
+Task<Result<void>> MemoryFileSystem::remove_directory(InodeId parent, std::string name, std::optional<uint32_t>,
+                                                      RequestId) {
   co_await change_may_begin(parent);
   Result<Inode::Named*> named = entry(parent, name);
   if (!named) co_return named.error();
@@ -195,7 +196,7 @@ Task<Result<void>> MemoryFileSystem::remove_directory(InodeId parent, std::strin
 }
 
 Task<Result<void>> MemoryFileSystem::rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                                            uint32_t flags, std::optional<uint32_t>) {
+                                            uint32_t flags, std::optional<uint32_t>, RequestId) {
   co_await change_may_begin(parent);
   co_await change_may_begin(new_parent);
   Result<Inode::Named*> named = entry(parent, name);
@@ -309,7 +310,7 @@ Task<Result<std::vector<std::string>>> MemoryFileSystem::list_xattr(InodeId inod
 }
 
 Task<Result<void>> MemoryFileSystem::set_xattr(InodeId inode, std::string name, std::string value, bool create_only,
-                                               bool replace_only) {
+                                               bool replace_only, RequestId) {
   Inode* found = find(inode);
   if (!found) co_return Error(ErrorCode::kStale);
   if (options_.controls) {
@@ -327,7 +328,8 @@ Task<Result<void>> MemoryFileSystem::set_xattr(InodeId inode, std::string name, 
   co_return Result<void>();
 }
 
-Task<Result<void>> MemoryFileSystem::remove_xattr(InodeId inode, std::string name, std::optional<Ownership>) {
+Task<Result<void>> MemoryFileSystem::remove_xattr(InodeId inode, std::string name, std::optional<Ownership>,
+                                                  RequestId) {
   Inode* found = find(inode);
   if (!found) co_return Error(ErrorCode::kStale);
   if (found->xattrs.erase(name) == 0) co_return Error(ErrorCode::kNoData);

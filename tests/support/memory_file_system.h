@@ -55,11 +55,13 @@ class MemoryFileSystem final : public FileSystem {
                                 Caller caller) override;
   Task<Result<Entry>> make_directory(InodeId parent, std::string name, uint32_t mode, Caller caller) override;
   Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) override;
-  Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name) override;
-  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override;
-  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {}) override;
+  Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) override;
+  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+                            RequestId request = 0) override;
+  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+                                      RequestId request = 0) override;
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name, uint32_t flags,
-                            std::optional<uint32_t> by = {}) override;
+                            std::optional<uint32_t> by = {}, RequestId request = 0) override;
   Task<Result<std::string>> read_link(InodeId inode) override;
   Task<Result<Listing>> read_directory(InodeId directory, uint64_t cookie, uint32_t count_max, bool plus) override;
 
@@ -67,20 +69,22 @@ class MemoryFileSystem final : public FileSystem {
   Task<Result<AttributesView>> set_attributes(InodeId inode, Changes changes) override;
   Task<Result<std::string>> get_xattr(InodeId inode, std::string name) override;
   Task<Result<std::vector<std::string>>> list_xattr(InodeId inode) override;
-  Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only,
-                               bool replace_only) override;
-  Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by) override;
+  Task<Result<void>> set_xattr(InodeId inode, std::string name, std::string value, bool create_only, bool replace_only,
+                               RequestId request = 0) override;
+  Task<Result<void>> remove_xattr(InodeId inode, std::string name, std::optional<Ownership> owned_by,
+                                  RequestId request = 0) override;
   Task<Result<StatFsReply>> stat_fs(InodeId inode) override;
 
-  Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags) override;
+  Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override;
   Result<HandleId> opened_by_create(InodeId inode, OpenFlagsFs flags) override;
   Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) override;
   Task<Result<Attributes>> prepare_write(HandleId handle) override;
-  Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {}) override;
+  Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
+                           RequestId request = 0) override;
   Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) override {
     return write(handle, offset, std::move(data));
   }
-  Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}) override;
+  Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}, RequestId request = 0) override;
   Task<Result<void>> flush(HandleId handle) override;
   Task<Result<void>> fsync(HandleId handle, bool data_only) override;
   Task<Result<void>> fsync_directory(InodeId directory) override;
@@ -92,6 +96,7 @@ class MemoryFileSystem final : public FileSystem {
   void forget(InodeId inode) override;
 
   Task<Result<void>> sync_all(TimePoint deadline) override;
+  Task<Result<void>> drain(TimePoint deadline) override { return sync_all(deadline); }
   std::vector<Unsynced> unsynced() const override;
   std::vector<Address> masters() const override { return {}; }
   SessionId session() const override { return SessionId(1); }

@@ -175,10 +175,15 @@ void SimCluster::start_mount(size_t i) {
   options.host = mounts_[i]->name();
   options.program = "cairn-sim";
   options.mountpoint = "/mnt/" + options.host;  // only mounts get leases
+  if (options_.before_mount) options_.before_mount(i, options);
   MountProgram::OnMount on_mount;
   if (options_.on_mount) on_mount = [this, i](World& world, FileSystem& fs) { return options_.on_mount(i, world, fs); };
-  mounts_[i]->start(
-      [options, on_mount](World& world) { return std::make_shared<MountProgram>(world, options, on_mount); });
+  // The factory outlives the process, so it must not keep the StateMemory.
+  mounts_[i]->start([options, on_mount](World& world) mutable {
+    ClientOptions own = options;
+    options.memory.reset();
+    return std::make_shared<MountProgram>(world, std::move(own), on_mount);
+  });
 }
 
 FileSystem* SimCluster::file_system(size_t i) {

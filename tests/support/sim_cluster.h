@@ -50,6 +50,7 @@ struct SimClusterOptions {
   // Each mount has an additional node for its machine's kernel and applications, with the same clock. The test starts
   // them.
   bool kernels = false;
+  std::function<void(size_t mount, ClientOptions&)> before_mount;  // called for each process of a mount
   std::function<std::unique_ptr<MountUser>(size_t mount, World&, FileSystem&)> on_mount;
 };
 
@@ -70,7 +71,7 @@ class SimCluster {
   size_t servers() const { return servers_.size(); }
   size_t mounts() const { return mounts_.size(); }
 
-  // These start a node again after a crash. A mount starts without any state.
+  // These start a node again after a crash. A mount has no state, unless before_mount() adds one.
   void start_master(size_t i = 0);
   void start_server(size_t i);
   void start_mount(size_t i);

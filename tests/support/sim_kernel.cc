@@ -99,7 +99,13 @@ SimKernel::~SimKernel() {
 void SimKernel::connect(std::function<void()> readable, Executor& executor) {
   readable_ = std::move(readable);
   process_ = &executor;
-  tasks_.spawn(initialise());
+  if (deaths_ == 0) tasks_.spawn(initialise());
+  if (deaths_ > 0) executor.post(readable_);
+}
+
+void SimKernel::disconnect() {
+  process_ = nullptr;
+  ++deaths_;
 }
 
 Task<void> SimKernel::initialise() {
@@ -239,6 +245,7 @@ ssize_t SimKernel::send(const iovec* pieces, int count) {
   if (found == waiting_.end()) return -ENOENT;
   Pending pending = std::move(found->second);
   waiting_.erase(found);
+  interrupted_.erase(head.unique);
   ++answers_;
   if (settings_.trace)
     settings_.trace(fmt::format("answer {}: {} {}", head.unique, -head.error, details(pending.opcode, message)));
@@ -280,7 +287,9 @@ Task<int> SimKernel::notify(std::string message, std::shared_ptr<std::atomic<boo
 
 Task<void> SimKernel::run_notification(std::string message, std::shared_ptr<std::atomic<bool>> begun,
                                        std::shared_ptr<Promise<int>> done) {
+  const uint64_t deaths = deaths_;
   co_await pause();  // a thread must start for it
+  if (deaths != deaths_) co_return;
   *begun = true;
   fuse_out_header head{};
   std::memcpy(&head, message.data(), sizeof head);
@@ -340,7 +349,7 @@ uint64_t SimKernel::inode_of(const FilePtr& file) {
 }
 
 uint64_t SimKernel::handle_of(const FilePtr& file) {
-  return file->handle;
+  return file->serial;
 }
 
 bool SimKernel::is_direct(const FilePtr& file) {

@@ -75,8 +75,10 @@ class SimKernel final : public KernelDevice {
   SimKernel(World& world, SimKernelSettings settings);
   ~SimKernel() override;
 
-  // Connects a process. `readable` is called when there are requests.
+  // Connects a process. `readable` is called when there are requests. Only the first process gets INIT.
   void connect(std::function<void()> readable, Executor& executor);
+  // The process has died. Requests wait for the next one. Notifications that have not begun are dropped.
+  void disconnect();
   const SimKernelSettings& settings() const { return settings_; }
   // INIT has been answered.
   bool connected() const { return initialised_; }
@@ -143,12 +145,13 @@ class SimKernel final : public KernelDevice {
   Task<int> set_lock(FilePtr file, Lock lock, SignalPtr signal);
   void interrupt(const SignalPtr& signal);
   // Linux drops a name without a validity time after its last use (fuse_dentry_delete()). The model does so only here.
-  void drop_untimed_names();
+  // `all`: also those with a validity time, as under memory pressure.
+  void drop_untimed_names(bool all = false);
   // Returns whether another lock conflicts.
   Task<Sys<bool>> test_lock(FilePtr file, Lock lock);
 
   static uint64_t inode_of(const FilePtr& file);
-  static uint64_t handle_of(const FilePtr& file);  // unique since the mount's process started
+  static uint64_t handle_of(const FilePtr& file);  // unique in this kernel; not the number that the mount uses
   // Number of replies whose attributes were ignored, because the inode was invalidated or changed in the meantime.
   static uint64_t put_away(const FilePtr& file);
   static bool is_direct(const FilePtr& file);
@@ -256,6 +259,9 @@ class SimKernel final : public KernelDevice {
   const SimKernelSettings settings_;
   std::function<void()> readable_;
   Executor* process_ = nullptr;
+  uint64_t deaths_ = 0;             // of processes
+  uint64_t files_ = 0;              // opened so far
+  std::set<uint64_t> interrupted_;  // requests in `waiting_` whose callers have got a signal
   bool closing_ = false;
   bool initialised_ = false;
   uint32_t flags_ = 0;  // negotiated

@@ -49,6 +49,7 @@ void SimKernel::interrupt(const SignalPtr& signal) {
 
 // Goes before all other requests.
 void SimKernel::send_interrupt(uint64_t unique) {
+  interrupted_.insert(unique);
   fuse_interrupt_in which{.unique = unique};
   fuse_in_header head{
       .len = sizeof head + sizeof which, .opcode = FUSE_INTERRUPT, .unique = unique | kInterruptBit, .nodeid = 0};
@@ -59,6 +60,7 @@ void SimKernel::send_interrupt(uint64_t unique) {
 ssize_t SimKernel::interrupt_answered(const fuse_out_header& head) {
   uint64_t unique = head.unique & ~kInterruptBit;
   if (!waiting_.contains(unique)) return -ENOENT;
+  if (!interrupted_.contains(unique)) return -EINVAL;
   if (head.error == -EAGAIN) send_interrupt(unique);
   return head.len;
 }

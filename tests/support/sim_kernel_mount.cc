@@ -10,19 +10,23 @@ namespace {
 constexpr uint32_t kListingEntries = 2;  // so that even small directories are listed in several parts
 }
 
-KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kernel)
+KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog)
     : world_(world),
       server_(world, file_system,
               {.conflict_time = MountOptions{}.conflict_time,
                .max_background = MountOptions{}.max_background,
                .listing_entries_max = kListingEntries,
-               .pages = kernel_pages_of(kSimPageBytes, kernel.settings().epoch ? "7.4" : "6.1")},
+               .pages = kernel_pages_of(kSimPageBytes, kernel.settings().epoch ? "7.4" : "6.1"),
+               .memory = watchdog ? watchdog->memory() : std::make_shared<StateMemory>()},
               [this] { gave_up_ = true; }) {
   Result<void> opened = server_.open({"cairn", "-o", "max_read=" + std::to_string(kFuseMaxIoBytes)});
   // libfuse needs a file descriptor, which it closes but never reads.
-  if (opened) opened = server_.attach(kernel, ::open("/dev/null", O_RDWR | O_CLOEXEC));
+  KernelDevice& device = watchdog ? static_cast<KernelDevice&>(*watchdog) : kernel;
+  if (opened) opened = server_.attach(device, ::open("/dev/null", O_RDWR | O_CLOEXEC));
   CHECK(opened);
+  if (watchdog && !watchdog->process_lives()) return;
   kernel.connect([this] { serve(); }, world.executor());
+  if (watchdog && watchdog->restarts() > 0) CHECK(server_.take_over(KeptRequests::Blame::kNone));
 }
 
 KernelMount::~KernelMount() = default;

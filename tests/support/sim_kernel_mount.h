@@ -12,12 +12,14 @@
 #include "fs/fuse/fuse_server.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_kernel.h"
+#include "tests/support/sim_watchdog.h"
 
 namespace cairn {
 
 class KernelMount final : public MountUser {
  public:
-  KernelMount(World& world, FileSystem& file_system, SimKernel& kernel);
+  // With a `watchdog`, the process keeps its state for a successor, and takes over from its predecessor.
+  KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog = nullptr);
   ~KernelMount() override;
   void abandon() override { server_.abandon(); }
   // The notifier has closed the connection, which must never be necessary.

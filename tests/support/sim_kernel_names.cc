@@ -133,9 +133,9 @@ void SimKernel::prune_file(uint64_t number) {
     drop_names([&](const Dentry& dentry) { return dentry.inode == inode; });
 }
 
-void SimKernel::drop_untimed_names() {
-  drop_names([](const Dentry& dentry) {
-    return !dentry.timed && dentry.inode && !dentry.inode->directory() && !dentry.inode->open();
+void SimKernel::drop_untimed_names(bool all) {
+  drop_names([all](const Dentry& dentry) {
+    return (all || !dentry.timed) && dentry.inode && !dentry.inode->directory() && !dentry.inode->open();
   });
 }
 
@@ -319,8 +319,8 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::open_inode(InodePtr inode, int flags) {
     co_return Sys<FilePtr>{.error = answer.error};
   }
   auto out = answer.as<fuse_open_out>();
-  auto file = std::make_shared<File>(
-      File{.inode = inode, .handle = out.fh, .open_flags = out.open_flags, .flags = flags & ~O_TRUNC});
+  auto file = std::make_shared<File>(File{
+      .inode = inode, .handle = out.fh, .open_flags = out.open_flags, .flags = flags & ~O_TRUNC, .serial = ++files_});
   if ((flags & O_ACCMODE) != O_RDONLY) inode->writers.push_back(file);
   if (truncates && atomic) {
     inode->version = ++version_;
@@ -353,8 +353,11 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::create_locked(Walk at, int flags, uint3
   add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec), epoch);
   directory_changed(*at.directory);
   ++inode->opens;
-  auto file = std::make_shared<File>(File{
-      .inode = inode, .handle = out.fh, .open_flags = out.open_flags, .flags = flags & ~(O_TRUNC | O_CREAT | O_EXCL)});
+  auto file = std::make_shared<File>(File{.inode = inode,
+                                          .handle = out.fh,
+                                          .open_flags = out.open_flags,
+                                          .flags = flags & ~(O_TRUNC | O_CREAT | O_EXCL),
+                                          .serial = ++files_});
   file->created = true;
   if ((flags & O_ACCMODE) != O_RDONLY) inode->writers.push_back(file);
   co_return Sys<FilePtr>{.value = file};

@@ -314,9 +314,11 @@ Task<int> SimKernel::write_back(InodePtr inode, PagePtr page) {
   uint64_t at = page->index * kSimPageBytes;
   if (!file || at >= inode->size) co_return 0;
   page->write_back = true;
+  ++file->write_backs;
   std::string data(page->data.data(), std::min(kSimPageBytes, inode->size - at));
   Answer answer = co_await send_write(file, at, std::move(data), FUSE_WRITE_CACHE);
   page->write_back = false;
+  --file->write_backs;
   inode->moved.notify_all();
   co_return answer.error;
 }
@@ -383,6 +385,8 @@ Task<int> SimKernel::close(FilePtr file, uint64_t process) {
   }
   file->closed = true;
   std::erase_if(file->inode->writers, [&](const auto& writer) { return writer.lock() == file; });
+  while (file->write_backs > 0)
+    co_await file->inode->moved.wait();
   --file->inode->opens;
   tell(FUSE_RELEASE, file->inode->number,
        bytes_of(fuse_release_in{.fh = file->handle,

@@ -71,9 +71,11 @@ struct SimKernel::File {
   uint64_t handle = 0;
   uint32_t open_flags = 0;  // FOPEN_*
   int flags = 0;            // O_*
+  uint64_t serial = 0;
   bool created = false;
   bool closed = false;
   bool flocked = false;
+  uint32_t write_backs = 0;  // under way; as in Linux, they delay its RELEASE
 };
 
 struct SimKernel::Answer {

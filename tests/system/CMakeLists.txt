@@ -87,6 +87,29 @@ cairn_script_test(
   LABELS system
   TIMEOUT 180
   NEEDS cairn cairn-master cairn-chunkserver)
+# The process of a mount is replaced.
+add_library(faulty_process MODULE faulty_process.cc)
+set_target_properties(faulty_process PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+target_link_libraries(faulty_process PRIVATE cairn_warnings)
+cairn_script_test(
+  NAME restart_test
+  SCRIPT restart_test.py
+  LABELS system
+  TIMEOUT 300
+  NEEDS cairn cairn-master cairn-chunkserver faulty_process)
+cairn_script_test(
+  NAME restart_programs_test
+  SCRIPT restart_programs_test.py
+  LABELS system
+  TIMEOUT 900
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
+  NAME restart_programs_long_test
+  SCRIPT restart_programs_test.py
+  ARGS --seconds 120
+  LABELS system long
+  TIMEOUT 1800
+  NEEDS cairn cairn-master cairn-chunkserver)
 cairn_script_test(
   NAME local_names_test
   SCRIPT local_names_test.py
@@ -282,7 +305,7 @@ cairn_script_test(
   NAME metadata_backup_test
   SCRIPT metadata_backup_test.py
   LABELS system
-  TIMEOUT 240
+  TIMEOUT 480
   NEEDS cairn cairn-master cairn-chunkserver)
 # Files that share chunks: copy_file_range and `cairn clone`.
 cairn_script_test(
@@ -322,7 +345,7 @@ cairn_script_test(
   NAME directories_test
   SCRIPT directories_test.py
   LABELS system
-  TIMEOUT 480
+  TIMEOUT 240
   NEEDS cairn cairn-master cairn-chunkserver)
 cairn_script_test(
   NAME directories_long_test
@@ -469,11 +492,11 @@ cairn_script_test(
   NAME disk_kinds_test
   SCRIPT disk_kinds_test.py
   LABELS system
-  TIMEOUT 120
+  TIMEOUT 240
   NEEDS cairn cairn-master cairn-chunkserver failing_disk)
 cairn_script_test(
   NAME disks_test
   SCRIPT disks_test.py
   LABELS system
-  TIMEOUT 240
+  TIMEOUT 120
   NEEDS cairn cairn-master cairn-chunkserver failing_disk)

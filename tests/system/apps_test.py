@@ -227,7 +227,8 @@ def orphans_live_through_a_failover(cluster):
 
 
 def every_end_flushes(cluster):
-    one, two = two_mounts(cluster)
+    cluster.up()
+    one, two = cluster.mount("one", "norestart"), cluster.mount("two")
     data = os.urandom(3_000_000)
     put(f"{one}/synced", data)
     over = threading.Event()

@@ -391,8 +391,8 @@ def prepare(mnt):
 
 
 class Blind:
-    """The time from the stop of a mount's process to its first reply after it continues. The kernel may return old
-    pages in this time."""
+    """A time in which a mount's kernel may return old values, such as from the stop of the mount's process to its first
+    reply after it continues."""
 
     def __init__(self, mount, begin, end):
         self.mount, self.begin, self.end = mount, begin, end
@@ -406,8 +406,12 @@ def check(results, blind, final):
     # The kernel stores written data in its pages before the mount receives it. Readers on the same mount may therefore
     # see it before the write returns or fails; readers on other mounts may not.
     written = {(op.mount(), register, op.value): op.end for ops, *_ in results for register, op in ops if op.kind == "write"}
+    # During a truncation, Linux 7.3 ignores the size that its mount returns (docs/consistency.md, "Known gaps").
+    truncations = [Blind(op.mount(), op.begin, op.end) for ops, *_ in results for register, op in ops if (register, op.kind) == ("size", "write")]
     for ops, own_appends, own_logs, _, _ in results:
         for register, op in ops:
+            if (register, op.kind) == ("size", "read") and any(one.covers(op.mount(), op.begin, op.end) for one in truncations):
+                continue
             pages = op.kind == "read" and register.startswith(("data", "store"))
             unfinished = written.get((op.mount(), register, op.value), 0) > op.begin
             if pages and (unfinished or any(b.covers(op.mount(), op.begin, op.end) for b in blind)):
@@ -550,10 +554,26 @@ def mounts_are_killed(cluster):
             wait_ended("the mount", pid)
             subprocess.run(["umount", "-l", mnt], stderr=subprocess.DEVNULL, check=False)
             cluster.mounts.remove(mnt)
-            cluster.mount(os.path.basename(mnt))
+            cluster.mount(os.path.basename(mnt), "norestart")
 
     # No mappings: accessing one on a dead mount causes SIGBUS.
-    random_work(cluster, ["", ""], 10, faults, fsyncs=True, allowed=(errno.EIO, errno.ENOTCONN, errno.ECONNABORTED, errno.ENODEV), maps=False)
+    random_work(cluster, ["norestart"] * 2, 10, faults, fsyncs=True, maps=False,
+                allowed=(errno.EIO, errno.ENOTCONN, errno.ECONNABORTED, errno.ENODEV))
+
+
+def processes_of_mounts_are_replaced(cluster):
+    """No call may fail."""
+    cluster.up()
+
+    def faults(mounts, until):
+        while time.monotonic() < until - 1:
+            for mnt in mounts:
+                time.sleep(0.2)
+                pid = cluster.mount_pids(mnt)["pid"]
+                os.kill(int(pid), signal.SIGKILL)
+                wait_for("the next process", lambda: cluster.mount_pids(mnt)["pid"] != pid, 30)
+
+    random_work(cluster, ["", ""], 10, faults)
 
 
 if __name__ == "__main__":
@@ -563,5 +583,6 @@ if __name__ == "__main__":
             value = int(sys.argv[at + 1])
             del sys.argv[at:at + 2]
             SEED, SECONDS = (value, SECONDS) if option == "--seed" else (SEED, value)
-    main([three_mounts, two_mounts_with_what_linux_6_1_has, leaders_are_killed, mounts_are_stopped, mounts_are_killed],
+    main([three_mounts, two_mounts_with_what_linux_6_1_has, leaders_are_killed, mounts_are_stopped, mounts_are_killed,
+          processes_of_mounts_are_replaced],
          only_by_name=[a_mount_is_stopped_for_a_minute])

@@ -21,7 +21,7 @@ def open_with(path, content):
 def uncommitted_bytes_are_not_seen_behind_thousands_of_chunks(cluster, chunks=4500, logs=20):
     """The dead mount had a large database open, and appended to logs while no master was running."""
     cluster.up()
-    dying, other = cluster.mount("dying"), cluster.mount("other")
+    dying, other = cluster.mount("dying", "norestart"), cluster.mount("other")
     database = os.open(f"{dying}/database", os.O_RDWR | os.O_CREAT)
     for i in range(chunks):
         os.pwrite(database, b"D" * BLOCK, i * CHUNK)

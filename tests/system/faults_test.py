@@ -329,7 +329,7 @@ def data_waits_for_the_master_as_long_as_it_is_away(cluster):
 
 def a_writer_killed_in_mid_write_leaves_one_answer(cluster):
     cluster.up()
-    one = cluster.mount("one")
+    one = cluster.mount("one", "norestart")
     two = cluster.mount("two")
     write_blocks(f"{one}/f", 4)
     # Write more without an fsync, and kill the mount's process.
@@ -357,7 +357,7 @@ def a_writer_killed_in_mid_write_leaves_one_answer(cluster):
 def the_session_of_a_killed_mount_ends_at_once(cluster):
     """Its watchdog ends the session, so that other mounts do not have to wait for the timeout."""
     cluster.up()
-    one = cluster.mount("one")
+    one = cluster.mount("one", "norestart")
     open(f"{one}/f", "wb").write(b"text")
     def ended():
         folder = os.path.join(cluster.dir, "log")
@@ -370,7 +370,7 @@ def the_session_of_a_killed_mount_ends_at_once(cluster):
 
 def everything_killed_at_once(cluster):
     cluster.up()
-    mnt = cluster.mount()
+    mnt = cluster.mount(options="norestart")
     write_blocks(f"{mnt}/f", 10)
     for i in range(50):
         with open(f"{mnt}/small-{i}", "wb") as f:
@@ -397,7 +397,7 @@ def a_flipped_byte_is_found_and_repaired(cluster):
         f.write(data)
         f.flush()
         os.fsync(f.fileno())
-    wait_for("the chunk to be sealed", lambda: cluster.status()["chunks"]["open"] == 0, 20)
+    wait_for("the chunk to be sealed", lambda: cluster.status()["chunks"]["open"] == 0 and healthy(cluster), 20)
     # Change the same byte of the file in the value logs of two chunkservers.
     needle = data[5000:5064]
     damaged = 0

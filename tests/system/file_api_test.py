@@ -64,7 +64,7 @@ def inodes_used(mount):
 
 def files_without_a_name(cluster):
     cluster.up()
-    one, two = cluster.mount("one"), cluster.mount("two")
+    one, two = cluster.mount("one", "norestart"), cluster.mount("two")
     same_as_locally(one, unnamed_files)
     # The masters restart while it is open and partly written.
     fd = unnamed(one)

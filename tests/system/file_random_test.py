@@ -60,7 +60,10 @@ class Tester:
         self.handles, self.mappings = {}, {}
         self.calls = []
         for name in FILES:
-            os.close(os.open(f"{mounts[0]}/{name}", os.O_CREAT | os.O_EXCL | os.O_RDWR))
+            fd = os.open(f"{mounts[0]}/{name}", os.O_CREAT | os.O_EXCL | os.O_RDWR)
+            if crash:
+                os.fsync(fd)  # the first step may kill the mount, and the model has no lost names
+            os.close(fd)
         self.works = [(self.write, 30), (self.read, 25), (self.append, 5), (self.truncate, 6), (self.open_truncated, 1), (self.punch_or_zero, 8),
                       (self.allocate, 3), (self.copy_range, 5), (self.store, 8), (self.load, 6), (self.sync, 5), (self.reopen, 4), (self.seek, 5),
                       (self.look, 8), (self.check_all, 1), (self.forget, 1)]
@@ -166,8 +169,10 @@ class Tester:
             os.ftruncate(self.handle("plain", "direct")[1], size)
         else:
             os.truncate(f"{self.mounts[self.mount]}/{self.name}", size)
+        shrinks = size < self.model.size
         self.model.truncate(size)
-        self.model.synced(0, 0)
+        if shrinks:  # otherwise it is only as durable as a write (docs/consistency.md)
+            self.model.synced(0, 0)
 
     def open_truncated(self):
         self.note("open O_TRUNC", 0, self.model.size)
@@ -526,7 +531,7 @@ def while_servers_die(cluster):
 
 
 def crashes(cluster, count, steps):
-    mounts = mounts_of(cluster, [""] * count)
+    mounts = mounts_of(cluster, ["norestart"] * count)
 
     def crash(number):
         path = mounts[number]
@@ -534,7 +539,7 @@ def crashes(cluster, count, steps):
         os.kill(pid, signal.SIGKILL)
         wait_ended("the mount", pid)
         subprocess.run(["umount", "-l", path], stderr=subprocess.DEVNULL, check=False)
-        cluster.mount(os.path.basename(path))
+        cluster.mount(os.path.basename(path), "norestart")
 
     random_calls(cluster, mounts, steps, crash=crash)
 

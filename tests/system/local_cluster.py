@@ -215,6 +215,7 @@ class Cluster:
                 except subprocess.TimeoutExpired:  # open files, or unwritable data: the watchdog cleans up
                     print(f"        {path}: still used after 60 s, killed", flush=True)
                     with contextlib.suppress(ProcessLookupError):
+                        os.kill(int(record["guardian_pid"]), signal.SIGTERM)  # otherwise it replaces the process
                         os.kill(int(record["pid"]), signal.SIGKILL)
         with contextlib.suppress(Exception):
             for program in self.programs().values():

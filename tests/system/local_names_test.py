@@ -63,7 +63,7 @@ def other_mounts_see_it_at_once(cluster):
 
 def mount_to_kill(cluster, name):
     """Mounts the cluster, and creates a directory with the same name. Returns it, and the mount's process."""
-    mount = cluster.mount(name)
+    mount = cluster.mount(name, "norestart")
     os.mkdir(f"{mount}/{name}")
     return f"{mount}/{name}", int(cluster.mount_pids(mount)["pid"])
 

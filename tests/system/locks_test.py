@@ -207,10 +207,10 @@ def two_mounts_are_like_a_local_directory(cluster):
 # ---- two mounts and a file on them
 
 class Pair:
-    def __init__(self, cluster, masters=1):
+    def __init__(self, cluster, masters=1, options=""):
         cluster.up()
         self.cluster = cluster
-        self.mounts = [cluster.mount("a"), cluster.mount("b")]
+        self.mounts = [cluster.mount("a", options), cluster.mount("b")]
         with open(os.path.join(self.mounts[0], "f"), "w") as f:
             f.write("x" * 100)
         self.actors = players(2)
@@ -276,7 +276,7 @@ def getlk_names_who_is_here(cluster):
 
 
 def whoever_dies_lets_go(cluster):
-    with Pair(cluster) as pair:
+    with Pair(cluster, options="norestart") as pair:
         one, two = pair.actors
         # Kill the process that holds the lock.
         for words in (("set", "f", "w", 0, 0), ("oset", "f", "w", 0, 0), ("flock", "f", "w", False)):

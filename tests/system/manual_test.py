@@ -144,16 +144,27 @@ def a_mount_comes_back_when_its_processes_are_killed(c):
     desk = c.hosts["desk"]
     process = "systemctl show -p MainPID --value cairn-mount@mnt-cairn"
     killed = desk.run(process).strip()
-    desk.run("systemctl kill --signal KILL --kill-who=all cairn-mount@mnt-cairn")
-    # The kernel still has the names of the dead mount.
+    desk.run("""exec 3>/mnt/cairn/kept; echo one >&3
+      systemctl reload cairn-mount@mnt-cairn; echo two >&3
+      systemctl kill --signal KILL --kill-who=all cairn-mount@mnt-cairn; echo three >&3""")
     wait_for("another process", lambda: desk.run(process).strip() not in ("0", killed), 30)
     wait_for("it to be ready", lambda: desk.attempt("systemctl is-active cairn-mount@mnt-cairn")[0] == 0, 30)
-    desk.run("test -e /mnt/cairn/sbin/sshd")
+    assert desk.run("cat /mnt/cairn/kept") == "one\ntwo\nthree\n"
     desk.run("cairn umount /mnt/cairn")  # this does not count as a failure
     show = "systemctl show -p ActiveState,Result cairn-mount@mnt-cairn"
     wait_for("the service to end", lambda: "deactivating" not in desk.run(show), 30)
     assert sorted(desk.run(show).split()) == ["ActiveState=inactive", "Result=success"], desk.run(show)
     desk.run("systemctl start cairn-mount@mnt-cairn")
+
+
+def packages_remount_only_on_request(c):
+    desk = c.hosts["desk"]
+    program = "readlink /proc/$(systemctl show -p MainPID --value cairn-mount@mnt-cairn)/exe"
+    assert "cairn remount --all" in desk.run("dpkg -i cairn_*.deb")
+    assert "(deleted)" in desk.run(program)
+    c.do("CAIRN_MOUNT_UPGRADE=auto", "desk")
+    desk.run("exec 3>>/mnt/cairn/kept; dpkg -i cairn_*.deb; echo four >&3")
+    assert desk.run(program) == "/usr/bin/cairn\n"
 
 
 def a_line_in_fstab_mounts(c):
@@ -215,7 +226,8 @@ def an_export_replaces_masters_that_are_lost(c):
 
 STEPS = [the_manual_makes_a_cluster, every_master_is_healthy_and_one_leads, a_server_that_fails_often_is_started_again,
          chunkservers_may_read_what_disks_report_about_themselves,
-         a_mount_comes_back_when_its_processes_are_killed, a_line_in_fstab_mounts, packages_stop_what_they_remove]
+         a_mount_comes_back_when_its_processes_are_killed, packages_remount_only_on_request,
+         a_line_in_fstab_mounts, packages_stop_what_they_remove]
 LONG_STEPS = [everything_comes_back_after_a_power_failure, machines_are_switched_off_in_order,
               an_export_replaces_masters_that_are_lost]
 

@@ -17,6 +17,7 @@ import urllib.parse
 import urllib.request
 
 from local_cluster import BIN, CAIRN, main, run, wait_for
+from restarts import Mount
 from upkeep_test import disks, use_directories
 
 BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(BIN, "..")
@@ -103,11 +104,15 @@ def what_the_cluster_says_is_understood(cluster):
         for panel in panels:
             for target in panel["targets"]:
                 query = target["expr"].replace("$__rate_interval", "15s")
-                assert prom.series(query), f"{panel['title']}: nothing for {query}"
+                wait_for(f"{panel['title']}: values for {query}", lambda query=query: prom.series(query), 20)
         assert prom.series("cairn_master_leading")[0]["value"][1] == "1"
         assert prom.series('cairn_cluster_chunkservers{state="up"}')[0]["value"][1] == "3"
         assert float(prom.series("cairn_tls_certificate_expires_timestamp_seconds - time()")[0]["value"][1]) > 86400
         wait_for("no alert", lambda: not prom.alerts(), 20)
+        mount = Mount(cluster, "restarted")
+        for _ in range(3):
+            mount.kill()
+        wait_for("the alert about restarts", lambda: prom.alerts() == {"CairnMountRestarts"}, 30)
         cluster.kill("chunkserver-2")
         wait_for("its alerts", lambda: {"CairnChunkserverSilent", "CairnServerDown"} <= prom.alerts(), 30)
         cluster.signal("master", signal.SIGKILL)
@@ -139,6 +144,7 @@ def alerts_and_sums_do_not_depend_on_who_leads(cluster):
     try:
         wait_for("all masters to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 3, 30)
         wait_for("the sum of mounts", lambda: value("sum(cairn_cluster_sessions)") == 1, 30)
+        wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0, 30)
         cluster.kill("chunkserver-2")
         wait_for("the alert", lambda: [state for state, _ in silent()] == ["firing"], 30)
         wait_for("chunks that lack a copy", lambda: (value('sum(cairn_cluster_chunks_reachable{health="under_goal"})') or 0) > 0, 30)

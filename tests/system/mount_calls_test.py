@@ -127,7 +127,7 @@ def file_handles_work_on_every_mount(cluster):
 def descriptors_outlive_the_mount(cluster):
     """All calls immediately return ENOTCONN, and none hangs."""
     cluster.up()
-    mount = cluster.mount()
+    mount = cluster.mount(options="norestart")
     with open(f"{mount}/file", "wb") as f:
         f.write(b"x" * PAGE)
     held, folder = os.open(f"{mount}/file", os.O_RDWR), os.open(mount, os.O_RDONLY)
@@ -163,7 +163,7 @@ def synchronous_writes_outlive_the_mount(cluster):
     """All ways to write with O_SYNC and O_DSYNC: when the call returns, the mount may die immediately. Includes
     files that another mount is using."""
     cluster.up()
-    mount, other = cluster.mount(), cluster.mount("other")
+    mount, other = cluster.mount(options="norestart"), cluster.mount("other")
     ways = {"pwrite": (0, lambda fd: os.pwrite(fd, b"data", 0)), "writev": (0, lambda fd: os.writev(fd, [b"da", b"ta"])),
             "direct": (os.O_DIRECT, lambda fd: os.pwrite(fd, b"data", 0)), "append": (os.O_APPEND, lambda fd: os.write(fd, b"data"))}
     for flag in (os.O_SYNC, os.O_DSYNC):
@@ -185,7 +185,7 @@ def synchronous_writes_outlive_the_mount(cluster):
                     assert f.read() == "data", f"{name}, shared {shared}, flags {flag:#o}: lost"
             subprocess.run(["umount", "-l", mount], stderr=subprocess.DEVNULL, check=False)
             cluster.mounts.remove(mount)
-            mount = cluster.mount()
+            mount = cluster.mount(options="norestart")
     cluster.umount(mount)
     cluster.umount(other)
 

@@ -1,7 +1,7 @@
-"""Runs coherence_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the kernel from its package,
-and this machine's files, read-only, below a layer in memory. Needs `deploy/install-deps.sh --long`. It is slow,
-because the processor is emulated. CAIRN_KVM=1 uses hardware virtualization, which does not work inside every
-virtual machine.
+"""Runs coherence_test and a part of restart_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
+kernel from its package, and this machine's files, read-only, below a layer in memory. Needs `deploy/install-deps.sh
+--long`. It is slow, because the processor is emulated. CAIRN_KVM=1 uses hardware virtualization, which does not work
+inside every virtual machine.
 
     old_kernel_test.py [--package FILE.deb] [--command 'COMMAND ...']
 
@@ -23,6 +23,8 @@ MEMORY = "6144"
 LONGEST = 1500
 COMMANDS = [
     ["python3", f"{SYSTEM}/coherence_test.py"],
+    ["python3", f"{SYSTEM}/restart_test.py", "open_files_stay", "accepted_writes_stay_while_no_server_has_them",
+     "a_hanging_process_is_replaced", "a_request_that_crashes_two_processes_is_dropped", "a_held_mount_survives_its_pods"],
 ]
 INIT = """#!/bin/busybox sh
 export PATH=/bin

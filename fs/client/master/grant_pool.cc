@@ -1,6 +1,7 @@
 #include "fs/client/master/grant_pool.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "common/base/log.h"
@@ -10,6 +11,7 @@ namespace cairn {
 
 namespace {
 constexpr uint32_t kBatchMax = 64;
+constexpr size_t kReturnedAtOnce = 1024;
 constexpr Duration kAskAgain = std::chrono::milliseconds(500);
 // Older grants are not used: their capabilities may have expired, and their servers may be full or down.
 constexpr Duration kGrantAgeMax = std::chrono::minutes(5);
@@ -20,7 +22,24 @@ GrantPool::GrantPool(World& world, MasterLink& master, const ServerPool& servers
       master_(master),
       servers_(servers),
       changed_(world.executor()),
-      tasks_(world.executor(), world.clock()) {}
+      tasks_(world.executor(), world.clock()) {
+  for (auto& found : master.memory().take<KeptGrant>())
+    unattached_.emplace(ChunkId(found.value.chunk), std::move(found.record));
+}
+
+void GrantPool::keep(ChunkId chunk) {
+  if (master_.memory().enabled()) master_.memory().put(unattached_[chunk], KeptGrant{.chunk = chunk.value});
+}
+
+void GrantPool::return_inherited() {
+  std::vector<ChunkId> chunks;
+  for (const auto& [chunk, record] : unattached_)
+    chunks.push_back(chunk);
+  for (size_t done = 0; done < chunks.size(); done += kReturnedAtOnce) {
+    const auto part = std::span(chunks).subspan(done, std::min(kReturnedAtOnce, chunks.size() - done));
+    give_back({part.begin(), part.end()});
+  }
+}
 
 Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimePoint deadline) {
   Kind& kind = kinds_[{goal, min_copies}];
@@ -77,8 +96,10 @@ Task<void> GrantPool::refill(uint8_t goal, uint8_t min_copies) {
   kind.batch = std::min(kind.batch * 2, kBatchMax);
   Result<MutationReply> reply = co_await master_.mutate(std::move(op));
   if (reply) {
-    for (ChunkGrant& grant : reply->grants)
+    for (ChunkGrant& grant : reply->grants) {
+      keep(grant.chunk);
       kind.ready.push_back({.grant = std::move(grant), .request = request});
+    }
     kind.last_error.reset();
     if (reply->grants.empty()) kind.last_error = Error(ErrorCode::kNoSpace, "the master could not assign a chunk");
   } else {
@@ -92,6 +113,7 @@ Task<void> GrantPool::refill(uint8_t goal, uint8_t min_copies) {
 void GrantPool::forget_all() {
   for (auto& [key, kind] : kinds_)
     kind.ready.clear();
+  unattached_.clear();
 }
 
 std::optional<ChunkGrant> GrantPool::next(Kind& kind) {
@@ -120,8 +142,10 @@ bool GrantPool::usable(const Ready& ready) const {
 
 Task<void> GrantPool::return_chunks(std::vector<ChunkId> chunks) {
   ReturnChunksOp op;
-  op.chunks = std::move(chunks);
+  op.chunks = chunks;
   Result<MutationReply> reply = co_await master_.mutate(std::move(op));
+  for (ChunkId chunk : chunks)
+    unattached_.erase(chunk);
   if (!reply) log_debug("client.give_back", "error={}", quoted(reply.error().message()));  // freed with the session
 }
 

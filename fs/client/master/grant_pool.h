@@ -30,6 +30,12 @@ class GrantPool {
   Task<Result<ChunkGrant>> exchange(ChunkId unusable, uint8_t goal, uint8_t min_copies, TimePoint deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
   void give_back(std::vector<ChunkId> chunks) { tasks_.spawn(return_chunks(std::move(chunks))); }
+  // A commit has made the chunk part of a file.
+  void attached(ChunkId chunk) { unattached_.erase(chunk); }
+  // Adds a chunk that was granted to the previous process.
+  void inherit(ChunkId chunk) { keep(chunk); }
+  // Returns all chunks of the previous process. Call it when its commits are done, and before the first take().
+  void return_inherited();
   // For the end of the session, which makes all grants invalid.
   void forget_all();
   Task<void> stop() { return tasks_.stop(); }
@@ -56,12 +62,14 @@ class GrantPool {
   // False if the grant is old, or if one of its servers has become silent or slow since it was requested. If the server
   // already was then, the master had no better one: it had been asked to avoid this one.
   bool usable(const Ready& ready) const;
+  void keep(ChunkId chunk);
   Task<void> return_chunks(std::vector<ChunkId> chunks);
 
   World& world_;
   MasterLink& master_;
   const ServerPool& servers_;
   std::map<std::pair<uint8_t, uint8_t>, Kind> kinds_;
+  std::map<ChunkId, Record> unattached_;  // KeptGrant
   Condition changed_;
   TaskGroup tasks_;
 };

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/namespace/operations.h"
+#include "common/proto/codec.h"
 
 namespace cairn {
 
@@ -48,6 +49,7 @@ Journal::Journal(World& world, MasterLink& master, Inodes& inodes)
 Journal::~Journal() = default;
 
 void Journal::start() {
+  if (std::exchange(started_, true)) return;
   tasks_.on_stop([this] { send_now_.notify_all(); });
   tasks_.spawn(send_forever());
   ask_for_numbers();
@@ -58,11 +60,61 @@ Task<void> Journal::stop() {
   news_.notify_all();
 }
 
+// ---------------------------------------------------------------- for the mount's next process
+
+void Journal::keep(Entry& entry) {
+  StateMemory& memory = master_.memory();
+  if (!memory.enabled()) return;
+  KeptJournalEntry kept{.serial = memory.next_serial(), .at = entry.entry.at};
+  CHECK(entry.touched.size() <= std::size(kept.touched));
+  std::ranges::transform(entry.touched, kept.touched, &InodeId::value);
+  memory.put(entry.record, kept, encode(entry.entry.op));
+}
+
+void Journal::keep_numbers() {
+  std::string tail;
+  for (const InodeNumbers::Range& range : numbers_.ranges())
+    tail += bytes_of_record(range);
+  master_.memory().put(numbers_record_, KeptInodeNumbers{.ranges = numbers_.ranges().size()}, tail);
+}
+
+void Journal::restore() {
+  for (auto& [record, kept, tail, data] : master_.memory().take<KeptInodeNumbers>()) {
+    while (!tail.empty()) {
+      const auto range = take_from_record<InodeNumbers::Range>(tail);
+      numbers_.add(InodeId(range.first), range.count);
+    }
+    numbers_record_ = std::move(record);
+  }
+  std::vector<StateMemory::Found<KeptJournalEntry>> all = master_.memory().take<KeptJournalEntry>();
+  std::ranges::sort(all, {}, [](const auto& found) { return found.value.serial; });
+  for (auto& [record, kept, tail, data] : all) {
+    // An operation of a later release cannot be read. The masters refuse the empty one, which is then logged.
+    Entry entry{.entry = {.at = kept.at, .op = decode<MetaOp>(tail).value_or(ReleaseOrphansOp{})},
+                .record = std::move(record),
+                .inherited = true};
+    for (uint64_t inode : kept.touched) {
+      if (inode != 0) entry.touched.emplace_back(inode);
+    }
+    append(std::move(entry));
+  }
+  for (const KeptChange& change : master_.unanswered()) {
+    if (change.journal_entries > 0)
+      unanswered_ = {.journal_entries = change.journal_entries, .sequence = change.sequence};
+  }
+}
+
 // ---------------------------------------------------------------- inode numbers
+
+void Journal::add_numbers(InodeId first, uint32_t count) {
+  numbers_.add(first, count);
+  keep_numbers();
+}
 
 InodeId Journal::take_number() {
   InodeId number = numbers_.next();
   if (number) CHECK(numbers_.use(number));
+  keep_numbers();
   if (numbers_.left() < kInodesGrantedMax / 2) ask_for_numbers();
   return number;
 }
@@ -77,7 +129,7 @@ Task<void> Journal::get_numbers() {
   Result<MutationReply> reply = co_await master_.mutate(GrantInodesOp{.count = kInodesGrantedMax});
   bool ours = reply && session == master_.session();
   if (ours) kept_by_masters_ = true;
-  if (ours && reply->inode_count > 0) numbers_.add(reply->first_inode, reply->inode_count);
+  if (ours && reply->inode_count > 0) add_numbers(reply->first_inode, reply->inode_count);
   if (!reply) log_debug("client.no_inode_numbers", "error={}", quoted(reply.error().message()));
   // Near the cluster's limit for inodes there are none. Do not ask again for each new file.
   Result<void> slept;
@@ -107,6 +159,7 @@ uint64_t Journal::append(Entry entry) {
     inode.journaled = place;
     inode.ahead = true;
   }
+  if (!entry.inherited) keep(entry);
   bytes_ += entry.bytes;
   entries_.push_back(std::move(entry));
   changes_.add();
@@ -170,7 +223,9 @@ JournalOp Journal::next_message() const {
   size_t bytes = 0;
   for (const Entry& entry : entries_) {
     bytes += entry.bytes;
-    if (!op.entries.empty() && (op.entries.size() == entries_at_once_ || bytes > kMessageBytesMax)) break;
+    const bool full = unanswered_.sequence != 0 ? op.entries.size() == unanswered_.journal_entries
+                                                : op.entries.size() == entries_at_once_ || bytes > kMessageBytesMax;
+    if (!op.entries.empty() && full) break;
     op.entries.push_back(entry.entry);
   }
   return op;
@@ -206,7 +261,9 @@ Task<void> Journal::send_forever() {
     size_t count = message.entries.size();
     uint64_t losses = losses_;
     messages_.add();
-    Result<MutationReply> reply = co_await master_.mutate_until(std::move(message), kNever);
+    const ChangeTag tag{.journal_entries = static_cast<uint32_t>(count),
+                        .sequence = std::exchange(unanswered_, {}).sequence};
+    Result<MutationReply> reply = co_await master_.mutate_until(std::move(message), kNever, tag);
     if (losses != losses_) continue;  // the message was lost with the session
     if (reply.failed_with(ErrorCode::kTooBig) && count > 1) {
       entries_at_once_ = count / 2;
@@ -229,6 +286,7 @@ void Journal::answered(size_t count, const Result<MutationReply>& reply) {
   entries_.erase(entries_.begin(), end);
   acknowledged_ += count;
   for (Entry& entry : done) {
+    entry.record.erase();
     bytes_ -= entry.bytes;
     for (InodeId id : entry.touched) {
       Inode* inode = inodes_.find(id);
@@ -241,7 +299,8 @@ void Journal::answered(size_t count, const Result<MutationReply>& reply) {
       if (refusal.entry < done.size())
         refuse(done, refusal.entry, Error(error_code_from_wire(refusal.error), refusal.context));
     }
-    for (const Attributes& attributes : reply->touched) {
+    // This process has no attributes to compare with those after inherited changes.
+    for (const Attributes& attributes : done.front().inherited ? std::span<const Attributes>() : reply->touched) {
       std::string difference = inodes_.confirmed(attributes);
       if (difference.empty()) continue;
       differ_.add();
@@ -265,6 +324,7 @@ void Journal::refuse(std::span<Entry> done, std::optional<size_t> only, const Er
       entry.outcome->result = error;
       continue;
     }
+    if (std::holds_alternative<CommitOp>(entry.entry.op)) continue;  // inherited: its data is written again
     untrue.push_back(&entry);
     if (refused_) refused_(entry.entry.op, entry.touched);
   }
@@ -285,6 +345,8 @@ void Journal::lost() {
   kept_ = acknowledged_;
   acknowledged_ = last_;
   numbers_ = {};
+  keep_numbers();
+  unanswered_ = {};
   std::string names;
   size_t count = 0;
   for (Entry& entry : entries_) {

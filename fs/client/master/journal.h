@@ -48,7 +48,10 @@ class Journal final : public OwnChanges {
   // administrator's repair.
   using Refused = std::function<void(const MetaOp&, const std::vector<InodeId>& touched)>;
   void on_refused(Refused refused) { refused_ = std::move(refused); }
-  // Call when the session is open. Begins to send, and requests inode numbers.
+  // Takes over the changes and the inode numbers of the previous process. Add none until these are reported.
+  void restore();
+  void add_numbers(InodeId first, uint32_t count);
+  // Call when the session is open. Begins to send, and requests inode numbers. Further calls do nothing.
   void start();
   Task<void> stop();
 
@@ -89,9 +92,13 @@ class Journal final : public OwnChanges {
     size_t bytes = 0;
     TimePoint added{};
     std::shared_ptr<Outcome> outcome;  // shared with commit(); null for other changes
+    Record record = {};
+    bool inherited = false;  // from the previous process
   };
 
   uint64_t append(Entry entry);
+  void keep(Entry& entry);
+  void keep_numbers();
   void hurry(uint64_t place);
   bool message_is_full() const;
   Task<void> send_forever();
@@ -117,7 +124,10 @@ class Journal final : public OwnChanges {
   uint64_t losses_ = 0;   // number of sessions that have ended
   uint64_t kept_ = 0;     // the last position that was acknowledged before that
   InodeNumbers numbers_;
+  Record numbers_record_;
   bool asking_for_numbers_ = false;
+  bool started_ = false;
+  ChangeTag unanswered_;  // the message that the previous process had sent; sequence 0: none
   Condition news_;
   Condition send_now_;  // there are entries to send, or a reason to send them earlier
   Counter& changes_;

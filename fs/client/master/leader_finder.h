@@ -86,6 +86,8 @@ class LeaderFinder {
 
   // `callback` runs whenever a leader has been found, also if it is the previous one.
   void on_found(std::function<void()> callback) { found_ = std::move(callback); }
+  // `callback` runs just before each request is sent to the leader.
+  void before_sending(std::function<void()> callback) { before_sending_ = std::move(callback); }
   void set_cluster(ClusterId cluster);
   // The highest known term of a leader.
   uint64_t term() const { return term_; }
@@ -155,6 +157,7 @@ class LeaderFinder {
   TimePoint next_probe_{};
   std::list<TimePoint> waiting_;  // start times, the oldest first
   std::function<void()> found_;
+  std::function<void()> before_sending_;
   Condition changed_;
   TaskGroup tasks_;
 };
@@ -175,6 +178,7 @@ Task<Result<typename Method<Request>::Reply>> LeaderFinder::ask_leader(Request r
     std::optional<Waiting> waiting;
     if (attempt) waiting.emplace(*this);
     RpcClient::CallOptions options{.deadline = attempt ? std::min(deadline, began + *attempt) : deadline};
+    if (before_sending_) before_sending_();
     auto answer = co_await typed_call(master->client, std::move(request), options);
     if (answer) {
       let_in_at_ = world_.clock().now();

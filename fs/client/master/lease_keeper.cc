@@ -103,6 +103,7 @@ bool LeaseKeeper::accept(InodeId id, const Lease& lease, bool exclusive) {
     watch(inode);
   }
   used(inode);
+  inodes_.keep(inode);
   if (uses_.size() > leases_max_) give_back_least_used(uses_.size() - leases_max_);
   return true;
 }
@@ -122,6 +123,18 @@ bool LeaseKeeper::granted_exclusive(InodeId inode, const Lease& lease, bool lock
   if (held) inodes_.find(inode)->lease.writes = true;
   if (held && locks_too) decide_locks(inode, tenure(inode));
   return held;
+}
+
+void LeaseKeeper::restore(Inode& inode, const KeptInode& kept) {
+  if ((kept.flags & KeptInode::kLeased) == 0) return;
+  // The number of the grant is unknown, so any recall applies to it.
+  inode.lease = {.term = kept.term, .stage = Stage::kHeld, .claimed = (kept.flags & KeptInode::kClaimed) != 0};
+  ++count_;
+  uses_.push_back(inode);
+  if ((kept.flags & KeptInode::kExclusive) == 0) return;
+  inode.lease.tenure = ++last_tenure_;
+  ++exclusive_count_;
+  watch(inode);
 }
 
 void LeaseKeeper::watch(const Inode& inode) {
@@ -176,6 +189,7 @@ void LeaseKeeper::lowered(Inode& inode) {
   inode.lease.tenure = 0;
   inode.lease.writes = inode.lease.decides_locks = false;
   --exclusive_count_;
+  inodes_.keep(inode);
 }
 
 void LeaseKeeper::drop(Inode& inode) {
@@ -185,6 +199,7 @@ void LeaseKeeper::drop(Inode& inode) {
   if (held.stage == Stage::kHeld) uses_.erase(uses_.iterator_to(inode));
   held = {.returns = held.returns, .lowering = held.lowering};
   --count_;
+  inodes_.keep(inode);
   inodes_.forget(inode);  // the cached attributes depend on this lease
   inodes_.let_go(inode);
 }
@@ -213,11 +228,12 @@ void LeaseKeeper::lost() {
 std::vector<HeldLease> LeaseKeeper::held() {
   std::vector<HeldLease> all;
   all.reserve(count_);
-  inodes_.each([&all](Inode& inode) {
+  inodes_.each([this, &all](Inode& inode) {
     HeldState& held = inode.lease;
     // Leases in doubt are left out, because another session may have them by now. told() drops them.
     held.claimed = held.stage == Stage::kHeld || held.stage == Stage::kReturning;
     if (held.claimed) all.push_back({.inode = inode.id(), .exclusive = held.tenure != 0});
+    inodes_.keep(inode);
   });
   std::ranges::sort(all, {}, &HeldLease::inode);
   return all;
@@ -225,12 +241,13 @@ std::vector<HeldLease> LeaseKeeper::held() {
 
 void LeaseKeeper::told(uint64_t term) {
   std::vector<InodeId> unknown;
-  inodes_.each([term, &unknown](Inode& inode) {
+  inodes_.each([this, term, &unknown](Inode& inode) {
     HeldState& held = inode.lease;
     if (held.stage == Stage::kNone) return;
     if (held.claimed && held.term < term) {
       held.term = term;
       held.sequence = 0;  // numbers restart: any recall by this leader applies to it
+      inodes_.keep(inode);
     }
     if (held.term < term) unknown.push_back(inode.id());  // from an answer of the old leader, since held()
   });
@@ -526,6 +543,7 @@ Task<void> LeaseKeeper::return_forever() {
       if (--inode.lease.returns > 0) continue;  // used again since, and to be returned later
       if (inode.lease.stage != Stage::kReturning && inode.lease.stage != Stage::kInDoubt) continue;
       inode.lease.stage = Stage::kInDoubt;
+      inodes_.keep(inode);
       (inode.lease.tenure != 0 ? exclusive : shared).push_back(inode.id());
       if (forget_) co_await forget_(inode.id());
     }

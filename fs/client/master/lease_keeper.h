@@ -106,6 +106,8 @@ class LeaseKeeper {
   void told(uint64_t term);
   // Fetches the recalls that have been missed. False: no answer.
   Task<bool> catch_up();
+  // Holds the lease that the previous process had, if any. Its attributes are unknown.
+  void restore(Inode& inode, const KeptInode& kept);
   // The session has ended, and all leases with it.
   void lost();
 

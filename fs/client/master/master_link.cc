@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/namespace/operations.h"
 #include "fs/client/trees/quota_retry.h"
 
 namespace cairn {
@@ -20,6 +21,7 @@ MasterLink::MasterLink(World& world, ClientOptions options)
     : world_(world),
       options_(std::move(options)),
       masters_(world, options_.masters, options_.program),
+      started_(world.clock().now()),
       replaced_(world.executor()),
       renewal_(world.executor()),
       valid_(world.executor()),
@@ -30,6 +32,9 @@ MasterLink::MasterLink(World& world, ClientOptions options)
     renew_now_ = true;
     renewal_.notify_all();
   });
+  if (!options_.memory) options_.memory = std::make_shared<StateMemory>();
+  masters_.before_sending([this] { memory().commit(); });
+  restore();
 }
 
 MasterLink::~MasterLink() = default;
@@ -39,14 +44,63 @@ Task<Result<void>> MasterLink::open_session() {
   masters_.start();
   TimePoint deadline = world_.clock().now() + options_.connect_timeout;
   Result<void> opened = co_await try_open_session(deadline);
-  if (!opened) co_return opened;
+  if (opened) start_renewing();
+  co_return opened;
+}
+
+void MasterLink::start_renewing() {
   tasks_.on_stop([this] {
     renewal_.notify_all();
     valid_.notify_all();
   });
   tasks_.spawn(renew_forever());
-  co_return opened;
 }
+
+// ---------------------------------------------------------------- the session of the previous process
+
+void MasterLink::keep_session() {
+  memory().put(session_record_,
+               KeptSession{.session = session_.value, .cluster = cluster_.value, .next_sequence = next_sequence_});
+}
+
+void MasterLink::restore() {
+  for (auto& found : memory().take<KeptSession>()) {
+    session_ = SessionId(found.value.session);
+    cluster_ = ClusterId(found.value.cluster);
+    next_sequence_ = found.value.next_sequence;
+    session_record_ = std::move(found.record);
+  }
+  for (auto& found : memory().take<KeptChange>()) {
+    const uint64_t sequence = found.value.sequence;
+    in_flight_.insert(sequence);
+    if (found.value.opens != 0) creating_.insert(sequence);
+    inherited_.emplace(sequence, std::move(found));
+  }
+}
+
+void MasterLink::resume_session() {
+  if (cluster_) masters_.set_cluster(cluster_);
+  masters_.start();
+  renew_now_ = leases_inherited_ = true;
+  start_renewing();
+}
+
+std::vector<KeptChange> MasterLink::unanswered() const {
+  std::vector<KeptChange> all;
+  for (const auto& [sequence, found] : inherited_)
+    all.push_back(found.value);
+  return all;
+}
+
+Task<void> MasterLink::give_up_session(SessionId session) {
+  if (session != session_ || replacing_) co_return;
+  replacing_ = true;
+  // If this fails, the session expires.
+  (void)co_await masters_.ask_once(CloseSessionRequest{.session = session}, world_.clock().now() + kCloseWait);
+  tasks_.spawn(replace_session());
+}
+
+// ---------------------------------------------------------------- sessions and changes
 
 void MasterLink::hear_who(bool takes_journals, const ActsAs& acts_as) {
   actor_ = Actor::of(acts_as);
@@ -74,6 +128,7 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
       next_sequence_ = 1;
       in_flight_.clear();
       creating_.clear();
+      keep_session();
       masters_.set_cluster(cluster_);
       clock_.answered(asked, world_.clock().now(), reply->now);
       co_return Result<void>();
@@ -115,7 +170,7 @@ Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
   co_return tasks_.stop_requested() ? Result<void>(ErrorCode::kCancelled) : Result<void>();
 }
 
-Task<Result<MutationReply>> MasterLink::mutate(MetaOp op) {
+Task<Result<MutationReply>> MasterLink::mutate(MetaOp op, RequestId request) {
   const TimePoint deadline = world_.clock().now() + options_.request_timeout;
   for (QuotaRetry retry;;) {
     // If this machine was asleep, the masters may have ended the session. Find out before sending the change: if an
@@ -123,7 +178,7 @@ Task<Result<MutationReply>> MasterLink::mutate(MetaOp op) {
     // valid, the attempt returns the reason.
     (void)co_await wait_valid(deadline);
     const SessionId session = session_;
-    Result<MutationReply> reply = co_await mutate_until(op, deadline);
+    Result<MutationReply> reply = co_await mutate_until(op, deadline, {.request = request});
     if (reply.failed_with(ErrorCode::kSessionEnded) && session != session_) continue;
     const std::optional<Duration> pause = reply ? std::nullopt : retry.pause_after(reply.error());
     if (!pause || world_.clock().now() + *pause >= deadline) co_return reply;
@@ -158,21 +213,41 @@ bool about_no_inode(const MetaOp& op) {
 }
 }  // namespace
 
-Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadline) {
-  if (own_changes_ && own_changes_->untold({}) && !about_no_inode(op)) {
+Record MasterLink::number(MutateRequest& request, const ChangeTag& tag) {
+  if (auto earlier = inherited_.extract(tag.sequence)) {
+    request.sequence = tag.sequence;
+    return std::move(earlier.mapped().record);
+  }
+  request.sequence = next_sequence_++;
+  in_flight_.insert(request.sequence);
+  const auto* create = std::get_if<CreateOp>(&request.op);
+  const bool opens = create && create->open;
+  if (opens) creating_.insert(request.sequence);
+  keep_session();
+  Record record;
+  memory().put(record, KeptChange{.sequence = request.sequence,
+                                  .request = tag.request,
+                                  .journal_entries = tag.journal_entries,
+                                  .opens = opens,
+                                  .about_trees = tag.request != 0 && user_in(request.op) != nullptr});
+  return record;
+}
+
+Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag) {
+  const SessionId before = session_;
+  // An inherited change precedes the rest of the journal, which is not being sent yet.
+  if (tag.sequence == 0 && own_changes_ && own_changes_->untold({}) && !about_no_inode(op)) {
     Result<void> told = co_await own_changes_->wait_told({}, deadline);
     if (!told) co_return told.error();
   }
   Result<void> replaced = co_await wait_replaced(deadline);
   if (!replaced) co_return replaced.error();
+  if (tag.sequence != 0 && session_ != before) co_return Error(ErrorCode::kIo, "the session with the master has ended");
   MutateRequest request;
   request.session = session_;
-  request.sequence = next_sequence_++;
   request.now = now();
   request.op = std::move(op);
-  in_flight_.insert(request.sequence);
-  const auto* create = std::get_if<CreateOp>(&request.op);
-  if (create && create->open) creating_.insert(request.sequence);
+  Record record = number(request, tag);
   Result<MutationReply> result(ErrorCode::kIo);
   bool unknown = false;  // an attempt without an answer may have made the change
   std::string obstacle;  // why the masters have put it off
@@ -206,6 +281,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   } else if (result) {
     result->lease = result->parent_lease = {};
   }
+  record.erase();
   co_return result;
 }
 
@@ -276,6 +352,9 @@ Task<void> MasterLink::renew_once() {
   RenewSessionRequest request;
   request.known_term = term_;
   request.lends_directories = request.takes_orders = true;
+  request.restarts = options_.restarts;
+  if (request.restarts.count > 0)
+    request.restarts.ago_ms += static_cast<uint64_t>((world_.clock().now() - started_) / std::chrono::milliseconds(1));
   std::vector<InodeId> held;  // open inodes that are not yet reported
   std::vector<HeldLease> leases;
   bool telling = false;
@@ -306,7 +385,9 @@ Task<void> MasterLink::renew_once() {
     }
     if (all_told) {
       term_ = reply->term;
-      if (telling && leases_told_) leases_told_(term_);
+      // The previous process may have died between its report and this call.
+      const bool inherited = std::exchange(leases_inherited_, false);
+      if ((telling || inherited) && leases_told_) leases_told_(term_);
       co_await renewed(asked, reply->duration_ms);
       co_return;
     }

@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -27,6 +28,7 @@
 #include "fs/client/file_system.h"
 #include "fs/client/master/leader_finder.h"
 #include "fs/client/master/master_clock.h"
+#include "fs/client/state/state_memory.h"
 
 namespace cairn {
 
@@ -56,6 +58,13 @@ std::optional<InodeId> inode_asked_about(const Request& request) {
   }
 }
 
+// What a change is for, so that the mount's next process can complete it (KeptChange).
+struct ChangeTag {
+  RequestId request = 0;
+  uint32_t journal_entries = 0;
+  uint64_t sequence = 0;  // not 0: it is sent under this number, that of one of MasterLink::unanswered()
+};
+
 class MasterLink {
  public:
   MasterLink(World& world, ClientOptions options);
@@ -76,6 +85,18 @@ class MasterLink {
   // If no master responds within connect_timeout, fails with kUnavailable and the addresses.
   Task<Result<void>> open_session();
 
+  // ---- the session of the mount's previous process
+  // Everything in it is committed before a request is sent.
+  StateMemory& memory() { return *options_.memory; }
+  bool has_previous_session() const { return bool{session_record_}; }
+  // Instead of open_session(). The session is suspended until its first renewal.
+  void resume_session();
+  // Changes of the previous process whose outcome is still unknown.
+  std::vector<KeptChange> unanswered() const;
+  void forget_unanswered() { inherited_.clear(); }
+  // Ends `session` if it is still the current one, and begins to open a new one.
+  Task<void> give_up_session(SessionId session);
+
   // For reads and other requests that may be executed twice. Fills in the session's id.
   template <class Request>
   Task<Result<typename Method<Request>::Reply>> ask(Request request) {
@@ -95,10 +116,10 @@ class MasterLink {
   // Makes a change that means the same in any session: if the session has ended, it is made in the next one. An answer
   // that arrives after the session was replaced contains no lease. Repeats it if a quota may allow it soon
   // (QuotaRetry).
-  Task<Result<MutationReply>> mutate(MetaOp op);
+  Task<Result<MutationReply>> mutate(MetaOp op, RequestId request = 0);
   // Makes a change in the current session. kSessionEnded: the session has ended, and the change was not made. kIo, or
   // is_masters_trouble(): it may have been made.
-  Task<Result<MutationReply>> mutate_until(MetaOp op, TimePoint deadline);
+  Task<Result<MutationReply>> mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag = {});
   // Makes a change that is only valid in `session`. kIo if that was replaced.
   Task<Result<MutationReply>> mutate_in(SessionId session, MetaOp op);
 
@@ -136,6 +157,11 @@ class MasterLink {
   Task<void> close(TimePoint deadline);
 
  private:
+  void restore();
+  void keep_session();
+  // Gives the change its number. It stays in the memory as long as the result exists.
+  Record number(MutateRequest& request, const ChangeTag& tag);
+  void start_renewing();
   void hear_who(bool takes_journals, const ActsAs& acts_as);
   Task<Result<void>> try_open_session(TimePoint deadline);
   Task<void> renew_forever();
@@ -169,6 +195,10 @@ class MasterLink {
   uint64_t next_sequence_ = 1;
   std::set<uint64_t> in_flight_;
   std::set<uint64_t> creating_;  // those of them that create an open file
+  Record session_record_;
+  std::map<uint64_t, StateMemory::Found<KeptChange>> inherited_;  // by sequence
+  bool leases_inherited_ = false;                                 // and their term is not confirmed yet
+  const TimePoint started_;
   uint64_t requests_sent_ = 0;
   bool replacing_ = false;
   // Set while `replacing_` if the masters refuse a new session because nothing is exported to this client.

@@ -23,7 +23,8 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   co_return encode(*reply);
 }
 
-Task<Result<std::string>> change_for_user(Client& client, InodeId directory, User user, std::string message) {
+Task<Result<std::string>> change_for_user(Client& client, InodeId directory, User user, std::string message,
+                                          RequestId request) {
   Result<MetaOp> op = decode<MetaOp>(message);
   if (!op) co_return op.error();
   if (!user_in(*op)) co_return Error(ErrorCode::kInvalid, "commands cannot ask for this operation");
@@ -37,10 +38,13 @@ Task<Result<std::string>> change_for_user(Client& client, InodeId directory, Use
   for (const NameUse& name : describe(*op).names)
     names.push_back({name.directory, std::string(name.name), true, {}});
   Result<MutationReply> reply = MutationReply();
-  if (names.empty()) {
-    reply = co_await client.master.mutate(std::move(*op));
+  if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request)) {
+    reply = co_await earlier_reply(client, *earlier);
+  } else if (names.empty()) {
+    reply = co_await client.master.mutate(std::move(*op), request);
+    if (reply) client.effects.changed(request, *reply);
   } else {
-    reply = co_await change_names(client, std::move(*op), names);
+    reply = co_await change_names(client, std::move(*op), names, request);
   }
   // The kernel has not made this change, so it still has the directory's old attributes and listing.
   for (NameChange& name : names) {
@@ -53,7 +57,8 @@ Task<Result<std::string>> change_for_user(Client& client, InodeId directory, Use
 }
 }  // namespace
 
-Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message) {
+Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message,
+                                  RequestId request) {
   switch (method) {
     case Method<TreeInfoRequest>::kId:
       return ask_for_user<TreeInfoRequest>(client, directory, std::move(user), std::move(message));
@@ -62,9 +67,9 @@ Task<Result<std::string>> command(Client& client, InodeId directory, User user, 
     case Method<AccountsRequest>::kId:
       return ask_for_user<AccountsRequest>(client, directory, std::move(user), std::move(message));
     case Method<MutateRequest>::kId:
-      return change_for_user(client, directory, std::move(user), std::move(message));
+      return change_for_user(client, directory, std::move(user), std::move(message), request);
     default:
-      return client.FileSystem::command(directory, std::move(user), method, std::move(message));
+      return client.FileSystem::command(directory, std::move(user), method, std::move(message), request);
   }
 }
 

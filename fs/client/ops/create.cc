@@ -26,11 +26,11 @@ Task<void> inherit_synced(Client& client, InodeId parent, Attributes made) {
   if (letters && made.type == FileType::kRegular) std::erase(*letters, 'D');
   if (!letters || letters->empty()) co_return;
   Result<void> set = co_await set_xattr(
-      client, {.inode = made.inode, .name = std::string(kSyncedXattr), .value = std::move(*letters)});
+      client, {.inode = made.inode, .name = std::string(kSyncedXattr), .value = std::move(*letters)}, 0);
   if (!set) log_warning("client.synced_not_inherited", "inode={} error={}", made.inode, quoted(set.error().message()));
 }
 
-Task<Result<Entry>> make(Client& client, CreateOp op) {
+Task<Result<Entry>> make(Client& client, CreateOp op, RequestId request) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed.error();
   bool open = op.open;
@@ -39,7 +39,7 @@ Task<Result<Entry>> make(Client& client, CreateOp op) {
   std::string name = op.name;
   std::vector<NameChange> names;
   if (!op.unnamed) names.push_back({op.parent, op.name, true, {}});
-  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names));
+  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
   if (!reply) co_return reply.error();
   InodeId made = reply->attributes.inode;
   bool leased = open ? client.leases.granted_exclusive(made, reply->lease, !reply->locked_elsewhere)
@@ -54,13 +54,13 @@ Task<Result<Entry>> make(Client& client, CreateOp op) {
 Task<Result<Entry>> create(Client& client, InodeId parent, std::string name, uint32_t mode, Caller caller) {
   CreateOp op = new_inode(parent, std::move(name), mode, caller);
   op.open = true;
-  return make(client, std::move(op));
+  return make(client, std::move(op), caller.request);
 }
 
 Task<Result<Entry>> create_unnamed(Client& client, InodeId parent, uint32_t mode, Caller caller) {
   CreateOp op = new_inode(parent, {}, mode, caller);
   op.open = op.unnamed = true;
-  return make(client, std::move(op));
+  return make(client, std::move(op), caller.request);
 }
 
 Task<Result<Entry>> make_node(Client& client, InodeId parent, std::string name, FileType type, uint32_t mode,
@@ -68,7 +68,7 @@ Task<Result<Entry>> make_node(Client& client, InodeId parent, std::string name, 
   CreateOp op = new_inode(parent, std::move(name), mode, caller);
   op.type = type;
   op.rdev = rdev;
-  return make(client, std::move(op));
+  return make(client, std::move(op), caller.request);
 }
 
 Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string name, std::string target, Caller caller) {
@@ -76,7 +76,7 @@ Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string nam
   CreateOp op = new_inode(parent, std::move(name), 0777, caller);
   op.type = FileType::kSymlink;
   op.symlink_target = target;
-  Result<Entry> made = co_await make(client, std::move(op));
+  Result<Entry> made = co_await make(client, std::move(op), caller.request);
   Inode* inode = made ? client.inodes.find(made->attributes.inode) : nullptr;
   if (inode && client.leases.usable(*inode)) inode->heard_target(std::move(target));
   co_return made;

@@ -90,7 +90,9 @@ Task<Result<Entry>> lookup_again(Client& client, InodeId parent, std::string nam
     if (held || client.looked_up_again >= kOpenableMax) break;
     Result<FileSystem::Opened> opened = co_await open(client, id, {.no_atime = true});
     if (opened) {
-      Inode& inode = client.handles.find(opened->handle)->inode;
+      Handles::Handle& handle = *client.handles.find(opened->handle);
+      handle.record.erase();  // the kernel does not get it, so a later process would never close it
+      Inode& inode = handle.inode;
       bool first = std::exchange(inode.file->openable_until, until) == TimePoint{};
       client.looked_up_again += first ? 1 : 0;
       if (first) client.tasks.spawn(release_later(client, opened->handle, inode));

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/namespace/operations.h"
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/trees/charges.h"
 
@@ -18,8 +19,10 @@ class Changing {
       std::optional<InodeId> child = client_.names.find(change.directory, change.name);
       if (!child) child = client_.names.placed(change.directory, change.name);
       if (child) touch(*child);
+      blind_ = blind_ || !child;
     }
     touch(inode);
+    if (blind_) client_.inodes.begin_blind_change();
   }
   // For a change of one inode.
   Changing(Client& client, const MetaOp& op, InodeId inode) : Changing(client, std::vector<NameChange>(), inode) {
@@ -29,6 +32,7 @@ class Changing {
   }
   ~Changing() {
     if (truncates_) --inodes_.back()->truncating;
+    if (blind_) client_.inodes.end_blind_change();
     for (Inode* inode : inodes_)
       --inode->changing;
     for (Names::Change name : names_)
@@ -50,6 +54,7 @@ class Changing {
   Client& client_;
   std::vector<Inode*> inodes_;
   std::vector<Names::Change> names_;
+  bool blind_ = false;
   bool truncates_ = false;
 };
 
@@ -67,7 +72,7 @@ void take_name(Client& client, const NameChange& change, const MutationReply& re
 }
 
 // Makes the change without asking the masters. No value: they must be asked.
-Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& op) {
+Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& op, RequestId request) {
   TimePoint deadline = client.world.clock().now() + client.options.request_timeout;
   if (!client.journal.usable()) co_return std::nullopt;
   Result<void> room = co_await client.journal.wait_for_room(deadline);
@@ -79,6 +84,7 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   const bool creates = std::holds_alternative<CreateOp>(op);
   std::optional<LocalResult> done = *charge ? change_locally(client, op) : std::nullopt;
   if (!done) co_return std::nullopt;
+  client.effects.changed(request, done->reply);
   client.escrow.take(**charge);
   if (creates) client.escrow.inherit(done->reply.parent.inode, done->reply.attributes.inode);
   Result<void> on_disk;
@@ -102,7 +108,35 @@ Task<bool> take_files(Client& client, const std::vector<NameChange>& names) {
   }
   co_return false;
 }
+
+// An inode that no longer exists gets attributes without links.
+Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType type, bool opens) {
+  if (!inode) co_return Attributes{};
+  Result<AttributesReply> reply(ErrorCode::kStale);
+  if (opens) {
+    reply = co_await client.master.ask(OpenRequest{.session = {}, .inode = inode});
+  } else {
+    reply = co_await client.master.ask(GetAttributesRequest{.session = {}, .inode = inode});
+  }
+  if (reply) co_return reply->attributes;
+  if (is_masters_trouble(reply.code()) || reply.failed_with(ErrorCode::kIo)) co_return reply.error();
+  co_return Attributes{.inode = inode, .type = type};
+}
 }  // namespace
+
+Task<Result<MutationReply>> earlier_reply(Client& client, KeptEffect effect, bool opens) {
+  if (effect.lost != 0) co_return Error(ErrorCode::kIo, "the session with the master has ended");
+  Result<Attributes> changed =
+      co_await attributes_now(client, InodeId(effect.inode), static_cast<FileType>(effect.type), opens);
+  if (!changed) co_return changed.error();
+  Result<Attributes> replaced = co_await attributes_now(client, InodeId(effect.second), FileType::kRegular, false);
+  if (!replaced) co_return replaced.error();
+  MutationReply reply;
+  reply.attributes = *changed;
+  reply.replaced = *replaced;
+  reply.repeated = true;
+  co_return reply;
+}
 
 Result<void> writable(const Client& client) {
   if (client.options.read_only) return Error(ErrorCode::kReadOnly);
@@ -113,11 +147,16 @@ std::vector<SessionId> keepers(const Client& client) {
   return client.view.kernel() ? std::vector<SessionId>{client.master.session()} : std::vector<SessionId>();
 }
 
-Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<NameChange> names, InodeId inode) {
-  std::optional<Result<MutationReply>> alone = co_await try_locally(client, op);
+Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<NameChange> names, RequestId request,
+                                         InodeId inode) {
+  if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request)) {
+    Result<MutationReply> reply = co_await earlier_reply(client, *earlier, describe(op).opens);
+    co_return reply;
+  }
+  std::optional<Result<MutationReply>> alone = co_await try_locally(client, op, request);
   bool taken = false;
   if (!alone) taken = co_await take_files(client, names);
-  if (taken) alone = co_await try_locally(client, op);
+  if (taken) alone = co_await try_locally(client, op, request);
   if (alone && *alone && (*alone)->attributes.nlink > 0) {
     for (const NameChange& change : names) {
       if (change.there) client.names.placed(change.directory, change.name, (*alone)->attributes);
@@ -130,7 +169,8 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   }
   if (inode) co_await report_size(client, inode);
   Changing changing(client, names, inode);
-  Result<MutationReply> reply = co_await client.master.mutate(std::move(op));
+  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
+  if (reply) client.effects.changed(request, *reply);
   for (const Inode* touched : changing.inodes()) {
     if (touched->attributes.type != FileType::kDirectory) client.escrow.forget_terms(touched->id());
   }
@@ -164,12 +204,17 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   co_return reply;
 }
 
-Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode) {
-  std::optional<Result<MutationReply>> alone = co_await try_locally(client, op);
+Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inode, RequestId request) {
+  if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request)) {
+    Result<MutationReply> reply = co_await earlier_reply(client, *earlier);
+    co_return reply;
+  }
+  std::optional<Result<MutationReply>> alone = co_await try_locally(client, op, request);
   if (alone) co_return std::move(*alone);
   Changing changing(client, op, inode);
-  Result<MutationReply> reply = co_await client.master.mutate(std::move(op));
+  Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
   if (reply) {
+    client.effects.changed(request, *reply);
     client.inodes.changed_there(reply->attributes);
     client.view.hear(reply->attributes, reply->lease);
   } else {

@@ -40,7 +40,7 @@ bool may_be_untold(const Client& client, const Inode& inode) {
          holds_exclusively(client, inode);
 }
 
-Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs flags) {
+Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs flags, RequestId request) {
   // A file that is opened only for writing will soon be written. If other mounts write it, too, take the lease now:
   // they then get a single recall, instead of one for their latest changes and another for the lease.
   bool by_turns = flags.write && !flags.read && inode.file && client.leases.last_recall(inode) != 0;
@@ -52,20 +52,21 @@ Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs 
     (void)client.inodes.file_of(inode);
     co_await client.view.learn_and_forget_pages(inode.attributes);
   } else {
+    client.inodes.keep(inode);
     if (will_read(client, inode, flags)) client.tasks.spawn(prefetch_layout(client, inode.id()));  // in one round trip
     Result<void> told = co_await open_at_master(client, inode.id(), flags);
     if (!told) co_return told;
   }
   if (!flags.truncate) co_return Result<void>();
   // Also for an empty file, because this changes its times.
-  Result<AttributesView> cut = co_await set_attributes(client, inode.id(), {.size = 0});
+  Result<AttributesView> cut = co_await set_attributes(client, inode.id(), {.size = 0, .request = request});
   co_return cut ? Result<void>() : Result<void>(cut.error());
 }
 }  // namespace
 
 // The master's list of open files determines whether a file without names is deleted. Neither a close that arrives
 // after this open, nor a new leader that receives the list during it, may remove the inode from that list.
-Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs flags) {
+Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs flags, RequestId request) {
   if (flags.write || flags.truncate) {
     Result<void> allowed = writable(client);
     if (!allowed) co_return allowed.error();
@@ -80,7 +81,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
   for (SessionId session;
        session != client.master.session();) {  // if the session was replaced, the file must be opened again
     session = client.master.session();
-    Result<void> done = co_await open_under_session(client, inode, flags);
+    Result<void> done = co_await open_under_session(client, inode, flags, request);
     if (done) continue;
     client.files.not_opened(inode);
     co_return done.error();

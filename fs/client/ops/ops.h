@@ -28,15 +28,18 @@ Task<Result<Entry>> make_node(Client& client, InodeId parent, std::string name, 
                               uint32_t rdev, Caller caller);
 Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string name, std::string target, Caller caller);
 // link.cc
-Task<Result<Entry>> link(Client& client, InodeId inode, InodeId new_parent, std::string new_name);
+Task<Result<Entry>> link(Client& client, InodeId inode, InodeId new_parent, std::string new_name, RequestId request);
 // remove.cc
-Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by);
-Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by);
+Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
+                          RequestId request);
+Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
+                                    RequestId request);
 // rename.cc
 Task<Result<void>> rename(Client& client, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                          uint32_t flags, std::optional<uint32_t> by);
+                          uint32_t flags, std::optional<uint32_t> by, RequestId request);
 // command.cc
-Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message);
+Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message,
+                                  RequestId request);
 // read_link.cc
 Task<Result<std::string>> read_link(Client& client, InodeId inode);
 // read_directory.cc
@@ -55,11 +58,11 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId inode, FileS
 // xattr.cc
 Task<Result<std::string>> get_xattr(Client& client, InodeId inode, std::string name);
 Task<Result<std::vector<std::string>>> list_xattr(Client& client, InodeId inode);
-Task<Result<void>> set_xattr(Client& client, SetXattrOp op);
-Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op);
+Task<Result<void>> set_xattr(Client& client, SetXattrOp op, RequestId request);
+Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op, RequestId request);
 
 // open.cc
-Task<Result<FileSystem::Opened>> open(Client& client, InodeId inode, OpenFlagsFs flags);
+Task<Result<FileSystem::Opened>> open(Client& client, InodeId inode, OpenFlagsFs flags, RequestId request = 0);
 // Reports to the masters that the inode is open here. Until now, only the exclusive lease has protected its last name.
 Task<void> tell_open(Client& client, Inode& inode);
 Result<HandleId> opened_by_create(Client& client, InodeId inode, OpenFlagsFs flags);
@@ -69,9 +72,10 @@ Task<Result<Payload>> read(Client& client, HandleId handle, uint64_t offset, uin
 Task<Result<uint64_t>> seek(Client& client, HandleId handle, uint64_t offset, bool data);
 // write.cc
 Task<Result<Attributes>> prepare_write(Client& client, HandleId handle);
-Task<Result<void>> write(Client& client, HandleId handle, uint64_t offset, Buffer data, StillWanted wanted);
+Task<Result<void>> write(Client& client, HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,
+                         RequestId request = 0);
 Task<Result<void>> write_pages(Client& client, HandleId handle, uint64_t offset, Buffer data);
-Task<Result<uint64_t>> append(Client& client, HandleId handle, Buffer data, StillWanted wanted);
+Task<Result<uint64_t>> append(Client& client, HandleId handle, Buffer data, StillWanted wanted, RequestId request);
 // allocate.cc
 Task<Result<void>> change_range(Client& client, HandleId handle, FileSystem::RangeChange change, uint64_t offset,
                                 uint64_t length, bool keep_size, StillWanted wanted);
@@ -83,6 +87,7 @@ Task<Result<void>> flush(Client& client, HandleId handle);
 Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only);
 Task<Result<void>> fsync_directory(Client& client, InodeId directory);
 Task<Result<void>> sync_all(Client& client, TimePoint deadline);
+Task<Result<void>> drain(Client& client, TimePoint deadline);
 // locks.cc
 Task<Result<void>> set_lock(Client& client, HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait);
 Task<Result<std::optional<FileLock>>> test_lock(Client& client, HandleId handle, FileLock lock);

@@ -21,7 +21,8 @@ Task<Result<void>> prepare_read(Client& client, Inode& inode) {
   Duration pause = kLeaseAgain;
   int rounds = client.options.mountpoint.empty() ? 1 : kLeaseRounds;  // commands get no leases for reading
   for (int round = 0; round < rounds; ++round) {
-    if (covered(client, inode)) {
+    // A lease of the previous process comes without attributes.
+    if (covered(client, inode) && inode.attributes.change != 0) {
       client.leases.used(inode);
       co_return Result<void>();
     }

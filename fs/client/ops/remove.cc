@@ -5,24 +5,27 @@
 
 namespace cairn::ops {
 
-Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by) {
+Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
+                          RequestId request) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   if (client.escrow.rules().trash) co_await complete_for_trash(client, parent, name);
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by};
-  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names));
+  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
   if (!reply) co_return reply.error();
   client.escrow.forget_terms(reply->attributes.inode);
   client.files.removed(reply->attributes);
   co_return Result<void>();
 }
 
-Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by) {
+Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
+                                    RequestId request) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   std::vector<NameChange> names{{parent, name, false, {}}};
-  Result<MutationReply> reply = co_await change_names(client, RmdirOp{parent, std::move(name), by}, std::move(names));
+  Result<MutationReply> reply =
+      co_await change_names(client, RmdirOp{parent, std::move(name), by}, std::move(names), request);
   if (!reply) co_return reply.error();
   co_return Result<void>();
 }

@@ -27,7 +27,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
 }  // namespace
 
 Task<Result<void>> rename(Client& client, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                          uint32_t flags, std::optional<uint32_t> by) {
+                          uint32_t flags, std::optional<uint32_t> by, RequestId request) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   bool known = (flags & ~(kRenameNoReplace | kRenameExchange | kRenameWhiteout)) == 0;
@@ -50,7 +50,7 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   bool stays = exchange || op.whiteout;  // the old name still exists afterwards
   std::vector<NameChange> names{{parent, op.name, stays, {}}, {new_parent, op.new_name, true, {}}};
   std::vector<NameChange> both = names;
-  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names));
+  Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
   if (!reply) co_return reply.error();
   // If both names refer to the same file, rename(2) does nothing, and both stay.
   bool file = reply->attributes.type != FileType::kDirectory;

@@ -32,7 +32,9 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   if (changes.size && *changes.size > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   Inode& inode = client.inodes.get(id);
   Using use(inode);
-  if (client.gate.is_open() && !client.escrow.any_limits() && may_extend_locally(client, op_of(id, changes))) {
+  const bool done_before = client.effects.has_earlier(changes.request);
+  if (!done_before && client.gate.is_open() && !client.escrow.any_limits() &&
+      may_extend_locally(client, op_of(id, changes))) {
     const ChangeGate::Inside inside(client.gate);
     Result<bool> extended = co_await client.files.writer(inode).extend(*changes.size);
     if (!extended) co_return extended.error();
@@ -56,7 +58,9 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     no_commits = co_await inode.writer()->pause_commits();
     written = inode.writer()->set_time_aside();
   }
-  Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id);
+  // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
+  const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;
+  Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id, request);
   FileWriter* writer = inode.writer();  // it may have been created meanwhile
   if (written && writer) writer->time_is(reply ? reply->attributes.mtime : *written, reply.has_value());
   if (!reply && writer && changes.size) writer->size_in_doubt();

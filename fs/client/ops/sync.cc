@@ -14,6 +14,7 @@ Task<Result<void>> sync_changes(Client& client, Inode& inode) {
   inode.synced = true;
   if (std::exchange(inode.changes_lost, false) && told)
     told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
+  client.inodes.keep(inode);
   co_return told;
 }
 
@@ -93,6 +94,14 @@ Task<Result<void>> sync_all(Client& client, TimePoint deadline) {
   if (!told && result) result = told;
   if (result) co_await client.access_times.tell(std::min(deadline, client.world.clock().now() + kAccessTimePeriod));
   co_return result;
+}
+
+// The first sync may be long. The second one takes what the slowed writers have added meanwhile.
+Task<Result<void>> drain(Client& client, TimePoint deadline) {
+  client.for_writers.draining = true;
+  Result<void> synced = co_await sync_all(client, deadline);
+  if (synced) synced = co_await sync_all(client, deadline);
+  co_return synced;
 }
 
 }  // namespace cairn::ops

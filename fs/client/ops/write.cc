@@ -17,8 +17,8 @@ Task<Result<void>> sync_if_wanted(Client& client, HandleId id, InodeId inode) {
 }
 
 // Without an offset, appends. Returns the offset of the data.
-Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint64_t> offset, Buffer data,
-                                StillWanted wanted) {
+Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint64_t> offset, Buffer data,
+                                 StillWanted wanted, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Result<void> unseen = client.handles.unseen_error(*handle);
@@ -29,10 +29,10 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
   Result<uint64_t> at = 0;
   if (client.gate.is_open() && !client.escrow.any_limits()) {
     const ChangeGate::Inside inside(client.gate);
-    at = co_await writer.write(offset, std::move(data), wanted);
+    at = co_await writer.write(offset, std::move(data), wanted, request);
   } else {
     auto end = [&](uint64_t size) { return offset.value_or(size) + data.size(); };
-    auto write = [&](const StillWanted& paid) { return writer.write(offset, data, paid); };
+    auto write = [&](const StillWanted& paid) { return writer.write(offset, data, paid, request); };
     at = co_await change_content(client, inode, end, wanted, write);
   }
   bool heard = !wanted || wanted();
@@ -41,6 +41,29 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
   Result<void> synced = co_await sync_if_wanted(client, id, inode.id());
   if (!synced) co_return synced.error();
   co_return at;
+}
+
+// For a request of which a previous process has already written a part, or everything.
+Task<Result<uint64_t>> write_rest(Client& client, HandleId id, std::optional<uint64_t> offset, Buffer data,
+                                  StillWanted wanted, KeptEffect earlier) {
+  if (earlier.lost != 0) co_return Error(ErrorCode::kIo, "the session with the master has ended");
+  Result<void> done;
+  if (earlier.bytes < data.size()) {
+    if (offset) *offset += earlier.bytes;
+    Buffer rest = data.slice(earlier.bytes, data.size() - earlier.bytes);
+    Result<uint64_t> at = co_await write_new(client, id, offset, std::move(rest), std::move(wanted), earlier.request);
+    if (!at) done = at.error();
+  } else {
+    done = co_await sync_if_wanted(client, id, InodeId(earlier.inode));
+  }
+  co_return done ? Result<uint64_t>(earlier.second) : done.error();
+}
+
+Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint64_t> offset, Buffer data,
+                                StillWanted wanted, RequestId request) {
+  if (std::optional<KeptEffect> earlier = client.effects.take_earlier(request))
+    return write_rest(client, id, offset, std::move(data), std::move(wanted), *earlier);
+  return write_new(client, id, offset, std::move(data), std::move(wanted), request);
 }
 }  // namespace
 
@@ -58,16 +81,17 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id) {
   co_return leased.error();
 }
 
-Task<Result<void>> write(Client& client, HandleId id, uint64_t offset, Buffer data, StillWanted wanted) {
+Task<Result<void>> write(Client& client, HandleId id, uint64_t offset, Buffer data, StillWanted wanted,
+                         RequestId request) {
   const Handles::Handle* handle = client.handles.find(id);
   const bool at_end = handle && handle->flags.append;
   std::optional<uint64_t> where = at_end ? std::nullopt : std::optional(offset);
-  Result<uint64_t> at = co_await write_at(client, id, where, std::move(data), std::move(wanted));
+  Result<uint64_t> at = co_await write_at(client, id, where, std::move(data), std::move(wanted), request);
   co_return at ? Result<void>() : Result<void>(at.error());
 }
 
-Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWanted wanted) {
-  return write_at(client, id, std::nullopt, std::move(data), std::move(wanted));
+Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWanted wanted, RequestId request) {
+  return write_at(client, id, std::nullopt, std::move(data), std::move(wanted), request);
 }
 
 Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data) {

@@ -70,14 +70,14 @@ Task<Result<std::string>> get_xattr(Client& client, InodeId id, std::string name
   co_return std::move(reply->value);
 }
 
-Task<Result<void>> set_xattr(Client& client, SetXattrOp op) {
+Task<Result<void>> set_xattr(Client& client, SetXattrOp op, RequestId request) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   InodeId inode = op.inode;
   std::string name = op.name;
   const Attributes* before = client.view.known(inode);
-  bool first = before && before->no_xattrs && op.acl == AclKind::kNone;
-  Result<MutationReply> reply = co_await change_inode(client, std::move(op), inode);
+  bool first = !client.effects.has_earlier(request) && before && before->no_xattrs && op.acl == AclKind::kNone;
+  Result<MutationReply> reply = co_await change_inode(client, std::move(op), inode, request);
   if (!reply) co_return reply.error();
   client.view.learn(reply->attributes, true);
   // If the change was made here, the names are already known.
@@ -86,14 +86,15 @@ Task<Result<void>> set_xattr(Client& client, SetXattrOp op) {
   co_return Result<void>();
 }
 
-Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op) {
+Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op, RequestId request) {
   Result<void> allowed = writable(client);
   if (!allowed) co_return allowed;
   InodeId inode = op.inode;
-  Result<bool> none = co_await is_known_without(client, inode, op.name);
+  Result<bool> none = false;
+  if (!client.effects.has_earlier(request)) none = co_await is_known_without(client, inode, op.name);
   if (!none) co_return none.error();
   if (*none) co_return Error(ErrorCode::kNoData);
-  Result<MutationReply> reply = co_await change_inode(client, std::move(op), inode);
+  Result<MutationReply> reply = co_await change_inode(client, std::move(op), inode, request);
   if (!reply) co_return reply.error();
   client.view.learn(reply->attributes, true);
   co_return Result<void>();

@@ -30,8 +30,36 @@ bool has_work(const Inode* inode, bool seal) {
 
 OrderTaker::OrderTaker(Client& client, World& world) : client_(client), tasks_(world.executor(), world.clock()) {}
 
-void OrderTaker::start() {
+void OrderTaker::begin_session() {
   client_.escrow.start_session(client_.master.first_rules());
+  keep();
+}
+
+void OrderTaker::keep() {
+  const TreeRules& rules = client_.escrow.rules();
+  KeptOrder kept{.version = rules.version};
+  if (rules.trash) kept.flags |= KeptOrder::kTrash;
+  if (rules.tree_limits) kept.flags |= KeptOrder::kTreeLimits;
+  if (rules.owner_limits) kept.flags |= KeptOrder::kOwnerLimits;
+  if (sealed_) kept.flags |= KeptOrder::kFrozen;
+  client_.memory.put(record_, kept);
+}
+
+void OrderTaker::restore() {
+  for (auto& [record, kept, tail, data] : client_.memory.take<KeptOrder>()) {
+    client_.escrow.start_session({.version = kept.version,
+                                  .trash = (kept.flags & KeptOrder::kTrash) != 0,
+                                  .tree_limits = (kept.flags & KeptOrder::kTreeLimits) != 0,
+                                  .owner_limits = (kept.flags & KeptOrder::kOwnerLimits) != 0});
+    record_ = std::move(record);
+    if ((kept.flags & KeptOrder::kFrozen) == 0) continue;
+    frozen_.emplace(client_.gate);
+    frozen_->seal();
+    sealed_ = true;
+  }
+}
+
+void OrderTaker::start() {
   if (!client_.options.mountpoint.empty()) tasks_.spawn(take_forever());
 }
 
@@ -39,7 +67,8 @@ void OrderTaker::lost() {
   ++turn_;
   order_ = {};
   frozen_.reset();
-  client_.escrow.start_session(client_.master.first_rules());
+  sealed_ = false;
+  begin_session();
 }
 
 Task<void> OrderTaker::stop() {
@@ -72,9 +101,15 @@ void OrderTaker::hear(const Order& order) {
   order_ = order;
   client_.escrow.hear(order.rules);
   if (reclaimed && !returning_) tasks_.spawn(return_escrow());
-  if (now == before) return;
-  frozen_.reset();
-  if (order.kind == OrderKind::kFreeze) frozen_.emplace(client_.gate);
+  if (now == before) return keep();
+  // The first order of this process may be the freeze that the previous one has already reported as done.
+  const bool stays_frozen = sealed_ && before == std::pair<uint64_t, uint64_t>() && order.kind == OrderKind::kFreeze;
+  if (!stays_frozen) {
+    frozen_.reset();
+    sealed_ = false;
+    if (order.kind == OrderKind::kFreeze) frozen_.emplace(client_.gate);
+  }
+  keep();
   tasks_.spawn(carry_out(++turn_));
 }
 
@@ -103,6 +138,8 @@ Task<Result<void>> OrderTaker::freeze(uint64_t turn) {
     if (!done) co_return done;
     if (!is_current(turn) || !is_clean()) continue;
     frozen_->seal();
+    sealed_ = true;
+    keep();
     co_return done;
   }
   co_return Error(ErrorCode::kBusy, "files are still being written");

@@ -10,6 +10,7 @@
 
 #include "common/proto/tree_types.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/state/state_memory.h"
 #include "fs/client/trees/change_gate.h"
 
 namespace cairn {
@@ -19,6 +20,9 @@ class Client;
 class OrderTaker {
  public:
   OrderTaker(Client& client, World& world);
+  // Call one of these two before start().
+  void begin_session();
+  void restore();  // the rules of the previous process; stays frozen if that was
   void start();
   // The session has ended, and its orders with it.
   void lost();
@@ -34,11 +38,14 @@ class OrderTaker {
   // Makes what was written durable, and reports it with all changes of names. `seal`: also closes all chunks.
   Task<Result<void>> flush(bool seal);
   bool is_clean() const;
+  void keep();
 
   Client& client_;
   Order order_;
   uint64_t turn_ = 0;  // increases with each new order
   std::optional<ChangeGate::Closed> frozen_;
+  bool sealed_ = false;  // frozen, and everything is durable
+  Record record_;        // KeptOrder
   bool returning_ = false;
   TaskGroup tasks_;
 };

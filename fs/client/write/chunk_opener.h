@@ -24,8 +24,10 @@ class ChunkOpener {
       : shared_(shared), inode_(inode), chunks_(chunks), errors_(errors), tasks_(tasks) {}
 
   // The writer of the chunk at `index`. If the file has none there: a new chunk, or null without `make`.
+  // Fails while any chunk of the file is broken and has lost data, until Sender::failed() has reported the loss.
   Task<Result<std::shared_ptr<ChunkWriter>>> open(uint64_t index, TimePoint until, bool make = true);
-  // The first index from `index` to `last` for which the masters have a chunk; `last` + 1: none.
+  // The first index from `index` to `last` for which the masters have a chunk; `last` + 1: none. Asks them for the
+  // layout, unless the whole range is a known hole.
   Task<Result<uint64_t>> next_committed(uint64_t index, uint64_t last, TimePoint until);
   // The masters have replaced some of the file's chunks.
   void forget_holes() { holes_.clear(); }

@@ -76,7 +76,7 @@ void ChunkWriter::write(std::vector<UnsentWrites::Range> ranges, Delivery delive
     Write write;
     write.offset = static_cast<uint32_t>(range.offset % kChunkSizeBytes);
     write.length = static_cast<uint32_t>(range.size);
-    write.checksums = piece_checksums(write.offset, range.data);
+    write.checksums = range.checksums.empty() ? piece_checksums(write.offset, range.data) : std::move(range.checksums);
     write.data = std::move(range.data);
     write.memory = std::move(range.memory);
     if (&range == &ranges.back()) write.delivery = delivery;

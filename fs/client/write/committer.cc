@@ -361,8 +361,10 @@ Task<Result<MutationReply>> Committer::send(Kind kind, CommitOp op, TimePoint un
 }
 
 void Committer::committed(const CommitOp& op, const MutationReply& reply) {
-  for (const CommitOp::Chunk& item : op.chunks)
+  for (const CommitOp::Chunk& item : op.chunks) {
     chunks_.committed(item);
+    shared_.grants.attached(item.chunk);
+  }
   pending_.accepted(op, reply.attributes);
   shared_.learned(reply.attributes, reply.lease, true);
   committed_ = true;

@@ -12,6 +12,10 @@ namespace {
 constexpr Duration kLowerAfter = std::chrono::seconds(5);  // after the last write
 constexpr Duration kTellAgain = std::chrono::milliseconds(100);
 constexpr Duration kForgetAfter = std::chrono::seconds(1);  // after the last write, if the file is closed
+constexpr uint64_t kKeptBytesMin = 256;                     // the memory of a write's record
+// A writer that outruns the disks would leave a full buffer, and wait until the next process has sent it again.
+constexpr uint64_t kDrainingBytesPerSecond = 16 * kMiB;
+constexpr Duration kSlowedMax = std::chrono::milliseconds(250);  // for one write
 
 uint64_t block_below(uint64_t offset) {
   return offset / kBlockSizeBytes * kBlockSizeBytes;
@@ -25,6 +29,7 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
     : shared_(shared),
       inode_(inode),
       pending_(inode.attributes),
+      kept_(shared.master.memory(), inode.id(), pending_),
       written_at_(shared.world.clock().now()),
       opener_(shared, inode, chunks_, errors_, tasks_),
       changes_(shared, inode, unsent_, chunks_, pending_),
@@ -32,7 +37,9 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
       committer_(shared, inode, chunks_, pending_, sender_, errors_, tasks_, [this] { return open(); }),
       lease_(shared, inode, pending_, changes_, errors_, tasks_),
       write_back_(pending_, tasks_, [this] { return committer_.sync(Committer::Kind::kBackground); }),
-      tasks_(shared.world.executor(), shared.world.clock()) {}
+      tasks_(shared.world.executor(), shared.world.clock()) {
+  pending_.on_change([this] { kept_.follow(); });
+}
 
 // What was written recently can still be read from memory, but is identified by the file's attributes from now on.
 FileWriter::~FileWriter() {
@@ -55,28 +62,59 @@ Task<Result<Semaphore::Permit>> FileWriter::turn_to_write(TimePoint until) {
   }
 }
 
-Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted) {
+// Never earlier than for the previous write: the parts of a large append must keep their order.
+TimePoint FileWriter::slowed_until(uint64_t bytes) {
+  const TimePoint now = shared_.world.clock().now();
+  const auto cost = std::chrono::microseconds(static_cast<int64_t>(bytes * 1'000'000 / kDrainingBytesPerSecond));
+  slowed_until_ = std::min<TimePoint>(std::max(slowed_until_, now) + cost, now + kSlowedMax);
+  return slowed_until_;
+}
+
+Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoint until) {
+  Clock& clock = shared_.world.clock();
+  if (shared_.draining) (void)co_await tasks_.sleep_until(slowed_until(bytes));
+  Result<Semaphore::Permit> durable = Semaphore::Permit(), committed = Semaphore::Permit();
+  if (!shared_.memory.try_acquire(bytes, *durable))
+    durable = co_await shared_.memory.acquire_until(bytes, clock, until);
+  if (durable && shared_.master.memory().enabled()) {
+    bytes = std::max(bytes, kKeptBytesMin);
+    if (shared_.kept_memory.free() < shared_.kept_bytes_max / 2 + bytes && uncommitted()) write_back_.hurry();
+    if (!shared_.kept_memory.try_acquire(bytes, *committed))
+      committed = co_await shared_.kept_memory.acquire_until(bytes, clock, until);
+  }
+  if (!durable || !committed) co_return Error(ErrorCode::kIo, "earlier writes were not on disk in time");
+  co_return Room{.until_durable = std::move(*durable), .until_committed = std::move(*committed)};
+}
+
+Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
+                                         RequestId request) {
   if (offset.value_or(0) + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   TimePoint until = shared_.deadline();
   // Wait for memory first. So a writer with the lease and the turn waits only for servers, and a recall never waits for
   // the data of other files.
-  Result<Semaphore::Permit> room = co_await shared_.memory.acquire_until(data.size(), shared_.world.clock(), until);
-  if (!room) co_return Error(ErrorCode::kIo, "earlier writes were not on disk in time");
+  Result<Room> room = co_await wait_for_room(data.size(), until);
+  if (!room) co_return room.error();
   Result<Semaphore::Permit> turn = co_await turn_to_write(until);
   if (!turn) co_return turn.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   WriteLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
-  Result<void> written = co_await write_in_turn(at, std::move(data), std::move(*room), until);
+  Result<void> written = co_await write_in_turn(at, std::move(data), std::move(*room), request, until);
   if (!written) co_return written.error();
   co_return at;
 }
 
-Task<Result<void>> FileWriter::write_in_turn(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until) {
+Task<Result<void>> FileWriter::write_in_turn(uint64_t offset, Buffer data, Room room, RequestId request,
+                                             TimePoint until) {
   written_at_ = shared_.world.clock().now();
   changes_.lease_seen();
-  Result<void> written = co_await sender_.write(offset, std::move(data), std::move(room), until);
+  const Sender::Collected keep = [this, &room, request](uint64_t at, const Buffer& piece,
+                                                        const PieceChecksums& checksums) {
+    shared_.effects.wrote(request, inode_.id(), at, piece.size());
+    kept_.add_data(at, piece, checksums, std::exchange(room.until_committed, {}));
+  };
+  Result<void> written = co_await sender_.write(offset, std::move(data), std::move(room.until_durable), until, keep);
   write_back_.plan();  // also after an error: earlier data must become durable soon
   co_return written;
 }
@@ -114,9 +152,11 @@ Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, T
   WriteLease::Writing writing(lease_);
   // Do not wait for memory: a recall may be waiting for these pages, and the kernel keeps them in memory until this
   // returns.
-  Semaphore::Permit room;
-  (void)shared_.memory.try_acquire(data.size(), room);
-  Result<void> written = co_await write_in_turn(offset, std::move(data), std::move(room), until);
+  Room room;
+  (void)shared_.memory.try_acquire(data.size(), room.until_durable);
+  if (shared_.master.memory().enabled() && !shared_.kept_memory.try_acquire(data.size(), room.until_committed))
+    write_back_.hurry();
+  Result<void> written = co_await write_in_turn(offset, std::move(data), std::move(room), 0, until);
   co_return written;
 }
 
@@ -135,8 +175,9 @@ Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool k
   if (!turn) co_return turn.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   if (!keep_size) pending_.grow_to(offset + length);
-  pending_.reserve({.begin = block_below(offset), .end = block_above(offset + length)});
   range_changed();
+  reserve({.begin = block_below(offset), .end = block_above(offset + length)});
+  if (!keep_size) kept_.add_range(KeptContent::kGrown, 0, offset + length);
   co_return Result<void>();
 }
 
@@ -148,9 +189,10 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
   const bool reserved = inode_.attributes.allocated_bytes > block_above(size) ||
                         !std::ranges::all_of(pending_.reservations(), &CommitOp::Reservation::released);
   if (size < pending_.size() || (stays && reserved)) co_return false;
-  if (stays) pending_.reserve({.begin = block_above(size), .end = block_below(kMaxFileSizeBytes), .released = true});
   pending_.grow_to(size);
   range_changed();
+  if (stays) reserve({.begin = block_above(size), .end = block_below(kMaxFileSizeBytes), .released = true});
+  kept_.add_range(KeptContent::kGrown, 0, size);
   co_return true;
 }
 
@@ -164,9 +206,9 @@ Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const Stil
     WriteLease::Writing writing(lease_);
     uint64_t end = std::min(offset + length, pending_.size());
     range_changed();  // before any co_await, so that a recall waits for this turn
-    if (at == offset)
-      pending_.reserve({.begin = block_above(offset), .end = block_below(offset + length), .released = true});
+    if (at == offset) reserve({.begin = block_above(offset), .end = block_below(offset + length), .released = true});
     if (at >= end) break;
+    kept_.add_range(KeptContent::kZeros, at, end);
     Result<uint64_t> next = co_await sender_.zero_next(at, end, until);
     if (!next) co_return next.error();
     at = *next;
@@ -175,11 +217,56 @@ Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const Stil
   co_return Result<void>();
 }
 
+void FileWriter::reserve(CommitOp::Reservation range) {
+  pending_.reserve(range);
+  kept_.add_range(range.released ? KeptContent::kReleased : KeptContent::kReserved, range.begin, range.end);
+}
+
 void FileWriter::range_changed() {
   written_at_ = shared_.world.clock().now();
   changes_.lease_seen();
   pending_.range_changed(shared_.master.now());
   write_back_.plan();
+}
+
+// ---------------------------------------------------------------- changes of the previous process
+
+void FileWriter::resume(InheritedWrites inherited) {
+  pending_.follow();
+  const KeptContentTime time = inherited.time ? inherited.time->value : KeptContentTime{};
+  const bool has_time = (time.flags & KeptContentTime::kHasTime) != 0;
+  const FileTime mtime = has_time ? time.mtime : shared_.master.now();
+  std::vector<ReplayedWrite> writes;
+  for (StateMemory::Found<KeptContent>& change : inherited.changes) {
+    const KeptContent kept = change.value;
+    if (kept.what == KeptContent::kGrown) pending_.grow_to(kept.end);
+    if (kept.what == KeptContent::kReserved || kept.what == KeptContent::kReleased)
+      pending_.reserve({.begin = kept.begin, .end = kept.end, .released = kept.what == KeptContent::kReleased});
+    if (kept.what == KeptContent::kData) {
+      pending_.written(kept.begin, change.data.size(), mtime);
+    } else {
+      pending_.range_changed(mtime);
+    }
+    if (kept.what == KeptContent::kData || kept.what == KeptContent::kZeros) writes.push_back({kept, change.data});
+    Semaphore::Permit room;
+    (void)shared_.kept_memory.try_acquire(change.data.size(), room);
+    kept_.adopt(std::move(change), std::move(room));
+  }
+  if (has_time && (!dirty() || (time.flags & KeptContentTime::kWasSet) != 0)) pending_.set_time(mtime);
+  inherited.time.reset();
+  pages_unseen_ = dirty() && !lease_.held();
+  tasks_.spawn(replay(std::move(writes)));
+  write_back_.plan();
+}
+
+Task<void> FileWriter::replay(std::vector<ReplayedWrite> writes) {
+  replaying_ = true;
+  // It is free, and holds back all syncs and further changes.
+  Result<Semaphore::Permit> turn = co_await sender_.take_turn(kNever);
+  const WriteLease::Writing writing(lease_);
+  co_await replay_writes(std::move(writes), shared_, sender_, pending_, tasks_);
+  shared_.recent.forget(inode_.id());
+  replaying_ = false;
 }
 
 // ---------------------------------------------------------------- durability
@@ -194,7 +281,7 @@ Task<Result<void>> FileWriter::fsync(bool data_only) {
 
 void FileWriter::time_is(FileTime time, bool known) {
   bool others_wrote = known && !dirty() && !lease_.held();  // possibly
-  if (pending_.mtime() || others_wrote) return;
+  if (pending_.mtime() || others_wrote) return kept_.follow();
   pending_.set_time(time);
   write_back_.plan();
 }
@@ -218,7 +305,7 @@ std::shared_ptr<ChunkWriter> FileWriter::chunk(uint64_t index) {
 
 std::optional<Payload> FileWriter::read_back(uint64_t offset, uint64_t size) const {
   const bool current = lease_.held() || (!uncommitted() && !pending_.outdated());
-  if (!current) return std::nullopt;
+  if (!current || replaying_) return std::nullopt;
   if (!unsent_.empty()) {
     std::optional<Payload> data = unsent_.read(offset, size);
     if (data) return data;
@@ -254,6 +341,7 @@ Task<void> FileWriter::give_up_lease(bool forget) {
   }
   // No master has received the time, and other mounts may write from now on.
   if (!synced && time_left && !dirty()) (void)pending_.take_time();
+  kept_.follow();
   if (forget) retire_clean();
   changes_.lease_seen();
 }
@@ -281,12 +369,14 @@ void FileWriter::retire_clean() {
 }
 
 void FileWriter::truncated(const Attributes& attributes) {
+  kept_.drop(attributes.size, UINT64_MAX);
   changes_.truncated(attributes);
   if (chunks_.has_unused()) tasks_.spawn(committer_.clean_up());
 }
 
 void FileWriter::replaced(const Attributes& attributes, uint64_t first, uint64_t end) {
   opener_.forget_holes();
+  kept_.drop(first * kChunkSizeBytes, end * kChunkSizeBytes);
   changes_.replaced(attributes, first, end);
   if (chunks_.has_unused()) tasks_.spawn(committer_.clean_up());
 }

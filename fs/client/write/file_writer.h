@@ -3,7 +3,11 @@
 //   UnsentWrites        data that was collected and not sent
 //   WrittenChunks       open chunks: data that was sent and is not on disk, and what the masters know about each chunk
 //   PendingAttributes   size, time and blocks that no commit has reported
+//   KeptWrites          the same changes, for the mount's next process
 //   WriteErrors         what the file's handles must still return
+//
+// A write waits for memory, then for the lease, then for the Sender's turn. A sync takes the Committer's mutex, then
+// the turn. Keep these orders: a recall needs a sync, so never wait for memory or the lease while holding the turn.
 //
 // Event-loop thread only. All parts run their tasks in one TaskGroup. Await stop() before destroying the writer.
 #pragma once
@@ -18,9 +22,11 @@
 #include "common/runtime/task_group.h"
 #include "fs/client/write/chunk_opener.h"
 #include "fs/client/write/committer.h"
+#include "fs/client/write/kept_writes.h"
 #include "fs/client/write/outcome.h"
 #include "fs/client/write/outside_changes.h"
 #include "fs/client/write/pending_attributes.h"
+#include "fs/client/write/replay_writes.h"
 #include "fs/client/write/sender.h"
 #include "fs/client/write/unsent_writes.h"
 #include "fs/client/write/write_back.h"
@@ -37,12 +43,15 @@ class FileWriter {
   ~FileWriter();
 
   // ---- changes of the content, one at a time
-  // Without an offset, appends to the file (O_APPEND). Returns the offset of the data.
-  Task<Result<uint64_t>> write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted);
+  // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
+  // or all of the data may still be written, and count in the size.
+  Task<Result<uint64_t>> write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
+                               RequestId request = 0);
   // Writes dirty pages of a mapping. While the lease is being recalled, this needs no new one: the data is older than
   // the change that the recall is for.
   Task<Result<void>> write_pages(uint64_t offset, Buffer data);
-  // Makes pages that were written without the lease visible on all mounts.
+  // Makes pages that were written without the lease visible on all mounts. It takes the lease, which recalls those of
+  // the other mounts. It does not commit.
   Task<Result<void>> show_pages();
   bool writing_pages() const { return writing_pages_ > 0; }
   // Makes [offset, offset + length) read as zeros, up to the end of the file, and frees its space, also what is
@@ -55,23 +64,26 @@ class FileWriter {
   // size.
   Task<Result<bool>> extend(uint64_t size);
 
+  // Takes over the changes of the previous process, and sends them again in the background. Call it before any other
+  // change, when the inode has the masters' attributes. New changes and syncs wait for the replay, and can time out.
+  void resume(InheritedWrites inherited);
+
   // ---- durability
   // Waits until all replicas have accepted everything that was written.
   Task<Result<void>> flush() { return sender_.flush(shared_.deadline()); }
-  // For a program's fsync: what was written survives this mount. `data_only`: except for times.
+  // For a program's fsync: what was written survives this mount. The commit may follow later (Committer::Kind).
+  // `data_only`: fdatasync.
   Task<Result<void>> fsync(bool data_only);
   // Makes everything durable, and reports it to the masters.
   Task<Result<void>> sync() { return committer_.sync(Committer::Kind::kAll); }
   // Like sync(), and closes all chunks: the next write opens them again.
   Task<Result<void>> seal() { return committer_.sync(Committer::Kind::kSeal); }
   bool dirty() const { return pending_.dirty(); }
-  // Whether a commit will change the masters' attributes of the file. Also true after an fdatasync, which leaves times
-  // for later.
+  // Whether a commit will change the masters' attributes of the file. Can still be true after an fsync or fdatasync.
   bool uncommitted() const { return pending_.uncommitted(); }
   uint64_t unsynced_bytes() const { return sender_.unsynced_bytes(); }
-  uint64_t generation() const {
-    return pending_.generation();
-  }  // changes with each change of the content by this mount
+  // Increases with each change made through this writer, but not with truncated() or replaced().
+  uint64_t generation() const { return pending_.generation(); }
   // Adds uncommitted changes to size and times.
   void overlay(Attributes& attributes) const;
 
@@ -90,14 +102,14 @@ class FileWriter {
   Task<Result<void>> take_lease() { return lease_.take(shared_.deadline()); }
   // The lease is being recalled because another session writes (WriteLease).
   Task<void> finish_batch() { return lease_.finish_batch(); }
-  // The lease is being recalled, and is no longer exclusive when this completes. By then, all written data is
-  // committed, or was dropped with an error for the handles. New writes wait for the next lease. `forget`: another
-  // session will write.
+  // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
+  // change the lease itself. `forget`: another session will write, so also close the chunks. Data that a program has
+  // synced is not dropped after a timeout: its commit is repeated, if necessary until the session ends.
   Task<void> give_up_lease(bool forget);
   // The lease has ended, and another session may write. Returns the chunks that its writer can continue.
   std::vector<ReleasedChunk> release_chunks();
-  // Whether nothing has been written for a while. If the lease is then lowered, other mounts can read the file, and the
-  // master can seal its open chunks.
+  // Whether everything is committed, and nothing has been written for a while. If the lease is then lowered, other
+  // mounts can read the file, and the master can seal its open chunks.
   bool may_lower() const;
   void lower_lease();
   // Whether this mount has no lease, but uncommitted pages of a mapping, or its turn to write some.
@@ -107,8 +119,12 @@ class FileWriter {
   void moved_elsewhere() { changes_.moved_elsewhere(); }
   void truncated(const Attributes& attributes);
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);
-  // A change of the size got no answer, and may have been made or not. The next write asks the masters.
-  void size_in_doubt() { pending_.doubt_size(true); }
+  // A change of the size got no answer, and may have been made or not. The next write asks the masters, unless the
+  // file is dirty().
+  void size_in_doubt() {
+    pending_.doubt_size(true);
+    opener_.forget_holes();  // a clone may have filled them
+  }
   // For a program that sets mtime itself. No commit with an older time may be in flight meanwhile (hold the permit),
   // and no later one may bring back the time of an earlier write (set_time_aside()). But the next commit must include
   // the time that was set: without any, the masters would not know that the content has changed.
@@ -127,23 +143,34 @@ class FileWriter {
   // [offset, offset + size) from this mount's memory, if it has just written all of it. The caller holds a lease.
   std::optional<Payload> read_back(uint64_t offset, uint64_t size) const;
   // Whether some of [offset, offset + size) has been written, but not sent yet.
-  bool unsent(uint64_t offset, uint64_t size) const { return unsent_.overlaps(offset, offset + size); }
+  bool unsent(uint64_t offset, uint64_t size) const { return replaying_ || unsent_.overlaps(offset, offset + size); }
   // A replica reports that another session has opened this chunk since. Drops it if it was committed, and returns
   // whether it was.
   bool superseded(uint64_t index) { return chunks_.retire_if_committed(index); }
 
   // ---- losses and shutdown
-  // The session has ended: data that was not durable is lost.
+  // The session has ended: drops all uncommitted data, even if it is on disk. The masters still recover data that was
+  // synced without a commit (PendingAttributes::ahead). The handles get `error` only if other changes are lost.
   void lose(Error error);
-  // Drops all unwritten data, for example of a deleted file that is not open.
+  // Drops all uncommitted data without an error, for example of a deleted file that is not open.
   void discard();
+  // Whether the writer has no handles and no work left, and may be stopped.
   bool idle() const;
+  // Does not sync: uncommitted data is dropped.
   Task<void> stop();
 
  private:
   // Waits for the lease and for the turn to write, which every change of the content needs.
   Task<Result<Semaphore::Permit>> turn_to_write(TimePoint until);
-  Task<Result<void>> write_in_turn(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until);
+  struct Room {  // for the memory of written data
+    Semaphore::Permit until_durable;
+    Semaphore::Permit until_committed;  // empty if the StateMemory is disabled
+  };
+  TimePoint slowed_until(uint64_t bytes);
+  Task<Result<Room>> wait_for_room(uint64_t bytes, TimePoint until);
+  Task<Result<void>> write_in_turn(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until);
+  Task<void> replay(std::vector<ReplayedWrite> writes);
+  void reserve(CommitOp::Reservation range);
   Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);
   void range_changed();
   // Drops open chunks, unless they have data that is not committed.
@@ -154,10 +181,13 @@ class FileWriter {
   UnsentWrites unsent_;
   WrittenChunks chunks_;
   PendingAttributes pending_;
+  KeptWrites kept_;
   WriteErrors errors_;
   uint32_t handles_ = 0;        // open for writing
   uint32_t writing_pages_ = 0;  // calls of write_pages() in progress
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones
+  bool replaying_ = false;      // data of the previous process is not all collected yet
+  TimePoint slowed_until_{};
   TimePoint written_at_;        // time of the last change
 
   ChunkOpener opener_;

@@ -18,9 +18,9 @@ namespace cairn {
 struct Outcome {
   enum class Kind : uint8_t {
     kDone,
-    kKept,     // no answer in time: the data is kept and sent again
-    kBroken,   // a chunk is lost; other written data is kept
-    kRefused,  // finally refused by the masters: the data can never be written
+    kKept,     // no answer in time, or another error that is not final: the data is kept and sent again
+    kBroken,   // a chunk is lost, and its error is not one for kRefused; other written data is kept
+    kRefused,  // a commit or a broken chunk has a final error, such as kStale: a sync drops all uncommitted data
     kTold,     // lost while the caller was waiting; the handles already have the error
   };
   Kind kind = Kind::kDone;
@@ -39,7 +39,7 @@ class WriteErrors {
     ++count_;
     last_ = std::move(error);
   }
-  // The session has ended, and all data that was not durable is lost.
+  // The session has ended, and uncommitted data is dropped (FileWriter::lose).
   void session_ended() { ++sessions_; }
 
   // When an operation began.

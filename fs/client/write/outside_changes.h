@@ -32,7 +32,8 @@ class OutsideChanges {
   void lease_seen() { leased_at_ = shared_.world.clock().now(); }
 
   // ---- the masters
-  // They have set the size: drops the chunks past the new end. Earlier writes must have been committed.
+  // They have set the size: drops unsent data past the new end. Only chunks that lie entirely below it stay open.
+  // Earlier writes must have been committed.
   void truncated(const Attributes& attributes);
   // They have replaced the chunks in [first, end).
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);

@@ -34,6 +34,7 @@ void PendingAttributes::range_changed(FileTime now) {
   mtime_was_set_ = false;
   ++generation_;
   dirty_ = true;
+  changed();
 }
 
 // Programs allocate piece by piece, so a range that touches the last one extends it.
@@ -51,6 +52,7 @@ void PendingAttributes::reserve(CommitOp::Reservation range) {
 void PendingAttributes::set_time(FileTime time) {
   mtime_ = time;
   mtime_was_set_ = true;
+  changed();
 }
 
 // ---------------------------------------------------------------- commits
@@ -68,11 +70,19 @@ void PendingAttributes::committed(const State& state) {
   if (!mtime_) mtime_was_set_ = false;
   unreported_.reset();
   bytes_ -= std::min(bytes_, state.bytes);
+  committed_generation_ = state.generation;
+  changed();
+}
+
+void PendingAttributes::clean() {
+  dirty_ = false;
+  changed();
 }
 
 void PendingAttributes::synced(const State& state, int64_t allocated) {
   unreported_ = {.size = state.size, .generation = state.generation, .allocated = allocated};
   bytes_ -= std::min(bytes_, state.bytes);
+  changed();
 }
 
 // ---------------------------------------------------------------- changes by others
@@ -91,6 +101,7 @@ void PendingAttributes::truncated(const Attributes& now) {
   mtime_.reset();
   bytes_ = 0;
   reservations_.clear();
+  changed();
 }
 
 void PendingAttributes::replaced(const Attributes& now) {
@@ -107,6 +118,7 @@ void PendingAttributes::discard() {
   mtime_.reset();
   bytes_ = 0;
   reservations_.clear();
+  changed();
 }
 
 void PendingAttributes::lost() {
@@ -114,6 +126,7 @@ void PendingAttributes::lost() {
   size_ = known_.size;
   if (unreported_) grow_to(unreported_->size);
   dirty_ = unreported_.has_value();
+  changed();
 }
 
 }  // namespace cairn

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -22,17 +23,21 @@ class PendingAttributes {
   // `known`: the newest attributes from the masters, which may change at any time. Must outlive this object.
   explicit PendingAttributes(const Attributes& known) : known_(known), size_(known.size), content_(known.data_change) {}
 
-  // Whether data or the size has changed since the last commit.
+  // `callback` runs after each change of the time, or of what is left to commit. Not after take_time().
+  void on_change(std::function<void()> callback) { changed_ = std::move(callback); }
+
+  // Whether data or the size has changed, and still needs a sync or a commit. A sync without a commit clears this only
+  // if the masters already know the file's size and chunks: after overwrites, but not after appends.
   bool dirty() const { return dirty_; }
-  // Whether a commit will change the masters' attributes of the file. Also true after an fdatasync, which leaves times
-  // for later.
+  // Whether a commit will change the masters' attributes of the file. Can still be true after an fsync or fdatasync.
   bool uncommitted() const { return dirty_ || mtime_ || ahead_; }
   uint64_t size() const { return size_; }  // including uncommitted writes
   bool longer() const { return size_ > known_.size; }
   const std::optional<FileTime>& mtime() const { return mtime_; }  // of uncommitted writes
   bool mtime_was_set() const { return mtime_was_set_; }            // by a program, after these writes
   const std::vector<CommitOp::Reservation>& reservations() const { return reservations_; }
-  uint64_t generation() const { return generation_; }  // changes with each change of the content by this mount
+  uint64_t generation() const { return generation_; }  // increases with written() and range_changed() only
+  uint64_t committed_generation() const { return committed_generation_; }  // the last one that a commit has reported
   // Attributes::data_change of the content that the open chunks belong to.
   uint64_t content() const { return content_; }
   // Adds the pending changes.
@@ -60,11 +65,12 @@ class PendingAttributes {
   void commit_begins() { ahead_ = false; }  // whatever its result is
   // The masters have accepted `op`, which may be only a part of the commit.
   void accepted(const CommitOp& op, const Attributes& answer);
-  void committed(const State& state);
-  void clean() { dirty_ = false; }
+  void committed(const State& state);  // all parts were accepted; does not clear dirty()
+  void clean();                        // clears only dirty()
 
   // ---- syncs without a commit (CommitOp::stays_ahead)
-  // Data on disk may be reported later, because the masters ask the replicas if this mount dies.
+  // Data on disk may be reported later, because the masters ask the replicas if this mount dies. Begins with the
+  // commit of an fsync or fdatasync under the lease, and ends with any other commit or a truncation.
   bool ahead() const { return ahead_; }
   // `state` is on disk. `allocated`: bytes on a server beyond those that the masters count.
   void synced(const State& state, int64_t allocated);
@@ -84,6 +90,7 @@ class PendingAttributes {
   void doubt_size(bool doubt) { size_in_doubt_ = doubt; }
 
   // ---- losses
+  // Forgets all that was left to commit, also synced data. Does not reset size(): lost() or follow() does.
   void discard();
   // No unwritten data is left, so the file is as the masters know it, with the data that programs have synced.
   void lost();
@@ -94,6 +101,10 @@ class PendingAttributes {
     uint64_t generation = 0;
     int64_t allocated = 0;
   };
+
+  void changed() const {
+    if (changed_) changed_();
+  }
 
   const Attributes& known_;
   uint64_t size_;
@@ -107,6 +118,8 @@ class PendingAttributes {
   uint64_t bytes_ = 0;
   std::vector<CommitOp::Reservation> reservations_;
   uint64_t generation_ = 0;
+  uint64_t committed_generation_ = 0;
+  std::function<void()> changed_;
 };
 
 }  // namespace cairn

@@ -9,9 +9,12 @@
 
 namespace cairn {
 
-std::vector<uint32_t> piece_checksums(uint32_t offset, const Payload& data) {
-  std::vector<uint32_t> sums;
-  sums.reserve(payload_size(data) / kBlockSizeBytes + 2);
+PieceChecksums piece_checksums(uint64_t offset, std::span<const Buffer> data) {
+  size_t bytes = 0;
+  for (const Buffer& buffer : data)
+    bytes += buffer.size();
+  PieceChecksums sums;
+  sums.reserve(bytes / kBlockSizeBytes + 2);
   uint64_t left = kBlockSizeBytes - offset % kBlockSizeBytes;  // of the current piece
   uint32_t sum = 0;
   bool open = false;

@@ -2,13 +2,17 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <vector>
 
 #include "common/base/buffer.h"
 
 namespace cairn {
 
-// Cuts `data`, which begins at `offset` in the chunk, at multiples of 4 KiB. Returns the CRC32C of each piece.
-std::vector<uint32_t> piece_checksums(uint32_t offset, const Payload& data);
+using PieceChecksums = std::vector<uint32_t>;
+
+// Cuts `data`, which begins at `offset` in the chunk or the file, at multiples of 4 KiB. Returns the CRC32C of each
+// piece.
+PieceChecksums piece_checksums(uint64_t offset, std::span<const Buffer> data);
 
 }  // namespace cairn

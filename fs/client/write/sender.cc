@@ -37,26 +37,31 @@ Task<Result<Semaphore::Permit>> Sender::take_turn(TimePoint until) {
 // ---------------------------------------------------------------- collecting
 
 // `room` belongs to the first piece. There is a second one only if the data crosses the end of a chunk.
-Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until) {
+Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
+                                 const Collected& collected) {
   WriteErrors::Moment began = errors_.now();
   while (!data.empty()) {
     uint64_t in_chunk = kChunkSizeBytes - offset % kChunkSizeBytes;
     size_t size = static_cast<size_t>(std::min<uint64_t>(data.size(), in_chunk));
     Buffer piece = data.slice(0, size);
     data = data.slice(size, data.size() - size);
-    bool full = unsent_.bytes() + size > kUnsentBytesMax || unsent_.pieces() >= kUnsentPiecesMax ||
-                opens_too_many(chunk_index(offset));
     Result<void> sent;
-    if (!unsent_.empty() && full) sent = co_await send_all(Delivery::kAccepted, until);
+    if (must_send_before(offset, size)) sent = co_await send_all(Delivery::kAccepted, until);
     if (sent && errors_.session_ended_since(began)) co_return errors_.last();  // the lease has ended, too
     if (!sent) co_return sent;
-    put(offset, std::move(piece), std::exchange(room, {}));
+    put(offset, piece, std::exchange(room, {}), collected);
     offset += size;
     bool send_now = unsent_.bytes() >= kUnsentBytesMax || offset % kChunkSizeBytes == 0;
     if (send_now) sent = co_await send_all(Delivery::kAccepted, until);
     if (!sent) co_return sent;
   }
   co_return Result<void>();
+}
+
+bool Sender::must_send_before(uint64_t offset, uint64_t size) const {
+  if (unsent_.empty()) return false;
+  return unsent_.bytes() + size > kUnsentBytesMax || unsent_.pieces() >= kUnsentPiecesMax ||
+         opens_too_many(chunk_index(offset));
 }
 
 bool Sender::opens_too_many(uint64_t index) const {
@@ -68,12 +73,15 @@ bool Sender::opens_too_many(uint64_t index) const {
   return to_open >= kUnopenedChunksMax;
 }
 
-void Sender::put(uint64_t offset, Buffer data, Semaphore::Permit room) {
+// Computes the checksums now, while the data is in the processor's cache.
+void Sender::put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected) {
   uint64_t length = data.size();
   note_edge(offset);
   note_edge(offset + length);
-  unsent_.put(offset, std::move(data), std::move(room));
+  PieceChecksums checksums = piece_checksums(offset, {&data, 1});
   pending_.written(offset, length, shared_.master.now());
+  if (collected) collected(offset, data, checksums);
+  unsent_.put(offset, data, std::move(room), std::move(checksums));
 }
 
 void Sender::note_edge(uint64_t offset) {
@@ -132,6 +140,8 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   }
   const bool whole = ranges.size() == 1 && ranges.front().offset == 0 && ranges.front().size == pending_.size();
   if (whole && unsent_.empty()) keep_recent(ranges.front().data);
+  // Replicas may differ in what was sent, so the next process must know all of it (KeptWrites).
+  shared_.master.memory().commit();
   (*writer)->write(std::move(ranges), delivery);
   co_return Result<void>();
 }
@@ -159,6 +169,7 @@ Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, TimePoint
   if (!room) co_return room.error();
   auto from = static_cast<uint32_t>(std::max(begin, chunk_begin) - chunk_begin);
   auto to = static_cast<uint32_t>(std::min<uint64_t>(end - chunk_begin, writer->length()));
+  shared_.master.memory().commit();  // as in send_chunk()
   if (from < to) writer->zero(from, to - from);
   co_return chunk_begin + kChunkSizeBytes;
 }

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "common/runtime/sync.h"
@@ -29,20 +30,29 @@ class Sender {
   Task<Result<Semaphore::Permit>> take_turn(TimePoint until);
   bool writer_waits() const { return turns_.waiting() > 0; }
 
-  // Collects data, and sends it when there is enough for a message. `room`: the permit for its memory.
-  Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until);
+  // Collects data. Sends it when there is enough for a message, or when it reaches the end of a chunk. `room`: the
+  // permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
+  using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
+  Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
+                           const Collected& collected = {});
+  // Whether the collected data must be sent before this piece can be added.
+  bool must_send_before(uint64_t offset, uint64_t size) const;
+  // Collects a piece within one chunk that PendingAttributes already counts.
+  void collect_again(uint64_t offset, Buffer data) { unsent_.put(offset, std::move(data), {}); }
   // Zeros the next chunk that has data in [begin, end). Indexes without a chunk are holes already. Returns the offset
   // up to which the range is done.
   Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, TimePoint until);
   // Sends everything that was collected, in one message per chunk. Data that cannot be sent yet is kept for another
   // attempt.
   Task<Result<void>> send_all(Delivery delivery, TimePoint until);
-  // Takes a turn, sends everything, and waits until all replicas have accepted it.
+  // Takes a turn, sends everything, and waits until all replicas have accepted it. If this last wait times out, the
+  // file's handles get the error too, but the data is kept.
   Task<Result<void>> flush(TimePoint until);
   uint64_t unsynced_bytes() const { return unsent_.bytes() + chunks_.unsynced_bytes(); }
 
   // ---- losses
-  // Reports an error to the file's handles, and drops broken chunks. Other data is kept.
+  // Reports an error to the file's handles, and drops broken chunks. Other data is kept. While any chunk is open or
+  // any data is unsent, the size is kept too: the next commit then includes the lost range.
   void failed(Error error);
   // Drops all data that is not committed. The caller must then stop the retired chunks.
   void discard();
@@ -52,7 +62,7 @@ class Sender {
   // other, and a recall of the lease waits for that.
   bool opens_too_many(uint64_t index) const;
   Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, TimePoint until);
-  void put(uint64_t offset, Buffer data, Semaphore::Permit room);
+  void put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected);
   void note_edge(uint64_t offset);
   void keep_recent(const Payload& data);
 
@@ -64,7 +74,7 @@ class Sender {
   ChunkOpener& opener_;
   WriteErrors& errors_;
   Mutex turns_;
-  std::vector<uint64_t> torn_pages_;  // partly written since the last send: the kernel does not cache these
+  std::vector<uint64_t> torn_pages_;  // partly written, for RecentWrites: the kernel does not cache these
 };
 
 }  // namespace cairn

@@ -17,9 +17,15 @@ constexpr size_t kSmallPieceBytes = 16 * kKiB;  // smaller pieces are copied in 
 void add(WriteMemory& to, WriteMemory from) {
   to.insert(to.end(), std::make_move_iterator(from.begin()), std::make_move_iterator(from.end()));
 }
+
+// `next` is for the data from `offset` on. A block with data of both needs a new checksum.
+void join(PieceChecksums& to, uint64_t offset, const PieceChecksums& next) {
+  if (to.empty() || next.empty() || offset % kBlockSizeBytes != 0) return to.clear();
+  to.insert(to.end(), next.begin(), next.end());
+}
 }  // namespace
 
-void UnsentWrites::put(uint64_t offset, Buffer data, Semaphore::Permit memory) {
+void UnsentWrites::put(uint64_t offset, Buffer data, Semaphore::Permit memory, PieceChecksums checksums) {
   CHECK(!data.empty() && offset % kChunkSizeBytes + data.size() <= kChunkSizeBytes);
   drop(offset, offset + data.size());
   bytes_ += data.size();
@@ -31,12 +37,13 @@ void UnsentWrites::put(uint64_t offset, Buffer data, Semaphore::Permit memory) {
     if (before_offset + before.data.size() == offset) {
       if (append_to(before, data)) {
         add(before.memory, std::move(held));
+        join(before.checksums, offset, checksums);
         return;
       }
       data = stage(data);
     }
   }
-  pieces_.emplace_hint(next, offset, Piece{std::move(data), std::move(held)});
+  pieces_.emplace_hint(next, offset, Piece{std::move(data), std::move(held), std::move(checksums)});
 }
 
 // Appends `data` to `before` if that is the last piece in the staging buffer, and the buffer has space after it.
@@ -67,8 +74,9 @@ void UnsentWrites::split(uint64_t at) {
   auto& [offset, piece] = *std::prev(next);
   if (offset + piece.data.size() <= at) return;
   auto size = static_cast<size_t>(at - offset);
-  pieces_.emplace_hint(next, at, Piece{piece.data.slice(size, piece.data.size() - size), piece.memory});
+  pieces_.emplace_hint(next, at, Piece{piece.data.slice(size, piece.data.size() - size), piece.memory, {}});
   piece.data = piece.data.slice(0, size);
+  piece.checksums.clear();
 }
 
 std::optional<Payload> UnsentWrites::read(uint64_t offset, uint64_t size) const {
@@ -99,7 +107,11 @@ std::vector<UnsentWrites::Range> UnsentWrites::take_chunk(uint64_t index) {
   for (; it != pieces_.end() && it->first / kChunkSizeBytes == index; it = pieces_.erase(it)) {
     auto& [offset, piece] = *it;
     bool follows = !ranges.empty() && ranges.back().offset + ranges.back().size == offset;
-    if (!follows) ranges.push_back({.offset = offset, .data = {}, .memory = {}});
+    if (follows) {
+      join(ranges.back().checksums, offset, piece.checksums);
+    } else {
+      ranges.push_back({.offset = offset, .data = {}, .memory = {}, .checksums = std::move(piece.checksums)});
+    }
     Range& range = ranges.back();
     range.size += piece.data.size();
     bytes_ -= piece.data.size();

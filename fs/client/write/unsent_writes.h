@@ -12,6 +12,7 @@
 
 #include "common/base/buffer.h"
 #include "common/runtime/sync.h"
+#include "fs/client/write/piece_checksums.h"
 
 namespace cairn {
 
@@ -25,11 +26,12 @@ class UnsentWrites {
     uint64_t size = 0;
     Payload data;
     WriteMemory memory;
+    PieceChecksums checksums;  // empty if they must be computed again
   };
 
   // [offset, offset + data.size()) must lie within one chunk. `memory` is released when all of these bytes have been
   // overwritten or dropped, or with the ranges that take_chunk() returns.
-  void put(uint64_t offset, Buffer data, Semaphore::Permit memory);
+  void put(uint64_t offset, Buffer data, Semaphore::Permit memory, PieceChecksums checksums = {});
   // The data in [offset, offset + size); no value if some of it is not here.
   std::optional<Payload> read(uint64_t offset, uint64_t size) const;
   // Drops the data in [begin, end).
@@ -49,6 +51,7 @@ class UnsentWrites {
   struct Piece {
     Buffer data;
     WriteMemory memory;
+    PieceChecksums checksums;  // as in Range
   };
   void split(uint64_t at);
   bool append_to(Piece& before, const Buffer& data);

@@ -19,6 +19,16 @@ Task<void> WriteBack::run(Duration delay) {
   }
 }
 
+void WriteBack::hurry() {
+  if (!std::exchange(hurrying_, true)) tasks_.spawn(sync_now());
+}
+
+// The planned attempt follows in any case.
+Task<void> WriteBack::sync_now() {
+  (void)co_await sync_();
+  hurrying_ = false;
+}
+
 Task<void> WriteBack::sync_closed() {
   Result<void> slept = co_await tasks_.sleep_for(kCloseBeat - tasks_.clock().now().time_since_epoch() % kCloseBeat);
   if (!slept) co_return;

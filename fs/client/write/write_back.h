@@ -29,6 +29,8 @@ class WriteBack {
 
   // Call after each write. Has no effect if an attempt is already planned.
   void plan() { plan_after(kWriteBackDelay); }
+  // Starts a sync now, to free the memory of KeptWrites. Has no effect while an earlier call's sync is running.
+  void hurry();
   bool planned() const { return planned_; }
   // Call when the last handle that can write was closed. Syncs at the end of the current interval, which also seals the
   // chunks.
@@ -38,11 +40,13 @@ class WriteBack {
   void plan_after(Duration delay);
   Task<void> run(Duration delay);
   Task<void> sync_closed();
+  Task<void> sync_now();
 
   const PendingAttributes& pending_;
   TaskGroup& tasks_;
   Sync sync_;
   bool planned_ = false;
+  bool hurrying_ = false;
 };
 
 }  // namespace cairn

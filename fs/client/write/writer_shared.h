@@ -11,6 +11,7 @@
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
 #include "fs/client/server_pool.h"
+#include "fs/client/state/effects.h"
 #include "fs/client/write/recent_writes.h"
 
 namespace cairn {
@@ -23,6 +24,9 @@ struct WriterShared {
   LeaseKeeper& leases;
   Journal& journal;
   Semaphore& memory;  // bytes that are not yet durable
+  Semaphore& kept_memory;  // bytes that no commit has reported yet (KeptWrites)
+  uint64_t kept_bytes_max;
+  Effects& effects;
   RecentWrites& recent;
   Duration request_timeout;
   // Called with attributes from a commit or a lease, which update the Inode if they are the newest. `ours`: only this
@@ -30,6 +34,7 @@ struct WriterShared {
   std::function<void(const Attributes&, const Lease&, bool ours)> learned;
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
+  bool draining = false;  // FileSystem::drain()
 
   TimePoint deadline() const { return world.clock().now() + request_timeout; }
 };

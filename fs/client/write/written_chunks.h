@@ -83,7 +83,7 @@ class WrittenChunks {
   // Indexes of chunks that were retired since the last call: cached layouts of them are outdated. No value: too many.
   std::optional<std::vector<uint64_t>> let_go() { return std::exchange(let_go_, std::vector<uint64_t>()); }
   // Released chunks: committed, and not opened by another session since, as far as this mount knows. The next writer
-  // can continue them.
+  // can continue them without a version bump: this mount (by index), or another one after a recall (all of them).
   std::optional<ReleasedChunk> take_released(uint64_t index);
   std::vector<ReleasedChunk> take_released();
   void forget_released() { released_.clear(); }

@@ -68,6 +68,7 @@ Task<void> AttributeOps::set(Reply reply, InodeId id, FileSystem::Changes change
       reply.error(allowed.error());
       co_return;
     }
+    allowed->request = reply.number();
     view = co_await file_system_.set_attributes(id, std::move(*allowed));
   }
   inode->attributes_change();
@@ -113,7 +114,8 @@ Task<void> AttributeOps::list_xattr(Reply reply, InodeId inode, size_t size, Cal
 Task<void> AttributeOps::set_xattr(Reply reply, InodeId id, std::string name, std::string value, bool create_only,
                                    bool replace_only) {
   InodeRef inode = inodes_.get(id);
-  Result<void> set = co_await file_system_.set_xattr(id, std::move(name), std::move(value), create_only, replace_only);
+  Result<void> set =
+      co_await file_system_.set_xattr(id, std::move(name), std::move(value), create_only, replace_only, reply.number());
   inode->attributes_change();
   reply.result(set);
 }
@@ -129,7 +131,7 @@ Task<void> AttributeOps::set_acl(Reply reply, InodeId id, AclKind kind, std::str
       co_return;
     }
     bool clear = clear_set_gid || allowed->clear_set_gid;
-    set = co_await file_system_.set_acl(id, kind, value, clear, allowed->owned_by);
+    set = co_await file_system_.set_acl(id, kind, value, clear, allowed->owned_by, reply.number());
   }
   inode->attributes_change();
   reply.result(set);
@@ -147,7 +149,7 @@ Task<void> AttributeOps::remove_xattr(Reply reply, InodeId id, std::string name,
       reply.error(allowed.error());
       co_return;
     }
-    removed = co_await file_system_.remove_xattr(id, name, allowed->owned_by);
+    removed = co_await file_system_.remove_xattr(id, name, allowed->owned_by, reply.number());
   }
   inode->attributes_change();
   if (is_acl && removed.failed_with(ErrorCode::kNoData)) removed = Result<void>();  // it has no ACL, as requested

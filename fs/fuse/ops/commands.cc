@@ -31,7 +31,7 @@ Task<void> CommandOps::run(Reply reply, InodeId directory, Caller caller, std::s
   std::memcpy(io.get(), argument.data(), std::min(argument.size(), sizeof(TreeIoctl)));
   std::string message(io->bytes.data(), std::min<size_t>(io->length, io->bytes.size()));
   Result<std::string> answer =
-      co_await file_system_.command(directory, user_of(caller), io->method, std::move(message));
+      co_await file_system_.command(directory, user_of(caller), io->method, std::move(message), reply.number());
   if (answer && answer->size() > io->bytes.size()) answer = Error(ErrorCode::kTooBig, "the answer is too long");
   const std::string& bytes = answer ? *answer : answer.error().context;
   io->error = answer ? 0 : static_cast<uint16_t>(answer.code());

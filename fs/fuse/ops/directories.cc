@@ -109,7 +109,9 @@ Task<void> DirectoryOps::read(Reply reply, InodeId directory, uint64_t handle, u
     reply.error(error_in_directory(page.error()));  // readdir(3) treats ENOENT as the end of the directory
     co_return;
   }
-  give(std::move(reply), *open, open->store(std::move(*page), offset == 0), offset, size, plus);
+  const DirectoryPage& stored = open->store(std::move(*page), offset == 0);
+  directories_.keep(handle);
+  give(std::move(reply), *open, stored, offset, size, plus);
 }
 
 Task<Result<DirectoryPage>> DirectoryOps::fetch(InodeId directory, uint64_t after, bool plus) {

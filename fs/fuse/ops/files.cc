@@ -56,10 +56,6 @@ bool may_map(int flags) {
   return (flags & O_ACCMODE) == O_RDWR;
 }
 
-void handle_given(KernelInode& inode, int flags) {
-  if (may_map(flags)) inode.opened_for_mapping();
-}
-
 void give_data(Reply& reply, const Result<Payload>& data) {
   if (data) {
     reply.data(*data);
@@ -84,10 +80,10 @@ Task<void> FileOps::create(Reply reply, InodeId parent, std::string name, Create
     co_return;
   }
   InodeRef inode = inodes_.get(made->entry.attributes.inode);
-  bool wanted =
-      answers_.created(reply, *directory, name, made->entry, file_info(made->handle, *inode, how.flags, true));
-  if (!wanted) co_await file_system_.release(made->handle);
-  if (wanted) handle_given(*inode, how.flags);
+  const fuse_file_info file = file_info(made->handle, *inode, how.flags, true);
+  if (may_map(how.flags)) inode->opened_for_mapping();
+  if (!answers_.created(reply, *directory, name, made->entry, file))
+    co_await close(inode->id(), made->handle, how.flags);
 }
 
 Task<Result<FileOps::Made>> FileOps::make(InodeId parent, std::string name, CreateHow how, Caller caller) {
@@ -147,9 +143,9 @@ Task<void> FileOps::open(Reply reply, InodeId id, int flags, bool kill_set_id, C
   // with the RELEASE of the handle through which they were taken.
   bool busy = !open_flags(flags).write && openers_.opens(reply.caller(), clock_.now());
   bool flushes = !busy || file_system_.has_locks(id);
-  bool wanted = reply.opened(file_info(opened->handle, *inode, flags, flushes));
-  if (!wanted) co_await file_system_.release(opened->handle);
-  if (wanted) handle_given(*inode, flags);
+  const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
+  if (may_map(flags)) inode->opened_for_mapping();
+  if (!reply.opened(file)) co_await close(id, opened->handle, flags);
 }
 
 Task<Result<FileSystem::Opened>> FileOps::open_file(InodeRef inode, int flags, bool kill_set_id, Caller caller) {
@@ -158,7 +154,7 @@ Task<Result<FileSystem::Opened>> FileOps::open_file(InodeRef inode, int flags, b
     Result<void> dropped = co_await privileges_.drop_before_cut(inode, caller);
     if (!dropped) co_return dropped.error();
   }
-  Result<FileSystem::Opened> opened = co_await file_system_.open(inode->id(), how);
+  Result<FileSystem::Opened> opened = co_await file_system_.open(inode->id(), how, caller.request);
   if (!opened) co_return opened;
   if (how.truncate) {
     inode->attributes_change();
@@ -170,6 +166,8 @@ Task<Result<FileSystem::Opened>> FileOps::open_file(InodeRef inode, int flags, b
 Task<void> FileOps::flush(Reply reply, uint64_t handle, uint64_t lock_owner) {
   reply.caller_may_end();
   Result<void> flushed = co_await file_system_.flush(handle);
+  // The handle returns an error only once, so a crash must not come between that and the answer.
+  if (!flushed) reply.result(flushed);
   co_await file_system_.release_locks(handle, lock_owner);
   reply.result(flushed);
 }
@@ -180,10 +178,14 @@ Task<void> FileOps::fsync(Reply reply, uint64_t handle, bool data_only) {
 }
 
 Task<void> FileOps::release(Reply reply, InodeId id, uint64_t handle, int flags) {
+  co_await close(id, handle, flags);
+  reply.error(0);
+}
+
+Task<void> FileOps::close(InodeId id, uint64_t handle, int flags) {
+  co_await file_system_.release(handle);
   KernelInode* inode = inodes_.find(id);
   if (inode && may_map(flags)) inode->closed_for_mapping();
-  co_await file_system_.release(handle);
-  reply.error(0);
 }
 
 // ---------------------------------------------------------------- reading
@@ -228,7 +230,9 @@ Task<void> FileOps::write(Reply reply, InodeId id, uint64_t handle, uint64_t off
   Result<void> dropped;
   if (how.way != WriteWay::kMapped)
     dropped = co_await privileges_.drop_before_write(inode, handle, how.caller, how.kill_set_id);
+  std::optional<KernelInode::Dropping> dropping;  // begins before the answer, which commits it
   if (!dropped) {
+    dropping.emplace(*inode);
     reply.error(dropped.error());
     write.answered();
     co_await notifier_.drop_pages(inode);
@@ -238,13 +242,13 @@ Task<void> FileOps::write(Reply reply, InodeId id, uint64_t handle, uint64_t off
   Result<void> written;
   auto wanted = [&reply] { return reply.wanted(); };
   if (how.append) {
-    Result<uint64_t> appended = co_await file_system_.append(handle, std::move(data), wanted);
+    Result<uint64_t> appended = co_await file_system_.append(handle, std::move(data), wanted, reply.number());
     if (appended) at = *appended;
     if (!appended) written = appended.error();
   } else if (how.way == WriteWay::kMapped) {
     written = co_await write_stored(inode, handle, offset, std::move(data));
   } else {
-    written = co_await file_system_.write(handle, offset, std::move(data), wanted);
+    written = co_await file_system_.write(handle, offset, std::move(data), wanted, reply.number());
   }
   if (written && how.sync != 0) written = co_await file_system_.fsync(handle, how.sync != O_SYNC);
   inode->attributes_change();
@@ -252,13 +256,14 @@ Task<void> FileOps::write(Reply reply, InodeId id, uint64_t handle, uint64_t off
   if (direct && inode->may_have_pages()) co_await notifier_.drop_range(inode, {at, at + size});
   if (write.was_read()) co_await drop_pages_behind(inode, &write);
   if (written) inode->size_written(offset + size);
+  const bool elsewhere = at != offset && !direct;
+  if (!written || elsewhere) dropping.emplace(*inode);
   bool known = written ? reply.written(size) : reply.error(written.error());
   write.answered();
   // The kernel's pages may be wrong: they may contain data that was not written, or that was appended elsewhere than at
   // the end that the kernel knew, or they may lack data that was written, because the caller is being killed. Drop them
   // after the answer, because until then the kernel holds the page that was written in part.
-  bool elsewhere = at != offset && !direct;
-  if (!written || !known || elsewhere) co_await notifier_.drop_pages(inode);
+  if (dropping || !known) co_await notifier_.drop_pages(inode);
 }
 
 Task<Result<void>> FileOps::write_stored(InodeRef inode, uint64_t handle, uint64_t offset, Buffer data) {
@@ -306,6 +311,8 @@ Task<void> FileOps::change_range(Reply reply, InodeId id, uint64_t handle, int m
   inode->attributes_change();
   if (zero && write.was_read()) co_await drop_pages_behind(inode, &write);
   if (done && !keep_size) inode->size_written(offset + length);
+  std::optional<KernelInode::Dropping> dropping;
+  if (!done) dropping.emplace(*inode);
   bool known = reply.result(done);
   write.answered();
   if (done && known) co_return;

@@ -127,7 +127,7 @@ Task<void> NameOps::make_symlink(Reply reply, InodeId parent, std::string name, 
 Task<void> NameOps::link(Reply reply, InodeId inode, InodeId new_parent, std::string new_name) {
   OwnChange directory(inodes_.get(new_parent));
   InodeRef file = inodes_.get(inode);
-  Result<Entry> entry = co_await file_system_.link(inode, new_parent, new_name);
+  Result<Entry> entry = co_await file_system_.link(inode, new_parent, new_name, reply.number());
   file->attributes_change();
   if (entry.failed_with(ErrorCode::kStale)) {
     // If the directory exists, the file is stale. The kernel then looks its name up again, which may lead to another
@@ -162,14 +162,15 @@ std::optional<uint32_t> NameOps::remover(const Caller& caller) {
 
 Task<void> NameOps::unlink(Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(inodes_.get(parent));
-  Result<void> removed = co_await file_system_.unlink(parent, std::move(name), remover(caller));
+  Result<void> removed = co_await file_system_.unlink(parent, std::move(name), remover(caller), reply.number());
   directory->names_change();
   answer_in_directory(reply, removed);
 }
 
 Task<void> NameOps::remove_directory(Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(inodes_.get(parent));
-  Result<void> removed = co_await file_system_.remove_directory(parent, std::move(name), remover(caller));
+  Result<void> removed =
+      co_await file_system_.remove_directory(parent, std::move(name), remover(caller), reply.number());
   directory->names_change();
   answer_in_directory(reply, removed);
 }
@@ -184,7 +185,8 @@ Task<void> NameOps::rename(Reply reply, InodeId parent, std::string name, InodeI
     if ((flags & RENAME_EXCHANGE) != 0) to->name_moves_to(*from);
   };
   names_move();
-  Result<void> renamed = co_await file_system_.rename(parent, name, new_parent, new_name, flags, remover(caller));
+  Result<void> renamed =
+      co_await file_system_.rename(parent, name, new_parent, new_name, flags, remover(caller), reply.number());
   if (renamed) {
     inodes_.renamed(parent, name);
     inodes_.renamed(new_parent, new_name);

@@ -42,6 +42,17 @@ TEST_F(InodesTest, NewsWithoutALeaseEndWhatWasKnown) {
   EXPECT_EQ(file_.edition, 0u) << "older attributes are wrong even with a lease";
 }
 
+TEST_F(InodesTest, AnUnansweredRemovalOfAnUnknownNameExplainsAMissingLink) {
+  Attributes linked = at(1);
+  linked.nlink = 2;
+  inodes_.heard(file_, linked);
+  inodes_.begin_blind_change();
+  EXPECT_EQ(inodes_.confirmed(at(2)), "");
+  inodes_.end_blind_change();
+  linked.change = 3;
+  EXPECT_EQ(inodes_.confirmed(linked), "links 1 here, 2 there");
+}
+
 TEST_F(InodesTest, AFileWithoutNamesIsNotKnown) {
   inodes_.heard(file_, at(1));
   Attributes gone = at(2);

@@ -4,6 +4,7 @@ cairn_test(fuse_test
     caller_state_test.cc
     control_socket_test.cc
     directory_moves_test.cc
+    kept_requests_test.cc
     kernel_channel_test.cc
     kernel_inode_test.cc
     kernel_mount_test.cc
@@ -14,5 +15,6 @@ cairn_test(fuse_test
     page_traffic_test.cc
     reply_test.cc
     stale_callers_test.cc
+    succession_test.cc
     user_mount_test.cc
   DEPS cairn::fuse fuse3::static)

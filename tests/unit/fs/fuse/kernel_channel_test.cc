@@ -49,7 +49,9 @@ uint64_t asked_to_copy(uint32_t opcode, uint64_t length) {
   fuse_session* session = fuse_session_new(&arguments, &operations, sizeof operations, nullptr);
   fuse_opt_free_args(&arguments);  // the session has its own copy by now
   OneRequest device(opcode, fuse_copy_file_range_in{.len = length});
-  KernelChannel channel({}, kRootInode);
+  StateMemory memory;
+  KeptRequests requests(memory, [](uint64_t) { return true; });
+  KernelChannel channel(requests, {}, kRootInode);
   EXPECT_TRUE(channel.attach(session, ::open("/dev/null", O_RDWR), device));
   Result<KernelChannel::Received> received = channel.receive();
   EXPECT_TRUE(received && *received == KernelChannel::Received::kRequest);

@@ -128,6 +128,25 @@ TEST_F(UnsentWritesTest, OverlapsOnlyWhereBytesAre) {
   EXPECT_FALSE(unsent_.overlaps(12, 12));
 }
 
+TEST_F(UnsentWritesTest, ChecksumsStayOnlyWhileTheyAreRight) {
+  size_t kept = 0;
+  for (uint64_t seed = 1; seed <= 300; ++seed) {
+    auto random = make_seeded_random(seed);
+    const uint64_t unit = seed % 2 == 0 ? 4096 : 1024;
+    for (int i = 0; i < 6; ++i) {
+      const uint64_t offset = random->below(16) * unit;
+      const Buffer data = Buffer::copy_of(std::string((1 + random->below(5)) * unit, static_cast<char>('a' + i)));
+      unsent_.put(offset, data, {}, piece_checksums(offset, {&data, 1}));
+    }
+    for (const UnsentWrites::Range& range : unsent_.take_chunk(0)) {
+      if (range.checksums.empty()) continue;
+      kept += range.data.size() > 1 ? 1 : 0;
+      ASSERT_EQ(range.checksums, piece_checksums(range.offset, range.data)) << seed;
+    }
+  }
+  EXPECT_GT(kept, 10u) << "neighbors that meet at the end of a block keep theirs";
+}
+
 // Compares random writes with an array of bytes.
 TEST_F(UnsentWritesTest, AnyWritesGiveWhatAFileWouldHave) {
   constexpr size_t kSize = 300'000;

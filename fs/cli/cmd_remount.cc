@@ -1,0 +1,106 @@
+// cairn remount and cairn hold.
+#include <algorithm>
+#include <memory>
+#include <poll.h>
+#include <string>
+#include <unistd.h>
+#include <vector>
+
+#include "common/base/log.h"
+#include "common/base/version.h"
+#include "common/runtime/boot_clock.h"
+#include "fs/cli/commands.h"
+#include "fs/cli/exit_status.h"
+#include "fs/cli/mount_tools.h"
+#include "fs/cli/output.h"
+#include "fs/fuse/mount_registry.h"
+#include "fs/fuse/restart/holder.h"
+#include "fs/fuse/restart/remounts.h"
+
+namespace cairn {
+
+namespace {
+
+// A watchdog takes no request while it replaces the process itself, and that may wait for the masters.
+constexpr Duration kWatchdogWait = std::chrono::seconds(70);
+
+int remount(const MountRecord& record) {
+  const std::string what = "remount " + record.mountpoint;
+  if (record.watchdog_socket.empty()) {
+    return complain(what + ": its process cannot be replaced, because it belongs to an earlier release or has the " +
+                    "option norestart; unmount and mount again");
+  }
+  const TimePoint until = boot_time_now() + kWatchdogWait;
+  Result<Duration> pause = request_remount(record.watchdog_socket);
+  while (pause.failed_with(ErrorCode::kUnavailable) && is_alive(record.guardian) && boot_time_now() < until) {
+    ::poll(nullptr, 0, 20);
+    pause = request_remount(record.watchdog_socket);
+  }
+  if (!pause) return complain(what + ": " + pause.error().context);
+  print_line("{}: runs cairn {} after a pause of {} ms", record.mountpoint, version(),
+             *pause / std::chrono::milliseconds(1));
+  return kExitOk;
+}
+
+int remount_one(const std::string& path) {
+  Result<MountRecord> record = find_mount(*make_command_disk(), path);
+  if (record && !record->left) return remount(*record);
+  return complain("remount " + path + ": not the mountpoint of a Cairn mount of this user");
+}
+
+int remount_all() {
+  Result<std::vector<MountRecord>> records = list_mounts(*make_command_disk());
+  if (!records) return complain("remount", records.error());
+  std::ranges::sort(*records, {}, &MountRecord::mountpoint);
+  int status = kExitOk;
+  for (const MountRecord& record : *records) {
+    if (!record.left) status = std::max(status, remount(record));
+  }
+  for (const KernelMount& mount : mounts_without_record(kernel_mounts(), *records)) {
+    if (mount.user != ::geteuid()) print_line("{}: skipped; user {} must remount it", mount.mountpoint, mount.user);
+  }
+  return status;
+}
+
+struct HoldArguments {
+  std::string socket;
+  uint32_t timeout_s = 600;
+};
+
+int hold(const HoldArguments& arguments) {
+  start_logging("cairn-hold", LogLevel::kInfo, "");
+  Result<void> held = run_holder(arguments.socket, std::chrono::seconds(arguments.timeout_s));
+  return held ? kExitOk : complain("hold", held.error());
+}
+
+}  // namespace
+
+void add_remount_commands(CLI::App& app, Action& action) {
+  auto path = std::make_shared<std::string>();
+  CLI::App* command = app.add_subcommand("remount", "Replace a mount's process with this program; files stay open");
+  CLI::Option* mountpoint = command->add_option("mountpoint", *path, "Directory of the mount");
+  CLI::Option* all =
+      command->add_flag("--all")->description("Remount all mounts of this user on this machine")->excludes(mountpoint);
+  command->footer(
+      "Examples:\n"
+      "  cairn remount /mnt/cairn\n"
+      "  cairn remount --all");
+  command->callback([path, all, &action] {
+    if (path->empty() && all->count() == 0) throw CLI::RequiredError("a mountpoint or --all");
+    action = [path] { return path->empty() ? remount_all() : remount_one(*path); };
+  });
+
+  auto arguments = std::make_shared<HoldArguments>();
+  command = app.add_subcommand("hold", "Keep mounts alive while their containers are replaced");
+  command->add_option("socket", arguments->socket, "Unix socket to listen on, for 'cairn mount --hold'")->required();
+  command->add_option("--timeout", arguments->timeout_s, "End a mount after this many seconds without a process")
+      ->check(CLI::Range(1, 86'400))
+      ->capture_default_str();
+  command->footer(
+      "Example:\n"
+      "  cairn hold /run/cairn-hold/socket\n"
+      "  cairn mount host1 /mnt/cairn --foreground --hold /run/cairn-hold/socket");
+  command->callback([arguments, &action] { action = [arguments] { return hold(*arguments); }; });
+}
+
+}  // namespace cairn

@@ -1,0 +1,62 @@
+// KeptWrites records the changes of one file's content in the StateMemory, until a commit has reported them. If the
+// process dies, the next one makes them again, in the same order (replay_writes.h). If the StateMemory is disabled,
+// nothing is recorded.
+//
+// Event-loop thread only.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <vector>
+
+#include "common/runtime/sync.h"
+#include "fs/client/state/state_memory.h"
+#include "fs/client/write/pending_attributes.h"
+#include "fs/client/write/piece_checksums.h"
+
+namespace cairn {
+
+// What the previous process has left for one file.
+struct InheritedWrites {
+  std::vector<StateMemory::Found<KeptContent>> changes;  // the oldest first
+  std::optional<StateMemory::Found<KeptContentTime>> time;
+
+  // Whether all data has the right checksum.
+  bool intact() const;
+};
+
+class KeptWrites {
+ public:
+  KeptWrites(StateMemory& memory, InodeId inode, const PendingAttributes& pending)
+      : memory_(memory), inode_(inode), pending_(pending) {}
+
+  // Call these after `pending` has counted the change, and before it is sent. `room`: the permit for the data's memory.
+  void add_data(uint64_t offset, const Buffer& data, const PieceChecksums& checksums, Semaphore::Permit room);
+  void add_range(KeptContent::What what, uint64_t begin, uint64_t end);
+  void adopt(StateMemory::Found<KeptContent> found, Semaphore::Permit room);
+
+  // Call it after each change of `pending`. Records its time, and drops what it no longer has to commit.
+  void follow();
+  // The masters have cut off or replaced [begin, end). Changes that begin in it are dropped whole, so they must end in
+  // it too. Changes that only end in it are shortened.
+  void drop(uint64_t begin, uint64_t end);
+
+ private:
+  struct Change {
+    KeptContent kept;
+    Buffer data;
+    Record record;
+    uint64_t generation = 0;  // PendingAttributes::generation() with this change
+    Semaphore::Permit room;
+  };
+  void add(KeptContent kept, Buffer data, Semaphore::Permit room);
+
+  StateMemory& memory_;
+  const InodeId inode_;
+  const PendingAttributes& pending_;
+  std::deque<Change> changes_;
+  Record time_;
+};
+
+}  // namespace cairn

@@ -1,0 +1,53 @@
+// Text messages with file descriptors on Unix sockets (SOCK_SEQPACKET): between a mount's process, its watchdog,
+// `cairn remount` and `cairn hold`. Any thread.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/runtime/clock.h"
+
+namespace cairn {
+
+// Owns a file descriptor, or none (-1).
+class OwnedFile {
+ public:
+  OwnedFile() = default;
+  explicit OwnedFile(int fd) : fd_(fd) {}
+  OwnedFile(OwnedFile&& other) noexcept : fd_(other.release()) {}
+  OwnedFile& operator=(OwnedFile&& other) noexcept;
+  ~OwnedFile();
+
+  int fd() const { return fd_; }
+  explicit operator bool() const { return fd_ >= 0; }
+  int release() { return std::exchange(fd_, -1); }
+
+ private:
+  int fd_ = -1;
+};
+
+struct SocketMessage {
+  std::string verb;  // the first word; empty: the other side has closed the socket
+  std::string rest;
+  std::vector<OwnedFile> files;
+};
+
+// Never blocks. Skips descriptors of -1. False if the other side is gone.
+bool send_message(int socket, std::string_view text, std::span<const int> files = {});
+// No value if none arrives in time.
+std::optional<SocketMessage> receive_message(int socket, Duration wait = {});
+
+// Replaces a socket file on which nothing listens.
+Result<OwnedFile> listen_for_messages(const std::string& path);
+// These two refuse processes of other users, except root.
+OwnedFile accept_messages(int listener);
+// Whether the other end is in the same PID namespace as this process.
+bool is_in_own_pid_namespace(int socket);
+Result<OwnedFile> connect_for_messages(const std::string& path);
+
+}  // namespace cairn

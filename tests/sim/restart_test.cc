@@ -1,0 +1,178 @@
+// A program works on a mount whose process dies before or after one message, for each of its messages in turn. The
+// program must not notice, and another mount must see exactly its work.
+#include <cerrno>
+#include <fcntl.h>
+#include <gtest/gtest.h>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/base/log.h"
+#include "tests/support/sim_kernel_mount.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+using FilePtr = SimKernel::FilePtr;
+
+Task<FilePtr> opened(SimKernel* kernel, std::string path, int flags) {
+  const Sys<FilePtr> file = co_await kernel->open(path, flags);
+  CHECK(file.error == 0);
+  co_return file.value;
+}
+
+// Returns the content, or the error as text.
+Task<std::string> content(SimKernel* kernel, std::string path) {
+  const Sys<FilePtr> file = co_await kernel->open(path, O_RDONLY);
+  if (!file) co_return "error " + std::to_string(file.error);
+  const Sys<std::string> data = co_await kernel->read(file.value, 0, kSimPageBytes);
+  const int closed = co_await kernel->close(file.value);
+  co_return data&& closed == 0 ? data.value : "unreadable";
+}
+
+Task<int> written(SimKernel* kernel, FilePtr file, uint64_t offset, std::string data) {
+  const Sys<uint64_t> done = co_await kernel->write(std::move(file), offset, std::move(data));
+  co_return done.error;
+}
+
+Task<void> succeeds(Task<int> call) {
+  const int error = co_await std::move(call);
+  EXPECT_EQ(0, error);
+}
+
+Task<void> equals(std::string expected, Task<std::string> call) {
+  const std::string found = co_await std::move(call);
+  EXPECT_EQ(expected, found);
+}
+
+// Most of these calls fail, or give another result, if they take effect twice. `other` belongs to the second mount.
+// Both kernels run on the first one's node.
+Task<void> work(SimKernel* kernel, SimKernel* other, bool* done) {
+  co_await succeeds(kernel->mkdir("/d"));
+  const FilePtr log = co_await opened(kernel, "/d/log", O_WRONLY | O_CREAT | O_EXCL | O_APPEND);
+  co_await succeeds(written(kernel, log, 0, "one "));
+  const FilePtr file = co_await opened(kernel, "/d/new", O_RDWR | O_CREAT | O_EXCL);
+  co_await succeeds(kernel->set_lock(file, {.type = F_WRLCK}, nullptr));
+  co_await succeeds(written(kernel, file, 0, "0123456789"));
+  co_await succeeds(kernel->fsync(file));
+  co_await succeeds(written(kernel, file, 2, "ab"));
+  co_await succeeds(kernel->ftruncate(file, 6));
+  co_await succeeds(kernel->store(file, 0, "M"));
+  co_await succeeds(kernel->fsync(file));
+  co_await succeeds(kernel->link("/d/new", "/d/link"));
+  co_await succeeds(kernel->rename("/d/new", "/d/file"));
+  co_await succeeds(written(kernel, log, 0, "two "));
+  co_await equals("one two ", content(other, "/d/log"));
+  const FilePtr there = co_await opened(other, "/d/file", O_RDWR);
+  const int refused = co_await other->set_lock(there, {.type = F_WRLCK}, nullptr);
+  EXPECT_EQ(EAGAIN, refused);
+  co_await succeeds(written(other, there, 5, "x"));
+  co_await equals("M1ab4x", content(kernel, "/d/link"));
+  co_await succeeds(other->close(there));
+  co_await succeeds(kernel->unlink("/d/link"));
+  co_await succeeds(kernel->unlink("/d/file"));
+  co_await succeeds(written(kernel, file, 6, "!"));
+  const Sys<std::string> unnamed = co_await kernel->read(file, 0, kSimPageBytes);
+  EXPECT_EQ("M1ab4x!", unnamed.value);
+  co_await succeeds(kernel->close(file));
+  co_await succeeds(written(kernel, log, 0, "three"));
+  co_await succeeds(kernel->close(log));
+  co_await equals("one two three", content(other, "/d/log"));
+  const Sys<SimKernel::Listing> names = co_await other->list("/d");
+  EXPECT_EQ(1, std::ranges::count_if(names.value, [](const auto& entry) { return entry.first[0] != '.'; }));
+  *done = true;
+}
+
+// The process dies at point `fatal`; 0: never. Returns the number of points.
+uint64_t run(bool names_local, uint64_t fatal) {
+  std::unique_ptr<SimWatchdog> watchdog;
+  std::array<SimKernel*, 2> kernels{};
+  SimClusterOptions options{.chunkservers = 2, .mounts = 2, .kernels = true};
+  options.client.names_local = names_local;
+  options.before_mount = [&](size_t mount, ClientOptions& client) {
+    if (mount == 0) watchdog->prepare(client);
+  };
+  options.on_mount = [&](size_t mount, World& world, FileSystem& fs) {
+    return std::make_unique<KernelMount>(world, fs, *kernels.at(mount), mount == 0 ? watchdog.get() : nullptr);
+  };
+  SimCluster cluster(7, options);
+  uint64_t points = 0;
+  watchdog = std::make_unique<SimWatchdog>(cluster, 0, [&]() -> std::optional<Duration> {
+    if (++points != fatal) return std::nullopt;
+    return fatal % 2 == 0 ? 1ms : 200ms;
+  });
+  for (size_t mount = 0; mount < kernels.size(); ++mount) {
+    cluster.kernel_node(mount).start([&kernels, mount](World& world) {
+      auto kernel = std::make_shared<SimKernel>(world, SimKernelSettings{.late_max = 0s, .evicts_one_in = 0});
+      kernels.at(mount) = kernel.get();
+      return kernel;
+    });
+  }
+  CHECK(cluster.start());
+  CHECK(cluster.simulator().run_until([&] { return kernels[0]->connected() && kernels[1]->connected(); }, 10s));
+  bool done = false;
+  cluster.kernel_node(0).spawn(work(kernels[0], kernels[1], &done));
+  EXPECT_TRUE(cluster.simulator().run_until([&] { return done; }, 8s)) << "waiting:" << kernels[0]->waiting();
+  EXPECT_EQ(fatal == 0 ? 0U : 1U, watchdog->restarts());
+  return points;
+}
+
+class Restart : public testing::TestWithParam<bool> {};
+
+TEST_P(Restart, ProgramDoesNotNoticeADeathAtAnyMessage) {
+  set_log_level(LogLevel::kOff);
+  const uint64_t points = run(GetParam(), 0);
+  ASSERT_GT(points, 200U);
+  for (uint64_t fatal = 1; fatal <= points && !HasFailure(); ++fatal) {
+    SCOPED_TRACE("point " + std::to_string(fatal) + " of " + std::to_string(points));
+    run(GetParam(), fatal);
+  }
+}
+
+INSTANTIATE_TEST_SUITE_P(NamesLocal, Restart, testing::Bool());
+
+// Returns the time that the write has taken.
+Duration write_mib(SimCluster& cluster, FileSystem::HandleId handle) {
+  const Clock& clock = cluster.mount_node(0).clock();
+  const TimePoint begin = clock.now();
+  auto written = cluster.run<Result<void>>(0, [&](FileSystem& fs) { return fs.write(handle, 0, Buffer::zeros(kMiB)); });
+  CHECK(written && *written);
+  return clock.now() - begin;
+}
+
+Task<void> append(FileSystem* fs, FileSystem::HandleId handle, size_t bytes, std::vector<uint64_t>* offsets) {
+  const Result<uint64_t> at = co_await fs->append(handle, Buffer::zeros(bytes));
+  offsets->push_back(at.value_or(0));
+}
+
+TEST(Drain, SyncsEverythingAndSlowsDownLaterWrites) {
+  SimCluster cluster(7, {});
+  ASSERT_TRUE(cluster.start());
+  auto file = cluster.run<Result<Entry>>(0, [](FileSystem& fs) { return fs.create(kRootInode, "f", 0644, {}); });
+  ASSERT_TRUE(file && *file);
+  FileSystem* mount = nullptr;
+  auto opened = cluster.run<Result<FileSystem::Opened>>(0, [&](FileSystem& fs) {
+    mount = &fs;
+    return fs.open((*file)->attributes.inode, {.write = true});
+  });
+  ASSERT_TRUE(opened && *opened);
+  write_mib(cluster, (*opened)->handle);
+  EXPECT_LT(write_mib(cluster, (*opened)->handle), 50ms);
+  auto drained = cluster.run<Result<void>>(0, [](FileSystem& fs) { return fs.drain(kNever); });
+  ASSERT_TRUE(drained && *drained);
+  EXPECT_TRUE(mount->unsynced().empty());
+  const Duration slowed = write_mib(cluster, (*opened)->handle);
+  EXPECT_GE(slowed, 50ms);
+  EXPECT_LT(slowed, 200ms);
+
+  // A small append must not overtake a large one.
+  std::vector<uint64_t> offsets;
+  for (size_t bytes : {kMiB, kKiB})
+    cluster.mount_node(0).spawn(append(mount, (*opened)->handle, bytes, &offsets));
+  ASSERT_TRUE(cluster.simulator().run_until([&] { return offsets.size() == 2; }, 5s));
+  EXPECT_EQ(std::ranges::max(offsets), 2 * kMiB);
+}
+
+}  // namespace
+}  // namespace cairn

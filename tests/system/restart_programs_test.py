@@ -1,0 +1,219 @@
+"""git, SQLite, PostgreSQL and a compiler work on a mount whose process is replaced again and again. No program may see
+an error, and the results must equal those on a local disk.
+
+    restart_programs_test.py [--seconds N] [NAME...]
+
+Without --seconds, the first test runs for two minutes, and the others for 15 s.
+"""
+
+import concurrent.futures
+import contextlib
+import hashlib
+import os
+import random
+import signal
+import sqlite3
+import sys
+import threading
+import time
+
+from local_cluster import CAIRN, main, run
+from restarts import Mount, wait_for
+
+SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
+
+from database_servers import PostgreSql  # noqa: E402
+from database_work import PgBench  # noqa: E402
+
+SECONDS = None
+DATE = "2020-01-01T00:00:00Z"
+GIT = {"PATH": os.environ["PATH"], "GIT_AUTHOR_DATE": DATE, "GIT_COMMITTER_DATE": DATE}
+REST = 0.25  # seconds after each round; leaves processor time to the tests that run beside this one
+
+
+def put(path, data):
+    with open(path, "wb") as f:
+        f.write(data)
+
+
+class Git:
+    @staticmethod
+    def git(root, *words):
+        return run(["git", "-C", root, "-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "gc.auto=0", *words], env=GIT).stdout
+
+    def step(self, root, number):
+        if number == 0:
+            self.git(root, "init", "-q")
+        chooser = random.Random(number)
+        for _ in range(10):
+            put(f"{root}/file{chooser.randrange(100)}", chooser.randbytes(chooser.randrange(30_000)))
+        self.git(root, "add", "-A")
+        self.git(root, "commit", "-q", "-m", str(number))
+        if number % 20 == 19:
+            self.git(root, "repack", "-q", "-d")
+
+    def result(self, root):
+        self.git(root, "fsck", "--strict")
+        return self.git(root, "rev-parse", "HEAD"), self.git(root, "status", "--porcelain")
+
+
+class Sqlite:
+    MODES = ("delete", "wal")
+
+    def step(self, root, number):
+        chooser = random.Random(number)
+        for mode in self.MODES:
+            with contextlib.closing(sqlite3.connect(f"{root}/{mode}.db")) as db:
+                db.execute(f"PRAGMA journal_mode={mode}")
+                db.execute("CREATE TABLE IF NOT EXISTS t (id INTEGER PRIMARY KEY, data BLOB)")
+                for _ in range(5):
+                    db.executemany("REPLACE INTO t VALUES (?, ?)", [(chooser.randrange(2000), chooser.randbytes(700)) for _ in range(20)])
+                    db.commit()
+
+    def result(self, root):
+        found = []
+        for mode in self.MODES:
+            with contextlib.closing(sqlite3.connect(f"{root}/{mode}.db")) as db:
+                assert db.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+                found.append(db.execute("SELECT * FROM t ORDER BY id").fetchall())
+        return found
+
+
+class Compile:
+    def step(self, root, number):
+        put(f"{root}/part{number % 8}.c", f"int part{number % 8}(void) {{ return {number}; }}\n".encode())
+        if number == 0:
+            put(f"{root}/main.c", b"int part0(void);\nint main(void) { return part0() < 0; }\n")
+            put(f"{root}/Makefile", b"program: $(patsubst %.c,%.o,$(sort $(wildcard *.c)))\n\t$(CC) -o $@ $^\n")
+        run(["make", "CC=clang-19"], cwd=root)
+        run([f"{root}/program"])
+
+    def result(self, root):
+        with open(f"{root}/program", "rb") as f:
+            return hashlib.sha256(f.read()).hexdigest()
+
+
+class Log:
+    """Appends without fsync: a write that is lost or repeated changes the result."""
+
+    def step(self, root, number):
+        with open(f"{root}/log", "ab", buffering=0) as f:
+            for line in range(200):
+                f.write(f"{number} {line}\n".encode())
+
+    def result(self, root):
+        with open(f"{root}/log", "rb") as f:
+            return f.read()
+
+
+def work(program, root, over):
+    """Returns the number of steps."""
+    os.mkdir(root)
+    steps = 0
+    while steps == 0 or not over.wait(REST):
+        program.step(root, steps)
+        steps += 1
+    return steps
+
+
+def under_programs(cluster, mount, seconds, replace, every=(1, 5)):
+    seconds = SECONDS or seconds
+    seed = int.from_bytes(os.urandom(4), "big")
+    print(f"        seed {seed}", flush=True)
+    chooser, over = random.Random(seed), threading.Event()
+    programs = {"git": Git(), "sqlite": Sqlite(), "compile": Compile(), "log": Log()}
+    os.chmod(cluster.folder, 0o711)  # PostgreSQL does not run as root
+    os.mkdir(f"{cluster.folder}/sockets")
+    server = PostgreSql(f"{mount.path}/postgresql", f"{cluster.folder}/sockets")
+    try:
+        server.start()
+        bench = PgBench(server, connections=2, scale=1)
+        with concurrent.futures.ThreadPoolExecutor(len(programs)) as threads:
+            steps = {name: threads.submit(work, program, f"{mount.path}/{name}", over) for name, program in programs.items()}
+            try:
+                bench.start(seconds, per_second=100)
+                end, count = time.monotonic() + seconds, 0
+                while time.monotonic() < end:
+                    time.sleep(chooser.uniform(*every))
+                    replace()
+                    count += 1
+            finally:
+                over.set()
+        bench.finish()
+        transactions = bench.compare()
+        assert transactions == bench.acknowledged
+        server.check()
+    finally:
+        server.kill()
+    with open(server.log, errors="replace") as f:
+        assert not [line for line in f if "ERROR" in line or "PANIC" in line]
+    other = cluster.mount("other")
+    for name, program in programs.items():
+        local = f"{cluster.folder}/{name}"
+        os.mkdir(local)
+        for number in range(steps[name].result()):
+            program.step(local, number)
+        assert program.result(f"{other}/{name}") == program.result(local), f"{name} differs"
+    mount.check_nothing_lost()
+    run([CAIRN, "fsck", "--master", cluster.masters()])
+    print(f"        {count} restarts, {transactions} transactions, steps: { {name: done.result() for name, done in steps.items()} }", flush=True)
+
+
+def the_process_is_killed(cluster):
+    cluster.up()
+    mount = Mount(cluster)
+    under_programs(cluster, mount, 120, mount.kill)
+
+
+def the_mount_is_remounted(cluster):
+    cluster.up()
+    mount = Mount(cluster)
+    under_programs(cluster, mount, 15, mount.remount, every=(0.1, 0.5))
+
+
+def the_leader_dies_too(cluster):
+    cluster.master_count = 3
+    cluster.up()
+    mount = Mount(cluster)
+    ways = [mount.kill, mount.remount]
+
+    def replace():
+        wait_for("three masters", lambda: sum(master["answers"] for master in cluster.group()["masters"]) == 3 and cluster.leader(), 30)
+        leader = cluster.leader()
+        cluster.kill(leader)
+        ways[0]()
+        ways.reverse()
+        cluster.start(leader)
+
+    under_programs(cluster, mount, 15, replace)
+
+
+def the_machine_of_the_mount_has_a_full_disk(cluster):
+    """Neither the run file nor the log can grow. restart_test has a full cluster."""
+    full = os.environ["CAIRN_RUN_DIR"]
+    run(["mount", "-t", "tmpfs", "-o", "size=1m", "cairn-test", full])
+    cluster.disks.append(full)
+    cluster.up()
+    mount = Mount(cluster)
+
+    def replace():
+        with contextlib.suppress(OSError), open(f"{full}/filler", "wb", buffering=0) as f:
+            while True:
+                f.write(bytes(4096))
+        process = mount.process()
+        os.kill(process, signal.SIGKILL)
+        wait_for("the next process", lambda: mount.process() not in (None, process), 30)
+        os.statvfs(mount.path)
+        mount.remount()
+        os.unlink(f"{full}/filler")
+
+    under_programs(cluster, mount, 15, replace)
+
+
+if __name__ == "__main__":
+    if "--seconds" in sys.argv:
+        at = sys.argv.index("--seconds")
+        SECONDS = int(sys.argv[at + 1])
+        del sys.argv[at:at + 2]
+    main([the_process_is_killed, the_mount_is_remounted, the_leader_dies_too, the_machine_of_the_mount_has_a_full_disk])

@@ -1,0 +1,475 @@
+"""The process of a mount crashes, hangs or is replaced on purpose. Programs keep everything that they have open. If
+something cannot be kept, they get an error."""
+
+import concurrent.futures
+import contextlib
+import errno
+import fcntl
+import itertools
+import mmap
+import os
+import resource
+import shutil
+import signal
+import subprocess
+import threading
+import time
+
+from local_cluster import BIN, CAIRN, main, run, wait_ended
+from restarts import Mount, wait_for
+from tree_tools import assert_consistent, assert_usage, cairn, repeating
+
+FAULTY_PROCESS = os.path.realpath(os.path.join(BIN, "..", "tests", "libfaulty_process.so"))
+MIB = 1 << 20
+
+
+def get(path):
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def error_of(call, *arguments):
+    try:
+        call(*arguments)
+    except OSError as error:
+        return error.errno
+    return 0
+
+
+def session_of(cluster, mount):
+    return next(session for session in cluster.status()["sessions"] if session["mountpoint"] == mount.path)
+
+
+def faulty_mount(cluster):
+    os.environ.update(LD_PRELOAD=FAULTY_PROCESS, CAIRN_TEST_HANG=f"{cluster.folder}/hang")
+    try:
+        return Mount(cluster)
+    finally:
+        del os.environ["LD_PRELOAD"]
+
+
+def keeps_what_is_open(root, other, replace):
+    """`other`: the same directory on another mount."""
+    os.makedirs(f"{root}/listed")
+    names = {f"a name that is long enough to need several requests {i}" for i in range(700)}
+    for name in names:
+        os.close(os.open(f"{root}/listed/{name}", os.O_CREAT))
+    listing = os.scandir(f"{root}/listed")
+    listed = [next(listing).name for _ in range(10)]
+    shell = subprocess.Popen(["sh", "-c", "read go; cat unsynced"], cwd=root, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    files = {name: os.open(f"{root}/{name}", os.O_RDWR | os.O_CREAT) for name in ("unsynced", "removed", "mapped", "flock", "fcntl")}
+    with contextlib.suppress(OSError):  # since Linux 6.2
+        files["unnamed"] = os.open(root, os.O_RDWR | os.O_TMPFILE)
+    os.unlink(f"{root}/removed")
+    fcntl.flock(files["flock"], fcntl.LOCK_EX)
+    fcntl.lockf(files["fcntl"], fcntl.LOCK_EX)
+    waiter = subprocess.Popen(["flock", f"{root}/flock", "true"])
+    os.ftruncate(files["mapped"], 8192)
+    mapping = mmap.mmap(files["mapped"], 8192)
+    mapping[5000:5003] = b"map"
+    time.sleep(0.2)
+    for name, fd in files.items():
+        os.write(fd, name.encode())
+
+    replace()
+
+    assert sorted(listed + [entry.name for entry in listing]) == sorted(names)
+    assert shell.communicate(b"\n", timeout=30)[0] == b"unsynced"
+    for name, fd in files.items():
+        os.write(fd, b"+")
+        os.fsync(fd)
+        assert os.pread(fd, len(name) + 1, 0) == name.encode() + b"+", name
+    mapping[0:1] = b"M"
+    mapping.flush()
+    assert get(f"{other}/mapped") == b"Mapped+".ljust(5000, b"\0") + b"map".ljust(3192, b"\0")
+    with open(f"{other}/flock") as f, open(f"{other}/fcntl", "r+") as g:
+        assert error_of(fcntl.flock, f, fcntl.LOCK_EX | fcntl.LOCK_NB) == errno.EAGAIN
+        assert error_of(fcntl.lockf, g, fcntl.LOCK_EX | fcntl.LOCK_NB) == errno.EAGAIN
+    with open(f"{other}/unsynced", "wb") as f:  # the kernel's cached pages must go
+        f.write(b"from elsewhere")
+    assert os.pread(files["unsynced"], 100, 0) == b"from elsewhere"
+    assert waiter.poll() is None
+    mapping.close()
+    for fd in files.values():
+        os.close(fd)
+    assert waiter.wait(30) == 0
+
+
+def open_files_stay(cluster):
+    cluster.up()
+    mount, other = Mount(cluster), cluster.mount("other")
+    session = session_of(cluster, mount)["session"]
+    ways = {"killed: signal 9": mount.kill, "crash: signal 11": lambda: mount.kill(signal.SIGSEGV), "remount": mount.remount}
+    for count, (reason, replace) in enumerate(ways.items(), 1):
+        keeps_what_is_open(f"{mount.path}/{count}", f"{other}/{count}", replace)
+        status = session_of(cluster, mount)
+        assert (status["session"], status["restarts"], status["restart_reason"]) == (session, count, reason), status
+        assert reason in mount.events("mount.restarted")[-1]
+        assert cluster.metrics(mount.path)["cairn_mount_restarts_total"] == count
+    assert "restart 3 of its process" in run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout
+    mount.check_nothing_lost()
+    cluster.umount(mount.path)
+    wait_ended("the watchdog", mount.watchdog)
+
+
+def accepted_writes_stay_while_no_server_has_them(cluster):
+    cluster.up()
+    mount = Mount(cluster)
+    data = os.urandom(3 * MIB)
+    with open(f"{mount.path}/file", "wb", buffering=0) as f:
+        f.write(b"old")
+        os.fsync(f.fileno())
+        servers = [f"chunkserver-{i}" for i in (1, 2, 3)]
+        cluster.stopped = {cluster.pid(name) for name in servers}
+        for pid in cluster.stopped:
+            os.kill(pid, signal.SIGSTOP)
+        with concurrent.futures.ThreadPoolExecutor() as threads:
+            os.pwrite(f.fileno(), b"new", 0)
+            writing = threads.submit(f.write, data)
+            for _ in range(2):
+                mount.kill()
+            for pid in cluster.stopped:
+                os.kill(pid, signal.SIGCONT)
+            assert writing.result(60) == len(data)
+    assert get(f"{cluster.mount('other')}/file") == b"new" + data
+    mount.check_nothing_lost()
+
+
+def a_hanging_process_is_replaced(cluster):
+    cluster.up()
+    mount = faulty_mount(cluster)
+    hanging = mount.process()
+    with open(f"{mount.path}/file", "wb", buffering=0) as f:
+        open(os.environ["CAIRN_TEST_HANG"], "w").close()
+        f.write(b"before")
+        os.mkdir(f"{mount.path}/hang-once")
+        f.write(b" and after")
+    wait_ended("the process that could wake up", hanging)
+    wait_for("the report", lambda: mount.events("mount.restarted"), 10)
+    assert 'reason="hang"' in mount.events("mount.restarted")[0] and mount.events("mount.stands_still")
+    assert get(f"{cluster.mount('other')}/file") == b"before and after"
+    mount.check_nothing_lost()
+
+
+def limited_group(limit_bytes):
+    """Creates a control group with a memory limit. Returns its directory, or None if this machine offers none."""
+    with open("/proc/self/cgroup") as f:
+        own = dict(line.strip().split(":", 2)[1:] for line in f)
+    parent, limit = "/sys/fs/cgroup" + own.get("", ""), "memory.max"
+    if "memory" in own:
+        parent, limit = "/sys/fs/cgroup/memory" + own["memory"], "memory.limit_in_bytes"
+    group = f"{parent}/cairn-test-{os.getpid()}"
+    if not os.path.exists(f"{parent}/cgroup.procs") or error_of(os.mkdir, group):
+        return None
+    if not os.path.exists(f"{group}/{limit}"):
+        return os.rmdir(group)
+    with open(f"{group}/{limit}", "w") as f:
+        f.write(str(limit_bytes))
+    for no_swap in ("memory.swap.max", "memory.swappiness"):
+        with contextlib.suppress(OSError), open(f"{group}/{no_swap}", "r+") as f:
+            f.write("0")
+    return group
+
+
+def write_until_memory_runs_out(cluster, inside):
+    path, data = f"{cluster.folder}/mnt", os.urandom(MIB)
+    cluster.mounts.append(path)
+    run([*inside, CAIRN, "mount", "--mkdir", cluster.masters(), path])
+    record = cluster.mount_pids(path)
+    mount = Mount(cluster, watchdog=int(record["guardian_pid"]), log=record["log_file"])
+    with open(f"{path}/file", "wb", buffering=0) as f:
+        for _ in range(400):
+            f.write(data)
+        assert not mount.events("mount.died"), "the mount alone must fit"
+        with open(f"/proc/{mount.process()}/oom_score_adj", "w") as score:
+            score.write("1000")
+        run([*inside, "dd", "if=/dev/zero", "of=/dev/null", "bs=250M", "count=1"], check=False)
+        wait_for("the next process", mount.pauses, 30)
+        f.write(data)
+    with open(f"{cluster.mount('other')}/file", "rb") as f:
+        assert [piece == data for piece in iter(lambda: f.read(MIB), b"")] == [True] * 401
+    mount.check_nothing_lost()
+
+
+def a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not(cluster):
+    cluster.up()
+    group = limited_group(200 * MIB)
+    if not group:
+        return print("        skipped: this process cannot create a control group with a memory limit", flush=True)
+    try:
+        write_until_memory_runs_out(cluster, ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group])
+    finally:
+        for path in list(cluster.mounts):
+            run([CAIRN, "umount", path], check=False, timeout=120)
+        wait_for("the group to be empty", lambda: not error_of(os.rmdir, group), 30)
+
+
+def a_request_that_crashes_two_processes_is_dropped(cluster):
+    """The library crashes a process only when it reads a request, and the next one inherits it. So the test must crash
+    that one, while the request waits for the master."""
+    cluster.up()
+    mount = faulty_mount(cluster)
+    with open(f"{mount.path}/file", "wb", buffering=0) as f, concurrent.futures.ThreadPoolExecutor() as threads:
+        f.write(b"kept")
+        assert error_of(os.stat, f"{mount.path}/poison") == errno.ENOENT, "one crash does no harm"
+        wait_for("the next process", mount.pauses, 10)
+        other = Mount(cluster, "other")
+        os.mkdir(f"{other.path}/held")
+        os.mkdir(f"{other.path}/held/exclusively")
+        os.kill(other.process(), signal.SIGSTOP)
+        try:
+            waiting = threads.submit(error_of, os.mkdir, f"{mount.path}/held/exclusively/x")
+            time.sleep(1.5)  # until the mount has read the request
+            for _ in range(2):
+                mount.kill(signal.SIGSEGV)
+            assert waiting.result(5) == errno.EIO
+        finally:
+            os.kill(other.process(), signal.SIGCONT)
+        assert len(mount.events("fuse.request_dropped")) == 1
+    assert get(f"{other.path}/file") == b"kept"
+
+
+def a_failed_upgrade_leaves_the_previous_program(cluster):
+    cluster.up()
+    mount = faulty_mount(cluster)
+    for name in ("new", "broken"):
+        shutil.copy(CAIRN, f"{cluster.folder}/{name}")
+    with open(f"{mount.path}/file", "wb", buffering=0) as f:
+        f.write(b"one")
+        assert mount.path in run([f"{cluster.folder}/new", "remount", "--all"]).stdout
+        assert os.readlink(f"/proc/{mount.process()}/exe") == f"{cluster.folder}/new"
+        os.unlink(f"{cluster.folder}/new")  # as a package does
+        mount.kill()
+        run([f"{cluster.folder}/broken", "remount", mount.path], check=False)
+        f.write(b" two")
+        wait_for("the report", lambda: "the previous one runs again" in mount.events("mount.restarted")[-1], 10)
+        assert os.readlink(f"/proc/{mount.process()}/exe") == f"{cluster.folder}/new (deleted)"
+    assert get(f"{cluster.mount('other')}/file") == b"one two"
+    mount.check_nothing_lost()
+
+
+def remounts_that_cannot_work_are_refused(cluster):
+    cluster.up()
+    mount, fixed = Mount(cluster, options="mount_timeout=4"), cluster.mount("fixed", "norestart")
+    shutil.copy(CAIRN, f"{mount.path}/cairn")
+    process = mount.process()
+
+    def refused(words, *command):
+        done = run(command, check=False)
+        assert done.returncode == 1 and words in done.stdout, done
+
+    refused("norestart", CAIRN, "remount", fixed)
+    refused("not the mountpoint", CAIRN, "remount", cluster.folder)
+    refused("stored on the mount itself", f"{mount.path}/cairn", "remount", mount.path)
+    refused("container", "unshare", "--pid", "--fork", CAIRN, "remount", mount.path)
+    assert run([CAIRN, "remount"], check=False).returncode == 2
+    cluster.kill("master")
+    refused("the previous process continues", CAIRN, "remount", mount.path)
+    cluster.start("master")
+    assert mount.process() == process and os.listdir(mount.path) == ["cairn"]
+
+
+def a_full_cluster_loses_nothing_silently(cluster):
+    cluster.configure({"master": {"cluster": {"delete_grace": '"1s"'}}, "chunkserver": {"store": {"reserve": '"24MiB"'}}})
+    for i in (1, 2, 3):
+        cluster.give_disk(f"chunkserver-{i}", "120m")
+    cluster.up()
+    mount, data, outcomes = Mount(cluster), os.urandom(5 * MIB), []
+
+    def write(path):
+        with open(path, "wb", buffering=0) as f:
+            for at in range(0, len(data), MIB):
+                f.write(data[at:at + MIB])
+            os.fsync(f.fileno())
+
+    def fill():
+        while outcomes.count(errno.ENOSPC) < 5 and len(outcomes) < 100:
+            outcomes.append(error_of(write, f"{mount.path}/{len(outcomes)}"))
+
+    filling = threading.Thread(target=fill, daemon=True)
+    filling.start()
+    rest = 0.05
+    while filling.is_alive():
+        done = len(outcomes)
+        mount.kill()
+        filling.join(rest)
+        rest = 2 * rest if len(outcomes) == done else 0.05  # each new process waits for free space from the beginning
+    assert set(outcomes) == {0, errno.ENOSPC}, outcomes
+    other = cluster.mount("other")
+    for number, outcome in enumerate(outcomes):
+        assert outcome != 0 or get(f"{other}/{number}") == data, number
+        os.unlink(f"{mount.path}/{number}")
+    wait_for("free space", lambda: error_of(write, f"{mount.path}/again") == 0, 60)
+
+
+def quotas_and_snapshots_stay_exact(cluster):
+    cluster.up()
+    mounts = [Mount(cluster, name) for name in ("one", "two")]
+    trees = [f"{mount.path}/tree" for mount in mounts]
+    os.mkdir(trees[0])
+    blocks, block = 600, bytes(1000)
+    cairn("quota", "set", trees[0], "--bytes", str(blocks * len(block)))
+    turns, snapshots = itertools.cycle(mounts), []
+
+    def append(number):
+        with open(f"{trees[number % 2]}/{number % 2}", "ab", buffering=0) as f:
+            f.write(block)
+
+    def kill():
+        next(turns).kill()
+        time.sleep(0.1)
+
+    def snapshot():
+        cairn("snapshot", "create", trees[0], str(len(snapshots)))
+        snapshots.append(f"{trees[1]}/.snapshots/{len(snapshots)}")
+
+    append(0)
+    append(1)
+    with repeating(kill), repeating(snapshot):
+        for number in range(2, blocks):
+            append(number)
+            time.sleep(0.005)
+        assert error_of(append, 0) == error_of(append, 1) == errno.EDQUOT
+    assert assert_usage(trees[0])["bytes"] == blocks * len(block)
+    assert len(snapshots) > 2 and all(mount.pauses() for mount in mounts)
+    for path in snapshots:
+        assert len(get(f"{path}/0")) - len(get(f"{path}/1")) in (0, len(block)), f"{path} is not one instant"
+    for mount in mounts:
+        mount.check_nothing_lost()
+    assert_consistent(cluster)
+
+
+class Node:
+    """`cairn hold`, and the mounts that use it, like the pods of one machine."""
+
+    def __init__(self, cluster, *options):
+        cluster.up()
+        self.cluster, self.path, self.processes = cluster, f"{cluster.folder}/mnt", []
+        cluster.mounts.append(self.path)
+        socket = f"{cluster.folder}/hold.sock"
+        self.holders = [self.prepare("hold", socket, *options) for _ in range(2)]
+        self.pods = [self.prepare("mount", cluster.masters(), self.path, "--foreground", "--mkdir", "--hold", socket) for _ in range(4)]
+        self.holder = self.hold()[0]
+
+    def prepare(self, *words):
+        """The command waits for start(), and inherits no file of the mount (see restarts.py)."""
+        log = f"{os.environ['CAIRN_RUN_DIR']}/{words[0]}{len(self.processes)}.log"
+        with open(log, "w") as out:
+            self.processes.append(subprocess.Popen(["sh", "-c", 'read go && exec "$@"', "sh", CAIRN, *words], stdin=subprocess.PIPE, stderr=out))
+        return self.processes[-1], log
+
+    @staticmethod
+    def start(event, process, log):
+        os.write(process.stdin.fileno(), b"\n")
+        wait_for(event, lambda: event.encode() in get(log), 20)
+        return process, log
+
+    def hold(self):
+        return self.start("hold.ready", *self.holders.pop(0))
+
+    def pod(self):
+        process, log = self.start("mount.ready", *self.pods.pop(0))
+        return process, Mount(self.cluster, watchdog=process.pid, log=log)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+
+def a_held_mount_survives_its_pods(cluster):
+    with Node(cluster) as node:
+        other = cluster.mount("other")
+        pods = [node.pod()[0]]
+
+        def replace(number):
+            if number:
+                pods[-1].send_signal(number)
+                pods[-1].wait(30)
+            pods.append(node.pod()[0])
+            assert pods[-2].wait(30) == (-number if number == signal.SIGKILL else 0)
+
+        def with_new_holder():
+            node.holder.kill()
+            node.holder.wait()
+            _, log = node.hold()
+            wait_for("the mount to report itself", lambda: b"hold.keeping" in get(log), 10)
+            replace(signal.SIGKILL)
+
+        for count, way in enumerate((lambda: replace(None), lambda: replace(signal.SIGTERM), with_new_holder)):
+            keeps_what_is_open(f"{node.path}/{count}", f"{other}/{count}", way)
+        cluster.umount(node.path)
+        assert pods[-1].wait(30) == 0 and not os.path.ismount(node.path)
+
+
+def a_pod_that_comes_too_late_reports_the_losses(cluster):
+    with Node(cluster) as node:
+        pod, mount = node.pod()
+        synced, unsynced = (os.open(f"{node.path}/{name}", os.O_RDWR | os.O_CREAT) for name in ("synced", "unsynced"))
+        inode = os.fstat(unsynced).st_ino
+        os.write(synced, b"safe")
+        run([CAIRN, "sync", node.path])
+        process = mount.process()
+        os.write(unsynced, b"lost")
+        os.kill(process, signal.SIGSTOP)
+        pod.kill()
+        master_log = os.path.join(cluster.dir, "log", "master.log")
+        wait_for("the end of the session", lambda: b"master.session_expired" in get(master_log), 30)
+        _, mount = node.pod()
+        assert [error_of(os.fsync, fd) for fd in (unsynced, unsynced, synced)] == [errno.EIO, 0, 0]
+        assert [f"inode={inode} " in line for line in mount.events("client.writes_lost")] == [True]
+        assert (os.pread(synced, 10, 0), os.pread(unsynced, 10, 0)) == (b"safe", b"")
+        for fd in (synced, unsynced):
+            os.close(fd)
+        cluster.umount(node.path)
+
+
+def signals_during_a_handover_lose_nothing(cluster):
+    """Stopped chunkservers keep the process from syncing, so it hands over with unwritten data."""
+    def stop_with_unwritten_data(mount, name, begin, meanwhile):
+        servers = cluster.stopped = {cluster.pid(f"chunkserver-{i}") for i in (1, 2, 3)}
+        with open(f"{mount.path}/{name}", "wb", buffering=0) as f:
+            for pid in servers:
+                os.kill(pid, signal.SIGSTOP)
+            f.write(b"accepted")
+            begin()
+            wait_for("the handover", lambda: mount.events("mount.handing_over"), 20)
+            meanwhile()
+            wait_for("the next process", mount.pauses, 20)
+            for pid in servers:
+                os.kill(pid, signal.SIGCONT)
+        wait_for("a clean end", lambda: "clean=true" in "".join(mount.events("mount.ended")), 60)
+        assert get(f"{other}/{name}") == b"accepted"
+
+    with Node(cluster) as node:
+        other, plain = cluster.mount("other"), Mount(cluster, "plain")
+        remount, _ = node.prepare("remount", plain.path)
+        stop_with_unwritten_data(plain, "remounted", lambda: os.write(remount.stdin.fileno(), b"\n"),
+                                 lambda: os.kill(plain.watchdog, signal.SIGTERM))
+        pod, held = node.pod()
+        stop_with_unwritten_data(held, "held", pod.terminate, node.holder.kill)
+        assert pod.wait(30) == 0
+
+
+def a_holder_does_not_wait_forever(cluster):
+    with Node(cluster, "--timeout", "1") as node:
+        pod, _ = node.pod()
+        wait_for("the holder to have it", lambda: b"hold.keeping" in get(f"{os.environ['CAIRN_RUN_DIR']}/hold0.log"), 10)
+        pod.kill()
+        wait_for("errors", lambda: error_of(os.statvfs, node.path) in (errno.ENOTCONN, errno.ECONNABORTED), 10)
+        node.pod()
+        assert os.listdir(node.path) == []
+        cluster.umount(node.path)
+
+
+if __name__ == "__main__":
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    main([open_files_stay, accepted_writes_stay_while_no_server_has_them, a_hanging_process_is_replaced,
+          a_request_that_crashes_two_processes_is_dropped, a_failed_upgrade_leaves_the_previous_program,
+          remounts_that_cannot_work_are_refused, a_full_cluster_loses_nothing_silently, quotas_and_snapshots_stay_exact,
+          a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not,
+          a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,
+          a_holder_does_not_wait_forever])
