@@ -1,0 +1,152 @@
+#!/usr/bin/env python3
+"""Compare the mount of this build with that of another, closely enough to see a few percent.
+
+  two_builds.py OTHER_CAIRN [--mounts N] [--only NAME,...]
+
+Starts a local cluster, and mounts it once with this build and twice with the other. Each round runs a short batch on
+all three, in a random order, so that changes of the machine's speed affect them alike. Two processes of one build differ
+by several percent, so new mounts follow after ten rounds. Prints the median ratio of these mounts, and their range. The
+second mount of the other build shows what chance alone gives. Needs root.
+"""
+
+import argparse
+import glob
+import os
+import random
+import shutil
+import statistics
+import sys
+import time
+from dataclasses import dataclass, field
+from typing import Callable
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tests", "system"))
+
+from local_cluster import CAIRN, Cluster, run  # noqa: E402
+
+ROUNDS = 10
+PAGE = os.urandom(4096)
+MIB = os.urandom(1 << 20)
+
+
+def overwrite(folder: str, count: int, sync: bool) -> None:
+    fd = os.open(f"{folder}/pages", os.O_WRONLY | os.O_CREAT)
+    for number in range(count):
+        os.pwrite(fd, PAGE, number * 1237 % 8192 * len(PAGE))
+        if sync:
+            os.fsync(fd)
+    os.close(fd)
+
+
+def create(folder: str, count: int) -> None:
+    batch = f"{folder}/{time.monotonic_ns()}"
+    os.mkdir(batch)
+    for number in range(count):
+        fd = os.open(f"{batch}/{number}", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        os.write(fd, PAGE)
+        os.close(fd)
+
+
+def stream(folder: str, count: int) -> None:
+    with open(f"{folder}/large", "wb", buffering=0) as f:
+        for _ in range(count):
+            f.write(MIB)
+
+
+# Each has the operations in a batch, and the function that runs them.
+WORKLOADS: dict[str, tuple[int, Callable[[str, int], None]]] = {
+    "write": (4000, lambda folder, count: overwrite(folder, count, sync=False)),
+    "write+fsync": (100, lambda folder, count: overwrite(folder, count, sync=True)),
+    "create": (600, create),
+    "large": (64, stream),
+}
+
+
+@dataclass
+class Subject:
+    path: str
+    pid: int
+    seconds: list[float] = field(default_factory=list)
+    processor_seconds: list[float] = field(default_factory=list)
+
+    def used_seconds(self) -> float:
+        total_ns = 0
+        for name in glob.glob(f"/proc/{self.pid}/task/*/schedstat"):
+            with open(name) as f:
+                total_ns += int(f.read().split()[0])
+        return total_ns / 1e9
+
+    def run_batch(self, workload: str) -> None:
+        """The elapsed time ends with the last call. The mount's processor time includes its write-back."""
+        count, work = WORKLOADS[workload]
+        used, begin = self.used_seconds(), time.monotonic()
+        work(f"{self.path}/{self.pid}", count)
+        self.seconds.append((time.monotonic() - begin) / count)
+        run([CAIRN, "sync", self.path])
+        self.processor_seconds.append((self.used_seconds() - used) / count)
+
+
+def mount_with(cluster: Cluster, program: str, name: str) -> Subject:
+    path = os.path.join(cluster.folder, name)
+    os.makedirs(path, exist_ok=True)
+    cluster.mounts.append(path)
+    run([program, "mount", cluster.masters(), path])
+    subject = Subject(path, int(cluster.mount_pids(path)["pid"]))
+    os.mkdir(f"{path}/{subject.pid}")
+    return subject
+
+
+def run_rounds(cluster: Cluster, other_program: str, workload: str) -> list[Subject]:
+    subjects = [mount_with(cluster, program, name) for name, program in (("this", CAIRN), ("other", other_program), ("again", other_program))]
+    for subject in subjects:
+        subject.run_batch(workload)  # to warm up
+        subject.seconds, subject.processor_seconds = [], []
+    for _ in range(ROUNDS):
+        for subject in random.sample(subjects, len(subjects)):
+            subject.run_batch(workload)
+    for subject in subjects:
+        shutil.rmtree(f"{subject.path}/{subject.pid}")
+        cluster.umount(subject.path)
+    return subjects
+
+
+def ratio(pairs: list[tuple[list[float], list[float]]]) -> str:
+    """Each pair has the times of two mounts in their rounds."""
+    ratios = [statistics.median(one / other for one, other in zip(*pair)) for pair in pairs]
+    return f"{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+
+
+def measure(cluster: Cluster, other_program: str, workloads: list[str], mounts: int) -> None:
+    # Where the scheduler puts a program and its mount matters more than their code. So they share one processor.
+    *for_servers, for_mounts = sorted(os.sched_getaffinity(0))
+    os.sched_setaffinity(0, for_servers or [for_mounts])
+    cluster.up()
+    os.sched_setaffinity(0, [for_mounts])
+    print("| workload | time | other build, us | this build / other | other / itself |\n|---|---|---:|---:|---:|")
+    for workload in workloads:
+        runs = [run_rounds(cluster, other_program, workload) for _ in range(mounts)]
+        for name, attribute in (("elapsed", "seconds"), ("processor", "processor_seconds")):
+            times = [[getattr(subject, attribute) for subject in subjects] for subjects in runs]
+            usual = statistics.median(one for _, other, _ in times for one in other)
+            print(f"| {workload} | {name} | {usual * 1e6:.0f} | {ratio([(this, other) for this, other, _ in times])} | "
+                  f"{ratio([(again, other) for _, other, again in times])} |", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("other", metavar="OTHER_CAIRN", help="the program cairn of the other build")
+    parser.add_argument("--mounts", type=int, default=9, help="of each kind, one after the other")
+    parser.add_argument("--only", default=",".join(WORKLOADS), help="default: %(default)s")
+    arguments = parser.parse_args()
+    workloads = arguments.only.split(",")
+    if unknown := set(workloads) - set(WORKLOADS):
+        parser.error(f"unknown workload: {', '.join(sorted(unknown))}")
+    cluster = Cluster()
+    try:
+        measure(cluster, arguments.other, workloads, arguments.mounts)
+    finally:
+        cluster.clean()
+
+
+if __name__ == "__main__":
+    main()
