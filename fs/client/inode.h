@@ -141,7 +141,6 @@ struct Inode {
   // Own changes without an answer. Until it arrives, the cache does not answer for this inode, because other mounts may
   // already see the change.
   uint32_t changing = 0;
-  uint32_t truncating = 0;  // those of them that set the size
   uint32_t opening = 0;  // opens in progress, which the masters may already count
 
   // ---- own changes under an exclusive lease (Journal)

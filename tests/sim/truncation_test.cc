@@ -13,20 +13,26 @@ namespace {
 using FS = FileSystem;
 using namespace std::chrono_literals;
 
+enum class Finish : uint8_t { kFlush, kFsync, kSyncAll };  // of each line
+
 struct Race {
   OpenFile file;
-  bool syncs = false;
+  Finish finish = Finish::kFlush;
   size_t line_bytes = 0;
   bool master_stalls = false;
   std::optional<Result<void>> written, truncated;
 };
 
+Task<Result<void>> finish_line(FS& fs, const Race& race) {
+  if (race.finish == Finish::kSyncAll) return fs.sync_all(kNever);
+  return race.finish == Finish::kFsync ? fs.fsync(race.file.handle, false) : fs.flush(race.file.handle);
+}
+
 Task<Result<void>> append_lines(FS& fs, const Race& race, int count, char letter) {
   for (int i = 0; i < count; ++i) {
     Result<uint64_t> at = co_await fs.append(race.file.handle, Buffer::copy_of(std::string(race.line_bytes, letter)));
     if (!at) co_return at.error();
-    Task<Result<void>> finish = race.syncs ? fs.fsync(race.file.handle, false) : fs.flush(race.file.handle);
-    Result<void> done = co_await std::move(finish);
+    Result<void> done = co_await finish_line(fs, race);
     if (!done) co_return done;
   }
   co_return Result<void>();
@@ -95,13 +101,15 @@ TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
     options.client.names_local = seed % 2 == 0;
     SimCluster cluster(seed, options);
     ASSERT_TRUE(cluster.start());
-    for (int i = 0; i < 240; ++i) {
+    for (int i = 0; i < 360; ++i) {
       SCOPED_TRACE("seed " + std::to_string(seed) + ", round " + std::to_string(i));
       auto file = cluster.run<Result<OpenFile>>(0, [i](FS& fs) { return make_open_file(fs, std::to_string(i)); });
       ASSERT_TRUE(file && *file);
-      Race race{
-          .file = **file, .syncs = i % 2 == 0, .line_bytes = i % 4 < 2 ? 100 : 300 * kKiB, .master_stalls = seed > 4};
-      ASSERT_NO_FATAL_FAILURE(run_race(cluster, race, (i / 4 - 40) * 200us));
+      Race race{.file = **file,
+                .finish = static_cast<Finish>(i % 3),
+                .line_bytes = i % 2 == 0 ? 100 : 300 * kKiB,
+                .master_stalls = seed > 4};
+      ASSERT_NO_FATAL_FAILURE(run_race(cluster, race, (i / 6 - 40) * 200us));
       ASSERT_NO_FATAL_FAILURE(check_file(cluster, race));
     }
   }

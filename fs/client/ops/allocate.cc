@@ -39,6 +39,8 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
+  const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
+  if (!admitted) co_return admitted.error();
   Result<uint64_t> done = 0;
   if (change == FileSystem::RangeChange::kAllocate) {
     Result<void> room = co_await room_for(client, inode, offset, length);

@@ -24,14 +24,7 @@ class Changing {
     touch(inode);
     if (blind_) client_.inodes.begin_blind_change();
   }
-  // For a change of one inode.
-  Changing(Client& client, const MetaOp& op, InodeId inode) : Changing(client, std::vector<NameChange>(), inode) {
-    const auto* set = std::get_if<SetAttributesOp>(&op);
-    truncates_ = set && set->size && inode;
-    if (truncates_) ++inodes_.back()->truncating;
-  }
   ~Changing() {
-    if (truncates_) --inodes_.back()->truncating;
     if (blind_) client_.inodes.end_blind_change();
     for (Inode* inode : inodes_)
       --inode->changing;
@@ -55,7 +48,6 @@ class Changing {
   std::vector<Inode*> inodes_;
   std::vector<Names::Change> names_;
   bool blind_ = false;
-  bool truncates_ = false;
 };
 
 void take_name(Client& client, const NameChange& change, const MutationReply& reply) {
@@ -211,7 +203,7 @@ Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inod
   }
   std::optional<Result<MutationReply>> alone = co_await try_locally(client, op, request);
   if (alone) co_return std::move(*alone);
-  Changing changing(client, op, inode);
+  Changing changing(client, {}, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
   if (reply) {
     client.effects.changed(request, *reply);

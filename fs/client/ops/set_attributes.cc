@@ -40,7 +40,10 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     if (!extended) co_return extended.error();
     if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
   }
-  if (changes.size && inode.writer()) {
+  Result<Semaphore::Permit> no_writes = Semaphore::Permit();
+  if (changes.size && inode.file) {
+    no_writes = co_await client.files.writer(inode).admit(FileWriter::Change::kTruncation);
+    if (!no_writes) co_return no_writes.error();
     // The master truncates the file, so it must first receive what was written before.
     Result<void> synced = co_await inode.writer()->sync();
     if (!synced) co_return synced.error();

@@ -26,6 +26,8 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
+  const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
+  if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
   if (client.gate.is_open() && !client.escrow.any_limits()) {
     const ChangeGate::Inside inside(client.gate);

@@ -78,29 +78,12 @@ bool Committer::stays_ahead(Kind kind) const {
   return synced && has_lease() && !pending_.mtime_was_set();
 }
 
-// Data that is written during a truncation counts as earlier (OutsideChanges::truncated), so its commit must not follow
-// the truncation to the masters. But the truncation may be waiting for a recall. So the mutex stays free meanwhile, and
-// the kinds that recalls use do not wait.
-Task<Result<Semaphore::Permit>> Committer::lock_for(Kind kind, TimePoint until) {
-  Clock& clock = shared_.world.clock();
-  auto must_wait = [&] { return inode_.truncating > 0 && kind != Kind::kAll && kind != Kind::kSeal; };
-  for (;;) {
-    Result<Semaphore::Permit> permit = co_await mutex_.acquire_until(1, clock, until);
-    if (!permit || !must_wait()) co_return permit;
-    permit = Semaphore::Permit();
-    while (must_wait()) {
-      Result<void> slept = co_await tasks_.sleep_for(kAnswerPause);
-      if (!slept || clock.now() >= until) co_return Error(ErrorCode::kTimeout);
-    }
-  }
-}
-
 Task<Result<void>> Committer::sync(Kind kind) {
   TimePoint until = shared_.deadline();
   if (syncing_ && kind != Kind::kBackground) shared_.journal.hurry();
   // The previous sync may be waiting for servers.
-  Result<Semaphore::Permit> turn = co_await lock_for(kind, until);
-  if (!turn) co_return Error(ErrorCode::kIo, "an earlier sync or truncation of the file did not finish in time");
+  Result<Semaphore::Permit> turn = co_await mutex_.acquire_until(1, shared_.world.clock(), until);
+  if (!turn) co_return Error(ErrorCode::kIo, "an earlier sync of the file did not finish in time");
   if (!pending_.uncommitted() && !seals(kind)) {
     co_await chunks_.stop_retired();
     give_back_unused();

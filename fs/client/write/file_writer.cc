@@ -13,6 +13,7 @@ constexpr Duration kLowerAfter = std::chrono::seconds(5);  // after the last wri
 constexpr Duration kTellAgain = std::chrono::milliseconds(100);
 constexpr Duration kForgetAfter = std::chrono::seconds(1);  // after the last write, if the file is closed
 constexpr uint64_t kKeptBytesMin = 256;                     // the memory of a write's record
+constexpr uint64_t kAllAdmitted = UINT32_MAX;               // a write takes one unit, a truncation all
 // A writer that outruns the disks would leave a full buffer, and wait until the next process has sent it again.
 constexpr uint64_t kDrainingBytesPerSecond = 16 * kMiB;
 constexpr Duration kSlowedMax = std::chrono::milliseconds(250);  // for one write
@@ -30,6 +31,7 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
       inode_(inode),
       pending_(inode.attributes),
       kept_(shared.master.memory(), inode.id(), pending_),
+      admitted_(shared.world.executor(), kAllAdmitted),
       written_at_(shared.world.clock().now()),
       opener_(shared, inode, chunks_, errors_, tasks_),
       changes_(shared, inode, unsent_, chunks_, pending_),
@@ -52,6 +54,14 @@ FileWriter::~FileWriter() {
 }
 
 // ---------------------------------------------------------------- writing
+
+Task<Result<Semaphore::Permit>> FileWriter::admit(Change change) {
+  const uint64_t units = change == Change::kWrite ? 1 : kAllAdmitted;
+  if (Semaphore::Permit permit; admitted_.try_acquire(units, permit)) co_return permit;
+  Result<Semaphore::Permit> permit = co_await admitted_.acquire_until(units, shared_.world.clock(), shared_.deadline());
+  if (!permit) co_return Error(ErrorCode::kIo, "an earlier write or truncation of the file did not finish in time");
+  co_return permit;
+}
 
 Task<Result<Semaphore::Permit>> FileWriter::turn_to_write(TimePoint until) {
   for (;;) {

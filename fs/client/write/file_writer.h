@@ -42,6 +42,12 @@ class FileWriter {
   FileWriter(WriterShared& shared, Inode& inode);
   ~FileWriter();
 
+  // ---- the order of writes and truncations. The kernel lets programs write during an open with O_TRUNC.
+  // Hold a permit during each write or fallocate of a program, and during a truncation, which waits for all others.
+  // Take it before entering the ChangeGate. Dirty pages of mappings need none. kIo at the deadline.
+  enum class Change : uint8_t { kWrite, kTruncation };
+  Task<Result<Semaphore::Permit>> admit(Change change);
+
   // ---- changes of the content, one at a time
   // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
   // or all of the data may still be written, and count in the size.
@@ -182,6 +188,7 @@ class FileWriter {
   WrittenChunks chunks_;
   PendingAttributes pending_;
   KeptWrites kept_;
+  Semaphore admitted_;
   WriteErrors errors_;
   uint32_t handles_ = 0;        // open for writing
   uint32_t writing_pages_ = 0;  // calls of write_pages() in progress

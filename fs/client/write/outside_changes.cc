@@ -66,8 +66,7 @@ void OutsideChanges::let_go_of_idle() {
 void OutsideChanges::truncated(const Attributes& attributes) {
   shared_.recent.forget(inode_.id());
   pending_.truncated(attributes);
-  // Data that was written while the truncation was in flight counts as earlier. (The kernel permits writes during an
-  // open with O_TRUNC.)
+  // Data that was written through a mapping while the request was in flight counts as earlier.
   unsent_.drop(attributes.size, UINT64_MAX);
   chunks_.retire_within(chunk_index(attributes.size), UINT64_MAX);  // chunks entirely below the new end stay
   if (chunks_.empty() && unsent_.empty()) pending_.clean();
