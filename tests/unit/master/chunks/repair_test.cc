@@ -44,6 +44,24 @@ TEST(RepairTest, ACopyThatFailsIsTriedElsewhere) {
   EXPECT_EQ(servers.record(file.chunk).current_copies(), 3u);
 }
 
+TEST(RepairTest, ASourceWithWrongChecksumsIsNotUsedAgain) {
+  SimServers servers(4, {.chunks = {.repair_delay_ms = 20'000}});
+  const SimServers::File file = servers.write("f");
+  uint64_t spare = 1;
+  while (std::ranges::find(file.servers, spare) != file.servers.end())
+    ++spare;
+  servers[spare].refuses = ErrorCode::kCorrupt;
+  servers[file.servers[0]].kill();
+  ASSERT_TRUE(servers.master.simulator().run_until([&] { return servers.count("copy") > 0; }, 60s));
+  const std::string damaged = servers[spare].take_orders().back();
+  servers[spare].refuses.reset();
+  servers.run_for(120s);
+  const std::vector<std::string> later = servers[spare].take_orders();
+  EXPECT_EQ(std::ranges::count(later, damaged), 0) << damaged;
+  EXPECT_EQ(servers[file.servers[1]].count("copy") + servers[file.servers[2]].count("copy"), 1u)
+      << "the damaged copy is replaced";
+}
+
 TEST(RepairTest, ACopyThatCannotBeMovedApartIsTriedAgainWithinMinutes) {
   SimServers servers(0);
   for (const char* rack : {"a", "a", "b"})

@@ -50,6 +50,23 @@ TEST_F(ChunkOpenerTest, AReleasedChunkIsContinued) {
   EXPECT_EQ(cluster_.script.released.chunk, chunk);
 }
 
+TEST_F(ChunkOpenerTest, NoChunkIsOpenedWhileALossIsUnreported) {
+  cluster_.script.loses_chunks = true;
+  ASSERT_TRUE(parts_.write(0, 10));
+  ASSERT_TRUE(parts_.send_all());
+  ASSERT_TRUE(cluster_.simulator.run_until([this] { return parts_.chunks.broken().has_value(); }, 10s));
+  EXPECT_FALSE(parts_.run(parts_.opener.open(4, parts_.shared.deadline())));
+}
+
+TEST_F(ChunkOpenerTest, AChunkIsNotOpenedForASessionThatHasEnded) {
+  auto opened = FileCluster::begin(parts_.tasks, parts_.opener.open(0, parts_.shared.deadline()));
+  ASSERT_TRUE(cluster_.simulator.run_until([this] { return !cluster_.script.seen.empty(); }, 1s));
+  parts_.errors.session_ended();
+  ASSERT_TRUE(cluster_.simulator.run_until([&] { return opened->has_value(); }, 1s));
+  EXPECT_FALSE(**opened);
+  EXPECT_TRUE(parts_.chunks.empty());
+}
+
 TEST_F(ChunkOpenerTest, TooFewServersAreAnErrorAfter30Seconds) {
   cluster_.script.too_few_servers = true;
   const TimePoint began = cluster_.simulator.now();
