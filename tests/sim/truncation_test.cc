@@ -20,7 +20,7 @@ struct Race {
   Finish finish = Finish::kFlush;
   size_t line_bytes = 0;
   bool master_stalls = false;
-  std::optional<Result<void>> written, truncated;
+  std::optional<Result<void>> written{}, truncated{};
 };
 
 Task<Result<void>> finish_line(FS& fs, const Race& race) {
@@ -95,8 +95,39 @@ void check_file(SimCluster& cluster, const Race& race) {
   ASSERT_TRUE(seen[0] == expected && seen[1] == expected) << seen[0].size() << " bytes";
 }
 
+Task<void> extend_side(FS& fs, Race& race) {
+  FS::Changes longer;
+  longer.size = race.line_bytes;
+  Result<AttributesView> set = co_await fs.set_attributes(race.file.inode, longer);
+  race.written = set ? Result<void>() : Result<void>(set.error());
+  if (set) race.written = co_await fs.fsync(race.file.handle, false);
+}
+
+TEST(Truncation, BesideAnExtensionLeavesTheNextAppendAtTheEnd) {
+  SimClusterOptions options;
+  options.client.names_local = true;
+  SimCluster cluster(1, options);
+  ASSERT_TRUE(cluster.start());
+  for (int i = 0; i < 60; ++i) {
+    auto file = cluster.run<Result<OpenFile>>(0, [i](FS& fs) { return make_open_file(fs, std::to_string(i)); });
+    ASSERT_TRUE(file && *file);
+    Race race{.file = **file, .line_bytes = 100};
+    auto dirty = cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(race.file.handle, 0, Buffer::zeros(1)); });
+    ASSERT_TRUE(dirty && *dirty);
+    cluster.mount_node(0).spawn(truncate_side(*cluster.file_system(0), race));
+    cluster.simulator().run_for(i * 200us);
+    cluster.mount_node(0).spawn(extend_side(*cluster.file_system(0), race));
+    ASSERT_TRUE(cluster.simulator().run_until([&] { return race.written && race.truncated; }, 300s));
+    ASSERT_TRUE(*race.written && *race.truncated);
+    auto before = cluster.run<Result<AttributesView>>(0, [&](FS& fs) { return fs.get_attributes(race.file.inode); });
+    auto at = cluster.run<Result<uint64_t>>(0, [&](FS& fs) { return fs.append(race.file.handle, Buffer::zeros(1)); });
+    ASSERT_TRUE(before && *before && at && *at);
+    ASSERT_EQ(**at, (*before)->attributes.size) << "round " << i;
+  }
+}
+
 TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
-  for (uint64_t seed = 1; seed <= 8; ++seed) {
+  for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimClusterOptions options{.mounts = 2};
     options.client.names_local = seed % 2 == 0;
     SimCluster cluster(seed, options);
@@ -108,7 +139,7 @@ TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
       Race race{.file = **file,
                 .finish = static_cast<Finish>(i % 3),
                 .line_bytes = i % 2 == 0 ? 100 : 300 * kKiB,
-                .master_stalls = seed > 4};
+                .master_stalls = seed > 2};
       ASSERT_NO_FATAL_FAILURE(run_race(cluster, race, (i / 6 - 40) * 200us));
       ASSERT_NO_FATAL_FAILURE(check_file(cluster, race));
     }

@@ -24,6 +24,21 @@ SetAttributesOp op_of(InodeId inode, const FileSystem::Changes& changes) {
   op.owned_by = changes.owned_by;
   return op;
 }
+
+// False: nothing has changed, and the masters must set the size.
+Task<Result<bool>> extend_locally(Client& client, Inode& inode, SetAttributesOp op) {
+  auto possible = [&] {
+    return client.gate.is_open() && !client.escrow.any_limits() && may_extend_locally(client, op);
+  };
+  if (!possible()) co_return false;
+  FileWriter& writer = client.files.writer(inode);
+  const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
+  if (!admitted) co_return admitted.error();
+  if (!possible()) co_return false;
+  const ChangeGate::Inside inside(client.gate);
+  Result<bool> extended = co_await writer.extend(op.size.value_or(0));
+  co_return extended;
+}
 }  // namespace
 
 Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSystem::Changes changes) {
@@ -33,10 +48,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   Inode& inode = client.inodes.get(id);
   Using use(inode);
   const bool done_before = client.effects.has_earlier(changes.request);
-  if (!done_before && client.gate.is_open() && !client.escrow.any_limits() &&
-      may_extend_locally(client, op_of(id, changes))) {
-    const ChangeGate::Inside inside(client.gate);
-    Result<bool> extended = co_await client.files.writer(inode).extend(*changes.size);
+  if (changes.size && !done_before) {
+    Result<bool> extended = co_await extend_locally(client, inode, op_of(id, changes));
     if (!extended) co_return extended.error();
     if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
   }

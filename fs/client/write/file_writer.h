@@ -43,8 +43,8 @@ class FileWriter {
   ~FileWriter();
 
   // ---- the order of writes and truncations. The kernel lets programs write during an open with O_TRUNC.
-  // Hold a permit during each write or fallocate of a program, and during a truncation, which waits for all others.
-  // Take it before entering the ChangeGate. Dirty pages of mappings need none. kIo at the deadline.
+  // Hold a permit during each write, fallocate or extension by a program, and during a truncation, which waits for all
+  // others. Take it before entering the ChangeGate. Dirty pages of mappings need none. kIo at the deadline.
   enum class Change : uint8_t { kWrite, kTruncation };
   Task<Result<Semaphore::Permit>> admit(Change change);
 
