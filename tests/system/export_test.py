@@ -308,6 +308,7 @@ def a_guest_is_as_fast_as_others(cluster):
     for i in range(300):
         with open(f"{guest}/d/f{i}", "wb") as f:
             f.write(b"guest")
+    run([CAIRN, "sync", guest])  # removing a file during its write-back can cost a request
     for i in range(0, 300, 2):
         os.unlink(f"{guest}/d/f{i}")
     after = cluster.metrics(guest)

@@ -1,7 +1,6 @@
 #include "fs/client/master/grant_pool.h"
 
 #include <algorithm>
-#include <span>
 #include <utility>
 
 #include "common/base/log.h"
@@ -35,10 +34,7 @@ void GrantPool::return_inherited() {
   std::vector<ChunkId> chunks;
   for (const auto& [chunk, record] : unattached_)
     chunks.push_back(chunk);
-  for (size_t done = 0; done < chunks.size(); done += kReturnedAtOnce) {
-    const auto part = std::span(chunks).subspan(done, std::min(kReturnedAtOnce, chunks.size() - done));
-    give_back({part.begin(), part.end()});
-  }
+  give_back(chunks);
 }
 
 Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimePoint deadline) {
@@ -114,6 +110,7 @@ void GrantPool::forget_all() {
   for (auto& [key, kind] : kinds_)
     kind.ready.clear();
   unattached_.clear();
+  unused_.clear();
 }
 
 std::optional<ChunkGrant> GrantPool::next(Kind& kind) {
@@ -128,7 +125,7 @@ std::optional<ChunkGrant> GrantPool::next(Kind& kind) {
     }
     kind.ready.pop_front();
   }
-  if (!unusable.empty()) give_back(std::move(unusable));
+  if (!unusable.empty()) give_back(unusable);
   return found;
 }
 
@@ -140,13 +137,26 @@ bool GrantPool::usable(const Ready& ready) const {
   });
 }
 
-Task<void> GrantPool::return_chunks(std::vector<ChunkId> chunks) {
-  ReturnChunksOp op;
-  op.chunks = chunks;
-  Result<MutationReply> reply = co_await master_.mutate(std::move(op));
-  for (ChunkId chunk : chunks)
-    unattached_.erase(chunk);
-  if (!reply) log_debug("client.give_back", "error={}", quoted(reply.error().message()));  // freed with the session
+void GrantPool::give_back(const std::vector<ChunkId>& chunks) {
+  unused_.insert(unused_.end(), chunks.begin(), chunks.end());
+  if (!std::exchange(returning_, true)) tasks_.spawn(return_unused());
+}
+
+// One request at a time, because a program that removes new files returns a chunk for each.
+Task<void> GrantPool::return_unused() {
+  while (!unused_.empty()) {
+    const auto end = unused_.begin() + static_cast<ptrdiff_t>(std::min(unused_.size(), kReturnedAtOnce));
+    ReturnChunksOp op;
+    op.chunks.assign(unused_.begin(), end);
+    unused_.erase(unused_.begin(), end);
+    Result<MutationReply> reply = co_await master_.mutate(op);
+    for (ChunkId chunk : op.chunks)
+      unattached_.erase(chunk);
+    if (reply) continue;
+    log_debug("client.give_back", "error={}", quoted(reply.error().message()));  // freed with the session
+    if (tasks_.stop_requested()) break;
+  }
+  returning_ = false;
 }
 
 }  // namespace cairn

@@ -29,7 +29,7 @@ class GrantPool {
   // Takes another chunk, and returns `unusable`, which cannot be written.
   Task<Result<ChunkGrant>> exchange(ChunkId unusable, uint8_t goal, uint8_t min_copies, TimePoint deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
-  void give_back(std::vector<ChunkId> chunks) { tasks_.spawn(return_chunks(std::move(chunks))); }
+  void give_back(const std::vector<ChunkId>& chunks);
   // A commit has made the chunk part of a file.
   void attached(ChunkId chunk) { unattached_.erase(chunk); }
   // Adds a chunk that was granted to the previous process.
@@ -63,13 +63,15 @@ class GrantPool {
   // already was then, the master had no better one: it had been asked to avoid this one.
   bool usable(const Ready& ready) const;
   void keep(ChunkId chunk);
-  Task<void> return_chunks(std::vector<ChunkId> chunks);
+  Task<void> return_unused();
 
   World& world_;
   MasterLink& master_;
   const ServerPool& servers_;
   std::map<std::pair<uint8_t, uint8_t>, Kind> kinds_;
   std::map<ChunkId, Record> unattached_;  // KeptGrant
+  std::deque<ChunkId> unused_;            // to be returned
+  bool returning_ = false;
   Condition changed_;
   TaskGroup tasks_;
 };

@@ -145,7 +145,7 @@ Task<void> Committer::clean_up() {
 
 void Committer::give_back_unused() {
   std::vector<ChunkId> unused = chunks_.take_unused();
-  if (!unused.empty()) shared_.grants.give_back(std::move(unused));
+  if (!unused.empty()) shared_.grants.give_back(unused);
 }
 
 Task<bool> Committer::is_removed(TimePoint until) {

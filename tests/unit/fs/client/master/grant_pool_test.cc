@@ -43,8 +43,10 @@ struct GrantingMaster {
   }
   Task<Result<MutationReply>> mutate(MutateRequest request, RpcRequest) {
     MutationReply reply;
-    if (const auto* back = std::get_if<ReturnChunksOp>(&request.op))
+    if (const auto* back = std::get_if<ReturnChunksOp>(&request.op)) {
       returned.insert(back->chunks.begin(), back->chunks.end());
+      ++returns;
+    }
     const auto* grant = std::get_if<GrantChunksOp>(&request.op);
     if (grant) ++asked;
     if (grant && world.clock().now() < free_at) co_return room_is_being_freed();
@@ -58,6 +60,7 @@ struct GrantingMaster {
   const TimePoint free_at;
   uint64_t chunks = 0;
   std::set<ChunkId> returned;
+  int returns = 0;  // requests
   RpcServer rpc;
 };
 
@@ -184,6 +187,13 @@ TEST(GrantPool, OnlyOldGrantsAreUnusedAndThoseAreReturned) {
   ASSERT_TRUE(sim.run_until([&] { return client->done; }, 20s));
   EXPECT_EQ(client->chunks.back(), ChunkId(granted + 1));
   EXPECT_EQ(granting->returned.size(), granted - 400);
+
+  granting->returns = 0;
+  for (ChunkId chunk : client->chunks)
+    client->pool.give_back({chunk});
+  sim.run_for(1s);
+  EXPECT_EQ(granting->returned.size(), granted + 1);
+  EXPECT_EQ(granting->returns, 2) << "all but the first share a request";
   node.crash(Crash::kProcess);
   master.crash(Crash::kProcess);
 }
