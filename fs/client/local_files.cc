@@ -315,7 +315,11 @@ Task<void> LocalFiles::open_again() {
     request.inode = id;
     auto reply = co_await master_.ask(request);
     Inode* inode = inodes_.find(id);
-    if (!reply || !inode || !inode->file) continue;
+    if (!reply) continue;
+    if (!inode || !inode->file) {  // it was closed meanwhile
+      not_opened(inodes_.get(id));
+      continue;
+    }
     Using use(*inode);
     counted(*inode);
     view_.hear(reply->attributes, reply->lease);
