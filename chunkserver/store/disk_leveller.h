@@ -6,7 +6,7 @@
 // too. A crash can leave both. StoreSet::locate() then chooses the one that is further ahead, and the other is removed
 // when it is its turn to move.
 //
-// Event-loop thread only. The World, the gate and the stores must outlive it. Await stop() before destroying it.
+// Event-loop thread only. The constructor's arguments must outlive it. Await stop() before destroying it.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "chunkserver/store/chunk_store.h"
+#include "chunkserver/store/data_disks.h"
 #include "chunkserver/store/move_gate.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
@@ -26,52 +27,48 @@ bool is_ahead(const ReplicaStatus& a, const ReplicaStatus& b);
 
 class DiskLeveller {
  public:
-  struct Place {
-    ChunkStore* store = nullptr;
-    uint32_t number = 0;
-    bool draining = false;
-  };
-  struct Directories {
-    std::function<std::vector<Place>()> in_use;
+  struct Routing {
     std::function<Task<Result<std::optional<uint32_t>>>(ChunkId)> locate;  // the one that gets the chunk's requests
     std::function<void(ChunkId, uint32_t number)> redirect;
   };
-  DiskLeveller(World& world, MoveGate& gate, Directories directories);
+  DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing);
 
   void start();
   // Call it when a directory is to be drained.
   void hurry() { wanted_.notify_all(); }
-  // Releases the requests that a move to or from this directory holds back.
-  void disk_hangs(uint32_t number);
   Task<void> stop();
 
  private:
+  // Directories are passed by their numbers. All requests go through DataDisks::ask(), so a disk that hangs stops only
+  // its own moves.
   Task<void> run();
   // Does a part of the work. Returns false if there is none, or if it is not possible now.
   Task<bool> move_some();
   // Moves up to `count` chunks, continuing after after_. Returns false if there is nothing more to move now.
-  Task<bool> move_from(const Place& from, size_t count);
+  Task<bool> move_from(uint32_t from, size_t count);
   // The other directories with space for a chunk, the one with the lowest percentage in use first.
-  std::vector<Place> others_with_room(uint32_t except) const;
+  std::vector<uint32_t> others_with_room(uint32_t except) const;
   // Moves the chunk and its relatives, which then share their blocks in the new directory.
-  Task<Result<void>> move_family(ChunkId chunk, Place from, Place to);
+  Task<Result<void>> move_family(ChunkId chunk, uint32_t from, uint32_t to);
   // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`.
-  Task<Result<void>> check_served(ChunkId chunk, Place from);
+  Task<Result<void>> check_served(ChunkId chunk, uint32_t from);
   // Removes the original and redirects requests to the copy. Fails with kConflict if the original has changed or is
   // busy, or if the copy's disk has failed. After an error it removes the copy, unless the original's disk has
   // failed.
-  Task<Result<void>> switch_to_copy(ReplicaStatus copied, Place from, Place to);
+  Task<Result<void>> switch_to_copy(ReplicaStatus copied, uint32_t from, uint32_t to);
   // Returns the chunk's state at the source when the copy began.
-  Task<Result<ReplicaStatus>> copy(ChunkId chunk, ChunkStore& from, ChunkStore& to);
-  static Task<Result<void>> unchanged(ReplicaStatus copied, ChunkStore& from);
-  // Null if the directory is not in use.
-  ChunkStore* store_in_use(uint32_t number) const;
+  Task<Result<ReplicaStatus>> copy(ChunkId chunk, uint32_t from, uint32_t to);
+  // Lets the copy share blocks with its relatives in `to`. Returns the ranges that it still lacks.
+  Task<std::vector<ChunkMapReply::Range>> share(ChunkMap map, uint32_t from, uint32_t to);
+  Task<Result<void>> unchanged(ReplicaStatus copied, uint32_t number);
+  ChunkStore& store(uint32_t number) const { return disks_.store(number); }
+  bool usable(uint32_t number) const { return disks_.in_use(number) && !store(number).failed(); }
 
   World& world_;
+  DataDisks& disks_;
   MoveGate& gate_;
-  Directories directories_;
+  Routing routing_;
   bool levelling_ = false;
-  std::vector<uint32_t> switching_;  // the two directories of the chunk that the gate is closed for
   std::vector<ChunkId> after_;  // by directory number: the last chunk that was looked at
   Condition wanted_;
   TaskGroup tasks_;

@@ -27,9 +27,8 @@ StoreSet::StoreSet(World& world)
       disks_(world, [this](uint32_t number, bool hangs) { tasks_.spawn(report_lost(number, hangs)); }),
       placed_(world.executor()),
       gate_(world),
-      leveller_(world, gate_,
-                {.in_use = [this] { return places_in_use(); },
-                 .locate = [this](ChunkId chunk) { return locate(chunk); },
+      leveller_(world, disks_, gate_,
+                {.locate = [this](ChunkId chunk) { return locate(chunk); },
                  .redirect = [this](ChunkId chunk, uint32_t number) { places_.put(chunk, number); }}),
       tasks_(world.executor(), world.clock()) {}
 
@@ -93,13 +92,6 @@ void StoreSet::on_bad_chunk(std::function<void(ChunkId, const Error&)> callback)
 
 // ---- where a chunk is
 
-std::vector<DiskLeveller::Place> StoreSet::places_in_use() {
-  std::vector<DiskLeveller::Place> places;
-  for (const DataDisks::InUse& one : disks_.all_in_use())
-    places.push_back({&disks_.store(one.number), one.number, one.draining});
-  return places;
-}
-
 Task<Result<std::optional<uint32_t>>> StoreSet::locate(ChunkId chunk) {
   std::optional<uint32_t> known = places_.find(chunk);
   if (known && disks_.in_use(*known)) co_return known;
@@ -137,7 +129,6 @@ Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<ui
 // Reports all chunks that the failed directory is known to have, or can still list. The next full report shows the
 // others as missing.
 Task<void> StoreSet::report_lost(uint32_t number, bool hangs) {
-  if (hangs) leveller_.disk_hangs(number);
   Error error(ErrorCode::kIo, disks_.folder(number) + " has failed");
   ChunkId after;
   while (!tasks_.stop_requested()) {

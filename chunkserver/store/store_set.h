@@ -86,7 +86,6 @@ class StoreSet final : public ChunkStore {
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
   // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
   Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);
-  std::vector<DiskLeveller::Place> places_in_use();
   Task<void> report_lost(uint32_t number, bool hangs);
 
   World& world_;

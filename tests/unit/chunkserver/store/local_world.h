@@ -31,8 +31,8 @@ class LocalWorld final : public World, public Executor, public Clock {
   Metrics& metrics() override { return metrics_; }
   std::string boot_id() override { return boot_id_; }
   void set_boot_id(std::string boot_id) { boot_id_ = std::move(boot_id); }
-  std::unique_ptr<BlockingPool> make_pool(std::string, size_t threads) override {
-    return std::make_unique<Pool>(*this, threads);
+  std::unique_ptr<BlockingPool> make_pool(std::string name, size_t threads) override {
+    return std::make_unique<Pool>(*this, std::move(name), threads);
   }
 
   void post(std::move_only_function<void()> fn) override { posts_.push_back(std::move(fn)); }
@@ -108,6 +108,17 @@ class LocalWorld final : public World, public Executor, public Clock {
     held_.push_back(std::move(jobs_.back()));
     jobs_.pop_back();
   }
+  // Likewise, for all jobs. Returns false if there are none.
+  bool hold_all_jobs() {
+    while (!posts_.empty())
+      step(false);
+    const bool any = !jobs_.empty();
+    while (!jobs_.empty())
+      hold_newest_job();
+    return any;
+  }
+  // Holds back all future jobs of the pools with this name.
+  void hold_pool(std::string name) { held_pool_ = std::move(name); }
   void release() {
     for (Job& job : held_)
       jobs_.push_back(std::move(job));
@@ -147,7 +158,8 @@ class LocalWorld final : public World, public Executor, public Clock {
 
  private:
   struct Pool final : BlockingPool {
-    Pool(LocalWorld& world_in, size_t threads_in) : world(world_in), threads(threads_in) {}
+    Pool(LocalWorld& world_in, std::string name_in, size_t threads_in)
+        : world(world_in), name(std::move(name_in)), threads(threads_in) {}
     ~Pool() override {
       // Like the real pool: submitted jobs still run (and fail on a frozen disk) before the pool is destroyed.
       for (Job& job : world.jobs_) {
@@ -156,11 +168,14 @@ class LocalWorld final : public World, public Executor, public Clock {
       std::erase_if(world.jobs_, [this](const Job& job) { return job.pool == this; });
     }
     void submit(std::move_only_function<void()> work, std::move_only_function<void()> done) override {
-      world.jobs_.push_back({this, std::move(work), std::move(done)});
+      Job job{this, std::move(work), std::move(done)};
+      if (name == world.held_pool_) return world.held_.push_back(std::move(job));
+      world.jobs_.push_back(std::move(job));
     }
     size_t pending() const override { return world.jobs_.size(); }
     Executor& executor() override { return world; }
     LocalWorld& world;
+    const std::string name;
     const size_t threads;
   };
   struct Job {
@@ -178,6 +193,7 @@ class LocalWorld final : public World, public Executor, public Clock {
   std::deque<std::move_only_function<void()>> posts_;
   std::deque<Job> jobs_;
   std::vector<Job> held_;
+  std::optional<std::string> held_pool_;
   bool slow_disk_ = false;
   std::map<std::pair<TimePoint, TimerId>, std::move_only_function<void()>> timers_;
   TimerId next_timer_ = 1;

@@ -329,6 +329,43 @@ TEST_F(StoreSetMoveTest, AWriteAtAnyStepSurvivesACrash) {
   }
 }
 
+// Holds the jobs of a move from /d1 to /d2 after `steps` steps, until both are given up. Returns false if the move had
+// finished before. Otherwise /d3 must still be drained to /d4.
+bool drains_after_a_hang(uint64_t steps) {
+  MemoryDisk disk;
+  LocalWorld world{disk, 5};
+  std::vector<StoreOptions> options;
+  for (const char* folder : {"/d1", "/d2", "/d3", "/d4"})
+    options.push_back({.folder = folder, .kv = KvKind::kMemory, .segment_size_bytes = kMiB, .reserve_bytes = 0});
+  options[0].watched = options[1].watched = true;
+  const std::unique_ptr<ChunkStore> set = world.wait(StoreSet::open_set(world, options, kTestIdentity)).value();
+  auto add_chunk = [&](size_t number, ChunkId chunk) {
+    EXPECT_TRUE(world.wait(set->disks()[number]->create(chunk, 1, 0, {})));
+    EXPECT_TRUE(world.wait(set->disks()[number]->seal(chunk, 1, 0)));
+  };
+  add_chunk(0, ChunkId(1));
+  for (const char* folder : {"/d4", "/d3", "/d1"})
+    EXPECT_TRUE(world.wait(set->drain_disk(folder, true)));
+  for (uint64_t i = 0; i < steps; ++i)
+    world.step(false);
+  const bool hangs = world.hold_all_jobs();
+  world.hold_pool("disk-watch");
+  add_chunk(2, ChunkId(2));
+  EXPECT_TRUE(world.wait(set->drain_disk("/d4", false)));
+  EXPECT_TRUE(world.wait(set->drain_disk("/d2", true)));
+  world.run_for(60s);
+  EXPECT_TRUE(!hangs || world.wait(set->disks()[3]->status(ChunkId(2)))) << "after " << steps << " steps";
+  world.drop_everything();
+  return hangs;
+}
+
+TEST(StoreSetMove, ADiskThatHangsAtAnyStepDoesNotStopOtherMoves) {
+  uint64_t steps = 0;
+  while (drains_after_a_hang(steps) && !HasFailure())
+    ASSERT_LT(++steps, 1000u);
+  EXPECT_GT(steps, 5u);
+}
+
 // The first of two relatives waits for its switch while the second is copied.
 TEST_F(StoreSetMoveTest, TheOriginalStaysIfTheTargetFails) {
   ASSERT_TRUE(open());
