@@ -205,7 +205,8 @@ Task<Result<StoreReader::Plan>> StoreReader::read_blocks(ChunkPtr chunk, uint32_
   co_return Error(ErrorCode::kAgain, "chunk " + to_string(chunk->id) + " keeps changing while it is read");
 }
 
-// Caches small data, which is likely to be read again, or partly overwritten.
+// Caches small data, which is likely to be read again, or partly overwritten. A partial write trusts a cached block and
+// gives it a new checksum, so damaged blocks stay out.
 void StoreReader::remember_inline(Chunk& chunk, const Plan& plan) {
   for (const Part& part : plan.parts) {
     if (part.from != Part::From::kInline) continue;
@@ -216,6 +217,8 @@ void StoreReader::remember_inline(Chunk& chunk, const Plan& plan) {
                             plan.checksums.begin() + static_cast<std::ptrdiff_t>(first + part.blocks));
     for (uint32_t i = 0; i < part.blocks; ++i) {
       uint32_t block = part.first_block + i;
+      if (crc32c(part.data.span().subspan(size_t{i} * kBlockSizeBytes, kBlockSizeBytes)) != piece->checksums[i])
+        continue;
       chunk.map.remember(block, {piece, i}, chunk.map.generation(block / kBlocksPerGroup));
     }
   }

@@ -31,8 +31,10 @@ TEST_F(StoreReaderTest, ReportsAChunkThatDoesNotMatchItsChecksums) {
   open();  // so that the data is not in memory
   std::vector<ChunkId> bad;
   parts->health.on_bad_chunk([&bad](ChunkId chunk, const Error&) { bad.push_back(chunk); });
+  EXPECT_TRUE(world->wait(parts->reader.read(kA, 1, 0, 5))) << "the client compares the checksums";
   EXPECT_TRUE(world->wait(parts->reader.verify(kA, 1, 0, 5)).failed_with(ErrorCode::kCorrupt));
   EXPECT_EQ(bad, std::vector{kA});
+  EXPECT_TRUE(write(kA, 2, 1, "x").failed_with(ErrorCode::kCorrupt)) << "the block would get a valid checksum";
 }
 
 class StoreWriterTest : public StorePartsTest {};
