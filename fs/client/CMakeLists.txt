@@ -9,6 +9,7 @@ cairn_library(client
     inodes.cc
     local_files.cc
     names.cc
+    read_ahead.cc
     recall.cc
     server_pool.cc
     session_loss.cc

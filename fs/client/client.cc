@@ -81,6 +81,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       view(inodes, names, leases, access_times, tasks),
       handles(memory),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
+      read_ahead(*this, world),
       orders(*this, world),
       takeover(*this),
       tasks(world.executor(), world.clock()) {}

@@ -20,6 +20,7 @@
 #include "fs/client/names.h"
 #include "fs/client/ops/ops.h"
 #include "fs/client/read/nearby_reads.h"
+#include "fs/client/read_ahead.h"
 #include "fs/client/server_pool.h"
 #include "fs/client/session_loss.h"
 #include "fs/client/state/effects.h"
@@ -194,6 +195,7 @@ class Client final : public FileSystem {
   View view;
   Handles handles;
   LocalFiles files;
+  ReadAhead read_ahead;
   std::pair<InodeId, TimePoint> last_lowered;  // the last directory whose files were lowered together, and when
   size_t looked_up_again = 0;                  // files held open after lookup_again() (LocalFile::openable_until)
   OrderTaker orders;

@@ -237,6 +237,13 @@ void LocalFiles::forgotten(InodeId id) {
   }
 }
 
+void LocalFiles::note_if_unknown_to_kernel(Inode& inode) {
+  if (!inode.file || inode.file->opens > 0 || !view_.kernel() || view_.kernel()->knows(inode.id())) return;
+  if (inode.file->removed == LocalFile::Removed::kKept) return forgotten(inode.id());
+  inode.file->forgotten = true;
+  inodes_.work_on(inode);
+}
+
 void LocalFiles::not_here_only(Inode& inode) {
   if (inode.file) inode.file->here_only = false;
 }

@@ -75,6 +75,8 @@ class LocalFiles {
   // bind mount of the file).
   bool in_use(const Inode& inode) const;
   void forgotten(InodeId inode);  // the kernel has forgotten the inode
+  // For a file that the mount has used without the kernel. If the kernel does not know it, no FORGET follows.
+  void note_if_unknown_to_kernel(Inode& inode);
 
   // For an inode of the previous process, whose handles are restored.
   void restore(Inode& inode, const KeptInode& kept);

@@ -8,6 +8,7 @@
 namespace cairn {
 
 namespace {
+constexpr size_t kSearchedMax = 1024;  // entries of a listing, for each file that is read
 // Number of entries that a listing returns, with their attributes, in the time of one lookup.
 constexpr uint64_t kEntriesOfOneQuestion = 20;
 constexpr uint64_t kNamesOfOneQuestion = 200;  // without attributes
@@ -222,6 +223,24 @@ std::optional<Names::Page> Names::page(InodeId inode, uint64_t cookie, uint32_t 
     page.entries.push_back(std::move(entry));
   }
   return page;
+}
+
+std::vector<InodeId> Names::files_after(InodeId directory, InodeId inode, size_t count) {
+  auto found = directories_.find(directory);
+  if (found == directories_.end() || !found->second.listed) return {};
+  const std::vector<Listed>& listing = found->second.listing;
+  size_t& position = found->second.position;
+  std::vector<InodeId> files;
+  for (size_t step = 0; step < std::min(listing.size(), kSearchedMax); ++step) {
+    const size_t at = (position + step) % listing.size();
+    if (listing[at].inode != inode) continue;
+    position = at;
+    for (size_t i = at + 1; i < std::min(listing.size(), at + kSearchedMax) && files.size() < count; ++i) {
+      if (listing[i].type == FileType::kRegular) files.push_back(listing[i].inode);
+    }
+    break;
+  }
+  return files;
 }
 
 Names::Ask Names::ask(InodeId inode, uint64_t entries, uint64_t tenure) {

@@ -72,6 +72,9 @@ class Names {
   };
   // If the whole listing is known: at most `count_max` entries after `cookie`.
   std::optional<Page> page(InodeId directory, uint64_t cookie, uint32_t count_max);
+  // If the whole listing is known: at most `count` regular files that follow `inode` in it. In a large directory, it
+  // finds `inode` only near the previous one.
+  std::vector<InodeId> files_after(InodeId directory, InodeId inode, size_t count);
 
   // How to look up an unknown name in a directory with `entries` entries. After several lookups, it costs no more to
   // list the whole directory: with attributes (kAll), or only the names if other mounts also change them (kAllNames).
@@ -116,6 +119,7 @@ class Names {
     std::unordered_map<std::string, Name> names;
     // Sorted by cookie. If `listed`, complete and valid; otherwise the pages received so far, while `listing_goes_on`.
     std::vector<Listed> listing;
+    size_t position = 0;  // in `listing`, of the last inode that files_after() found
     bool listed = false;
     bool listing_goes_on = false;
     uint64_t listing_change = 0;

@@ -65,6 +65,12 @@ cairn_test(many_chunks_test
   LABELS sim
   TIMEOUT 300)
 
+cairn_test(read_ahead_test
+  SOURCES read_ahead_test.cc
+  DEPS cairn::sim_cluster
+  LABELS sim
+  TIMEOUT 60)
+
 cairn_test(truncation_test
   SOURCES truncation_test.cc
   DEPS cairn::sim_cluster

@@ -74,6 +74,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
   }
   Inode& inode = client.inodes.get(id);
   Using use(inode);
+  if (!flags.write) co_await client.read_ahead.wait_for(id);
   co_await client.files.wait_closed(inode);
   // The kernel may not know yet that the file is deleted.
   if (client.files.gone(inode)) co_return Error(ErrorCode::kStale, "the file was removed");
@@ -100,6 +101,19 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
     opened.attributes = client.view.seen(inode.attributes);
   }
   co_return opened;
+}
+
+Task<void> open_early(Client& client, Inode& inode) {
+  if (may_be_untold(client, inode)) co_return;
+  Result<void> told;
+  {
+    const LocalFiles::Opening opening(inode);
+    client.inodes.keep(inode);
+    told = co_await open_at_master(client, inode.id(), {.read = true});
+  }
+  if (!told) co_return client.files.not_opened(inode);
+  client.files.opened(inode, false);
+  client.files.closed(inode, false);
 }
 
 Task<void> tell_open(Client& client, Inode& inode) {

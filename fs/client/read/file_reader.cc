@@ -21,10 +21,38 @@ Payload cut(const Buffer& data, uint32_t begin, uint32_t from, uint32_t size, ui
   if (have < size) out.push_back(Buffer::zeros(static_cast<size_t>(size - have)));
   return out;
 }
+
+// Hides an error from ChunkFinder::ask_replicas(), which would ask other replicas.
+Task<Result<void>> without_retry(Task<Result<void>> read) {
+  (void)co_await std::move(read);
+  co_return Result<void>();
+}
 }  // namespace
+
+bool FileReader::is_unchanged(uint64_t data_change) const {
+  return shared_.leases.usable(inode_) && !inode_.writer() && inode_.attributes.data_change == data_change;
+}
+
+Task<void> FileReader::fetch(uint32_t size) {
+  const uint64_t change = inode_.attributes.data_change;
+  const uint64_t drops = drops_;
+  Payload data;
+  auto ask = [this, size, &data](ReplicaAddress replica, ChunkFinder::Place place) {
+    return without_retry(read_replica(std::move(replica), std::move(place), 0, size, &data));
+  };
+  (void)co_await chunks_.ask_replicas(0, 0, std::move(ask));
+  if (data.empty() || drops != drops_ || !is_unchanged(change)) co_return;
+  fetched_ = flatten(data);
+  fetched_change_ = change;
+}
 
 Task<Result<Payload>> FileReader::read(uint64_t offset, uint32_t size) {
   Payload out;
+  if (size > 0 && offset + size <= fetched_.size() && is_unchanged(fetched_change_)) {
+    out.push_back(fetched_.slice(static_cast<size_t>(offset), size));
+    if (offset + size == fetched_.size()) drop_fetched();
+    co_return out;
+  }
   while (size > 0) {
     uint64_t index = offset / kChunkSizeBytes;
     uint32_t in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);

@@ -14,7 +14,7 @@ namespace cairn {
 
 class FileReader {
  public:
-  FileReader(ReaderShared& shared, Inode& inode) : shared_(shared), chunks_(shared, inode) {}
+  FileReader(ReaderShared& shared, Inode& inode) : shared_(shared), inode_(inode), chunks_(shared, inode) {}
 
   // Reads [offset, offset + size), which must lie within the file.
   Task<Result<Payload>> read(uint64_t offset, uint32_t size);
@@ -23,17 +23,34 @@ class FileReader {
     return search_data(shared_, chunks_, offset, end, data);
   }
   Task<void> prefetch_layout() { return chunks_.prefetch(); }
-  // Chunks have moved or changed: drops the cached layout.
-  void forget_layout() { chunks_.forget(); }
+  // Chunks have moved or changed: drops the cached layout, and fetched data.
+  void forget_layout() {
+    chunks_.forget();
+    drop_fetched();
+  }
+
+  // Asks one replica for the first `size` bytes, and keeps them until read() has returned their end. Keeps nothing
+  // after an error, or if the content may have changed. Call it only with a usable lease, and if the file has no
+  // writer.
+  Task<void> fetch(uint32_t size);
+  void drop_fetched() {
+    fetched_ = {};
+    ++drops_;
+  }
 
  private:
+  bool is_unchanged(uint64_t data_change) const;
   Task<Result<Payload>> read_piece(uint64_t index, uint32_t offset, uint32_t size);
   Task<Result<void>> read_replica(ReplicaAddress replica, ChunkFinder::Place place, uint32_t offset, uint32_t size,
                                   Payload* out);
   Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server, ErrorCode error);
 
   ReaderShared& shared_;
+  const Inode& inode_;
   ChunkFinder chunks_;
+  Buffer fetched_;
+  uint64_t fetched_change_ = 0;  // its Attributes::data_change
+  uint64_t drops_ = 0;
 };
 
 }  // namespace cairn

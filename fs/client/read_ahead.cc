@@ -1,0 +1,93 @@
+#include "fs/client/read_ahead.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/base/units.h"
+#include "fs/client/client.h"
+
+namespace cairn {
+
+namespace {
+constexpr uint64_t kFileBytesMax = 128 * kKiB;  // one READ request of the kernel
+constexpr size_t kWindowMin = 2;                // correct guesses before anything is fetched
+constexpr size_t kWindowMax = 16;
+constexpr size_t kExpectedMax = 4 * kWindowMax;  // for several programs; at most 8 MiB of data
+// An open must not hang with a chunkserver: the program may never read.
+constexpr Duration kFetchWait = std::chrono::milliseconds(100);
+}  // namespace
+
+ReadAhead::ReadAhead(Client& client, World& world)
+    : client_(client),
+      fetched_(world.executor()),
+      files_(world.metrics().counter("cairn_client_read_ahead_files_total",
+                                     "small files that were fetched before a program opened them")) {}
+
+void ReadAhead::note_read(const Inode& file) {
+  window_ = is_expected(file.id()) ? std::min(window_ + 1, kWindowMax) : window_ / 2;
+  std::vector<InodeId> next = client_.names.files_after(file.parent, file.id(), std::max<size_t>(window_, 1));
+  for (InodeId id : next)
+    expect(id);
+  if (window_ < kWindowMin) return;
+  // Fetch half a window at a time, so that several requests share a message and a wake-up of the server.
+  const auto worth = [this](InodeId id) { return is_worth_fetching(id); };
+  const auto first = std::ranges::find_if(next, worth);
+  if (static_cast<size_t>(first - next.begin()) > window_ / 2) return;
+  for (InodeId id : next) {
+    if (fetching_.size() < kExpectedMax && worth(id)) client_.tasks.spawn(fetch(id));
+  }
+}
+
+bool ReadAhead::is_expected(InodeId file) const {
+  return std::ranges::find(expected_, file) != expected_.end();
+}
+
+void ReadAhead::expect(InodeId file) {
+  if (is_expected(file)) return;
+  expected_.push_back(file);
+  if (expected_.size() <= kExpectedMax) return;
+  const Inode* oldest = client_.inodes.find(expected_.front());
+  if (oldest && oldest->reader()) oldest->reader()->drop_fetched();
+  expected_.pop_front();
+}
+
+// The kernel may have the pages of a file that was open here.
+bool ReadAhead::is_worth_fetching(InodeId file) const {
+  const Inode* inode = client_.inodes.find(file);
+  if (!inode || inode->file || inode->opening > 0 || inode->close_on_its_way || fetching_.contains(file)) return false;
+  const bool known = inode->edition != 0 && inode->changing == 0 && !inode->ahead && client_.leases.usable(*inode);
+  return known && inode->attributes.size > 0 && inode->attributes.size <= kFileBytesMax;
+}
+
+// Ignores errors: the program's own open and read get them.
+Task<void> ReadAhead::fetch(InodeId file) {
+  fetching_.insert(file);
+  files_.add();
+  Inode& inode = client_.inodes.get(file);
+  const Using use(inode);
+  Promise<void> done(client_.world.executor());
+  Future<void> data = done.future();
+  client_.tasks.spawn(fetch_data(inode, std::move(done)));
+  co_await ops::open_early(client_, inode);
+  (void)co_await std::move(data);
+  if (inode.reader() && !is_expected(file)) inode.reader()->drop_fetched();
+  client_.files.note_if_unknown_to_kernel(inode);
+  fetching_.erase(file);
+  fetched_.notify_all();
+}
+
+// fetch() keeps `file` alive until `done`.
+Task<void> ReadAhead::fetch_data(Inode& file, Promise<void> done) {
+  co_await client_.files.reader(file).fetch(static_cast<uint32_t>(file.attributes.size));
+  done.set({});
+}
+
+Task<void> ReadAhead::wait_for(InodeId file) {
+  Clock& clock = client_.world.clock();
+  const TimePoint until = clock.now() + kFetchWait;
+  while (fetching_.contains(file) && clock.now() < until)
+    (void)co_await fetched_.wait_until(clock, until);
+}
+
+}  // namespace cairn

@@ -1,0 +1,48 @@
+// ReadAhead fetches the next small files of a directory while a program reads one after another, as `cp -r`, `tar` and
+// `grep -r` do. Otherwise each file would wait for the master, and then for a chunkserver. The kernel reads ahead only
+// within a file.
+//
+// It expects the order of the directory's listing. The number of files that it fetches grows with each correct guess,
+// and halves with each wrong one. A fetched file has a deferred close (LocalFiles), and its FileReader has the data.
+//
+// Event-loop thread only. Its tasks run in the client's TaskGroup.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <set>
+
+#include "common/base/metrics.h"
+#include "common/runtime/sync.h"
+#include "common/runtime/world.h"
+#include "fs/client/inode.h"
+
+namespace cairn {
+
+class Client;
+
+class ReadAhead {
+ public:
+  ReadAhead(Client& client, World& world);
+
+  // A program reads the start of this file, and the kernel does not have it.
+  void note_read(const Inode& file);
+  // Call it before opening a file for reading. Waits briefly if the file is being fetched.
+  Task<void> wait_for(InodeId file);
+
+ private:
+  bool is_worth_fetching(InodeId file) const;
+  bool is_expected(InodeId file) const;
+  void expect(InodeId file);
+  Task<void> fetch(InodeId file);
+  Task<void> fetch_data(Inode& file, Promise<void> done);
+
+  Client& client_;
+  size_t window_ = 0;             // in files
+  std::deque<InodeId> expected_;  // the oldest first; only these keep fetched data
+  std::set<InodeId> fetching_;
+  Condition fetched_;
+  Counter& files_;
+};
+
+}  // namespace cairn
