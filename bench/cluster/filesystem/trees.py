@@ -7,7 +7,7 @@ import json
 import os
 import tarfile
 
-from filesystem.measuring import MIB, check, command, remove
+from filesystem.measuring import MIB, Run, check, command, remove
 
 
 def build_tarball(path, max_files, max_mib):
@@ -122,6 +122,15 @@ def cp_r_tree(run):
         command(["cp", "-r", source, target + "/tree"])
     run.seconds()
     check_tree(run, target)
+
+
+def tar_tree_cold(run: Run) -> None:
+    source = ensure_tree(run, "t0")
+    run.cold()
+    with run.timed():
+        # With /dev/null as the archive, GNU tar would not read the files.
+        command(["tar", "-cf", "/dev/zero", "-C", source, "."])
+    run.seconds()
 
 
 def rm_rf_tree(run):

@@ -3,7 +3,7 @@
 from filesystem.large_files import rand_read_4k_cold, rand_write_4k_4jobs, rand_write_4k_fsync, seq_read, seq_write
 from filesystem.small_files import mkdir_tree, readdir_10k, rename_2k, small_create, small_read_cold, small_stat_cold, unlink_all
 from filesystem.synchronous import append_log, sqlite
-from filesystem.trees import cp_r_tree, git_commit, git_status, rm_rf_tree, untar
+from filesystem.trees import cp_r_tree, git_commit, git_status, rm_rf_tree, tar_tree_cold, untar
 
 # name: (unit, whether higher is better, data that it leaves for later workloads, function)
 WORKLOADS = {
@@ -32,5 +32,6 @@ WORKLOADS = {
     "git_commit": ("s", False, "trees", git_commit),
     "git_status_cold": ("s", False, "trees", lambda r: git_status(r, True)),
     "git_status_warm": ("s", False, "trees", lambda r: git_status(r, False)),
+    "tar_tree_cold": ("s", False, "trees", tar_tree_cold),
 }
-TREE = {"untar", "cp_r_tree", "rm_rf_tree", "git_commit", "git_status_cold", "git_status_warm"}
+TREE = {"untar", "cp_r_tree", "rm_rf_tree", "git_commit", "git_status_cold", "git_status_warm", "tar_tree_cold"}
