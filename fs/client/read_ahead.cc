@@ -25,6 +25,7 @@ ReadAhead::ReadAhead(Client& client, World& world)
                                      "small files that were fetched before a program opened them")) {}
 
 void ReadAhead::note_read(const Inode& file) {
+  started_.erase(file.id());
   window_ = is_expected(file.id()) ? std::min(window_ + 1, kWindowMax) : window_ / 2;
   std::vector<InodeId> next = client_.names.files_after(file.parent, file.id(), std::max<size_t>(window_, 1));
   for (InodeId id : next)
@@ -49,19 +50,23 @@ void ReadAhead::expect(InodeId file) {
   if (expected_.size() <= kExpectedMax) return;
   const Inode* oldest = client_.inodes.find(expected_.front());
   if (oldest && oldest->reader()) oldest->reader()->drop_fetched();
+  started_.erase(expected_.front());
   expected_.pop_front();
 }
 
-// The kernel may have the pages of a file that was open here.
+// If the file was open here, the kernel may still have its pages. But it has just asked for those of its neighbors.
 bool ReadAhead::is_worth_fetching(InodeId file) const {
   const Inode* inode = client_.inodes.find(file);
-  if (!inode || inode->file || inode->opening > 0 || inode->close_on_its_way || fetching_.contains(file)) return false;
+  if (!inode || started_.contains(file) || fetching_.contains(file)) return false;
+  if (client_.files.in_use(*inode) || inode->writer() || inode->close_on_its_way) return false;
   const bool known = inode->edition != 0 && inode->changing == 0 && !inode->ahead && client_.leases.usable(*inode);
-  return known && inode->attributes.size > 0 && inode->attributes.size <= kFileBytesMax;
+  const Attributes& attributes = inode->attributes;
+  return known && attributes.nlink > 0 && attributes.size > 0 && attributes.size <= kFileBytesMax;
 }
 
 // Ignores errors: the program's own open and read get them.
 Task<void> ReadAhead::fetch(InodeId file) {
+  started_.insert(file);
   fetching_.insert(file);
   files_.add();
   Inode& inode = client_.inodes.get(file);

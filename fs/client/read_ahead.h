@@ -40,6 +40,7 @@ class ReadAhead {
   Client& client_;
   size_t window_ = 0;             // in files
   std::deque<InodeId> expected_;  // the oldest first; only these keep fetched data
+  std::set<InodeId> started_;     // expected files that were fetched, and not read since
   std::set<InodeId> fetching_;
   Condition fetched_;
   Counter& files_;

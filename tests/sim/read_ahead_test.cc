@@ -80,6 +80,13 @@ TEST_F(ReadAheadTest, TheNextFileNeedsNoServer) {
   EXPECT_TRUE(reads_without_servers(5));
 }
 
+// The kernel drops pages long before it forgets their inode.
+TEST_F(ReadAheadTest, FilesThatWereOpenBeforeAreFetchedAgain) {
+  read_first(kFiles);
+  read_first(5);
+  EXPECT_TRUE(reads_without_servers(5));
+}
+
 TEST_F(ReadAheadTest, FilesInAnotherOrderStartNoFetches) {
   for (size_t i = 0; i < 5; ++i)
     ASSERT_EQ(read(5 * i), text_of(5 * i));

@@ -104,7 +104,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
 }
 
 Task<void> open_early(Client& client, Inode& inode) {
-  if (may_be_untold(client, inode)) co_return;
+  if (client.files.counted_open(inode) || may_be_untold(client, inode)) co_return;
   Result<void> told;
   {
     const LocalFiles::Opening opening(inode);
