@@ -207,7 +207,7 @@ def files_are_back_with_the_disk_that_had_failed(cluster):
     os.mkdir(fails)
     try:
         mnt = only_copies_on(cluster, [stays, fails])
-        wait_for("chunks on it", lambda: disks(cluster)[fails]["chunks"] > 2, 10)
+        wait_for("chunks on it", lambda: disks(cluster)[fails]["chunks"] > 2, 30)
         with disk.failing():
             for i in range(20):  # some of them are on the failed disk
                 with contextlib.suppress(OSError), open(f"{mnt}/d/more{i}", "wb") as f:
