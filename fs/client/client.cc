@@ -226,6 +226,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
     synced = co_await sync_all(deadline);
     if (unsynced().empty()) break;
   }
+  master.stop_retrying();  // read-ahead must not delay the end
   co_await tasks.stop();
   // Recalls are still being handled, and may change the list.
   for (Inode* inode : files.written()) {

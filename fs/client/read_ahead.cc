@@ -36,7 +36,7 @@ void ReadAhead::note_read(const Inode& file) {
   const auto first = std::ranges::find_if(next, worth);
   if (static_cast<size_t>(first - next.begin()) > window_ / 2) return;
   for (InodeId id : next) {
-    if (fetching_.size() < kExpectedMax && worth(id)) client_.tasks.spawn(fetch(id));
+    if (fetching_.size() < kExpectedMax && is_expected(id) && worth(id)) client_.tasks.spawn(fetch(id));
   }
 }
 

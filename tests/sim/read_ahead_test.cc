@@ -113,6 +113,15 @@ TEST_F(ReadAheadTest, AFetchedFileThatIsRemovedIsDeleted) {
   EXPECT_TRUE(found->failed_with(ErrorCode::kStale));
 }
 
+TEST_F(ReadAheadTest, FetchesDoNotDelayAnUnmountWithoutMasters) {
+  read_first(5);
+  cluster_.master().crash(Crash::kPower);
+  for (size_t i = 5; i < 8; ++i)
+    ASSERT_EQ(read(i, 50ms), text_of(i));
+  const TimePoint deadline = cluster_.mount_node(kReader).clock().now() + 1s;
+  EXPECT_TRUE(cluster_.run<Result<void>>(kReader, [&](FS& fs) { return fs.close(deadline); }, 30s));
+}
+
 TEST_F(ReadAheadTest, ADeadChunkserverFailsNoRead) {
   read_first(5);
   cluster_.server(0).crash(Crash::kPower);

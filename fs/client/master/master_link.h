@@ -153,6 +153,8 @@ class MasterLink {
   // Without requests that only concern the session, such as renewals and waiting for recalls.
   uint64_t requests_sent() const { return requests_sent_; }
 
+  // From now on, a request ends with its first failure. For a mount that is about to close.
+  void stop_retrying() { closing_ = true; }
   // Ends the session (waiting until `deadline` at most), and stops.
   Task<void> close(TimePoint deadline);
 
