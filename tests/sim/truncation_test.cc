@@ -99,8 +99,9 @@ Task<void> extend_side(FS& fs, Race& race) {
   FS::Changes longer;
   longer.size = race.line_bytes;
   Result<AttributesView> set = co_await fs.set_attributes(race.file.inode, longer);
-  race.written = set ? Result<void>() : Result<void>(set.error());
-  if (set) race.written = co_await fs.fsync(race.file.handle, false);
+  Result<void> done = set ? Result<void>() : Result<void>(set.error());
+  if (done) done = co_await fs.fsync(race.file.handle, false);
+  race.written = std::move(done);
 }
 
 TEST(Truncation, BesideAnExtensionLeavesTheNextAppendAtTheEnd) {
