@@ -140,10 +140,11 @@ class LocalWorld final : public World, public Executor, public Clock {
   }
   // Drops all pending work, as when the process is killed.
   void drop_everything() {
-    posts_.clear();
     jobs_.clear();
     held_.clear();
     timers_.clear();
+    while (!posts_.empty())
+      (void)std::exchange(posts_, {});  // a function that is destroyed may break a promise, which posts another one
   }
 
   template <class T>
