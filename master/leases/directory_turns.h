@@ -1,9 +1,10 @@
 // DirectoryTurns: lets sessions whose changes of names in one directory keep colliding hold its exclusive lease in
-// turns (docs/decisions/009-journals.md). Turns begin after 32 collisions, last 10 ms each, and end with the first turn
-// in which fewer than 8 names change. The sessions also wait for their turn before they read the directory.
+// turns (docs/decisions/009-journals.md). Turns begin after 32 collisions (see works()), last at least 10 ms each, and
+// end with the first turn in which fewer than 8 names change. The sessions also wait for their turn before they read
+// the directory. The caller queues the sessions and grants the lease.
 //
-// Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: further directories
-// have no turns.
+// Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: it tracks at most
+// `directories_max` directories; others have no turns.
 #pragma once
 
 #include <cstddef>
@@ -24,15 +25,15 @@ class DirectoryTurns {
   // Whether the session should get the exclusive lease when the current turn is over. Only the first 32 sessions since
   // the first collision get turns.
   bool due(SessionId session, InodeId directory) const;
-  // Call this once per turn, when the previous holder has reported all its changes. Ends the turns if the previous turn
-  // changed too few names.
+  // Call this once per turn, when the previous holder has reported all its changes. If the previous turn changed too
+  // few names, forgets the directory and its collisions.
   void began(InodeId directory, uint64_t now_ms);
   // Adds to the number of names changed in the current turn.
   void used(InodeId directory, size_t names, uint64_t now_ms);
   // Delays the next turn, so that it does not overtake a waiting request or interrupt a listing. The current turn
-  // then ends in 50 ms, but at most 500 ms after it began. No effect before the first turn.
+  // then ends in 50 ms, but at most 500 ms after it began. The first turn is not delayed.
   void delay(InodeId directory, uint64_t now_ms);
-  // When the next turn may begin.
+  // When the next turn may begin. Without a current turn, this time is in the past.
   uint64_t ends_ms(InodeId directory) const;
 
   // Forgets directories without a change for 1 s, which ends their turns. Call this regularly.

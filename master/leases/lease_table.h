@@ -1,6 +1,10 @@
 // LeaseTable: the leases that the leader has granted, the changes under way, and the unanswered recalls
 // (docs/decisions/007-recalls.md). Not part of the log. One counter per term numbers grants, recalls and marks.
 //
+// An inode has either shared leases, which let sessions cache it, or one exclusive lease, which also lets its holder
+// change it without asking. To lower an exclusive lease is to replace it with a shared one. A recall asks a holder to
+// drop cached state, or to lower or return its lease (RecallKind). It is pending until the holder answers.
+//
 // Pure: no clock, no I/O, no waiting. Recalls (master/sessions) delivers the recalls and waits for answers. Loop thread
 // only. Bounded: at `leases_max` shared leases no more are granted, and the session with the most is asked to return
 // some. Lowering an exclusive lease and reclaim() can exceed this limit.
@@ -29,7 +33,7 @@ namespace cairn {
 struct LeaseTableOptions {
   size_t leases_max = 10'000'000;
   size_t session_max = 1'000'000;  // per session; shared and exclusive leases count separately
-  size_t slots = 64 * 1024;        // see Slot; a power of two
+  size_t slots = 64 * 1024;        // hash slots that record recent changes (see Mark); a power of two
 };
 
 // An object that a change affects.
@@ -57,14 +61,16 @@ class LeaseTable {
   uint64_t term() const { return term_; }
 
   // ---- reads
-  // Take a mark before reading the state.
+  // A value of the counter. Take it before reading the state, so that share() can detect later changes. These are
+  // recorded per hash slot, so a change of an unrelated inode can also cause a refusal.
   struct Mark {
     uint64_t term = 0;
     uint64_t at = 0;
   };
   Mark mark() const { return {term_, sequence_}; }
   // Call this with the answer to a read. Grants a shared lease, or one of duration 0 (none) if
-  // - the inode may have changed since `mark`, is being changed, or another session has held it exclusively since
+  // - any session is changing the inode or may have changed it since `mark`; the end of an exclusive lease counts too
+  // - another session holds the inode exclusively, or `mark` belongs to another term
   // - this session has an unanswered recall of it: the answer must not remove a lease that was granted later
   // - a limit is reached, unless the session already has a lease on the inode
   // - `may_hold` is false: the session is not a mount, or the caller cannot rely on what it has read
@@ -81,9 +87,11 @@ class LeaseTable {
   // the same time.
   ChangeId begin_change(SessionId by, std::vector<Touched> touched);
   // Returns the recalls to send now; each becomes pending. Call this again when all are answered, until it returns
-  // none. For kName and kAttributes, a session first lowers its exclusive lease, which commits size and times, and is
-  // then asked to drop what the change affects. For kContent and kWriter, one recall takes its whole lease. The
-  // session that makes the change gets no recall.
+  // none. Then apply the change. (A commit skips the recalls while asked_for_all() is true for its session.)
+  // The session that makes the change gets no recall. For the others, the recall depends on Touched::kind:
+  // - kName, kAttributes: shared holders get that kind. An exclusive holder first gets kReader, which commits size and
+  //   times and lowers its lease.
+  // - kContent, kWriter: shared holders get kContent, an exclusive holder gets kWriter. Both end the lease.
   struct Asked {
     SessionId session;
     Recall recall;
@@ -109,7 +117,8 @@ class LeaseTable {
   // before end_change(). Duration 0 if another session is changing the inode or may have changed it since this change
   // began, because it is unknown which of the two is later. (Of two changes by one session, the one with the higher
   // Attributes::change is later.) Exclusive leases, recalls, limits and `may_hold` apply as in share(). If the change
-  // did not touch the inode, this equals share() with a mark from the beginning of the change.
+  // did not touch the inode, this equals share() with a mark from the beginning of the change, so the session's own
+  // changes cause a refusal, too.
   Lease share_changed(ChangeId change, InodeId inode, bool may_hold);
   // Pending recalls of the change must still be answered.
   void end_change(ChangeId change);
@@ -119,8 +128,9 @@ class LeaseTable {
   // recalls are answered. Duration 0 if the session has an unanswered recall of the inode. Unless it has the lease
   // already, also if another session has a lease, no_others() is false, or it has `session_max` exclusive leases.
   Lease make_exclusive(ChangeId change, SessionId session, InodeId inode);
-  // Grants the exclusive lease of an inode that was just created, or read with a shared lease. Duration 0: another
-  // session has a lease or is changing the inode, or this session has too many. Does not check for unanswered recalls.
+  // Grants the exclusive lease of an inode that was just created, or read with a shared lease. Unless the session has
+  // it already, duration 0 if another session has a lease, any session (even this one) is changing the inode, or this
+  // session has `session_max` exclusive leases. Does not check for unanswered recalls.
   Lease make_exclusive_new(SessionId session, InodeId inode);
   // Returns the session's exclusive lease with a new number. Duration 0: it has none, or has an unanswered recall of
   // the inode, of any kind.
@@ -131,8 +141,7 @@ class LeaseTable {
   // The exclusive holder has an unanswered kReader or kWriter recall of the inode. Changes send their own recalls, so
   // there can be several.
   bool reader_pending(InodeId inode) const;
-  // Recalls everything that the session has of the inode, independently of any change. None if it has nothing, or was
-  // already asked for everything.
+  // Recalls the session's whole lease, independently of any change. None if it has no lease, or if asked_for_all().
   std::optional<Asked> take_back(SessionId session, InodeId inode);
   // Lowers the session's exclusive lease to a shared one, or removes it. False if it has none.
   bool lower(SessionId session, InodeId inode, bool keep_shared);
@@ -142,7 +151,7 @@ class LeaseTable {
   // session's, its inode is being changed, or the session already has 2 * `session_max` leases (`leases_max` is not
   // checked). End the session then; it keeps the leases before the conflicting one until it has ended.
   Result<void> reclaim(SessionId session, const std::vector<HeldLease>& leases);
-  // Informs the session that its locks on the inode were removed. Its answer changes no lease.
+  // The recall that informs the session that its locks on the inode were removed. It counts for recalled().
   Asked locks_broken(SessionId session, InodeId inode);
   // Removes shared leases that the session returns, but no exclusive ones. Send the session the current mark(), so
   // that it ignores earlier grants for these inodes that arrive late.
@@ -154,8 +163,9 @@ class LeaseTable {
   std::vector<Recall> pending_of(SessionId session, uint64_t after, size_t count = SIZE_MAX) const;
   // The number of the oldest one, or 0.
   uint64_t oldest_pending(SessionId session) const;
-  // Asks the session with the most shared leases to return an eighth, if it is near `session_max` or the total is near
-  // `leases_max`. Skips sessions that have not answered such a request, so the next call may ask the next largest.
+  // Asks the session with the most shared leases to return an eighth, if it has over 15/16 of `session_max` or the
+  // total is over 15/16 of `leases_max`. Skips sessions that have not answered such a request, so the next call may ask
+  // the next largest. Call this regularly.
   std::optional<Asked> greediest();
 
   // ---- diagnosis and metrics

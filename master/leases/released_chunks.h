@@ -1,5 +1,6 @@
-// ReleasedChunks: chunks that sessions released when their leases were recalled. The next writer of such a chunk needs
-// no new version (docs/internals/protocol.md, "Versions" 14).
+// ReleasedChunks: chunks that sessions released when their leases were recalled. A released chunk has all its writes
+// committed and on disk on every replica, so the next writer may continue under the same version. Handovers
+// (master/chunks) checks the other conditions (docs/internals/protocol.md, "Versions" 14).
 //
 // Pure. Loop thread only. Not part of the log: a release that is not known here only costs a version bump. Bounded: the
 // chunk with the lowest id is forgotten first.
@@ -25,7 +26,7 @@ class ReleasedChunks {
     bool operator==(const Release&) const = default;
   };
   void add(Release release);
-  // Removes the release: the caller is about to open the chunk for another writer, and it no longer holds then.
+  // Returns and removes the release, because it becomes invalid when the caller opens the chunk for a writer.
   std::optional<Release> take(ChunkId chunk);
   void clear() { chunks_.clear(); }
 

@@ -1,8 +1,8 @@
-// UnheldFiles: measures for how long no session has held a file exclusively. Chunks that a living writer left unsealed
-// can be sealed after a while (chunks/idle_chunks).
+// UnheldFiles: measures for how long no session has held a file exclusively. IdleChunks (master/chunks) uses it to
+// seal chunks that a live session has left unsealed.
 //
 // Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: a file is forgotten
-// when it has not been asked about for a minute.
+// a minute after unheld_since() last found it without an exclusive holder.
 #pragma once
 
 #include <cstddef>
@@ -22,11 +22,11 @@ class UnheldFiles {
   explicit UnheldFiles(const LeaseTable& leases, size_t watched_max = 1'000'000)
       : leases_(leases), watched_max_(watched_max) {}
 
-  // The first call for a file starts the measurement. Returns now_ms while a session holds the file exclusively, and
-  // for further files while `watched_max` files are watched.
+  // Returns the start of the measurement: the first call that found the file without an exclusive holder. Returns
+  // now_ms while a session holds the file exclusively, and for further files while `watched_max` files are watched.
   uint64_t unheld_since(InodeId inode, uint64_t now_ms);
-  // Restarts the measurement. Call this whenever a session may begin to write: unheld_since() misses a lease that
-  // begins and ends between two calls.
+  // Restarts the measurement. Call this whenever a session may begin to write: unheld_since() never restarts it, even
+  // if it finds an exclusive holder.
   void taken(InodeId inode) { watched_.erase(inode); }
   // Call this regularly.
   void expire(uint64_t now_ms);
