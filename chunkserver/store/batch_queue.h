@@ -1,5 +1,5 @@
 // BatchQueue writes the changes of many commits to the key-value store in one synced batch. Changes that wait together
-// share the sync. Batches are written one after another, in the order of commit().
+// share the sync, up to about 8 MiB per batch. Batches are written one after another, in the order of commit().
 //
 // Event-loop thread only. The task that writes belongs to the given group. A batch that fails fails the store, because
 // the changes have already been applied in memory. On a full disk, the queue first reclaims space and retries for about
@@ -25,13 +25,13 @@ namespace cairn {
 
 class BatchQueue {
  public:
-  // `pool` has one thread. Calls `reclaim` when a batch may have freed space.
+  // `pool` has one thread. Calls `reclaim` after each successful batch.
   BatchQueue(KvStore& kv, BlockingPool& pool, ValueLog& log, SegmentRecords& segments, LogRuns& runs,
              StoreNumbers& numbers, StoreHealth& health, TaskGroup& io, std::function<void()> reclaim);
 
-  // Calls `build` when it is its turn, which adds the changes, and returns when they are durable. `build` must not
-  // fail. `blocks`: the data that it will add. Before that, blocks may get a place in the value log, where they are
-  // durable: a second sync costs less than LevelDB's copies of much data.
+  // Calls `build` to add the changes to a batch, and returns when they are durable. `build` must not fail. `blocks`:
+  // the data that it will add. The queue may first write these to the value log and set their `place`, because a second
+  // sync costs less than LevelDB's repeated copying of large data.
   Task<Result<void>> commit(std::move_only_function<void(BatchWriter&)> build,
                             std::vector<ExtentMap::Pending>* blocks = nullptr);
 

@@ -14,7 +14,6 @@ namespace cairn {
 uint32_t checksum_with_zeros(uint32_t checksum, uint32_t zeros);
 // The checksum of `bytes` from that of `bytes + zeros`.
 uint32_t checksum_without_zeros(uint32_t checksum, uint32_t zeros);
-// The checksum of 4096 zeros.
 uint32_t zero_block_checksum();
 
 }  // namespace cairn

@@ -7,8 +7,8 @@
 // Locks, in the order in which a task may take them:
 // 1. the Turn, to change blocks in memory. Its holder may wait for memory, which commits free.
 // 2. `commit_mutex`, to change the chunk's records in the key-value store. A task that replaces a chunk takes that of
-//    the old copy first, then that of the new one.
-// 3. the locks of the parts: BatchQueue's order of batches, ValueLog's room.
+//    the old copy (or of a relative that it shares blocks with) first, then that of the new one.
+// 3. the queue of BatchQueue, and the mutex of ValueLog::make_room().
 #pragma once
 
 #include <bitset>
@@ -55,7 +55,6 @@ struct Install {
 class LogWrites {
  public:
   explicit LogWrites(Executor& executor) : ended_(executor) {}
-  // The number of the next write.
   uint64_t next() const { return next_; }
   // Waits until all writes with lower numbers have ended.
   Task<void> wait_below(uint64_t number) {
@@ -83,7 +82,7 @@ class LogWrites {
 // What StoreFlusher knows about a chunk.
 class FlushState {
   friend class StoreFlusher;
-  std::optional<TimePoint> dirty_since_;  // it has had data since then that is not in a commit
+  std::optional<TimePoint> dirty_since_;  // the time of its oldest change that is not in a commit
   bool flushing_ = false;
   uint64_t counted_bytes_ = 0;  // its part of the flusher's totals
   uint64_t counted_memory_only_bytes_ = 0;
@@ -103,13 +102,14 @@ struct Chunk {
   ExtentMap map;
   std::unique_ptr<Install> install;  // while it is being filled
 
-  // As of the newest batch. Changed with the commit_mutex.
+  // Changed with the commit_mutex. A commit sets `synced_sequence` when its batch is durable, but the other fields
+  // already when the batch is built.
   uint64_t version = 0;
   uint64_t synced_sequence = 0;
   ChunkState state = ChunkState::kOpen;
   uint32_t allocated_blocks = 0;
   uint32_t boot = 0;   // the machine's count of restarts when this copy was last known to be complete
-  bool in_kv = false;  // the key-value store has data of it
+  bool in_kv = false;  // a batch has included it; that batch may still be in progress
 
   // These take effect immediately, before the batch that records them.
   uint64_t lowest_version = 0;  // the target of a pending version bump; otherwise `version`

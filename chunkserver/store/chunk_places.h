@@ -1,5 +1,5 @@
-// ChunkPlaces maps each chunk of a server to its data directory (a number). It also knows which chunks do not exist, as
-// soon as all chunks were listed once, which is the first report to the masters.
+// ChunkPlaces maps each chunk of a server to its data directory (its place, a number). It also knows which chunks do
+// not exist, up to the highest id that was listed. The first report to the masters lists all chunks.
 //
 // An entry takes 12 bytes, so that ten million chunks fit into memory. The entries are in sorted blocks of at most
 // kBlockEntries, so a change moves only a few kilobytes.
@@ -28,7 +28,7 @@ class ChunkPlaces {
   void put(ChunkId chunk, uint32_t place);
   // The chunk does not exist any more.
   void erase(ChunkId chunk);
-  // It is no longer known whether and where the chunk exists.
+  // Makes the chunk's place unknown. With more than kForgottenMax such chunks, absent() needs a new listing.
   void forget(ChunkId chunk);
   // All chunks with ids above `after`, up to `up_to`, were passed to put().
   void listed(ChunkId after, ChunkId up_to);

@@ -8,11 +8,15 @@
 // by the store must have finished or been destroyed before the store is destroyed.
 //
 // Durability: write() accepts data into memory, where reads see it immediately. sync(), raise(), seal(), remove(),
-// clone() and finish_install() return when their result is on disk. Other data is written back within kMaxUnsyncedAge.
+// clone() and finish_install() return when their result is on disk. Other data is written back within kMaxUnsyncedAge,
+// if the disk keeps up.
 //
 // Versions: a request with a lower version than the chunk's fails with kOldVersion, with a higher one with kNewVersion.
 // Requests that only read may pass kAnyVersion to skip this check. After its disk has failed, a store answers all
-// requests with kIo, and failed() is true.
+// requests except list() with kIo, and failed() is true.
+//
+// Terms: a block is 4096 bytes. A chunk's writes have consecutive sequence numbers. An open chunk accepts writes; a
+// sealed one does not. Relatives are chunks that share blocks on the disk, as a result of clone().
 #pragma once
 
 #include <cstdint>
@@ -64,7 +68,7 @@ struct StoreOptions {
   uint64_t cache_limit_bytes = 64 * kMiB;       // records, extents and small data
   uint64_t table_index_bytes = 512 * kMiB;      // LevelDbOptions::table_index_bytes
   uint64_t reserve_bytes = 256 * kMiB;          // not for writers: LevelDB's merges and deletions need it
-  uint64_t clean_bytes_per_second = 32 * kMiB;  // for rewriting segments that consist mostly of holes; 0: off
+  uint64_t clean_bytes_per_second = 32 * kMiB;  // for moving data (segment_cleaner.h); 0: only punch holes
   bool watched = false;                         // stop using a disk that hangs or has become very slow (disk_watch.h)
 };
 
@@ -91,7 +95,7 @@ struct ChunkWrite {
 struct WriteResult {
   uint64_t sequence = 0;         // all writes up to it are accepted
   uint64_t synced_sequence = 0;  // all writes up to it are on disk
-  uint32_t allocated_bytes = 0;  // an upper limit while some data is not on disk
+  uint32_t allocated_bytes = 0;  // an upper limit while some data is not on disk; 0 for a repeated write
 };
 
 struct SyncItem {
@@ -127,7 +131,9 @@ struct ChunkPage {
 
 struct StoreSpace {
   uint64_t total_bytes = 0;
-  uint64_t free_bytes = 0;  // for writers: without the reserve, and without accepted data that is not on disk yet
+  // For writers: without the reserve, and without accepted data that is not on disk yet. Includes space that is still
+  // to be reclaimed, so a write may get kNoSpace although this is not 0.
+  uint64_t free_bytes = 0;
   uint64_t chunks = 0;
   uint32_t stores = 1;
   uint32_t stores_failed = 0;
@@ -145,7 +151,7 @@ class ChunkStore {
   ChunkStore(const ChunkStore&) = delete;
   ChunkStore& operator=(const ChunkStore&) = delete;
 
-  // Makes everything durable and stops the background work. Later requests fail with kCancelled.
+  // Makes everything durable and stops the background work. Later requests for its chunks fail with kCancelled.
   virtual Task<void> close() = 0;
   virtual const StoreIdentity& identity() const = 0;
   // Durable when it returns. kWrongCluster if the directory already belongs to another cluster.
@@ -154,28 +160,30 @@ class ChunkStore {
 
   // ---- writing
 
-  // Creates an empty open chunk, whose next write has the number `sequence` + 1. It is only in memory until its first
-  // sync. Does nothing if the chunk already exists with this version. kOldVersion, kNewVersion, kNoSpace.
+  // Creates an empty open chunk, whose next write has the number `sequence` + 1. It becomes durable like a write: with
+  // sync(), or in the background. Does nothing if the chunk exists with this version. kOldVersion, kNewVersion,
+  // kNoSpace.
   virtual Task<Result<ReplicaStatus>> create(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner) = 0;
 
   // Accepts writes in the order of their sequence numbers. An early write waits for the missing ones until the deadline
   // (then kMissingWrites); a repeated one changes nothing and succeeds. Sequence 1 creates the chunk if it does not
-  // exist. Also waits until the deadline while too much data is unsynced (then kOverload). kOldVersion (also if the
-  // chunk is sealed: it then needs a version bump), kNewVersion, kNotFound, kInvalid, kNoSpace, kCorrupt (the data does
-  // not match its checksums, or the existing data of a partly written block is damaged).
+  // exist; other writes wait for the chunk until the deadline (then kNotFound). Also waits until the deadline while too
+  // much data is unsynced (then kOverload). kOldVersion (also if the chunk is sealed: it then needs a version bump),
+  // kNewVersion, kInvalid, kNoSpace, kCorrupt (the data does not match its checksums, or the existing data of a partly
+  // written block is damaged).
   // A repeated write succeeds even if the chunk is sealed, but not after a version bump. A write that fails changes no
   // data, but may have created the chunk.
   virtual Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) = 0;
 
-  // Makes all accepted writes of each item's chunk durable. Returns one result per item, in the same order.
+  // Makes each item's chunk durable, at least up to its `sequence`. Returns one result per item, in the same order.
   // kMissingWrites if the sequence number was not accepted (the process has restarted since) or the chunk is still
   // being filled; kNotFound, kOldVersion, kNewVersion.
   virtual Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items) = 0;
 
   // ---- reading
 
-  // kNotFound, kOldVersion, kNewVersion, kMissingWrites (still being filled), kInvalid (past 64 MiB), kIo. Does not
-  // verify the checksums: the reader does.
+  // kNotFound, kOldVersion, kNewVersion, kMissingWrites (this version is still being filled), kInvalid (past 64 MiB),
+  // kIo, kCorrupt (damaged records), kAgain (the range keeps changing). The caller must verify the checksums.
   virtual Task<Result<ReadResult>> read(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) = 0;
   virtual Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) = 0;
   virtual Task<Result<ReplicaStatus>> status(ChunkId chunk) = 0;
@@ -184,9 +192,9 @@ class ChunkStore {
   virtual Task<Result<ChunkPage>> list(ChunkId after, size_t limit) = 0;
 
   // Reads the range from the disk and verifies it: kCorrupt, kIo. Reads of the value log bypass the page cache if the
-  // disk supports that. Skips blocks that the store has in memory, whether unsynced or cached. Other errors are those
-  // of read(). With `verified`, the store of a single directory skips the shared blocks in it, and adds those that it
-  // finds intact.
+  // disk supports that. Skips blocks that the store has in memory, whether unsynced or cached. Also kNotFound,
+  // kOldVersion, kNewVersion, kInvalid. The store of a single directory skips the blocks in `verified`, and adds the
+  // shared blocks that it finds intact.
   virtual Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                                     VerifiedBlocks* verified = nullptr) = 0;
 
@@ -199,16 +207,17 @@ class ChunkStore {
 
   // ---- orders from the master
 
-  // Bumps the version. Writes, syncs and seals with a lower version are refused immediately; reads work until the new
-  // version is recorded. When it returns, everything accepted so far is durable under `to_version`, and a sealed chunk
-  // is open again. Can be repeated. kOldVersion if the chunk is above `to_version`, kNewVersion if it is below
-  // `from_version`.
+  // Bumps the version. Writes, syncs and seals with a lower version are refused immediately; reads work until the store
+  // begins to save the new version. When it returns, everything accepted so far is durable under `to_version`, and a
+  // sealed chunk is open again. Can be repeated. kOldVersion if the chunk is above `to_version`, kNewVersion if it is
+  // below `from_version`. Does not affect a copy that is being filled.
   virtual Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) = 0;
   // Waits for a write that is being applied, but not for missing ones. kMissingWrites if fewer than `sequence` writes
   // were accepted, kConflict if more. Can be repeated; a sealed chunk answers any other `sequence` with kConflict.
   virtual Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) = 0;
   // Removes a copy that is being filled, whatever its version. Then removes the chunk if its version is at most
-  // `up_to_version` (otherwise kConflict). Succeeds if it does not exist.
+  // `up_to_version` (otherwise kConflict). Succeeds if it does not exist. kCorrupt if its record is damaged: the chunk
+  // then stays until a copy replaces it.
   virtual Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) = 0;
   // Creates the sealed chunk `target`, which shares the data of `source`. kConflict if `source` is not sealed. kExists
   // if `target` exists with another version.
@@ -235,8 +244,8 @@ class ChunkStore {
   // (kCorrupt). Blocks that are never filled read as zeros.
   virtual Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,
                                   std::vector<uint32_t> checksums) = 0;
-  // `length_bytes`: the source's length when the copy began. The copy is complete, verified and durable when it
-  // returns.
+  // `length_bytes`: the source's length when the copy began. The copy is complete and durable when it returns. Does not
+  // read the data back.
   virtual Task<Result<ReplicaStatus>> finish_install(ChunkId chunk, uint64_t version, uint32_t length_bytes,
                                                      Installed as) = 0;
   virtual Task<Result<void>> abandon_install(ChunkId chunk, uint64_t version) = 0;

@@ -38,11 +38,11 @@ class ChunkTable {
   ChunkPtr cached(ChunkId id) const;
   // The copy that is being filled, or null.
   ChunkPtr incoming(ChunkId id) const;
-  // Waits until another copy exists or was loaded. kTimeout.
+  // Waits until a copy of any chunk is added or loaded; the caller must then look again. kTimeout.
   Task<Result<void>> wait_for_more(TimePoint deadline);
   // Makes these groups of extents available in the chunk's map.
   Task<Result<void>> load_groups(ChunkPtr chunk, std::vector<uint32_t> groups);
-  // Call it after each use of a chunk: its cached data may have changed.
+  // Call it after each use of a chunk. Updates its age and size in the cache, and may evict other chunks.
   void touched(ChunkId id);
   std::vector<ChunkPtr> unsynced() const;
 

@@ -1,5 +1,6 @@
 // DataDisks has the data directories of a chunkserver, with one store per disk. It chooses a directory for each new
 // chunk, and stops using those that fail, hang, or are much too slow. They stay out of use until the next open().
+// The last directory stays in use if it only hangs or is slow, unless `goes_on_empty` is set.
 //
 // A directory is identified by its number, in the order of the configuration. Event-loop thread only. Await close()
 // before destroying it.
@@ -22,13 +23,13 @@
 
 namespace cairn {
 
-// Errors that must be fixed before anything is served, whatever the other disks contain. All others (missing,
+// True for errors of the configuration, which make open() fail even if other directories work. All others (missing,
 // unreadable, full, damaged) concern only one disk.
 bool is_the_configurations(ErrorCode code);
 
 class DataDisks {
  public:
-  // `lost` runs when a directory goes out of use. `hangs`: even reading from it may never return.
+  // `lost` runs when a directory goes out of use. `hangs`: DiskWatch gave up on it, so even reads may never return.
   DataDisks(World& world, std::function<void(uint32_t number, bool hangs)> lost);
 
   // As StoreSet::open_set(). Returns the identity that all directories agree on.
@@ -45,7 +46,8 @@ class DataDisks {
   // of use first, returns kIo immediately: the request may hang forever, and its caller may hold locks or memory.
   template <class T>
   Task<Result<T>> ask(uint32_t number, Task<Result<T>> request);
-  // Draws a directory for a new chunk. None: all have failed.
+  // Draws a directory for a new chunk, weighted by free space. Unlike accepts_chunks(), it allows a full one. None: all
+  // are out of use or being drained.
   std::optional<uint32_t> choose();
   // True if the directory is in use, is not being drained, and has space for a whole chunk.
   bool accepts_chunks(uint32_t number) const;
@@ -77,7 +79,7 @@ class DataDisks {
   static Task<void> answer(Task<Result<T>> request, Promise<T> promise, Waiters& waiters);
   void check(uint32_t number);
   void take_out(uint32_t number, std::string why);
-  // Stops using a directory whose disk hangs or is much too slow. Returns false if there is no other one.
+  // Stops using a directory whose disk hangs or is much too slow. Returns false if it stays in use as the last one.
   bool give_up(uint32_t number, const Error& error);
 
   World& world_;

@@ -1,5 +1,6 @@
 // DiskLeveller moves chunks between the data directories of one server: out of directories that are being drained, and
 // from fuller to emptier ones, for example after a disk was added. All directories remain in use meanwhile.
+// Rebalancing begins when their usage differs by more than 10 percentage points, and ends at 2.
 //
 // It makes a durable copy, and then holds back the chunk's requests (MoveGate) until the original is removed. If the
 // chunk has changed since the copy began, the original stays, and the chunk is tried again later. Open chunks move,
@@ -22,13 +23,14 @@
 
 namespace cairn {
 
-// Of two copies of a chunk in different directories: whether `a` is further ahead than `b`.
+// Of two copies of a chunk in different directories: whether `a` is further ahead than `b`. Compares the version, then
+// whether they are complete, then the sequence number, then whether they are sealed.
 bool is_ahead(const ReplicaStatus& a, const ReplicaStatus& b);
 
 class DiskLeveller {
  public:
   struct Routing {
-    std::function<Task<Result<std::optional<uint32_t>>>(ChunkId)> locate;  // the one that gets the chunk's requests
+    std::function<Task<Result<std::optional<uint32_t>>>(ChunkId)> locate;  // the directory that serves the chunk
     std::function<void(ChunkId, uint32_t number)> redirect;
   };
   DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing);
@@ -50,7 +52,8 @@ class DiskLeveller {
   std::vector<uint32_t> others_with_room(uint32_t except) const;
   // Moves the chunk and its relatives, which then share their blocks in the new directory.
   Task<Result<void>> move_family(ChunkId chunk, uint32_t from, uint32_t to);
-  // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`.
+  // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`, unless the
+  // leftover is further ahead.
   Task<Result<void>> check_served(ChunkId chunk, uint32_t from);
   // Removes the original and redirects requests to the copy. Fails with kConflict if the original has changed or is
   // busy, or if the copy's disk has failed. After an error it removes the copy, unless the original's disk has

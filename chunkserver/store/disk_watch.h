@@ -1,5 +1,5 @@
-// DiskWatch detects disks that hang, or are a hundred times slower than usual. No request fails then: they take very
-// long, or never return.
+// DiskWatch detects disks that hang, or are a hundred times slower than usual. Such a disk reports no errors, so the
+// store does not notice it.
 //
 // It regularly writes a small file, on its own thread. Event-loop thread only. A hanging disk blocks this thread, and
 // stop() waits for it.

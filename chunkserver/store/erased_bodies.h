@@ -1,5 +1,5 @@
-// ErasedBodies counts how much small data was erased in each part of the key-value store. LevelDB frees this space only
-// when it merges the tables there, which it does automatically only where much is written.
+// ErasedBodies counts how much small data was erased in each range of kTogether consecutive bodies, so that
+// TableMerger can choose the range to merge.
 //
 // Pure. Owned by the store, on the event loop.
 #pragma once

@@ -99,7 +99,7 @@ class ExtentMap {
   // A block of the overlay, as it was when a commit began.
   struct Pending {
     uint32_t block = 0;
-    uint64_t id = 0;  // of the write that created it
+    uint64_t id = 0;  // of the put() that created it; not a sequence number
     BlockBytes bytes;
     LogPlace place;  // where it is in the value log; none: stored inline
   };
@@ -141,7 +141,7 @@ class ExtentMap {
 
   // ---- the committed layer
 
-  // The chunk has no data in the key-value store: every group counts as loaded.
+  // Call it for a chunk without data in the key-value store: every group counts as loaded.
   void set_fresh() { fresh_ = true; }
   bool loaded(uint32_t group) const;
   void load(uint32_t group, const ExtentGroup& extents);

@@ -1,5 +1,5 @@
-// The target's part of a copy that keeps sharing, for copies between servers and between directories
-// (docs/decisions/019-copies-keep-sharing.md). These functions do not fail: without them, the chunk is copied whole.
+// Lets a new copy share blocks with its relatives in the target store, for copies between servers and directories
+// (docs/decisions/019-copies-keep-sharing.md). Errors are ignored: the caller copies the blocks that are not shared.
 //
 // Event-loop thread only. The store must outlive the tasks.
 #pragma once

@@ -23,8 +23,8 @@ Result<void> write_identity(Disk& disk, const std::string& folder, const StoreId
 Result<StoreIdentity> reconcile_identity(const std::string& folder, const StoreIdentity& found,
                                          const StoreIdentity& expected);
 
-// Assigns the directory to server `to` (zero: to none), and adds the previous server to `formerly`.
 inline constexpr size_t kFormerServersMax = 8;
+// Assigns the directory to server `to` (zero: to none), and adds the previous server to `formerly`.
 void hand_over(StoreIdentity& identity, ServerId to);
 // Detaches directories from their server, which runs elsewhere: the next start registers them as a new server. Close
 // their stores first.

@@ -101,7 +101,7 @@ struct StoredChunkRecord {
 struct SegmentRecord {
   uint32_t live_blocks = 0;
   uint32_t shared_ranges = 0;
-  bool closed = false;       // each block of the file is live, a hole, or counted as dead
+  bool closed = false;       // gets no more writes; each block is live, a hole, or counted as dead
   uint32_t dead_blocks = 0;  // take space on the disk, but are not referenced
 
   std::string encode() const;

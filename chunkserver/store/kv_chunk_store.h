@@ -6,6 +6,12 @@
 // waits for the log, and queues one change for the next batch (BatchQueue), which syncs the changes of many chunks
 // together. After a batch, the space that it frees is reclaimed (StoreReclaimer).
 //
+// Terms:
+// - commit: makes the accepted writes of one chunk durable. A batch is one atomic, synced write to the KvStore.
+// - inline block: a block whose data is in the KvStore. Other blocks have a place in the value log.
+// - run: blocks with consecutive places. Extents map a chunk's blocks to their data (extent_map.h).
+// - body: the extents and inline blocks of one copy of a chunk. A doomed body is marked for deletion (key_layout.h).
+//
 // Everything runs on the event loop; the pools run only closures that own their data.
 #pragma once
 

@@ -39,9 +39,9 @@ class LogRuns {
 
   // ---- blocks that are in memory
 
-  // Starts to write those of a chunk, if they take much memory.
+  // Starts to write the chunk's blocks that have no place yet, if they add up to 1 MiB.
   void spill(const ChunkPtr& chunk);
-  // The same if they are too many for the key-value store, wherever in the chunk they are. A commit calls it, and then
+  // The same if they exceed the inline limit together, wherever in the chunk they are. A commit calls it, and then
   // waits for the writes (Chunk::log_writes) and syncs the log.
   Task<Result<void>> place_overlay(ChunkPtr chunk);
 

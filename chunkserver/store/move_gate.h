@@ -29,8 +29,8 @@ class MoveGate {
 
   // Waits while the gate is closed for the chunk. The request counts as running until the ticket is destroyed.
   Task<Ticket> enter(ChunkId chunk);
-  // Holds back new requests for the chunk, and waits for the running ones. Returns false if they take too long. Call
-  // open() afterwards in both cases.
+  // Holds back new requests for the chunk, and waits for the running ones. Returns false after 100 ms. Call open()
+  // afterwards in both cases.
   Task<bool> close(ChunkId chunk);
   void open();
 

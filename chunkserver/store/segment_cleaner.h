@@ -24,7 +24,7 @@ namespace cairn {
 
 class SegmentCleaner {
  public:
-  // `bytes_per_second`: for moving data; 0: never move it.
+  // `bytes_per_second`: limits moves, except while dead data exceeds an eighth of the free space. 0: only punch holes.
   SegmentCleaner(uint64_t bytes_per_second, ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs,
                  SegmentRecords& segments, BatchQueue& batches, SpaceGuard& space, StoreHealth& health,
                  TaskGroup& tasks);

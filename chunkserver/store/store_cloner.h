@@ -1,5 +1,6 @@
 // StoreCloner creates chunks that share their data with another one. Only blocks of the value log can be shared; small
-// data in the key-value store is copied. If the source has more of it than the inline limit, it moves to the log first.
+// data in the key-value store is copied. If the source has more of it than the inline limit, it moves to the log first,
+// if the log has space.
 //
 // Event-loop thread only.
 #pragma once
@@ -31,7 +32,7 @@ class StoreCloner {
  private:
   struct Content;
   static Result<Content> read_content(const KvStore& kv, BodyId source);
-  // The caller holds the commit_mutex. Updates `content`. Leaves the blocks inline if the log has no space for them.
+  // The caller holds the commit_mutex. Updates `content`.
   Task<Result<void>> move_to_log(ChunkPtr chunk, Content* content);
   Task<Result<ReplicaStatus>> clone_now(ChunkId source, uint64_t source_version, ChunkId target,
                                         uint64_t target_version, OwnerHint owner);

@@ -1,6 +1,6 @@
-// StoreFlusher makes old data durable. It counts the data in memory that is not durable yet, and lets writers wait at
-// the limit. It starts a chunk's commit after 4 s, when the chunk has 16 MiB unsynced, or when the total reaches half
-// of the limit. A slow disk can therefore exceed kMaxUnsyncedAge.
+// StoreFlusher commits chunks in the background. It counts the data in memory that is not durable yet, and lets writers
+// wait at the limit. It starts a commit 4 s after a chunk's creation or oldest unsynced write, when the chunk has
+// 16 MiB unsynced, or when the total reaches half of the limit. A slow disk can therefore exceed kMaxUnsyncedAge.
 //
 // Event-loop thread only. Its tasks belong to the given group.
 #pragma once

@@ -22,12 +22,11 @@ class StoreHealth {
   // kIo if the disk has failed, kCancelled if the store is being closed.
   Result<void> usable() const;
   bool failed() const { return failure_.has_value(); }
-  // The reason, if it has failed.
   const std::optional<Error>& failure() const { return failure_; }
   bool closing() const { return closing_; }
 
   void fail(const Error& error);
-  // The same, but only for errors of the disk (kIo and similar ones).
+  // The same, but only for kIo, kReadOnly, kAccess, kPermission and kNotFound (a missing file).
   void fail_if_disk(const Error& error);
   void begin_close();
   // `wake` runs when the store fails, and when it begins to close. It must wake everything that waits for other
@@ -36,7 +35,7 @@ class StoreHealth {
 
   // Logs and reports a chunk that is damaged or unreadable.
   void report_bad(ChunkId chunk, const Error& error);
-  // For errors of reading a chunk's records: fails the store, or reports the chunk, as needed.
+  // For errors of reading a chunk's records: reports the chunk for kCorrupt; otherwise as fail_if_disk().
   void records_unreadable(ChunkId chunk, const Error& error);
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) { on_bad_chunk_ = std::move(callback); }
 

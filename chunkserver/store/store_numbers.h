@@ -1,4 +1,4 @@
-// StoreNumbers has the numbers of a store that it saves with the next batch (StoreRecord).
+// StoreNumbers holds a store's counters (StoreRecord). The next batch saves them if they have changed.
 //
 // Pure. Owned by the store, on the event loop.
 #pragma once
@@ -36,7 +36,7 @@ class StoreNumbers {
   uint64_t highest_chunk() const { return record_.highest_chunk; }
   // All bodies so far are below it.
   BodyId next_body() const { return BodyId(record_.next_body); }
-  // The current restart of the machine.
+  // How many restarts of the machine (not of the process) the store has seen.
   uint32_t boot() const { return record_.boot; }
 
   // The record for a batch, if it has changed since the previous one.

@@ -1,4 +1,5 @@
-// Opens a data directory, and recovers it after a crash. Blocking: for a pool.
+// Opens a data directory, and recovers it after a crash. Segments that were not closed keep the blocks that extents
+// refer to; gaps of at least kHoleBlocksMin blocks become holes. Blocking: for a pool.
 #pragma once
 
 #include <algorithm>

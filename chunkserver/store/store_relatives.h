@@ -2,7 +2,8 @@
 // it finds the chunks that share blocks with a chunk, and these blocks. On the target, it shares the same blocks with
 // the local replicas of those chunks.
 //
-// Blocks are equal if they have the same place in the value log. Checksums are only an additional guard.
+// Blocks are equal if they have the same place in the value log. Checksums are only an additional guard. Data is
+// read only if the copy replaces a local replica: that may be damaged, so the relative's blocks are verified first.
 //
 // Event-loop thread only.
 #pragma once

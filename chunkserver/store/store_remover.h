@@ -32,7 +32,8 @@ class StoreRemover {
   Task<Result<void>> remove(ChunkId id, uint64_t up_to_version);
   // Removes the copy that is being filled, if there is one.
   Task<Result<void>> remove_incoming(ChunkId id);
-  // Drops a copy's data. If the key-value store had any, its body must be marked as doomed there.
+  // Drops a copy's data. The caller holds its commit_mutex. If the copy is in the key-value store, its body must
+  // already be marked as doomed.
   void discard(const ChunkPtr& copy);
 
  private:

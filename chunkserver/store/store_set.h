@@ -28,7 +28,7 @@ class StoreSet final : public ChunkStore {
  public:
   // `options`: one per directory. Their identities must agree; new directories get that of the others. `left_out`:
   // unusable directories, in the format of failures(). `goes_on_empty`: stop using even the last directory if its disk
-  // hangs.
+  // hangs or is too slow.
   static Task<Result<std::unique_ptr<ChunkStore>>> open_set(World& world, std::vector<StoreOptions> options,
                                                             StoreIdentity identity,
                                                             std::vector<std::string> left_out = {},
@@ -54,7 +54,7 @@ class StoreSet final : public ChunkStore {
   Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version, SharedBlocks blocks) override;
   Task<Result<ReplicaStatus>> raise(ChunkId chunk, uint64_t from_version, uint64_t to_version) override;
   Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) override;
-  // Removes the chunk from every directory in use.
+  // Removes the chunk from every directory in use. Stops at the first one that refuses.
   Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) override;
   Task<Result<ReplicaStatus>> clone(ChunkId source, uint64_t source_version, ChunkId target, uint64_t target_version,
                                     OwnerHint owner) override;

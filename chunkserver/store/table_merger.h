@@ -19,14 +19,14 @@ namespace cairn {
 class TableMerger {
  public:
   // `merge_bytes`: free space that a merge needs, because it writes new tables before it deletes the old ones.
-  // `next_body`: an unknown amount of data below it was erased before. Calls `reclaim` when merge() has work.
+  // `next_body`: lower bodies are from before the store was opened. Calls `reclaim` when merge() has work.
   TableMerger(uint64_t merge_bytes, BodyId next_body, KvStore& kv, BlockingPool& pool, Clock& clock,
               const SpaceGuard& space, StoreHealth& health, std::function<void()> reclaim);
 
-  // So much data of this body was erased.
+  // Call it after erasing a body. `bytes`: the size of its inline blocks.
   void erased(BodyId body, uint64_t bytes);
-  // Merges the tables with the most erased data, if that is much compared with the free space. Returns true if there
-  // may be more to do.
+  // Merges the tables with the most erased data, if all erased data exceeds an eighth of the free space. If less than
+  // 5 % of the disk is free, also merges the older bodies once. Returns true if there may be more to do.
   Task<bool> merge();
   // Erased data that merges can free now.
   uint64_t reclaimable_bytes() const { return can_merge() ? erased_.bytes() : 0; }

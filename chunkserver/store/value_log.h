@@ -1,7 +1,10 @@
 // ValueLog stores the large data of a store in segments (files) next to the key-value store. Space is allocated once,
 // from the start of the active segment to its end. Long ranges that are freed become holes. Short ones are only counted
 // as dead, because a hole costs the filesystem far more than the write did, and their neighbors are often freed soon
-// after. Segments without live data are removed.
+// after. Segments without live data are removed, except for the active one.
+//
+// A block is live while an extent refers to it, and then dead until it becomes a hole. A segment is active, then
+// retired (no more allocations), then closed (all its blocks are committed or freed).
 //
 // It counts the references to the blocks of each segment; the store saves the counts in the same batch as the extents.
 // A block is reclaimed when a synced batch has removed its last reference, and no read that may need it and no write to
@@ -37,9 +40,9 @@ inline constexpr size_t kOpenSegmentsMax = 256;
 // Closed, unshared segments are rewritten if their live data is below 1 / kCleanBelow of the full segment size. For a
 // segment that was full, the copying costs at most a third of the original writes. See segment_cleaner.h for others.
 inline constexpr uint64_t kCleanBelow = 4;
+// A freed range is long if it has at least this many blocks.
 inline constexpr uint32_t kHoleBlocksMin = 16;
 
-// File names of segments.
 class ValueLogNames {
  public:
   explicit ValueLogNames(std::string folder) : folder_(std::move(folder)) {}
@@ -131,7 +134,8 @@ class ValueLog {
 
   // ---- reclaiming
 
-  // Call it when the batch that removed the last references to these blocks is durable.
+  // Call it once for every batch when that is durable, even without ranges: it also counts the batches. `ranges`: the
+  // blocks whose last references the batch has removed.
   void free(const std::vector<LogRange>& ranges);
   // Frees allocated blocks that were never committed.
   void free_uncommitted(const std::vector<LogPlace>& places);
@@ -213,6 +217,7 @@ class ValueLog {
   std::map<uint32_t, std::vector<Hole>> to_punch_;  // by segment
   uint64_t dead_blocks_ = 0;                        // of all segments
   uint64_t batches_ = 1;                            // number of the batch that is being built
+  // Grows with each free() and wait_for_readers(). A pin protects the blocks that die in its epoch or later.
   uint64_t epoch_ = 1;
   std::map<uint64_t, uint32_t> pins_;  // number of pins by epoch
   Condition unpinned_;
