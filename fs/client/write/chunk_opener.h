@@ -1,7 +1,7 @@
 // ChunkOpener opens the chunks of one file when they are written: new ones were granted in advance (GrantPool),
 // existing ones are requested from the masters.
 //
-// Event-loop thread only. Needs the file's exclusive lease, or the turn to write pages (WriteLease).
+// Event-loop thread only. Needs the file's exclusive lease, or the page turn (WriteLease).
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,7 @@ class ChunkOpener {
   void forget_holes() { holes_.clear(); }
 
  private:
-  // Whether the masters may have a chunk at `index`. Only asks them if the file has turned out to have holes.
+  // Whether the masters may have a chunk at `index`. Asks them only if their last answer had no chunk.
   Task<Result<bool>> may_be_there(uint64_t index, TimePoint until);
   // Opens a chunk that the masters have. Its writer is null if there is none.
   Task<Result<WrittenChunk>> open_committed(uint64_t index, TimePoint deadline, SessionId session);

@@ -1,7 +1,8 @@
 // ChunkWriter writes one chunk that this session has open. It numbers the writes, sends them to all replicas, keeps
 // them until every replica has them on disk, and sends them again after a replica has failed
-// (docs/internals/protocol.md, "Versions" 1, 2 and 5). Large writes go to the first replica, which forwards them to the
-// next one: the replicas form a chain.
+// (docs/internals/protocol.md, "Versions" 1, 2 and 5). The replicas form a chain: a message of more than 64 KiB goes to
+// the first, and each forwards it to the next. Smaller messages go to each replica directly, as do all messages while
+// it is unknown which server of a chain is slow (ServerPool::in_doubt).
 //
 // Event-loop thread only. Await stop() before destroying it. Calls that still wait then return kCancelled, and must
 // keep the object alive until they do.
@@ -39,17 +40,19 @@ class ChunkWriter {
     InodeId inode;
     uint64_t index = 0;
   };
-  // Replaces a new chunk whose servers are all down. Only used while none of its writes is durable.
+  // Replaces a new chunk that has too few servers left. Only used while none of its writes is durable.
   using Another = std::function<Task<Result<ChunkGrant>>(ChunkId unusable, TimePoint deadline)>;
-  // `limit`: from OpenChunkReply; the chunk is truncated there before any write. `another`: for new chunks only.
+  // `sequence`, `length`, `limit`: from OpenChunkReply. Unless `limit` is UINT32_MAX, the chunk is truncated there
+  // before any write. `another`: for new chunks only.
   ChunkWriter(World& world, MasterLink& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,
               uint64_t length, uint32_t limit, Another another = nullptr);
 
   // Reports changes to `news` from now on; null: to no one.
   void report_to(ChunkNews* news);
 
-  // Takes ranges of the file within this chunk, and sends them immediately in one message, after all earlier writes. A
-  // sync includes all earlier writes. The ranges' memory is released when they are durable or lost.
+  // Takes ranges of the file within this chunk, and sends them immediately in one message, after all earlier writes.
+  // Delivery::kSynced also syncs those. The ranges' memory is released when they are durable or lost. A broken chunk
+  // drops them.
   void write(std::vector<UnsentWrites::Range> ranges, Delivery delivery);
   // Truncates the chunk: everything from `offset` on reads as zeros.
   void cut(uint32_t offset);
@@ -71,7 +74,8 @@ class ChunkWriter {
   ChunkId chunk() const { return grant_.chunk; }
   uint64_t version() const { return grant_.version; }
   const ChunkGrant& grant() const { return grant_; }
-  // Set when the chunk is broken, with the reason: nothing more is accepted, and data that was not durable is lost.
+  // Set when the master has refused a repair for good, never after a timeout. Nothing more is accepted then, and data
+  // that was not durable is lost.
   const std::optional<Error>& broken() const { return broken_; }
   bool durable() const { return writes_.synced() >= writes_.last(); }
   uint64_t last_sequence() const { return writes_.last(); }  // of the last write that was taken
@@ -115,7 +119,7 @@ class ChunkWriter {
   ChunkWriteRequest request_for(uint64_t sequence, const Write& write) const;
   // Contains those writes that are still kept, which must be at least one.
   Message message_for(RetainedWrites::Range writes) const;
-  // Evaluates the answers. True if all replicas have accepted. `behind`: replicas that lack earlier writes.
+  // `behind`: replicas that lack earlier writes.
   bool all_accepted(Chain chain, const std::vector<ReplicaAck>& acks, std::vector<ServerId>& failed,
                     std::string& reason, std::vector<ReplicaAck>& behind) const;
   // Sends a replica the writes after `from`, which it has lost in a restart.

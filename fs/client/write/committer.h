@@ -1,7 +1,8 @@
 // Committer makes a file's written data durable on all replicas, and then reports size, time and chunks to the masters
 // (a commit). One sync runs at a time, and others wait for it.
 //
-// A sealed chunk is identical and on disk on all replicas. It must be opened again before the next write.
+// A sealed chunk is identical and on disk on all replicas. It must be opened again before the next write. A sync
+// seals nothing if the file was written while it ran, and still succeeds.
 //
 // Writes wait while a sync holds the Sender's turn: to send the collected data, and during a commit that seals chunks.
 //
@@ -32,11 +33,11 @@ inline constexpr size_t kCommitChunksMax = 1024;
 class Committer {
  public:
   enum class Kind : uint8_t {
-    kFsync,      // by a program: may omit the commit, times included, while PendingAttributes::ahead()
+    kFsync,      // by a program: omits the commit, times included, if is_unreported()
     kFdatasync,  // likewise, and also if the masters already know the file's size and chunks
     kAll,
     kBackground,  // no caller waits. Also seals the chunks if no handle can write any more
-    kSeal,        // like kAll, and seals all chunks: the next write opens them again
+    kSeal,        // like kAll, and seals all chunks
   };
   // `open`: whether a handle of this mount can still write to the file.
   Committer(WriterShared& shared, const Inode& inode, WrittenChunks& chunks, PendingAttributes& pending, Sender& sender,
@@ -44,8 +45,8 @@ class Committer {
 
   // Makes everything that was written so far durable, and reports it to the masters. Most waits end after one request
   // timeout. Those for a running write before sealing, and for a chunk's new version, can take longer.
-  // The handles get errors too, unless a background sync keeps the data (Outcome). Lost data of a removed file that no
-  // handle can write is not an error.
+  // The handles get errors too, unless a background sync keeps the data (Outcome), or the wait for an earlier sync
+  // times out. Lost data of a removed file that no handle can write is not an error.
   Task<Result<void>> sync(Kind kind);
   bool syncing() const { return syncing_; }
   // While the permit exists, no commit is in flight, and none begins.
@@ -68,7 +69,8 @@ class Committer {
   bool seals(Kind kind) const;
   bool must_commit(Kind kind) const;
   bool must_commit_data() const;
-  // Whether data on disk survives this mount without a commit.
+  // Whether data on disk survives this mount without a commit. Needs the lease and PendingAttributes::ahead(). False
+  // after a new chunk or version, a reservation, an mtime that a program has set, or an extension without data.
   bool is_unreported() const;
   bool stays_ahead(Kind kind) const;
   int64_t newly_allocated() const;  // since the last commit, if everything is on disk
@@ -88,7 +90,7 @@ class Committer {
   Task<bool> cut_answered(TimePoint until);
   // True if the master has bumped a version in `refused`, so that the commit can be repeated.
   Task<bool> ask_versions(Versions refused, WriteErrors::Moment began);
-  // For a session that has ended since.
+  // The result of a sync whose session has ended: an error only if the handles got one since it began.
   Result<void> what_was_lost(const Written& written) const;
   // Whether the file has no name any more. If it is not open either, its unwritten data does not matter.
   Task<bool> is_removed(TimePoint until);

@@ -6,8 +6,12 @@
 //   KeptWrites          the same changes, for the mount's next process
 //   WriteErrors         what the file's handles must still return
 //
-// A write waits for memory, then for the lease, then for the Sender's turn. A sync takes the Committer's mutex, then
-// the turn. Keep these orders: a recall needs a sync, so never wait for memory or the lease while holding the turn.
+// Sender moves data from the first to the second. A sync (Committer) makes it durable: on disk on all replicas. A
+// commit then reports size, time and chunks to the masters.
+//
+// The turn is the Sender's mutex, which permits one change at a time. The page turn (WriteLease) is unrelated.
+// A write waits for memory, then for the lease, then for the turn. A sync takes the Committer's mutex, then the turn.
+// Keep these orders: a recall needs a sync, so never wait for memory or the lease while holding the turn.
 //
 // Event-loop thread only. All parts run their tasks in one TaskGroup. Await stop() before destroying the writer.
 #pragma once
@@ -50,7 +54,8 @@ class FileWriter {
 
   // ---- changes of the content, one at a time
   // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
-  // or all of the data may still be written, and count in the size.
+  // or all of the data may still be written, and count in the size. The waits share one request timeout, but
+  // WriteLease::take() can exceed it.
   Task<Result<uint64_t>> write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
                                RequestId request = 0);
   // Writes dirty pages of a mapping. While the lease is being recalled, this needs no new one: the data is older than
@@ -66,8 +71,8 @@ class FileWriter {
   // The masters reserve space for [offset, offset + length) with the next commit. Unless `keep_size`, the file then
   // extends at least to the end of the range. Always updates the file's times.
   Task<Result<void>> allocate(uint64_t offset, uint64_t length, bool keep_size, const StillWanted& wanted);
-  // Extends the file to `size` bytes with the next commit. False: nothing has changed, and the masters must set the
-  // size.
+  // Extends the file to `size` bytes with the next commit. False: the file would shrink, or keep its size and lose
+  // reserved space. Nothing has changed then, and the masters must set the size.
   Task<Result<bool>> extend(uint64_t size);
 
   // Takes over the changes of the previous process, and sends them again in the background. Call it before any other
@@ -82,7 +87,7 @@ class FileWriter {
   Task<Result<void>> fsync(bool data_only);
   // Makes everything durable, and reports it to the masters.
   Task<Result<void>> sync() { return committer_.sync(Committer::Kind::kAll); }
-  // Like sync(), and closes all chunks: the next write opens them again.
+  // Like sync(), and seals all chunks (Committer). Succeeds without sealing if the file is written meanwhile.
   Task<Result<void>> seal() { return committer_.sync(Committer::Kind::kSeal); }
   bool dirty() const { return pending_.dirty(); }
   // Whether a commit will change the masters' attributes of the file. Can still be true after an fsync or fdatasync.
@@ -109,8 +114,9 @@ class FileWriter {
   // The lease is being recalled because another session writes (WriteLease).
   Task<void> finish_batch() { return lease_.finish_batch(); }
   // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
-  // change the lease itself. `forget`: another session will write, so also close the chunks. Data that a program has
-  // synced is not dropped after a timeout: its commit is repeated, if necessary until the session ends.
+  // change the lease itself. Data that a program has synced is not dropped after a timeout: its commit is repeated, if
+  // necessary until the session ends.
+  // `forget`: another session will write, so retire the chunks. They are sealed only if there is something to commit.
   Task<void> give_up_lease(bool forget);
   // The lease has ended, and another session may write. Returns the chunks that its writer can continue.
   std::vector<ReleasedChunk> release_chunks();
@@ -118,15 +124,15 @@ class FileWriter {
   // mounts can read the file, and the master can seal its open chunks.
   bool may_lower() const;
   void lower_lease();
-  // Whether this mount has no lease, but uncommitted pages of a mapping, or its turn to write some.
+  // Whether this mount has no lease, but uncommitted pages of a mapping, or the page turn.
   bool writes_by_turn() const { return !lease_.held() && (uncommitted() || lease_.has_turn()); }
 
-  // ---- changes of the file by the masters
+  // ---- changes of the file by other mounts or the masters (OutsideChanges)
   void moved_elsewhere() { changes_.moved_elsewhere(); }
   void truncated(const Attributes& attributes);
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);
-  // A change of the size got no answer, and may have been made or not. The next write asks the masters, unless the
-  // file is dirty().
+  // A change of the size got no answer, and may have been made or not. The next WriteLease::take() asks the
+  // masters, unless the file is dirty().
   void size_in_doubt() {
     pending_.doubt_size(true);
     opener_.forget_holes();  // a clone may have filled them
@@ -146,12 +152,12 @@ class FileWriter {
   std::optional<uint64_t> next_chunk(uint64_t index) const { return chunks_.next(index); }
   // Indexes of chunks that were retired since the last call: cached layouts of them are outdated. No value: too many.
   std::optional<std::vector<uint64_t>> let_go() { return chunks_.let_go(); }
-  // [offset, offset + size) from this mount's memory, if it has just written all of it. The caller holds a lease.
+  // [offset, offset + size), if UnsentWrites or RecentWrites has all of it. The caller holds a lease.
   std::optional<Payload> read_back(uint64_t offset, uint64_t size) const;
-  // Whether some of [offset, offset + size) has been written, but not sent yet.
+  // Whether some of [offset, offset + size) has been written, but not sent yet. Always true during a replay.
   bool unsent(uint64_t offset, uint64_t size) const { return replaying_ || unsent_.overlaps(offset, offset + size); }
-  // A replica reports that another session has opened this chunk since. Drops it if it was committed, and returns
-  // whether it was.
+  // A replica reports that another session has opened this chunk since. Retires it if all its writes are committed,
+  // and returns whether it did.
   bool superseded(uint64_t index) { return chunks_.retire_if_committed(index); }
 
   // ---- losses and shutdown
@@ -166,7 +172,7 @@ class FileWriter {
   Task<void> stop();
 
  private:
-  // Waits for the lease and for the turn to write, which every change of the content needs.
+  // Waits for the lease and for the turn, which every change of the content needs.
   Task<Result<Semaphore::Permit>> turn_to_write(TimePoint until);
   struct Room {  // for the memory of written data
     Semaphore::Permit until_durable;
@@ -179,7 +185,7 @@ class FileWriter {
   void reserve(CommitOp::Reservation range);
   Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);
   void range_changed();
-  // Drops open chunks, unless they have data that is not committed.
+  // Retires all chunks, unless the file is dirty().
   void retire_clean();
 
   WriterShared& shared_;

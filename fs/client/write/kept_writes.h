@@ -1,6 +1,6 @@
-// KeptWrites records the changes of one file's content in the StateMemory, until a commit has reported them. If the
-// process dies, the next one makes them again, in the same order (replay_writes.h). If the StateMemory is disabled,
-// nothing is recorded.
+// KeptWrites records the changes of one file's content in the StateMemory, which outlives the process. If the process
+// dies, the next one makes them again, in the same order (replay_writes.h). A record stays until its change is
+// committed or dropped: a sync alone does not free it. If the StateMemory is disabled, nothing is recorded.
 //
 // Event-loop thread only.
 #pragma once
@@ -36,7 +36,8 @@ class KeptWrites {
   void add_range(KeptContent::What what, uint64_t begin, uint64_t end);
   void adopt(StateMemory::Found<KeptContent> found, Semaphore::Permit room);
 
-  // Call it after each change of `pending`. Records its time, and drops what it no longer has to commit.
+  // Call it after each change of `pending`. Records the pending mtime, and frees the records of committed changes.
+  // Frees all records if nothing is left to commit.
   void follow();
   // The masters have cut off or replaced [begin, end). Changes that begin in it are dropped whole, so they must end in
   // it too. Changes that only end in it are shortened.

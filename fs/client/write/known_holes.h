@@ -14,7 +14,7 @@ namespace cairn {
 
 class KnownHoles {
  public:
-  // Forgets holes that were learned under another lease than this one (LeaseKeeper::tenure(); 0: none).
+  // Forgets all holes if `tenure` (LeaseKeeper::tenure()) has changed, or is 0: no exclusive lease.
   void under(uint64_t tenure);
   // `chunks`: the masters' answer for [first, end).
   void learn(uint64_t first, uint64_t end, const std::vector<ChunkLocation>& chunks);

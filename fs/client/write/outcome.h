@@ -19,9 +19,9 @@ struct Outcome {
   enum class Kind : uint8_t {
     kDone,
     kKept,     // no answer in time, or another error that is not final: the data is kept and sent again
-    kBroken,   // a chunk is lost, and its error is not one for kRefused; other written data is kept
+    kBroken,   // a chunk is broken, with any error except those of kRefused: only broken chunks are dropped
     kRefused,  // a commit or a broken chunk has a final error, such as kStale: a sync drops all uncommitted data
-    kTold,     // lost while the caller was waiting; the handles already have the error
+    kTold,     // the handles got an error while the caller was waiting, so no second one is added
   };
   Kind kind = Kind::kDone;
   Error error{ErrorCode::kIo};  // unless kDone
@@ -32,7 +32,6 @@ struct Outcome {
 
 class WriteErrors {
  public:
-  // Increases with each error.
   uint64_t count() const { return count_; }
   const Error& last() const { return last_; }
   void add(Error error) {

@@ -22,13 +22,13 @@ class OutsideChanges {
   // ---- other mounts
   // Processes attributes that came with a lease, and asks the masters which chunks this mount still has open.
   Task<void> heard(Attributes attributes, Lease lease);
-  // If the newest attributes show that another mount has changed the content, the chunks that were open here are no
-  // longer used. A replica that has missed the version bump would answer with outdated data.
+  // Retires all chunks if the newest attributes show that another mount has changed the content: a replica that has
+  // missed the version bump would answer with outdated data. Has no effect while the file is dirty.
   void moved_elsewhere();
   // Drops committed chunks if this mount has had no lease for kWriterKeepsChunksMs, because the master may seal them.
   // Call before using the chunks, and before taking the lease again.
   void let_go_of_idle();
-  // The chunks are in use, or the lease ends: the time above begins now.
+  // Restarts the timer of let_go_of_idle(). Call when the chunks are written, and when the lease ends.
   void lease_seen() { leased_at_ = shared_.world.clock().now(); }
 
   // ---- the masters

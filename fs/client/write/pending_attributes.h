@@ -26,8 +26,8 @@ class PendingAttributes {
   // `callback` runs after each change of the time, or of what is left to commit. Not after take_time().
   void on_change(std::function<void()> callback) { changed_ = std::move(callback); }
 
-  // Whether data or the size has changed, and still needs a sync or a commit. A sync without a commit clears this only
-  // if the masters already know the file's size and chunks: after overwrites, but not after appends.
+  // Whether data or the size has changed, and still needs a sync or a commit. A sync clears this only if nothing was
+  // written while it ran, and the masters then know the file's size and chunks. After appends, that needs a commit.
   bool dirty() const { return dirty_; }
   // Whether a commit will change the masters' attributes of the file. Can still be true after an fsync or fdatasync.
   bool uncommitted() const { return dirty_ || mtime_ || ahead_; }
@@ -40,7 +40,6 @@ class PendingAttributes {
   uint64_t committed_generation() const { return committed_generation_; }  // the last one that a commit has reported
   // Attributes::data_change of the content that the open chunks belong to.
   uint64_t content() const { return content_; }
-  // Adds the pending changes.
   void overlay(Attributes& attributes, FileTime now) const;
 
   // ---- changes by this mount. `now`: the masters' time
@@ -70,11 +69,12 @@ class PendingAttributes {
 
   // ---- syncs without a commit (CommitOp::stays_ahead)
   // Data on disk may be reported later, because the masters ask the replicas if this mount dies. Begins with the
-  // commit of an fsync or fdatasync under the lease, and ends with any other commit or a truncation.
+  // commit of an fsync or fdatasync under the lease, if the masters allow it. Ends with any other commit or a
+  // truncation. Some changes still need a commit (Committer::is_unreported).
   bool ahead() const { return ahead_; }
   // `state` is on disk. `allocated`: bytes on a server beyond those that the masters count.
   void synced(const State& state, int64_t allocated);
-  // A program knows that data is on disk, and the masters do not know this data yet.
+  // Whether a program has synced data while ahead(), and no commit has reported it yet.
   bool has_unreported() const { return unreported_.has_value(); }
   // Likewise, and nothing has changed since.
   bool all_synced() const { return unreported_ && unreported_->generation == generation_; }
@@ -82,7 +82,7 @@ class PendingAttributes {
   // ---- changes by others, or by the masters for this mount
   // Whether another mount has changed the content that this state is based on.
   bool outdated() const { return !dirty_ && known_.data_change != content_; }
-  void follow();  // the masters' attributes apply
+  void follow();  // takes size() and content() from the masters' attributes
   void truncated(const Attributes& now);
   void replaced(const Attributes& now);
   // A change of the size got no answer, and may have been made or not.
@@ -92,7 +92,8 @@ class PendingAttributes {
   // ---- losses
   // Forgets all that was left to commit, also synced data. Does not reset size(): lost() or follow() does.
   void discard();
-  // No unwritten data is left, so the file is as the masters know it, with the data that programs have synced.
+  // Call after an error that leaves no open chunk and no unsent data. Drops the pending mtime, and resets size() to the
+  // masters' size, or to a larger one that a program has synced.
   void lost();
 
  private:

@@ -1,5 +1,6 @@
 // RecentWrites keeps parts of small files that this mount has written, so that reading them back needs no server. The
 // kernel caches pages that were written whole. It asks for the others, such as the last page of nearly every file.
+// Sender adds these pages only when it sends a whole file as one range, and only if they are few.
 //
 // Pure; event-loop thread only. Limited over all files: the oldest are dropped.
 #pragma once
@@ -32,12 +33,12 @@ class RecentWrites {
 
   explicit RecentWrites(size_t bytes_max = 16 * kMiB) : bytes_max_(bytes_max) {}
 
-  // Keeps these pages of a file. `data` is the whole file.
+  // Replaces the file's entry with these pages. `data` is the whole file; above kFileBytesMax, nothing is kept.
   void keep(InodeId inode, Content content, const Payload& data, const std::vector<uint64_t>& pages);
-  // The writer goes, and the file is known by its attributes from now on. Forgets what is older than the writer's last
-  // change, because the next writer counts from 1 again.
+  // Call when the file's writer is destroyed: the next one counts generations from 1 again. An entry from its last
+  // `generation` is identified by `change` from now on. An older one is dropped.
   void writer_left(InodeId inode, uint64_t generation, uint64_t change);
-  // [offset, offset + size), if it is kept.
+  // No value unless the range lies within one kept page of this `content`.
   std::optional<Buffer> find(InodeId inode, Content content, uint64_t offset, uint64_t size) const;
   void forget(InodeId inode);
   size_t bytes() const { return bytes_; }

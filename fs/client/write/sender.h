@@ -1,7 +1,7 @@
 // Sender collects what is written to one file, and sends it to the file's chunks. If data cannot be written, it reports
 // the loss to the file's handles (WriteErrors).
 //
-// One write runs at a time: hold the permit of take_turn() for write(), zero_next() and send_all().
+// The turn is a mutex, so that one write runs at a time. Hold it for write(), zero_next() and send_all().
 //
 // Event-loop thread only.
 #pragma once
@@ -30,12 +30,12 @@ class Sender {
   Task<Result<Semaphore::Permit>> take_turn(TimePoint until);
   bool writer_waits() const { return turns_.waiting() > 0; }
 
-  // Collects data. Sends it when there is enough for a message, or when it reaches the end of a chunk. `room`: the
-  // permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
+  // Collects data. Sends everything at 1 MiB, at the end of a chunk, and if must_send_before(). `room`: the permit for
+  // its memory. `collected` gets each piece with its offset and checksums, before it is sent.
   using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
   Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
                            const Collected& collected = {});
-  // Whether the collected data must be sent before this piece can be added.
+  // Whether this piece would exceed a limit of the collected data: 1 MiB, 256 pieces, or 8 chunks that are not open.
   bool must_send_before(uint64_t offset, uint64_t size) const;
   // Collects a piece within one chunk that PendingAttributes already counts.
   void collect_again(uint64_t offset, Buffer data) { unsent_.put(offset, std::move(data), {}); }
@@ -52,7 +52,8 @@ class Sender {
 
   // ---- losses
   // Reports an error to the file's handles, and drops broken chunks. Other data is kept. While any chunk is open or
-  // any data is unsent, the size is kept too: the next commit then includes the lost range.
+  // any data is unsent, the size is kept too: the next commit then includes the lost range. Otherwise the size is
+  // reset (PendingAttributes::lost), which undoes an uncommitted extension even if `error` is only a timeout.
   void failed(Error error);
   // Drops all data that is not committed. The caller must then stop the retired chunks.
   void discard();

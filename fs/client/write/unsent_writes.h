@@ -29,12 +29,11 @@ class UnsentWrites {
     PieceChecksums checksums;  // empty if they must be computed again
   };
 
-  // [offset, offset + data.size()) must lie within one chunk. `memory` is released when all of these bytes have been
-  // overwritten or dropped, or with the ranges that take_chunk() returns.
+  // [offset, offset + data.size()) must lie within one chunk. `memory` is released when all of these bytes, and those
+  // of small writes that were joined with them, have been overwritten or dropped. take_chunk() moves it to the ranges.
   void put(uint64_t offset, Buffer data, Semaphore::Permit memory, PieceChecksums checksums = {});
   // The data in [offset, offset + size); no value if some of it is not here.
   std::optional<Payload> read(uint64_t offset, uint64_t size) const;
-  // Drops the data in [begin, end).
   void drop(uint64_t begin, uint64_t end);
   // Removes and returns the data for the chunk at `index`: in ascending order, and in as few ranges as possible.
   std::vector<Range> take_chunk(uint64_t index);

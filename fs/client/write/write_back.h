@@ -32,8 +32,8 @@ class WriteBack {
   // Starts a sync now, to free the memory of KeptWrites. Has no effect while an earlier call's sync is running.
   void hurry();
   bool planned() const { return planned_; }
-  // Call when the last handle that can write was closed. Syncs at the end of the current interval, which also seals the
-  // chunks.
+  // Call when the last handle that can write was closed. Syncs at the next multiple of kCloseBeat, and seals the
+  // chunks unless the file is open for writing again.
   void last_close() { tasks_.spawn(sync_closed()); }
 
  private:

@@ -2,7 +2,8 @@
 // and keeps it until it is recalled, or lowered after a pause in writing (FileWriter::may_lower).
 //
 // Dirty pages of mappings are different. A recall can be answered only after the kernel has written them, so they are
-// written during the recall, in a turn that the masters assign (docs/decisions/007-recalls.md).
+// written during the recall. This needs the page turn, which one mount has at a time. The holder of the exclusive
+// lease has it without asking, and other mounts ask the masters (docs/decisions/007-recalls.md).
 //
 // Event-loop thread only.
 #pragma once
@@ -30,7 +31,8 @@ class WriteLease {
   bool held() const { return leases_.writes(inode_); }
   // Whether the file's content may be changed now.
   bool may_write() const { return held() && (batching_ || !leases_.recalling(inode_)); }
-  // Waits until may_write(). kIo at the deadline.
+  // Waits until may_write(). At the deadline, fails with kIo or the error of the last request. It can take longer:
+  // OutsideChanges::heard() makes requests with their own timeouts.
   Task<Result<void>> take(TimePoint until) { return take(until, false); }
 
   // Whether dirty pages of mappings may be written now.
@@ -38,7 +40,7 @@ class WriteLease {
   // Waits until may_write_pages(). Also fails if the session has ended since `began`: the pages may then be based on
   // outdated data.
   Task<Result<void>> take_for_pages(TimePoint until, WriteErrors::Moment began);
-  // Whether the lease is being recalled, but the remaining dirty pages may still be written.
+  // Whether this mount has the page turn: its lease is being recalled, but dirty pages may still be written.
   bool has_turn() const;
 
   // The lease is being recalled because another session writes. If it was granted only a moment ago, and writes follow

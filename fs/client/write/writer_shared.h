@@ -34,7 +34,7 @@ struct WriterShared {
   std::function<void(const Attributes&, const Lease&, bool ours)> learned;
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
-  bool draining = false;  // FileSystem::drain()
+  bool draining = false;  // slows down writes, for FileSystem::drain()
 
   TimePoint deadline() const { return world.clock().now() + request_timeout; }
 };

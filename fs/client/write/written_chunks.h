@@ -1,5 +1,7 @@
 // WrittenChunks: the chunks of one file that this mount has open for writing, what the masters know about each, and
-// chunks that were retired since.
+// chunks that were retired since. A retired chunk is no longer open here. It is also
+//   released   if all its writes are committed: the next writer may continue it without a version bump
+//   unused     if it never became part of the file: it goes back to the GrantPool
 //
 // Event-loop thread only. Await stop() before destroying it. Call stop_retired() regularly.
 #pragma once
@@ -36,7 +38,7 @@ struct WrittenChunk {
   bool counted() const { return attached() && committed_allocated != UINT32_MAX; }
   // The masters know everything about the chunk, if it ends at `length`.
   bool known(uint32_t length) const;
-  // All written data is durable, and the masters have it in the file.
+  // All written data is durable, and the masters have the chunk's current version and length.
   bool committed() const;
   // Likewise, and there is nothing left to report.
   bool complete() const;
@@ -57,9 +59,9 @@ class WrittenChunks {
 
   // Indexes of chunks with something to sync or commit, and possibly others.
   const std::set<uint64_t>& changed() const { return news_.changed; }
-  void forget_complete();  // removes these others
+  void forget_complete();  // removes complete() chunks from changed()
   uint64_t unsynced_bytes() const;
-  // The error of a broken chunk that has lost data.
+  // The error of a broken chunk that has lost data. Retires broken chunks that have lost none.
   std::optional<Error> broken();
 
   // ---- retiring chunks: nothing more is written to them with this version
@@ -67,7 +69,7 @@ class WrittenChunks {
   void retire_within(uint64_t first, uint64_t end);
   void retire_all() { retire_within(0, UINT64_MAX); }
   void retire_broken();
-  bool retire_if_committed(uint64_t index);  // true: it was committed
+  bool retire_if_committed(uint64_t index);  // true: it was retired (WrittenChunk::committed)
   bool retire_committed();                   // true: there were some
   // Stops the retired chunks' tasks, and frees their memory.
   Task<void> stop_retired();
@@ -76,14 +78,13 @@ class WrittenChunks {
   bool has_unused() const {
     return !unused_.empty() || std::ranges::any_of(retired_, [](const Retired& one) { return !one.committed; });
   }
-  // Returns those that are stopped. Call while no commit is in flight.
+  // Returns the unused chunks that are stopped. Call while no commit is in flight.
   std::vector<ChunkId> take_unused() { return std::exchange(unused_, {}); }
 
   // ---- after retiring
   // Indexes of chunks that were retired since the last call: cached layouts of them are outdated. No value: too many.
   std::optional<std::vector<uint64_t>> let_go() { return std::exchange(let_go_, std::vector<uint64_t>()); }
-  // Released chunks: committed, and not opened by another session since, as far as this mount knows. The next writer
-  // can continue them without a version bump: this mount (by index), or another one after a recall (all of them).
+  // Released chunks for the next writer: this mount (by index), or another one after a recall (all of them).
   std::optional<ReleasedChunk> take_released(uint64_t index);
   std::vector<ReleasedChunk> take_released();
   void forget_released() { released_.clear(); }
