@@ -407,7 +407,7 @@ struct GetLayoutReply { std::vector<ChunkLocation> chunks; Attributes attributes
 
 // Gets the exclusive lease, which writing to an inode requires, and waits for its current holder until the deadline.
 // `renew` requests no new lease: it confirms the present one or, while the inode is being recalled from the session,
-// waits for the session's turn to write dirty pages of mappings. kWait: neither applies.
+// waits for the page slot, to write dirty pages of mappings. kWait: neither applies.
 struct WriteLeaseRequest { SessionId session; InodeId inode; bool renew = false; };
 struct WriteLeaseReply {
   Attributes attributes;
@@ -525,7 +525,7 @@ struct ReturnLeasesRequest {
 struct HeldLease {
   InodeId inode;
   bool exclusive = false;
-  bool writing = false;  // not exclusive: it writes in its turn during a recall, and has not committed yet
+  bool writing = false;  // not exclusive: it has the page slot during a recall, and has not committed yet
   bool operator==(const HeldLease&) const = default;
 };
 struct MountRestarts {  // how often the process of a mount was replaced

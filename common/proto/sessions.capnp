@@ -99,7 +99,7 @@ struct LeaseNumberReply {
 struct HeldLease {
   inode @0 :UInt64;
   exclusive @1 :Bool;
-  writing @2 :Bool;               # not exclusive: it writes in its turn during a recall, and has not committed yet
+  writing @2 :Bool;               # not exclusive: it has the page slot during a recall, and has not committed yet
 }
 
 struct MountRestarts {

@@ -155,7 +155,7 @@ std::vector<HeldLease> Client::held_leases() {
   std::vector<HeldLease> held = leases.held();
   for (HeldLease& lease : held) {
     const Inode* inode = inodes.find(lease.inode);
-    const bool writes = takeover.has_writes(lease.inode) || (inode->writer() && inode->writer()->writes_by_turn());
+    const bool writes = takeover.has_writes(lease.inode) || (inode->writer() && inode->writer()->writes_in_page_slot());
     lease.writing = !lease.exclusive && writes;
   }
   return held;

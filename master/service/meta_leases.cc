@@ -176,14 +176,14 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   Result<void> able = co_await sessions_.wait_known(request.session, deadline);
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from
-  // it, its turn to write. (The session may not know whether it had an exclusive lease, because the recall can overtake
+  // it, the page slot. (The session may not know whether it had an exclusive lease, because the recall can overtake
   // the grant.)
   bool holds = leases_.writer(request.inode) == request.session;
-  bool turn = request.renew && (!holds || leases_.asked_for_all(request.session, request.inode));
+  bool wants_slot = request.renew && (!holds || leases_.asked_for_all(request.session, request.inode));
   Result<Lease> lease = Lease{};
-  if (turn) {
-    Result<void> its_turn = co_await recalls_.wait_turn(request.session, request.inode, deadline);
-    if (!its_turn) co_return its_turn.error();
+  if (wants_slot) {
+    Result<void> slot = co_await recalls_.wait_page_slot(request.session, request.inode, deadline);
+    if (!slot) co_return slot.error();
     unheld_.taken(request.inode);
   } else {
     lease = co_await acquire(request.session, request.inode, deadline);

@@ -79,7 +79,7 @@ void Recalls::stop_leading() {
   told_.clear();
   unanswered_.clear();
   lingering_.clear();
-  turns_.clear();
+  page_slots_.clear();
 }
 
 Task<void> Recalls::stop() {
@@ -277,23 +277,23 @@ Task<Result<void>> Recalls::wait_own(SessionId session, InodeId inode, TimePoint
   co_return Result<void>();
 }
 
-Task<Result<void>> Recalls::wait_turn(SessionId session, InodeId inode, TimePoint deadline) {
+Task<Result<void>> Recalls::wait_page_slot(SessionId session, InodeId inode, TimePoint deadline) {
   uint64_t leadership = leadership_;
   for (;;) {
     if (!table_.asked_for_all(session, inode))
       co_return Error(ErrorCode::kWait, "inode " + to_string(inode) + " is not being recalled from this session");
-    std::erase_if(turns_, [this](const auto& turn) { return !table_.asked_for_all(turn.second, turn.first); });
-    if (turns_.try_emplace(inode, session).first->second == session) co_return Result<void>();
-    auto waits = waiting_for_turn_.emplace(session, inode);
+    std::erase_if(page_slots_, [this](const auto& slot) { return !table_.asked_for_all(slot.second, slot.first); });
+    if (page_slots_.try_emplace(inode, session).first->second == session) co_return Result<void>();
+    auto waits = waiting_for_slot_.emplace(session, inode);
     Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
-    waiting_for_turn_.erase(waits);
+    waiting_for_slot_.erase(waits);
     if (leadership != leadership_) co_return core_.not_leader();
     if (!waited) co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being written");
   }
 }
 
 void Recalls::go_on(SessionId session, InodeId inode) {
-  turns_.try_emplace(inode, session);
+  page_slots_.try_emplace(inode, session);
   tasks_.spawn(ask_again(inode));
 }
 
@@ -301,7 +301,7 @@ Task<void> Recalls::ask_again(InodeId inode) {
   Change change = begin({}, {{.inode = inode, .kind = RecallKind::kWriter, .name = {}}});
   // By then, a session that does not answer has been ended.
   Result<void> asked = co_await ask_all(change.id(), core_.world().clock().now() + 2 * session_time());
-  if (!asked) log_debug("master.turn_not_answered", "inode={} error={}", inode, quoted(asked.error().message()));
+  if (!asked) log_debug("master.page_slot_not_answered", "inode={} error={}", inode, quoted(asked.error().message()));
 }
 
 Duration Recalls::unanswered_for(SessionId session, InodeId inode) const {
@@ -355,9 +355,9 @@ Task<void> Recalls::run(uint64_t leadership) {
     if (!slept || leadership != leadership_) co_return;
     TimePoint now = core_.world().clock().now();
     for (SessionId session : unanswered_) {
-      // Give the session its full time again if this process was stopped, if the session waits for another one to write
-      // in its turn (which is limited, too), or if some sessions have not reported yet.
-      if (now - planned > kStoodStill || waits_for_turn(session) || !all_known_()) excuse(session, now);
+      // Give the session its full time again if this process was stopped, if the session waits for another one to free
+      // the page slot (which is limited, too), or if some sessions have not reported yet.
+      if (now - planned > kStoodStill || waits_for_slot(session) || !all_known_()) excuse(session, now);
     }
     planned = look_after(now);
     if (std::optional<LeaseTable::Asked> greedy = table_.greediest()) tell({*greedy});
@@ -366,11 +366,11 @@ Task<void> Recalls::run(uint64_t leadership) {
   }
 }
 
-bool Recalls::waits_for_turn(SessionId session) const {
-  auto [begin, end] = waiting_for_turn_.equal_range(session);
+bool Recalls::waits_for_slot(SessionId session) const {
+  auto [begin, end] = waiting_for_slot_.equal_range(session);
   return std::any_of(begin, end, [this](const auto& wait) {
-    auto turn = turns_.find(wait.second);
-    return turn != turns_.end() && !waiting_for_turn_.contains(turn->second);
+    auto slot = page_slots_.find(wait.second);
+    return slot != page_slots_.end() && !waiting_for_slot_.contains(slot->second);
   });
 }
 

@@ -92,11 +92,12 @@ class Recalls {
   Task<void> take_back(std::vector<Holding> holdings, TimePoint deadline);
   // Waits until the session has answered its recalls of this inode.
   Task<Result<void>> wait_own(SessionId session, InodeId inode, TimePoint deadline);
-  // Sessions from which everything of an inode is being recalled may have dirty pages of mappings. They write these in
-  // turns, and a turn ends with the session's answer. kWait: the session has no such recall, or has answered it.
-  Task<Result<void>> wait_turn(SessionId session, InodeId inode, TimePoint deadline);
-  // For a new leader: the session was writing dirty pages in its turn when the previous leader died. It keeps the turn,
-  // and the inode is recalled from all sessions again, so that no other one writes before this one has answered.
+  // Sessions from which everything of an inode is being recalled may have dirty pages of mappings. Only the session
+  // with the inode's page slot writes them, and its answer frees the slot. kWait: the session has no such recall, or
+  // has answered it.
+  Task<Result<void>> wait_page_slot(SessionId session, InodeId inode, TimePoint deadline);
+  // For a new leader: the session had the page slot when the previous leader died. It keeps the slot, and the inode is
+  // recalled from all sessions again, so that no other one writes before this one has answered.
   void go_on(SessionId session, InodeId inode);
   // Informs the session that its locks on the inode were removed.
   void locks_broken(SessionId session, InodeId inode) { tell({table_.locks_broken(session, inode)}); }
@@ -134,8 +135,8 @@ class Recalls {
   Task<void> take_all_back(Holding holding, std::shared_ptr<size_t> left);
   Task<void> run(uint64_t leadership);
   TimePoint look_after(TimePoint now);
-  // The session waits for its turn, and the session that has the turn does not wait for one itself.
-  bool waits_for_turn(SessionId session) const;
+  // The session waits for a page slot, and the session that has the slot does not wait for one itself.
+  bool waits_for_slot(SessionId session) const;
   void excuse(SessionId session, TimePoint now);
   Task<void> fence(SessionId session, uint64_t leadership);
 
@@ -154,8 +155,8 @@ class Recalls {
   std::map<RecallKind, Counter*> recalls_;
   Counter& answered_;
   Histogram& latency_;
-  std::map<InodeId, SessionId> turns_;
-  std::multimap<SessionId, InodeId> waiting_for_turn_;
+  std::map<InodeId, SessionId> page_slots_;
+  std::multimap<SessionId, InodeId> waiting_for_slot_;
   Counter& fenced_;
   Gauge& shared_;
   Gauge& exclusive_;

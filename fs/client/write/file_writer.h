@@ -9,7 +9,7 @@
 // Sender moves data from the first to the second. A sync (Committer) makes it durable: on disk on all replicas. A
 // commit then reports size, time and chunks to the masters.
 //
-// The turn is the Sender's mutex, which permits one change at a time. The page turn (WriteLease) is unrelated.
+// The turn is the Sender's mutex, which permits one change at a time.
 // A write waits for memory, then for the lease, then for the turn. A sync takes the Committer's mutex, then the turn.
 // Keep these orders: a recall needs a sync, so never wait for memory or the lease while holding the turn.
 //
@@ -124,8 +124,8 @@ class FileWriter {
   // mounts can read the file, and the master can seal its open chunks.
   bool may_lower() const;
   void lower_lease();
-  // Whether this mount has no lease, but uncommitted pages of a mapping, or the page turn.
-  bool writes_by_turn() const { return !lease_.held() && (uncommitted() || lease_.has_turn()); }
+  // Whether this mount has no lease, but uncommitted pages of a mapping, or the page slot.
+  bool writes_in_page_slot() const { return !lease_.held() && (uncommitted() || lease_.has_page_slot()); }
 
   // ---- changes of the file by other mounts or the masters (OutsideChanges)
   void moved_elsewhere() { changes_.moved_elsewhere(); }

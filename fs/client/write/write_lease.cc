@@ -34,10 +34,10 @@ Task<Result<void>> WriteLease::take(TimePoint until, bool beside_recall) {
       if (!asked) co_return asked;
       continue;
     }
-    if (may_write() || (beside_recall && has_turn())) co_return Result<void>();
+    if (may_write() || (beside_recall && has_page_slot())) co_return Result<void>();
     Result<void> valid = co_await shared_.master.wait_valid(until);
     if (!valid) co_return valid;
-    Semaphore::Permit turn = co_await asking_mutex_.lock();
+    Semaphore::Permit lock = co_await asking_mutex_.lock();
     if (held()) continue;
     if (shared_.world.clock().now() >= until)
       co_return Error(ErrorCode::kIo, "the masters did not grant a write lease in time");
@@ -60,9 +60,9 @@ Task<Result<void>> WriteLease::take(TimePoint until, bool beside_recall) {
 
 // ---------------------------------------------------------------- dirty pages of mappings
 
-bool WriteLease::has_turn() const {
-  bool turn = held() || turn_ == leases_.newest_recall(inode_);
-  return turn && leases_.going(inode_);
+bool WriteLease::has_page_slot() const {
+  bool slot = held() || slot_recall_ == leases_.newest_recall(inode_);
+  return slot && leases_.going(inode_);
 }
 
 Task<Result<void>> WriteLease::take_for_pages(TimePoint until, WriteErrors::Moment began) {
@@ -70,8 +70,8 @@ Task<Result<void>> WriteLease::take_for_pages(TimePoint until, WriteErrors::Mome
   while (!errors_.session_ended_since(began)) {
     if (may_write_pages()) co_return Result<void>();
     if (leases_.going(inode_) && !recall_is_over()) {
-      Result<void> turn = co_await ask_for_turn(until);
-      if (!turn) co_return turn;
+      Result<void> slot = co_await ask_for_page_slot(until);
+      if (!slot) co_return slot;
       continue;
     }
     if (!asking_for_pages_) {
@@ -87,8 +87,8 @@ Task<Result<void>> WriteLease::take_for_pages(TimePoint until, WriteErrors::Mome
   co_return errors_.last();
 }
 
-// Other sessions that are being recalled may have dirty pages of the same chunk, so they write in turns.
-Task<Result<void>> WriteLease::ask_for_turn(TimePoint until) {
+// Other sessions that are being recalled may have dirty pages of the same chunk, so only one writes at a time.
+Task<Result<void>> WriteLease::ask_for_page_slot(TimePoint until) {
   uint64_t recall = leases_.newest_recall(inode_);
   WriteLeaseRequest request;
   request.inode = inode_.id();
@@ -101,7 +101,7 @@ Task<Result<void>> WriteLease::ask_for_turn(TimePoint until) {
   leases_.tell_news();
   if (!reply || recall != leases_.newest_recall(inode_)) co_return Result<void>();
   co_await changes_.heard(reply->attributes, reply->lease);
-  turn_ = recall;
+  slot_recall_ = recall;
   co_return Result<void>();
 }
 

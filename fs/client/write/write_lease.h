@@ -2,7 +2,7 @@
 // and keeps it until it is recalled, or lowered after a pause in writing (FileWriter::may_lower).
 //
 // Dirty pages of mappings are different. A recall can be answered only after the kernel has written them, so they are
-// written during the recall. This needs the page turn, which one mount has at a time. The holder of the exclusive
+// written during the recall. This needs the page slot, which one mount has at a time. The holder of the exclusive
 // lease has it without asking, and other mounts ask the masters (docs/decisions/007-recalls.md).
 //
 // Event-loop thread only.
@@ -36,12 +36,12 @@ class WriteLease {
   Task<Result<void>> take(TimePoint until) { return take(until, false); }
 
   // Whether dirty pages of mappings may be written now.
-  bool may_write_pages() const { return may_write() || has_turn(); }
+  bool may_write_pages() const { return may_write() || has_page_slot(); }
   // Waits until may_write_pages(). Also fails if the session has ended since `began`: the pages may then be based on
   // outdated data.
   Task<Result<void>> take_for_pages(TimePoint until, WriteErrors::Moment began);
-  // Whether this mount has the page turn: its lease is being recalled, but dirty pages may still be written.
-  bool has_turn() const;
+  // Whether this mount has the page slot: its lease is being recalled, but dirty pages may still be written.
+  bool has_page_slot() const;
 
   // The lease is being recalled because another session writes. If it was granted only a moment ago, and writes follow
   // one another, this keeps it for a few more of them. Otherwise, two busy writers would spend their time passing it
@@ -67,7 +67,7 @@ class WriteLease {
   // `beside_recall`: also during a recall for which recall_is_over() is true.
   Task<Result<void>> take(TimePoint until, bool beside_recall);
   Task<void> ask_for_pages(TimePoint until);
-  Task<Result<void>> ask_for_turn(TimePoint until);
+  Task<Result<void>> ask_for_page_slot(TimePoint until);
 
   WriterShared& shared_;
   LeaseKeeper& leases_;
@@ -81,7 +81,7 @@ class WriteLease {
   TimePoint granted_{};    // when the exclusive lease was granted
   bool batching_ = false;  // finish_batch() is running
 
-  uint64_t turn_ = 0;                    // the recall during which pages may be written
+  uint64_t slot_recall_ = 0;             // the recall during which pages may be written
   uint64_t over_ = 0;                    // the recall that no master waits for
   bool asking_for_pages_ = false;        // ask_for_pages() is running
   std::optional<Error> none_for_pages_;  // the error of the last ask_for_pages()

@@ -127,7 +127,7 @@ TEST_F(RecallsTest, WhoDoesNotComeBackIsWaitedForItsTimeAndNoLonger) {
 
 // Anna was committing pages of a mapping when the leader died, and Bert has such pages of the same chunk. Found by
 // simulation seed 912984 with kernels.
-TEST_F(RecallsTest, AfterAFailoverWhoWritesByTurnStillHasIt) {
+TEST_F(RecallsTest, AfterAFailoverASessionKeepsThePageSlot) {
   InodeId file = anna_.make("f");
   ASSERT_TRUE(anna_.ask(ReleaseWriteLeaseRequest{.inode = file, .keep_shared = true}));
   master_.restart();

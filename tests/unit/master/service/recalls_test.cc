@@ -161,8 +161,8 @@ TEST_F(RecallsTest, WhoIsAskedCommitsFirstWhatItStillHas) {
   EXPECT_EQ((**bert)->attributes.size, 77u);
 }
 
-// Several sessions may have such pages of one chunk, even the one that asks for the lease. They must take turns, and
-// not wait for each other in a circle.
+// Several sessions may have such pages of one chunk, even the one that asks for the lease. Only one writes at a time,
+// and they must not wait for each other in a circle.
 TEST_F(RecallsTest, OneAfterTheOtherWritesWhatItHasStored) {
   SimClient cora(master_, "cora");
   InodeId file = anna_.make("f");
@@ -190,12 +190,12 @@ TEST_F(RecallsTest, OneAfterTheOtherWritesWhatItHasStored) {
 }
 
 // The recall overtakes the grant, so Anna does not know yet that she has the lease.
-TEST_F(RecallsTest, WhoIsAskedForTheLeaseHasItsTurn) {
+TEST_F(RecallsTest, ARecalledHolderHasThePageSlot) {
   InodeId file = anna_.make("f");
   auto bert = bert_.begin(WriteLeaseRequest{.inode = file});
   EXPECT_FALSE(master_.done(bert, milliseconds(200)));
-  auto turn = anna_.begin(WriteLeaseRequest{.inode = file, .renew = true});
-  EXPECT_TRUE(master_.done(turn, milliseconds(200)));
+  auto slot = anna_.begin(WriteLeaseRequest{.inode = file, .renew = true});
+  EXPECT_TRUE(master_.done(slot, milliseconds(200)));
 }
 
 TEST_F(RecallsTest, ACommitWithoutTheLeaseIsSeenByOthersWhenItIsAnswered) {
