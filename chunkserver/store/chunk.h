@@ -5,7 +5,7 @@
 // `removed`.
 //
 // Locks, in the order in which a task may take them:
-// 1. the Turn, to change blocks in memory. Its holder may wait for memory, which commits free.
+// 1. the BlocksLock, to change blocks in memory. Its holder may wait for memory, which commits free.
 // 2. `commit_mutex`, to change the chunk's records in the key-value store. A task that replaces a chunk takes that of
 //    the old copy (or of a relative that it shares blocks with) first, then that of the new one.
 // 3. the queue of BatchQueue, and the mutex of ValueLog::make_room().
@@ -90,12 +90,12 @@ class FlushState {
 
 struct Chunk {
   Chunk(Executor& executor, ChunkId id_in, BodyId body_in)
-      : id(id_in), body(body_in), turn(executor), commit_mutex(executor), log_writes(executor) {}
+      : id(id_in), body(body_in), may_write(executor), commit_mutex(executor), log_writes(executor) {}
 
   const ChunkId id;
   const BodyId body;
 
-  // As of the newest accepted write. Changed with the Turn.
+  // As of the newest accepted write. Changed with the BlocksLock.
   uint64_t sequence = 0;
   uint32_t length_bytes = 0;
   OwnerHint owner;
@@ -116,7 +116,7 @@ struct Chunk {
   bool sealing = false;
   bool removed = false;
 
-  Condition turn;  // notified when a waiting write may proceed, or must fail
+  Condition may_write;  // notified when a waiting write may proceed, or must fail
   Mutex commit_mutex;
   LogWrites log_writes;
   FlushState flush;
@@ -129,28 +129,28 @@ struct Chunk {
   // kOldVersion, kNewVersion. During a version bump, only the new version is right.
   Result<void> check_version(uint64_t wanted) const;
 
-  // Whether a task has the Turn.
+  // Whether a task has the BlocksLock.
   bool applying() const { return applying_; }
   Task<void> wait_until_idle() {
     while (applying_)
-      co_await turn.wait();
+      co_await may_write.wait();
   }
 
  private:
-  friend class Turn;
+  friend class BlocksLock;
   bool applying_ = false;
 };
 using ChunkPtr = std::shared_ptr<Chunk>;
 
 // The exclusive right to change a chunk's blocks, held until it is destroyed. Take it when applying() is false.
-class Turn {
+class BlocksLock {
  public:
-  explicit Turn(ChunkPtr chunk) : chunk_(std::move(chunk)) { CHECK(!std::exchange(chunk_->applying_, true)); }
-  Turn(const Turn&) = delete;
-  Turn& operator=(const Turn&) = delete;
-  ~Turn() {
+  explicit BlocksLock(ChunkPtr chunk) : chunk_(std::move(chunk)) { CHECK(!std::exchange(chunk_->applying_, true)); }
+  BlocksLock(const BlocksLock&) = delete;
+  BlocksLock& operator=(const BlocksLock&) = delete;
+  ~BlocksLock() {
     chunk_->applying_ = false;
-    chunk_->turn.notify_all();
+    chunk_->may_write.notify_all();
   }
 
  private:

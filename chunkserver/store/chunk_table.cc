@@ -128,8 +128,8 @@ ChunkTable::ChunkTable(Executor& executor, Clock& clock, uint64_t cache_limit_by
       more_(executor) {
   health_.on_end([this] {
     for (auto& [id, slot] : slots_) {
-      if (slot.main) slot.main->turn.notify_all();
-      if (slot.incoming) slot.incoming->turn.notify_all();
+      if (slot.main) slot.main->may_write.notify_all();
+      if (slot.incoming) slot.incoming->may_write.notify_all();
     }
     more_.notify_all();
   });

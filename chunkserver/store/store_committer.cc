@@ -189,7 +189,7 @@ Task<Result<ReplicaStatus>> StoreCommitter::raise(ChunkId id, uint64_t from_vers
   // Lower versions are refused from here on, and waiting writes are woken to fail. A write that is being applied still
   // counts.
   chunk->lowest_version = to_version;
-  chunk->turn.notify_all();
+  chunk->may_write.notify_all();
   co_await chunk->wait_until_idle();
   uint64_t taken = chunk->sequence;
   while (chunk->version < to_version || !chunk->in_kv || chunk->synced_sequence < taken) {
@@ -212,7 +212,7 @@ Task<Result<ReplicaStatus>> StoreCommitter::seal(ChunkId id, uint64_t version, u
                       fmt::format("chunk {} is sealed with {} writes, not {}", id, chunk->sequence, sequence));
     }
     if (!chunk->applying() && !chunk->sealing) break;
-    co_await chunk->turn.wait();
+    co_await chunk->may_write.wait();
     if (chunk->removed) co_return Error(ErrorCode::kNotFound, "chunk " + to_string(id) + " was removed");
     Result<void> ready = health_.usable();
     if (!ready) co_return ready.error();
@@ -220,7 +220,7 @@ Task<Result<ReplicaStatus>> StoreCommitter::seal(ChunkId id, uint64_t version, u
   chunk->sealing = true;
   Result<void> done = co_await commit_owned(chunk, {.seal = true, .seal_sequence = sequence});
   chunk->sealing = false;
-  chunk->turn.notify_all();
+  chunk->may_write.notify_all();
   if (!done) co_return done.error();
   co_return chunks_.status_of(*chunk);
 }

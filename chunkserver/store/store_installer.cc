@@ -128,7 +128,7 @@ Task<Result<void>> StoreInstaller::fill_now(ChunkPtr chunk, uint32_t offset, Pay
     co_return Error(ErrorCode::kNotFound,
                     "chunk " + to_string(chunk->id) + " is no longer being copied to this server");
   }
-  Turn mine(chunk);
+  BlocksLock lock(chunk);
   uint32_t first = offset / kBlockSizeBytes;
   // Fill runs of blocks that no newer write has replaced. A block with patches is a run of its own.
   for (uint32_t i = 0; i < blocks;) {
@@ -198,9 +198,9 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
   Result<ChunkPtr> found = find_incoming(id, version);
   if (!found) co_return found.error();
   ChunkPtr chunk = std::move(*found);
-  // Keep the turn until the end, so that no write comes between applying the last patches and the batch.
+  // Keep the lock until the end, so that no write comes between applying the last patches and the batch.
   co_await chunk->wait_until_idle();
-  Turn mine(chunk);
+  BlocksLock lock(chunk);
   ChunkPtr old = chunks_.cached(id);
   Semaphore::Permit old_permit;
   if (old) old_permit = co_await old->commit_mutex.lock();

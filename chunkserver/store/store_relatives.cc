@@ -252,7 +252,7 @@ Task<Result<Ranges>> StoreRelatives::share_now(ChunkId id, uint64_t version, Sha
   if (!ready) co_return ready.error();
 
   co_await copy->wait_until_idle();
-  Turn mine(copy);
+  BlocksLock lock(copy);
   if (copy->removed || !copy->install) co_return gone;
   // The relative keeps its references to the blocks until the copy has its own.
   Semaphore::Permit relative_permit = co_await relative->commit_mutex.lock();

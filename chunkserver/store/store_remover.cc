@@ -13,7 +13,7 @@ void StoreRemover::discard(const ChunkPtr& copy) {
   log_.free_uncommitted(copy->map.drop_overlay());
   flusher_.recount(*copy);
   if (copy->in_kv) purger_.purge(copy->body);
-  copy->turn.notify_all();
+  copy->may_write.notify_all();
 }
 
 Task<Result<void>> StoreRemover::remove_incoming(ChunkId id) {

@@ -104,7 +104,8 @@ Task<Result<ChunkPtr>> StoreWriter::find_for_write(ChunkId id, uint64_t version,
 }
 
 // Returns when this write is the next one, or was already accepted.
-Task<Result<void>> StoreWriter::wait_turn(ChunkPtr chunk, uint64_t version, uint64_t sequence, TimePoint deadline) {
+Task<Result<void>> StoreWriter::wait_until_next(ChunkPtr chunk, uint64_t version, uint64_t sequence,
+                                                TimePoint deadline) {
   while (true) {
     Result<void> ready = health_.usable();
     if (!ready) co_return ready;
@@ -116,7 +117,7 @@ Task<Result<void>> StoreWriter::wait_turn(ChunkPtr chunk, uint64_t version, uint
       co_return Error(ErrorCode::kOldVersion, "chunk " + to_string(chunk->id) + " is sealed");
     }
     if (sequence == chunk->sequence + 1 && !chunk->applying()) co_return Result<void>{};
-    Result<void> waited = co_await chunk->turn.wait_until(clock_, deadline);
+    Result<void> waited = co_await chunk->may_write.wait_until(clock_, deadline);
     if (!waited) {
       co_return Error(ErrorCode::kMissingWrites, fmt::format("chunk {}: write {} arrived, but write {} is missing",
                                                              chunk->id, sequence, chunk->sequence + 1));
@@ -132,11 +133,11 @@ Task<Result<WriteResult>> StoreWriter::write(ChunkWrite write, TimePoint deadlin
   Result<ChunkPtr> found = co_await find_for_write(write.chunk, write.version, write.sequence, write.owner, deadline);
   if (!found) co_return found.error();
   ChunkPtr chunk = std::move(*found);
-  Result<void> turn = co_await wait_turn(chunk, write.version, write.sequence, deadline);
-  if (!turn) co_return turn.error();
+  Result<void> in_order = co_await wait_until_next(chunk, write.version, write.sequence, deadline);
+  if (!in_order) co_return in_order.error();
   if (write.sequence <= chunk->sequence) co_return WriteResult{chunk->sequence, chunk->synced_sequence};
   {
-    Turn mine(chunk);
+    BlocksLock lock(chunk);
     Result<void> room = co_await flusher_.wait_for_memory(deadline);
     if (!room) co_return room.error();
     uint64_t sequence = write.sequence;

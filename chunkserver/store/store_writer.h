@@ -28,8 +28,8 @@ class StoreWriter {
  private:
   Task<Result<ChunkPtr>> find_for_write(ChunkId id, uint64_t version, uint64_t sequence, OwnerHint owner,
                                         TimePoint deadline);
-  Task<Result<void>> wait_turn(ChunkPtr chunk, uint64_t version, uint64_t sequence, TimePoint deadline);
-  // These change the chunk's blocks. The caller has its Turn.
+  Task<Result<void>> wait_until_next(ChunkPtr chunk, uint64_t version, uint64_t sequence, TimePoint deadline);
+  // These change the chunk's blocks. The caller has its BlocksLock.
   Task<Result<void>> take_data(ChunkPtr chunk, ChunkWrite write);
   Task<Result<void>> take_zeros(ChunkPtr chunk, uint32_t offset, uint32_t end);
   // Returns the block after writing `data` (or zeros, if it is empty) to its bytes from `first_byte` on.

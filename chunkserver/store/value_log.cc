@@ -125,10 +125,10 @@ Task<Result<void>> ValueLog::write(LogPlace place, std::vector<BlockBytes> block
   CHECK(segment != nullptr);
   uint64_t number = ++segment->writes_started;
   segment->writes_running.insert(number);
-  Semaphore::Permit turn = co_await write_slots_.acquire(gives_way() ? kWritesAtOnce : 1);
+  Semaphore::Permit permit = co_await write_slots_.acquire(gives_way() ? kWritesAtOnce : 1);
   Result<void> written = co_await pool_.run(
       [file = segment->file, place, blocks = std::move(blocks)] { return file->write(place.block, blocks); });
-  turn = {};
+  permit = {};
   segment->writes_running.erase(number);
   ++segment->writes_done;
   co_return written;

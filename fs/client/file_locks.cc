@@ -193,7 +193,7 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
     {
       // Before waiting for the mutex: if the process is killed meanwhile, releasing its locks must find this owner.
       if (lock.mode != LockMode::kUnlock) state->used[lock.owner].insert(handle);
-      Semaphore::Permit turn = co_await state->mutex.lock();
+      Semaphore::Permit guard = co_await state->mutex.lock();
       if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);
       if (session != master_.session()) co_return session_ended();
       if (lock.mode == LockMode::kUnlock && state->mine.within(lock).empty() && !state->unsure)
@@ -353,12 +353,12 @@ Task<void> FileLocks::hand_over(InodeId inode) {
   if (!known || known->mine == known->known) co_return;
   Using state(*this, inode);
   while (!stopping_) {
-    Semaphore::Permit turn = co_await state->mutex.lock();
+    Semaphore::Permit guard = co_await state->mutex.lock();
     SessionId session = master_.session();
     Result<void> told = co_await tell_all(inode, *state);
     if (told || session != master_.session()) co_return;
     log_warning("client.locks_not_handed_over", "inode={} error={}", inode, quoted(told.error().message()));
-    turn = {};
+    guard = {};
     Result<void> slept = co_await tasks_->sleep_for(kTellAgain);
     if (!slept) co_return;
   }
@@ -368,12 +368,12 @@ Task<void> FileLocks::tell_later(InodeId inode, std::optional<Duration> delay) {
   Result<void> slept = co_await tasks_->sleep_for(delay.value_or(kTellAgain));
   while (slept && find(inode)) {
     Using state(*this, inode);
-    Semaphore::Permit turn = co_await state->mutex.lock();
+    Semaphore::Permit guard = co_await state->mutex.lock();
     if (!state->unsure) co_return;
     SessionId session = master_.session();
     Result<void> told = co_await tell_all(inode, *state);
     if (told || session != master_.session()) co_return;
-    turn = {};
+    guard = {};
     slept = co_await tasks_->sleep_for(kTellAgain);
   }
 }
@@ -414,7 +414,7 @@ Task<Result<std::optional<FileLock>>> FileLocks::test(InodeId inode, FileLock lo
   if (!right) co_return right.error();
   {
     Using state(*this, inode);
-    Semaphore::Permit turn = co_await state->mutex.lock();
+    Semaphore::Permit guard = co_await state->mutex.lock();
     if (decides(inode, *state)) co_return state->mine.conflict(lock);
     Result<void> told = co_await tell_all(inode, *state);
     if (!told && !told.failed_with(ErrorCode::kSessionEnded)) co_return told.error();
@@ -454,7 +454,7 @@ Task<void> FileLocks::release_handle(InodeId inode, HandleId handle) {
 
 Task<void> FileLocks::release(InodeId inode, std::vector<uint64_t> owners) {
   Using state(*this, inode);
-  Semaphore::Permit turn = co_await state->mutex.lock();
+  Semaphore::Permit guard = co_await state->mutex.lock();
   InodeLocks before = state->mine;
   bool had = state->unsure;
   std::erase_if(owners, [&state](uint64_t owner) {
@@ -522,7 +522,7 @@ std::set<FileLocks::HandleId> FileLocks::handles_of(const State& state) {
 Task<void> FileLocks::broken(InodeId inode) {
   if (!find(inode)) co_return;
   Using state(*this, inode);
-  Semaphore::Permit turn = co_await state->mutex.lock();
+  Semaphore::Permit guard = co_await state->mutex.lock();
   const std::set<HandleId> handles = handles_of(*state);
   state->mine = {};
   keep(inode, *state, state->mine);

@@ -230,16 +230,16 @@ Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request) {
   Result<FileChunk> own = co_await parts.unsharing.own_chunk(inode, index);
   if (!own) co_return own.error();
   ChunkId chunk = own->id;
-  Semaphore::Permit turn = co_await parts.room.lock(chunk);
+  Semaphore::Permit lock = co_await parts.room.lock(chunk);
   Result<Raises::Raised> raised = co_await parts.handovers.take(chunk, session, request.released);
   if (!raised && own->chunk.state == ChunkState::kOpen) {
     // The chunk was left open, by another session that has no lease any more, or by this one when it gave up its
     // writes. Recover it first: replicas may have accepted writes that the new writer does not know. It would use the
     // same sequence numbers again, and mistake those writes for its own.
-    turn = {};
+    lock = {};
     Result<void> recovered = co_await parts.raises.recover(chunk);
     if (!recovered) co_return recovered.error();
-    turn = co_await parts.room.lock(chunk);
+    lock = co_await parts.room.lock(chunk);
   }
   if (!raised) raised = co_await parts.raises.raise(chunk, session, {}, false, {});
   if (!raised) co_return raised.error();

@@ -75,19 +75,19 @@ Task<bool> Families::can_share(ServerId server, RepairStep step) {
       reply.failed_with(ErrorCode::kNewVersion);
 }
 
-Task<void> Families::begin_turn(RepairStep step, std::vector<ChunkId> relatives) {
+Task<void> Families::lock(RepairStep step, std::vector<ChunkId> relatives) {
   const size_t urgent = step.need == RepairNeed::kMove ? 0 : 1;
-  relatives.push_back(step.chunk);  // it keeps the turn while its relatives follow it
+  relatives.push_back(step.chunk);  // it keeps the lock while its relatives follow it
   repairs_waiting_ += urgent;
-  while (std::ranges::any_of(relatives, [this](ChunkId chunk) { return turns_.contains(chunk); }))
-    co_await turn_ended_.wait();
+  while (std::ranges::any_of(relatives, [this](ChunkId chunk) { return lock_holders_.contains(chunk); }))
+    co_await unlocked_.wait();
   repairs_waiting_ -= urgent;
-  turns_.insert(step.chunk);
+  lock_holders_.insert(step.chunk);
 }
 
-void Families::end_turn(ChunkId chunk) {
-  turns_.erase(chunk);
-  turn_ended_.notify_all();
+void Families::unlock(ChunkId chunk) {
+  lock_holders_.erase(chunk);
+  unlocked_.notify_all();
 }
 
 Task<ServerId> Families::target(RepairStep step, std::vector<ChunkId> relatives) {

@@ -17,7 +17,7 @@ namespace cairn {
 
 class Families {
  public:
-  explicit Families(ChunkRoom& room) : room_(room), turn_ended_(room.core.world().executor()) {}
+  explicit Families(ChunkRoom& room) : room_(room), unlocked_(room.core.world().executor()) {}
 
   // The relatives of the step's chunk on its source, the nearest first. None if the step copies nothing, or if the
   // source does not answer: repair never depends on it.
@@ -26,9 +26,9 @@ class Families {
   Task<bool> can_share(ServerId server, RepairStep step);
 
   // Members of a family are copied one at a time, because a copy can only share with relatives that have arrived.
-  Task<void> begin_turn(RepairStep step, std::vector<ChunkId> relatives);
-  void end_turn(ChunkId chunk);
-  // True if a chunk that lacks copies waits for its turn.
+  Task<void> lock(RepairStep step, std::vector<ChunkId> relatives);
+  void unlock(ChunkId chunk);
+  // True if a chunk that lacks copies waits for its family's lock.
   bool repair_waits() const { return repairs_waiting_ > 0; }
 
   // A server with a relative, if one is as well placed as the step's target. Otherwise that target.
@@ -40,9 +40,9 @@ class Families {
   Task<Result<ChunkRelativesReply>> ask(ServerId server, RepairStep step);
 
   ChunkRoom& room_;
-  std::set<ChunkId> turns_;  // the chunks that have their family's turn
+  std::set<ChunkId> lock_holders_;  // the chunks that have their family's lock
   size_t repairs_waiting_ = 0;
-  Condition turn_ended_;
+  Condition unlocked_;
 };
 
 }  // namespace cairn

@@ -354,7 +354,7 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
 }
 
 Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
-  Semaphore::Permit turn = co_await room_.lock(chunk);
+  Semaphore::Permit lock = co_await room_.lock(chunk);
   for (int attempt = 0;; ++attempt) {
     Result<ChunkRecord> found = co_await room_.record(chunk);
     if (!found) co_return found.failed_with(ErrorCode::kNotFound) ? Result<void>() : Result<void>(found.error());

@@ -41,7 +41,7 @@ RepairStatus Repair::status() const {
 // Completes a pending version bump that the previous leader had begun, or whose writer has given up.
 Task<void> Repair::finish_pending(ChunkId chunk) {
   {
-    Semaphore::Permit turn = co_await room_.lock(chunk);
+    Semaphore::Permit lock = co_await room_.lock(chunk);
     Result<ChunkRecord> found = co_await room_.record(chunk);
     if (found && found->pending) {
       SessionId session = found->pending->session;

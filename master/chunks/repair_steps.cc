@@ -49,7 +49,7 @@ uint64_t RepairSteps::pace_of(const RepairStep& step) const {
 Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
   const std::vector<ChunkId> relatives = co_await families_.relatives(step);
   if (!relatives.empty()) {
-    co_await families_.begin_turn(step, relatives);
+    co_await families_.lock(step, relatives);
     const ServerId target = co_await families_.target(step, relatives);
     count(step, false);
     step.target = target;
@@ -59,7 +59,7 @@ Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
   if (!relatives.empty()) {
     const bool moved = done && step.kind == RepairStep::Kind::kCopy && step.need == RepairNeed::kMove && step.replaced;
     if (moved) co_await take_along(step, relatives);
-    families_.end_turn(step.chunk);
+    families_.unlock(step.chunk);
   }
   count(step, false);
   --running_;
@@ -111,7 +111,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   {
     // From now on, no writer gets the chunk under this version, because Handovers::take() looks at `running`. A writer
     // that got it earlier is noticed here. One that comes later gets a new version, and the copy is discarded.
-    Semaphore::Permit turn = co_await room_.lock(step.chunk);
+    Semaphore::Permit lock = co_await room_.lock(step.chunk);
     Result<ChunkRecord> found = co_await room_.record(step.chunk);
     if (!found) co_return found.error();
     if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();
@@ -123,7 +123,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   std::vector<Raises::Answer> copied =
       co_await raises_.order_copies(step.chunk, step.version, step.source, {step.target}, true, pace_of(step));
   if (copied.empty()) co_return Error(ErrorCode::kUnavailable, "copying to chunkserver " + to_string(step.target));
-  Semaphore::Permit turn = co_await room_.lock(step.chunk);
+  Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();  // outdated
@@ -147,7 +147,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
 }
 
 Task<Result<void>> RepairSteps::drop(RepairStep step) {
-  Semaphore::Permit turn = co_await room_.lock(step.chunk);
+  Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   SetReplicas set{.chunk = step.chunk, .expected_version = step.version, .replicas = {}};
@@ -162,7 +162,7 @@ Task<Result<void>> RepairSteps::drop(RepairStep step) {
 // The version bump interrupts the writer, which then continues with the new replica. It waits at most as long as
 // copying one chunk takes.
 Task<Result<void>> RepairSteps::join(RepairStep step) {
-  Semaphore::Permit turn = co_await room_.lock(step.chunk);
+  Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   if (found->version != step.version || found->state != ChunkState::kOpen || found->pending) co_return Result<void>();

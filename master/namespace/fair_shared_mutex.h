@@ -10,18 +10,18 @@ namespace cairn {
 class FairSharedMutex {
  public:
   void lock() {
-    std::lock_guard turn(turn_);  // held while waiting, so that later readers wait behind this writer
+    std::lock_guard guard(entry_);  // held while waiting, so that later readers wait behind this writer
     mutex_.lock();
   }
   void unlock() { mutex_.unlock(); }
   void lock_shared() {
-    std::lock_guard turn(turn_);
+    std::lock_guard guard(entry_);
     mutex_.lock_shared();
   }
   void unlock_shared() { mutex_.unlock_shared(); }
 
  private:
-  std::mutex turn_;
+  std::mutex entry_;
   std::shared_mutex mutex_;
 };
 

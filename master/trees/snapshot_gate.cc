@@ -22,9 +22,9 @@ std::vector<Touched> touched_by_snapshots(const RecordReader& records, const std
 Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, Freeze freeze,
                                        TimePoint deadline) {
   const uint64_t term = core_.term();
-  Result<Semaphore::Permit> turn = co_await mutex_.acquire_until(1, core_.world().clock(), deadline);
-  if (!turn) co_return Error(ErrorCode::kOverload, "other snapshots are still being made");
-  pass.turn_ = std::move(*turn);
+  Result<Semaphore::Permit> lock = co_await mutex_.acquire_until(1, core_.world().clock(), deadline);
+  if (!lock) co_return Error(ErrorCode::kOverload, "other snapshots are still being made");
+  pass.lock_ = std::move(*lock);
   Result<void> done = co_await sessions_.wait_reclaimed(deadline);
   if (!done) co_return done;
   auto find = [&](const RecordReader& records) -> Result<std::vector<Touched>> {
@@ -44,7 +44,7 @@ Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> director
 
 Task<void> SnapshotGate::announce_rules() {
   if (core_.machine().counters().trees.rules_version == announced_) co_return;
-  Semaphore::Permit turn = co_await mutex_.lock();
+  Semaphore::Permit lock = co_await mutex_.lock();
   announced_ = core_.machine().counters().trees.rules_version;
   co_await freezer_.announce();
 }

@@ -32,7 +32,7 @@ class SnapshotGate {
 
    private:
     friend class SnapshotGate;
-    Semaphore::Permit turn_;
+    Semaphore::Permit lock_;
     Recalls::Change change_;
     Freezer* frozen_ = nullptr;
     uint64_t sessions_below_ = 0;

@@ -50,10 +50,10 @@ class RwLock : public std::enable_shared_from_this<RwLock> {
  private:
   static Task<Hold> take(std::shared_ptr<RwLock> lock, bool exclusive) {
     Promise<bool> promise(lock->executor_);
-    Future<bool> turn = promise.future();
+    Future<bool> granted = promise.future();
     lock->waiting_.emplace_back(exclusive, std::move(promise));
     lock->next();
-    Result<bool> taken = co_await std::move(turn);
+    Result<bool> taken = co_await std::move(granted);
     CHECK(taken);
     co_return Hold(lock, exclusive);
   }

@@ -13,8 +13,8 @@ namespace cairn {
 Task<Result<std::optional<Escrow::Charge>>> prepare_local_change(Client& client, const MetaOp& op, TimePoint deadline);
 
 // Makes a change of a file's content inside the gate. `change` calls its argument when it has the exclusive lease and
-// its turn, and returns kInterrupted without an effect if that returns false; it is then called again with more escrow.
-// `end`: where the file will at least end, given its size.
+// the Sender's lock, and returns kInterrupted without an effect if that returns false; it is then called again with
+// more escrow. `end`: where the file will at least end, given its size.
 using ContentChange = std::function<Task<Result<uint64_t>>(const FileSystem::StillWanted&)>;
 Task<Result<uint64_t>> change_content(Client& client, Inode& inode, std::function<uint64_t(uint64_t)> end,
                                       const FileSystem::StillWanted& wanted, ContentChange change);

@@ -82,8 +82,8 @@ Task<Result<void>> Committer::sync(Kind kind) {
   TimePoint until = shared_.deadline();
   if (syncing_ && kind != Kind::kBackground) shared_.journal.hurry();
   // The previous sync may be waiting for servers.
-  Result<Semaphore::Permit> turn = co_await mutex_.acquire_until(1, shared_.world.clock(), until);
-  if (!turn) co_return Error(ErrorCode::kIo, "an earlier sync of the file did not finish in time");
+  Result<Semaphore::Permit> lock = co_await mutex_.acquire_until(1, shared_.world.clock(), until);
+  if (!lock) co_return Error(ErrorCode::kIo, "an earlier sync of the file did not finish in time");
   if (!pending_.uncommitted() && !seals(kind)) {
     co_await chunks_.stop_retired();
     give_back_unused();
@@ -94,12 +94,12 @@ Task<Result<void>> Committer::sync(Kind kind) {
   Result<void> done;
   Written written;
   {
-    Result<Semaphore::Permit> write_turn = co_await sender_.take_turn(until);
+    Result<Semaphore::Permit> write_lock = co_await sender_.lock(until);
     WriteErrors::Moment began = errors_.now();
-    if (write_turn) {
+    if (write_lock) {
       done = co_await sender_.send_all(kind == Kind::kBackground ? Delivery::kWithOthers : Delivery::kSynced, until);
     } else {
-      done = write_turn.error();
+      done = write_lock.error();
     }
     written = written_so_far(began);
   }
@@ -174,7 +174,7 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     // opens them again.
     bool seal = seals(kind);
     Result<Semaphore::Permit> nobody_writes = Semaphore::Permit();
-    if (done && seal) nobody_writes = co_await sender_.take_turn(kNever);
+    if (done && seal) nobody_writes = co_await sender_.lock(kNever);
     // The current state belongs to the next session, so the results so far do not apply to it.
     if (errors_.session_ended_since(written.began)) co_return what_was_lost(written);
     seal = seal && seals(kind) && written.attributes.generation == pending_.generation();

@@ -4,7 +4,7 @@
 // A sealed chunk is identical and on disk on all replicas. It must be opened again before the next write. A sync
 // seals nothing if the file was written while it ran, and still succeeds.
 //
-// Writes wait while a sync holds the Sender's turn: to send the collected data, and during a commit that seals chunks.
+// Writes wait while a sync holds the Sender's lock: to send the collected data, and during a commit that seals chunks.
 //
 // Event-loop thread only.
 #pragma once

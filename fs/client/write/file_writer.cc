@@ -63,12 +63,12 @@ Task<Result<Semaphore::Permit>> FileWriter::admit(Change change) {
   co_return permit;
 }
 
-Task<Result<Semaphore::Permit>> FileWriter::turn_to_write(TimePoint until) {
+Task<Result<Semaphore::Permit>> FileWriter::lock_to_write(TimePoint until) {
   for (;;) {
     Result<void> leased = co_await lease_.take(until);
     if (!leased) co_return leased.error();
-    Result<Semaphore::Permit> turn = co_await sender_.take_turn(until);
-    if (!turn || lease_.may_write()) co_return turn;  // otherwise it was recalled meanwhile
+    Result<Semaphore::Permit> lock = co_await sender_.lock(until);
+    if (!lock || lease_.may_write()) co_return lock;  // otherwise it was recalled meanwhile
   }
 }
 
@@ -100,23 +100,23 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
                                          RequestId request) {
   if (offset.value_or(0) + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   TimePoint until = shared_.deadline();
-  // Wait for memory first. So a writer with the lease and the turn waits only for servers, and a recall never waits for
+  // Wait for memory first. So a writer with the lease and the lock waits only for servers, and a recall never waits for
   // the data of other files.
   Result<Room> room = co_await wait_for_room(data.size(), until);
   if (!room) co_return room.error();
-  Result<Semaphore::Permit> turn = co_await turn_to_write(until);
-  if (!turn) co_return turn.error();
+  Result<Semaphore::Permit> lock = co_await lock_to_write(until);
+  if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   WriteLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
-  Result<void> written = co_await write_in_turn(at, std::move(data), std::move(*room), request, until);
+  Result<void> written = co_await write_locked(at, std::move(data), std::move(*room), request, until);
   if (!written) co_return written.error();
   co_return at;
 }
 
-Task<Result<void>> FileWriter::write_in_turn(uint64_t offset, Buffer data, Room room, RequestId request,
-                                             TimePoint until) {
+Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room room, RequestId request,
+                                            TimePoint until) {
   written_at_ = shared_.world.clock().now();
   changes_.lease_seen();
   const Sender::Collected keep = [this, &room, request](uint64_t at, const Buffer& piece,
@@ -146,13 +146,13 @@ Task<Result<void>> FileWriter::write_pages(uint64_t offset, Buffer data) {
 
 Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, TimePoint until) {
   WriteErrors::Moment began = errors_.now();
-  Result<Semaphore::Permit> turn = Semaphore::Permit();
+  Result<Semaphore::Permit> lock = Semaphore::Permit();
   do {
-    turn = Semaphore::Permit();
+    lock = Semaphore::Permit();
     Result<void> leased = co_await lease_.take_for_pages(until, began);
     if (!leased) co_return leased;
-    turn = co_await sender_.take_turn(until);
-    if (!turn) co_return turn.error();
+    lock = co_await sender_.lock(until);
+    if (!lock) co_return lock.error();
     if (errors_.session_ended_since(began)) co_return errors_.last();
   } while (!lease_.may_write_pages());
   pages_unseen_ = pages_unseen_ || !lease_.held();
@@ -166,7 +166,7 @@ Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, T
   (void)shared_.memory.try_acquire(data.size(), room.until_durable);
   if (shared_.master.memory().enabled() && !shared_.kept_memory.try_acquire(data.size(), room.until_committed))
     write_back_.hurry();
-  Result<void> written = co_await write_in_turn(offset, std::move(data), std::move(room), 0, until);
+  Result<void> written = co_await write_locked(offset, std::move(data), std::move(room), 0, until);
   co_return written;
 }
 
@@ -181,8 +181,8 @@ Task<Result<void>> FileWriter::show_pages() {
 
 Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool keep_size, const StillWanted& wanted) {
   TimePoint until = shared_.deadline();
-  Result<Semaphore::Permit> turn = co_await turn_to_write(until);
-  if (!turn) co_return turn.error();
+  Result<Semaphore::Permit> lock = co_await lock_to_write(until);
+  if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
   if (!keep_size) pending_.grow_to(offset + length);
   range_changed();
@@ -192,8 +192,8 @@ Task<Result<void>> FileWriter::allocate(uint64_t offset, uint64_t length, bool k
 }
 
 Task<Result<bool>> FileWriter::extend(uint64_t size) {
-  Result<Semaphore::Permit> turn = co_await turn_to_write(shared_.deadline());
-  if (!turn) co_return turn.error();
+  Result<Semaphore::Permit> lock = co_await lock_to_write(shared_.deadline());
+  if (!lock) co_return lock.error();
   // Setting the size that a file already has frees what fallocate reserved past its end, and st_blocks shows that.
   const bool stays = size == pending_.size();
   const bool reserved = inode_.attributes.allocated_bytes > block_above(size) ||
@@ -206,16 +206,16 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
   co_return true;
 }
 
-// Works chunk by chunk, each with its own turn, so that others can read the file or take the lease in between.
+// Works chunk by chunk, and unlocks in between, so that others can read the file or take the lease.
 Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const StillWanted& wanted) {
   uint64_t at = offset;
   for (TimePoint until = shared_.deadline(); at < offset + length;) {
-    Result<Semaphore::Permit> turn = co_await turn_to_write(until);
-    if (!turn) co_return turn.error();
+    Result<Semaphore::Permit> lock = co_await lock_to_write(until);
+    if (!lock) co_return lock.error();
     if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
     WriteLease::Writing writing(lease_);
     uint64_t end = std::min(offset + length, pending_.size());
-    range_changed();  // before any co_await, so that a recall waits for this turn
+    range_changed();  // before any co_await, so that a recall waits for this change
     if (at == offset) reserve({.begin = block_above(offset), .end = block_below(offset + length), .released = true});
     if (at >= end) break;
     kept_.add_range(KeptContent::kZeros, at, end);
@@ -272,7 +272,7 @@ void FileWriter::resume(InheritedWrites inherited) {
 Task<void> FileWriter::replay(std::vector<ReplayedWrite> writes) {
   replaying_ = true;
   // It is free, and holds back all syncs and further changes.
-  Result<Semaphore::Permit> turn = co_await sender_.take_turn(kNever);
+  Result<Semaphore::Permit> lock = co_await sender_.lock(kNever);
   const WriteLease::Writing writing(lease_);
   co_await replay_writes(std::move(writes), shared_, sender_, pending_, tasks_);
   shared_.recent.forget(inode_.id());

@@ -9,9 +9,9 @@
 // Sender moves data from the first to the second. A sync (Committer) makes it durable: on disk on all replicas. A
 // commit then reports size, time and chunks to the masters.
 //
-// The turn is the Sender's mutex, which permits one change at a time.
-// A write waits for memory, then for the lease, then for the turn. A sync takes the Committer's mutex, then the turn.
-// Keep these orders: a recall needs a sync, so never wait for memory or the lease while holding the turn.
+// The Sender's lock permits one change at a time. A write waits for memory, then for the lease, then for this lock. A
+// sync takes the Committer's mutex, then this lock. Keep these orders: a recall needs a sync, so never wait for memory
+// or the lease while holding the lock.
 //
 // Event-loop thread only. All parts run their tasks in one TaskGroup. Await stop() before destroying the writer.
 #pragma once
@@ -172,15 +172,15 @@ class FileWriter {
   Task<void> stop();
 
  private:
-  // Waits for the lease and for the turn, which every change of the content needs.
-  Task<Result<Semaphore::Permit>> turn_to_write(TimePoint until);
+  // Waits for the lease and for the Sender's lock, which every change of the content needs.
+  Task<Result<Semaphore::Permit>> lock_to_write(TimePoint until);
   struct Room {  // for the memory of written data
     Semaphore::Permit until_durable;
     Semaphore::Permit until_committed;  // empty if the StateMemory is disabled
   };
   TimePoint slowed_until(uint64_t bytes);
   Task<Result<Room>> wait_for_room(uint64_t bytes, TimePoint until);
-  Task<Result<void>> write_in_turn(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until);
+  Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until);
   Task<void> replay(std::vector<ReplayedWrite> writes);
   void reserve(CommitOp::Reservation range);
   Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);

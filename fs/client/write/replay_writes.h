@@ -15,7 +15,7 @@ struct ReplayedWrite {
   Buffer data;
 };
 
-// The caller has the Sender's turn, and `pending` already counts these changes. Returns when `sender` has them all, or
+// The caller has the Sender's lock, and `pending` already counts these changes. Returns when `sender` has them all, or
 // when the file's data was dropped. Waits as long as necessary for masters and chunkservers.
 Task<void> replay_writes(std::vector<ReplayedWrite> writes, WriterShared& shared, Sender& sender,
                          const PendingAttributes& pending, TaskGroup& tasks);

@@ -25,13 +25,13 @@ Sender::Sender(WriterShared& shared, const Inode& inode, UnsentWrites& unsent, W
       pending_(pending),
       opener_(opener),
       errors_(errors),
-      turns_(shared.world.executor()) {}
+      mutex_(shared.world.executor()) {}
 
-Task<Result<Semaphore::Permit>> Sender::take_turn(TimePoint until) {
-  if (turns_.free() == 0) shared_.journal.hurry();  // a commit that seals the chunks may hold the turn
-  Result<Semaphore::Permit> turn = co_await turns_.acquire_until(1, shared_.world.clock(), until);
-  if (!turn) co_return Error(ErrorCode::kIo, "an earlier write to the file did not finish in time");
-  co_return turn;
+Task<Result<Semaphore::Permit>> Sender::lock(TimePoint until) {
+  if (mutex_.free() == 0) shared_.journal.hurry();  // a commit that seals the chunks may hold the lock
+  Result<Semaphore::Permit> locked = co_await mutex_.acquire_until(1, shared_.world.clock(), until);
+  if (!locked) co_return Error(ErrorCode::kIo, "an earlier write to the file did not finish in time");
+  co_return locked;
 }
 
 // ---------------------------------------------------------------- collecting
@@ -176,8 +176,8 @@ Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, TimePoint
 
 Task<Result<void>> Sender::flush(TimePoint until) {
   {
-    Result<Semaphore::Permit> turn = co_await take_turn(until);
-    if (!turn) co_return turn.error();
+    Result<Semaphore::Permit> locked = co_await lock(until);
+    if (!locked) co_return locked.error();
     Result<void> sent = co_await send_all(Delivery::kAccepted, until);
     if (!sent) co_return sent;
   }

@@ -1,7 +1,7 @@
 // Sender collects what is written to one file, and sends it to the file's chunks. If data cannot be written, it reports
 // the loss to the file's handles (WriteErrors).
 //
-// The turn is a mutex, so that one write runs at a time. Hold it for write(), zero_next() and send_all().
+// One write runs at a time: hold the permit from lock() for write(), zero_next() and send_all().
 //
 // Event-loop thread only.
 #pragma once
@@ -27,8 +27,8 @@ class Sender {
          PendingAttributes& pending, ChunkOpener& opener, WriteErrors& errors);
 
   // kIo at `until`.
-  Task<Result<Semaphore::Permit>> take_turn(TimePoint until);
-  bool writer_waits() const { return turns_.waiting() > 0; }
+  Task<Result<Semaphore::Permit>> lock(TimePoint until);
+  bool writer_waits() const { return mutex_.waiting() > 0; }
 
   // Collects data. Sends everything at 1 MiB, at the end of a chunk, and if must_send_before(). `room`: the permit for
   // its memory. `collected` gets each piece with its offset and checksums, before it is sent.
@@ -45,7 +45,7 @@ class Sender {
   // Sends everything that was collected, in one message per chunk. Data that cannot be sent yet is kept for another
   // attempt.
   Task<Result<void>> send_all(Delivery delivery, TimePoint until);
-  // Takes a turn, sends everything, and waits until all replicas have accepted it. If this last wait times out, the
+  // Takes the lock, sends everything, and waits until all replicas have accepted it. If this last wait times out, the
   // file's handles get the error too, but the data is kept.
   Task<Result<void>> flush(TimePoint until);
   uint64_t unsynced_bytes() const { return unsent_.bytes() + chunks_.unsynced_bytes(); }
@@ -74,7 +74,7 @@ class Sender {
   PendingAttributes& pending_;
   ChunkOpener& opener_;
   WriteErrors& errors_;
-  Mutex turns_;
+  Mutex mutex_;
   std::vector<uint64_t> torn_pages_;  // partly written, for RecentWrites: the kernel does not cache these
 };
 

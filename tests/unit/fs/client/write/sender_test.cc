@@ -80,10 +80,10 @@ TEST_F(SenderTest, ZeroingSkipsWhatHasNoChunk) {
   EXPECT_THAT(cluster_.seen(), testing::Contains("zero 0+100"));
 }
 
-TEST_F(SenderTest, WritesTakeTurns) {
-  auto first = parts_.run(parts_.sender.take_turn(parts_.shared.deadline()));
+TEST_F(SenderTest, OneWriteHoldsTheLockAtATime) {
+  auto first = parts_.run(parts_.sender.lock(parts_.shared.deadline()));
   EXPECT_TRUE(first);
-  auto second = FileCluster::begin(parts_.tasks, parts_.sender.take_turn(parts_.shared.deadline()));
+  auto second = FileCluster::begin(parts_.tasks, parts_.sender.lock(parts_.shared.deadline()));
   cluster_.simulator.run_for(10ms);
   EXPECT_FALSE(*second);
   EXPECT_TRUE(parts_.sender.writer_waits());
