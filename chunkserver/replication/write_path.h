@@ -71,7 +71,7 @@ class WritePath {
     OpenChunks::EntryPtr entry;
     std::optional<ReplicaAck> refused;
   };
-  // Passes one write to the store when it is its turn. The writes up to `last` follow immediately.
+  // Passes one write to the store when it is the next in order. The writes up to `last` follow immediately.
   Task<Taken> take(ChunkWrite write, uint64_t last, TimePoint deadline);
   // How to handle a write, after waiting for earlier ones.
   struct Admission {

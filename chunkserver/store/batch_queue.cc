@@ -16,9 +16,9 @@ constexpr Duration kFullDiskPause = 100ms;
 
 // Returns when everything that is ready to run now has run.
 Task<void> run_others_first(Executor& executor) {
-  Promise<void> turn(executor);
-  Future<void> reached = turn.future();
-  executor.post([turn = std::move(turn)]() mutable { turn.set({}); });
+  Promise<void> posted(executor);
+  Future<void> reached = posted.future();
+  executor.post([posted = std::move(posted)]() mutable { posted.set({}); });
   Result<void> ignored = co_await std::move(reached);
   (void)ignored;  // kCancelled: the program ends
 }

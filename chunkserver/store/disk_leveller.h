@@ -5,7 +5,7 @@
 // It makes a durable copy, and then holds back the chunk's requests (MoveGate) until the original is removed. If the
 // chunk has changed since the copy began, the original stays, and the chunk is tried again later. Open chunks move,
 // too. A crash can leave both. StoreSet::locate() then chooses the one that is further ahead, and the other is removed
-// when it is its turn to move.
+// when it is chosen for a move.
 //
 // Event-loop thread only. The constructor's arguments must outlive it. Await stop() before destroying it.
 #pragma once

@@ -254,7 +254,7 @@ void ClientCore::end_gently(Connection& connection, const Error& why) {
 Task<Error> ClientCore::receive(ConnectionPtr connection) {
   FrameReader& in = connection->in;
   for (;;) {
-    if (in.turn_is_over()) co_await in.wait_for_turn();
+    if (in.pass_is_over()) co_await in.wait_for_next_pass();
     while (!in.has_header()) {
       Result<void> more = co_await in.receive_more();
       if (!more) co_return more.error();

@@ -15,18 +15,18 @@ std::span<std::byte> bytes_of(std::string& text) {
 
 Result<FrameHeader> FrameReader::take_header() {
   Result<FrameHeader> header = buffer_.take_header();
-  ++frames_this_turn_;
-  if (header) bytes_this_turn_ += kFrameHeaderBytes + header->message_bytes + header->payload_bytes;
+  ++frames_this_pass_;
+  if (header) bytes_this_pass_ += kFrameHeaderBytes + header->message_bytes + header->payload_bytes;
   return header;
 }
 
-Task<void> FrameReader::wait_for_turn() {
-  frames_this_turn_ = 0;
-  bytes_this_turn_ = 0;
+Task<void> FrameReader::wait_for_next_pass() {
+  frames_this_pass_ = 0;
+  bytes_this_pass_ = 0;
   // A timer instead of post(): the loop runs many posted functions before it polls its descriptors again.
-  Promise<void> turn(world_.executor());
-  ScopedTimer timer(world_.clock(), world_.clock().now(), [&turn] { turn.set({}); });
-  Result<void> come = co_await turn.future();
+  Promise<void> next_pass(world_.executor());
+  ScopedTimer timer(world_.clock(), world_.clock().now(), [&next_pass] { next_pass.set({}); });
+  Result<void> come = co_await next_pass.future();
   (void)come;
 }
 

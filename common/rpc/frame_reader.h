@@ -38,10 +38,10 @@ class FrameReader {
 
   // A connection that always has data never waits. After this many frames or bytes, its reader lets other tasks on the
   // event loop run.
-  static constexpr uint32_t kFramesPerTurn = 64;
-  static constexpr uint64_t kBytesPerTurn = 1024 * 1024;
-  bool turn_is_over() const { return frames_this_turn_ >= kFramesPerTurn || bytes_this_turn_ >= kBytesPerTurn; }
-  Task<void> wait_for_turn();
+  static constexpr uint32_t kFramesPerPass = 64;
+  static constexpr uint64_t kBytesPerPass = 1024 * 1024;
+  bool pass_is_over() const { return frames_this_pass_ >= kFramesPerPass || bytes_this_pass_ >= kBytesPerPass; }
+  Task<void> wait_for_next_pass();
   // Also counts incomplete frames: as long as it grows, the other side is alive.
   uint64_t received_bytes() const { return received_bytes_; }
 
@@ -51,8 +51,8 @@ class FrameReader {
   World& world_;
   Stream& stream_;
   FrameBuffer buffer_;
-  uint32_t frames_this_turn_ = 0;
-  uint64_t bytes_this_turn_ = 0;
+  uint32_t frames_this_pass_ = 0;
+  uint64_t bytes_this_pass_ = 0;
   uint64_t received_bytes_ = 0;
 };
 

@@ -1,4 +1,4 @@
-// FrameWriter: the sending side of a connection. Frames that are pushed during a write, or in one turn of the event
+// FrameWriter: the sending side of a connection. Frames that are pushed during a write, or in one pass of the event
 // loop, are sent with one write. Payloads are not copied.
 //
 // Loop thread only. The Stream must outlive it. run() must be called once, and must end before this is destroyed.

@@ -89,7 +89,7 @@ void AsioLoop::run(const std::function<bool()>& finished) {
 }
 
 void AsioLoop::run_posted() {
-  for (int i = 0; i < kPostedPerTurn; ++i) {
+  for (int i = 0; i < kPostedPerPass; ++i) {
     if (remote_waiting_.load(std::memory_order_acquire)) take_remote();
     if (posted_.empty()) break;
     auto fn = std::move(posted_.front());
@@ -100,13 +100,13 @@ void AsioLoop::run_posted() {
 
 void AsioLoop::run_handlers() {
   // Not io_.poll(): with sockets that are always ready, it would not return, and posted functions would wait.
-  for (int i = 0; i < kHandlersPerTurn; ++i) {
+  for (int i = 0; i < kHandlersPerPass; ++i) {
     if (io_.poll_one() == 0) return;
   }
 }
 
 bool AsioLoop::poll_for_work() {
-  // A turn of this loop takes about a microsecond. If it takes this long, another thread has used the core.
+  // A pass of this loop takes about a microsecond. If it takes this long, another thread has used the core.
   constexpr Duration kPreempted = 20us;
   TimePoint start = now();
   Duration budget = governor_.budget(start);

@@ -1,7 +1,7 @@
 // AsioLoop: the real Executor and Clock, a boost::asio::io_context run by one thread. Internal to common/runtime,
 // because it includes Asio.
 //
-// A turn of the loop runs posted functions, ready I/O handlers and due timers. Posts from the loop's own thread go to a
+// A pass of the loop runs posted functions, ready I/O handlers and due timers. Posts from the loop's own thread go to a
 // plain queue. Posts from other threads go to a list under a lock, and wake the loop only if it sleeps, so many posts
 // cause one wake-up.
 //
@@ -43,15 +43,15 @@ class AsioLoop final : public Executor, public Clock {
 
   boost::asio::io_context& io() { return io_; }
 
-  // Runs until `finished` returns true. It is called between turns.
+  // Runs until `finished` returns true. It is called between passes.
   void run(const std::function<bool()>& finished);
 
   LoopCounters counters() const;
 
  private:
-  // Limits per turn, so that neither posted functions nor I/O handlers starve the others.
-  static constexpr int kPostedPerTurn = 256;
-  static constexpr int kHandlersPerTurn = 64;
+  // Limits per pass, so that neither posted functions nor I/O handlers starve the others.
+  static constexpr int kPostedPerPass = 256;
+  static constexpr int kHandlersPerPass = 64;
 
   void run_posted();
   void run_handlers();

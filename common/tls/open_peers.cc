@@ -8,8 +8,8 @@
 namespace cairn {
 
 namespace {
-constexpr size_t kChecksATurn = 16;
-constexpr Duration kTurnPause = std::chrono::milliseconds(1);
+constexpr size_t kChecksPerPass = 16;
+constexpr Duration kPassPause = std::chrono::milliseconds(1);
 }  // namespace
 
 class OpenPeers::Peer final : public Stream, public Revocable {
@@ -84,8 +84,8 @@ Task<void> OpenPeers::judge(TaskGroup* tasks, std::shared_ptr<const TlsContext> 
   size_t checks = 0;
   for (auto next = peers_.begin(); next != peers_.end(); next = peers_.upper_bound(last)) {
     last = next->first;
-    if (!next->second->judge(context, now) || ++checks % kChecksATurn != 0) continue;
-    Result<void> slept = co_await tasks->sleep_for(kTurnPause);
+    if (!next->second->judge(context, now) || ++checks % kChecksPerPass != 0) continue;
+    Result<void> slept = co_await tasks->sleep_for(kPassPause);
     if (!slept) co_return;
   }
 }

@@ -17,7 +17,7 @@ namespace cairn {
 namespace {
 
 // How many requests to accept before the loop handles other events, such as replies from the servers.
-constexpr int kRequestsPerTurn = 64;
+constexpr int kRequestsPerPass = 64;
 
 // A notification may block behind a request that holds the inode's pages. The longest of these is a WRITE. It needs up
 // to this many operations of the file system (read the attributes, change them, list extended attributes, write the
@@ -110,7 +110,7 @@ void FuseServer::process() {
 }
 
 Result<FuseServer::Served> FuseServer::serve() {
-  for (int i = 0; i < kRequestsPerTurn; ++i) {
+  for (int i = 0; i < kRequestsPerPass; ++i) {
     if (requests_->gate().full()) return Served::kFull;
     Result<KernelChannel::Received> received = channel_.receive();
     if (!received) return received.error();

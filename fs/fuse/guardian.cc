@@ -31,7 +31,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kLogWait(2000);  // at the end: the log's filesystem may not respond
 constexpr milliseconds kLogWaitInPause(50);
 constexpr milliseconds kExitWait(200);
-// The loop turns once per second, so a hang is noticed after 3 to 5 s. The session then still has 2 s or more.
+// The loop counts a pass every second, so a hang is noticed after 3 to 5 s. The session then still has 2 s or more.
 constexpr int kLooksUntilReplaced = 4;
 // If the process of a remount crashes earlier, the previous program returns.
 constexpr Duration kProbation = std::chrono::seconds(10);
@@ -155,7 +155,7 @@ class Guardian {
   // then sends no SIGCHLD.
   bool is_exiting() {
     if (is_replaceable() && hang_.is_dumping()) return true;
-    return is_zombie(child_) || (lock_ && loop_.turns() > 0 && !lock_->is_held());
+    return is_zombie(child_) || (lock_ && loop_.passes() > 0 && !lock_->is_held());
   }
 
   // Usually a process that exits has ended a moment later, and its status tells why.

@@ -27,12 +27,12 @@ bool is_held(const std::string& status) {
 }  // namespace
 
 int HangWatch::look() {
-  const uint64_t turns = loop_.turns();
+  const uint64_t passes = loop_.passes();
   const std::string status = about(process_, "status");
   dumping_ = status.contains("\nCoreDumping:\t1");
-  if (turns != turns_ || turns == 0 || is_held(status)) {
-    if (still_ >= looks_until_logged_) log_warning("mount.turns_again", "mountpoint={}", quoted(mountpoint_));
-    turns_ = turns;
+  if (passes != passes_ || passes == 0 || is_held(status)) {
+    if (still_ >= looks_until_logged_) log_warning("mount.loop_runs_again", "mountpoint={}", quoted(mountpoint_));
+    passes_ = passes;
     still_ = 0;
   } else if (++still_ == looks_until_logged_) {
     log_where_it_stands(status);

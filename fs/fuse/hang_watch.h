@@ -15,7 +15,7 @@ class HangWatch {
  public:
   static constexpr Duration kLookPeriod = std::chrono::seconds(1);
 
-  // After `looks_until_logged` looks without a turn of the loop, logs where it is stuck, and which requests wait.
+  // After `looks_until_logged` looks without a pass of the loop, logs where it is stuck, and which requests wait.
   HangWatch(LoopWatch& loop, pid_t process, std::string mountpoint, int looks_until_logged)
       : loop_(loop), process_(process), mountpoint_(std::move(mountpoint)), looks_until_logged_(looks_until_logged) {}
 
@@ -32,7 +32,7 @@ class HangWatch {
   const pid_t process_;
   const std::string mountpoint_;
   const int looks_until_logged_;
-  uint64_t turns_ = 0;
+  uint64_t passes_ = 0;
   int still_ = 0;
   bool dumping_ = false;
 };

@@ -45,15 +45,15 @@ void LoopWatch::begin() {
   action.sa_handler = note_stack;
   action.sa_flags = SA_RESTART;
   ::sigaction(kStackSignal, &action, nullptr);
-  turned();
+  count_pass();
 }
 
 void LoopWatch::note_stack(int) {
   own->frames_ = ::backtrace(own->stack_.data(), kFrames);
 }
 
-void LoopWatch::turned() {
-  turns_.fetch_add(1, std::memory_order_relaxed);
+void LoopWatch::count_pass() {
+  passes_.fetch_add(1, std::memory_order_relaxed);
 }
 
 void LoopWatch::request_came(uint64_t number, uint32_t opcode, uint64_t inode, uint32_t caller, TimePoint now) {

@@ -18,7 +18,7 @@ namespace cairn {
 
 class LoopWatch {
  public:
-  static constexpr Duration kTurnEvery = std::chrono::seconds(1);
+  static constexpr Duration kCountEvery = std::chrono::seconds(1);
 
   struct Unmap {
     void operator()(LoopWatch* watch) const;
@@ -29,12 +29,12 @@ class LoopWatch {
 
   // For the loop's thread.
   void begin();   // once
-  void turned();  // every kTurnEvery
+  void count_pass();  // every kCountEvery
   void request_came(uint64_t number, uint32_t opcode, uint64_t inode, uint32_t caller, TimePoint now);
   void request_answered(uint64_t number);
 
   // For the watchdog.
-  uint64_t turns() const { return turns_.load(std::memory_order_relaxed); }
+  uint64_t passes() const { return passes_.load(std::memory_order_relaxed); }
   // The requests under way, one line each, the oldest first.
   std::vector<std::string> requests(size_t max) const;
   // The stack of the loop's thread ("cairn+0x1234 (name) < ...", for addr2line), as far as it can be determined. Sends
@@ -55,7 +55,7 @@ class LoopWatch {
   static void note_stack(int signal);
   Request& place_of(uint64_t number) { return requests_[number / 2 % kRequests]; }
 
-  std::atomic<uint64_t> turns_ = 0;
+  std::atomic<uint64_t> passes_ = 0;
   std::atomic<int> frames_ = -1;  // -1: no result yet
   std::array<void*, kFrames> stack_{};
   std::array<Request, kRequests> requests_;

@@ -111,7 +111,7 @@ MountProcess::~MountProcess() = default;
 
 Task<int> MountProcess::run() {
   guardian_.loop().begin();
-  endless_tasks_.spawn(show_that_it_turns());
+  endless_tasks_.spawn(count_passes());
   endless_tasks_.spawn(watch_signals());
   Result<void> started = co_await start();
   if (!started) {
@@ -259,11 +259,11 @@ void MountProcess::tell_session() {
   guardian_.session(session_told_);
 }
 
-Task<void> MountProcess::show_that_it_turns() {
+Task<void> MountProcess::count_passes() {
   for (;;) {
-    Result<void> slept = co_await endless_tasks_.sleep_for(LoopWatch::kTurnEvery);
+    Result<void> slept = co_await endless_tasks_.sleep_for(LoopWatch::kCountEvery);
     if (!slept) co_return;
-    guardian_.loop().turned();
+    guardian_.loop().count_pass();
   }
 }
 

@@ -58,7 +58,7 @@ class MountProcess {
   Task<void> hand_over();
   Task<void> flush_for_successor(TimePoint deadline);
   Task<void> wait_for_end();
-  Task<void> show_that_it_turns();
+  Task<void> count_passes();
   Task<void> leave_mountpoint();
   Task<void> note_masters();
   void tell_session();

@@ -87,8 +87,10 @@ Task<Result<bool>> Garbage::hold(ServerId server, ChunkId chunk, uint64_t versio
 // Sends one order. True if another one can follow immediately.
 Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
   std::erase_if(deleting_[server].held, [this](ChunkId chunk) { return !room_.running.contains(chunk); });
-  auto ask = [server, turn = deleting_[server].turn, place = deleting_[server].place,
-              time = due_time(server)](Machine& machine) { return machine.due_garbage(server, time, turn, place); };
+  auto ask = [server, batch_size = deleting_[server].batch_size, place = deleting_[server].place,
+              time = due_time(server)](Machine& machine) {
+    return machine.due_garbage(server, time, batch_size, place);
+  };
   Result<GarbagePage> due = co_await room_.look(ask);
   if (!due || !room_.current(leadership)) co_return false;
   Deleting& state = deleting_[server];
@@ -107,8 +109,8 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
       // Either these were too many for the deadline, or one of them cannot be deleted. Smaller orders follow, until
       // that chunk is alone and is skipped.
       room_.chunk_log.failed("master.not_deleted", deleted.error(), "server={} chunks={}", server, due->chunks.size());
-      if (state.turn == 1) state.place = due->next;
-      state.turn = std::max<uint32_t>(state.turn / 2, 1);
+      if (state.batch_size == 1) state.place = due->next;
+      state.batch_size = std::max<uint32_t>(state.batch_size / 2, 1);
       bool answered = !deleted.failed_with(ErrorCode::kUnavailable) && !deleted.failed_with(ErrorCode::kTimeout);
       co_return answered && ++state.failures < kFailuresMax;
     }
@@ -122,7 +124,7 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
                          due->chunks.size());
   }
   state.place = due->next;
-  state.turn = std::min(state.turn * 2, static_cast<uint32_t>(kDeletedInCommandMax));
+  state.batch_size = std::min(state.batch_size * 2, static_cast<uint32_t>(kDeletedInCommandMax));
   state.failures = 0;
   co_return !due->end;
 }

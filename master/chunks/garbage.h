@@ -39,7 +39,7 @@ class Garbage {
     std::set<ChunkId> ordered;  // with an order to delete them, whose result is not known
     std::set<ChunkId> held;     // see hold(); a page that was read earlier may contain them
     TimePoint front_at{};       // when to start again at the front of the list
-    uint32_t turn = 512;        // chunks per order
+    uint32_t batch_size = 512;  // chunks per order
     uint32_t failures = 0;
     bool running = false;
   };

@@ -8,7 +8,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kSurveyPeriod = std::chrono::seconds(2);
-constexpr int kPauseAfterTurn = 10;  // times the duration of the pass
+constexpr int kPauseAfterPass = 10;  // times the duration of the pass
 // The list of all chunks contains nothing urgent: reading it takes at most a quarter of a thread's time, and is done
 // rarely.
 constexpr int kPauseInAll = 3;
@@ -183,9 +183,9 @@ Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
 
 // A long list of chunks that cannot be repaired must not keep a processor busy.
 Duration RepairSurvey::pause_after(const Kind& kind, const List& list) const {
-  if (kind.list != Kind::List::kAll) return std::max<Duration>(kSurveyPeriod, list.took * kPauseAfterTurn);
+  if (kind.list != Kind::List::kAll) return std::max<Duration>(kSurveyPeriod, list.took * kPauseAfterPass);
   const Duration seldom = std::max<Duration>(kAllPeriod, list.took * kPauseAfterAll);
-  const Duration soon = std::max<Duration>(kSurveyPeriod * 10, list.took * kPauseAfterTurn);
+  const Duration soon = std::max<Duration>(kSurveyPeriod * 10, list.took * kPauseAfterPass);
   if (room_.now() <= goals_until_) return soon;
   if (list.found == 0) return seldom;
   // Only this list contains misplaced chunks. Those that could not be moved this time are found again, after ever

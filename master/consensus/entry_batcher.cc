@@ -6,7 +6,7 @@ namespace cairn {
 
 namespace {
 constexpr size_t kEntriesInFlight = 4;  // beyond that, commands wait and share an entry
-// If nothing is in flight, an entry with so many commands does not wait for the other requests of this turn of the
+// If nothing is in flight, an entry with so many commands does not wait for the other requests of this pass of the
 // loop. The disk writes it while the loop reads those requests, and its replies are sent while they are applied.
 constexpr size_t kCommandsAtOnce = 8;
 }  // namespace
@@ -25,7 +25,7 @@ Future<Committed> EntryBatcher::add(Proposal proposal) {
   return future;
 }
 
-// Submits the entry after the rest of this turn of the loop, so that requests that arrived together share it.
+// Submits the entry after the rest of this pass of the loop, so that requests that arrived together share it.
 void EntryBatcher::schedule_flush() {
   if (std::exchange(flush_scheduled_, true)) return;
   executor_.post([this, alive = std::weak_ptr(alive_)] {

@@ -41,8 +41,8 @@ cairn_test(data_sync_test
   LABELS sim
   TIMEOUT 60)
 
-cairn_test(turns_test
-  SOURCES turns_test.cc
+cairn_test(alternating_writers_test
+  SOURCES alternating_writers_test.cc
   DEPS cairn::sim_cluster
   LABELS sim
   TIMEOUT 60)

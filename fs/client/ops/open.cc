@@ -43,8 +43,8 @@ bool may_be_untold(const Client& client, const Inode& inode) {
 Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs flags, RequestId request) {
   // A file that is opened only for writing will soon be written. If other mounts write it, too, take the lease now:
   // they then get a single recall, instead of one for their latest changes and another for the lease.
-  bool by_turns = flags.write && !flags.read && inode.file && client.leases.last_recall(inode) != 0;
-  if (by_turns && !client.leases.exclusive(inode))
+  bool contended = flags.write && !flags.read && inode.file && client.leases.last_recall(inode) != 0;
+  if (contended && !client.leases.exclusive(inode))
     (void)co_await client.files.writer(inode).take_lease();  // if this fails, the open continues without it
   if (client.files.counted_open(inode) && client.view.known(inode.id())) {
     // The master counts it as open here, and it has not changed: no request is needed.

@@ -64,7 +64,7 @@ void OrderTaker::start() {
 }
 
 void OrderTaker::lost() {
-  ++turn_;
+  ++generation_;
   order_ = {};
   frozen_.reset();
   sealed_ = false;
@@ -110,20 +110,20 @@ void OrderTaker::hear(const Order& order) {
     if (order.kind == OrderKind::kFreeze) frozen_.emplace(client_.gate);
   }
   keep();
-  tasks_.spawn(carry_out(++turn_));
+  tasks_.spawn(carry_out(++generation_));
 }
 
-Task<void> OrderTaker::carry_out(uint64_t turn) {
-  if (!is_current(turn)) co_return;
+Task<void> OrderTaker::carry_out(uint64_t generation) {
+  if (!is_current(generation)) co_return;
   TakeOrderRequest report{.session = {}, .term = order_.term, .number = order_.number, .done = true};
   Result<void> done;
   if (order_.kind == OrderKind::kFlush) {
     done = co_await flush(false);
   } else if (order_.kind == OrderKind::kFreeze) {
-    done = co_await freeze(turn);
+    done = co_await freeze(generation);
   }
   if (!done) report.failure = done.error().message();
-  while (is_current(turn)) {
+  while (is_current(generation)) {
     Result<Order> reported = co_await client_.master.ask_session(report, client_.world.clock().now() + kMasterAttempt);
     if (reported) co_return;
     (void)co_await tasks_.sleep_for(kOrderAgain);
@@ -131,12 +131,12 @@ Task<void> OrderTaker::carry_out(uint64_t turn) {
 }
 
 // Pages of mappings that a recall waits for may still pass the gate, so there may be several rounds.
-Task<Result<void>> OrderTaker::freeze(uint64_t turn) {
-  for (int round = 0; round < kFreezeRounds && is_current(turn); ++round) {
+Task<Result<void>> OrderTaker::freeze(uint64_t generation) {
+  for (int round = 0; round < kFreezeRounds && is_current(generation); ++round) {
     Result<void> done = co_await client_.gate.wait_empty(client_.for_writers.deadline());
-    if (done && is_current(turn)) done = co_await flush(true);
+    if (done && is_current(generation)) done = co_await flush(true);
     if (!done) co_return done;
-    if (!is_current(turn) || !is_clean()) continue;
+    if (!is_current(generation) || !is_clean()) continue;
     frozen_->seal();
     sealed_ = true;
     keep();

@@ -31,9 +31,9 @@ class OrderTaker {
  private:
   Task<void> take_forever();
   void hear(const Order& order);
-  bool is_current(uint64_t turn) const { return turn == turn_ && !tasks_.stop_requested(); }
-  Task<void> carry_out(uint64_t turn);
-  Task<Result<void>> freeze(uint64_t turn);
+  bool is_current(uint64_t generation) const { return generation == generation_ && !tasks_.stop_requested(); }
+  Task<void> carry_out(uint64_t generation);
+  Task<Result<void>> freeze(uint64_t generation);
   Task<void> return_escrow();
   // Makes what was written durable, and reports it with all changes of names. `seal`: also closes all chunks.
   Task<Result<void>> flush(bool seal);
@@ -42,7 +42,7 @@ class OrderTaker {
 
   Client& client_;
   Order order_;
-  uint64_t turn_ = 0;  // increases with each new order
+  uint64_t generation_ = 0;  // increases with each new order
   std::optional<ChangeGate::Closed> frozen_;
   bool sealed_ = false;  // frozen, and everything is durable
   Record record_;        // KeptOrder

@@ -18,7 +18,7 @@ using WriteWay = PageTraffic::WriteWay;
 
 // How often to try again if other mounts remove and recreate a name that CREATE found. Then the kernel looks it up
 // again.
-constexpr int kNameTurnsMax = 50;
+constexpr int kNameAttemptsMax = 50;
 
 // Without O_APPEND: each WRITE contains that flag, because fcntl() may change it, and dirty pages of mappings have
 // fixed positions.
@@ -102,7 +102,7 @@ Task<Result<FileOps::Made>> FileOps::make(InodeId parent, std::string name, Crea
 Task<Result<FileOps::Made>> FileOps::make_or_open(InodeId parent, std::string name, CreateHow how, Caller caller,
                                                   bool last) {
   Result<Made> made = Error(ErrorCode::kExists);
-  for (int attempt = 0; attempt < kNameTurnsMax; ++attempt) {
+  for (int attempt = 0; attempt < kNameAttemptsMax; ++attempt) {
     made = co_await make(parent, name, how, caller);
     if (!made.failed_with(ErrorCode::kExists) || (how.flags & O_EXCL) != 0) co_return made;
     Result<Made> found = co_await open_found(parent, name, how, caller, last);

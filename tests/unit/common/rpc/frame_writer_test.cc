@@ -88,7 +88,7 @@ class FrameWriterTest : public testing::Test {
   }
 };
 
-TEST_F(FrameWriterTest, FramesOfOneTurnGoOutInOneWrite) {
+TEST_F(FrameWriterTest, FramesOfOnePassGoOutInOneWrite) {
   start();
   push(1, "one");
   push(2, "two");

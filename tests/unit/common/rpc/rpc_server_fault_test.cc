@@ -145,7 +145,7 @@ class RpcServerFault : public RpcTest {
     Result<void> sent = co_await bare.send(std::move(all));
     EXPECT_TRUE(sent);
     co_await service.wait_for_started(1);
-    EXPECT_LE(service.started, 2 * FrameReader::kFramesPerTurn);
+    EXPECT_LE(service.started, 2 * FrameReader::kFramesPerPass);
     for (uint64_t id = 1; id <= kRequests; ++id) {
       Result<BareStream::Frame> frame = co_await bare.receive();
       EXPECT_TRUE(frame && frame->header.request_id == id);
@@ -307,7 +307,7 @@ TEST_P(RpcServerFault, WhoSaysHowMuchComesAndDoesNotReadIsNotReadEither) {
   server_options.memory_per_connection_bytes = 8 * kMiB;
   run(slow_reader(kMiB));
 }
-TEST_P(RpcServerFault, AFloodLeavesOthersTheirTurn) {
+TEST_P(RpcServerFault, AFloodDoesNotStarveOthers) {
   run(flood());
 }
 TEST_P(RpcServerFault, NoMoreRequestsRunThanAllowed) {

@@ -62,8 +62,8 @@ class TransportTest : public testing::TestWithParam<std::unique_ptr<TestWorld> (
     pair.client = std::move(*client);
     // accept() may return later than connect().
     while (!pair.server && group.size() > 0) {
-      Result<void> turn = co_await group.sleep_for(1ms);
-      (void)turn;
+      Result<void> paused = co_await group.sleep_for(1ms);
+      (void)paused;
     }
     EXPECT_TRUE(pair.server);
     co_return pair;

@@ -89,7 +89,7 @@ TEST(ReplicatedLog, WhileFourEntriesAreInFlightCommandsWaitForOneAnother) {
   TestCluster cluster(1);
   ASSERT_TRUE(cluster.start());
   LogIndex before = cluster.master().log->status().last;
-  // Each command arrives in its own turn of the loop, faster than the disk can write.
+  // Each command arrives in its own pass of the loop, faster than the disk can write.
   for (int i = 0; i < 50; ++i) {
     cluster.simulator.after(std::chrono::nanoseconds(i),
                             [&cluster, i] { cluster.master().propose(std::to_string(i)); });

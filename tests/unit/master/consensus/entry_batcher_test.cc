@@ -37,7 +37,7 @@ class EntryBatcherTest : public testing::Test {
 
 using Sizes = std::vector<size_t>;
 
-TEST_F(EntryBatcherTest, CommandsOfOneTurnOfTheLoopShareAnEntry) {
+TEST_F(EntryBatcherTest, CommandsOfOnePassOfTheLoopShareAnEntry) {
   for (int i = 0; i < 3; ++i)
     add();
   EXPECT_TRUE(submitted.empty());
@@ -46,7 +46,7 @@ TEST_F(EntryBatcherTest, CommandsOfOneTurnOfTheLoopShareAnEntry) {
   EXPECT_EQ(batcher.bytes(), 0u);
 }
 
-TEST_F(EntryBatcherTest, ManyCommandsDoNotWaitForTheRestOfTheTurn) {
+TEST_F(EntryBatcherTest, ManyCommandsDoNotWaitForTheRestOfThePass) {
   for (int i = 0; i < 20; ++i)
     add();
   EXPECT_EQ(sizes(), Sizes{8});

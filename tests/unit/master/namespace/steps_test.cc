@@ -101,7 +101,7 @@ TEST_F(Steps, ForgettingAServerCostsAsManyAsItHadChunks) {
   EXPECT_TRUE(leader_.machine().chunks_on(ServerId{1}, ChunkId{}, 10)->empty());
 }
 
-TEST_F(Steps, DueGarbageBeginsWhereTheLastTurnEnded) {
+TEST_F(Steps, DueGarbageBeginsWhereTheLastBatchEnded) {
   grant(kMany);
   ASSERT_TRUE(leader_.tell(EndSession{session_}));
   leader_.finish_work();

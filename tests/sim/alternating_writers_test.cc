@@ -42,7 +42,7 @@ Task<Result<std::string>> whole(FS& fs) {
   co_return std::string(flatten(*data).view());
 }
 
-class Turns : public testing::Test {
+class AlternatingWriters : public testing::Test {
  protected:
   void SetUp() override { ASSERT_TRUE(cluster.start()); }
 
@@ -75,14 +75,14 @@ class Turns : public testing::Test {
   std::string expected_;
 };
 
-TEST_F(Turns, RaiseNoVersion) {
+TEST_F(AlternatingWriters, RaiseNoVersion) {
   for (int i = 0; i < 20; ++i)
     append(i % 2);
   EXPECT_EQ(version(), 1u);
   expect_all();
 }
 
-TEST_F(Turns, OfOneMountRaiseNoVersionEither) {
+TEST_F(AlternatingWriters, OfOneMountRaiseNoVersionEither) {
   for (int i = 0; i < 5; ++i) {
     append(0);
     cluster.simulator().run_for(200ms);  // it is sealed by then
@@ -91,7 +91,7 @@ TEST_F(Turns, OfOneMountRaiseNoVersionEither) {
   expect_all();
 }
 
-TEST_F(Turns, GoOnWithoutAServerThatIsMissing) {
+TEST_F(AlternatingWriters, GoOnWithoutAServerThatIsMissing) {
   append(0);
   append(1);
   cluster.server(0).crash(Crash::kProcess);
@@ -105,7 +105,7 @@ TEST_F(Turns, GoOnWithoutAServerThatIsMissing) {
 }
 
 // Its last data may be on some replicas, with sequence numbers that the next writer would reuse.
-TEST_F(Turns, AfterAWriterThatDiedRaiseTheVersion) {
+TEST_F(AlternatingWriters, AfterAWriterThatDiedRaiseTheVersion) {
   append(0);
   append(1);
   append(0);
@@ -130,7 +130,7 @@ TEST_F(Turns, AfterAWriterThatDiedRaiseTheVersion) {
   expect_all();
 }
 
-TEST_F(Turns, SurviveARestartOfTheMaster) {
+TEST_F(AlternatingWriters, SurviveARestartOfTheMaster) {
   append(0);
   append(1);
   cluster.master().crash(Crash::kProcess);
@@ -177,24 +177,24 @@ Task<Result<InodeId>> make_pages(FS& fs) {
   co_return file->inode;
 }
 
-TEST_F(Turns, OfADatabaseReadItInLargePieces) {
+TEST_F(AlternatingWriters, OfADatabaseReadItInLargePieces) {
   auto made = cluster.run<Result<InodeId>>(0, [](FS& fs) { return make_pages(fs); });
   ASSERT_TRUE(made && *made);
   InodeId inode = **made;
   auto calls = [&] { return cluster.mount_node(1).metrics().counter("cairn_rpc_client_calls_total", "").value(); };
   std::string expected(kPages, 'a');
-  for (uint32_t turn = 0; turn < 6; ++turn) {
-    uint32_t page = turn * 97;
-    char fill = static_cast<char>('b' + turn);
+  for (uint32_t round = 0; round < 6; ++round) {
+    uint32_t page = round * 97;
+    char fill = static_cast<char>('b' + round);
     // Alternating between the mounts: a mount's own change must also replace what it has read before.
-    auto written = cluster.run<Result<void>>(turn % 2, [=](FS& fs) { return write_page(fs, inode, page, fill); });
+    auto written = cluster.run<Result<void>>(round % 2, [=](FS& fs) { return write_page(fs, inode, page, fill); });
     ASSERT_TRUE(written && *written);
     expected[page] = fill;
     double before = calls();
     auto read = cluster.run<Result<std::string>>(1, [=](FS& fs) { return read_pages(fs, inode); });
     ASSERT_TRUE(read && *read);
-    EXPECT_EQ(**read, expected) << "turn " << turn;
-    if (turn >= 2 && turn % 2 == 0) EXPECT_LT(calls() - before, 100) << "turn " << turn;
+    EXPECT_EQ(**read, expected) << "round " << round;
+    if (round >= 2 && round % 2 == 0) EXPECT_LT(calls() - before, 100) << "round " << round;
   }
 }
 
