@@ -31,7 +31,7 @@ Task<Result<T>> as_result(Task<T> task) {
 }
 }  // namespace
 
-bool is_ahead(const ReplicaStatus& a, const ReplicaStatus& b) {
+bool is_newer(const ReplicaStatus& a, const ReplicaStatus& b) {
   auto rank = [](const ReplicaStatus& copy) {
     return std::tuple(copy.version, copy.complete, copy.sequence, copy.state == ChunkState::kSealed);
   };
@@ -155,7 +155,7 @@ Task<Result<void>> DiskLeveller::check_served(ChunkId chunk, uint32_t from) {
   if (!*number || !usable(**number)) co_return ErrorCode::kNotFound;
   Result<ReplicaStatus> leftover = co_await disks_.ask(from, store(from).status(chunk));
   Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
-  if (leftover && served && served->complete && !is_ahead(*leftover, *served))
+  if (leftover && served && served->complete && !is_newer(*leftover, *served))
     (void)co_await disks_.ask(from, store(from).remove(chunk, leftover->version));
   co_return ErrorCode::kNotFound;
 }

@@ -4,7 +4,7 @@
 //
 // It makes a durable copy, and then holds back the chunk's requests (MoveGate) until the original is removed. If the
 // chunk has changed since the copy began, the original stays, and the chunk is tried again later. Open chunks move,
-// too. A crash can leave both. StoreSet::locate() then chooses the one that is further ahead, and the other is removed
+// too. A crash can leave both. StoreSet::locate() then chooses the one that is newer, and the other is removed
 // when it is chosen for a move.
 //
 // Event-loop thread only. The constructor's arguments must outlive it. Await stop() before destroying it.
@@ -23,9 +23,9 @@
 
 namespace cairn {
 
-// Of two copies of a chunk in different directories: whether `a` is further ahead than `b`. Compares the version, then
+// Of two copies of a chunk in different directories: whether `a` is newer than `b`. Compares the version, then
 // whether they are complete, then the sequence number, then whether they are sealed.
-bool is_ahead(const ReplicaStatus& a, const ReplicaStatus& b);
+bool is_newer(const ReplicaStatus& a, const ReplicaStatus& b);
 
 class DiskLeveller {
  public:
@@ -53,7 +53,7 @@ class DiskLeveller {
   // Moves the chunk and its relatives, which then share their blocks in the new directory.
   Task<Result<void>> move_family(ChunkId chunk, uint32_t from, uint32_t to);
   // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`, unless the
-  // leftover is further ahead.
+  // leftover is newer.
   Task<Result<void>> check_served(ChunkId chunk, uint32_t from);
   // Removes the original and redirects requests to the copy. Fails with kConflict if the original has changed or is
   // busy, or if the copy's disk has failed. After an error it removes the copy, unless the original's disk has

@@ -103,7 +103,7 @@ Task<Result<std::optional<uint32_t>>> StoreSet::locate(ChunkId chunk) {
     Result<ReplicaStatus> status = co_await disks_.ask(number, disks_.store(number).status(chunk));
     if (!status && !status.failed_with(ErrorCode::kNotFound) && disks_.in_use(number)) co_return status.error();
     // Two directories have it if one was missing for a while, or after a crash during a move.
-    if (status && (!best || is_ahead(*status, best_status))) {
+    if (status && (!best || is_newer(*status, best_status))) {
       best = number;
       best_status = *status;
     }
@@ -355,7 +355,7 @@ Task<Result<ChunkPage>> StoreSet::list(ChunkId after, size_t limit) {
     if (!page) co_return page;
     for (const ReplicaStatus& status : page->chunks) {
       auto [it, added] = merged.try_emplace(status.chunk, Found{status, number});
-      if (!added && is_ahead(status, it->second.status)) it->second = {status, number};
+      if (!added && is_newer(status, it->second.status)) it->second = {status, number};
     }
     if (!page->last && !page->chunks.empty()) complete_up_to = std::min(complete_up_to, page->chunks.back().chunk);
   }

@@ -82,7 +82,7 @@ class StoreSet final : public ChunkStore {
   template <class Request>
   auto ask(ChunkId chunk, Request request) -> std::invoke_result_t<Request&, ChunkStore&>;
   // Returns the directory that has the chunk, or none. If the place is unknown, asks all directories in use. Of several
-  // copies, the one that is_ahead() wins, then the first in the configuration.
+  // copies, the one that is_newer() wins, then the first in the configuration.
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
   // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
   Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);

@@ -162,7 +162,8 @@ std::vector<HeldLease> Client::held_leases() {
 }
 
 bool Client::busy(const Inode& inode) const {
-  return inode.ahead || locks.keeps_lease(inode.id()) || inode.uses > 0 || (inode.writer() && !inode.writer()->idle());
+  return inode.in_journal || locks.keeps_lease(inode.id()) || inode.uses > 0 ||
+         (inode.writer() && !inode.writer()->idle());
 }
 
 void Client::change_refused(const MetaOp& op, const std::vector<InodeId>& touched) {

@@ -101,7 +101,7 @@ struct Inode {
   bool unused() const {
     bool leased = lease.stage != HeldState::Stage::kNone || lease.lowering || lease.returns > 0;
     bool counted_open = counted != Counted::kNo || close_on_its_way;
-    bool busy = uses > 0 || changing > 0 || opening > 0 || ahead;
+    bool busy = uses > 0 || changing > 0 || opening > 0 || in_journal;
     return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
   }
 
@@ -145,7 +145,7 @@ struct Inode {
 
   // ---- own changes under an exclusive lease (Journal)
   uint64_t journaled = 0;     // position of the last change in the journal
-  bool ahead = false;         // not yet reported to the masters, so their attributes are outdated
+  bool in_journal = false;    // some are not yet reported to the masters, so their attributes are outdated
   bool changes_lost = false;  // some were lost with a session, and no fsync has reported it
   bool synced = false;        // by a program: later changes of its names are on disk when they return
 

@@ -32,7 +32,7 @@ Inode& Inodes::get(InodeId id) {
 }
 
 void Inodes::heard(Inode& inode, const Attributes& attributes) {
-  if (inode.ahead) return;
+  if (inode.in_journal) return;
   if (attributes.nlink == 0) return heard_of(inode, attributes);
   if (attributes.change < inode.attributes.change) return;
   if (inode.edition == 0) ++known_;
@@ -45,14 +45,14 @@ void Inodes::heard(Inode& inode, const Attributes& attributes) {
 }
 
 void Inodes::heard_of(Inode& inode, const Attributes& attributes) {
-  if (inode.ahead) return;
+  if (inode.in_journal) return;
   if (attributes.nlink == 0 || attributes.change > inode.attributes.change) forget(inode);
   if (attributes.change >= inode.attributes.change) inode.attributes = attributes;
 }
 
 void Inodes::changed_there(const Attributes& attributes) {
   Inode* inode = find(attributes.inode);
-  if (!inode || !inode->ahead || attributes.change <= inode->attributes.change) return;
+  if (!inode || !inode->in_journal || attributes.change <= inode->attributes.change) return;
   inode->attributes = attributes;
   inode->details.reset();
   if (attributes.nlink == 0) forget(*inode);
@@ -80,7 +80,7 @@ std::string Inodes::confirmed(const Attributes& attributes) {
   if (!inode) return {};
   Attributes& known = inode->attributes;
   const bool file = attributes.type == FileType::kRegular;
-  if (!inode->ahead) {
+  if (!inode->in_journal) {
     if (attributes.change < known.change) return {};  // a later answer has already arrived
     std::string difference;
     // Other mounts may have changed an inode that is no longer cached. And while a request to change it is unanswered,

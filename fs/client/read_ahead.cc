@@ -59,7 +59,7 @@ bool ReadAhead::is_worth_fetching(InodeId file) const {
   const Inode* inode = client_.inodes.find(file);
   if (!inode || started_.contains(file) || fetching_.contains(file)) return false;
   if (client_.files.in_use(*inode) || inode->writer() || inode->close_on_its_way) return false;
-  const bool known = inode->edition != 0 && inode->changing == 0 && !inode->ahead && client_.leases.usable(*inode);
+  const bool known = inode->edition != 0 && inode->changing == 0 && !inode->in_journal && client_.leases.usable(*inode);
   const Attributes& attributes = inode->attributes;
   return known && attributes.nlink > 0 && attributes.size > 0 && attributes.size <= kFileBytesMax;
 }

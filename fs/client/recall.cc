@@ -16,7 +16,7 @@ constexpr Duration kLowerPause = std::chrono::milliseconds(100);  // between two
 
 // Lowers the inode's lease if possible. False: the lease is needed.
 bool lower_unused(Client& client, Inode& inode) {
-  bool needed = inode.ahead || inode.uses > 0 || (inode.writer() && !inode.writer()->idle()) ||
+  bool needed = inode.in_journal || inode.uses > 0 || (inode.writer() && !inode.writer()->idle()) ||
                 client.locks.keeps_lease(inode.id()) || client.files.untold(inode);
   if (needed || !client.leases.exclusive(inode)) return !needed;
   client.files.not_here_only(inode);

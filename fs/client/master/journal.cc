@@ -157,7 +157,7 @@ uint64_t Journal::append(Entry entry) {
   for (InodeId id : entry.touched) {
     Inode& inode = inodes_.get(id);
     inode.journaled = place;
-    inode.ahead = true;
+    inode.in_journal = true;
   }
   if (!entry.inherited) keep(entry);
   bytes_ += entry.bytes;
@@ -208,7 +208,7 @@ Task<Result<void>> Journal::wait_for(uint64_t place, TimePoint deadline) {
 bool Journal::untold(InodeId id) const {
   if (entries_.empty() || !id) return !entries_.empty();
   const Inode* inode = inodes_.find(id);
-  return inode && inode->ahead;
+  return inode && inode->in_journal;
 }
 
 Task<Result<void>> Journal::wait_told(InodeId id, TimePoint deadline) {
@@ -290,7 +290,7 @@ void Journal::answered(size_t count, const Result<MutationReply>& reply) {
     bytes_ -= entry.bytes;
     for (InodeId id : entry.touched) {
       Inode* inode = inodes_.find(id);
-      if (inode && inode->journaled <= acknowledged_) inode->ahead = false;
+      if (inode && inode->journaled <= acknowledged_) inode->in_journal = false;
     }
   }
   if (!reply) refuse(done, {}, reply.error());
@@ -353,7 +353,7 @@ void Journal::lost() {
     for (InodeId id : entry.touched) {
       Inode* inode = inodes_.find(id);
       if (!inode) continue;
-      inode->ahead = false;
+      inode->in_journal = false;
       inode->changes_lost = true;
     }
     if (entry.outcome) {

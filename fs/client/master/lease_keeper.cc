@@ -150,7 +150,7 @@ std::vector<Inode*> LeaseKeeper::quiet(Duration time) {
     watched_.pop_front();
     Inode* inode = inodes_.find(watched.inode);
     if (!inode || inode->lease.tenure != watched.tenure || watched.tenure == 0) continue;
-    if (inode->ahead || inode->journaled != watched.journaled) {
+    if (inode->in_journal || inode->journaled != watched.journaled) {
       watch(*inode);
     } else {
       found.push_back(inode);

@@ -364,7 +364,7 @@ std::vector<ReleasedChunk> FileWriter::release_chunks() {
 bool FileWriter::may_lower() const {
   bool quiet = written_at_ + kLowerAfter < shared_.world.clock().now();
   // Changes in the journal that are not reported yet depend on the exclusive lease.
-  return quiet && !lease_.in_use() && !uncommitted() && !committer_.syncing() && lease_.held() && !inode_.ahead;
+  return quiet && !lease_.in_use() && !uncommitted() && !committer_.syncing() && lease_.held() && !inode_.in_journal;
 }
 
 void FileWriter::lower_lease() {
