@@ -65,7 +65,7 @@ Description describe_one(const RenameOp& op) {
 
 Description describe_one(const SetAttributesOp& op) {
   // Truncating is a write: a session that is writing the file must commit first.
-  const RecallKind recall = op.size ? RecallKind::kWriter : RecallKind::kAttributes;
+  const RecallKind recall = op.size ? RecallKind::kExclusive : RecallKind::kAttributes;
   Description it{.inodes = {{.inode = op.inode, .recall = recall, .owner_changes = op.uid.has_value()}}, .local = true};
   if (op.mode || op.uid || op.gid || (op.atime && !op.atime_now) || (op.mtime && !op.mtime_now))
     it.rights.push_back({.inode = op.inode, .need = Need::kOwn, .uid = op.uid, .gid = op.gid});
@@ -110,7 +110,7 @@ Description describe_one(const CommitOp& op) {
   return it;
 }
 Description describe_one(const CloneRangeOp& op) {
-  return {.inodes = {{op.target, RecallKind::kWriter}, {op.source, RecallKind::kReader}},
+  return {.inodes = {{op.target, RecallKind::kExclusive}, {op.source, RecallKind::kReader}},
           .rights = {{op.source, Need::kRead}, {op.target, Need::kWrite}}};
 }
 

@@ -340,7 +340,7 @@ struct LeaseInfo {
 };
 struct ChangeInfo {
   SessionId session;  // that makes the change; 0: the master itself
-  // What other sessions have to drop from their caches. kWriter: the session requests the exclusive lease.
+  // What other sessions have to drop from their caches. kExclusive: the session requests the exclusive lease.
   RecallKind kind = RecallKind::kAttributes;
   std::string name;                    // kName
   uint64_t unanswered = 0;             // number of recalls that it waits for

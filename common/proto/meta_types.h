@@ -46,7 +46,7 @@ struct Attributes {
   bool operator==(const Attributes&) const = default;
 };
 
-// The master seals a file's chunks when no session has held its write lease for kIdleChunkSealMs
+// The master seals a file's chunks when no session has held its exclusive lease for kIdleChunkSealMs
 // (master/chunks/idle_chunks.cc). A writer that returns after kWriterKeepsChunksMs without the lease must therefore
 // request the chunks again.
 inline constexpr uint32_t kWriterKeepsChunksMs = 30'000;
@@ -484,7 +484,7 @@ enum class RecallKind : uint8_t {
   kAttributes = 2,   // drop the attributes; keep the lease
   kContent = 3,      // drop attributes and data; return the lease
   kReader = 4,       // exclusive holders: write back, commit, and keep a shared lease
-  kWriter = 5,       // write back, commit, drop everything; return the lease
+  kExclusive = 5,    // write back, commit, drop everything; return the lease
   kGiveBack = 6,     // the session has too many leases: return the `count` least useful ones
   kLocksBroken = 7,  // an administrator has removed the session's locks on the inode; keep the lease
 };

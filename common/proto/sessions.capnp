@@ -44,7 +44,7 @@ enum RecallKind {
   attributes @2;
   content @3;
   reader @4;
-  writer @5;
+  exclusive @5;
   giveBack @6;
   locksBroken @7;
 }

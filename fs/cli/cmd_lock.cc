@@ -158,7 +158,7 @@ const char* change_words(RecallKind kind) {
       return "a name in it";
     case RecallKind::kAttributes:
       return "its attributes";
-    case RecallKind::kWriter:
+    case RecallKind::kExclusive:
       return "opening it for writing";
     default:
       return "its content";
@@ -171,7 +171,7 @@ const char* change_name(RecallKind kind) {
       return "name";
     case RecallKind::kAttributes:
       return "attributes";
-    case RecallKind::kWriter:
+    case RecallKind::kExclusive:
       return "writer";
     default:
       return "content";

@@ -59,6 +59,7 @@ cairn_library(client
     write/chunk_opener.cc
     write/chunk_writer.cc
     write/committer.cc
+    write/exclusive_lease.cc
     write/file_writer.cc
     write/kept_writes.cc
     write/known_holes.cc
@@ -72,6 +73,5 @@ cairn_library(client
     write/sender.cc
     write/unsent_writes.cc
     write/write_back.cc
-    write/write_lease.cc
     write/written_chunks.cc
   DEPS cairn::namespace_rules cairn::locks cairn::rpc cairn::proto cairn::runtime cairn::base)

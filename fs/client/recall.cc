@@ -74,7 +74,7 @@ void forget_known(Client& client, const Recall& recall) {
       client.names.forget_listing(recall.inode);  // if a directory was moved, ".." has changed
       return client.view.forget_attributes(recall.inode);
     case RecallKind::kContent:
-    case RecallKind::kWriter: {
+    case RecallKind::kExclusive: {
       client.view.forget_attributes(recall.inode);
       client.names.lent(recall.inode);
       client.nearby.others_write(recall.inode, client.world.clock().now());
@@ -125,10 +125,10 @@ Task<bool> handle_recall(Client& client, Recall recall) {
   forget_known(client, recall);
   if (recall.kind != RecallKind::kName && recall.kind != RecallKind::kReader)
     co_await client.access_times.forget(recall.inode);
-  bool lowers = recall.kind == RecallKind::kReader || recall.kind == RecallKind::kWriter;
+  bool lowers = recall.kind == RecallKind::kReader || recall.kind == RecallKind::kExclusive;
   if (recall.kind == RecallKind::kReader) lower_near(client, recall.inode);
   if (lowers) co_await client.locks.hand_over(recall.inode);
-  bool goes = recall.kind == RecallKind::kContent || recall.kind == RecallKind::kWriter;
+  bool goes = recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
   Inode& inode = client.inodes.get(recall.inode);
   Using use(inode);
   if (inode.file && recall.kind != RecallKind::kName) {

@@ -33,7 +33,7 @@ class View {
   // get the chunks from the writer.
   bool learn(const Attributes& attributes, bool ours, bool committed = false);
   Task<void> learn_and_forget_pages(Attributes attributes);
-  // Processes the answer to a commit or to a request for the write lease (WriterShared::learned).
+  // Processes the answer to a commit or to a request for the exclusive lease (WriterShared::learned).
   void writer_heard(const Attributes& attributes, const Lease& lease, bool ours);
   // Written data may be lost, but still be in the kernel's pages (WriterShared::gave_up).
   void writer_gave_up(InodeId inode);

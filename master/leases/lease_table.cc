@@ -183,7 +183,7 @@ Lease LeaseTable::share(SessionId session, InodeId inode, Mark mark, bool may_ho
   if (!may_hold || mark.term != term_ || changing_.contains(inode) || touched_since(inode, mark.at))
     return lease(false);
   if (recalled(session, inode)) return lease(false);
-  std::optional<SessionId> exclusive = writer(inode);
+  std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (exclusive) return lease(*exclusive == session, true);
   if (const Session* known = find_session(session); known && known->shared.contains(inode)) return lease(true);
   if (shared_count_ >= options_.leases_max || shared_of(session) >= options_.session_max) return lease(false);
@@ -191,7 +191,7 @@ Lease LeaseTable::share(SessionId session, InodeId inode, Mark mark, bool may_ho
   return lease(true);
 }
 
-std::optional<SessionId> LeaseTable::writer(InodeId inode) const {
+std::optional<SessionId> LeaseTable::exclusive_holder(InodeId inode) const {
   auto found = exclusive_.find(inode);
   if (found == exclusive_.end()) return std::nullopt;
   return found->second;
@@ -226,7 +226,7 @@ Recall& LeaseTable::add_pending(Session& session, ChangeId change, RecallKind ki
 void LeaseTable::ask_sharer(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out) {
   const Touched& object = change.touched[index];
   if (holder == change.by || !change.told.insert({holder, 2 * index}).second) return;
-  RecallKind kind = object.kind == RecallKind::kWriter ? RecallKind::kContent : object.kind;
+  RecallKind kind = object.kind == RecallKind::kExclusive ? RecallKind::kContent : object.kind;
   Recall& recall = add_pending(*find_session(holder), id, kind, object.inode);
   recall.name = object.name;
   recall.owner_changes = object.owner_changes;
@@ -234,11 +234,12 @@ void LeaseTable::ask_sharer(Change& change, ChangeId id, size_t index, SessionId
   out.push_back({.session = holder, .recall = recall});
 }
 
-void LeaseTable::ask_writer(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out) {
+void LeaseTable::ask_exclusive_holder(Change& change, ChangeId id, size_t index, SessionId holder,
+                                      std::vector<Asked>& out) {
   const Touched& object = change.touched[index];
   if (holder == change.by || !change.told.insert({holder, 2 * index + 1}).second) return;
-  bool all = object.kind == RecallKind::kContent || object.kind == RecallKind::kWriter;
-  RecallKind kind = all ? RecallKind::kWriter : RecallKind::kReader;
+  bool all = object.kind == RecallKind::kContent || object.kind == RecallKind::kExclusive;
+  RecallKind kind = all ? RecallKind::kExclusive : RecallKind::kReader;
   ++change.pending;
   out.push_back({.session = holder, .recall = add_pending(*find_session(holder), id, kind, object.inode)});
 }
@@ -249,7 +250,8 @@ std::vector<LeaseTable::Asked> LeaseTable::recalls_for(ChangeId change) {
   if (found == changes_.end()) return asked;
   for (size_t i = 0; i < found->second.touched.size(); ++i) {
     InodeId inode = found->second.touched[i].inode;
-    if (std::optional<SessionId> exclusive = writer(inode)) ask_writer(found->second, change, i, *exclusive, asked);
+    if (std::optional<SessionId> exclusive = exclusive_holder(inode))
+      ask_exclusive_holder(found->second, change, i, *exclusive, asked);
     for (SessionId holder : sharers_of(inode))
       ask_sharer(found->second, change, i, holder, asked);
   }
@@ -276,7 +278,7 @@ LeaseTable::Answered LeaseTable::answered(SessionId session, const RecallAnswer&
     return {.known = true, .complete = 0};
   }
   bool exclusive = known->exclusive.contains(recall.inode);
-  bool goes = answer.returned || recall.kind == RecallKind::kContent || recall.kind == RecallKind::kWriter;
+  bool goes = answer.returned || recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
   if (recall.kind == RecallKind::kGiveBack) {
     known->asked_to_give = false;
   } else if (exclusive && (goes || recall.kind == RecallKind::kReader)) {
@@ -299,7 +301,8 @@ bool LeaseTable::asked_for_all(SessionId session, InodeId inode) const {
   const Session* known = find_session(session);
   return known && std::ranges::any_of(known->pending, [&](const auto& entry) {
            const Recall& recall = entry.second.recall;
-           return recall.inode == inode && (recall.kind == RecallKind::kContent || recall.kind == RecallKind::kWriter);
+           return recall.inode == inode &&
+                  (recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive);
          });
 }
 
@@ -324,7 +327,7 @@ Lease LeaseTable::share_changed(ChangeId change, InodeId inode, bool may_hold) {
   bool only_own = std::ranges::all_of(changing->second, [&](ChangeId id) { return changes_.at(id).by == own.by; });
   if (!may_hold || !only_own || recalled(own.by, inode)) return lease(false);
   if (touched_by_others_since(inode, own.by, own.began)) return lease(false);
-  if (std::optional<SessionId> exclusive = writer(inode)) return lease(*exclusive == own.by, true);
+  if (std::optional<SessionId> exclusive = exclusive_holder(inode)) return lease(*exclusive == own.by, true);
   if (holds(own.by, inode)) return lease(true);
   if (shared_count_ >= options_.leases_max || shared_of(own.by) >= options_.session_max) return lease(false);
   add_shared(session_of(own.by), inode);
@@ -355,7 +358,7 @@ Lease LeaseTable::give_exclusive(Session& session, InodeId inode) {
 
 Lease LeaseTable::make_exclusive(ChangeId change, SessionId session, InodeId inode) {
   if (recalled(session, inode)) return lease(false);
-  std::optional<SessionId> exclusive = writer(inode);
+  std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (exclusive) return lease(*exclusive == session, true);
   bool known = changes_.contains(change);
   if (!known || !no_others(change, inode) || others_share(session, inode) ||
@@ -365,7 +368,7 @@ Lease LeaseTable::make_exclusive(ChangeId change, SessionId session, InodeId ino
 }
 
 Lease LeaseTable::make_exclusive_new(SessionId session, InodeId inode) {
-  std::optional<SessionId> exclusive = writer(inode);
+  std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (exclusive) return lease(*exclusive == session, true);
   if (changing_.contains(inode) || others_share(session, inode) || exclusive_of(session) >= options_.session_max)
     return lease(false);
@@ -373,11 +376,11 @@ Lease LeaseTable::make_exclusive_new(SessionId session, InodeId inode) {
 }
 
 Lease LeaseTable::exclusive_of(SessionId session, InodeId inode) {
-  return lease(writer(inode) == session && !recalled(session, inode), true);
+  return lease(exclusive_holder(inode) == session && !recalled(session, inode), true);
 }
 
 std::optional<LeaseTable::Asked> LeaseTable::recall_for_reader(InodeId inode, SessionId reader) {
-  std::optional<SessionId> exclusive = writer(inode);
+  std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (!exclusive || *exclusive == reader || reader_pending(inode)) return std::nullopt;
   return Asked{.session = *exclusive, .recall = add_pending(*find_session(*exclusive), 0, RecallKind::kReader, inode)};
 }
@@ -385,16 +388,16 @@ std::optional<LeaseTable::Asked> LeaseTable::recall_for_reader(InodeId inode, Se
 std::optional<LeaseTable::Asked> LeaseTable::take_back(SessionId session, InodeId inode) {
   if (!holds(session, inode) || asked_for_all(session, inode)) return std::nullopt;
   Session& known = *find_session(session);
-  const RecallKind kind = known.exclusive.contains(inode) ? RecallKind::kWriter : RecallKind::kContent;
+  const RecallKind kind = known.exclusive.contains(inode) ? RecallKind::kExclusive : RecallKind::kContent;
   return Asked{.session = session, .recall = add_pending(known, 0, kind, inode)};
 }
 
 bool LeaseTable::reader_pending(InodeId inode) const {
-  std::optional<SessionId> exclusive = writer(inode);
+  std::optional<SessionId> exclusive = exclusive_holder(inode);
   if (!exclusive) return false;
   return std::ranges::any_of(find_session(*exclusive)->pending, [&](const auto& entry) {
     const Recall& recall = entry.second.recall;
-    return recall.inode == inode && (recall.kind == RecallKind::kReader || recall.kind == RecallKind::kWriter);
+    return recall.inode == inode && (recall.kind == RecallKind::kReader || recall.kind == RecallKind::kExclusive);
   });
 }
 
@@ -411,7 +414,7 @@ bool LeaseTable::lower(SessionId session, InodeId inode, bool keep_shared) {
 
 Result<void> LeaseTable::reclaim(SessionId session, const std::vector<HeldLease>& leases) {
   for (const HeldLease& held : leases) {
-    std::optional<SessionId> exclusive = writer(held.inode);
+    std::optional<SessionId> exclusive = exclusive_holder(held.inode);
     bool conflict = exclusive ? *exclusive != session : held.exclusive && others_share(session, held.inode);
     if (conflict || changing_.contains(held.inode))
       return Error(ErrorCode::kConflict, "the lease on inode " + to_string(held.inode) + " belongs to another session");
@@ -490,7 +493,8 @@ std::optional<LeaseTable::Asked> LeaseTable::greediest() {
 
 std::vector<LeaseTable::Holder> LeaseTable::holders(InodeId inode) const {
   std::vector<Holder> all;
-  if (std::optional<SessionId> exclusive = writer(inode)) all.push_back({.session = *exclusive, .exclusive = true});
+  if (std::optional<SessionId> exclusive = exclusive_holder(inode))
+    all.push_back({.session = *exclusive, .exclusive = true});
   for (SessionId session : sharers_of(inode))
     all.push_back({.session = session});
   for (Holder& holder : all)

@@ -39,7 +39,7 @@ struct LeaseTableOptions {
 // An object that a change affects.
 struct Touched {
   InodeId inode;
-  RecallKind kind = RecallKind::kAttributes;  // kName, kAttributes, kContent, or kWriter (an exclusive lease is wanted)
+  RecallKind kind = RecallKind::kAttributes;  // kName, kAttributes, kContent, or kExclusive (that lease is wanted)
   std::string name;                           // for kName
   bool owner_changes = false;                 // see Recall
 
@@ -79,7 +79,7 @@ class LeaseTable {
   // if the session has the exclusive lease. A refusal never has it set, and does not end a lease.
   Lease share(SessionId session, InodeId inode, Mark mark, bool may_hold);
   // The session with the exclusive lease.
-  std::optional<SessionId> writer(InodeId inode) const;
+  std::optional<SessionId> exclusive_holder(InodeId inode) const;
   bool holds(SessionId session, InodeId inode) const;  // shared or exclusively
 
   // ---- changes
@@ -91,15 +91,15 @@ class LeaseTable {
   // The session that makes the change gets no recall. For the others, the recall depends on Touched::kind:
   // - kName, kAttributes: shared holders get that kind. An exclusive holder first gets kReader, which commits size and
   //   times and lowers its lease.
-  // - kContent, kWriter: shared holders get kContent, an exclusive holder gets kWriter. Both end the lease.
+  // - kContent, kExclusive: shared holders get kContent, an exclusive holder gets kExclusive. Both end the lease.
   struct Asked {
     SessionId session;
     Recall recall;
   };
   std::vector<Asked> recalls_for(ChangeId change);
-  // Processes a session's answer. kContent and kWriter end its lease, kReader lowers it to a shared one, and kName and
-  // kAttributes keep it. With RecallAnswer::returned, all five end it, so the change sends no second recall. Answers to
-  // kGiveBack and kLocksBroken change no lease.
+  // Processes a session's answer. kContent and kExclusive end its lease, kReader lowers it to a shared one, and kName
+  // and kAttributes keep it. With RecallAnswer::returned, all five end it, so the change sends no second recall.
+  // Answers to kGiveBack and kLocksBroken change no lease.
   struct Answered {
     bool known = false;     // if false, no such recall is pending: the answer is late or repeated, and is ignored
     ChangeId complete = 0;  // a change for which this was the last missing answer
@@ -107,7 +107,7 @@ class LeaseTable {
   Answered answered(SessionId session, const RecallAnswer& answer);
   // The session has an unanswered recall of this inode.
   bool recalled(SessionId session, InodeId inode) const;
-  // The same, but only for recalls of the whole lease (kContent, kWriter).
+  // The same, but only for recalls of the whole lease (kContent, kExclusive).
   bool asked_for_all(SessionId session, InodeId inode) const;
   // The number of unanswered recalls of this change.
   size_t pending(ChangeId change) const;
@@ -138,8 +138,8 @@ class LeaseTable {
   // The recall (kReader) that makes the exclusive holder commit what it has written, so that `reader` can see it. The
   // answer lowers the lease to a shared one. None if no other session has the exclusive lease, or if reader_pending().
   std::optional<Asked> recall_for_reader(InodeId inode, SessionId reader);
-  // The exclusive holder has an unanswered kReader or kWriter recall of the inode. Changes send their own recalls, so
-  // there can be several.
+  // The exclusive holder has an unanswered kReader or kExclusive recall of the inode. Changes send their own recalls,
+  // so there can be several.
   bool reader_pending(InodeId inode) const;
   // Recalls the session's whole lease, independently of any change. None if it has no lease, or if asked_for_all().
   std::optional<Asked> take_back(SessionId session, InodeId inode);
@@ -249,7 +249,7 @@ class LeaseTable {
   void end_exclusive(Session& session, InodeId inode);
   Recall& add_pending(Session& session, ChangeId change, RecallKind kind, InodeId inode);
   void ask_sharer(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out);
-  void ask_writer(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out);
+  void ask_exclusive_holder(Change& change, ChangeId id, size_t index, SessionId holder, std::vector<Asked>& out);
   ChangeId one_less_pending(ChangeId change);
 
   LeaseTableOptions options_;

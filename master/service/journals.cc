@@ -59,7 +59,7 @@ Task<Result<void>> Journals::wait_known(const Objects& objects, TimePoint deadli
     if (objects[i].made) made.insert(objects[i].made);
     removes = removes || (objects[i].losing && !made.contains(objects[i].losing));
     for (const ChangedInode& changed : objects[i].inodes) {
-      if (changed.recall != RecallKind::kWriter || made.contains(changed.inode)) continue;
+      if (changed.recall != RecallKind::kExclusive || made.contains(changed.inode)) continue;
       Result<void> recovered = co_await chunks_.wait_recovered(changed.inode, deadline);
       if (!recovered) co_return recovered;
     }
@@ -84,7 +84,7 @@ Result<void> Journals::claim(SessionId session, const Objects& objects) {
 
 void Journals::refuse(SessionId session, Objects& objects, JournalOp& journal) {
   for (size_t i = 0; i < objects.size(); ++i) {
-    auto has = [&](const ChangedInode& changed) { return leases_.writer(changed.inode) == session; };
+    auto has = [&](const ChangedInode& changed) { return leases_.exclusive_holder(changed.inode) == session; };
     bool has_all = std::ranges::all_of(objects[i].inodes, has);
     if (has_all) continue;
     journal.entries[i].op = ReleaseOrphansOp{};

@@ -38,7 +38,7 @@ Task<Result<void>> MetaDecisions::seal_shared(SessionId session, const MetaOp& o
   const uint64_t count = std::min((clone->length + kChunkSizeBytes - 1) / kChunkSizeBytes, kCloneChunksMax);
   const uint64_t first = clone->source_offset / kChunkSizeBytes;
   // The caller has just sealed its own chunks, and may be writing to them again.
-  const SessionId writer = leases_.writer(clone->source) == session ? session : SessionId{};
+  const SessionId writer = leases_.exclusive_holder(clone->source) == session ? session : SessionId{};
   Result<void> recovered =
       co_await chunks_.recover_range(writer, clone->source, first, static_cast<uint32_t>(count), deadline);
   co_return recovered;

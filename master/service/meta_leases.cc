@@ -34,7 +34,7 @@ Lease MetaLeases::share(SessionId session, const Attributes& attributes, LeaseTa
 }
 
 bool MetaLeases::is_behind(const Attributes& attributes) const {
-  return attributes.writer_ahead && !leases_.writer(attributes.inode);
+  return attributes.writer_ahead && !leases_.exclusive_holder(attributes.inode);
 }
 
 Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) {
@@ -42,15 +42,15 @@ Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) 
   if (in_snapshot(inode) || offers_.is_shared(inode, sessions_.now_ms())) return lease;
   bool is_open = std::ranges::any_of(open_files_.holders(inode), [&](SessionId holder) { return holder != session; });
   if (is_open) return lease;
-  Lease alone = leases_.make_exclusive_new(session, inode);
-  if (alone.duration_ms == 0) return lease;
+  Lease exclusive = leases_.make_exclusive_new(session, inode);
+  if (exclusive.duration_ms == 0) return lease;
   unheld_.taken(inode);
-  return alone;
+  return exclusive;
 }
 
 bool MetaLeases::is_told(SessionId session, InodeId inode) const {
   if (!sessions_.journals_known()) return false;
-  SessionId holder = leases_.writer(inode).value_or(session);
+  SessionId holder = leases_.exclusive_holder(inode).value_or(session);
   return holder == session || !sessions_.keeps_journal(holder);
 }
 
@@ -105,7 +105,7 @@ Task<Result<MetaLeases::Seen>> MetaLeases::written_attributes(SessionId session,
     // Read these first: a session that reports its lease only afterwards is not asked to commit, and may have written.
     bool all_known = sessions_.all_reclaimed();
     bool directories_known = sessions_.journals_known();
-    bool held = leases_.writer(inode).value_or(session) != session;
+    bool held = leases_.exclusive_holder(inode).value_or(session) != session;
     Result<void> written = co_await recalls_.wait_written(inode, session, deadline);
     if (!written) co_return written.error();
     LeaseTable::Mark mark = leases_.mark();
@@ -152,13 +152,13 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     if (!able) co_return able.error();
     if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of an older version uses this directory");
   }
-  Recalls::Change change = recalls_.begin(session, {{.inode = inode, .kind = RecallKind::kWriter, .name = {}}});
+  Recalls::Change change = recalls_.begin(session, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   Result<void> asked = co_await recalls_.ask_all(change.id(), deadline);
   if (!asked) co_return asked.error();
   // Changes that the previous holder made under its lease must be applied, too.
   do {
-    Result<void> alone = co_await recalls_.wait_until_sole(change.id(), inode, deadline);
-    if (!alone) co_return alone.error();
+    Result<void> waited = co_await recalls_.wait_no_others(change.id(), inode, deadline);
+    if (!waited) co_return waited.error();
     answered = co_await recalls_.wait_own(session, inode, deadline);
     if (!answered) co_return answered.error();
   } while (!leases_.no_others(change.id(), inode));
@@ -178,7 +178,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from
   // it, the page slot. (The session may not know whether it had an exclusive lease, because the recall can overtake
   // the grant.)
-  bool holds = leases_.writer(request.inode) == request.session;
+  bool holds = leases_.exclusive_holder(request.inode) == request.session;
   bool wants_slot = request.renew && (!holds || leases_.asked_for_all(request.session, request.inode));
   Result<Lease> lease = Lease{};
   if (wants_slot) {

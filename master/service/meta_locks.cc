@@ -26,7 +26,8 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
   LockRequests::Interest interest;
   // Answers to recalls wait for operations that only remove or report locks, so these must not wait for other sessions.
   auto may_conflict = [&] {
-    return what.locks == LockChange::kSet || (what.locks == LockChange::kReport && leases_.writer(inode) != session);
+    return what.locks == LockChange::kSet ||
+           (what.locks == LockChange::kReport && leases_.exclusive_holder(inode) != session);
   };
   Result<void> able;
   if (may_conflict()) able = co_await sessions_.wait_reclaimed(deadline);

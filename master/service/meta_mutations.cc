@@ -50,8 +50,9 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
   }
   NameTurns::Changes names;
   kept_.turns.add(request.op, names);
-  std::erase_if(names,
-                [&](const RecentNames::Change& change) { return kept_.leases.writer(change.directory) != session; });
+  std::erase_if(names, [&](const RecentNames::Change& change) {
+    return kept_.leases.exclusive_holder(change.directory) != session;
+  });
   kept_.turns.begin(names);
   what.names.clear();  // they refer to the request
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), what.frees_space);
@@ -89,7 +90,7 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   // Recalls depend on the leases, so first wait until all sessions have reported theirs. Otherwise a commit that a
   // recall waits for could queue behind the operation that caused the recall. A commit by a session that has reported
   // its exclusive lease of the file must not wait.
-  if (!what.commits || kept_.leases.writer(inode) != session) {
+  if (!what.commits || kept_.leases.exclusive_holder(inode) != session) {
     Result<void> reclaimed = co_await sessions_.wait_reclaimed(deadline);
     if (!reclaimed) co_return reclaimed;
   }
@@ -111,7 +112,7 @@ Task<Result<void>> MetaMutations::prepare(const MutateRequest& request, const De
   able = co_await kept_.recalls.ask_all(prepared.change.id(), deadline);
   if (!able) co_return able;
   for (const ChangedInode& changed : what.inodes) {
-    if (changed.recall == RecallKind::kWriter) able = co_await chunks_.wait_recovered(changed.inode, deadline);
+    if (changed.recall == RecallKind::kExclusive) able = co_await chunks_.wait_recovered(changed.inode, deadline);
     if (changed.recall == RecallKind::kReader)
       able = co_await kept_.recalls.wait_written(changed.inode, session, deadline);
     if (!able) co_return able;
@@ -139,9 +140,9 @@ Task<Result<std::vector<Touched>>> MetaMutations::find_and_lock(SessionId sessio
     for (const ChangedInode& changed : affected->inodes) {
       if (!changed.recall) continue;
       // An operation with the lock may be waiting for this very change: others wait for the exclusive holder's lease,
-      // and then for its changes (Recalls::wait_until_sole()), or for a commit before the answer to a recall, such as
+      // and then for its changes (Recalls::wait_no_others()), or for a commit before the answer to a recall, such as
       // that of pages which a process has written through a mapping.
-      const bool holds = kept_.leases.writer(changed.inode) == session;
+      const bool holds = kept_.leases.exclusive_holder(changed.inode) == session;
       const bool goes_first = holds || (what.commits && kept_.leases.recalled(session, changed.inode));
       if (changed.recall != RecallKind::kName && !goes_first) inodes.push_back(changed.inode);
       Touched object{.inode = changed.inode,
@@ -193,8 +194,8 @@ Lease MetaMutations::lease_of_directories(SessionId session, ChangeId change, co
   }
   if (lease.duration_ms == 0 || lease.exclusive || !sessions_.may_have_directories(session)) return lease;
   if (!kept_.offers.changed(session, reply.parent.inode, sessions_.now_ms())) return lease;
-  Lease alone = kept_.leases.make_exclusive(change, session, reply.parent.inode);
-  return alone.duration_ms != 0 ? alone : lease;
+  Lease exclusive = kept_.leases.make_exclusive(change, session, reply.parent.inode);
+  return exclusive.duration_ms != 0 ? exclusive : lease;
 }
 
 void MetaMutations::finish(SessionId session, const Description& what, ChangeId change, MutationReply& reply) {

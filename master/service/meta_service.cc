@@ -336,12 +336,12 @@ Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryReques
     reply = std::move(*page);
   }
   bool may_hold = sessions_.may_hold(request.session);
-  bool alone = table_.writer(request.directory) == request.session;
-  if (alone && !request.plus) turns_.delay(request.directory);  // the holder needs all names to use its turns
+  bool exclusive = table_.exclusive_holder(request.directory) == request.session;
+  if (exclusive && !request.plus) turns_.delay(request.directory);  // the holder needs all names to use its turns
   for (DirectoryEntry& entry : reply->entries) {
     if (!entry.attributes) continue;
     Lease lease = leases_.share(request.session, *entry.attributes, mark, may_hold);
-    if (alone) lease = leases_.take_exclusive(request.session, entry.inode, lease);
+    if (exclusive) lease = leases_.take_exclusive(request.session, entry.inode, lease);
     entry.leased = lease.duration_ms != 0;
     entry.exclusive = lease.exclusive;
   }

@@ -26,8 +26,8 @@ const char* name_of(RecallKind kind) {
       return "content";
     case RecallKind::kReader:
       return "reader";
-    case RecallKind::kWriter:
-      return "writer";
+    case RecallKind::kExclusive:
+      return "writer";  // a metric label: it must not change
     case RecallKind::kGiveBack:
       return "give_back";
     case RecallKind::kLocksBroken:
@@ -52,7 +52,7 @@ Recalls::Recalls(MasterCore& core, LeaseTable& table)
           core.world().metrics().gauge("cairn_master_leases", "Leases that sessions hold.", {{"kind", "exclusive"}})),
       tasks_(core.world().executor(), core.world().clock()) {
   for (auto kind : {RecallKind::kName, RecallKind::kAttributes, RecallKind::kContent, RecallKind::kReader,
-                    RecallKind::kWriter, RecallKind::kGiveBack, RecallKind::kLocksBroken}) {
+                    RecallKind::kExclusive, RecallKind::kGiveBack, RecallKind::kLocksBroken}) {
     recalls_[kind] = &core.world().metrics().counter("cairn_master_recalls_total", "Recalls that were sent.",
                                                      {{"kind", name_of(kind)}});
   }
@@ -201,7 +201,7 @@ Task<Result<void>> Recalls::wait_answered(ChangeId change, TimePoint deadline) {
   co_return Result<void>();
 }
 
-Task<Result<void>> Recalls::wait_until_sole(ChangeId change, InodeId inode, TimePoint deadline) {
+Task<Result<void>> Recalls::wait_no_others(ChangeId change, InodeId inode, TimePoint deadline) {
   uint64_t leadership = leadership_;
   while (!table_.no_others(change, inode)) {
     Result<void> waited = co_await ended_.wait_until(core_.world().clock(), deadline);
@@ -214,8 +214,8 @@ Task<Result<void>> Recalls::wait_until_sole(ChangeId change, InodeId inode, Time
 Task<Result<void>> Recalls::wait_written(InodeId inode, SessionId reader, TimePoint deadline) {
   uint64_t leadership = leadership_;
   for (;;) {
-    std::optional<SessionId> writer = table_.writer(inode);
-    if (!writer || *writer == reader) co_return Result<void>();
+    std::optional<SessionId> holder = table_.exclusive_holder(inode);
+    if (!holder || *holder == reader) co_return Result<void>();
     if (std::optional<LeaseTable::Asked> asked = table_.recall_for_reader(inode, reader)) tell({*asked});
     Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
     if (leadership != leadership_) co_return core_.not_leader();
@@ -227,7 +227,7 @@ Task<void> Recalls::wait_written_back(std::vector<Holding> holdings, TimePoint d
   std::vector<InodeId> written;
   for (const Holding& holding : holdings) {
     for (InodeId inode : holding.inodes) {
-      if (table_.writer(inode) != holding.session) continue;
+      if (table_.exclusive_holder(inode) != holding.session) continue;
       written.push_back(inode);
       if (std::optional<LeaseTable::Asked> asked = table_.recall_for_reader(inode, SessionId())) tell({*asked});
     }
@@ -298,7 +298,7 @@ void Recalls::go_on(SessionId session, InodeId inode) {
 }
 
 Task<void> Recalls::ask_again(InodeId inode) {
-  Change change = begin({}, {{.inode = inode, .kind = RecallKind::kWriter, .name = {}}});
+  Change change = begin({}, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   // By then, a session that does not answer has been ended.
   Result<void> asked = co_await ask_all(change.id(), core_.world().clock().now() + 2 * session_time());
   if (!asked) log_debug("master.page_slot_not_answered", "inode={} error={}", inode, quoted(asked.error().message()));

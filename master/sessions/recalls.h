@@ -77,7 +77,7 @@ class Recalls {
   // Waits for the answers to the recalls that have been sent.
   Task<Result<void>> wait_answered(ChangeId change, TimePoint deadline);
   // Waits until no other change of this inode is under way.
-  Task<Result<void>> wait_until_sole(ChangeId change, InodeId inode, TimePoint deadline);
+  Task<Result<void>> wait_no_others(ChangeId change, InodeId inode, TimePoint deadline);
   // If another session holds the inode exclusively, waits until it has committed what it has written.
   Task<Result<void>> wait_written(InodeId inode, SessionId reader, TimePoint deadline);
   struct Holding {

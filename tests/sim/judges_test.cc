@@ -168,7 +168,7 @@ TEST_F(LostNamesJudge, AMountKeepsItsChangesUpToSomePoint) {
   EXPECT_FALSE(may_be(0, 2));
 }
 
-// The masters were making `b` when the mount made `a` alone. Found by seed 35000264 with --names.
+// The masters were making `b` when the mount made `a` locally. Found by seed 35000264 with --names.
 TEST_F(LostNamesJudge, AChangeMayOvertakeOnlyThoseThatHadNotEndedWhenItBegan) {
   const std::vector<NameChanges> made{{{&a_, nullptr, file(1)}}, {{&b_, nullptr, file(2)}}};
   lost_.lose(made, {}, {0, 0});

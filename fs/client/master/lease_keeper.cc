@@ -20,7 +20,7 @@ constexpr size_t kTakeRoundsMax = 100;  // of catch_up()
 constexpr uint8_t kToldInVainMax = 4;   // recalls in a row without a use in between
 
 bool takes_away(const Recall& recall) {
-  return recall.kind == RecallKind::kContent || recall.kind == RecallKind::kWriter;
+  return recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
 }
 }  // namespace
 

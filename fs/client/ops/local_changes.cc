@@ -30,9 +30,9 @@ bool is_synced(const Inode& inode) {
   return may_have(inode, kSyncedXattr);
 }
 
-class Alone {
+class LocalChange {
  public:
-  explicit Alone(Client& client) : client_(client), now_(client.master.now()) {}
+  explicit LocalChange(Client& client) : client_(client), now_(client.master.now()) {}
 
   // Whether the masters will allow the operation, as far as this mount knows.
   bool may(const Description& what) const {
@@ -239,15 +239,15 @@ bool may_extend_locally(Client& client, const SetAttributesOp& op) {
   constexpr uint32_t kSetId = 06000;
   if ((inode->attributes.mode & kSetId) == 0) rest.clear_set_id = rest.clear_set_gid = false;
   const bool only_size = inode->attributes.type == FileType::kRegular && changes_nothing(rest);
-  return only_size && Alone(client).may(describe(op));
+  return only_size && LocalChange(client).may(describe(op));
 }
 
 std::optional<LocalResult> change_locally(Client& client, MetaOp& op) {
   if (!client.journal.usable()) return std::nullopt;
-  Alone alone(client);
+  LocalChange local(client);
   const Description what = describe(op);
-  if (!what.local || !alone.may(what) || !alone.has_all(what) || !std::visit(alone, op)) return std::nullopt;
-  MutationReply& reply = alone.done.reply;
+  if (!what.local || !local.may(what) || !local.has_all(what) || !std::visit(local, op)) return std::nullopt;
+  MutationReply& reply = local.done.reply;
   for (const NameUse& name : what.names) {
     const Attributes& directory = reply.parent.inode == name.directory ? reply.parent : reply.new_parent;
     if (name.after == NameAfter::kObject) {
@@ -256,7 +256,7 @@ std::optional<LocalResult> change_locally(Client& client, MetaOp& op) {
       client.names.removed(directory, std::string(name.name));
     }
   }
-  if (alone.instead) op = std::move(*alone.instead);
+  if (local.instead) op = std::move(*local.instead);
   std::vector<InodeId> touched;
   bool changed = false;
   for (const Attributes* attributes : {&reply.attributes, &reply.parent, &reply.new_parent, &reply.replaced}) {
@@ -266,10 +266,10 @@ std::optional<LocalResult> change_locally(Client& client, MetaOp& op) {
     client.inodes.changed_locally(*attributes);
     touched.push_back(attributes->inode);
   }
-  if (changed) alone.done.place = client.journal.add(std::move(op), alone.now(), touched);
+  if (changed) local.done.place = client.journal.add(std::move(op), local.now(), touched);
   reply.lease = {.duration_ms = 1, .term = client.master.term(), .exclusive = true};
   reply.locked_elsewhere = reply.leased_elsewhere = false;
-  return std::move(alone.done);
+  return std::move(local.done);
 }
 
 }  // namespace cairn::ops

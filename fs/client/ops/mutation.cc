@@ -145,16 +145,16 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     Result<MutationReply> reply = co_await earlier_reply(client, *earlier, describe(op).opens);
     co_return reply;
   }
-  std::optional<Result<MutationReply>> alone = co_await try_locally(client, op, request);
+  std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
   bool taken = false;
-  if (!alone) taken = co_await take_files(client, names);
-  if (taken) alone = co_await try_locally(client, op, request);
-  if (alone && *alone && (*alone)->attributes.nlink > 0) {
+  if (!local) taken = co_await take_files(client, names);
+  if (taken) local = co_await try_locally(client, op, request);
+  if (local && *local && (*local)->attributes.nlink > 0) {
     for (const NameChange& change : names) {
-      if (change.there) client.names.placed(change.directory, change.name, (*alone)->attributes);
+      if (change.there) client.names.placed(change.directory, change.name, (*local)->attributes);
     }
   }
-  if (alone) co_return std::move(*alone);
+  if (local) co_return std::move(*local);
   if (names.size() > 1 && names[0].directory != names[1].directory) {
     for (const NameChange& change : names)
       co_await report_size(client, client.names.find(change.directory, change.name).value_or(InodeId()));
@@ -201,8 +201,8 @@ Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inod
     Result<MutationReply> reply = co_await earlier_reply(client, *earlier);
     co_return reply;
   }
-  std::optional<Result<MutationReply>> alone = co_await try_locally(client, op, request);
-  if (alone) co_return std::move(*alone);
+  std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
+  if (local) co_return std::move(*local);
   Changing changing(client, {}, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
   if (reply) {

@@ -1,7 +1,7 @@
 // ChunkOpener opens the chunks of one file when they are written: new ones were granted in advance (GrantPool),
 // existing ones are requested from the masters.
 //
-// Event-loop thread only. Needs the file's exclusive lease, or the page slot (WriteLease).
+// Event-loop thread only. Needs the file's exclusive lease, or the page slot (ExclusiveLease).
 #pragma once
 
 #include <cstdint>

@@ -107,7 +107,7 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   Result<Semaphore::Permit> lock = co_await lock_to_write(until);
   if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
-  WriteLease::Writing writing(lease_);
+  ExclusiveLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   Result<void> written = co_await write_locked(at, std::move(data), std::move(*room), request, until);
@@ -159,7 +159,7 @@ Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, T
   // The kernel writes pages up to the end of the file that it knows. Another mount may have truncated the file since.
   if (offset >= pending_.size()) co_return Result<void>();
   data = data.slice(0, std::min<uint64_t>(data.size(), pending_.size() - offset));
-  WriteLease::Writing writing(lease_);
+  ExclusiveLease::Writing writing(lease_);
   // Do not wait for memory: a recall may be waiting for these pages, and the kernel keeps them in memory until this
   // returns.
   Room room;
@@ -213,7 +213,7 @@ Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const Stil
     Result<Semaphore::Permit> lock = co_await lock_to_write(until);
     if (!lock) co_return lock.error();
     if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
-    WriteLease::Writing writing(lease_);
+    ExclusiveLease::Writing writing(lease_);
     uint64_t end = std::min(offset + length, pending_.size());
     range_changed();  // before any co_await, so that a recall waits for this change
     if (at == offset) reserve({.begin = block_above(offset), .end = block_below(offset + length), .released = true});
@@ -273,7 +273,7 @@ Task<void> FileWriter::replay(std::vector<ReplayedWrite> writes) {
   replaying_ = true;
   // It is free, and holds back all syncs and further changes.
   Result<Semaphore::Permit> lock = co_await sender_.lock(kNever);
-  const WriteLease::Writing writing(lease_);
+  const ExclusiveLease::Writing writing(lease_);
   co_await replay_writes(std::move(writes), shared_, sender_, pending_, tasks_);
   shared_.recent.forget(inode_.id());
   replaying_ = false;

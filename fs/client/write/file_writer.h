@@ -26,6 +26,7 @@
 #include "common/runtime/task_group.h"
 #include "fs/client/write/chunk_opener.h"
 #include "fs/client/write/committer.h"
+#include "fs/client/write/exclusive_lease.h"
 #include "fs/client/write/kept_writes.h"
 #include "fs/client/write/outcome.h"
 #include "fs/client/write/outside_changes.h"
@@ -34,7 +35,6 @@
 #include "fs/client/write/sender.h"
 #include "fs/client/write/unsent_writes.h"
 #include "fs/client/write/write_back.h"
-#include "fs/client/write/write_lease.h"
 #include "fs/client/write/written_chunks.h"
 
 namespace cairn {
@@ -55,7 +55,7 @@ class FileWriter {
   // ---- changes of the content, one at a time
   // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
   // or all of the data may still be written, and count in the size. The waits share one request timeout, but
-  // WriteLease::take() can exceed it.
+  // ExclusiveLease::take() can exceed it.
   Task<Result<uint64_t>> write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
                                RequestId request = 0);
   // Writes dirty pages of a mapping. While the lease is being recalled, this needs no new one: the data is older than
@@ -111,7 +111,7 @@ class FileWriter {
   // ---- the lease
   // Takes the lease like a write does, for other decisions that need it.
   Task<Result<void>> take_lease() { return lease_.take(shared_.deadline()); }
-  // The lease is being recalled because another session writes (WriteLease).
+  // The lease is being recalled because another session writes (ExclusiveLease).
   Task<void> finish_batch() { return lease_.finish_batch(); }
   // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
   // change the lease itself. Data that a program has synced is not dropped after a timeout: its commit is repeated, if
@@ -131,7 +131,7 @@ class FileWriter {
   void moved_elsewhere() { changes_.moved_elsewhere(); }
   void truncated(const Attributes& attributes);
   void replaced(const Attributes& attributes, uint64_t first, uint64_t end);
-  // A change of the size got no answer, and may have been made or not. The next WriteLease::take() asks the
+  // A change of the size got no answer, and may have been made or not. The next ExclusiveLease::take() asks the
   // masters, unless the file is dirty().
   void size_in_doubt() {
     pending_.doubt_size(true);
@@ -207,7 +207,7 @@ class FileWriter {
   OutsideChanges changes_;
   Sender sender_;
   Committer committer_;
-  WriteLease lease_;
+  ExclusiveLease lease_;
   WriteBack write_back_;
   TaskGroup tasks_;
 };

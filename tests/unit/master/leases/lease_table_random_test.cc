@@ -87,7 +87,7 @@ void RandomLeases::begin() {
   Model::Open change{.by = session(), .touched = {}};
   for (uint64_t i = 0, count = 1 + random_->below(3); i < count; ++i) {
     auto kind = static_cast<RecallKind>(1 + random_->below(3));
-    if (random_->chance(1, 5)) kind = RecallKind::kWriter;
+    if (random_->chance(1, 5)) kind = RecallKind::kExclusive;
     change.touched.push_back({.inode = inode(), .kind = kind, .name = kind == RecallKind::kName ? "x" : ""});
   }
   for (const Touched& object : change.touched)
@@ -106,7 +106,7 @@ void RandomLeases::ask() {
   for (const Touched& object : change->second.touched) {
     for (const LeaseTable::Holder& holder : table_.holders(object.inode)) {
       if (holder.session == change->second.by || object.kind == RecallKind::kName) continue;
-      if (object.kind == RecallKind::kContent || object.kind == RecallKind::kWriter || holder.exclusive)
+      if (object.kind == RecallKind::kContent || object.kind == RecallKind::kExclusive || holder.exclusive)
         EXPECT_TRUE(model_.asked(holder.session, object.inode)) << "step " << step_;
     }
   }
@@ -135,7 +135,7 @@ void RandomLeases::answer() {
   EXPECT_EQ(answered.complete, last ? asked.change : 0) << "step " << step_;
   InodeId what = asked.recall.inode;
   bool writes = model_.exclusive.contains(what) && model_.exclusive[what] == asked.session;
-  if (returned || asked.recall.kind == RecallKind::kContent || asked.recall.kind == RecallKind::kWriter) {
+  if (returned || asked.recall.kind == RecallKind::kContent || asked.recall.kind == RecallKind::kExclusive) {
     lose(asked.session, what);
   } else if (asked.recall.kind == RecallKind::kReader && writes) {
     lose(asked.session, what);

@@ -23,7 +23,7 @@ class LeaseTableTest : public ::testing::Test {
   static bool given(const Lease& lease) { return lease.duration_ms != 0; }
   ChangeId begin(SessionId by, Touched touched) { return table_.begin_change(by, {std::move(touched)}); }
   bool take(SessionId session, InodeId inode) {
-    ChangeId change = begin(session, object(inode, RecallKind::kWriter));
+    ChangeId change = begin(session, object(inode, RecallKind::kExclusive));
     answer_all(change);
     bool taken = given(table_.make_exclusive(change, session, inode));
     table_.end_change(change);
@@ -166,7 +166,7 @@ TEST_F(LeaseTableTest, AttributesOfWhatSomebodyWritesAreCommittedFirst) {
   LeaseTable::Asked first = only(change);
   EXPECT_EQ(first.recall.kind, RecallKind::kReader);
   table_.answered(kBert, {.sequence = first.recall.sequence});
-  EXPECT_EQ(table_.writer(kFile), std::nullopt);
+  EXPECT_EQ(table_.exclusive_holder(kFile), std::nullopt);
   LeaseTable::Asked second = only(change);
   EXPECT_EQ(second.recall.kind, RecallKind::kAttributes);
   table_.answered(kBert, {.sequence = second.recall.sequence});
@@ -176,14 +176,14 @@ TEST_F(LeaseTableTest, AttributesOfWhatSomebodyWritesAreCommittedFirst) {
 
 TEST_F(LeaseTableTest, AnotherWriterTakesEverything) {
   ASSERT_TRUE(take(kBert, kFile));
-  ChangeId change = begin(kAnna, object(kFile, RecallKind::kWriter));
+  ChangeId change = begin(kAnna, object(kFile, RecallKind::kExclusive));
   LeaseTable::Asked asked = only(change);
-  EXPECT_EQ(asked.recall.kind, RecallKind::kWriter);
+  EXPECT_EQ(asked.recall.kind, RecallKind::kExclusive);
   EXPECT_FALSE(given(table_.make_exclusive(change, kAnna, kFile)));  // only after the answer
   table_.answered(kBert, {.sequence = asked.recall.sequence});
   EXPECT_FALSE(table_.holds(kBert, kFile));
   EXPECT_TRUE(given(table_.make_exclusive(change, kAnna, kFile)));
-  EXPECT_EQ(table_.writer(kFile), kAnna);
+  EXPECT_EQ(table_.exclusive_holder(kFile), kAnna);
   EXPECT_EQ(table_.exclusive_count(), 1u);
 }
 
@@ -200,7 +200,7 @@ TEST_F(LeaseTableTest, AReaderMakesTheWriterKeepItShared) {
   EXPECT_FALSE(share(kBert, kFile));
   EXPECT_TRUE(table_.answered(kAnna, {.sequence = asked->recall.sequence}).known);
   EXPECT_FALSE(table_.reader_pending(kFile));
-  EXPECT_EQ(table_.writer(kFile), std::nullopt);
+  EXPECT_EQ(table_.exclusive_holder(kFile), std::nullopt);
   EXPECT_TRUE(table_.holds(kAnna, kFile));
   EXPECT_TRUE(share(kBert, kFile));
 }
@@ -268,7 +268,7 @@ TEST_F(LeaseTableTest, WhatWasMadeIsSharedWithItsMakerUnlessItHasChangedSince) {
 
 TEST_F(LeaseTableTest, ANewFileIsItsMakersUnlessSomebodyHasSeenIt) {
   EXPECT_TRUE(given(table_.make_exclusive_new(kAnna, kFile)));
-  EXPECT_EQ(table_.writer(kFile), kAnna);
+  EXPECT_EQ(table_.exclusive_holder(kFile), kAnna);
   share(kBert, kOther);
   EXPECT_FALSE(given(table_.make_exclusive_new(kAnna, kOther)));
 }
@@ -278,11 +278,11 @@ TEST_F(LeaseTableTest, ANewFileIsItsMakersUnlessSomebodyHasSeenIt) {
 TEST_F(LeaseTableTest, TwoUpgradesAreServedOneAfterTheOther) {
   share(kAnna, kFile);
   share(kBert, kFile);
-  ChangeId first = begin(kAnna, object(kFile, RecallKind::kWriter));
+  ChangeId first = begin(kAnna, object(kFile, RecallKind::kExclusive));
   LeaseTable::Asked asked = only(first);
   EXPECT_EQ(asked.session, kBert);
   EXPECT_EQ(asked.recall.kind, RecallKind::kContent);
-  ChangeId second = begin(kBert, object(kFile, RecallKind::kWriter));
+  ChangeId second = begin(kBert, object(kFile, RecallKind::kExclusive));
   table_.answered(kBert, {.sequence = asked.recall.sequence});
   EXPECT_FALSE(table_.no_others(first, kFile));
   table_.end_change(second);  // Bert asks again, after Anna
@@ -295,7 +295,7 @@ TEST_F(LeaseTableTest, TwoUpgradesAreServedOneAfterTheOther) {
 }
 
 TEST_F(LeaseTableTest, AnExclusiveLeaseIsNotGivenWhileSomebodyElseChangesTheFile) {
-  ChangeId take = begin(kAnna, object(kFile, RecallKind::kWriter));
+  ChangeId take = begin(kAnna, object(kFile, RecallKind::kExclusive));
   ChangeId other = begin(kBert, object(kFile, RecallKind::kAttributes));
   EXPECT_FALSE(given(table_.make_exclusive(take, kAnna, kFile)));
   table_.end_change(other);
@@ -323,7 +323,7 @@ TEST_F(LeaseTableTest, OneSessionCanBeAskedForAllItHas) {
   const std::optional<LeaseTable::Asked> exclusive = table_.take_back(kAnna, kOther);
   ASSERT_TRUE(shared && exclusive);
   EXPECT_EQ(shared->recall.kind, RecallKind::kContent);
-  EXPECT_EQ(exclusive->recall.kind, RecallKind::kWriter);
+  EXPECT_EQ(exclusive->recall.kind, RecallKind::kExclusive);
   EXPECT_FALSE(table_.take_back(kAnna, kFile)) << "it has already been asked";
   EXPECT_FALSE(table_.take_back(kAnna, kDir)) << "it has no lease of this inode";
   EXPECT_FALSE(share(kAnna, kFile)) << "it must answer first";
@@ -350,7 +350,7 @@ TEST_F(LeaseTableTest, ReclaimTakesRightClaimsAndRefusesWrongOnes) {
   EXPECT_EQ(table_.reclaim(kBert, {{kFile, false}}).code(), ErrorCode::kConflict);
   EXPECT_EQ(table_.reclaim(kBert, {{kFile, true}}).code(), ErrorCode::kConflict);
   EXPECT_EQ(table_.reclaim(kCora, {{kDir, true}}).code(), ErrorCode::kConflict);
-  EXPECT_EQ(table_.writer(kFile), kAnna);
+  EXPECT_EQ(table_.exclusive_holder(kFile), kAnna);
   EXPECT_FALSE(table_.holds(kBert, kFile));
   EXPECT_FALSE(table_.holds(kCora, kDir));
 }
@@ -444,7 +444,7 @@ TEST_F(LeaseTableTest, WhatIsHeldExclusivelyIsNotGivenBackWithTheShared) {
   share(kAnna, kDir);
   table_.give_back(kAnna, {kFile, kDir});
   table_.give_back(kBert, {kFile});
-  EXPECT_EQ(table_.writer(kFile), kAnna);
+  EXPECT_EQ(table_.exclusive_holder(kFile), kAnna);
   EXPECT_FALSE(table_.holds(kAnna, kDir));
 }
 
@@ -469,7 +469,7 @@ TEST_F(LeaseTableTest, BrokenLocksAreToldAndChangeNoLease) {
   EXPECT_EQ(table_.oldest_pending(kAnna, kOther), 0u);
   EXPECT_TRUE(table_.answered(kAnna, {.sequence = anna.recall.sequence, .returned = true}).known);
   EXPECT_TRUE(table_.answered(kBert, {.sequence = bert.recall.sequence, .returned = true}).known);
-  EXPECT_EQ(table_.writer(kFile), kAnna);
+  EXPECT_EQ(table_.exclusive_holder(kFile), kAnna);
   EXPECT_TRUE(table_.holds(kBert, kOther));
   EXPECT_FALSE(table_.answered(kAnna, {.sequence = anna.recall.sequence}).known);
 }

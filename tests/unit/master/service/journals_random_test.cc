@@ -21,12 +21,12 @@ using Names = std::map<std::string, Entry>;
 struct JournalKeeper {
   JournalKeeper(SimMaster& master, const std::string& name) : client(master, name) {}
   bool has(std::initializer_list<InodeId> inodes) const {
-    return std::ranges::all_of(inodes, [this](InodeId inode) { return alone.contains(inode); });
+    return std::ranges::all_of(inodes, [this](InodeId inode) { return exclusive_inodes.contains(inode); });
   }
 
   SimClient client;
   InodeId place;  // the directory that it works in
-  std::set<InodeId> alone;
+  std::set<InodeId> exclusive_inodes;
   InodeNumbers numbers;
   JournalOp journal;
   std::set<InodeId> changed;  // directories changed since the last tell()
@@ -130,10 +130,10 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
       ASSERT_TRUE(who.client.ask(RenewSessionRequest{.known_term = who.client.term()}));
     }
     for (const Recall& recall : who.client.recalls()) {
-      const bool exclusive = recall.kind == RecallKind::kReader || recall.kind == RecallKind::kWriter;
+      const bool exclusive = recall.kind == RecallKind::kReader || recall.kind == RecallKind::kExclusive;
       if (exclusive) {
         tell(who);
-        who.alone.erase(recall.inode);
+        who.exclusive_inodes.erase(recall.inode);
       }
       who.client.answer(recall.sequence, !exclusive && recall.inode != who.place);
     }
@@ -151,7 +151,7 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
     return std::move(**answer);
   }
   void heard(JournalKeeper& who, InodeId inode, const Lease& lease) {
-    if (lease.exclusive) who.alone.insert(inode);
+    if (lease.exclusive) who.exclusive_inodes.insert(inode);
   }
 
   // A session must look up a directory's name before it can use the directory.
@@ -210,7 +210,7 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
     if (who.has({parent})) {
       op.inode = who.numbers.next();
       who.numbers.use(op.inode);
-      who.alone.insert(op.inode);
+      who.exclusive_inodes.insert(op.inode);
       tree_[parent][name] = {op.inode, folder};
       if (folder) tree_[op.inode] = {};
       change(who, true, op, {parent, op.inode});
@@ -274,7 +274,7 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
     Names names;
     for (const DirectoryEntry& entry : page->entries) {
       names[entry.name] = {entry.inode, entry.type == FileType::kDirectory};
-      if (entry.exclusive) who.alone.insert(entry.inode);
+      if (entry.exclusive) who.exclusive_inodes.insert(entry.inode);
     }
     EXPECT_EQ(names, tree_.at(directory)) << to_string(directory);
     EXPECT_EQ(page->directory.size, names.size());
@@ -289,11 +289,11 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
       for (const auto& [name, entry] : names)
         shared.push_back(entry.inode);
     }
-    for (InodeId inode : who.alone) {
+    for (InodeId inode : who.exclusive_inodes) {
       if (random().chance(1, 2)) some.push_back(inode);
     }
     for (InodeId inode : some)
-      who.alone.erase(inode);
+      who.exclusive_inodes.erase(inode);
     ASSERT_TRUE(who.client.ask(ReturnLeasesRequest{.term = who.client.term(), .inodes = shared, .lowered = some}));
   }
 
@@ -306,7 +306,7 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
       ASSERT_TRUE(renewed);
       client.set_term(renewed->term);
       RenewSessionRequest claim{.known_term = renewed->term};
-      for (InodeId inode : session->alone)
+      for (InodeId inode : session->exclusive_inodes)
         claim.leases.push_back({.inode = inode, .exclusive = true});
       ASSERT_TRUE(client.ask(std::move(claim)));
       session->renewed = master_.simulator().now();

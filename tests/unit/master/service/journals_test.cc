@@ -135,7 +135,7 @@ TEST_F(JournalsTest, ADirectoryThatWasEmptiedByItselfCanBeRemoved) {
   EXPECT_TRUE(**removed);
 }
 
-TEST_F(JournalsTest, WhatASessionMakesByItselfIsItsAlone) {
+TEST_F(JournalsTest, ASessionHoldsLocallyCreatedInodesExclusively) {
   const CreateOp f = file(d_, "f");
   CreateOp sub = file(d_, "sub");
   sub.type = FileType::kDirectory;
@@ -146,7 +146,7 @@ TEST_F(JournalsTest, WhatASessionMakesByItselfIsItsAlone) {
   EXPECT_EQ(anna_.recalls().at(0).inode, f.inode);
 }
 
-TEST_F(JournalsTest, WhatASessionHasNotAloneIsNotChanged) {
+TEST_F(JournalsTest, InodesWithoutAnExclusiveLeaseAreNotChanged) {
   const InodeId theirs = bert_.make("theirs");
   Result<MutationReply> reply = anna_.mutate(
       journal({SetAttributesOp{.inode = theirs, .mode = 0600}, file(kRootInode, "x"), LinkOp{theirs, d_, "link"},
@@ -258,7 +258,7 @@ TEST_F(Offered, ASessionWithoutAJournalGetsNone) {
     EXPECT_FALSE(bert_.mutate(CreateOp{.parent = made->attributes.inode, .name = name})->parent_lease.exclusive);
 }
 
-TEST_F(Offered, WhatIsInItComesAloneIfNobodyElseHasIt) {
+TEST_F(Offered, ItsUnusedEntriesComeWithExclusiveLeases) {
   lower(d_);
   const InodeId held = anna_.mutate(CreateOp{.parent = d_, .name = "held"})->attributes.inode;
   ASSERT_TRUE(given(bert_.ask(GetAttributesRequest{.inode = held})->lease));
@@ -302,7 +302,7 @@ class JournalFailover : public JournalsTest {
   uint64_t term_ = 0;
 };
 
-TEST_F(JournalFailover, NobodyLooksBeforeItIsKnownWhoHasDirectoriesAlone) {
+TEST_F(JournalFailover, LookupsWaitUntilExclusiveHoldersAreKnown) {
   fail_over();
   auto root = look(bert_, kRootInode, "d");
   auto seen = look(bert_, d_, "f");

@@ -320,7 +320,7 @@ TEST_F(RecallsTest, WritersAreServedInTheOrderInWhichTheyAsked) {
   master_.simulator().run_for(milliseconds(100));
   std::vector<Recall> recalls = anna_.recalls();
   ASSERT_EQ(recalls.size(), 1u);  // only for the first waiter
-  EXPECT_EQ(recalls[0].kind, RecallKind::kWriter);
+  EXPECT_EQ(recalls[0].kind, RecallKind::kExclusive);
   anna_.answer(recalls[0].sequence);
   ASSERT_TRUE(master_.done(bert, milliseconds(500)));
   ASSERT_TRUE(**bert);

@@ -253,7 +253,7 @@ TEST_F(LeaseKeeperTest, AReaderLowersAWriterTakesAway) {
   EXPECT_TRUE(keeper().shared(at(kA)));
   EXPECT_FALSE(keeper().exclusive(at(kA)));
   ASSERT_TRUE(keeper().granted_exclusive(kA, lease(3)));
-  recall({.sequence = 4, .kind = RecallKind::kWriter, .inode = kA});
+  recall({.sequence = 4, .kind = RecallKind::kExclusive, .inode = kA});
   EXPECT_FALSE(keeper().shared(at(kA)));
   EXPECT_EQ(keeper().shared_count() + keeper().exclusive_count(), 0u);
 }

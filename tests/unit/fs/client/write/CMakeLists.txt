@@ -1,8 +1,8 @@
 cairn_test(chunk_writer_test SOURCES chunk_writer_test.cc DEPS cairn::client)
 # The parts of a FileWriter: one program, because they share a header that compiles slowly.
 cairn_test(file_writer_test
-  SOURCES chunk_opener_test.cc committer_test.cc file_writer_test.cc outside_changes_test.cc recall_test.cc
-          sender_test.cc write_lease_test.cc
+  SOURCES chunk_opener_test.cc committer_test.cc exclusive_lease_test.cc file_writer_test.cc outside_changes_test.cc
+          recall_test.cc sender_test.cc
   DEPS cairn::client)
 cairn_test(known_holes_test SOURCES known_holes_test.cc DEPS cairn::client)
 cairn_test(outcome_test SOURCES outcome_test.cc DEPS cairn::client)

@@ -1,4 +1,4 @@
-#include "fs/client/write/write_lease.h"
+#include "fs/client/write/exclusive_lease.h"
 
 #include <utility>
 
@@ -10,8 +10,8 @@ constexpr Duration kBatch = std::chrono::milliseconds(10);      // after the gra
 constexpr Duration kBatchPause = std::chrono::milliseconds(1);  // between two writes of a batch
 }  // namespace
 
-WriteLease::WriteLease(WriterShared& shared, const Inode& inode, const PendingAttributes& pending,
-                       OutsideChanges& changes, const WriteErrors& errors, TaskGroup& tasks)
+ExclusiveLease::ExclusiveLease(WriterShared& shared, const Inode& inode, const PendingAttributes& pending,
+                               OutsideChanges& changes, const WriteErrors& errors, TaskGroup& tasks)
     : shared_(shared),
       leases_(shared.leases),
       inode_(inode),
@@ -21,7 +21,7 @@ WriteLease::WriteLease(WriterShared& shared, const Inode& inode, const PendingAt
       tasks_(tasks),
       asking_mutex_(shared.world.executor()) {}
 
-Task<Result<void>> WriteLease::take(TimePoint until, bool beside_recall) {
+Task<Result<void>> ExclusiveLease::take(TimePoint until, bool beside_recall) {
   for (;;) {
     changes_.let_go_of_idle();
     if (batching_ && may_write()) co_return Result<void>();
@@ -40,7 +40,7 @@ Task<Result<void>> WriteLease::take(TimePoint until, bool beside_recall) {
     Semaphore::Permit lock = co_await asking_mutex_.lock();
     if (held()) continue;
     if (shared_.world.clock().now() >= until)
-      co_return Error(ErrorCode::kIo, "the masters did not grant a write lease in time");
+      co_return Error(ErrorCode::kIo, "the masters did not grant an exclusive lease in time");
     WriteLeaseRequest request;
     request.inode = inode_.id();
     // Recalls of the lease that this mount holds are answered meanwhile, so two writers do not wait for each other.
@@ -60,12 +60,12 @@ Task<Result<void>> WriteLease::take(TimePoint until, bool beside_recall) {
 
 // ---------------------------------------------------------------- dirty pages of mappings
 
-bool WriteLease::has_page_slot() const {
+bool ExclusiveLease::has_page_slot() const {
   bool slot = held() || slot_recall_ == leases_.newest_recall(inode_);
   return slot && leases_.going(inode_);
 }
 
-Task<Result<void>> WriteLease::take_for_pages(TimePoint until, WriteErrors::Moment began) {
+Task<Result<void>> ExclusiveLease::take_for_pages(TimePoint until, WriteErrors::Moment began) {
   bool asked = false;
   while (!errors_.session_ended_since(began)) {
     if (may_write_pages()) co_return Result<void>();
@@ -82,13 +82,13 @@ Task<Result<void>> WriteLease::take_for_pages(TimePoint until, WriteErrors::Mome
     }
     asked = true;
     Result<void> waited = co_await leases_.wait_news(until);
-    if (!waited) co_return Error(ErrorCode::kIo, "the masters did not grant a write lease in time");
+    if (!waited) co_return Error(ErrorCode::kIo, "the masters did not grant an exclusive lease in time");
   }
   co_return errors_.last();
 }
 
 // Other sessions that are being recalled may have dirty pages of the same chunk, so only one writes at a time.
-Task<Result<void>> WriteLease::ask_for_page_slot(TimePoint until) {
+Task<Result<void>> ExclusiveLease::ask_for_page_slot(TimePoint until) {
   uint64_t recall = leases_.newest_recall(inode_);
   WriteLeaseRequest request;
   request.inode = inode_.id();
@@ -106,7 +106,7 @@ Task<Result<void>> WriteLease::ask_for_page_slot(TimePoint until) {
 }
 
 // Runs concurrently with take_for_pages(), which must also notice a recall.
-Task<void> WriteLease::ask_for_pages(TimePoint until) {
+Task<void> ExclusiveLease::ask_for_pages(TimePoint until) {
   Result<void> leased = co_await take(until, true);
   asking_for_pages_ = false;
   none_for_pages_.reset();
@@ -116,7 +116,7 @@ Task<void> WriteLease::ask_for_pages(TimePoint until) {
 
 // ---------------------------------------------------------------- recalls
 
-Task<void> WriteLease::finish_batch() {
+Task<void> ExclusiveLease::finish_batch() {
   Clock& clock = shared_.world.clock();
   TimePoint end = granted_ + kBatch;
   batching_ = true;

@@ -1,4 +1,4 @@
-#include "fs/client/write/write_lease.h"
+#include "fs/client/write/exclusive_lease.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -11,7 +11,7 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-class WriteLeaseTest : public testing::Test {
+class ExclusiveLeaseTest : public testing::Test {
  protected:
   Result<void> take() { return parts_.run(lease_.take(parts_.shared.deadline())); }
   // A recall arrives, and is being handled until finish_recall().
@@ -26,17 +26,17 @@ class WriteLeaseTest : public testing::Test {
     cluster_.inode().recalls.reset();
     parts_.shared.leases.tell_news();
   }
-  static Task<bool> finish_batch(WriteLease* lease) {
+  static Task<bool> finish_batch(ExclusiveLease* lease) {
     co_await lease->finish_batch();
     co_return true;
   }
 
   FileCluster cluster_;
   FileParts parts_{cluster_};
-  WriteLease lease_{parts_.shared, cluster_.inode(), parts_.pending, parts_.changes, parts_.errors, parts_.tasks};
+  ExclusiveLease lease_{parts_.shared, cluster_.inode(), parts_.pending, parts_.changes, parts_.errors, parts_.tasks};
 };
 
-TEST_F(WriteLeaseTest, OnlyTheFirstWriteAsksForIt) {
+TEST_F(ExclusiveLeaseTest, OnlyTheFirstWriteAsksForIt) {
   EXPECT_FALSE(lease_.may_write());
   EXPECT_TRUE(take());
   EXPECT_TRUE(lease_.may_write());
@@ -44,7 +44,7 @@ TEST_F(WriteLeaseTest, OnlyTheFirstWriteAsksForIt) {
   EXPECT_THAT(cluster_.seen(), ElementsAre("lease"));
 }
 
-TEST_F(WriteLeaseTest, AWriteWaitsForTheEndOfARecall) {
+TEST_F(ExclusiveLeaseTest, AWriteWaitsForTheEndOfARecall) {
   EXPECT_TRUE(take());
   begin_recall();
   EXPECT_FALSE(lease_.may_write());
@@ -56,14 +56,14 @@ TEST_F(WriteLeaseTest, AWriteWaitsForTheEndOfARecall) {
   EXPECT_TRUE(*taken);
 }
 
-TEST_F(WriteLeaseTest, DirtyPagesAreWrittenDuringTheRecall) {
+TEST_F(ExclusiveLeaseTest, DirtyPagesAreWrittenDuringTheRecall) {
   EXPECT_TRUE(take());
   begin_recall();
   EXPECT_TRUE(lease_.may_write_pages());
   EXPECT_TRUE(parts_.run(lease_.take_for_pages(parts_.shared.deadline(), parts_.errors.now())));
 }
 
-TEST_F(WriteLeaseTest, ABusyWriterKeepsANewLeaseForAFewMilliseconds) {
+TEST_F(ExclusiveLeaseTest, ABusyWriterKeepsANewLeaseForAFewMilliseconds) {
   EXPECT_TRUE(take());
   const TimePoint began = cluster_.simulator.now();
   begin_recall();
@@ -78,14 +78,14 @@ TEST_F(WriteLeaseTest, ABusyWriterKeepsANewLeaseForAFewMilliseconds) {
   EXPECT_FALSE(lease_.may_write());
 }
 
-TEST_F(WriteLeaseTest, AnIdleWriterGivesItUpAtOnce) {
+TEST_F(ExclusiveLeaseTest, AnIdleWriterGivesItUpAtOnce) {
   EXPECT_TRUE(take());
   const TimePoint began = cluster_.simulator.now();
   EXPECT_TRUE(parts_.run(finish_batch(&lease_)));
   EXPECT_LE(cluster_.simulator.now() - began, 2ms);
 }
 
-TEST_F(WriteLeaseTest, WithoutAMasterItFailsAtTheDeadline) {
+TEST_F(ExclusiveLeaseTest, WithoutAMasterItFailsAtTheDeadline) {
   cluster_.cut_off_master();
   const TimePoint began = cluster_.simulator.now();
   EXPECT_FALSE(take());

@@ -1,5 +1,5 @@
-// WriteLease manages the exclusive lease of one file for its writer. It requests the lease when something is written,
-// and keeps it until it is recalled, or lowered after a pause in writing (FileWriter::may_lower).
+// ExclusiveLease manages the exclusive lease of one file for its writer. It requests the lease when something is
+// written, and keeps it until it is recalled, or lowered after a pause in writing (FileWriter::may_lower).
 //
 // Dirty pages of mappings are different. A recall can be answered only after the kernel has written them, so they are
 // written during the recall. This needs the page slot, which one mount has at a time. The holder of the exclusive
@@ -21,12 +21,12 @@
 
 namespace cairn {
 
-class WriteLease {
+class ExclusiveLease {
  public:
   // `changes` gets the attributes that come with a lease, before anything is written under it. `errors` tells this
   // object when the session ends.
-  WriteLease(WriterShared& shared, const Inode& inode, const PendingAttributes& pending, OutsideChanges& changes,
-             const WriteErrors& errors, TaskGroup& tasks);
+  ExclusiveLease(WriterShared& shared, const Inode& inode, const PendingAttributes& pending, OutsideChanges& changes,
+                 const WriteErrors& errors, TaskGroup& tasks);
 
   bool held() const { return leases_.writes(inode_); }
   // Whether the file's content may be changed now.
@@ -51,13 +51,13 @@ class WriteLease {
   // Marks a write in progress.
   class Writing {
    public:
-    explicit Writing(WriteLease& lease) : lease_(lease) { ++lease_.writing_; }
+    explicit Writing(ExclusiveLease& lease) : lease_(lease) { ++lease_.writing_; }
     ~Writing() { --lease_.writing_; }
     Writing(const Writing&) = delete;
     Writing& operator=(const Writing&) = delete;
 
    private:
-    WriteLease& lease_;
+    ExclusiveLease& lease_;
   };
   bool in_use() const { return writing_ > 0; }
 
