@@ -196,7 +196,7 @@ class Client:
                 self.rows[key] = after
         self.under_way = []
 
-    def settle(self, found):
+    def resolve(self, found: dict[object, object]) -> None:
         """After the database was killed: checks that the unanswered transaction happened completely or not at all."""
         happened = {found.get(key) == after for key, _, after in self.under_way}
         assert len(happened) < 2, f"{self.name}: a transaction happened in part: {[key for key, _, _ in self.under_way]}"
@@ -238,7 +238,7 @@ class Work:
             found = store.everything()
             store.close()
             for client in clients:
-                client.settle(found)
+                client.resolve(found)
             want = {key: value for client in clients for key, value in client.rows.items()}
             lost = [key for key in want if key not in found]
             strange = [key for key in found if key not in want]

@@ -153,7 +153,7 @@ class LostNamesJudge : public testing::Test {
   // Whether the names `a` and `b` may be these inodes. 0: none.
   bool may_be(uint64_t a, uint64_t b) {
     LostNames lost = lost_;
-    return lost.settle({{&a_, {.inode = InodeId{a}}}, {&b_, {.inode = InodeId{b}}}}).has_value();
+    return lost.resolve({{&a_, {.inode = InodeId{a}}}, {&b_, {.inode = InodeId{b}}}}).has_value();
   }
   ModelName a_;
   ModelName b_;
@@ -213,7 +213,7 @@ TEST(DeadSessionsJudge, FaultsMustNotKeepThemForever) {
   EXPECT_FALSE(sessions.need_calm(at(56'000)));
 }
 
-TEST(RegisterJudge, WhatHasBeenSeenIsSettledForAll) {
+TEST(RegisterJudge, WhatHasBeenSeenIsCertainForAll) {
   Register cell(0);
   Register::Change one = cell.begin(1, at(0)), two = cell.begin(2, at(5));
   cell.acknowledge(one, at(10));
@@ -224,7 +224,7 @@ TEST(RegisterJudge, WhatHasBeenSeenIsSettledForAll) {
   EXPECT_FALSE(cell.may_be(at(22), at(23), 2));
 }
 
-TEST(RegisterJudge, WhatIsSeenOfAChangeUnderWaySettlesNothing) {
+TEST(RegisterJudge, WhatIsSeenOfAChangeUnderWayMakesNothingCertain) {
   Register cell(0);
   Register::Change one = cell.begin(1, at(1));
   cell.seen(at(5), at(6), 1);

@@ -113,7 +113,7 @@ bool Register::may_be(TimePoint begin, TimePoint end, uint64_t value, bool fresh
   return true;
 }
 
-std::optional<uint64_t> Register::settled() const {
+std::optional<uint64_t> Register::certain() const {
   std::optional<uint64_t> value;
   for (const auto& [number, one] : changes_) {
     if (replaced(one, kNever)) continue;

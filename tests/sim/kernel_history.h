@@ -57,7 +57,7 @@ class Register {
   // results are unknown, this excludes the others for all later reads.
   void seen(TimePoint begin, TimePoint end, uint64_t value);
   // The only possible value at the moment, if there is only one.
-  std::optional<uint64_t> settled() const;
+  std::optional<uint64_t> certain() const;
   // All reads that are still to be checked began after `horizon`.
   void forget_before(TimePoint horizon);
   std::string describe() const;

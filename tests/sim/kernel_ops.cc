@@ -159,7 +159,7 @@ std::string KernelRun::path(const Slot& slot) const {
 
 KernelRun::FilePtr KernelRun::any_open(Worker& worker) {
   if (worker.open.empty()) return nullptr;
-  std::optional<uint64_t> wanted = slots_[crowd_.slot].value.settled();
+  std::optional<uint64_t> wanted = slots_[crowd_.slot].value.certain();
   for (const FilePtr& file : worker.open) {
     if (crowd_.at == Crowd::At::kFile && SimKernel::inode_of(file) == wanted) return file;
   }
@@ -354,7 +354,7 @@ Task<void> KernelRun::do_list(Worker& worker) {
 std::set<uint64_t> KernelRun::inodes_in(size_t folder) const {
   std::set<uint64_t> inodes;
   for (const Slot& slot : slots_) {
-    std::optional<uint64_t> inode = slot.value.settled();
+    std::optional<uint64_t> inode = slot.value.certain();
     if (slot.folder == folder && inode && *inode != 0) inodes.insert(*inode);
   }
   return inodes;
@@ -377,12 +377,12 @@ Task<void> KernelRun::do_remove(Worker& worker) {
 Task<void> KernelRun::do_move(Worker& worker, bool link) {
   Slot& from = any_slot();
   Slot& to = crowd_.at == Crowd::At::kFile ? slots_[random_->below(slots_.size())] : any_slot();
-  std::optional<uint64_t> inode = from.value.settled();
+  std::optional<uint64_t> inode = from.value.certain();
   if (&from == &to || from.exclusive || (!link && from.pinned > 0) || to.stays() || from.changing > 0 ||
       to.changing > 0 || !inode)
     co_return;
   if (*inode == 0 || !file_of(*inode)) co_return;
-  std::optional<uint64_t> replaced = to.value.settled();
+  std::optional<uint64_t> replaced = to.value.certain();
   if (!replaced || *replaced == *inode || (*replaced != 0 && !file_of(*replaced))) co_return;
   to.exclusive = true;
   if (link) {
@@ -421,7 +421,7 @@ Task<void> KernelRun::do_move(Worker& worker, bool link) {
 
 Task<void> KernelRun::do_chmod(Worker& worker) {
   Slot& slot = any_slot();
-  std::optional<uint64_t> inode = slot.value.settled();
+  std::optional<uint64_t> inode = slot.value.certain();
   FileHistoryPtr file = inode ? file_of(*inode) : nullptr;
   if (!file || slot.exclusive || slot.changing > 0) co_return;
   ++slot.pinned;
@@ -469,7 +469,7 @@ Task<void> KernelRun::do_read(Worker& worker) {
 Task<void> KernelRun::do_overwrite(Worker& worker) {
   FilePtr file = any_open(worker);
   FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  std::optional<uint64_t> size = history ? history->size.settled() : std::nullopt;
+  std::optional<uint64_t> size = history ? history->size.certain() : std::nullopt;
   if (!size || *size == 0 || history->sizing || history->lost || !SimKernel::writable(file)) co_return;
   uint64_t cells = *size / kCellBytes;
   uint64_t first = random_->below(cells);
@@ -497,7 +497,7 @@ Task<void> KernelRun::do_overwrite(Worker& worker) {
 Task<void> KernelRun::do_resize(Worker& worker) {
   FilePtr file = any_open(worker);
   FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  std::optional<uint64_t> size = history ? history->size.settled() : std::nullopt;
+  std::optional<uint64_t> size = history ? history->size.certain() : std::nullopt;
   if (!size || history->sizing || history->writers > 0 || history->lost || !SimKernel::writable(file)) co_return;
   uint64_t cells = *size / kCellBytes;
   bool grows = cells < kFileCells && (cells == 0 || random_->chance(3, 4));

@@ -69,7 +69,7 @@ Task<void> KernelRun::do_store(Worker& worker) {
     if (known && !known->stores.empty() && random_->chance(3, 4)) file = one;
   }
   FileHistoryPtr history = file ? file_of(SimKernel::inode_of(file)) : nullptr;
-  std::optional<uint64_t> size = history ? history->size.settled() : std::nullopt;
+  std::optional<uint64_t> size = history ? history->size.certain() : std::nullopt;
   if (!size || *size == 0 || history->sizing || history->lost || !SimKernel::writable(file)) co_return;
   uint64_t cells = *size / kCellBytes;
   uint64_t first = random_->below(cells);

@@ -52,7 +52,7 @@ bool LostNames::meets(const NameChanges& changes) {
   return true;
 }
 
-Result<LostNames::Names> LostNames::settle(const Found& found) {
+Result<LostNames::Names> LostNames::resolve(const Found& found) {
   Names all;
   for (const Lost& lost : lost_) {
     std::optional<Names> names = names_that_are(lost, found);

@@ -66,14 +66,14 @@ class LostNames {
   using Names = std::map<ModelName*, std::shared_ptr<ModelObject>>;
 
   // A mount has died. `made`: its changes that may not have reached the masters, the oldest first. `unanswered`: its
-  // changes without a reply. Their names, and the files that had one of them, are frozen: not used until settle().
+  // changes without a reply. Their names, and the files that had one of them, are frozen: not used until resolve().
   // `follows`: for each of `made`, how many of them had ended when it began; it may overtake the others. Empty: all.
   void lose(std::vector<NameChanges> made, std::vector<NameChanges> unanswered, std::vector<size_t> follows = {});
   // Call it after a change by a living mount. Returns true if the result depends on a dead mount's changes, and is only
-  // known after settle().
+  // known after resolve().
   bool meets(const NameChanges& changes);
   // `found`: what each frozen name is. Returns the objects that these names must be. The others may be anything.
-  Result<Names> settle(const Found& found);
+  Result<Names> resolve(const Found& found);
 
  private:
   struct Lost {  // by one mount

@@ -171,7 +171,7 @@ TEST_F(OneOpenFile, TheReplicaWithMostIsWhatADeadWriterLeft) {
   }
 }
 
-TEST_F(OneOpenFile, NobodyReadsWhatADeadWriterLeftBeforeItIsSettled) {
+TEST_F(OneOpenFile, NobodyReadsWhatADeadWriterLeftBeforeItIsRecovered) {
   SimCluster cluster(12, {.mounts = 2});
   ASSERT_TRUE(cluster.start());
   die_with_a_write_on_one_replica(cluster);
@@ -182,7 +182,7 @@ TEST_F(OneOpenFile, NobodyReadsWhatADeadWriterLeftBeforeItIsSettled) {
   auto read = std::make_shared<std::optional<Result<Payload>>>();
   cluster.mount_node(1).spawn(read_into(cluster.file_system(1), read));
   cluster.simulator().run_for(3s);
-  EXPECT_FALSE(read->has_value()) << "read before it was settled";
+  EXPECT_FALSE(read->has_value()) << "read before it was recovered";
   for (size_t i = 0; i < cluster.servers(); ++i)
     cluster.simulator().unblock(cluster.master(), cluster.server(i));
   ASSERT_TRUE(cluster.simulator().run_until([&] { return read->has_value(); }, 60s));

@@ -121,7 +121,7 @@ TEST_F(Repair, AChunkThatIsOpenIsCopiedFromAnotherServerWhenOneGivesWrongBytes) 
   }
 }
 
-TEST_F(Repair, WhatAChunkserverHoldsOtherwiseThanRecordedIsToldAndSettledByItsReport) {
+TEST_F(Repair, WhatAChunkserverHoldsOtherwiseThanRecordedIsToldAndResolvedByItsReport) {
   SimCluster cluster(33);
   ASSERT_TRUE(cluster.start());
   for (int i = 0; i < 5; ++i)

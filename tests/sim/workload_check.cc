@@ -33,11 +33,11 @@ Task<Result<void>> WorkloadRun::make_folders(FileSystem& fs) {
 }
 
 // Each change without a reply has taken full effect, or none.
-Task<Result<void>> WorkloadRun::settle_names(FileSystem& fs, size_t mount) {
+Task<Result<void>> WorkloadRun::resolve_names(FileSystem& fs, size_t mount) {
   // Requests of a dead mount may still wait at the master until they time out.
   bool unsure = !unsure_names_.empty() || std::ranges::any_of(slots_, &Slot::frozen);
   if (unsure) co_await sleep_on(cluster_.mount_node(mount), kMasterAttempt + kMasterAttempt);
-  Result<void> lost = co_await settle_lost_names(fs);
+  Result<void> lost = co_await resolve_lost_names(fs);
   if (!lost) co_return lost;
   for (NameChanges& changes : unsure_names_) {
     bool before = true;
@@ -105,7 +105,7 @@ Task<Result<void>> WorkloadRun::read_and_adopt(FileSystem& fs, FileSystem::Handl
 
 // Writing a byte needs the lease, and so waits for its previous holder. After that, the contents of the file are final.
 Task<Result<void>> WorkloadRun::learn_file(FileSystem& fs, ObjectPtr object) {
-  Running running(*this, "settle file" + std::to_string(object->number));
+  Running running(*this, "resolve file" + std::to_string(object->number));
   Result<FileSystem::Opened> opened = co_await fs.open(object->inode, {.read = true, .write = true});
   if (!opened) co_return Error(opened.error().code, "open file" + std::to_string(object->number));
   uint64_t write = next_write_++;
@@ -121,7 +121,7 @@ Task<Result<void>> WorkloadRun::learn_file(FileSystem& fs, ObjectPtr object) {
   co_return done;
 }
 
-Task<Result<void>> WorkloadRun::settle_all(FileSystem& fs, size_t mount) {
+Task<Result<void>> WorkloadRun::resolve_all(FileSystem& fs, size_t mount) {
   for (const ObjectPtr& object : std::vector<ObjectPtr>(objects_)) {
     bool named = std::ranges::any_of(slots_, [&](const Slot& slot) { return slot.now == object; });
     if (!named || object->directory || object->unsure || object->owner != mount || object->model.clean()) continue;
@@ -141,8 +141,8 @@ Task<Result<void>> WorkloadRun::settle_all(FileSystem& fs, size_t mount) {
   if (mount != 0) co_return Result<void>();
   for (const Slot& slot : slots_) {
     if (!slot.now || slot.now->directory || !slot.now->unsure) continue;
-    Result<void> settled = co_await learn_file(fs, slot.now);
-    if (!settled) co_return settled;
+    Result<void> resolved = co_await learn_file(fs, slot.now);
+    if (!resolved) co_return resolved;
   }
   co_return Result<void>();
 }

@@ -62,7 +62,7 @@ void WorkloadRun::lose_names(size_t mount, std::vector<NameChanges> unanswered) 
 
 // ---- at the end
 
-Task<Result<void>> WorkloadRun::settle_lost_names(FileSystem& fs) {
+Task<Result<void>> WorkloadRun::resolve_lost_names(FileSystem& fs) {
   LostNames::Found found;
   for (Slot& slot : slots_) {
     if (!slot.frozen) continue;
@@ -71,7 +71,7 @@ Task<Result<void>> WorkloadRun::settle_lost_names(FileSystem& fs) {
     if (!entry) co_return entry.error();
     found[&slot] = entry->attributes;
   }
-  Result<LostNames::Names> names = lost_names_.settle(found);
+  Result<LostNames::Names> names = lost_names_.resolve(found);
   if (!names) co_return names.error();
   for (auto& [slot, object] : *names)
     take_found(*slot, object, found[slot]);

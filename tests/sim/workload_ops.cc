@@ -254,9 +254,9 @@ Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object
   if (object->unsure) {
     if (cluster_.simulator().now() < object->changed + kUnsureTime) co_return;
     co_await drop_handle(fs, worker.mount, object);
-    std::string what = "mount" + std::to_string(worker.mount) + " settle file" + std::to_string(object->number);
-    Result<void> settled = co_await learn_file(fs, object);
-    if (answered(what, error_of(settled))) object->owner = worker.mount;
+    std::string what = "mount" + std::to_string(worker.mount) + " resolve file" + std::to_string(object->number);
+    Result<void> resolved = co_await learn_file(fs, object);
+    if (answered(what, error_of(resolved))) object->owner = worker.mount;
     co_return;
   }
   if (!may_use(*object, worker.mount)) co_return;

@@ -255,9 +255,9 @@ std::string WorkloadRun::at_end() {
   }
   if (failed()) return failure_;
   // First, because a dead mount may have removed the name of a file.
-  if (!do_on(0, "settling names", [this](FileSystem& fs) { return settle_names(fs, 0); })) return failure_;
+  if (!do_on(0, "resolving names", [this](FileSystem& fs) { return resolve_names(fs, 0); })) return failure_;
   for (size_t mount = cluster_.mounts(); mount-- > 0;) {
-    if (!do_on(mount, "settling", [this, mount](FileSystem& fs) { return settle_all(fs, mount); })) return failure_;
+    if (!do_on(mount, "resolving", [this, mount](FileSystem& fs) { return resolve_all(fs, mount); })) return failure_;
   }
   if (random_->chance(1, 2) && (options_.faults & kPowerAll) != 0) {
     tell("power cut of everything at the end");

@@ -138,7 +138,7 @@ class WorkloadRun {
   void names_synced(size_t mount, const ObjectPtr& object);
   void names_told(size_t mount, const std::function<bool(const Change&)>& last);
   void lose_names(size_t mount, std::vector<NameChanges> unanswered);
-  Task<Result<void>> settle_lost_names(FileSystem& fs);
+  Task<Result<void>> resolve_lost_names(FileSystem& fs);
   void take_found(Slot& slot, const ObjectPtr& object, const Attributes& attributes);
 
   // workload_copy.cc
@@ -147,10 +147,10 @@ class WorkloadRun {
 
   // workload_check.cc
   Task<Result<void>> make_folders(FileSystem& fs);
-  Task<Result<void>> settle_names(FileSystem& fs, size_t mount);
+  Task<Result<void>> resolve_names(FileSystem& fs, size_t mount);
   Task<Result<void>> learn_file(FileSystem& fs, ObjectPtr object);
   Task<Result<void>> read_and_adopt(FileSystem& fs, FileSystem::HandleId handle, ObjectPtr object);
-  Task<Result<void>> settle_all(FileSystem& fs, size_t mount);
+  Task<Result<void>> resolve_all(FileSystem& fs, size_t mount);
   Task<Result<void>> verify_all(FileSystem& fs);
   Task<Result<void>> verify_file(FileSystem& fs, ObjectPtr object, std::string name);
   bool do_on(size_t mount, const std::string& what, std::function<Task<Result<void>>(FileSystem&)> operation);

@@ -100,7 +100,7 @@ def another_machine_takes_mariadb_over(cluster):
         db.close()
         clients = scene.work.clients[0]
         for client in clients:
-            client.settle(found)
+            client.resolve(found)
         assert found == {key: value for client in clients for key, value in client.rows.items()}, "rows are lost, or others are there"
         second.check()
     finally:

@@ -115,14 +115,14 @@ class Tester:
             self.model = self.models[self.name]
             work = self.random.choices(works, weights)[0]
             if self.last_mount[self.name] != self.mount and work not in (self.reopen, self.forget):  # neither accesses the file
-                self.settle(self.name)
+                self.write_back_stores(self.name)
                 self.model.synced()  # access from another mount makes the data durable first
                 self.last_mount[self.name] = self.mount
             self.counted = False  # blocks, after an fsync
             work()
         for self.name in FILES:
             self.model = self.models[self.name]
-            self.settle(self.name)
+            self.write_back_stores(self.name)
             for self.mount in range(len(self.mounts)):
                 self.check_all()
         self.close_all()
@@ -202,7 +202,7 @@ class Tester:
         if source == self.name and begin < offset + length and offset < begin + length:
             return
         if self.last_mount[source] != self.mount:
-            self.settle(source)
+            self.write_back_stores(source)
             self.models[source].synced()
             self.last_mount[source] = self.mount
         data = self.models[source].read(begin, length)
@@ -246,7 +246,7 @@ class Tester:
         self.counted = how is os.fsync
         self.look()
 
-    def settle(self, name):
+    def write_back_stores(self, name):
         """Writes back stores through mappings, so that other mounts see them."""
         model = self.models[name]
         if model.mapped:

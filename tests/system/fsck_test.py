@@ -8,7 +8,7 @@ import shutil
 import threading
 
 from local_cluster import BIN, CAIRN, main, run, wait_for
-from metadata_backup_test import content, import_into, make_tree, metadata, settled, snapshot
+from metadata_backup_test import content, import_into, make_tree, metadata, restore_finished, snapshot
 
 DAMAGE = os.path.join(BIN, "..", "tests", "damage_dump")
 
@@ -101,7 +101,7 @@ def damage_is_found_and_repaired_under_a_mount(cluster):
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     import_into(cluster, dump + ".bad")
     cluster.up()
-    wait_for("every chunkserver to be heard", lambda: settled(cluster), 60)
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
     metadata("accept", "--master", cluster.masters())
 
     mnt = cluster.mount("again")

@@ -74,7 +74,7 @@ def import_into(cluster, dump):
     metadata("import", dump, "--folder", os.path.join(cluster.dir, "master"), "--address", cluster.masters())
 
 
-def settled(cluster):
+def restore_finished(cluster):
     status = cluster.status()
     return status is not None and check_of(cluster)["settled"]
 
@@ -144,7 +144,7 @@ def all_masters_lost_last_export_at_hand(cluster):
     run([CAIRN, "local", "down", "--dir", cluster.dir])
     import_into(cluster, dump)
     cluster.up()
-    wait_for("every chunkserver to be heard", lambda: settled(cluster), 60)
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
     status = cluster.status()
     assert any("imported from a metadata dump" in w and "metadata accept" in w for w in status["warnings"]), status["warnings"]
     found = check_of(cluster)
@@ -211,7 +211,7 @@ def mounts_live_through_several_recoveries_from_one_export(cluster):
         shutil.rmtree(os.path.join(cluster.dir, "master"))
         import_into(cluster, dump)
         cluster.start("master")
-        wait_for("every chunkserver to be heard", lambda: settled(cluster), 60)
+        wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
         for writer, reader in ((mnt, other), (other, mnt)):
             write(f"{writer}/file", f"{attempt} by {writer}")
             with open(f"{reader}/file") as f:
@@ -330,7 +330,7 @@ def every_master_and_every_export_lost(cluster):
     assert [(c["inode"], c["index"], c["length"]) for c in found["attached"]] == [(grows_inode, 1, 5000)], found
     assert found["servers"] == 3 and found["dumps_passed_over"] == 0, found
     cluster.up()
-    wait_for("every chunkserver to be heard", lambda: settled(cluster), 60)
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
     assert any("rescued from chunkservers" in w for w in cluster.status()["warnings"]), cluster.status()["warnings"]
     again = cluster.mount("again")
     now = snapshot(f"{again}/tree")
@@ -375,7 +375,7 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
     assert not check_of(cluster)["settled"], "a replica may be on a server that has not been heard"
     assert any("waiting for" in w for w in cluster.status()["warnings"]), cluster.status()["warnings"]
     run([CAIRN, "server", "remove", lost()[0], "--force", "--master", cluster.masters()])
-    wait_for("the others to be enough", lambda: settled(cluster), 30)
+    wait_for("the others to be enough", lambda: restore_finished(cluster), 30)
     mnt = cluster.mount("again")
     assert snapshot(f"{mnt}/tree") == before
     cluster.umount(mnt)

@@ -45,12 +45,12 @@ def walk(what, mnt):
     return done.stdout
 
 
-def settle(cluster, mounts, settled=False):
+def wait_until_quiet(cluster, mounts, lowered=False):
     """Waits for everything that follows a write: 5 s after its last write, a mount lowers its leases, so that others
     can read without a recall."""
     for mnt in mounts:
         run([CAIRN, "sync", mnt])
-    time.sleep(1 if settled else 6)
+    time.sleep(1 if lowered else 6)
     for mnt in mounts:
         counts = Counts(cluster, mnt)
 
@@ -62,11 +62,11 @@ def settle(cluster, mounts, settled=False):
 
 
 def second_walks_ask_nobody(cluster, mounts, whats):
-    settle(cluster, mounts)
+    wait_until_quiet(cluster, mounts)
     for what in whats:
         for mnt in mounts:
             first = walk(what, mnt)  # now everything is in the cache
-            settle(cluster, [mnt], settled=True)  # closes are reported with a delay
+            wait_until_quiet(cluster, [mnt], lowered=True)  # closes are reported with a delay
             counts = Counts(cluster, mnt)
             assert walk(what, mnt) == first, f"{what} on {mnt}: another answer"
             to_masters, of_kernel = counts.since()

@@ -8,7 +8,7 @@ import shutil
 
 from hosts import SOURCE
 from local_cluster import BIN, main, run, wait_for
-from metadata_backup_test import import_into, settled
+from metadata_backup_test import import_into, restore_finished
 from tree_tools import (ALICE, MIB, STAFF, assert_consistent, assert_tree, assert_usage, cairn, cairn_json, describe, fails, make_directory,
                         make_varied_tree, read, refused, snapshot_names, start, trash_paths, write)
 
@@ -84,7 +84,7 @@ def a_metadata_dump_has_all_of_it(cluster):
     shutil.rmtree(f"{cluster.dir}/master")
     import_into(cluster, dump)
     cluster.up()
-    wait_for("the reports of the chunkservers", lambda: settled(cluster), 60)
+    wait_for("the reports of the chunkservers", lambda: restore_finished(cluster), 60)
     cluster.mount("mnt0")
     assert settings() == expected, f"{settings()} instead of {expected}"
     assert_tree(f"{tree}/.snapshots/kept", before)

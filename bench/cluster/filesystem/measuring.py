@@ -52,7 +52,7 @@ class Run:
         with open("/proc/sys/vm/drop_caches", "w") as f:
             f.write("3\n")
 
-    def settle_down(self):
+    def wait_until_quiet(self) -> None:
         """Waits until less than a fifth of a processor is busy for a tenth of a second, at most --quiet seconds."""
         deadline = time.monotonic() + self.opts.quiet
         while time.monotonic() < deadline:
@@ -66,7 +66,7 @@ class Run:
     @contextlib.contextmanager
     def timed(self):
         os.sync()
-        self.settle_down()
+        self.wait_until_quiet()
         if self.opts.pretouch:
             # If a hypervisor takes back freed memory, its next use is several times slower.
             mmap.mmap(-1, self.opts.pretouch * MIB,
@@ -81,9 +81,9 @@ class Run:
         if group:
             self.result["cpu_group"] = cpu_group(group) - group0
         os.sync()
-        settle = time.monotonic() - t0 - wall
+        sync_time = time.monotonic() - t0 - wall
         self.result.update(wall=wall, cpu=busy1 - busy0, steal=steal1 - steal0,
-                           settle=settle)
+                           settle=sync_time)
 
     def rate(self, amount):
         self.result["value"] = amount / self.result["wall"]

@@ -221,7 +221,7 @@ std::string GroupSim::one_fault() {
       break;
     case 11:
       // A group without enough running masters cannot change.
-      if (random_.chance(1, 3) && settle() != nullptr) return replace(one);
+      if (random_.chance(1, 3) && wait_until_healthy() != nullptr) return replace(one);
       break;
     case 12:
     case 13:

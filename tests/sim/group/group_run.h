@@ -96,7 +96,7 @@ class GroupSim {
   bool crash_with(Master& from, const RaftMessage& message);
 
   // Sequences of faults.
-  Master* settle();
+  Master* wait_until_healthy();
   bool run_until_answered();
   void power_fails_around(Master& spared);
   void crash_when_answered();

@@ -8,7 +8,7 @@
 namespace cairn {
 
 // Repairs all faults, and waits for a leader that has all masters as voters. Returns null if that takes too long.
-GroupSim::Master* GroupSim::settle() {
+GroupSim::Master* GroupSim::wait_until_healthy() {
   crash_.reset();
   deaf_ = nullptr;
   simulator_.unblock_all();
@@ -70,7 +70,7 @@ void GroupSim::crash_when_answered() {
 // A voter loses power just after giving the decisive vote, and the winner is isolated, so the others elect another
 // leader. This must not happen in the same term: a vote is on disk before it is sent.
 void GroupSim::forget_a_vote() {
-  Master* old = settle();
+  Master* old = wait_until_healthy();
   if (old == nullptr) return;
   tell("forget a vote");
   Master* voter = nullptr;
@@ -109,7 +109,7 @@ void GroupSim::forget_a_vote() {
 // lost, but their terms increase. Then some of them crash, and the rest needs the old leader with its old term (M5 in
 // docs/internals/design.md).
 std::string GroupSim::outdate_the_longest_log() {
-  Master* longest = settle();
+  Master* longest = wait_until_healthy();
   if (longest == nullptr) return {};
   tell("the longest log is out of date: " + longest->node->name());
   Term term = log(*longest)->term();
@@ -156,7 +156,7 @@ std::string GroupSim::outdate_the_longest_log() {
 // A follower fetches a checkpoint, is cut off from its source, and in the meantime gets the entries from another
 // leader.
 void GroupSim::overtake_a_checkpoint() {
-  Master* leads = settle();
+  Master* leads = wait_until_healthy();
   if (leads == nullptr) return;
   Master& late = any_but(*leads);
   tell("a checkpoint for " + late.node->name() + " is overtaken");
@@ -191,7 +191,7 @@ void GroupSim::overtake_a_checkpoint() {
 // A master receives nothing for about as many entries as the leader keeps, so its log may end just before the first of
 // them.
 std::string GroupSim::come_back_at_the_edge() {
-  Master* leads = settle();
+  Master* leads = wait_until_healthy();
   if (leads == nullptr) return {};
   Master& late = any_but(*leads);
   tell(late.node->name() + " comes back at the edge of the log");

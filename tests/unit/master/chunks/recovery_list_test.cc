@@ -32,7 +32,7 @@ class Recoveries : public testing::Test {
   TimePoint now_ = TimePoint{} + 1h;
 };
 
-TEST_F(Recoveries, NothingIsKnownToBeSettledBeforeEverySessionIsReadToItsEnd) {
+TEST_F(Recoveries, NothingIsKnownToBeRecoveredBeforeEverySessionIsReadToItsEnd) {
   EXPECT_TRUE(list_.complete());
   ended({SessionId{1}, SessionId{2}});
   EXPECT_FALSE(list_.complete());
