@@ -86,13 +86,13 @@ Task<void> DataDisks::close() {
 
 // ---- choosing
 
-// Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
-// everything.
 bool DataDisks::accepts_chunks(uint32_t number) const {
   const Member& member = *members_[number];
   return !member.out && !member.draining && member.store->space().free_bytes >= kChunkSizeBytes;
 }
 
+// Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
+// everything.
 std::optional<uint32_t> DataDisks::choose() {
   uint64_t total = 0;
   std::optional<uint32_t> emptiest;

@@ -110,7 +110,7 @@ struct ChunkInfo {
   state @3 :Types.ChunkState = sealed;
   length @4 :UInt32;              # end of the last byte in the chunk
   replicas @5 :List(ReplicaInfo) $itemsMax("kMaxReplicaItems");
-  places @6 :UInt32;              # number of references from files; 0: an older master
+  places @6 :UInt32;              # number of references from files
   wideIndex @7 :UInt64;           # see types.capnp
 }
 

@@ -347,7 +347,8 @@ struct GetAttributesRequest { SessionId session; InodeId inode; };
 // Opens the inode for the session, until a CloseRequest or the session's end. Returns current attributes.
 struct OpenRequest { SessionId session; InodeId inode; bool write = false; };
 struct AttributesReply { Attributes attributes; Lease lease; };
-// Returns current attributes of inodes, in the order of the request (inode 0: removed). Only earlier clients use it.
+// Returns current attributes of inodes, in the order of the request (inode 0: removed). A mount that restarts uses
+// it for the files that it was writing.
 struct RefreshRequest { SessionId session; std::vector<InodeId> inodes; };
 struct RefreshReply { std::vector<Attributes> attributes; Lease lease; };  // in the order asked; inode 0: gone
 struct CloseRequest { SessionId session; std::vector<InodeId> inodes; };  // lazily, in batches

@@ -83,13 +83,9 @@ class StateMachine {
 
 // The version of the rules for applying commands. Each number adds commands or fields that older masters would apply
 // differently, so a leader uses them only if all members of the group support them.
-//   1: RenameOp::keeps_place
-//   2: PassChunk
-//   3: GrantInodesOp, JournalOp, CommitOp::reservations
-//   4: CommitOp::stays_ahead
-//   5: SetServerCare, SetBalancing, NameLabel
-//   6: RevokeName
-//   7: SetExport, KnowParents
+// No release has the levels 1 to 6.
+//   7: RenameOp::keeps_place, PassChunk, GrantInodesOp, JournalOp, CommitOp::reservations, CommitOp::stays_ahead,
+//      SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport, KnowParents
 //   8: MoveReplicas
 //   9: trash, snapshots and quotas
 inline constexpr uint8_t kApplyLevel = 9;  // at most 15: messages have 4 bits for it

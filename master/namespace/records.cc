@@ -407,7 +407,7 @@ std::string encode(const OrphanRecord& in) {
   ByteWriter w;
   w.u8(kFormat);
   write_ids(w, in.holders);
-  if (in.never_named) w.u8(1);  // otherwise nothing, as in records of older versions
+  if (in.never_named) w.u8(1);  // omitted if false
   return w.take();
 }
 
