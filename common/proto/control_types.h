@@ -146,12 +146,12 @@ struct StatusReply {
   std::vector<ServerStatus> servers;
   std::vector<SessionStatus> sessions;
   std::vector<std::string> warnings;  // sentences for people
-  uint64_t sessions_total = 0;        // 0: an older master, which lists all of them
+  uint64_t sessions_total = 0;        // 0: a master of 5ff77f7, which lists all of them
   bool more_sessions = false;         // there are sessions after the last one in `sessions`
   RepairStatus repair;
   uint32_t exports = 0;     // number of export rules; 0: none has been set
   bool restricted = false;  // false: every client can access everything as root
-  ChunkHealth reachable;    // without copies on chunkservers that are down; total 0: an older master
+  ChunkHealth reachable;    // without copies on chunkservers that are down; total 0: a master up to 76cd37c
 };
 struct InfoRequest { InodeId inode; uint64_t first_index = 0; uint32_t count = 1024; };
 struct ReplicaInfo { ServerId server; std::string address; bool alive = false; std::string state; };  // state: "ok", "missing", "unverified", "bad", ...

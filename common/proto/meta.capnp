@@ -189,7 +189,7 @@ struct CommitOp {
   }
   reservations @7 :List(Reservation) $omitDefault;  # applied in this order
   staysAhead @8 :Bool;            # the writer may get ahead of this commit (docs/decisions/012)
-  withoutEscrow @9 :Bool;         # set by the leader for older mounts: refuse it if it exceeds a quota
+  withoutEscrow @9 :Bool;         # set by the leader for mounts up to 76cd37c: refuse it if it exceeds a quota
 }
 
 struct SetGoalOp {
@@ -401,7 +401,7 @@ struct ReadDirectoryReply {
   parent @2 :UInt64;              # the inode of ".."
   directory @3 :Types.Attributes;
   lease @4 :Types.Lease;          # on the directory
-  lastCookie @5 :UInt64;          # entries created later have higher cookies; 0: unknown, from an older master
+  lastCookie @5 :UInt64;          # entries created later have higher cookies; 0: unknown (masters of 5ff77f7)
 }
 
 struct ReadLinkRequest {

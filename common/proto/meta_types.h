@@ -102,7 +102,7 @@ struct LinkOp {
   InodeId new_parent;
   std::string new_name;
 };
-// Above this number of holders the message has a shorter form, which masters of the first release cannot read.
+// Above this number of holders the message has a shorter form, which masters of 5ff77f7 cannot read.
 inline constexpr size_t kHoldersListedMax = 30'000;
 struct UnlinkOp {
   InodeId parent;
@@ -189,7 +189,7 @@ struct CommitOp {
   // Until its next commit, the writer may make more data in these chunks durable without reporting it
   // (docs/decisions/012-a-writer-may-be-ahead.md). Allowed only if Attributes::writer_ahead is set in the reply.
   bool stays_ahead = false;
-  bool without_escrow = false;  // set by the leader for older mounts: refuse it if it exceeds a quota
+  bool without_escrow = false;  // set by the leader for mounts up to 76cd37c: refuse it if it exceeds a quota
 };
 struct SetGoalOp {
   InodeId inode;
@@ -475,7 +475,7 @@ struct OpenSessionReply {
   uint32_t duration_ms = 0;
   FileTime now = 0;
   ClusterId cluster;
-  bool takes_journals = false;  // all masters know JournalOp; false if users are mapped, for older clients
+  bool takes_journals = false;  // all masters know JournalOp; false if users are mapped, for clients of ec43ad4
   ActsAs acts_as = {};          // if users are mapped; the masters then know JournalOp
   TreeRules rules = {};
 };

@@ -66,7 +66,7 @@ std::string ask_for_token() {
   return line;
 }
 
-// `named`: a file, "-" or nothing for standard input, or the token itself (used by older scripts).
+// `named`: a file, "-" or nothing for standard input, or the token itself (in scripts for ec43ad4 and 76cd37c).
 Result<JoinToken> read_token(const std::string& named) {
   if (is_token(named)) {
     complain(

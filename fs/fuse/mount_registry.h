@@ -23,7 +23,7 @@ namespace cairn {
 struct MountRecord {
   std::string mountpoint;  // absolute, without symlinks
   std::string masters;     // "host:port,host:port": the latest that the mount knows
-  ClusterId cluster;       // zero: unknown, as with mounts of earlier releases
+  ClusterId cluster;       // zero: unknown, as with mounts up to 76cd37c
   ProcessId process;       // the mount's own process: ends when all data is flushed
   ProcessId guardian;      // the watchdog: returns the exit status, and ends last
   std::string socket;      // control socket: /metrics, /health, /sync

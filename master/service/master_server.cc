@@ -179,7 +179,7 @@ Task<Result<void>> MasterServer::Impl::ensure_cluster() {
   make.session_ms = ms(settings.session_time);
   make.delete_grace_ms = ms(settings.delete_grace);
   Result<ReplyBody> made = co_await core->propose(std::move(make));
-  // Only a cluster that was upgraded must index its files when it first needs that.
+  // Masters up to 76cd37c lack TendTrees. A cluster that began with them must index its files when it first needs that.
   if (made && core->all_since(kFourthRelease)) made = co_await core->propose(TendTrees{});
   if (!made) co_return made.error().in("creating the cluster");
   co_return Result<void>();

@@ -42,7 +42,7 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
 
   std::optional<Removals::Hold> removal;
   if (prepared.losing) removal.emplace(removals_.begin(session, prepared.losing, keeps, request.op));
-  // Possible until the last old master of the group is replaced.
+  // Possible until the last master of release 5ff77f7 in the group is replaced.
   if (removal && holders->size() > kHoldersListedMax && !core_.all_since(kSecondRelease)) {
     co_return Error(ErrorCode::kBusy,
                     "inode " + to_string(prepared.losing) +

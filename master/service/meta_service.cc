@@ -80,8 +80,8 @@ void MetaService::add_handlers(RpcServer& server) {
 // ---------------------------------------------------------------- sessions
 
 namespace {
-// Reports which user the client acts as. If users are mapped, `takes_journals` is false: older clients, which ignore
-// `acts_as`, would create files locally with the wrong owner.
+// Reports which user the client acts as. If users are mapped, `takes_journals` is false: clients of ec43ad4, which
+// ignore `acts_as`, would create files locally with the wrong owner.
 template <class SessionReply>
 void tell_who(const ClientRights::Client& client, SessionReply& reply) {
   std::optional<ActsAs> as = ClientRights::acts_as(client);

@@ -86,9 +86,9 @@ class Sessions {
   // The session now acts as another user. It learns this with its next renewal.
   void has_other_name(SessionId session) { unaware_.insert(session); }
   void knows_its_name(SessionId session) { unaware_.erase(session); }
-  // False for older mounts without support for turns in directories: they would keep outdated names.
+  // False for mounts of 5ff77f7, which do not support turns in directories: they would keep outdated names.
   bool lends_directories(SessionId session) const { return lending_.contains(session); }
-  // False for older mounts, which neither freeze nor use escrow.
+  // False for mounts up to 76cd37c, which neither freeze nor use escrow.
   bool takes_orders(SessionId session) const { return ordered_.contains(session); }
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;

@@ -58,7 +58,8 @@ Task<void> Trees::stop() {
 
 // ---------------------------------------------------------------- operations of sessions
 
-// Once the state has a name index, every master knows these operations, even if it is down.
+// Masters up to 76cd37c cannot apply these operations. Once the state has a name index, every master knows them, even
+// if it is down.
 Task<Result<void>> Trees::begin_using() {
   if (core_.machine().counters().trees.name_index != NameIndex::kOff) co_return Result<void>();
   if (!core_.all_since(kFourthRelease))
