@@ -40,12 +40,12 @@ def check(root, build):
         listing = next((value for key, value in NAMED_IS_ENOUGH.items() if path.startswith(key)), None)
         if listing and (Path(root) / listing).exists() and Path(path).name in read(root, listing):
             continue
-        findings.append(Finding(path, 1, "is not compiled: list it in its folder's CMakeLists.txt or delete it"))
+        findings.append(Finding(path, 1, "is not compiled: list it in its directory's CMakeLists.txt or delete it"))
     for path in files(root, (".capnp",)):
         if path + ".c++" not in compiled:
             findings.append(Finding(path, 1, "is not compiled: list it in a cairn_capnp()"))
     for path in files(root, ("_test.py", "_test.sh"), CODE_FOLDERS + ("deploy",)):
         listing = Path(root) / Path(path).parent / "CMakeLists.txt"
         if not listing.exists() or Path(path).name not in listing.read_text():
-            findings.append(Finding(path, 1, "is not registered with CTest: name it in its folder's CMakeLists.txt"))
+            findings.append(Finding(path, 1, "is not registered with CTest: name it in its directory's CMakeLists.txt"))
     return findings

@@ -139,7 +139,7 @@ def check(root):
     for path in graph.files:
         folder = folder_of(path)
         if folder is None:
-            findings.append(Finding(path, 1, "this folder is not in the table of tests/layering/include_rules.py"))
+            findings.append(Finding(path, 1, "this directory is not in the table of tests/layering/include_rules.py"))
             continue
         for line, name, quoted in graph.includes[path]:
             if quoted:

@@ -100,7 +100,7 @@ TEST(DataSync, TheTimeOfAWriteOutlivesAChangeOfTimesThatFails) {
   cluster.master().crash(Crash::kProcess);
   auto set =
       cluster.run<Result<AttributesView>>(0, [&](FS& fs) { return fs.set_attributes(log.inode, {.mtime = 1}); }, 100s);
-  ASSERT_TRUE(set) << "it waits for ever";
+  ASSERT_TRUE(set) << "it waits forever";
   ASSERT_FALSE(*set);
   cluster.start_master();
   cluster.simulator().run_for(10s);

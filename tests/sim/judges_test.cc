@@ -62,7 +62,7 @@ TEST_F(LockJudge, ADeadlockIsACircle) {
   LockHistory::Attempt first = locks_.begin(of(1, Mode::kExclusive, 1, true), at(20), false);
   LockHistory::Attempt second = locks_.begin(of(2, Mode::kExclusive, 0, true), at(20), false);
   EXPECT_EQ("", locks_.watch(at(30), 1s, 1s));
-  EXPECT_NE("", locks_.watch(at(2000), 1s, 1s)) << "nobody is told";
+  EXPECT_NE("", locks_.watch(at(2000), 1s, 1s)) << "the deadlock is not reported";
   EXPECT_EQ("", locks_.deadlocked(second, at(2010)));
   gets(2, Mode::kNone, 2020, 2030, 1);
   EXPECT_EQ("", locks_.done(first, at(2040)));

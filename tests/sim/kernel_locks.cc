@@ -163,7 +163,7 @@ void KernelRun::forget_locked(Worker& worker, const FilePtr& file) {
 void KernelRun::watch_locks() {
   bool calm = options_.faults == 0;
   std::string wrong = locks_.watch(now(), calm ? kFree : kFreeWithFaults, calm ? kCircle : kCircleWithFaults);
-  if (!wrong.empty()) fail("somebody waits for a lock: " + wrong);
+  if (!wrong.empty()) fail("a process waits for a lock: " + wrong);
   for (const auto& [number, call] : calls_) {
     if (call->signal_sent == kNever) continue;
     const bool away = cluster_.mount_node(call->mount).paused() || !mounted_[call->mount].process;

@@ -241,13 +241,13 @@ Task<void> KernelRun::do_create(Worker& worker) {
   if (folder) {
     int error = co_await vfs.mkdir(path(slot));
     if (error == EEXIST && !slot.value.may_be(call->begin, now(), [](uint64_t one) { return one != 0; }, true))
-      fail(call->what + " is told that it exists;" + slot.value.describe());
+      fail(call->what + " fails with EEXIST;" + slot.value.describe());
     (void)end(call, error, {EEXIST});
     co_return;
   }
   Sys<FilePtr> made = co_await vfs.open(path(slot), O_RDWR | O_CREAT | O_EXCL);
   if (made.error == EEXIST && !slot.value.may_be(call->begin, now(), [](uint64_t one) { return one != 0; }, true))
-    fail(call->what + " is told that it exists;" + slot.value.describe());
+    fail(call->what + " fails with EEXIST;" + slot.value.describe());
   uint64_t inode = made ? SimKernel::inode_of(made.value) : 0;
   if (made) files_.try_emplace(inode, std::make_shared<FileHistory>(inode));
   if (end(call, made.error, {EEXIST}, inode) && made) worker.open.push_back(made.value);
@@ -416,7 +416,7 @@ Task<void> KernelRun::do_move(Worker& worker, bool link) {
     error = co_await kernel(worker.mount)->rename(path(from), path(to));
   }
   (void)end(call, error, {EEXIST});
-  if (error == EEXIST && *replaced == 0) fail(call->what + " is told that the name exists;" + to.value.describe());
+  if (error == EEXIST && *replaced == 0) fail(call->what + " fails with EEXIST;" + to.value.describe());
 }
 
 Task<void> KernelRun::do_chmod(Worker& worker) {

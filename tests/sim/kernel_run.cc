@@ -229,7 +229,7 @@ std::string KernelRun::at_end() {
                   settings_.direct_mmap, settings_.readdirplus, settings_.checks_setattr, settings_.evicts_one_in));
   auto left = std::make_shared<int>(kFolders);
   cluster_.kernel_node(0).spawn(make_folders(kernel(0), left));
-  if (!cluster_.simulator().run_until([&] { return *left == 0; }, 30s)) return "the folders could not be made";
+  if (!cluster_.simulator().run_until([&] { return *left == 0; }, 30s)) return "the directories could not be created";
   TimePoint deadline = now() + kEnd;
   bool first = true;
   while ((first || work_left()) && !failed()) {

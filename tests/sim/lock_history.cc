@@ -130,7 +130,7 @@ void LockHistory::give_back(Attempt attempt, TimePoint now) {
 std::string LockHistory::refused(Attempt attempt, TimePoint now) {
   const One& one = attempts_.at(attempt);
   std::string wrong;
-  if (in_the_way(one.wanted, one.begin, now).empty()) wrong = "nobody can be in its way" + describe(one.wanted);
+  if (in_the_way(one.wanted, one.begin, now).empty()) wrong = "no lock can be in its way" + describe(one.wanted);
   give_back(attempt, now);
   return wrong;
 }
@@ -140,7 +140,7 @@ std::string LockHistory::deadlocked(Attempt attempt, TimePoint now) {
   std::vector<const One*> path;
   std::string wrong;
   if (!circle(one, one.wanted.owner, one.begin, now, path, false))
-    wrong = "nobody whom it waits for can be waiting for it" + describe(one.wanted);
+    wrong = "no owner that it waits for can be waiting for it" + describe(one.wanted);
   give_back(attempt, now);
   return wrong;
 }
@@ -149,7 +149,7 @@ std::string LockHistory::nobody_there(Attempt attempt, TimePoint now) {
   One& one = attempts_.at(attempt);
   one.end = now;
   for (const Held* held : in_the_way(one.wanted, one.begin, now)) {
-    if (held->sure() && held->had <= one.begin && !one.doubtful) return "somebody is" + describe(one.wanted);
+    if (held->sure() && held->had <= one.begin && !one.doubtful) return "a lock is in its way" + describe(one.wanted);
   }
   return {};
 }
@@ -236,14 +236,14 @@ std::string LockHistory::watch(TimePoint now, Duration free, Duration longest_ci
         std::ranges::any_of(others, [](const Held* held) { return held->had != kNever || held->given_up != kNever; });
     if (blocked) one.blocked = now;
     if (now - one.blocked > free)
-      return fmt::format("nobody has had it for {} s", (now - one.blocked) / 1s) + describe(one.wanted);
+      return fmt::format("the lock has been free for {} s", (now - one.blocked) / 1s) + describe(one.wanted);
     std::vector<const One*> path;
     if (one.wanted.flock || one.doubtful || !circle(one, one.wanted.owner, now, now, path, true)) {
       one.in_a_circle = kNever;
     } else if (one.in_a_circle == kNever) {
       one.in_a_circle = now;
     } else if (now - one.in_a_circle > longest_circle) {
-      return "it waits for who waits for it, and nobody is told" + describe(one.wanted);
+      return "it is in a deadlock that is not reported" + describe(one.wanted);
     }
   }
   return {};
@@ -316,7 +316,7 @@ std::string LockHistory::told_nothing(uint64_t file, TimePoint begin) {
     auto well = well_.find(held.mount);
     if (well == well_.end() || well->second > begin) return;
     if (held.lost)
-      wrong = fmt::format("nothing was told of a lock that another one has got, cell {}", std::get<2>(cell));
+      wrong = fmt::format("no error reported the loss of a lock to another owner, cell {}", std::get<2>(cell));
     held.doubtful = false;  // it is still held
   });
   return wrong;

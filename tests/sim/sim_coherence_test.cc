@@ -338,7 +338,7 @@ TEST_F(Coherence, AMountThatIsCutOffIsFencedAndTheOtherGoesOn) {
   cluster_.mount_node(0).resume();
   auto late = cluster_.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(handles[0], false); });
   ASSERT_TRUE(late.has_value());
-  EXPECT_FALSE(late->has_value()) << "what was lost is told";
+  EXPECT_FALSE(late->has_value()) << "the loss is reported";
   EXPECT_EQ(read(0, handles[0]), read(1, handles[1]));
 }
 

@@ -86,7 +86,7 @@ int run(int argc, char** argv) {
   app.add_flag("--trees", arguments.trees, "Instead: snapshots, clones, a trash and a quota; with or without faults");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
-  app.add_flag("--names", arguments.names, "Mounts change names by themselves, and tell the masters afterwards");
+  app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
   app.add_flag("--restarts", arguments.restarts, "With --kernel: replace the mounts' processes at random messages");
   app.add_flag("--copies", arguments.copies, "Also copy files to one another, without moving data");
   app.add_flag("--story", arguments.story, "Print each operation and fault, and what the programs log");

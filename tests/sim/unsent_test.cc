@@ -91,7 +91,7 @@ TEST(Unsent, LittleMemoryIsEnoughForManyFiles) {
   SimCluster cluster(1, {.client = {.write_buffer_bytes = 100'000}});
   ASSERT_TRUE(cluster.start());
   auto written = cluster.run<Result<void>>(0, [](FS& fs) { return write_many_files(fs); }, 60s);
-  ASSERT_TRUE(written) << "it waits for ever";
+  ASSERT_TRUE(written) << "it waits forever";
   EXPECT_TRUE(*written) << written->error().message();
 }
 

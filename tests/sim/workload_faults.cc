@@ -163,7 +163,7 @@ void WorkloadRun::cut_or_reset(uint32_t kind, Duration most) {
 // Kills a mount after a time in which no master has received its changes.
 void WorkloadRun::kill_unheard(SimNode& node) {
   if (!node.running()) return;
-  tell("fault: nobody hears " + node.name());
+  tell("fault: no node hears " + node.name());
   for (size_t master : cluster_.wanted_masters())
     cluster_.simulator().block(node, cluster_.master(master));
   ill_.insert(&node);

@@ -238,7 +238,7 @@ std::string WorkloadRun::at_end() {
   tell(fmt::format("started with {} mounts{}{}", cluster_.mounts(),
                    group() ? fmt::format(", {} masters", cluster_.wanted_masters().size()) : "",
                    rough_ ? ", rough" : ""));
-  bool made = do_on(0, "making folders", [this](FileSystem& fs) { return make_folders(fs); });
+  bool made = do_on(0, "creating directories", [this](FileSystem& fs) { return make_folders(fs); });
   if (!made) return failure_;
   TimePoint deadline = cluster_.simulator().now() + 600s;
   while (work_left() && !failed()) {

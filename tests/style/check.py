@@ -139,7 +139,7 @@ def main() -> int:
         part()
         print(f"{part.__name__}: {time.monotonic() - begin:.0f} s")
     if check.hints:
-        print("clang-tidy, for whoever works there:", *sorted(set(check.hints)), sep="\n")
+        print("hints from clang-tidy:", *sorted(set(check.hints)), sep="\n")
     findings = sorted(set(check.findings))
     print(*findings, f"{len(findings)} findings on the new lines of {len(check.lines)} files", sep="\n")
     return 1 if findings else 0

@@ -101,7 +101,7 @@ def another_machine_takes_mariadb_over(cluster):
         clients = scene.work.clients[0]
         for client in clients:
             client.resolve(found)
-        assert found == {key: value for client in clients for key, value in client.rows.items()}, "rows are lost, or others are there"
+        assert found == {key: value for client in clients for key, value in client.rows.items()}, "rows are missing or unexpected"
         second.check()
     finally:
         second.kill()

@@ -149,7 +149,7 @@ def one_round(cluster, workers, readers, how):
     else:
         cluster.stopped.add(pid)
         os.kill(pid, signal.SIGSTOP)
-    wait_for("an answer to everybody", lambda: all(any(t > at + 0.5 for t in list(w.answered)) for w in workers + readers) or
+    wait_for("an answer to every worker and reader", lambda: all(any(t > at + 0.5 for t in list(w.answered)) for w in workers + readers) or
              any(w.failure for w in workers + readers), 60)
     for worker in workers + readers:
         if worker.failure:

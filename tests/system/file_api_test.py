@@ -512,7 +512,7 @@ def files_are_used_on_without_a_name(cluster):
     before = inodes_used(mnt)
     same_as_locally(mnt, used_without_being_open)
     left = len(os.listdir(f"{mnt}/{used_without_being_open.__name__}")) + 1
-    wait_for("what nobody uses any more to go", lambda: inodes_used(mnt) == before + left, 10)
+    wait_for("the removal of unused inodes", lambda: inodes_used(mnt) == before + left, 10)
 
 
 def corners(cluster):

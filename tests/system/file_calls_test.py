@@ -105,10 +105,10 @@ def offsets_and_lengths(calls):
     for which, this in (("both", fd), ("reader", reader), ("folder", folder)):
         for size in (-1, 3):
             calls.python(f"ftruncate {which} {size}", os.ftruncate, this, size)
-    calls.python("truncate of a folder", os.truncate, calls.directory, 0)
+    calls.python("truncate of a directory", os.truncate, calls.directory, 0)
     calls.python("truncate of nothing", os.truncate, calls.path("nothing"), 0)
     calls.python("fsync of a reader", os.fsync, reader)
-    calls.python("fsync of a folder", os.fsync, folder)
+    calls.python("fsync of a directory", os.fsync, folder)
     for this in (fd, reader, writer, folder):
         os.close(this)
 
@@ -123,7 +123,7 @@ def buffers_that_are_not_there(calls):
     calls.libc("read to nowhere", "pread", fd, ctypes.c_void_p(address + 2 * PAGE), PAGE, 0)
     calls.libc("write that ends nowhere", "pwrite", fd, ctypes.c_void_p(address), 4 * PAGE, 0)
     calls.libc("read that ends nowhere", "pread", fd, ctypes.c_void_p(address), 4 * PAGE, 0)
-    calls.python("what is there", os.pread, fd, 5 * PAGE, 0)
+    calls.python("the content", os.pread, fd, 5 * PAGE, 0)
     os.close(fd)
 
 
@@ -137,7 +137,7 @@ def flags_of_single_calls(calls):
     calls.python("RWF_DSYNC", os.pwritev, fd, [b"def"], 2, os.RWF_DSYNC)
     calls.python("RWF_APPEND", os.pwritev, fd, [b"end"], 0, os.RWF_APPEND)
     calls.python("RWF_HIPRI", os.preadv, fd, [bytearray(5)], 0, os.RWF_HIPRI)
-    calls.python("what is there", os.pread, fd, 100, 0)
+    calls.python("the content", os.pread, fd, 100, 0)
     for flag in (8, 64, 1 << 30):
         calls.libc(f"sync_file_range {flag}", "sync_file_range", fd, 0, 0, flag)
     calls.libc("copy_file_range with a flag", "copy_file_range", fd, None, fd, None, 1, 1)
@@ -224,13 +224,13 @@ def opening(calls):
     os.symlink("file", calls.path("link"))
     os.symlink("loop", calls.path("loop"))
     os.symlink("nowhere", calls.path("dangling"))
-    os.symlink("folder", calls.path("to folder"))
+    os.symlink("folder", calls.path("to directory"))
     os.mkfifo(calls.path("fifo"))
     flags = {"RDONLY": 0, "WRONLY": 1, "RDWR": 2, "both bits": 3, "CREAT": os.O_CREAT, "EXCL": os.O_CREAT | os.O_EXCL, "DIRECTORY": os.O_DIRECTORY,
              "NOFOLLOW": os.O_NOFOLLOW, "TRUNC": os.O_TRUNC | os.O_WRONLY, "PATH": os.O_PATH, "PATH NOFOLLOW": os.O_PATH | os.O_NOFOLLOW,
              "CREAT DIRECTORY": os.O_CREAT | os.O_DIRECTORY, "CREAT WRONLY": os.O_CREAT | os.O_WRONLY, "APPEND TRUNC": os.O_APPEND | os.O_TRUNC | 1,
              "NONBLOCK WRONLY": os.O_NONBLOCK | os.O_WRONLY}
-    names = ["file", "file/", "file/x", "folder", "folder/", "folder/.", "folder/..", "link", "link/", "loop", "dangling", "dangling/", "to folder/",
+    names = ["file", "file/", "file/x", "folder", "folder/", "folder/.", "folder/..", "link", "link/", "loop", "dangling", "dangling/", "to directory/",
              "nothing", "nothing/", "nothing/x", "", ".", "n" * 255, "n" * 256, "x/" * 2100, "new\nline", "\udcff\udcfe", "folder//double"]
     for name in names:
         for flag, value in flags.items():
@@ -242,7 +242,7 @@ def opening(calls):
                 if os.path.lexists(calls.path(made)):
                     calls.out.append(("made", made))
                     os.unlink(calls.path(made))
-    calls.python("what is there", lambda: sorted(os.listdir(calls.directory)))
+    calls.python("the remaining names", lambda: sorted(os.listdir(calls.directory)))
 
 
 def removing_and_renaming(calls):
@@ -362,7 +362,7 @@ def special_files(calls):
     calls.python("its numbers", lambda: os.stat(calls.path("null")).st_rdev)
     calls.python("large numbers", os.mknod, calls.path("large"), stat.S_IFBLK | 0o600, os.makedev(4000, 1_000_000))
     calls.python("its numbers", lambda: os.stat(calls.path("large")).st_rdev)
-    calls.python("mknod of a folder", os.mknod, calls.path("d"), stat.S_IFDIR | 0o700)
+    calls.python("mknod of a directory", os.mknod, calls.path("d"), stat.S_IFDIR | 0o700)
     calls.python("mknod of a file", os.mknod, calls.path("f"), stat.S_IFREG | 0o640)
     os.mkfifo(calls.path("fifo"))
     reader = os.open(calls.path("fifo"), os.O_RDONLY | os.O_NONBLOCK)
@@ -389,7 +389,7 @@ def programs_that_run(calls):
     calls.python("run what is open for writing", subprocess.call, [path])
     os.close(fd)
     os.chmod(path, 0o644)
-    calls.python("run what is no program", subprocess.call, [path])
+    calls.python("run a file that is not a program", subprocess.call, [path])
     with open(calls.path("script"), "w") as f:
         f.write("#!/bin/sh\nexit 7\n")
     os.chmod(calls.path("script"), 0o755)

@@ -330,7 +330,7 @@ class Tester:
         self.expect(data >= offset and (data > offset) == (hole == offset), f"data at {data}, hole at {hole}")
         known = self.model._known(offset, data) if data > offset else []
         wrong = [page for page in known if self.model.read(max(page * PAGE, offset), min((page + 1) * PAGE, data) - max(page * PAGE, offset)).strip(b"\0")]
-        self.expect(not wrong, f"pages {wrong} are said to be in a hole up to {data}")
+        self.expect(not wrong, f"pages {wrong} are reported as a hole up to {data}")
 
     def next_data(self, fd, offset):
         try:

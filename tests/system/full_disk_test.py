@@ -146,9 +146,9 @@ def each_way_to_write_says_so(cluster):
         "write": (0, lambda fd: write_all(fd, data)), "append": (os.O_APPEND, lambda fd: write_all(fd, data)),
         "synchronous": (os.O_SYNC, lambda fd: write_all(fd, data)), "direct": (os.O_DIRECT, lambda fd: write_all(fd, data)),
         "mapping": (0, lambda fd: store_in_a_mapping(fd, data)), "copy_file_range": (0, lambda fd: copy_range(fd, source)),
-        "fallocate": (0, lambda fd: os.posix_fallocate(fd, 0, 1 << 30)), "over what is there": (None, lambda fd: write_all(fd, data)),
+        "fallocate": (0, lambda fd: os.posix_fallocate(fd, 0, 1 << 30)), "overwrite": (None, lambda fd: write_all(fd, data)),
     }
-    needs_none = ("copy_file_range", "over what is there")  # they share or replace existing data
+    needs_none = ("copy_file_range", "overwrite")  # they share or replace existing data
     files = {}
     for name, (flags, write) in ways.items():
         path = f"{mnt}/source" if flags is None else f"{mnt}/{name}"

@@ -161,7 +161,7 @@ def a_log_outlives_its_mount(cluster):
         worker.join(60)
         with open(f"{other}/log{life}/log") as log:
             read = log.read().splitlines()
-        assert len(read) >= len(lines), f"{len(lines)} were synced, {len(read)} are there"
+        assert len(read) >= len(lines), f"{len(lines)} were synced, {len(read)} were read"
         assert read[:len(lines)] == [f"line {i:08}" for i in range(len(lines))]
 
 

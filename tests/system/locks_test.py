@@ -243,7 +243,7 @@ def waits_and_signals(cluster):
             assert one.ask(*lock(how[0], "u")) == "ok"
             begin = time.monotonic()
             assert two.answer() == "ok"
-            assert time.monotonic() - begin < 1, "it is told when it may go on"
+            assert time.monotonic() - begin < 1, "the waiter wakes when the lock is free"
             assert one.ask(*lock(how[0], "r")) == "EAGAIN"
             assert two.ask(*lock(how[0], "u")) == "ok"
             assert one.ask(*lock(how[0], "w")) == "ok"
@@ -398,7 +398,7 @@ def breaking_tells_the_holder(cluster):
         broken = json.loads(run([CAIRN, "lock", "break", path, "--json"]).stdout)["broken"]
         assert len(broken) == 1 and broken[0]["pid"] == one.pid, broken
         assert two.answer(5) == "ok"
-        assert one.ask("write", "f", "late") == "EIO", "it is told"
+        assert one.ask("write", "f", "late") == "EIO", "the loss is reported"
         assert one.ask("write", "f", "x") == "ok", "once"
         assert one.ask("set", "f", "r", 0, 1) == "EAGAIN"
         assert run([CAIRN, "lock", "ls", os.path.join(pair.mounts[0], "missing")], check=False).returncode == 1

@@ -248,7 +248,7 @@ def a_damaged_export_is_refused_and_nothing_is_made(cluster):
     assert done.returncode == 1 and "not empty" in done.stdout, done.stdout
     assert os.listdir(folder) == ["mine"]
     done = metadata("import", dump, "--folder", os.path.join(cluster.dir, "master"), "--address", "127.0.0.1:1", check=False)
-    assert done.returncode == 1, "a running master's folder was taken"
+    assert done.returncode == 1, "a running master's directory was accepted"
     # No master: no file may be left behind.
     done = metadata("export", os.path.join(cluster.folder, "none"), "--master", "127.0.0.1:1", check=False)
     assert done.returncode == 1 and not [n for n in os.listdir(cluster.folder) if n.startswith("none")]

@@ -87,7 +87,7 @@ def what_is_removed_elsewhere(cluster):
     for call in (lambda: os.open("file", os.O_RDONLY, dir_fd=folder), lambda: os.open("new", os.O_CREAT | os.O_WRONLY, dir_fd=folder),
                  lambda: os.mkdir("new", dir_fd=folder)):
         try:
-            raise AssertionError(f"in a folder that is gone: {call()}")
+            raise AssertionError(f"in a removed directory: {call()}")
         except OSError as error:
             assert error.errno in (errno.ENOENT, errno.ESTALE), error
     refused(errno.ENOENT, os.stat, f"{one}/folder")

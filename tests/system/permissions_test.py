@@ -408,7 +408,7 @@ def looking_for_lists_asks_no_master(cluster):
         run(["rm", "-r", "new"])
         os.mkdir("new")
         os.chmod("new", 0o777)
-        assert cost("100 files made by somebody else", lambda: as_user(BOB, make, "new"))[0] < 110
+        assert cost("100 files created by another user", lambda: as_user(BOB, make, "new"))[0] < 110
     finally:
         os.chdir("/")
 

@@ -226,12 +226,12 @@ def editors_save(folder):
     os.symlink("user@host.1234:5678", f"{folder}/.#text")
     os.rename(path, path + "~")
     with open(path, "w") as f:
-        f.write("from anew\n")
+        f.write("a new start\n")
         f.flush()
         os.fsync(f.fileno())
     shutil.copystat(path + "~", path)
     os.unlink(f"{folder}/.#text")
-    assert get(path) == b"from anew\n"
+    assert get(path) == b"a new start\n"
 
 
 def logs_are_rotated(folder):

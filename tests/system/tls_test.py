@@ -88,7 +88,7 @@ def a_local_cluster_speaks_tls_without_being_asked(cluster):
         assert greet(cluster, program["address"], mine) == f"cairn://{identity}/{role}/local", name
         try:
             greet(cluster, program["address"])
-            raise AssertionError(f"{name} lets somebody in who shows no certificate")
+            raise AssertionError(f"{name} accepts a client without a certificate")
         except ssl.SSLError as error:
             assert "CERTIFICATE_REQUIRED" in str(error).upper().replace(" ", "_"), error
         wait_for(f"{name} to say why", lambda name=name: "it did not present a certificate" in log_of(cluster, name), 10)

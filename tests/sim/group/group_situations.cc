@@ -148,7 +148,7 @@ std::string GroupSim::outdate_the_longest_log() {
   on_message_ = nullptr;
   uint64_t answered = history_.done();
   bool lives = simulator_.run_until([&] { return history_.done() > answered || !trouble().empty(); }, 30s);
-  std::string wrong = lives ? std::string() : "a majority is there, and nothing is acknowledged: " + states();
+  std::string wrong = lives ? std::string() : "a majority is running, but nothing is acknowledged: " + states();
   start_all();
   return wrong;
 }

@@ -31,7 +31,7 @@ struct Settings {
 ConfigScheme make_scheme(Settings& s) {
   ConfigScheme scheme("cairn-test: a program.");
   scheme.text("data", &s.data, {}, "Where it keeps its data.");
-  scheme.section("log", "What is written about events.");
+  scheme.section("log", "Logging of events.");
   scheme.text("log.level", &s.level, {.one_of = {"debug", "info", "warning"}}, "Lines below are left out.");
   scheme.flag("disk.direct", &s.direct, "Use O_DIRECT.");
   scheme.size("disk.cache", &s.cache_bytes, {.min = kMiB, .max = 64 * kGiB}, "Bytes kept in memory.");
@@ -182,7 +182,7 @@ TEST(Config, TheExampleShowsEveryKeyWithItsDefault) {
   std::string example = scheme.example();
   EXPECT_THAT(example, StartsWith("# cairn-test: a program.\n"));
   EXPECT_THAT(example, HasSubstr("# Where it keeps its data.\n# Allowed: a string.\n#data = \"/var/lib/x\"\n"));
-  EXPECT_THAT(example, HasSubstr("# What is written about events.\n[log]\n# Lines below are left out.\n"
+  EXPECT_THAT(example, HasSubstr("# Logging of events.\n[log]\n# Lines below are left out.\n"
                                  "# Allowed: one of [\"debug\", \"info\", \"warning\"].\n#level = \"info\"\n"));
   EXPECT_THAT(example, HasSubstr("[disk]\n"));
   EXPECT_THAT(example, HasSubstr("#cache = \"256 MiB\"\n"));

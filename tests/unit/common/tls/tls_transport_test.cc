@@ -197,7 +197,7 @@ TEST_F(TlsTransportTest, ServerWithoutTlsIsNamed) {
     Result<StreamPtr> stream = co_await listening->accept();
     Result<std::string> hello = co_await receive_text(stream->get(), 10);
     EXPECT_TRUE(hello);
-    Result<void> sent = co_await send_text(stream->get(), "CRN1, who are you?");
+    Result<void> sent = co_await send_text(stream->get(), "CRN1, without TLS.");
     EXPECT_TRUE(sent);
   };
   node.spawn(answer_in_clear(listener->get()));

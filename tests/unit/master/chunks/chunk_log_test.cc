@@ -65,14 +65,14 @@ TEST_F(ChunkLogTest, WhatWorksIsOneLineAMinute) {
 }
 
 TEST_F(ChunkLogTest, EachReasonOfAFailureIsToldAtOnceAndThenCounted) {
-  const Error silent(ErrorCode::kTooFewReplicas, "nobody answers");
+  const Error silent(ErrorCode::kTooFewReplicas, "no server answers");
   for (int i = 0; i < 50; ++i)
     log_.failed("master.recovery_failed", silent, "chunk={}", i);
   log_.failed("master.recovery_failed", Error(ErrorCode::kNoSpace), "chunk={}", 50);
   EXPECT_THAT(lines(), ElementsAre(HasSubstr("chunk=0 error="), HasSubstr("chunk=50 error=")));
   minute();
   EXPECT_THAT(lines(),
-              ElementsAre(HasSubstr("chunk=49 error=\"too_few_replicas: nobody answers\" again=49 seconds=60")));
+              ElementsAre(HasSubstr("chunk=49 error=\"too_few_replicas: no server answers\" again=49 seconds=60")));
   minute();
   EXPECT_THAT(lines(), IsEmpty());
   log_.failed("master.recovery_failed", silent, "chunk={}", 1);

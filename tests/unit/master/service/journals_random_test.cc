@@ -147,7 +147,7 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
       for (const auto& session : sessions_)
         serve(*session);
     }
-    if (!answer->has_value()) return Error(ErrorCode::kTimeout, "nobody lets go");
+    if (!answer->has_value()) return Error(ErrorCode::kTimeout, "the lease is not returned");
     return std::move(**answer);
   }
   void heard(JournalKeeper& who, InodeId inode, const Lease& lease) {

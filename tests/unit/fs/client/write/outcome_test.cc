@@ -7,8 +7,8 @@ namespace {
 
 using Kind = Outcome::Kind;
 
-const Error kNobodyAnswers(ErrorCode::kIo, "nobody answers");
-const Error kTaken(ErrorCode::kStale, "somebody else's");
+const Error kNobodyAnswers(ErrorCode::kIo, "no server answers");
+const Error kTaken(ErrorCode::kStale, "taken by another session");
 const Error kNoRoom(ErrorCode::kNoSpace, "no room");
 
 TEST(Outcome, WhatNobodyAnsweredForIsKept) {
