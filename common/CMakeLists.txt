@@ -1,7 +1,7 @@
 add_subdirectory(base)
 add_subdirectory(runtime)
-add_subdirectory(sim)
 add_subdirectory(kv)
+add_subdirectory(sim)
 add_subdirectory(tls)
 add_subdirectory(proto)
 add_subdirectory(rpc)

@@ -7,8 +7,8 @@
 
 #include "common/base/check.h"
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
 #include "common/sim/memory_disk.h"
+#include "common/sim/memory_store.h"
 #include "master/namespace/machine.h"
 
 namespace cairn {

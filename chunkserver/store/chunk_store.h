@@ -29,6 +29,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/units.h"
+#include "common/kv/kv_store.h"
 #include "common/proto/chunk_sharing_types.h"
 #include "common/proto/chunk_types.h"
 #include "common/proto/control_types.h"
@@ -51,14 +52,9 @@ struct StoreIdentity {
   std::vector<ServerId> formerly;  // previous servers, the last one last
 };
 
-enum class KvKind : uint8_t {
-  kLevelDb,  // for production
-  kMemory,   // in memory, with a journal on disk: for the simulator
-};
-
 struct StoreOptions {
   std::string folder;
-  KvKind kv = KvKind::kLevelDb;
+  OpenKv open_kv = nullptr;  // null: LevelDB
   // If one write or one commit has more than this in whole blocks, they go to the value log, whatever they contain.
   // Smaller commits are stored in the key-value store, unless they exceed it together in a batch (batch_queue.h).
   // kChunkSizeBytes: always in the key-value store.

@@ -11,7 +11,6 @@
 #include "chunkserver/store/value_log.h"
 #include "common/base/log.h"
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
 
 namespace cairn {
 namespace {
@@ -73,11 +72,7 @@ Result<SegmentRecord> recover_segment(Disk& disk, const KvStore& kv, const std::
 
 Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options) {
   std::string folder = options.folder + "/kv";
-  if (options.kv == KvKind::kMemory) {
-    Result<std::unique_ptr<MemoryStore>> opened = MemoryStore::open(disk, folder);
-    if (!opened) return opened.error();
-    return std::unique_ptr<KvStore>(std::move(*opened));
-  }
+  if (options.open_kv) return options.open_kv(disk, folder);
   LevelDbOptions tuning;
   tuning.block_cache_bytes = std::max<uint64_t>(options.cache_limit_bytes / 2, 8 * kMiB);
   tuning.table_index_bytes = options.table_index_bytes;

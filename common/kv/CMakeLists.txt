@@ -1,15 +1,12 @@
-# Ordered key-value stores: LevelDB and memory.
+# Ordered key-value stores, and their implementation with LevelDB.
 cairn_library(kv
   SOURCES
     folder.cc
-    journal.cc
     leveldb_env.cc
     leveldb_log.cc
     leveldb_status.cc
     leveldb_store.cc
-    memory_store.cc
     merge_thread.cc
-    persistent_map.cc
     make_file_durable.cc
     table_sums.cc
     write_behind_store.cc

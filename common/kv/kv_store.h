@@ -1,5 +1,5 @@
-// KvStore: an ordered map from byte strings to byte strings, in bytewise order. LevelDbStore and MemoryStore implement
-// it. Tests that need a store run on both.
+// KvStore: an ordered map from byte strings to byte strings, in bytewise order. LevelDbStore implements it, and so
+// does the simulator's MemoryStore. Tests that need a store run on both.
 //
 // Calls block: make them on a BlockingPool, or on the thread that owns the store. Any number of threads may read and
 // iterate while one writes.
@@ -95,5 +95,9 @@ class KvStore {
   // Approximate bytes on disk.
   virtual uint64_t disk_bytes() const = 0;
 };
+
+class Disk;
+// Opens or creates a store of another kind than LevelDB, such as the simulator's (open_memory_store).
+using OpenKv = Result<std::unique_ptr<KvStore>> (*)(Disk& disk, const std::string& folder);
 
 }  // namespace cairn

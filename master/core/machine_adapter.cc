@@ -6,7 +6,6 @@
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
 #include "common/runtime/resource_limits.h"
 #include "master/core/command_codec.h"
 
@@ -18,6 +17,20 @@ namespace {
 constexpr size_t kHeldBytes = 512 * kKiB;
 // The most that must be applied again after the process was killed. When this is reached, apply() waits for LevelDB.
 constexpr size_t kHeldBytesMax = 4 * kHeldBytes;
+
+Result<std::unique_ptr<KvStore>> open_state(Disk& disk, const std::string& folder,
+                                            const MachineAdapterOptions& options) {
+  if (options.open_kv) return options.open_kv(disk, folder);
+  LevelDbOptions leveldb;
+  leveldb.block_cache_bytes = options.block_cache_bytes;
+  leveldb.write_buffer_bytes = 32 * kMiB;
+  // 128 MiB are enough for 4 GiB of tables. Lookups in further tables read the index from disk each time.
+  leveldb.table_index_bytes = part_of_memory(8, 16 * kMiB, UINT64_MAX);
+  leveldb.lost_with_machine = true;  // after a reboot, recovery.cc starts from a checkpoint instead
+  Result<std::unique_ptr<LevelDbStore>> opened = LevelDbStore::open(disk, folder, leveldb);
+  if (!opened) return opened.error();
+  return std::unique_ptr<KvStore>(std::move(*opened));
+}
 }  // namespace
 
 MachineAdapter::MachineAdapter(Disk& disk, MachineAdapterOptions options) : disk_(disk), options_(options) {}
@@ -26,23 +39,9 @@ MachineAdapter::~MachineAdapter() = default;
 
 Result<LogIndex> MachineAdapter::open(const std::string& folder) {
   close();
-  std::unique_ptr<KvStore> store;
-  if (options_.memory_store) {
-    Result<std::unique_ptr<MemoryStore>> opened = MemoryStore::open(disk_, folder);
-    if (!opened) return opened.error();
-    store = std::move(*opened);
-  } else {
-    LevelDbOptions leveldb;
-    leveldb.block_cache_bytes = options_.block_cache_bytes;
-    leveldb.write_buffer_bytes = 32 * kMiB;
-    // 128 MiB are enough for 4 GiB of tables. Lookups in further tables read the index from disk each time.
-    leveldb.table_index_bytes = part_of_memory(8, 16 * kMiB, UINT64_MAX);
-    leveldb.lost_with_machine = true;  // after a reboot, recovery.cc starts from a checkpoint instead
-    Result<std::unique_ptr<LevelDbStore>> opened = LevelDbStore::open(disk_, folder, leveldb);
-    if (!opened) return opened.error();
-    store = std::move(*opened);
-  }
-  store_ = std::make_unique<WriteBehindStore>(std::move(store), kHeldBytesMax);
+  Result<std::unique_ptr<KvStore>> store = open_state(disk_, folder, options_);
+  if (!store) return store.error();
+  store_ = std::make_unique<WriteBehindStore>(std::move(*store), kHeldBytesMax);
   MachineOptions machine;
   machine.cache_bytes = options_.cache_bytes;
   Result<std::unique_ptr<Machine>> machine_opened = Machine::open(*store_, machine);

@@ -24,7 +24,7 @@ struct MachineReply : CommandReply {
 };
 
 struct MachineAdapterOptions {
-  bool memory_store = false;  // a journaled store in memory instead of LevelDB, for the simulator
+  OpenKv open_kv = nullptr;  // null: LevelDB
   size_t cache_bytes = 256 << 20;
   size_t block_cache_bytes = 64 << 20;
 };

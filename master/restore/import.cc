@@ -8,7 +8,6 @@
 #include "common/base/buffer.h"
 #include "common/kv/folder.h"
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
 #include "master/consensus/restored_folder.h"
 #include "master/namespace/keys.h"
 #include "master/namespace/records.h"
@@ -23,12 +22,8 @@ constexpr std::string_view kScratch = "importing";  // the state while it is bei
 // What a failed attempt may leave behind.
 constexpr std::string_view kLeftovers[] = {kScratch, "checkpoints", "log", "LOCK", "rescued-dump"};
 
-Result<std::unique_ptr<KvStore>> open_store(Disk& disk, const std::string& folder, bool memory) {
-  if (memory) {
-    Result<std::unique_ptr<MemoryStore>> store = MemoryStore::open(disk, folder);
-    if (!store) return store.error();
-    return std::unique_ptr<KvStore>(std::move(*store));
-  }
+Result<std::unique_ptr<KvStore>> open_store(Disk& disk, const std::string& folder, OpenKv open_kv) {
+  if (open_kv) return open_kv(disk, folder);
   Result<std::unique_ptr<LevelDbStore>> store = LevelDbStore::open(disk, folder);
   if (!store) return store.error();
   return std::unique_ptr<KvStore>(std::move(*store));
@@ -204,7 +199,7 @@ Result<ImportResult> import_dump(Disk& disk, const ImportOptions& options) {
   if (Result<void> cleared = disk.remove_tree(scratch); !cleared) return cleared.error();
   ImportResult result;
   {
-    Result<std::unique_ptr<KvStore>> store = open_store(disk, scratch, options.memory_store);
+    Result<std::unique_ptr<KvStore>> store = open_store(disk, scratch, options.open_kv);
     if (!store) return store.error();
     if (Result<void> filled = fill(**store, disk, options, whole->header, result); !filled) return filled.error();
     const RestoredFolder restored{.folder = options.folder,

@@ -11,6 +11,7 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/dump/dump_format.h"
+#include "common/kv/kv_store.h"
 #include "common/runtime/disk.h"
 #include "master/namespace/machine.h"
 #include "master/namespace/records.h"
@@ -25,7 +26,7 @@ struct ImportOptions {
   int64_t wall_ns = 0;
   std::string boot_id;
   RestoreSource source = RestoreSource::kExport;
-  bool memory_store = false;  // for the simulator
+  OpenKv open_kv = nullptr;  // null: LevelDB
   // Called after BeginRestore, before the state is used. Applies further commands with `apply`. `dumped`: the counters
   // in the dump.
   using Apply = std::function<Result<Reply>(Command command)>;

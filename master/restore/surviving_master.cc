@@ -186,7 +186,7 @@ Result<ImportResult> SurvivingMaster::import_state(MasterId master, const std::s
                               .wall_ns = wall_ns,
                               .boot_id = boot_id_,
                               .source = RestoreSource::kMaster,
-                              .memory_store = state_.memory_store,
+                              .open_kv = state_.open_kv,
                               .more = {}};
   return import_dump(disk_, options);
 }

@@ -11,7 +11,7 @@ PLAIN_TYPES = "common/proto/*_types.h"
 MAY_INCLUDE = {
     "common/base": [],
     "common/runtime": ["common/base"],
-    "common/sim": ["common/base", "common/runtime"],
+    "common/sim": ["common/base", "common/runtime", "common/kv"],
     "common/tls": ["common/base", "common/runtime"],
     "common/kv": ["common/base", "common/runtime"],
     "common/proto": ["common/base"],

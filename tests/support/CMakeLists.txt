@@ -15,7 +15,7 @@ cairn_library(memory_file_system
 cairn_library(test_machine
   SOURCES
     test_machine.cc
-  DEPS cairn::kv cairn::master_consensus)
+  DEPS cairn::master_consensus cairn::sim_world)
 
 # A model of Linux's FUSE client.
 cairn_library(sim_kernel

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "common/kv/memory_store.h"
 #include "common/runtime/disk.h"
+#include "common/sim/memory_store.h"
 #include "master/consensus/engine.h"
 
 namespace cairn {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "common/base/crc32c.h"
+#include "common/sim/memory_store.h"
 
 namespace cairn {
 
@@ -37,7 +38,7 @@ ChunkCluster::ChunkCluster(size_t servers, uint64_t seed) : sim_(seed), fatal_(s
   settings_.folders = {"/data"};
   settings_.domain = "rack";
   settings_.program = "cairn-chunkserver";
-  settings_.store.kv = KvKind::kMemory;
+  settings_.store.open_kv = open_memory_store;
   client_->start();
   clients_.resize(servers);
   for (size_t i = 0; i < servers; ++i)

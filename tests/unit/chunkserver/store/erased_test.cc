@@ -7,7 +7,7 @@
 namespace cairn {
 namespace {
 
-constexpr StoreParam kInLevelDb{DiskKind::kMemory, KvKind::kLevelDb, 64 * kKiB, ""};
+constexpr StoreParam kInLevelDb{DiskKind::kMemory, kLevelDb, 64 * kKiB, ""};
 
 // Writes and syncs chunks with ids from 1, until one is refused or there are `most`. Returns their number.
 uint64_t write_small_chunks(StoreUnderTest& t, uint64_t most) {

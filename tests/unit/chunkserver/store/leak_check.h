@@ -8,7 +8,7 @@
 
 #include "chunkserver/store/key_layout.h"
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
+#include "common/sim/memory_store.h"
 #include "tests/unit/chunkserver/store/workload.h"
 
 namespace cairn {
@@ -16,7 +16,7 @@ namespace cairn {
 inline std::map<std::string, std::string> records_of(StoreUnderTest& t) {
   std::unique_ptr<KvStore> kv;
   std::string folder = t.options.folder + "/kv";
-  if (t.options.kv == KvKind::kMemory) {
+  if (t.options.open_kv == open_memory_store) {
     kv = MemoryStore::open(t.disk(), folder).value();
   } else {
     kv = LevelDbStore::open(t.disk(), folder).value();
@@ -74,7 +74,7 @@ inline void expect_records_agree(StoreUnderTest& t) {
   EXPECT_EQ(user_there, user_keys);
   EXPECT_EQ(live_recorded, live);
   EXPECT_EQ(shared_recorded, shared);
-  if (t.options.kv != KvKind::kMemory) return;  // other stores' files may take more space than their length
+  if (t.options.open_kv != open_memory_store) return;  // other stores' files may take more space than their length
   uint64_t others = 0;
   for (std::string folder : {std::string(), std::string("/kv")}) {
     for (const std::string& name : t.disk().list(t.options.folder + folder).value()) {

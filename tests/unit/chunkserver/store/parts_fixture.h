@@ -16,7 +16,7 @@ class StorePartsTest : public testing::Test {
  protected:
   StorePartsTest() {
     options.folder = "/store";
-    options.kv = KvKind::kMemory;
+    options.open_kv = open_memory_store;
     options.inline_limit_bytes = 16 * kKiB;
     options.segment_size_bytes = 1 * kMiB;
     options.reserve_bytes = 0;

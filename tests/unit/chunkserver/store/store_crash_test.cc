@@ -66,9 +66,9 @@ class StoreCrash : public testing::TestWithParam<CrashParam> {
 };
 
 INSTANTIATE_TEST_SUITE_P(Kinds, StoreCrash,
-                         testing::Values(CrashParam{{DiskKind::kMemory, KvKind::kMemory, 16 * kKiB, "Memory"}, 1},
-                                         CrashParam{{DiskKind::kMemory, KvKind::kMemory, 0, "AllInLog"}, 2},
-                                         CrashParam{{DiskKind::kMemory, KvKind::kLevelDb, 16 * kKiB, "LevelDb"}, 3}),
+                         testing::Values(CrashParam{{DiskKind::kMemory, open_memory_store, 16 * kKiB, "Memory"}, 1},
+                                         CrashParam{{DiskKind::kMemory, open_memory_store, 0, "AllInLog"}, 2},
+                                         CrashParam{{DiskKind::kMemory, kLevelDb, 16 * kKiB, "LevelDb"}, 3}),
                          crash_name);
 
 TEST_P(StoreCrash, AtEveryOperationLosingAllThatWasNotSynced) {
@@ -93,7 +93,7 @@ TEST(StoreCrashAgain, CrashAfterCrashOfRandomWork) {
   set_log_level(LogLevel::kOff);
   for (uint64_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE(seed);
-    KvKind kv = seed % 3 == 0 ? KvKind::kLevelDb : KvKind::kMemory;
+    OpenKv kv = seed % 3 == 0 ? kLevelDb : open_memory_store;
     StoreUnderTest t({DiskKind::kMemory, kv, 16 * kKiB, ""}, seed);
     t.options.segment_size_bytes = 256 * kKiB;
     t.options.clean_bytes_per_second = 1000 * kMiB;

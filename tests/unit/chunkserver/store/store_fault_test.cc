@@ -9,8 +9,8 @@ namespace {
 
 constexpr ChunkId kA{101};
 constexpr ChunkId kB{102};
-constexpr StoreParam kPlain{DiskKind::kMemory, KvKind::kMemory, 16 * kKiB, ""};
-constexpr StoreParam kLevel{DiskKind::kMemory, KvKind::kLevelDb, 16 * kKiB, ""};
+constexpr StoreParam kPlain{DiskKind::kMemory, open_memory_store, 16 * kKiB, ""};
+constexpr StoreParam kLevel{DiskKind::kMemory, kLevelDb, 16 * kKiB, ""};
 
 Buffer filled(size_t size, char byte) {
   return Buffer::copy_of(std::string(size, byte));
@@ -170,7 +170,7 @@ std::string only_segment(StoreUnderTest& t) {
 
 TEST(StoreRot, AFlippedByteIsSeenByTheReaderByAPartialWriteAndByTheScrubber) {
   set_log_level(LogLevel::kOff);
-  StoreUnderTest t({DiskKind::kMemory, KvKind::kMemory, 0, ""});
+  StoreUnderTest t({DiskKind::kMemory, open_memory_store, 0, ""});
   t.open();
   ASSERT_TRUE(t.write(kA, 1, 1, 0, filled(200'000, 'a')));
   ASSERT_TRUE(t.seal(kA, 1, 1));
@@ -384,7 +384,7 @@ TEST(StoreFormat, RangesThatAnEarlierVersionFreedAreCountedAsDead) {
 // ---- races: jobs of a pool are held back while other things happen
 
 TEST(StoreRaces, AReadUnderWayKeepsASmallBlockThatIsReplacedOnAFullDisk) {
-  StoreUnderTest t({DiskKind::kMemory, KvKind::kMemory, 0, ""});
+  StoreUnderTest t({DiskKind::kMemory, open_memory_store, 0, ""});
   t.open();
   auto random = make_seeded_random(1);
   Buffer data = random_bytes(*random, 200'000);
@@ -413,7 +413,7 @@ TEST(StoreRaces, AReadUnderWayKeepsASmallBlockThatIsReplacedOnAFullDisk) {
 }
 
 TEST(StoreRaces, AReadUnderWayKeepsTheBytesOfARemovedChunk) {
-  StoreUnderTest t({DiskKind::kMemory, KvKind::kMemory, 0, ""});
+  StoreUnderTest t({DiskKind::kMemory, open_memory_store, 0, ""});
   t.open();
   auto random = make_seeded_random(1);
   Buffer data = random_bytes(*random, 200'000);
@@ -441,7 +441,7 @@ TEST(StoreRaces, AReadUnderWayKeepsTheBytesOfARemovedChunk) {
 }
 
 TEST(StoreRaces, SpaceOfAWriteThatIsUnderWayIsNotGivenBackBeforeItEnds) {
-  StoreUnderTest t({DiskKind::kMemory, KvKind::kMemory, 0, ""});
+  StoreUnderTest t({DiskKind::kMemory, open_memory_store, 0, ""});
   t.open();
   ASSERT_TRUE(t.write(kB, 1, 1, 0, filled(4096, 'b')));
   ASSERT_TRUE(t.sync(kB, 1, 1));

@@ -15,6 +15,7 @@
 #include "common/base/random.h"
 #include "common/runtime/posix_disk.h"
 #include "common/sim/memory_disk.h"
+#include "common/sim/memory_store.h"
 #include "tests/unit/chunkserver/store/local_world.h"
 
 namespace cairn {
@@ -22,10 +23,11 @@ namespace cairn {
 inline constexpr StoreIdentity kTestIdentity{ClusterId(0xC1), ServerId(0x51), 0};
 
 enum class DiskKind { kMemory, kPosix };
+inline constexpr OpenKv kLevelDb = nullptr;
 
 struct StoreParam {
   DiskKind disk = DiskKind::kMemory;
-  KvKind kv = KvKind::kMemory;
+  OpenKv kv = open_memory_store;
   uint32_t inline_limit_bytes = 16 * kKiB;
   const char* name = "";
 };
@@ -33,12 +35,12 @@ inline std::string param_name(const testing::TestParamInfo<StoreParam>& info) {
   return info.param.name;
 }
 inline const StoreParam kAllParams[] = {
-    {DiskKind::kMemory, KvKind::kMemory, 16 * kKiB, "MemoryDiskMemoryKv"},
-    {DiskKind::kMemory, KvKind::kLevelDb, 16 * kKiB, "MemoryDiskLevelDb"},
-    {DiskKind::kMemory, KvKind::kLevelDb, kChunkSizeBytes, "MemoryDiskAllInside"},
-    {DiskKind::kMemory, KvKind::kMemory, 0, "MemoryDiskAllInLog"},
-    {DiskKind::kPosix, KvKind::kLevelDb, 16 * kKiB, "PosixDiskLevelDb"},
-    {DiskKind::kPosix, KvKind::kMemory, 0, "PosixDiskAllInLog"},
+    {DiskKind::kMemory, open_memory_store, 16 * kKiB, "MemoryDiskMemoryKv"},
+    {DiskKind::kMemory, kLevelDb, 16 * kKiB, "MemoryDiskLevelDb"},
+    {DiskKind::kMemory, kLevelDb, kChunkSizeBytes, "MemoryDiskAllInside"},
+    {DiskKind::kMemory, open_memory_store, 0, "MemoryDiskAllInLog"},
+    {DiskKind::kPosix, kLevelDb, 16 * kKiB, "PosixDiskLevelDb"},
+    {DiskKind::kPosix, open_memory_store, 0, "PosixDiskAllInLog"},
 };
 
 // The checksums that a writer sends: one per block, and one for each part of a block at the ends.
@@ -77,7 +79,7 @@ class StoreUnderTest {
       disk_ = std::move(memory);
     }
     options.folder = temp_ + "/store";
-    options.kv = param.kv;
+    options.open_kv = param.kv;
     options.inline_limit_bytes = param.inline_limit_bytes;
     options.segment_size_bytes = 1 * kMiB;
     options.reserve_bytes = 0;

@@ -15,7 +15,7 @@ constexpr uint32_t kBlock = kBlockSizeBytes;
 constexpr uint32_t kTailBytes = 100;  // stored inline, so each chunk has its own
 constexpr uint32_t kBytes = 600 * kKiB + kTailBytes;
 constexpr uint32_t kChangeBytes = 20 * kBlock;
-constexpr StoreParam kInLog{DiskKind::kMemory, KvKind::kMemory, 16 * kKiB, ""};
+constexpr StoreParam kInLog{DiskKind::kMemory, open_memory_store, 16 * kKiB, ""};
 
 Buffer some_bytes(uint64_t seed, size_t size) {
   return random_bytes(*make_seeded_random(seed), size);

@@ -97,7 +97,8 @@ class StoreSetTest : public testing::Test {
   Result<void> open(StoreIdentity identity = kTestIdentity) {
     std::vector<StoreOptions> options;
     for (const char* folder : {"/d1", "/d2", "/d3"}) {
-      options.push_back({.folder = folder, .kv = KvKind::kMemory, .segment_size_bytes = kMiB, .reserve_bytes = 0});
+      options.push_back(
+          {.folder = folder, .open_kv = open_memory_store, .segment_size_bytes = kMiB, .reserve_bytes = 0});
     }
     Result<std::unique_ptr<ChunkStore>> opened = world.wait(StoreSet::open_set(world, options, identity));
     if (!opened) return opened.error();
@@ -336,7 +337,7 @@ bool drains_after_a_hang(uint64_t steps) {
   LocalWorld world{disk, 5};
   std::vector<StoreOptions> options;
   for (const char* folder : {"/d1", "/d2", "/d3", "/d4"})
-    options.push_back({.folder = folder, .kv = KvKind::kMemory, .segment_size_bytes = kMiB, .reserve_bytes = 0});
+    options.push_back({.folder = folder, .open_kv = open_memory_store, .segment_size_bytes = kMiB, .reserve_bytes = 0});
   options[0].watched = options[1].watched = true;
   const std::unique_ptr<ChunkStore> set = world.wait(StoreSet::open_set(world, options, kTestIdentity)).value();
   auto add_chunk = [&](size_t number, ChunkId chunk) {
@@ -430,7 +431,7 @@ TEST(DataDisks, ARequestThatHangsFailsWhenItsDirectoryGoesOutOfUse) {
   OneFolderFails disk{memory};
   LocalWorld world{disk, 5};
   DataDisks disks(world, [](uint32_t, bool) {});
-  ASSERT_TRUE(world.wait(disks.open({{.folder = "/d1", .kv = KvKind::kMemory}}, kTestIdentity, {}, true)));
+  ASSERT_TRUE(world.wait(disks.open({{.folder = "/d1", .open_kv = open_memory_store}}, kTestIdentity, {}, true)));
   Promise<void> end(world);
   std::optional<Result<void>> answer;
   TaskGroup callers(world, world);
@@ -453,7 +454,7 @@ TEST(DataDisks, ANewChunkGoesToADirectoryWithSpaceThatIsNotDrained) {
   std::vector<StoreOptions> options;
   for (uint64_t reserve_bytes : {uint64_t{1} << 50, uint64_t{0}, uint64_t{0}}) {
     options.push_back({.folder = "/d" + std::to_string(options.size()),
-                       .kv = KvKind::kMemory,
+                       .open_kv = open_memory_store,
                        .segment_size_bytes = kMiB,
                        .reserve_bytes = reserve_bytes});
   }

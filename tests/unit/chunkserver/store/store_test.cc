@@ -304,7 +304,7 @@ std::vector<std::string> sync_together(StoreUnderTest& t, size_t chunks, size_t 
 }
 
 TEST(StoreBatches, ChunksThatAreSyncedTogetherShareOneSyncOfTheDisk) {
-  StoreUnderTest t{{DiskKind::kMemory, KvKind::kLevelDb, 16 * kKiB}};
+  StoreUnderTest t{{DiskKind::kMemory, kLevelDb, 16 * kKiB}};
   t.open();
   ASSERT_TRUE(t.write(kA, 1, 1, 0, filled(100, 'a')));
   ASSERT_TRUE(t.sync(kA, 1, 1));
@@ -314,7 +314,7 @@ TEST(StoreBatches, ChunksThatAreSyncedTogetherShareOneSyncOfTheDisk) {
 }
 
 TEST(StoreBatches, SmallDataOfManyChunksGoesToTheValueLog) {
-  StoreUnderTest t{{DiskKind::kMemory, KvKind::kLevelDb, 16 * kKiB}};
+  StoreUnderTest t{{DiskKind::kMemory, kLevelDb, 16 * kKiB}};
   t.open();
   ASSERT_TRUE(t.write(kA, 1, 1, 0, filled(8192, 'a')));
   ASSERT_TRUE(t.sync(kA, 1, 1));

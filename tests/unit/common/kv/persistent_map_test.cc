@@ -1,4 +1,4 @@
-#include "common/kv/persistent_map.h"
+#include "common/sim/persistent_map.h"
 
 #include <gtest/gtest.h>
 #include <map>

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
 #include "common/kv/write_behind_store.h"
+#include "common/sim/memory_store.h"
 
 namespace cairn {
 

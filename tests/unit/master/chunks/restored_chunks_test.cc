@@ -1,6 +1,7 @@
 // After a recovery from a metadata dump, chunks are used only when all chunkservers have reported theirs.
 #include <gtest/gtest.h>
 
+#include "common/sim/memory_store.h"
 #include "master/core/dump_maker.h"
 #include "master/restore/import.h"
 #include "tests/unit/master/chunks/sim_server.h"
@@ -26,7 +27,7 @@ class RestoredChunksTest : public ::testing::Test {
     SimNode& node = servers_.master.node();
     ImportOptions options{.dump = "/export", .folder = "/restored", .address = "master:9400", .master = MasterId{9}};
     options.boot_id = node.boot_id();
-    options.memory_store = true;
+    options.open_kv = open_memory_store;
     const Result<ImportResult> imported = import_dump(node.disk(), options);
     ASSERT_TRUE(imported) << imported.error().message();
     servers_.master.restart_on("/restored");

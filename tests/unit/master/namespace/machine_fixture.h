@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "common/kv/leveldb_store.h"
-#include "common/kv/memory_store.h"
 #include "common/namespace/operations.h"
 #include "common/sim/memory_disk.h"
+#include "common/sim/memory_store.h"
 #include "master/namespace/keys.h"
 #include "master/namespace/machine.h"
 #include "master/namespace/record_cache.h"

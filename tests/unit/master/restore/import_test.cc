@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "common/kv/memory_store.h"
 #include "common/sim/memory_disk.h"
+#include "common/sim/memory_store.h"
 #include "master/consensus/master_folder.h"
 #include "master/consensus/recovery.h"
 #include "master/core/machine_adapter.h"
@@ -62,7 +62,7 @@ class ImportTest : public ::testing::Test {
             .master = MasterId{9},
             .wall_ns = kWall,
             .boot_id = "boot",
-            .memory_store = true};
+            .open_kv = open_memory_store};
   }
 
   MemoryDisk disk_;
@@ -92,7 +92,7 @@ TEST_F(ImportTest, AMasterRecoversWhatWasExported) {
   Result<ImportResult> imported = import(dump());
   ASSERT_TRUE(imported) << imported.error().message();
   EXPECT_EQ(imported->inodes, 51u);
-  MachineAdapter adapter(disk_, {.memory_store = true});
+  MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
   ReplicatedLogOptions log;
   log.folder = "/restored";
   log.cluster = kCluster;
@@ -122,7 +122,7 @@ TEST_F(ImportTest, SnapshotsTrashAndQuotasSurviveWithTheirTimes) {
   }
   apply(TendTrees{});
   ASSERT_TRUE(import(dump()));
-  MachineAdapter adapter(disk_, {.memory_store = true});
+  MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
   ReplicatedLogOptions log;
   log.folder = "/restored";
   log.cluster = kCluster;
@@ -154,7 +154,7 @@ TEST_F(ImportTest, ASecondRecoveryFromADumpSharesNoNumberWithTheFirst) {
     later.folder = folder;
     later.wall_ns += after_ns;
     const ImportResult imported = import(bytes, later).value();
-    MachineAdapter adapter(disk_, {.memory_store = true});
+    MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
     ReplicatedLogOptions log;
     log.folder = folder;
     log.cluster = kCluster;

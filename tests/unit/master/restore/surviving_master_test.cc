@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/sim/memory_disk.h"
+#include "common/sim/memory_store.h"
 #include "master/consensus/log_store.h"
 #include "master/consensus/raft_core.h"
 #include "master/core/command_codec.h"
@@ -19,7 +20,7 @@ namespace {
 constexpr ClusterId kLostCluster{0xC2};
 constexpr MasterId kLeft{0xA1}, kNew{0xB1};
 constexpr int64_t kNewest = 1'700'000'000'000'000'000;
-constexpr MachineAdapterOptions kInMemory{.memory_store = true};
+constexpr MachineAdapterOptions kInMemory{.open_kv = open_memory_store};
 
 std::string group_of(std::vector<CairnRaftMember> members) {
   void* encoded = nullptr;

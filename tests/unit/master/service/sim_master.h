@@ -15,6 +15,7 @@
 
 #include "common/base/check.h"
 #include "common/rpc/rpc_typed.h"
+#include "common/sim/memory_store.h"
 #include "common/sim/sim_world.h"
 #include "master/service/master_server.h"
 
@@ -30,7 +31,7 @@ class SimMaster {
     settings_.folder = "/master";
     settings_.listen = "master:9400";
     settings_.make_cluster = true;
-    settings_.state.memory_store = true;
+    settings_.state.open_kv = open_memory_store;
     start();
   }
   ~SimMaster() {

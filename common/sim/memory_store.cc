@@ -1,11 +1,11 @@
-#include "common/kv/memory_store.h"
+#include "common/sim/memory_store.h"
 
 #include <algorithm>
 
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/kv/folder.h"
-#include "common/kv/journal.h"
+#include "common/sim/memory_journal.h"
 
 namespace cairn {
 namespace {
@@ -60,8 +60,8 @@ Result<std::unique_ptr<MemoryStore>> MemoryStore::open(Disk& disk, std::string f
   Result<std::unique_ptr<FolderLock>> lock = disk.lock_folder(store->folder_);
   if (!lock) return lock.error();
   store->lock_ = std::move(*lock);
-  Result<std::unique_ptr<Journal>> journal =
-      Journal::open(disk, store->folder_, [&](const WriteBatch& batch) { store->apply(batch); });
+  Result<std::unique_ptr<MemoryJournal>> journal =
+      MemoryJournal::open(disk, store->folder_, [&](const WriteBatch& batch) { store->apply(batch); });
   if (!journal) return journal.error();
   store->journal_ = std::move(*journal);
   return store;
@@ -136,7 +136,8 @@ void MemoryStore::rewrite_journal_if_mostly_dead() {
     rewrite_at_bytes_ = 2 * alive_bytes;
     return;
   }
-  Result<std::unique_ptr<Journal>> compact = Journal::replace(*disk_, folder_, SnapshotBatches(std::move(all)));
+  Result<std::unique_ptr<MemoryJournal>> compact =
+      MemoryJournal::replace(*disk_, folder_, SnapshotBatches(std::move(all)));
   if (compact) {
     journal_ = std::move(*compact);
     rewrite_at_bytes_ = std::max(options_.journal_bytes_min, 2 * journal_->size_bytes());
@@ -159,7 +160,8 @@ Result<void> MemoryStore::checkpoint(const std::string& target, const std::funct
   }
   Result<void> made = make_fresh_folder(*disk_, target);
   if (!made) return made;
-  Result<std::unique_ptr<Journal>> journal = Journal::replace(*disk_, target, SnapshotBatches(std::move(all)));
+  Result<std::unique_ptr<MemoryJournal>> journal =
+      MemoryJournal::replace(*disk_, target, SnapshotBatches(std::move(all)));
   if (!journal) return journal.error();
   return disk_->sync_folder(parent_folder(target));
 }
@@ -167,6 +169,12 @@ Result<void> MemoryStore::checkpoint(const std::string& target, const std::funct
 uint64_t MemoryStore::disk_bytes() const {
   std::scoped_lock lock(write_mutex_);
   return journal_ ? journal_->size_bytes() : 0;
+}
+
+Result<std::unique_ptr<KvStore>> open_memory_store(Disk& disk, const std::string& folder) {
+  Result<std::unique_ptr<MemoryStore>> opened = MemoryStore::open(disk, folder);
+  if (!opened) return opened.error();
+  return std::unique_ptr<KvStore>(std::move(*opened));
 }
 
 }  // namespace cairn

@@ -10,12 +10,12 @@
 #include <string>
 
 #include "common/kv/kv_store.h"
-#include "common/kv/persistent_map.h"
 #include "common/runtime/disk.h"
+#include "common/sim/persistent_map.h"
 
 namespace cairn {
 
-class Journal;
+class MemoryJournal;
 
 struct MemoryStoreOptions {
   // The journal is rewritten when it is longer than this, and at least twice as long as its live records.
@@ -53,12 +53,15 @@ class MemoryStore : public KvStore {
   std::unique_ptr<FolderLock> lock_;
 
   mutable std::mutex write_mutex_;  // one writer at a time; taken before map_mutex_
-  std::unique_ptr<Journal> journal_;
+  std::unique_ptr<MemoryJournal> journal_;
   uint64_t rewrite_at_bytes_;
   bool failed_ = false;  // a crash may leave the old or the new journal
 
   mutable std::shared_mutex map_mutex_;
   PersistentMap map_;
 };
+
+// An OpenKv.
+Result<std::unique_ptr<KvStore>> open_memory_store(Disk& disk, const std::string& folder);
 
 }  // namespace cairn

@@ -1,4 +1,4 @@
-// Journal: the batches of a MemoryStore in one file, `FOLDER/journal`, each with a checksum
+// MemoryJournal: the batches of a MemoryStore in one file, `FOLDER/journal`, each with a checksum
 // (docs/internals/formats.md).
 //
 // The file begins with "CAIRNKV1". Each record is {u32 payload size, u32 CRC32C of that size and the payload, payload}.
@@ -17,17 +17,17 @@
 
 namespace cairn {
 
-class Journal {
+class MemoryJournal {
  public:
   // Opens the directory's journal, or creates an empty one. Passes each complete batch to `replay`, in order, and cuts
   // off the rest (a batch that was being written when the machine stopped). kCorrupt if the file is not a journal.
-  static Result<std::unique_ptr<Journal>> open(Disk& disk, const std::string& folder,
-                                               const std::function<void(const WriteBatch&)>& replay);
+  static Result<std::unique_ptr<MemoryJournal>> open(Disk& disk, const std::string& folder,
+                                                     const std::function<void(const WriteBatch&)>& replay);
 
   // Replaces the directory's journal with a new one, atomically and durably. `next` provides the content batch by
   // batch, and returns false at the end.
-  static Result<std::unique_ptr<Journal>> replace(Disk& disk, const std::string& folder,
-                                                  const std::function<bool(WriteBatch&)>& next);
+  static Result<std::unique_ptr<MemoryJournal>> replace(Disk& disk, const std::string& folder,
+                                                        const std::function<bool(WriteBatch&)>& next);
 
   // kNoSpace: the journal is unchanged. After any other failure, the journal may contain the batch or not, and all
   // later calls fail.
@@ -35,7 +35,7 @@ class Journal {
   uint64_t size_bytes() const { return size_bytes_; }
 
  private:
-  Journal(std::unique_ptr<File> file, uint64_t size_bytes) : file_(std::move(file)), size_bytes_(size_bytes) {}
+  MemoryJournal(std::unique_ptr<File> file, uint64_t size_bytes) : file_(std::move(file)), size_bytes_(size_bytes) {}
 
   std::unique_ptr<File> file_;
   uint64_t size_bytes_;

@@ -1,4 +1,4 @@
-#include "common/kv/journal.h"
+#include "common/sim/memory_journal.h"
 
 #include <span>
 
@@ -65,8 +65,8 @@ size_t next_record(std::string_view rest, WriteBatch& batch) {
 
 }  // namespace
 
-Result<std::unique_ptr<Journal>> Journal::open(Disk& disk, const std::string& folder,
-                                               const std::function<void(const WriteBatch&)>& replay) {
+Result<std::unique_ptr<MemoryJournal>> MemoryJournal::open(Disk& disk, const std::string& folder,
+                                                           const std::function<void(const WriteBatch&)>& replay) {
   std::string path = folder + "/journal";
   Result<bool> there = disk.exists(path);
   if (!there) return there.error();
@@ -99,11 +99,11 @@ Result<std::unique_ptr<Journal>> Journal::open(Disk& disk, const std::string& fo
     Result<void> synced = (*file)->sync();
     if (!synced) return synced.error();
   }
-  return std::unique_ptr<Journal>(new Journal(std::move(*file), end));
+  return std::unique_ptr<MemoryJournal>(new MemoryJournal(std::move(*file), end));
 }
 
-Result<std::unique_ptr<Journal>> Journal::replace(Disk& disk, const std::string& folder,
-                                                  const std::function<bool(WriteBatch&)>& next) {
+Result<std::unique_ptr<MemoryJournal>> MemoryJournal::replace(Disk& disk, const std::string& folder,
+                                                              const std::function<bool(WriteBatch&)>& next) {
   std::string temporary = folder + "/journal.new";
   Result<std::unique_ptr<File>> file = disk.open(temporary, {.create = true, .truncate = true});
   if (!file) return file.error();
@@ -132,10 +132,10 @@ Result<std::unique_ptr<Journal>> Journal::replace(Disk& disk, const std::string&
   if (!renamed) return renamed.error();
   Result<void> synced = disk.sync_folder(folder);
   if (!synced) return synced.error();
-  return std::unique_ptr<Journal>(new Journal(std::move(*file), *end));
+  return std::unique_ptr<MemoryJournal>(new MemoryJournal(std::move(*file), *end));
 }
 
-Result<void> Journal::append(const WriteBatch& batch, bool sync) {
+Result<void> MemoryJournal::append(const WriteBatch& batch, bool sync) {
   if (broken_) return Error(ErrorCode::kIo, "the journal failed before");
   std::string record = encode_record(batch);
   Result<void> written = file_->write(size_bytes_, bytes_of(record));
