@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/rpc/rpc_typed.h"
+#include "fs/client/write/outcome.h"
 #include "fs/client/write/piece_checksums.h"
 
 namespace cairn {
@@ -16,21 +17,6 @@ constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid
 constexpr uint32_t kSmallWriteBytes = 64 * 1024;
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
-
-// Whether the master has decided that this session must not continue with the chunk. Other errors are worth a retry.
-bool final_refusal(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kIo:  // no master has answered in time, but one may return
-    case ErrorCode::kTimeout:
-    case ErrorCode::kUnavailable:
-    case ErrorCode::kNotLeader:
-    case ErrorCode::kOverload:
-    case ErrorCode::kTooFewReplicas:
-      return false;
-    default:
-      return true;
-  }
-}
 }  // namespace
 
 ChunkWriter::ChunkWriter(World& world, MasterLink& master, ServerPool& servers, Owner owner, ChunkGrant grant,
@@ -350,7 +336,7 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::s
     request.failed = failed;
     request.reason = reason;
     auto reply = co_await master_.ask(std::move(request));
-    if (!reply && final_refusal(reply.code())) {
+    if (!reply && !is_temporary(reply.code())) {
       break_with(reply.error());
       break;
     }

@@ -19,6 +19,20 @@ bool is_last_word(ErrorCode code) {
 }
 }  // namespace
 
+bool is_temporary(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kIo:  // how a wait for the journal or for another call times out
+    case ErrorCode::kTimeout:
+    case ErrorCode::kUnavailable:
+    case ErrorCode::kNotLeader:
+    case ErrorCode::kOverload:
+    case ErrorCode::kTooFewReplicas:
+      return true;
+    default:
+      return false;
+  }
+}
+
 Outcome WriteErrors::outcome(const Result<void>& done, const std::optional<Error>& broken, Moment began) const {
   if (done) return {};
   // If a chunk broke during its commit, this is why the masters refused the commit.

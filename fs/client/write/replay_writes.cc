@@ -7,16 +7,11 @@
 namespace cairn {
 
 namespace {
-// Masters or chunkservers have not answered in time.
-bool may_pass(ErrorCode code) {
-  return is_masters_trouble(code) || code == ErrorCode::kIo || code == ErrorCode::kTooFewReplicas;
-}
-
 Task<void> replay_zeros(KeptContent range, WriterShared& shared, Sender& sender, const PendingAttributes& pending,
                         TaskGroup& tasks) {
   for (uint64_t at = range.begin; at < range.end && pending.dirty();) {
     Result<uint64_t> next = co_await sender.zero_next(at, range.end, shared.deadline());
-    if (!next && may_pass(next.code())) {
+    if (!next && is_temporary(next.code())) {
       Result<void> slept = co_await tasks.sleep_for(kWriteBackRetry);
       if (!slept) co_return;
       continue;

@@ -124,9 +124,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   const WrittenChunk* chunk = chunks_.find(index);
   bool let_go = writer && (!chunk || chunk->writer != *writer);
   if (let_go) co_return Result<void>();  // retired meanwhile: send_all() opens it again
-  const bool may_come_back = writer
-                                 ? !(*writer)->broken()
-                                 : is_masters_trouble(writer.code()) || writer.failed_with(ErrorCode::kTooFewReplicas);
+  const bool may_come_back = writer ? !(*writer)->broken() : is_temporary(writer.code());
   if (!writer && chunks_.broken()) {  // another chunk is broken: this data can still be written
     failed(writer.error());
     co_return writer.error();

@@ -92,5 +92,19 @@ TEST_F(SenderTest, OneWriteHoldsTheLockAtATime) {
   EXPECT_TRUE(*second);
 }
 
+// The request for the chunk first waits for the file's changes in the journal.
+TEST(Sender, DataIsKeptWhileTheMastersDoNotAcceptEarlierChanges) {
+  FileCluster cluster(8192, {0});
+  cluster.grant_lease();
+  FileParts parts(cluster);
+  cluster.cut_off_master();
+  cluster.client().journal.add(SetAttributesOp{.inode = FileCluster::kFile}, {}, {FileCluster::kFile});
+  EXPECT_TRUE(parts.write(0, 10));
+  const TimePoint soon = cluster.world().clock().now() + 1s;
+  EXPECT_TRUE(parts.run(parts.sender.send_all(Delivery::kWithOthers, soon)).failed_with(ErrorCode::kIo));
+  EXPECT_EQ(parts.errors.count(), 0u);
+  EXPECT_EQ(parts.unsent.bytes(), 10u);
+}
+
 }  // namespace
 }  // namespace cairn
