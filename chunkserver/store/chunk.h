@@ -102,14 +102,14 @@ struct Chunk {
   ExtentMap map;
   std::unique_ptr<Install> install;  // while it is being filled
 
-  // Changed with the commit_mutex. A commit sets `synced_sequence` when its batch is durable, but the other fields
-  // already when the batch is built.
+  // Changed with the commit_mutex. A commit sets `synced_sequence` and `in_kv` when its batch is durable, but the other
+  // fields already when the batch is built.
   uint64_t version = 0;
   uint64_t synced_sequence = 0;
   ChunkState state = ChunkState::kOpen;
   uint32_t allocated_blocks = 0;
   uint32_t boot = 0;   // the machine's count of restarts when this copy was last known to be complete
-  bool in_kv = false;  // a batch has included it; that batch may still be in progress
+  bool in_kv = false;  // the key-value store has data of it
 
   // These take effect immediately, before the batch that records them.
   uint64_t lowest_version = 0;  // the target of a pending version bump; otherwise `version`

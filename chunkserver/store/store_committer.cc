@@ -118,10 +118,10 @@ Task<Result<void>> StoreCommitter::commit_locked(ChunkPtr chunk, Goal goal, Chan
           writer.put(store_keys::chunk(chunk->id), record.encode());
           if (!chunk->in_kv) numbers_.chunk_added();
         }
-        chunk->in_kv = true;
       },
       &pending);
   if (!written) co_return written;
+  chunk->in_kv = true;
   chunk->map.finish(pending);
   if (!chunk->install) chunk->synced_sequence = std::max(chunk->synced_sequence, record.synced_sequence);
   flusher_.recount(*chunk);
@@ -192,10 +192,11 @@ Task<Result<ReplicaStatus>> StoreCommitter::raise(ChunkId id, uint64_t from_vers
   chunk->may_write.notify_all();
   co_await chunk->wait_until_idle();
   uint64_t taken = chunk->sequence;
-  while (chunk->version < to_version || !chunk->in_kv || chunk->synced_sequence < taken) {
+  // Also if the chunk has the version already: the batch of an earlier request may still be on its way to the disk.
+  do {
     Result<void> done = co_await commit_owned(chunk, {.raise_to = to_version});
     if (!done) co_return done.error();
-  }
+  } while (chunk->synced_sequence < taken);
   co_return chunks_.status_of(*chunk);
 }
 
@@ -206,7 +207,7 @@ Task<Result<ReplicaStatus>> StoreCommitter::seal(ChunkId id, uint64_t version, u
   while (true) {
     Result<void> right = chunk->check_version(version);
     if (!right) co_return right.error();
-    if (chunk->sealed()) {
+    if (chunk->sealed() && !chunk->sealing) {
       if (chunk->sequence == sequence) co_return chunks_.status_of(*chunk);
       co_return Error(ErrorCode::kConflict,
                       fmt::format("chunk {} is sealed with {} writes, not {}", id, chunk->sequence, sequence));

@@ -148,5 +148,37 @@ TEST_F(StoreCommitterTest, AVersionBumpRefusesTheOldVersionBeforeItIsDurable) {
   EXPECT_EQ(world->wait(parts->chunks.status(kA))->version, 2u);
 }
 
+class RepeatedRequestTest : public StorePartsTest {
+ protected:
+  // The second request arrives while the batch of the first is being written.
+  template <class Request>
+  void expect_both_wait_for_the_disk(Request request) {
+    Pending first(*world, request());
+    ASSERT_TRUE(world->hold_all_jobs());
+    Pending second(*world, request());
+    world->wait_idle();
+    EXPECT_FALSE(first.done());
+    EXPECT_FALSE(second.done());
+    world->release();
+    world->wait_idle();
+    EXPECT_TRUE(first.done() && second.done());
+  }
+};
+
+TEST_F(RepeatedRequestTest, ASealIsAnsweredWhenItIsDurable) {
+  write_and_sync(kA, "data");
+  expect_both_wait_for_the_disk([this] { return parts->committer.seal(kA, 1, 1); });
+}
+
+TEST_F(RepeatedRequestTest, AVersionBumpIsAnsweredWhenItIsDurable) {
+  write_and_sync(kA, "data");
+  expect_both_wait_for_the_disk([this] { return parts->committer.raise(kA, 1, 2); });
+}
+
+TEST_F(RepeatedRequestTest, TheSyncOfAnEmptyChunkIsAnsweredWhenItIsDurable) {
+  ASSERT_TRUE(world->wait(parts->writer.create(kA, 1, 0, {})));
+  expect_both_wait_for_the_disk([this] { return parts->committer.sync({{.chunk = kA, .version = 1}}); });
+}
+
 }  // namespace
 }  // namespace cairn
