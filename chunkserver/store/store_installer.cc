@@ -16,6 +16,10 @@ namespace {
 
 constexpr Duration kFillWait = 30s;  // for memory
 
+Error cancelled(ChunkId id) {
+  return {ErrorCode::kNotFound, "chunk " + to_string(id) + " is no longer being copied to this server"};
+}
+
 void apply_patches(const std::vector<Install::Patch>& patches, std::span<std::byte> block) {
   for (const Install::Patch& patch : patches) {
     std::byte* at = block.data() + patch.first_byte;
@@ -124,10 +128,7 @@ Task<Result<void>> StoreInstaller::fill_now(ChunkPtr chunk, uint32_t offset, Pay
   Result<void> room = co_await flusher_.wait_for_memory(tasks_.clock().now() + kFillWait);
   if (!room) co_return room;
   co_await chunk->wait_until_idle();
-  if (chunk->removed || !chunk->install) {
-    co_return Error(ErrorCode::kNotFound,
-                    "chunk " + to_string(chunk->id) + " is no longer being copied to this server");
-  }
+  if (chunk->removed || !chunk->install) co_return cancelled(chunk->id);
   BlocksLock lock(chunk);
   uint32_t first = offset / kBlockSizeBytes;
   // Fill runs of blocks that no newer write has replaced. A block with patches is a run of its own.
@@ -168,6 +169,10 @@ Task<Result<void>> StoreInstaller::fill_run(ChunkPtr chunk, uint32_t first_block
     if (!allocated) co_return allocated.error();
     runs = std::move(*allocated);
   }
+  if (chunk->removed) {
+    runs_.free(runs);
+    co_return cancelled(chunk->id);
+  }
   runs_.put(chunk, first_block, data, checksums, runs);
   co_return Result<void>{};
 }
@@ -205,9 +210,7 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
   Semaphore::Permit old_permit;
   if (old) old_permit = co_await old->commit_mutex.lock();
   Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
-  if (chunk->removed || !chunk->install) {
-    co_return Error(ErrorCode::kNotFound, "chunk " + to_string(id) + " is no longer being copied to this server");
-  }
+  if (chunk->removed || !chunk->install) co_return cancelled(id);
   fill_rest(chunk, length_bytes);
   uint64_t sequence = chunk->sequence;
   const uint32_t boot = as == Installed::kUnverified ? 0 : numbers_.boot();

@@ -61,6 +61,20 @@ TEST_F(StoreInstallerTest, ANewWriteWinsOverDataThatIsFilledLater) {
   EXPECT_EQ(read(kA, 0, 6).value(), "oonewo");
 }
 
+TEST_F(StoreInstallerTest, ACopyThatIsRemovedWhileItIsFilledKeepsNoMemory) {
+  ASSERT_TRUE(world->wait(parts->installer.begin(kA, 1, 0, {})));
+  ChunkPtr copy = parts->chunks.incoming(kA);
+  Buffer data = Buffer::copy_of(std::string(256 * kKiB, 'd'));
+  Pending filled(*world, parts->installer.fill(kA, 1, 0, {data}, block_checksums(data.span())));
+  ASSERT_TRUE(world->hold_all_jobs());  // it waits for the value log's first segment
+  ASSERT_TRUE(world->wait(parts->installer.abandon(kA, 1)));
+  world->release();
+  world->wait_idle();
+  ASSERT_TRUE(filled.done());
+  EXPECT_TRUE(filled->failed_with(ErrorCode::kNotFound));
+  EXPECT_FALSE(copy->map.has_overlay());
+}
+
 class StoreRemoverTest : public StorePartsTest {};
 
 TEST_F(StoreRemoverTest, ARemovedChunkDoesNotReturnAfterAPowerCut) {
