@@ -241,7 +241,7 @@ class ChunkStore {
   virtual Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,
                                   std::vector<uint32_t> checksums) = 0;
   // `length_bytes`: the source's length when the copy began. The copy is complete and durable when it returns. Does not
-  // read the data back.
+  // read the data back. kOldVersion if the existing copy has got a higher version meanwhile.
   virtual Task<Result<ReplicaStatus>> finish_install(ChunkId chunk, uint64_t version, uint32_t length_bytes,
                                                      Installed as) = 0;
   virtual Task<Result<void>> abandon_install(ChunkId chunk, uint64_t version) = 0;

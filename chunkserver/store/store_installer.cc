@@ -63,10 +63,7 @@ Task<Result<void>> StoreInstaller::begin(ChunkId id, uint64_t version, uint64_t 
     // If the existing copy's record is damaged, this copy replaces it.
     if (!found.failed_with(ErrorCode::kCorrupt)) co_return found.error();
   }
-  if (found && (*found)->lowest_version > version) {
-    co_return Error(ErrorCode::kOldVersion,
-                    fmt::format("chunk {} is at version {}, not {}", id, (*found)->version, version));
-  }
+  if (found && (*found)->lowest_version > version) co_return (*found)->check_version(version);
   Result<void> dropped = co_await remover_.remove_incoming(id);
   if (!dropped) co_return dropped;
   if (!chunks_.add_incoming(id, version, sequence, owner))
@@ -211,10 +208,11 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
   if (old) old_permit = co_await old->commit_mutex.lock();
   Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
   if (chunk->removed || !chunk->install) co_return cancelled(id);
+  if (old && old->removed) old.reset();
+  if (old && old->lowest_version > chunk->version) co_return old->check_version(chunk->version).error();
   fill_rest(chunk, length_bytes);
   uint64_t sequence = chunk->sequence;
   const uint32_t boot = as == Installed::kUnverified ? 0 : numbers_.boot();
-  if (old && old->removed) old.reset();
   Result<void> done = co_await committer_.commit_with(
       chunk, [this, &old, &chunk, as, boot](BatchWriter& writer, StoredChunkRecord record) {
         if (as == Installed::kSealed) record.state = ChunkState::kSealed;

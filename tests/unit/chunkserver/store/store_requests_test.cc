@@ -75,6 +75,14 @@ TEST_F(StoreInstallerTest, ACopyThatIsRemovedWhileItIsFilledKeepsNoMemory) {
   EXPECT_FALSE(copy->map.has_overlay());
 }
 
+TEST_F(StoreInstallerTest, ACopyDoesNotReplaceAChunkWhoseVersionWasBumpedMeanwhile) {
+  write_and_sync(kA, "data");
+  ASSERT_TRUE(world->wait(parts->installer.begin(kA, 2, 0, {})));
+  ASSERT_TRUE(world->wait(parts->committer.raise(kA, 1, 3)));
+  EXPECT_TRUE(world->wait(parts->installer.finish(kA, 2, 0, Installed::kSealed)).failed_with(ErrorCode::kOldVersion));
+  EXPECT_EQ(world->wait(parts->chunks.status(kA))->version, 3u);
+}
+
 class StoreRemoverTest : public StorePartsTest {};
 
 TEST_F(StoreRemoverTest, ARemovedChunkDoesNotReturnAfterAPowerCut) {
