@@ -196,6 +196,10 @@ ChunkPtr ChunkTable::cached(ChunkId id) const {
   return found == slots_.end() ? nullptr : found->second.main;
 }
 
+Task<Result<std::string>> ChunkTable::raw_record(ChunkId id) {
+  return reader_.run([id](const KvStore& kv) { return kv.get(store_keys::chunk(id)); });
+}
+
 ChunkPtr ChunkTable::incoming(ChunkId id) const {
   auto found = slots_.find(id);
   return found == slots_.end() ? nullptr : found->second.incoming;

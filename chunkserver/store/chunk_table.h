@@ -11,6 +11,7 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -36,6 +37,8 @@ class ChunkTable {
   Task<Result<ChunkPtr>> find_version(ChunkId id, uint64_t version);
   // The chunk if it is in memory; otherwise null.
   ChunkPtr cached(ChunkId id) const;
+  // The chunk's record in the key-value store, without decoding it. kNotFound, or an error of that store.
+  Task<Result<std::string>> raw_record(ChunkId id);
   // The copy that is being filled, or null.
   ChunkPtr incoming(ChunkId id) const;
   // Waits until a copy of any chunk is added or loaded; the caller must then look again. kTimeout.

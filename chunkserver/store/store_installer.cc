@@ -59,10 +59,9 @@ Result<ChunkPtr> StoreInstaller::find_incoming(ChunkId id, uint64_t version) {
 Task<Result<void>> StoreInstaller::begin(ChunkId id, uint64_t version, uint64_t sequence, OwnerHint owner) {
   if (!id || version == 0) co_return Error(ErrorCode::kInvalid, "a copy needs a chunk id and a version");
   Result<ChunkPtr> found = co_await chunks_.find(id);
-  if (!found && !found.failed_with(ErrorCode::kNotFound)) {
-    // If the existing copy's record is damaged, this copy replaces it.
-    if (!found.failed_with(ErrorCode::kCorrupt)) co_return found.error();
-  }
+  // If the existing copy's record is damaged, this copy replaces it.
+  if (!found && !found.failed_with(ErrorCode::kCorrupt) && !found.failed_with(ErrorCode::kNotFound))
+    co_return found.error();
   if (found && (*found)->lowest_version > version) co_return (*found)->check_version(version);
   Result<void> dropped = co_await remover_.remove_incoming(id);
   if (!dropped) co_return dropped;
@@ -203,6 +202,11 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
   // Keep the lock until the end, so that no write comes between applying the last patches and the batch.
   co_await chunk->wait_until_idle();
   BlocksLock lock(chunk);
+  bool has_record = false;  // a damaged one, which the count of chunks includes
+  if (!chunks_.cached(id)) {
+    Result<std::string> record = co_await chunks_.raw_record(id);
+    has_record = record.has_value();
+  }
   ChunkPtr old = chunks_.cached(id);
   Semaphore::Permit old_permit;
   if (old) old_permit = co_await old->commit_mutex.lock();
@@ -214,7 +218,7 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
   uint64_t sequence = chunk->sequence;
   const uint32_t boot = as == Installed::kUnverified ? 0 : numbers_.boot();
   Result<void> done = co_await committer_.commit_with(
-      chunk, [this, &old, &chunk, as, boot](BatchWriter& writer, StoredChunkRecord record) {
+      chunk, [this, &old, &chunk, as, boot, has_record](BatchWriter& writer, StoredChunkRecord record) {
         if (as == Installed::kSealed) record.state = ChunkState::kSealed;
         record.boot = boot;
         writer.put(store_keys::chunk(chunk->id), record.encode());
@@ -222,7 +226,7 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
         bool replaces = old && old->in_kv;
         if (replaces) {
           writer.put(store_keys::doomed(old->body), {});
-        } else {
+        } else if (!has_record) {
           numbers_.chunk_added();
         }
       });

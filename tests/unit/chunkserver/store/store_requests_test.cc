@@ -83,6 +83,18 @@ TEST_F(StoreInstallerTest, ACopyDoesNotReplaceAChunkWhoseVersionWasBumpedMeanwhi
   EXPECT_EQ(world->wait(parts->chunks.status(kA))->version, 3u);
 }
 
+// A drained disk is empty when the count reaches zero.
+TEST_F(StoreInstallerTest, AChunkWithADamagedRecordCountsOnceAfterItIsReplaced) {
+  write_and_sync(kA, "data");
+  ASSERT_TRUE(world->wait(parts->batches.commit([](BatchWriter& writer) { writer.put(store_keys::chunk(kA), ""); })));
+  kill();
+  open();
+  ASSERT_TRUE(read(kA, 0, 4).failed_with(ErrorCode::kCorrupt));
+  ASSERT_TRUE(world->wait(parts->installer.begin(kA, 1, 0, {})));
+  ASSERT_TRUE(world->wait(parts->installer.finish(kA, 1, 0, Installed::kSealed)));
+  EXPECT_EQ(parts->numbers.chunks(), 1u);
+}
+
 class StoreRemoverTest : public StorePartsTest {};
 
 TEST_F(StoreRemoverTest, ARemovedChunkDoesNotReturnAfterAPowerCut) {
