@@ -36,6 +36,10 @@ namespace {
 constexpr uint32_t kLoopReadBlocks = 32;  // read from the page cache on the event loop: 128 KiB, about 20 us
 constexpr int kReadTriesMax = 8;          // a block that is overwritten each time is in memory by then
 
+Error was_removed(ChunkId id) {
+  return {ErrorCode::kNotFound, "chunk " + to_string(id) + " was removed"};
+}
+
 // Zeros for replies, shared by all of them.
 Buffer zero_buffer(size_t size_bytes) {
   static const Buffer kZeros = Buffer::zeros(kExtentGroupBytes);
@@ -151,6 +155,13 @@ Result<StoreReader::Plan> StoreReader::run_read(const KvStore& kv, BodyId body, 
   return plan;
 }
 
+// The extents of a removed chunk may have been erased before they were read, and then look like holes.
+Task<Result<void>> StoreReader::load_extents(ChunkPtr chunk, uint32_t first_block, uint32_t blocks) {
+  Result<void> loaded = co_await chunks_.load_groups(chunk, chunk->map.missing_groups(first_block, blocks));
+  if (chunk->removed) co_return was_removed(chunk->id);
+  co_return loaded;
+}
+
 // Reads from the page cache. Returns false if it does not have all the data.
 bool StoreReader::read_without_waiting(Plan& plan) {
   uint32_t blocks = 0;
@@ -170,7 +181,7 @@ bool StoreReader::read_without_waiting(Plan& plan) {
 
 Task<Result<StoreReader::Plan>> StoreReader::read_blocks(ChunkPtr chunk, uint32_t first_block, uint32_t blocks) {
   for (int tries = 0; tries < kReadTriesMax; ++tries) {
-    Result<void> loaded = co_await chunks_.load_groups(chunk, chunk->map.missing_groups(first_block, blocks));
+    Result<void> loaded = co_await load_extents(chunk, first_block, blocks);
     if (!loaded) co_return loaded.error();
     Result<Plan> plan = plan_read(chunk, first_block, blocks);
     if (!plan) co_return plan;
@@ -195,7 +206,7 @@ Task<Result<StoreReader::Plan>> StoreReader::read_blocks(ChunkPtr chunk, uint32_
       remember_inline(*chunk, *done);
       co_return done;
     }
-    if (chunk->removed) co_return Error(ErrorCode::kNotFound, "chunk " + to_string(chunk->id) + " was removed");
+    if (chunk->removed) co_return was_removed(chunk->id);
     if (!stale) {
       Error error(ErrorCode::kCorrupt, "chunk " + to_string(chunk->id) + ": an inline block is missing");
       health_.report_bad(chunk->id, error);
@@ -314,7 +325,7 @@ Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t of
   if (offset >= end) co_return Result<void>{};
   uint32_t first = offset / kBlockSizeBytes;
   uint32_t blocks = static_cast<uint32_t>((end - 1) / kBlockSizeBytes) - first + 1;
-  Result<void> loaded = co_await chunks_.load_groups(chunk, chunk->map.missing_groups(first, blocks));
+  Result<void> loaded = co_await load_extents(chunk, first, blocks);
   if (!loaded) co_return loaded;
   Result<Plan> plan = plan_read(chunk, first, blocks, verified);
   if (!plan) co_return plan.error();
@@ -323,6 +334,7 @@ Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t of
   Result<Plan> read = co_await reader_.run([body = chunk->body, plan = std::move(*plan)](const KvStore& kv) mutable {
     return run_read(kv, body, std::move(plan), /*past_cache=*/true);
   });
+  if (chunk->removed) co_return was_removed(id);  // a report would concern the copy that has replaced it
   if (!read) {
     health_.report_bad(id, read.error());
     co_return read.error();
@@ -352,7 +364,7 @@ Task<Result<ChunkMap>> StoreReader::map(ChunkId id, uint64_t version) {
   if (!found) co_return found.error();
   ChunkPtr chunk = std::move(*found);
   uint32_t blocks = (chunk->length_bytes + kBlockSizeBytes - 1) / kBlockSizeBytes;
-  Result<void> loaded = co_await chunks_.load_groups(chunk, chunk->map.missing_groups(0, blocks));
+  Result<void> loaded = co_await load_extents(chunk, 0, blocks);
   if (!loaded) co_return loaded.error();
   ChunkMap out;
   out.status = chunks_.status_of(*chunk);

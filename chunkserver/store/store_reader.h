@@ -32,6 +32,7 @@ class StoreReader {
   // The groups must be loaded. Blocks in `skipped` are planned like holes.
   Result<Plan> plan_read(const ChunkPtr& chunk, uint32_t first_block, uint32_t blocks,
                          VerifiedBlocks* skipped = nullptr);
+  Task<Result<void>> load_extents(ChunkPtr chunk, uint32_t first_block, uint32_t blocks);
   Task<Result<Plan>> read_blocks(ChunkPtr chunk, uint32_t first_block, uint32_t blocks);
   static Result<Plan> run_read(const KvStore& kv, BodyId body, Plan plan, bool past_cache);
   static bool read_without_waiting(Plan& plan);

@@ -37,6 +37,21 @@ TEST_F(StoreReaderTest, ReportsAChunkThatDoesNotMatchItsChecksums) {
   EXPECT_TRUE(write(kA, 2, 1, "x").failed_with(ErrorCode::kCorrupt)) << "the block would get a valid checksum";
 }
 
+TEST_F(StoreReaderTest, AChunkThatIsRemovedDuringAReadIsNotReadAsZeros) {
+  write_and_sync(kA, std::string(600'000, 'd'));
+  kill();
+  open();
+  ASSERT_TRUE(world->wait(parts->chunks.find(kA)));
+  Pending got(*world, parts->reader.read(kA, 1, 300'000, 4096));
+  ASSERT_TRUE(world->hold_all_jobs());  // it waits for the extents
+  ASSERT_TRUE(world->wait(parts->remover.remove(kA, 1)));
+  world->wait_idle();
+  world->release();
+  world->wait_idle();
+  ASSERT_TRUE(got.done());
+  EXPECT_TRUE(got->failed_with(ErrorCode::kNotFound));
+}
+
 class StoreWriterTest : public StorePartsTest {};
 
 TEST_F(StoreWriterTest, AppliesWritesInTheOrderOfTheirNumbers) {
