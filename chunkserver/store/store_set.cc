@@ -120,7 +120,7 @@ Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<ui
   std::optional<uint32_t> known = places_.find(chunk);
   if (known && disks_.in_use(*known)) co_return *known;
   std::optional<uint32_t> chosen = preferred && disks_.accepts_chunks(*preferred) ? preferred : disks_.choose();
-  if (!chosen) co_return Error(ErrorCode::kIo, "all data directories have failed");
+  if (!chosen) co_return Error(ErrorCode::kIo, "all data directories have failed or are being drained");
   places_.put(chunk, *chosen);
   placed_.notify_all();
   co_return *chosen;
