@@ -417,7 +417,8 @@ Result<void> LeaseTable::reclaim(SessionId session, const std::vector<HeldLease>
     std::optional<SessionId> exclusive = exclusive_holder(held.inode);
     bool conflict = exclusive ? *exclusive != session : held.exclusive && others_share(session, held.inode);
     if (conflict || changing_.contains(held.inode))
-      return Error(ErrorCode::kConflict, "the lease on inode " + to_string(held.inode) + " belongs to another session");
+      return Error(ErrorCode::kConflict,
+                   "inode " + to_string(held.inode) + " is held by another session, or is being changed");
     if (shared_of(session) + exclusive_of(session) >= 2 * options_.session_max)
       return Error(ErrorCode::kConflict, "the session has too many leases");
     if (exclusive) continue;

@@ -3,7 +3,10 @@
 namespace cairn {
 
 uint64_t UnheldFiles::unheld_since(InodeId inode, uint64_t now_ms) {
-  if (leases_.exclusive_holder(inode)) return now_ms;
+  if (leases_.exclusive_holder(inode)) {
+    taken(inode);
+    return now_ms;
+  }
   if (watched_.size() >= watched_max_ && !watched_.contains(inode)) return now_ms;
   Watched& watched = watched_.try_emplace(inode, Watched{.since_ms = now_ms}).first->second;
   watched.asked_ms = now_ms;

@@ -25,8 +25,8 @@ class UnheldFiles {
   // Returns the start of the measurement: the first call that found the file without an exclusive holder. Returns
   // now_ms while a session holds the file exclusively, and for further files while `watched_max` files are watched.
   uint64_t unheld_since(InodeId inode, uint64_t now_ms);
-  // Restarts the measurement. Call this whenever a session may begin to write: unheld_since() never restarts it, even
-  // if it finds an exclusive holder.
+  // Restarts the measurement. Call this whenever a session may begin to write: its lease may end before
+  // unheld_since() sees it.
   void taken(InodeId inode) { watched_.erase(inode); }
   // Call this regularly.
   void expire(uint64_t now_ms);

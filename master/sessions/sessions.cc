@@ -316,6 +316,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
       co_return Error(ErrorCode::kSessionEnded, "session " + to_string(request.session));
     }
     for (const HeldLease& held : request.leases) {
+      if (held.exclusive) kept_.unheld.taken(held.inode);
       if (held.writing) writing_.emplace(request.session, held.inode);
     }
     unclaimed = request.more;

@@ -57,6 +57,17 @@ TEST(UnheldFiles, CountsFromTheFirstQuestionWhileNobodyWrites) {
   EXPECT_EQ(unheld.unheld_since(kFile, 12'000), 11'000u);
 }
 
+TEST(UnheldFiles, BeginsAgainAfterALeaseThatANewLeaderHasLearnedOfLate) {
+  LeaseTable table;
+  table.begin_term(1);
+  UnheldFiles unheld(table);
+  EXPECT_EQ(unheld.unheld_since(kFile, 1000), 1000u);
+  ASSERT_TRUE(table.reclaim(kAnna, {{.inode = kFile, .exclusive = true}}));
+  EXPECT_EQ(unheld.unheld_since(kFile, 10'000), 10'000u);
+  table.lower(kAnna, kFile, false);
+  EXPECT_EQ(unheld.unheld_since(kFile, 20'000), 20'000u);
+}
+
 TEST(UnheldFiles, ForgetsWhatNobodyAsksAbout) {
   LeaseTable table;
   UnheldFiles unheld(table, 1);
