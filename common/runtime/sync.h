@@ -78,6 +78,7 @@ class Condition {
   // kTimeout if there was no notification before the deadline.
   Task<Result<void>> wait_until(Clock& clock, TimePoint deadline);
   void notify_all();
+  size_t waiting() const { return waiters_.size(); }
 
  private:
   struct Waiter;  // lives in the frame that waits

@@ -9,7 +9,8 @@
 namespace cairn {
 
 namespace {
-constexpr uint32_t kBatchMax = 64;
+constexpr uint32_t kBatchMax = 64;      // chunks that are requested in advance
+constexpr uint32_t kUnservedMax = 192;  // further ones for waiting writers; the masters store the whole reply
 constexpr size_t kReturnedAtOnce = 1024;
 constexpr Duration kAskAgain = std::chrono::milliseconds(500);
 // Older grants are not used: their capabilities may have expired, and their servers may be full or down.
@@ -17,11 +18,7 @@ constexpr Duration kGrantAgeMax = std::chrono::minutes(5);
 }  // namespace
 
 GrantPool::GrantPool(World& world, MasterLink& master, const ServerPool& servers)
-    : world_(world),
-      master_(master),
-      servers_(servers),
-      changed_(world.executor()),
-      tasks_(world.executor(), world.clock()) {
+    : world_(world), master_(master), servers_(servers), tasks_(world.executor(), world.clock()) {
   for (auto& found : master.memory().take<KeptGrant>())
     unattached_.emplace(ChunkId(found.value.chunk), std::move(found.record));
 }
@@ -38,7 +35,7 @@ void GrantPool::return_inherited() {
 }
 
 Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimePoint deadline) {
-  Kind& kind = kinds_[{goal, min_copies}];
+  Kind& kind = kinds_.try_emplace({goal, min_copies}, world_.executor()).first->second;
   uint64_t rounds = kind.rounds;
   TimePoint until = std::min(world_.clock().now() + kServersWait, deadline);
   Error too_late(ErrorCode::kTimeout, "the masters did not assign a chunk in time");
@@ -64,7 +61,7 @@ Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimeP
       tasks_.spawn(refill(goal, min_copies));
     }
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
-    Result<void> answered = co_await changed_.wait_until(world_.clock(), deadline);
+    Result<void> answered = co_await kind.answered.wait_until(world_.clock(), deadline);
     if (!answered) co_return too_late;
   }
   if (kind.ready.size() < kind.batch / 2 && !kind.asking) {  // refill before it is empty
@@ -81,12 +78,12 @@ Task<Result<ChunkGrant>> GrantPool::exchange(ChunkId unusable, uint8_t goal, uin
 }
 
 Task<void> GrantPool::refill(uint8_t goal, uint8_t min_copies) {
-  Kind& kind = kinds_[{goal, min_copies}];
+  Kind& kind = kinds_.at({goal, min_copies});
   GrantChunksOp op;
   op.goal = goal;
   op.min_copies = min_copies;
   // Only the number of placements matters: the leader chooses the servers.
-  op.placements.resize(kind.batch);
+  op.placements.resize(kind.batch + std::exchange(kind.unserved, 0));
   op.avoid = servers_.silent_servers();
   auto request = std::make_shared<const Request>(world_.clock().now(), servers_.in_trouble());
   kind.batch = std::min(kind.batch * 2, kBatchMax);
@@ -101,9 +98,11 @@ Task<void> GrantPool::refill(uint8_t goal, uint8_t min_copies) {
   } else {
     kind.last_error = reply.error();
   }
+  const size_t unserved = kind.answered.waiting() - std::min(kind.answered.waiting(), kind.ready.size());
+  kind.unserved = reply ? static_cast<uint32_t>(std::min<size_t>(unserved, kUnservedMax)) : 0;
   kind.asking = false;
   ++kind.rounds;
-  changed_.notify_all();
+  kind.answered.notify_all();
 }
 
 void GrantPool::forget_all() {

@@ -50,10 +50,13 @@ class GrantPool {
     std::shared_ptr<const Request> request;  // shared by all grants of one answer
   };
   struct Kind {
+    explicit Kind(Executor& executor) : answered(executor) {}
+    Condition answered;
     std::deque<Ready> ready;  // the oldest first
     bool asking = false;
     uint32_t batch = 1;               // doubles with each request
     std::optional<Error> last_error;  // of the last answer, if it had one
+    uint32_t unserved = 0;            // waiters for which the last answer had no chunk
     uint64_t rounds = 0;              // number of answers so far
   };
   Task<void> refill(uint8_t goal, uint8_t min_copies);
@@ -72,7 +75,6 @@ class GrantPool {
   std::map<ChunkId, Record> unattached_;  // KeptGrant
   std::deque<ChunkId> unused_;            // to be returned
   bool returning_ = false;
-  Condition changed_;
   TaskGroup tasks_;
 };
 

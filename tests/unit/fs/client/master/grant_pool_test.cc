@@ -89,6 +89,16 @@ struct GrantedClient {
     Result<ChunkGrant> grant = co_await pool.take(1, 1, world.clock().now() + time);
     *taken = std::move(grant);
   }
+  Task<void> take_together(int count) {
+    Result<void> opened = co_await master.open_session();
+    EXPECT_TRUE(opened);
+    for (int i = 0; i < count; ++i)
+      pause.spawn(take_one());
+  }
+  Task<void> take_one() {
+    Result<ChunkGrant> grant = co_await pool.take(1, 1, world.clock().now() + 10s);
+    if (grant) chunks.push_back(grant->chunk);
+  }
   // Takes one chunk per second.
   Task<void> take_many(int count) {
     Result<void> opened = co_await master.open_session();
@@ -194,6 +204,26 @@ TEST(GrantPool, OnlyOldGrantsAreUnusedAndThoseAreReturned) {
   sim.run_for(1s);
   EXPECT_EQ(granting->returned.size(), granted + 1);
   EXPECT_EQ(granting->returns, 2) << "all but the first share a request";
+  node.crash(Crash::kProcess);
+  master.crash(Crash::kProcess);
+}
+
+TEST(GrantPool, ManyWaitingWritersNeedFewRequests) {
+  Simulator sim(1);
+  int asked = 0;
+  SimNode& master = sim.add_node("m");
+  SimNode& node = sim.add_node("client");
+  master.start([&](World& world) { return std::make_shared<GrantingMaster>(world, asked); });
+  GrantedClient* client = nullptr;
+  node.start([&](World& world) {
+    auto made = std::make_shared<GrantedClient>(world);
+    client = made.get();
+    return made;
+  });
+  sim.run_for(0ms);
+  node.spawn(client->take_together(1000));
+  EXPECT_TRUE(sim.run_until([&] { return client->chunks.size() == 1000; }, 10s));
+  EXPECT_LE(asked, 8);
   node.crash(Crash::kProcess);
   master.crash(Crash::kProcess);
 }
