@@ -10,6 +10,7 @@ namespace {
 
 constexpr uint8_t kGroupFormat = 1;
 constexpr size_t kGroupMemoryBytes = sizeof(BlockEntry) * kBlocksPerGroup + 128;
+constexpr size_t kRememberedBytes = kBlockSizeBytes + 256;
 
 uint32_t group_of(uint32_t block) {
   return block / kBlocksPerGroup;
@@ -131,7 +132,6 @@ ExtentMap::Group& ExtentMap::group_for(uint32_t group) {
   if (added) {
     it->second.loaded = fresh_;
     it->second.generation = next_generation_++;
-    cache_bytes_ += kGroupMemoryBytes;
   }
   return it->second;
 }
@@ -167,28 +167,18 @@ void ExtentMap::remember(uint32_t block, BlockBytes bytes, uint64_t generation) 
   if (it == groups_.end() || it->second.generation != generation) return;
   Group& node = it->second;
   if (!node.loaded || node.committed.at(in_group(block)).kind == BlockKind::kHole) return;
-  if (!node.remembered) {
-    node.remembered = std::make_unique<std::array<BlockBytes, kBlocksPerGroup>>();
-    cache_bytes_ += sizeof(*node.remembered);
-  }
-  BlockBytes& kept = (*node.remembered)[in_group(block)];
-  if (!kept.piece) cache_bytes_ += kBlockSizeBytes;
-  kept = std::move(bytes);
-}
-
-void ExtentMap::forget_remembered(Group& group, uint32_t block_in_group) {
-  if (!group.remembered) return;
-  BlockBytes& kept = (*group.remembered)[block_in_group];
-  if (!kept.piece) return;
-  kept = {};
-  cache_bytes_ -= kBlockSizeBytes;
+  remembered_[block] = std::move(bytes);
 }
 
 void ExtentMap::forget() {
-  CHECK(overlay_blocks_ == 0);
+  CHECK(overlay_.empty());
   groups_.clear();
+  remembered_.clear();
   fresh_ = false;
-  cache_bytes_ = 0;
+}
+
+size_t ExtentMap::cache_bytes() const {
+  return groups_.size() * kGroupMemoryBytes + remembered_.size() * kRememberedBytes;
 }
 
 const ExtentGroup* ExtentMap::committed(uint32_t group) const {
@@ -199,116 +189,87 @@ const ExtentGroup* ExtentMap::committed(uint32_t group) const {
 // ---- the overlay
 
 ExtentMap::View ExtentMap::view(uint32_t block) const {
+  if (auto over = overlay_.find(block); over != overlay_.end()) {
+    const BlockBytes& bytes = over->second.bytes;
+    if (!bytes.piece) return {};
+    return {.where = View::Where::kMemory, .bytes = bytes, .place = {}, .checksum = bytes.checksum()};
+  }
   View out;
-  auto it = groups_.find(group_of(block));
-  if (it == groups_.end()) {
-    if (!fresh_) out.where = View::Where::kUnknown;
+  const ExtentGroup* extents = committed(group_of(block));
+  if (!extents) {
+    if (!loaded(group_of(block))) out.where = View::Where::kUnknown;
     return out;
   }
-  const Group& node = it->second;
-  if (node.overlay) {
-    const OverlayBlock& over = node.overlay->blocks[in_group(block)];
-    if (over.id != 0) {
-      if (!over.bytes.piece) return out;
-      out.where = View::Where::kMemory;
-      out.bytes = over.bytes;
-      out.checksum = over.bytes.checksum();
-      return out;
-    }
-  }
-  if (!node.loaded) {
-    out.where = View::Where::kUnknown;
-    return out;
-  }
-  const BlockEntry& entry = node.committed.at(in_group(block));
+  const BlockEntry& entry = extents->at(in_group(block));
   out.checksum = entry.checksum;
   out.place = entry.place;
   if (entry.kind == BlockKind::kLog) out.where = View::Where::kLog;
   if (entry.kind == BlockKind::kInline) out.where = View::Where::kInline;
-  if (node.remembered && (*node.remembered)[in_group(block)].piece) {
+  if (auto kept = remembered_.find(block); kept != remembered_.end()) {
     out.where = View::Where::kMemory;
-    out.bytes = (*node.remembered)[in_group(block)];
+    out.bytes = kept->second;
   }
   return out;
 }
 
-void ExtentMap::count(const OverlayBlock& block) {
-  overlay_blocks_ += block.id != 0;
-  unplaced_blocks_ += unplaced(block);
-  memory_only_blocks_ += block.bytes.piece && !block.place;
+void ExtentMap::count(uint32_t block, const OverlayBlock& over) {
+  if (!over.memory_only()) return;
+  ++memory_only_blocks_;
+  if (!over.committing) unplaced_.insert(block);
 }
 
-void ExtentMap::uncount(const OverlayBlock& block) {
-  overlay_blocks_ -= block.id != 0;
-  unplaced_blocks_ -= unplaced(block);
-  memory_only_blocks_ -= block.bytes.piece && !block.place;
+void ExtentMap::uncount(uint32_t block, const OverlayBlock& over) {
+  if (!over.memory_only()) return;
+  --memory_only_blocks_;
+  unplaced_.erase(block);
 }
 
-ExtentMap::OverlayBlock& ExtentMap::overlay_at(uint32_t block) {
-  Group& node = group_for(group_of(block));
-  if (!node.overlay) {
-    node.overlay = std::make_unique<OverlayGroup>();
-    overlaid_.insert(group_of(block));
+void ExtentMap::replace(uint32_t first_block, uint32_t blocks, const PiecePtr& piece, LogPlace place,
+                        std::vector<LogPlace>& unused) {
+  const uint64_t id = next_id_++;
+  auto next = overlay_.lower_bound(first_block);
+  for (uint32_t i = 0; i < blocks; ++i, ++next) {
+    next = overlay_.try_emplace(next, first_block + i);
+    auto& [block, over] = *next;
+    if (over.place && !over.committing) unused.push_back(over.place);
+    uncount(block, over);
+    over = {id, {piece, i}, place ? place.plus(i) : LogPlace{}};
+    count(block, over);
   }
-  OverlayBlock& over = node.overlay->blocks[in_group(block)];
-  if (over.id == 0) ++node.overlay->used;
-  return over;
 }
 
 void ExtentMap::put(uint32_t first_block, PiecePtr piece, LogPlace place, std::vector<LogPlace>& unused) {
   uint32_t blocks = static_cast<uint32_t>(piece->checksums.size());
   CHECK(piece->data.size() == blocks * kBlockSizeBytes);
-  uint64_t id = next_id_++;
-  for (uint32_t i = 0; i < blocks; ++i) {
-    OverlayBlock& over = overlay_at(first_block + i);
-    if (over.place && !over.committing) unused.push_back(over.place);
-    uncount(over);
-    over = {id, {piece, i}, place ? place.plus(i) : LogPlace{}};
-    count(over);
-  }
+  replace(first_block, blocks, piece, place, unused);
 }
 
 void ExtentMap::put_hole(uint32_t first_block, uint32_t blocks, std::vector<LogPlace>& unused) {
-  uint64_t id = next_id_++;
-  for (uint32_t i = 0; i < blocks; ++i) {
-    OverlayBlock& over = overlay_at(first_block + i);
-    if (over.place && !over.committing) unused.push_back(over.place);
-    uncount(over);
-    over = {id, {}, {}};
-    count(over);
-  }
+  replace(first_block, blocks, nullptr, {}, unused);
 }
 
 std::vector<BlockBytes> ExtentMap::place_unplaced(uint32_t blocks, LogPlace place) {
-  CHECK(blocks <= unplaced_blocks_);
+  CHECK(blocks <= unplaced_.size());
   std::vector<BlockBytes> placed;
   placed.reserve(blocks);
-  for (auto group = overlaid_.begin(); placed.size() < blocks; ++group) {
-    for (OverlayBlock& over : groups_.at(*group).overlay->blocks) {
-      if (placed.size() == blocks) break;
-      if (!unplaced(over)) continue;
-      uncount(over);
-      over.place = place.plus(static_cast<uint32_t>(placed.size()));
-      count(over);
-      placed.push_back(over.bytes);
-    }
+  for (uint32_t i = 0; i < blocks; ++i) {
+    const uint32_t block = *unplaced_.begin();
+    OverlayBlock& over = overlay_.at(block);
+    uncount(block, over);
+    over.place = place.plus(i);
+    placed.push_back(over.bytes);
   }
   return placed;
 }
 
 std::vector<LogPlace> ExtentMap::drop_overlay() {
   std::vector<LogPlace> unused;
-  for (uint32_t group : overlaid_) {
-    Group& node = groups_.at(group);
-    for (const OverlayBlock& over : node.overlay->blocks) {
-      CHECK(!over.committing);
-      if (over.place) unused.push_back(over.place);
-    }
-    node.overlay.reset();
+  for (const auto& [block, over] : overlay_) {
+    CHECK(!over.committing);
+    if (over.place) unused.push_back(over.place);
   }
-  overlaid_.clear();
-  overlay_blocks_ = 0;
-  unplaced_blocks_ = 0;
+  overlay_.clear();
+  unplaced_.clear();
   memory_only_blocks_ = 0;
   return unused;
 }
@@ -317,19 +278,12 @@ std::vector<LogPlace> ExtentMap::drop_overlay() {
 
 std::vector<ExtentMap::Pending> ExtentMap::snapshot() {
   std::vector<Pending> pending;
-  pending.reserve(overlay_blocks_);
-  for (uint32_t group : overlaid_) {
-    Group& node = groups_.at(group);
-    for (uint32_t i = 0; i < kBlocksPerGroup; ++i) {
-      OverlayBlock& over = node.overlay->blocks[i];
-      if (over.id == 0) continue;
-      CHECK(!over.committing);
-      uncount(over);
-      over.committing = true;
-      count(over);
-      pending.push_back({group * kBlocksPerGroup + i, over.id, over.bytes, over.place});
-    }
+  pending.reserve(overlay_.size());
+  for (auto& [block, over] : overlay_) {
+    CHECK(!std::exchange(over.committing, true));
+    pending.push_back({block, over.id, over.bytes, over.place});
   }
+  unplaced_.clear();
   return pending;
 }
 
@@ -373,7 +327,7 @@ ExtentMap::Plan ExtentMap::plan(const std::vector<Pending>& pending) {
     for (; i < pending.size() && group_of(pending[i].block) == group; ++i) {
       const Pending& change = pending[i];
       BlockEntry& entry = node.committed.at(in_group(change.block));
-      forget_remembered(node, in_group(change.block));
+      remembered_.erase(change.block);
       if (entry.kind == BlockKind::kLog) plan.freed.push_back(entry.place);
       bool was_inline = entry.kind == BlockKind::kInline;
       plan.allocated_blocks_delta -= entry.kind != BlockKind::kHole;
@@ -435,35 +389,27 @@ ExtentMap::Plan ExtentMap::plan_shares(const std::vector<std::pair<uint32_t, Blo
 
 void ExtentMap::finish(const std::vector<Pending>& pending) {
   for (const Pending& done : pending) {
-    Group& node = group_for(group_of(done.block));
-    if (!node.overlay) continue;
-    OverlayBlock& over = node.overlay->blocks[in_group(done.block)];
-    if (over.id != done.id) continue;  // written again since
+    auto over = overlay_.find(done.block);
+    if (over == overlay_.end() || over->second.id != done.id) continue;  // written again since
     // Small data has no place in the overlay, even if the commit has given it one.
-    bool wanted_again = done.bytes.piece && (!over.place || done.bytes.piece->partly_written);
-    uncount(over);
-    over = {};
-    uint64_t generation = node.generation;
-    if (--node.overlay->used == 0) {
-      node.overlay.reset();
-      overlaid_.erase(group_of(done.block));
-    }
-    if (wanted_again) remember(done.block, done.bytes, generation);
+    bool wanted_again = done.bytes.piece && (!over->second.place || done.bytes.piece->partly_written);
+    uncount(done.block, over->second);
+    overlay_.erase(over);
+    if (wanted_again) remember(done.block, done.bytes, generation(group_of(done.block)));
   }
 }
 
 std::vector<LogPlace> ExtentMap::cancel(const std::vector<Pending>& pending) {
   std::vector<LogPlace> unused;
   for (const Pending& failed : pending) {
-    Group& node = group_for(group_of(failed.block));
-    OverlayBlock* over = node.overlay ? &node.overlay->blocks[in_group(failed.block)] : nullptr;
-    if (!over || over->id != failed.id) {
+    auto over = overlay_.find(failed.block);
+    if (over == overlay_.end() || over->second.id != failed.id) {
       if (failed.place) unused.push_back(failed.place);  // written again since
       continue;
     }
-    uncount(*over);
-    over->committing = false;
-    count(*over);
+    uncount(failed.block, over->second);
+    over->second.committing = false;
+    count(failed.block, over->second);
   }
   return unused;
 }

@@ -154,7 +154,7 @@ class ExtentMap {
   // Drops the committed layer and the cached blocks. Only allowed without an overlay.
   void forget();
   // Approximate memory of the committed layer and the cached blocks.
-  size_t cache_bytes() const { return cache_bytes_; }
+  size_t cache_bytes() const;
   const ExtentGroup* committed(uint32_t group) const;
 
   // ---- the overlay
@@ -167,10 +167,10 @@ class ExtentMap {
   // Assigns the places from `place` on to the first `blocks` blocks that have data but no place, and returns the data
   // to write there.
   std::vector<BlockBytes> place_unplaced(uint32_t blocks, LogPlace place);
-  bool has_overlay() const { return overlay_blocks_ != 0; }
-  uint32_t overlay_blocks() const { return overlay_blocks_; }
+  bool has_overlay() const { return !overlay_.empty(); }
+  uint32_t overlay_blocks() const { return static_cast<uint32_t>(overlay_.size()); }
   // Blocks with data that have no place and are not in a commit.
-  uint32_t unplaced_blocks() const { return unplaced_blocks_; }
+  uint32_t unplaced_blocks() const { return static_cast<uint32_t>(unplaced_.size()); }
   // Blocks with data that have no place: they take no space on the disk yet.
   uint32_t memory_only_blocks() const { return memory_only_blocks_; }
   // Drops the whole overlay, and returns the places that were allocated for it.
@@ -197,40 +197,34 @@ class ExtentMap {
 
  private:
   struct OverlayBlock {
-    uint64_t id = 0;  // 0: empty
+    uint64_t id = 0;
     BlockBytes bytes;
     LogPlace place;
     bool committing = false;  // in an unfinished commit, which will make its place the committed one
-  };
-  struct OverlayGroup {
-    std::array<OverlayBlock, kBlocksPerGroup> blocks;
-    uint32_t used = 0;
+
+    bool memory_only() const { return bytes.piece && !place; }
   };
   struct Group {
     bool loaded = false;
     uint64_t generation = 0;
     ExtentGroup committed;
-    std::unique_ptr<OverlayGroup> overlay;
-    std::unique_ptr<std::array<BlockBytes, kBlocksPerGroup>> remembered;
   };
   Group& group_for(uint32_t group);
-  OverlayBlock& overlay_at(uint32_t block);
-  void uncount(const OverlayBlock& block);
-  void count(const OverlayBlock& block);
-  void forget_remembered(Group& group, uint32_t block_in_group);
-  static bool unplaced(const OverlayBlock& block) {
-    return block.id != 0 && block.bytes.piece && !block.place && !block.committing;
-  }
+  // Without a piece, the blocks become holes.
+  void replace(uint32_t first_block, uint32_t blocks, const PiecePtr& piece, LogPlace place,
+               std::vector<LogPlace>& unused);
+  // Call these before and after each change of a block in the overlay.
+  void uncount(uint32_t block, const OverlayBlock& over);
+  void count(uint32_t block, const OverlayBlock& over);
 
   bool fresh_ = false;
   std::map<uint32_t, Group> groups_;
-  std::set<uint32_t> overlaid_;  // groups with an overlay: a commit looks only at these
+  std::map<uint32_t, BlockBytes> remembered_;  // by block, as the next two
+  std::map<uint32_t, OverlayBlock> overlay_;
+  std::set<uint32_t> unplaced_;
   uint64_t next_id_ = 1;
   uint64_t next_generation_ = 1;
-  uint32_t overlay_blocks_ = 0;
-  uint32_t unplaced_blocks_ = 0;
   uint32_t memory_only_blocks_ = 0;
-  size_t cache_bytes_ = 0;
 };
 
 }  // namespace cairn
