@@ -146,7 +146,7 @@ Task<Result<WriteFilesReply>> WritePath::write_files(WriteFilesRequest request, 
   std::vector<ChunkSyncRequest::Item> items;
   size_t at = 0;
   for (const ChunkWriteRequest& write : request.writes) {
-    // In its own buffer, as in writes_of().
+    // In its own buffer, which is aligned for the disk.
     Buffer data = Buffer::copy_of(payload.span().subspan(at, write.length));
     at += write.length;
     items.push_back({write.capability, write.chunk, write.version, write.sequence, self_.incarnation});
@@ -310,8 +310,7 @@ std::vector<ChunkWrite> WritePath::writes_of(ChunkWriteManyRequest request, Buff
     auto sums_end = sums + static_cast<std::ptrdiff_t>(pieces_of(range.offset, range.length));
     one.checksums.assign(sums, sums_end);
     sums = sums_end;
-    // In its own buffer: the store may cache the block for readers, and would keep the whole message in memory.
-    one.data = Buffer::copy_of(payload.span().subspan(at, range.length));
+    one.data = payload.slice(at, range.length);
     at += range.length;
     writes.push_back(one);
     ++one.sequence;

@@ -167,6 +167,9 @@ void ExtentMap::remember(uint32_t block, BlockBytes bytes, uint64_t generation) 
   if (it == groups_.end() || it->second.generation != generation) return;
   Group& node = it->second;
   if (!node.loaded || node.committed.at(in_group(block)).kind == BlockKind::kHole) return;
+  // A slice of a large message would keep all of it in memory.
+  if (const Buffer& data = bytes.piece->data; data.memory_bytes() > 2 * data.size())
+    bytes = {std::make_shared<Piece>(Buffer::copy_of(bytes.span()), std::vector{bytes.checksum()}), 0};
   remembered_[block] = std::move(bytes);
 }
 

@@ -200,5 +200,19 @@ TEST(LogRanges, NeighboursAreMerged) {
   EXPECT_EQ(ranges_of({{1, 3}, {1, 1}, {1, 2}, {2, 4}}), (std::vector<LogRange>{{{1, 1}, 3}, {{2, 4}, 1}}));
 }
 
+TEST(ExtentMap, ACachedBlockDoesNotKeepALargeMessageInMemory) {
+  ExtentMap map = fresh();
+  PiecePtr message = piece_of(256, 'm');
+  std::vector<LogPlace> unused;
+  map.put(0, std::make_shared<Piece>(message->data.slice(0, kBlockSizeBytes), std::vector{message->checksums[0]}), {},
+          unused);
+  std::vector<ExtentMap::Pending> pending = map.snapshot();
+  map.plan(pending);
+  map.finish(pending);
+  ASSERT_EQ(map.view(0).where, Where::kMemory);
+  EXPECT_EQ(map.view(0).bytes.span()[0], std::byte{'m'});
+  EXPECT_EQ(map.view(0).bytes.piece->data.memory_bytes(), kBlockSizeBytes);
+}
+
 }  // namespace
 }  // namespace cairn
