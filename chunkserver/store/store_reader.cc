@@ -363,12 +363,15 @@ Task<Result<ChunkMap>> StoreReader::map(ChunkId id, uint64_t version) {
   Result<ChunkPtr> found = co_await chunks_.find_version(id, version);
   if (!found) co_return found.error();
   ChunkPtr chunk = std::move(*found);
-  uint32_t blocks = (chunk->length_bytes + kBlockSizeBytes - 1) / kBlockSizeBytes;
-  Result<void> loaded = co_await load_extents(chunk, 0, blocks);
-  if (!loaded) co_return loaded.error();
+  // The chunk may grow while extents are loaded. The ranges must include all writes that the status counts.
+  auto length_blocks = [&chunk]() -> uint32_t { return (chunk->length_bytes + kBlockSizeBytes - 1) / kBlockSizeBytes; };
+  while (!chunk->map.missing_groups(0, length_blocks()).empty()) {
+    Result<void> loaded = co_await load_extents(chunk, 0, length_blocks());
+    if (!loaded) co_return loaded.error();
+  }
   ChunkMap out;
   out.status = chunks_.status_of(*chunk);
-  blocks = std::min<uint32_t>(blocks, (chunk->length_bytes + kBlockSizeBytes - 1) / kBlockSizeBytes);
+  const uint32_t blocks = length_blocks();
   for (uint32_t block = 0; block < blocks; ++block) {
     if (chunk->map.view(block).where == ExtentMap::View::Where::kHole) continue;
     uint32_t offset = block * kBlockSizeBytes;

@@ -52,6 +52,23 @@ TEST_F(StoreReaderTest, AChunkThatIsRemovedDuringAReadIsNotReadAsZeros) {
   EXPECT_TRUE(got->failed_with(ErrorCode::kNotFound));
 }
 
+// A copy fetches only these ranges, and then gets the writes after this sequence number.
+TEST_F(StoreReaderTest, TheMapIncludesAWriteThatArrivesWhileExtentsAreLoaded) {
+  write_and_sync(kA, std::string(512 * kKiB, 'd'));
+  kill();
+  open();
+  ASSERT_TRUE(world->wait(parts->chunks.find(kA)));
+  Pending map(*world, parts->reader.map(kA, 1));
+  ASSERT_TRUE(world->hold_all_jobs());
+  ASSERT_TRUE(write(kA, 2, 512 * kKiB, std::string(4096, 'e')));
+  world->release();
+  world->wait_idle();
+  ASSERT_TRUE(map.done() && *map);
+  EXPECT_EQ((*map)->status.sequence, 2u);
+  ASSERT_EQ((*map)->data.size(), 1u);
+  EXPECT_EQ((*map)->data.front().length, 516 * kKiB);
+}
+
 class StoreWriterTest : public StorePartsTest {};
 
 TEST_F(StoreWriterTest, AppliesWritesInTheOrderOfTheirNumbers) {
