@@ -191,7 +191,7 @@ Task<Result<StoreReader::Plan>> StoreReader::read_blocks(ChunkPtr chunk, uint32_
       return run_read(kv, body, std::move(plan), /*past_cache=*/false);
     });
     if (!done) {
-      health_.report_bad(chunk->id, done.error());
+      if (!chunk->removed) health_.report_bad(chunk->id, done.error());
       co_return done;
     }
     // Inline blocks are not pinned: one that changed in the meantime may not match its checksum.
@@ -339,11 +339,11 @@ Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t of
     health_.report_bad(id, read.error());
     co_return read.error();
   }
-  for (const auto& [group, generation] : generations) {
-    if (chunk->map.generation(group) != generation) co_return Result<void>{};  // changed in the meantime: skip it
-  }
+  // Inline blocks are not pinned: one that changed in the meantime may not match its checksum.
+  const bool inline_changed = std::ranges::any_of(
+      generations, [&chunk](const auto& seen) { return chunk->map.generation(seen.first) != seen.second; });
   for (const Part& part : read->parts) {
-    if (part.from != Part::From::kInline && part.from != Part::From::kLog) continue;
+    if (part.from != Part::From::kLog && (part.from != Part::From::kInline || inline_changed)) continue;
     for (uint32_t i = 0; i < part.blocks; ++i) {
       bool right = !part.data.empty() && crc32c(part.data.span().subspan(i * kBlockSizeBytes, kBlockSizeBytes)) ==
                                              read->checksums[part.first_block + i - first];
