@@ -133,7 +133,12 @@ Task<Outcome> Committer::conclude(Kind kind, Result<void> done, WriteErrors::Mom
                 quoted(outcome.error.message()));
   }
   late_ = repeated;
-  if (outcome.is_loss() || (outcome.kind == Outcome::Kind::kKept && !repeated)) sender_.failed(outcome.error);
+  const bool kept = outcome.kind == Outcome::Kind::kKept && !repeated;
+  if (kept && is_temporary(outcome.error.code)) {
+    sender_.delayed(outcome.error);
+  } else if (kept || outcome.is_loss()) {
+    sender_.failed(outcome.error);
+  }
   co_return outcome;
 }
 

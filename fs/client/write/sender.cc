@@ -199,13 +199,17 @@ Task<Result<void>> Sender::flush(TimePoint until) {
 // ---------------------------------------------------------------- losses
 
 void Sender::failed(Error error) {
+  chunks_.retire_broken();
+  delayed(std::move(error));
+  if (chunks_.empty() && unsent_.empty()) pending_.lost();
+}
+
+void Sender::delayed(Error error) {
   shared_.recent.forget(inode_.id());
   errors_.add(std::move(error));
-  chunks_.retire_broken();
   log_warning("client.write_failed", "inode={} kept_bytes={} error={}", inode_.id(), unsynced_bytes(),
               quoted(errors_.last().message()));
   shared_.gave_up(inode_.id());
-  if (chunks_.empty() && unsent_.empty()) pending_.lost();
 }
 
 void Sender::discard() {

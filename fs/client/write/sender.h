@@ -53,8 +53,10 @@ class Sender {
   // ---- losses
   // Reports an error to the file's handles, and drops broken chunks. Other data is kept. While any chunk is open or
   // any data is unsent, the size is kept too: the next commit then includes the lost range. Otherwise the size is
-  // reset (PendingAttributes::lost), which undoes an uncommitted extension even if `error` is only a timeout.
+  // reset (PendingAttributes::lost).
   void failed(Error error);
+  // Only reports the error: everything is kept, and tried again.
+  void delayed(Error error);
   // Drops all data that is not committed. The caller must then stop the retired chunks.
   void discard();
 

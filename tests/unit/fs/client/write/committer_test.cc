@@ -75,6 +75,16 @@ TEST_F(CommitterTest, AnFsyncWithoutAnAnswerFailsAndKeepsTheData) {
   EXPECT_TRUE(parts_.pending.dirty());
 }
 
+TEST_F(CommitterTest, AnFsyncWithoutAnAnswerKeepsAnExtension) {
+  parts_.pending.grow_to(8192);
+  parts_.pending.written(0, 0, {});
+  cluster_.cut_off_master();
+  EXPECT_FALSE(parts_.run(committer_.sync(Kind::kFsync)));
+  EXPECT_EQ(parts_.errors.count(), 1u);
+  EXPECT_EQ(parts_.pending.size(), 8192u);
+  EXPECT_TRUE(parts_.pending.dirty());
+}
+
 TEST_F(CommitterTest, ABackgroundSyncWithoutAnAnswerIsNotAnErrorOfTheHandles) {
   EXPECT_TRUE(parts_.write(0, 5));
   cluster_.cut_off_master();
