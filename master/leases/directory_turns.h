@@ -1,7 +1,7 @@
 // DirectoryTurns: lets sessions whose changes of names in one directory keep colliding hold its exclusive lease in
 // turns (docs/decisions/009-journals.md). Turns begin after 32 collisions (see works()), last at least 10 ms each, and
 // end with the first turn in which fewer than 8 names change. The sessions also wait for their turn before they read
-// the directory. The caller queues the sessions and grants the lease.
+// the directory. Other sessions can cut a turn short with a recall. The caller queues sessions and grants the lease.
 //
 // Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: it tracks at most
 // `directories_max` directories; others have no turns.
