@@ -173,7 +173,7 @@ class ChunkStore {
 
   // Makes each item's chunk durable, at least up to its `sequence`. Returns one result per item, in the same order.
   // kMissingWrites if the sequence number was not accepted (the process has restarted since) or the chunk is still
-  // being filled; kNotFound, kOldVersion, kNewVersion.
+  // being filled; kNotFound, kOldVersion, kNewVersion. kNoSpace, even for accepted writes.
   virtual Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items) = 0;
 
   // ---- reading
@@ -190,7 +190,7 @@ class ChunkStore {
   // Reads the range from the disk and verifies it: kCorrupt, kIo. Reads of the value log bypass the page cache if the
   // disk supports that. Skips blocks that the store has in memory, whether unsynced or cached. Also kNotFound,
   // kOldVersion, kNewVersion, kInvalid. The store of a single directory skips the blocks in `verified`, and adds the
-  // shared blocks that it finds intact.
+  // shared blocks that it finds intact. Skips the inline blocks if a commit changes their groups meanwhile.
   virtual Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                                     VerifiedBlocks* verified = nullptr) = 0;
 
@@ -216,7 +216,7 @@ class ChunkStore {
   // then stays until a copy replaces it.
   virtual Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) = 0;
   // Creates the sealed chunk `target`, which shares the data of `source`. kConflict if `source` is not sealed. kExists
-  // if `target` exists with another version.
+  // if `target` exists with another version, or in another directory than `source`.
   virtual Task<Result<ReplicaStatus>> clone(ChunkId source, uint64_t source_version, ChunkId target,
                                             uint64_t target_version, OwnerHint owner) = 0;
 
