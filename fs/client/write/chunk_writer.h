@@ -59,9 +59,9 @@ class ChunkWriter {
   void zero(uint32_t offset, uint32_t length);
   // Waits while kMessagesInFlightMax or kWritesInFlightMax is reached.
   Task<Result<void>> wait_for_room(TimePoint deadline);
-  // Waits until all replicas have accepted every write that was taken so far.
+  // Waits until all replicas have accepted every write, including those taken meanwhile.
   Task<Result<void>> wait_accepted(TimePoint deadline);
-  // Waits until every write that was taken so far is on disk on all replicas.
+  // Waits until every write that was taken so far is on disk on all replicas. Later writes can delay it.
   Task<Result<void>> sync(TimePoint deadline);
 
   // Replaces an old capability; they expire after an hour. Call before using grant().

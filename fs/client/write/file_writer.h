@@ -59,7 +59,7 @@ class FileWriter {
   Task<Result<uint64_t>> write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
                                RequestId request = 0);
   // Writes dirty pages of a mapping. While the lease is being recalled, this needs no new one: the data is older than
-  // the change that the recall is for.
+  // the change that the recall is for. Ignores data past the end of the file, and does not wait for memory.
   Task<Result<void>> write_pages(uint64_t offset, Buffer data);
   // Makes pages that were written without the lease visible on all mounts. It takes the lease, which recalls those of
   // the other mounts. It does not commit.
@@ -85,7 +85,7 @@ class FileWriter {
   // For a program's fsync: what was written survives this mount. The commit may follow later (Committer::Kind).
   // `data_only`: fdatasync.
   Task<Result<void>> fsync(bool data_only);
-  // Makes everything durable, and reports it to the masters.
+  // Makes everything durable, and reports it to the masters. Succeeds after an earlier loss: check error_count().
   Task<Result<void>> sync() { return committer_.sync(Committer::Kind::kAll); }
   // Like sync(), and seals all chunks (Committer). Succeeds without sealing if the file is written meanwhile.
   Task<Result<void>> seal() { return committer_.sync(Committer::Kind::kSeal); }
@@ -115,7 +115,7 @@ class FileWriter {
   Task<void> finish_batch() { return lease_.finish_batch(); }
   // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
   // change the lease itself. Data that a program has synced is not dropped after a timeout: its commit is repeated, if
-  // necessary until the session ends.
+  // necessary until the session ends. Mapped pages that are written meanwhile need another call.
   // `forget`: another session will write, so retire the chunks. They are sealed only if there is something to commit.
   Task<void> give_up_lease(bool forget);
   // The lease has ended, and another session may write. Returns the chunks that its writer can continue.

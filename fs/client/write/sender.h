@@ -43,7 +43,7 @@ class Sender {
   // up to which the range is done.
   Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, TimePoint until);
   // Sends everything that was collected, in one message per chunk. Data that cannot be sent yet is kept for another
-  // attempt.
+  // attempt. If a chunk cannot be opened and the error is not is_temporary(), its data is dropped (failed()).
   Task<Result<void>> send_all(Delivery delivery, TimePoint until);
   // Takes the lock, sends everything, and waits until all replicas have accepted it. If this last wait times out, the
   // file's handles get the error too, but the data is kept.
