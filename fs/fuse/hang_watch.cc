@@ -31,7 +31,7 @@ int HangWatch::look() {
   const std::string status = about(process_, "status");
   dumping_ = status.contains("\nCoreDumping:\t1");
   if (passes != passes_ || passes == 0 || is_held(status)) {
-    if (still_ >= looks_until_logged_) log_warning("mount.loop_runs_again", "mountpoint={}", quoted(mountpoint_));
+    if (still_ >= looks_until_logged_) log_warning("mount.turns_again", "mountpoint={}", quoted(mountpoint_));
     passes_ = passes;
     still_ = 0;
   } else if (++still_ == looks_until_logged_) {

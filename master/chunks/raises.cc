@@ -375,7 +375,7 @@ Task<Result<void>> Raises::recover_given_up(ChunkId chunk) {
   if (found->refs == 0) co_return Result<void>();
   Result<Raised> raised = co_await raise(chunk, SessionId{}, {}, true, {});
   if (raised) co_return Result<void>();
-  room_.chunk_log.failed("master.chunk_recovery_failed", raised.error(), "chunk={}", chunk);
+  room_.chunk_log.failed("master.settling_failed", raised.error(), "chunk={}", chunk);
   // There is not even enough space to make the replicas equal. The writer gets kNoSpace, and repair completes the
   // pending version bump when there is space.
   if (raised.failed_with(ErrorCode::kTooFewReplicas)) co_return Result<void>();

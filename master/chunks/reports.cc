@@ -358,7 +358,7 @@ Task<void> Reports::reconcile(std::shared_ptr<Report> report, uint64_t leadershi
     Result<void> done = co_await reconcile_page(report, std::move(page));
     report->compared.notify_all();
     if (!done && goes_on()) {
-      room_.chunk_log.failed("master.report_not_finished", done.error(), "server={}", server);
+      room_.chunk_log.failed("master.report_not_settled", done.error(), "server={}", server);
       co_await ask_to_report_again(server);
       co_return;
     }

@@ -57,9 +57,9 @@ Task<void> RestoredChunks::run(uint64_t leadership) {
   while (room_.current(leadership) && room_.restoring()) {
     if (room_.now() >= earliest && not_reported().empty()) {
       Result<ReplyBody> finished = co_await room_.core.propose(FinishRestore{});
-      if (finished) log_info("master.restore_finished", "servers={}", room_.core.machine().servers().size());
+      if (finished) log_info("master.restore_settled", "servers={}", room_.core.machine().servers().size());
       if (!finished)
-        room_.chunk_log.failed("master.restore_not_finished", finished.error(), "servers={}",
+        room_.chunk_log.failed("master.restore_not_settled", finished.error(), "servers={}",
                                room_.core.machine().servers().size());
     }
     Result<void> slept = co_await tasks_.sleep_for(kCheckPeriod);

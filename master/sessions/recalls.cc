@@ -301,7 +301,7 @@ Task<void> Recalls::ask_again(InodeId inode) {
   Change change = begin({}, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   // By then, a session that does not answer has been ended.
   Result<void> asked = co_await ask_all(change.id(), core_.world().clock().now() + 2 * session_time());
-  if (!asked) log_debug("master.page_slot_not_answered", "inode={} error={}", inode, quoted(asked.error().message()));
+  if (!asked) log_debug("master.turn_not_answered", "inode={} error={}", inode, quoted(asked.error().message()));
 }
 
 Duration Recalls::unanswered_for(SessionId session, InodeId inode) const {
