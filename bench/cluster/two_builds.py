@@ -57,6 +57,18 @@ def create(folder: str, count: int) -> None:
         os.close(fd)
 
 
+def list_files(folder: str, count: int) -> None:
+    """The first batch creates the files."""
+    files = f"{folder}/listed"
+    if not os.path.exists(files):
+        os.mkdir(files)
+        for number in range(count):
+            os.close(os.open(f"{files}/{number}", os.O_WRONLY | os.O_CREAT))
+    with os.scandir(files) as entries:
+        for entry in entries:
+            entry.stat(follow_symlinks=False)
+
+
 def stream(folder: str, count: int) -> None:
     with open(f"{folder}/large", "wb", buffering=0) as f:
         for _ in range(count):
@@ -69,6 +81,7 @@ WORKLOADS: dict[str, tuple[int, Callable[[str, int], None]]] = {
     "write+fsync": (100, lambda folder, count: overwrite(folder, count, sync=True)),
     "append+fsync": (100, append),
     "create": (600, create),
+    "list": (4000, list_files),
     "large": (64, stream),
 }
 
@@ -153,7 +166,7 @@ def measure(cluster: Cluster, other_program: str, workloads: list[str], mounts: 
         for name, attribute in (("elapsed", "seconds"), ("processor", "processor_seconds")):
             times = [[getattr(subject, attribute) for subject in subjects] for subjects in runs]
             usual = statistics.median(one for _, other, _ in times for one in other)
-            print(f"| {workload} | {name} | {usual * 1e6:.0f} | {ratio([(this, other) for this, other, _ in times])} | "
+            print(f"| {workload} | {name} | {usual * 1e6:.1f} | {ratio([(this, other) for this, other, _ in times])} | "
                   f"{ratio([(again, other) for _, other, again in times])} |", flush=True)
 
 
