@@ -23,9 +23,9 @@ std::string difference_of(const Attributes& here, const Attributes& there) {
 }  // namespace
 
 Inode& Inodes::get(InodeId id) {
-  auto [place, is_new] = all_.try_emplace(id, id);
-  if (is_new) perhaps_unused_.push_back(id);
-  return place->second;
+  if (Inode* known = find(id)) return *known;
+  perhaps_unused_.push_back(id);
+  return *all_.emplace(id, std::make_unique<Inode>(id)).first->second;
 }
 
 void Inodes::heard(Inode& inode, const Attributes& attributes) {
@@ -108,8 +108,8 @@ void Inodes::forget(Inode& inode) {
 
 void Inodes::forget_all() {
   for (auto& [id, inode] : all_) {
-    forget(inode);
-    inode.attributes.change = 0;
+    forget(*inode);
+    inode->attributes.change = 0;
     perhaps_unused_.push_back(id);
   }
 }
@@ -171,7 +171,7 @@ void Inodes::clean() {
   for (InodeId id : std::exchange(perhaps_unused_, {})) {
     auto found = all_.find(id);
     if (found == all_.end()) continue;
-    const Inode& inode = found->second;
+    const Inode& inode = *found->second;
     if (inode.unused()) {
       if (inode.synced) synced_.add(id);
       all_.erase(found);

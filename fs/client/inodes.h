@@ -8,9 +8,11 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <set>
-#include <unordered_map>
 #include <vector>
+
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "fs/client/inode.h"
 #include "fs/client/synced_before.h"
@@ -25,17 +27,17 @@ class Inodes {
 
   Inode* find(InodeId id) {
     auto found = all_.find(id);
-    return found == all_.end() ? nullptr : &found->second;
+    return found == all_.end() ? nullptr : found->second.get();
   }
   const Inode* find(InodeId id) const {
     auto found = all_.find(id);
-    return found == all_.end() ? nullptr : &found->second;
+    return found == all_.end() ? nullptr : found->second.get();
   }
   Inode& get(InodeId id);  // created if it does not exist
   template <class Visit>   // `visit` must not add or remove inodes
   void each(Visit visit) {
     for (auto& [id, inode] : all_)
-      visit(inode);
+      visit(*inode);
   }
 
   // ---- attributes from the masters. Older ones than those known (Attributes::change) are ignored.
@@ -89,7 +91,7 @@ class Inodes {
   size_t size() const { return all_.size(); }
 
  private:
-  std::unordered_map<InodeId, Inode> all_;
+  boost::unordered_flat_map<InodeId, std::unique_ptr<Inode>, std::hash<InodeId>> all_;
   size_t blind_changes_ = 0;
   std::set<InodeId> working_;            // and possibly others, which working() removes
   std::vector<InodeId> perhaps_unused_;  // to be checked by clean(), including all new ones

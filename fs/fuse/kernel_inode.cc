@@ -273,8 +273,7 @@ void KernelInodes::keep_in(StateMemory& memory) {
   std::vector<StateMemory::Found<KeptKernelInode>> all = memory.take<KeptKernelInode>();
   inodes_.reserve(all.size());
   for (auto& [record, kept, tail, data] : all) {
-    const InodeId id(kept.inode);
-    KernelInode& inode = inodes_.try_emplace(id, *this, id).first->second;
+    KernelInode& inode = find_or_add(InodeId(kept.inode));
     inode.restore(kept, tail);
     inode.record_ = std::move(record);
     if (&inode != root_) uses_.push_back(inode);
@@ -302,19 +301,24 @@ KernelInodes::RecallOfAll::RecallOfAll(KernelInodes& all) : all_(all) {
 
 KernelInodes::KernelInodes(const Clock& clock, Duration conflict_time, InodeId root, KernelPages pages)
     : clock_(clock), conflict_time_(conflict_time), pages_(pages) {
-  root_ = &inodes_.try_emplace(root, *this, root).first->second;
+  root_ = &find_or_add(root);
   root_->lookups_ = 1;
   root_->type_ = FileType::kDirectory;
   root_->owner_told({});  // the kernel creates the root before it asks
 }
 
+KernelInode& KernelInodes::find_or_add(InodeId inode) {
+  if (KernelInode* known = find(inode)) return *known;
+  return *inodes_.emplace(inode, std::make_unique<KernelInode>(*this, inode)).first->second;
+}
+
 InodeRef KernelInodes::get(InodeId inode) {
-  return InodeRef(inodes_.try_emplace(inode, *this, inode).first->second);
+  return InodeRef(find_or_add(inode));
 }
 
 KernelInode* KernelInodes::find(InodeId inode) {
   auto found = inodes_.find(inode);
-  return found == inodes_.end() ? nullptr : &found->second;
+  return found == inodes_.end() ? nullptr : found->second.get();
 }
 
 void KernelInodes::looked_up(KernelInode& inode, FileType type) {
@@ -367,7 +371,7 @@ void KernelInode::forgotten() {
 
 void KernelInodes::drop_if_unused(KernelInode& inode) {
   if (inode.lookups_ > 0 || inode.references_ > 0 || inode.others_) return;
-  inodes_.erase(inode.id_);
+  inodes_.erase(inode.id());
 }
 
 void KernelInodes::noted_until(const KernelInode& inode, TimePoint until) {

@@ -16,11 +16,11 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 #include <boost/intrusive/list.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include "common/base/ids.h"
 #include "common/proto/messages.h"
@@ -359,6 +359,7 @@ class KernelInodes {
   static size_t place_of(InodeId inode) { return std::hash<InodeId>()(inode) % std::tuple_size_v<LastChanges>; }
   static size_t place_of(InodeId directory, std::string_view name);
 
+  KernelInode& find_or_add(InodeId inode);
   void noted_until(const KernelInode& inode, TimePoint until);
   void released(KernelInode& inode);
   void drop_if_unused(KernelInode& inode);
@@ -375,7 +376,7 @@ class KernelInodes {
   uint64_t epoch_ = 0;
   uint32_t all_recalled_ = 0;  // recalls of everything under way
   TimePoint all_names_until_{};
-  std::unordered_map<InodeId, KernelInode> inodes_;
+  boost::unordered_flat_map<InodeId, std::unique_ptr<KernelInode>, std::hash<InodeId>> inodes_;
   KernelInode* root_;
   // The inodes that the kernel refers to, least recently used first.
   boost::intrusive::list<KernelInode, boost::intrusive::member_hook<KernelInode, KernelInode::Use, &KernelInode::use_>>
