@@ -209,6 +209,7 @@ std::optional<FileSystem::Listing> Names::page(InodeId inode, uint64_t cookie, u
   directory.used = ++clock_;
   auto next = std::ranges::upper_bound(directory.listing, cookie, {}, &Listed::cookie);
   FileSystem::Listing page{.end = true, .parent = directory.parent, .last_cookie = directory.last_cookie};
+  page.entries.reserve(std::min<size_t>(count_max, static_cast<size_t>(directory.listing.end() - next)));
   for (; next != directory.listing.end(); ++next) {
     if (page.entries.size() == count_max) {
       page.end = false;

@@ -6,6 +6,14 @@
 
 namespace cairn {
 
+namespace {
+using Tenths = std::chrono::duration<uint32_t, std::deci>;
+
+uint32_t tenths_until(TimePoint time) {
+  return std::chrono::ceil<Tenths>(time.time_since_epoch()).count();
+}
+}  // namespace
+
 // ---------------------------------------------------------------- attributes
 
 Duration KernelInode::attribute_time(Duration allowed) const {
@@ -117,10 +125,11 @@ Duration KernelInode::name_time(Duration allowed) {
   if (allowed <= Duration::zero() || recalled) return Duration::zero();
   if (!all_.has_epoch_) allowed = std::min(allowed, kNameTimeWithoutEpoch);
   Directory& own = directory();
-  own.names_until = std::max(names_until(), all_.clock_.now() + allowed + kTakenWithin);
+  const TimePoint before = names_until();
+  own.names_until = std::max(before, all_.clock_.now() + allowed + kTakenWithin);
   own.epoch = all_.epoch_;
   all_.all_names_until_ = std::max(all_.all_names_until_, own.names_until);
-  keep();
+  if (tenths_until(own.names_until) != tenths_until(before)) keep();  // a listing gets here for each entry
   return allowed;
 }
 
@@ -225,14 +234,6 @@ InodeRecall::InodeRecall(const InodeRef& inode, What what)
 }
 
 // ---------------------------------------------------------------- for the mount's next process
-
-namespace {
-using Tenths = std::chrono::duration<uint32_t, std::deci>;
-
-uint32_t tenths_until(TimePoint time) {
-  return std::chrono::ceil<Tenths>(time.time_since_epoch()).count();
-}
-}  // namespace
 
 void KernelInode::keep() {
   if (!all_.memory_ || !all_.memory_->enabled()) return;

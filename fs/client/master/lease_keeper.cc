@@ -70,8 +70,9 @@ bool LeaseKeeper::reads_as_before(const Inode& inode) const {
   return inode.recalls && !inode.recalls->for_nobody && !master_.suspended();
 }
 
+// Unlike usable(), this reads the clock only once: valid_left() is zero while the session is suspended.
 Duration LeaseKeeper::left(const Inode& inode) const {
-  return usable(inode) ? master_.valid_left() : Duration::zero();
+  return inode.lease.stage == Stage::kHeld && !recalling(inode) ? master_.valid_left() : Duration::zero();
 }
 
 bool LeaseKeeper::accept(InodeId id, const Lease& lease, bool exclusive) {
