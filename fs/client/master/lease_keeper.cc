@@ -70,7 +70,7 @@ bool LeaseKeeper::reads_as_before(const Inode& inode) const {
   return inode.recalls && !inode.recalls->for_nobody && !master_.suspended();
 }
 
-// Unlike usable(), this reads the clock only once: valid_left() is zero while the session is suspended.
+// Calling usable() would read the clock a second time. valid_left() is already zero while the session is suspended.
 Duration LeaseKeeper::left(const Inode& inode) const {
   return inode.lease.stage == Stage::kHeld && !recalling(inode) ? master_.valid_left() : Duration::zero();
 }
