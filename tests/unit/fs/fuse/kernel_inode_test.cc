@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <memory>
 #include <optional>
+#include <unistd.h>
 
 namespace cairn {
 namespace {
@@ -272,6 +273,26 @@ TEST_F(KernelInodeTest, KnowsUntilWhenNamesMayBeInUse) {
   inodes_.names_forgotten();
   EXPECT_LE(directory->names_until(), clock_.now());
   EXPECT_LE(other->names_until(), clock_.now());
+}
+
+TEST_F(KernelInodeTest, TheNextProcessKnowsTheLatestTimeoutOfNames) {
+  const int fd = *StateMemory::create(kMiB);
+  auto open = [fd] { return *StateMemory::open(fd, [](uint64_t) { return true; }); };
+  TimePoint until;
+  for (int listings = 1; listings <= 8; ++listings) {
+    std::shared_ptr<StateMemory> memory = open();
+    KernelInodes inodes(clock_, 5s);
+    inodes.keep_in(*memory);
+    EXPECT_GE(inodes.inherited_names_until(), until) << listings;
+    for (int i = 0; i < listings; ++i) {
+      clock_.now_ += 30ms;
+      inodes.root().name_time(200ms);
+    }
+    until = inodes.root().names_until();
+    memory->commit();
+    memory->detach();  // the process dies
+  }
+  ::close(fd);
 }
 
 TEST_F(KernelInodeTest, CountsChangesOfADirectory) {
