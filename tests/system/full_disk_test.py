@@ -87,7 +87,10 @@ def a_full_cluster_says_so_and_recovers(cluster):
     assert time.monotonic() - begin < 40, "writers hung"
     codes = set(failed.values()) - {0}
     assert codes == {errno.ENOSPC}, failed
-    assert write_file(f"{mnt}/one more", 0, 6) == errno.ENOSPC
+    # Writes in flight count against the free space, so eight writers can fail while a few MiB are left.
+    assert write_file(f"{mnt}/one more", 0, 24) == errno.ENOSPC
+    free = [shutil.disk_usage(disk).free / MIB for disk in cluster.disks]
+    assert min(free) > 20, f"writers used the reserve of 24 MiB: {free} MiB are free"
     # Nothing else is affected: fsynced data is correct, names can be created and changed, and all programs run.
     os.mkdir(f"{mnt}/dir")
     os.rename(f"{mnt}/small0", f"{mnt}/dir/small0")
