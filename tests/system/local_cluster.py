@@ -246,6 +246,13 @@ class Cluster:
             assert not wrong, f"{name}: {len(wrong)} times: {wrong[0]}"
 
 
+def place_in(test, error):
+    """The last line of the test's file that ran before the error. An `assert` without a message needs it."""
+    frames = traceback.extract_tb(error.__traceback__)
+    frame = ([f for f in frames if f.filename == test.__code__.co_filename] or frames)[-1]
+    return f"line {frame.lineno}: {frame.line[:150]}"
+
+
 def main(tests, only_by_name=(), masters=1, tcp=False):
     """Runs each test with a new cluster. Names on the command line select tests, including those in `only_by_name`.
     Prints the results."""
@@ -260,11 +267,11 @@ def main(tests, only_by_name=(), masters=1, tcp=False):
             test(cluster)
             cluster.check_logs()
             print(f"ok      {test.__name__} ({time.monotonic() - begin:.1f} s)", flush=True)
-        except BaseException:
+        except BaseException as error:
             # Print the reason after the logs: they are long, and their reader may see only the end of the output.
             cluster.logs()
             reason = traceback.format_exc().strip()
-            failed.append(f"{test.__name__}: {reason.splitlines()[-1][:300]}")
+            failed.append(f"{test.__name__}: {place_in(test, error)}: {reason.splitlines()[-1][:300]}")
             print(f"FAILED  {test.__name__}\n{reason}", flush=True)
         finally:
             cluster.clean()
