@@ -17,11 +17,23 @@ Error other_cluster(const std::string& folder, ClusterId of_folder, ClusterId of
                    " and create the cluster again");
 }
 
-Result<void> check_own_address(World& world, const MasterSettings& settings) {
-  Result<Address> wanted = parse_address(settings.listen);
-  if (!wanted) return wanted.error();
-  Result<std::unique_ptr<Listener>> listener = world.transport().listen(*wanted);
-  return listener ? Result<void>() : Result<void>(listener.error());
+Result<std::unique_ptr<Listener>> listen_at(Transport& transport, const std::string& key, const std::string& text) {
+  Result<Address> address = parse_address(text);
+  if (!address) return address.error().in(key);
+  Result<std::unique_ptr<Listener>> listener = transport.listen(*address);
+  if (!listener) return listener.error().in(key);
+  return listener;
+}
+
+Result<void> check_own_addresses(World& world, const MasterSettings& settings) {
+  if (Result<Address> address = parse_address(settings.advertise); !settings.advertise.empty() && !address)
+    return address.error().in("master.advertise");
+  // Stays open, so that master.http cannot have the same port.
+  Result<std::unique_ptr<Listener>> rpc = listen_at(world.transport(), "master.listen", settings.listen);
+  if (!rpc) return rpc.error();
+  if (settings.http_listen.empty()) return {};
+  Result<std::unique_ptr<Listener>> http = listen_at(world.plain_transport(), "master.http", settings.http_listen);
+  return http ? Result<void>() : Result<void>(http.error());
 }
 
 // The address that is stored in the directory, and reported to others.
@@ -41,7 +53,7 @@ Result<void> check_start(World& world, const MasterSettings& settings) {
   Result<MasterIdentity> there = read_master_identity(world.disk(), settings.folder);
   if (there && settings.cluster && there->cluster != settings.cluster)
     return other_cluster(settings.folder, there->cluster, settings.cluster);
-  return !there && settings.make_cluster ? check_own_address(world, settings) : Result<void>();
+  return !there && settings.make_cluster ? check_own_addresses(world, settings) : Result<void>();
 }
 
 Result<std::string> prepare_folder(World& world, const MasterSettings& settings) {
@@ -58,7 +70,7 @@ Result<std::string> prepare_folder(World& world, const MasterSettings& settings)
                  "--prepare --join needs a certificate, which tells the master its cluster. Without certificates, "
                  "start the master with --join, and leave it running until 'cairn master add' has added it");
   }
-  Result<void> reachable = check_own_address(world, settings);
+  Result<void> reachable = check_own_addresses(world, settings);
   if (!reachable) return reachable.error();
   Result<std::string> address = address_for_others(settings);
   if (!address) return address.error();

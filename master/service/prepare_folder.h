@@ -16,7 +16,7 @@ namespace cairn {
 Result<std::string> prepare_folder(World& world, const MasterSettings& settings);
 
 // Call this before the program starts. Checks that directory and certificate belong to the same cluster; the error
-// names the ways out. For a new cluster, also checks that its master can listen at its address: if the start failed
+// names the ways out. For a new cluster, also checks that its master can use its addresses: if the start failed
 // after the cluster was created, a cluster would remain that matches no certificate.
 Result<void> check_start(World& world, const MasterSettings& settings);
 

@@ -44,6 +44,16 @@ class Prepare(unittest.TestCase):
         self.assertIn("cairn cluster init", refused.stderr)
         self.assertFalse((self.folder / "master").exists())
 
+    def test_a_wrong_address_is_named_before_the_cluster_is_made(self):
+        with socket.create_server(("127.0.0.1", 0)) as used:
+            port = used.getsockname()[1]
+            for key, value in (("http", "9401"), ("http", f"127.0.0.1:{port}"), ("listen", "9400"), ("advertise", "host")):
+                for prepare in ([], ["--prepare"]):
+                    refused = run("--init", *prepare, *self.settings, "--set", f"master.{key}={value}")
+                    self.assertEqual(refused.returncode, 1, refused.stderr)
+                    self.assertIn(f"master.{key}", refused.stderr)
+                    self.assertFalse((self.folder / "master").exists())
+
     def test_the_next_start_needs_no_option(self):
         made = run("--prepare", "--init", *self.settings)
         self.assertEqual((made.returncode, made.stderr), (0, ""))
