@@ -117,6 +117,13 @@ void apply(Settings& s) {
   s.master.chunks.repairs_at_once = static_cast<uint32_t>(s.repairs_at_once);
 }
 
+// Not an error, because a single master works with any interval.
+void warn_of_rare_heartbeats(const MasterSettings& s) {
+  if (s.heartbeat < s.election_timeout) return;
+  log_warning("master.heartbeat_too_rare", "heartbeat_ms={} election_timeout_ms={} remedy={}", s.heartbeat / 1ms,
+              s.election_timeout / 1ms, quoted("lower consensus.heartbeat to a tenth of consensus.election_timeout"));
+}
+
 // Prints the error, and returns the exit status.
 int fail(const Error& error) {
   std::fprintf(stderr, "cairn-master: %s\n", error.message().c_str());
@@ -225,6 +232,7 @@ int run_master_program(int argc, char** argv) {
   settings.master.on_fatal = end_at_once;
   settings.master.connections_max = static_cast<uint32_t>(usable_files() / 2);  // the rest is for its own files
   start_logging("cairn-master", log_level_of(settings.log_level), settings.log_file);
+  warn_of_rare_heartbeats(settings.master);
   std::unique_ptr<RealWorld> world = RealWorld::make({.poll = settings.poll});
   RealWorld& real = *world;
   set_build_info(real.metrics(), settings.master.program);

@@ -66,6 +66,11 @@ class Prepare(unittest.TestCase):
             finally:
                 process.kill()
 
+    def test_a_heartbeat_that_cannot_prevent_elections_is_reported(self):
+        made = run("--prepare", "--init", *self.settings, "--set", "consensus.heartbeat=500ms")
+        self.assertEqual(made.returncode, 0)
+        self.assertIn("master.heartbeat_too_rare heartbeat_ms=500 election_timeout_ms=500", made.stderr)
+
     def test_what_to_join_is_known_from_the_certificate(self):
         refused = run("--prepare", "--join", *self.settings)
         self.assertEqual(refused.returncode, 1)
