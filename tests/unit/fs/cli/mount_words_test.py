@@ -50,6 +50,11 @@ class Helper(unittest.TestCase):
         result = self.call("-f", "-o", "-s")
         self.assertEqual(result.returncode, 1, result.stderr)
 
+    def test_a_master_needs_no_port(self):
+        for masters in ("127.0.0.1", "[::1]", "[::1]:1,[::1],localhost"):
+            result = subprocess.run([self.helper, masters, self.directory, "-f"], capture_output=True, text=True, timeout=30)
+            self.assertEqual((result.returncode, result.stderr), (0, ""), masters)
+
     def test_without_a_master_it_is_a_failed_mount(self):
         result = self.call("-o", "rw")
         self.assertEqual(result.returncode, 32)  # mount(8): mount failure
