@@ -102,6 +102,14 @@ TEST_F(CredentialsTest, FilesThatDoNotFitAreNamedWithTheReason) {
   EXPECT_THAT(refusal(old, PeerRole::kMaster), testing::HasSubstr("expired on 2027-01-05"));
 }
 
+TEST_F(CredentialsTest, AnEmptyOrUnreadableFileIsReportedAsSuch) {
+  TlsFiles files = certificates.issue(PeerRole::kMaster, "one");
+  certificates.put("one.crt", "");
+  EXPECT_THAT(refusal(files, PeerRole::kMaster), testing::HasSubstr("one.crt is empty"));
+  files.certificate = certificates.folder();
+  EXPECT_THAT(refusal(files, PeerRole::kMaster), testing::HasSubstr("is_directory"));
+}
+
 TEST_F(CredentialsTest, AClientsCertificateThatIsNotValidYetIsNamedWithBothTimes) {
   const WallTime later{kTestNow.ns + 20 * kDayNs};
   EXPECT_THAT(refusal(certificates.issue(PeerRole::kClient, "early", later, 10), PeerRole::kClient),
