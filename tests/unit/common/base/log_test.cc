@@ -14,6 +14,7 @@
 
 #include "common/base/check.h"
 #include "common/base/ids.h"
+#include "common/base/log_file.h"
 #include "common/base/log_thread.h"
 
 namespace cairn {
@@ -41,6 +42,15 @@ class Log : public testing::Test {
   }
   std::filesystem::path folder_;
 };
+
+TEST_F(Log, TheThreadWritesALineWithoutANewline) {
+  {
+    LogFile file(path());
+    file.start_thread();
+    file.write("first\nlast");
+  }
+  EXPECT_EQ(lines(path()), (std::vector<std::string>{"first", "last"}));
+}
 
 TEST_F(Log, ALineIsTimeLevelProgramEventFields) {
   start_logging("cairn-test", LogLevel::kInfo, path());
