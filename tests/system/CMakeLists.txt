@@ -40,6 +40,13 @@ cairn_script_test(
   TIMEOUT 200
   NEEDS cairn cairn-master cairn-chunkserver)
 cairn_script_test(
+  NAME local_long_test
+  SCRIPT local_test.py
+  ARGS a_hung_master_ends_the_wait_after_a_minute
+  LABELS system long
+  TIMEOUT 200
+  NEEDS cairn cairn-master cairn-chunkserver)
+cairn_script_test(
   NAME upkeep_system_test
   SCRIPT upkeep_test.py
   LABELS system

@@ -210,6 +210,13 @@ def a_log_file_that_cannot_be_opened_is_named(cluster):
     assert f"no log: {cluster.dir}: Is a directory" in text, text
 
 
+def a_hung_master_ends_the_wait_after_a_minute(cluster):
+    cluster.up()
+    cluster.signal("master", signal.SIGSTOP)
+    done = run([CAIRN, "local", "up", "--dir", cluster.dir], check=False, timeout=100)
+    assert done.returncode == 1 and "came up within 60 s" in done.stdout, done.stdout
+
+
 if __name__ == "__main__":
     main([a_moved_cluster_works_where_it_is, a_copy_is_refused_while_its_original_exists, folders_of_an_earlier_release_go_on,
           a_cluster_that_was_moved_while_it_ran_is_stopped_first, an_ordinary_user_can_write_to_a_new_cluster,
@@ -217,4 +224,5 @@ if __name__ == "__main__":
           a_directory_may_have_quotes_and_backslashes,
           a_mountpoint_may_have_a_newline,
           certificates_may_have_a_relative_path,
-          a_log_file_that_cannot_be_opened_is_named])
+          a_log_file_that_cannot_be_opened_is_named],
+         only_by_name=[a_hung_master_ends_the_wait_after_a_minute])
