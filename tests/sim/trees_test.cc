@@ -117,6 +117,18 @@ TEST_F(Trees, AStoppedMountDelaysOnlyTheSnapshot) {
   EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"meanwhile", "x"}}));
 }
 
+// A freeze would wait for the stopped mount.
+TEST_F(Trees, AUserWithoutTheRightCannotFreezeTheMounts) {
+  start();
+  cluster_->mount_node(2).pause();
+  for (const MetaOp& op : {MetaOp(SnapshotOp{.name = "s"}), MetaOp(SetQuotaOp{})}) {
+    auto as_other_user = [&](FS& fs) {
+      return fs.command(top_, {.uid = 1000, .gid = 1000}, Method<MutateRequest>::kId, encode(op), 0);
+    };
+    EXPECT_EQ(on<std::string>(0, as_other_user, 500ms).code(), ErrorCode::kPermission);
+  }
+}
+
 TEST_F(Trees, TheLeaderMayDieAtAnyMomentOfASnapshot) {
   for (Duration delay = 0ms; delay < 40ms; delay += 2ms) {
     start(3, static_cast<uint64_t>(delay.count()));
