@@ -3,6 +3,7 @@ cairn_test(runtime_test
     address_test.cc
     data_place_test.cc
     disk_test.cc
+    folder_owner_test.cc
     memory_disk_test.cc
     poll_governor_test.cc
     read_predictor_test.cc

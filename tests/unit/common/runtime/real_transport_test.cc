@@ -13,9 +13,10 @@
 #include "common/runtime/task_group.h"
 
 namespace cairn {
-namespace {
 
 using StreamPtr = std::unique_ptr<Stream>;
+
+namespace {
 
 class RealTransport : public testing::Test {
  protected:
