@@ -3,9 +3,9 @@
 import contextlib
 import os
 import subprocess
-import threading
+from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, wait_ended, wait_for
 
 ATTRIBUTES = ["user.one", "user.two", "user.three", "user.four"]
 LONG = b"x" * 50_000  # more than a page, so that the next write also writes the rest of its last page to the disk
@@ -45,6 +45,19 @@ class Disk:
         finally:
             os.unlink(f"{self.image}.fail")
 
+    def accepts_changes(self):
+        """False if ext4 has aborted its journal, because a commit fell into a failure. A timer or any program that
+        calls sync(2) can start that commit. The filesystem then stays read-only until it is mounted again."""
+        directory = os.open(self.place, os.O_RDONLY)
+        try:
+            os.utime(directory)
+            os.fsync(directory)
+            return True
+        except OSError:
+            return False
+        finally:
+            os.close(directory)
+
     def lose_power(self):
         """Data that is not on the disk by now is lost, and so is everything in memory."""
         with self.failing():
@@ -65,18 +78,21 @@ def names_outlive_a_failed_sync_and_then_a_loss_of_power(cluster):
     next start of the master must not rely on them, or the next power failure would lose everything after them."""
     cluster.configure({})
     disk = Disk(cluster.folder, os.path.join(cluster.dir, "master"))
+    background = ThreadPoolExecutor()
     try:
         cluster.up()
         mnt = cluster.mount()
         os.mkdir(f"{mnt}/before")
         for attribute in ATTRIBUTES:  # several times, because the failure may hit different log entries
+            master = cluster.pid("master")
             with disk.failing():
-                waiting = threading.Thread(target=os.setxattr, args=(f"{mnt}/before", attribute, LONG))
-                waiting.start()
-                wait_for("the master to end", lambda: not cluster.programs()["master"]["running"], 20)
+                change = background.submit(os.setxattr, f"{mnt}/before", attribute, LONG)
+                wait_for("the failed sync", lambda: not cluster.programs()["master"]["running"], 20)
+                wait_ended("the master", master)
+            if not disk.accepts_changes():
+                disk.lose_power()
             cluster.start("master")
-            waiting.join(60)
-            assert not waiting.is_alive(), "the change was not made after the disk was well again"
+            change.result(timeout=30)
         names = [f"after-{i}" for i in range(100)]
         for name in names:
             os.mkdir(f"{mnt}/{name}")
