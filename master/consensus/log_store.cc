@@ -271,9 +271,9 @@ Result<void> LogStore::write_group(Segment& segment, std::span<const LogRecord> 
     crc = append_record(bytes, record, segment.generation, crc, start);
   }
   Result<void> written = segment.file->write(start, bytes_of(bytes));
-  if (!written) return written.error().in("writing " + segment.path);
+  if (!written) return written;
   Result<void> synced = segment.file->sync();
-  if (!synced) return synced.error().in("syncing " + segment.path);
+  if (!synced) return synced;
 
   std::lock_guard lock(mutex_);
   segment.end = start + bytes.size();
@@ -335,9 +335,9 @@ Result<void> LogStore::activate_segment() {
   if (!file) return file.error();
   segment->file = std::move(*file);
   Result<void> written = segment->file->write(0, bytes_of(encode_segment_header(header)));
-  if (!written) return written.error().in("writing " + segment->path);
+  if (!written) return written.error().in("starting " + segment->path);
   Result<void> synced = segment->file->sync();
-  if (!synced) return synced.error().in("syncing " + segment->path);
+  if (!synced) return synced.error().in("starting " + segment->path);
   Result<void> renamed = disk_.rename(path_of(spare), segment->path);
   if (!renamed) return renamed;
   Result<void> named = disk_.sync_folder(options_.folder);
