@@ -128,8 +128,9 @@ std::vector<std::string> Overview::warnings() const {
     out.push_back(std::to_string(now.lost - chunks.lost) +
                   " chunks are unreadable until a chunkserver that is down returns");
   if (now.at_risk > 0) out.push_back(std::to_string(now.at_risk) + " chunks have only one reachable copy");
-  if (chunks.under_goal > 0)
-    out.push_back(std::to_string(chunks.under_goal) + " chunks have fewer copies than their goal");
+  // A chunkserver in maintenance alone does not cause this warning, but the number includes its chunks.
+  if (chunks.under_goal > 0 && now.under_goal > 0)
+    out.push_back(std::to_string(now.under_goal) + " chunks have fewer copies than their goal");
   return out;
 }
 

@@ -1,4 +1,5 @@
 // Chunks whose copies are on chunkservers that are down, while the records still contain them.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "tests/unit/master/chunks/sim_server.h"
@@ -44,6 +45,18 @@ TEST_F(DownCopiesTest, AreCountedWhileTheirServersAreWaitedFor) {
   servers_[three[1]].start(servers_.master);
   servers_.run_for(5s);
   EXPECT_EQ(reachable().healthy, 2u);
+}
+
+TEST_F(DownCopiesTest, TheWarningHasTheSameNumberAsTheStatus) {
+  servers_.write("more copies than servers", true, 6);
+  const SimServers::File file = servers_.write("f");
+  servers_[file.servers[0]].kill();
+  servers_.run_for(5s);
+  Result<StatusReply> status = servers_.client.ask(StatusRequest{});
+  ASSERT_TRUE(status);
+  EXPECT_EQ(status->health.under_goal, 1u);
+  EXPECT_EQ(status->reachable.under_goal, 2u);
+  EXPECT_THAT(status->warnings, ::testing::Contains("2 chunks have fewer copies than their goal"));
 }
 
 TEST_F(DownCopiesTest, AreCountedByAMasterThatBeginsToLead) {
