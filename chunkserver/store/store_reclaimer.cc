@@ -25,7 +25,10 @@ Task<void> StoreReclaimer::run() {
       Result<void> sampled = co_await space_.sample();
       if (!sampled) break;
     }
+    const bool frees_space = log_.has_work();
     Result<void> done = co_await segments_.reclaim();
+    // The next heartbeat must show this space: the masters let writers wait only briefly after a deletion.
+    if (done && frees_space) done = co_await space_.sample();
     if (!done) break;
     Result<bool> cleaned = co_await cleaner_.clean_one();
     if (!cleaned && !health_.closing()) {

@@ -79,5 +79,15 @@ TEST_F(StoreReclaimerTest, FreesTheSpaceOfRemovedChunks) {
   EXPECT_GT(disk.space("/")->free_bytes, free - 2 * kMiB);
 }
 
+TEST_F(StoreReclaimerTest, FreedSpaceIsCountedImmediately) {
+  write_and_sync(kA, std::string(10 * kMiB, 'd'));
+  world->run_for(10s);
+  ASSERT_TRUE(world->wait(parts->space.sample()));
+  const uint64_t free = parts->space.free_bytes();
+  ASSERT_TRUE(world->wait(parts->remover.remove(kA, 1)));
+  world->run_for(500ms);
+  EXPECT_GT(parts->space.free_bytes(), free + 8 * kMiB);
+}
+
 }  // namespace
 }  // namespace cairn
