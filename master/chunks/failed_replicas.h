@@ -7,6 +7,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/task.h"
 #include "master/chunks/chunk_room.h"
+#include "master/chunks/garbage.h"
 #include "master/chunks/new_chunks.h"
 #include "master/chunks/raises.h"
 
@@ -14,8 +15,10 @@ namespace cairn {
 
 class FailedReplicas {
  public:
-  FailedReplicas(ChunkRoom& room, Raises& raises, NewChunks& new_chunks)
-      : room_(room), raises_(raises), new_chunks_(new_chunks) {}
+  FailedReplicas(ChunkRoom& room, Raises& raises, NewChunks& new_chunks, Garbage& garbage)
+      : room_(room), raises_(raises), new_chunks_(new_chunks) {
+    garbage.on_deleted([this](ServerId server, std::span<const ChunkId>) { raises_.freed_space(server); });
+  }
   // See Chunks::replica_failed().
   Task<Result<OpenChunkReply>> replace(ReplicaFailedRequest request);
 

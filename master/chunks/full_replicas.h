@@ -1,5 +1,5 @@
 // FullReplicas remembers chunkservers that had no space for more of a chunk. Its writer continues without them, and
-// they are tried again after a pause, which doubles each time.
+// they are tried again after a pause, which doubles each time until the server frees space.
 //
 // Pure: time arrives as an argument. Event-loop thread only.
 #pragma once
@@ -25,6 +25,14 @@ class FullReplicas {
     entry.next = now + kFirst * (1u << std::min(entry.times, kDoubledMax));
     ++entry.times;
   }
+  // The server has deleted chunks, so its pauses start again with the shortest one.
+  void freed(ServerId server, TimePoint now) {
+    for (auto& [key, entry] : entries_) {
+      if (key.second != server) continue;
+      entry.times = 0;
+      entry.next = std::min(entry.next, now + kFirst);
+    }
+  }
   bool has_refused(ChunkId chunk, ServerId server) const { return entries_.contains({chunk, server}); }
   // True if it is too early to try the server again.
   bool waits(ChunkId chunk, ServerId server, TimePoint now) const {
@@ -36,7 +44,7 @@ class FullReplicas {
   }
 
  private:
-  static constexpr Duration kFirst = std::chrono::seconds(2);
+  static constexpr Duration kFirst = std::chrono::seconds(2);  // ends while RoomNeed::freed_just_now() holds
   static constexpr uint32_t kDoubledMax = 4;  // 32 s
   static constexpr Duration kForgottenAfter = std::chrono::minutes(1);
   struct Entry {

@@ -114,7 +114,8 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
       co_return answered && ++state.failures < kFailuresMax;
     }
     room_.need.freed(room_.now());
-    if (deleted_) deleted_(server, done.chunks);
+    for (const Deleted& callback : deleted_)
+      callback(server, done.chunks);
     Result<ReplyBody> removed = co_await room_.core.propose(std::move(done), true);
     if (!removed || !room_.current(leadership)) co_return false;
     for (const GarbageEntry& entry : due->chunks)

@@ -10,6 +10,7 @@
 #include <set>
 #include <span>
 #include <utility>
+#include <vector>
 
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_room.h"
@@ -30,7 +31,7 @@ class Garbage {
   bool frees_room() const;
   // Called with the chunks that a server has deleted.
   using Deleted = std::function<void(ServerId server, std::span<const ChunkId> chunks)>;
-  void on_deleted(Deleted callback) { deleted_ = std::move(callback); }
+  void on_deleted(Deleted callback) { deleted_.push_back(std::move(callback)); }
   Task<void> stop() { return tasks_.stop(); }
 
  private:
@@ -51,7 +52,7 @@ class Garbage {
 
   ChunkRoom& room_;
   std::map<ServerId, Deleting> deleting_;
-  Deleted deleted_;
+  std::vector<Deleted> deleted_;
   uint64_t removals_ = 0;                    // Machine::removals() at the last note_removals()
   TimePoint removed_at_ = TimePoint::min();  // when that last grew
   TaskGroup tasks_;

@@ -47,6 +47,7 @@ class Raises {
   void found_full(ChunkId chunk, ServerId server, uint64_t version) {
     full_.refused(chunk, server, version, room_.now());
   }
+  void freed_space(ServerId server) { full_.freed(server, room_.now()); }
   // Recovers and seals the chunk. `left_only`: unless a live session has it open.
   Task<Result<void>> recover(ChunkId chunk, bool left_only = false);
   // The writer is alive, and gives up what it has not made durable. The caller holds the chunk's lock.

@@ -62,6 +62,22 @@ TEST(FullReplicas, AreRetriedAfterGrowingPauses) {
   EXPECT_FALSE(full.has_refused(chunk, server));
 }
 
+TEST(FullReplicas, AreRetriedSoonAfterTheirServerHasFreedSpace) {
+  FullReplicas full;
+  const ChunkId chunk(1);
+  const ServerId server(2), other(3);
+  for (uint64_t version = 1; version <= 5; ++version) {
+    full.refused(chunk, server, version, kBegin);
+    full.refused(chunk, other, version, kBegin);
+  }
+  full.freed(server, kBegin);
+  EXPECT_TRUE(full.waits(chunk, server, kBegin + 1s));
+  EXPECT_FALSE(full.waits(chunk, server, kBegin + 2s));
+  EXPECT_TRUE(full.waits(chunk, other, kBegin + 2s));
+  full.refused(chunk, server, 6, kBegin + 2s);
+  EXPECT_FALSE(full.waits(chunk, server, kBegin + 4s));
+}
+
 TEST(RoomNeed, WaitingIsInVainIfNothingIsFreed) {
   RoomNeed need;
   EXPECT_FALSE(need.somebody_waits(kBegin));
