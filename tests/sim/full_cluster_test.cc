@@ -226,6 +226,22 @@ TEST_F(FullCluster, SmallFilesFitIntoTheLastSpace) {
   }
 }
 
+// The mount has chunks that were granted before the servers became full. If it gave up one after the other, the masters
+// would see more space being freed each time.
+TEST_F(FullCluster, AWriterStopsWaitingWhenTheFreedSpaceIsTooLittle) {
+  SimCluster cluster(9, small_disks(3, 2 * kGiB));
+  ASSERT_TRUE(cluster.start());
+  for (int i = 0; i < 20; ++i)
+    ASSERT_EQ(try_to_write(cluster, "f" + std::to_string(i), 1000), ErrorCode{});
+  for (size_t i = 0; i < 3; ++i)
+    leave(cluster, i, 0);
+  cluster.simulator().run_for(5s);
+  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "f0"); })), ErrorCode{});
+  const TimePoint began = cluster.simulator().now();
+  EXPECT_EQ(try_to_write(cluster, "too large", 40 * kMiB), ErrorCode::kNoSpace);
+  EXPECT_LT((cluster.simulator().now() - began) / 1s, 15);
+}
+
 TEST_F(FullCluster, AWriterWaitsForTheSpaceOfRemovedFiles) {
   SimCluster cluster(7, small_disks(3, 400 * kMiB));
   ASSERT_TRUE(cluster.start());
@@ -237,6 +253,38 @@ TEST_F(FullCluster, AWriterWaitsForTheSpaceOfRemovedFiles) {
     ASSERT_EQ(code_of(removed), ErrorCode{});
   }
   EXPECT_EQ(try_to_write(cluster, "instead", 60 * kMiB), ErrorCode{});
+}
+
+Task<Result<void>> write_and_report(FS& fs, size_t bytes, std::optional<Result<void>>* outcome) {
+  *outcome = co_await write_new_file(fs, "large", bytes);
+  co_return Result<void>();
+}
+
+// Each time a server refuses the chunk again, the masters avoid it for twice as long.
+TEST_F(FullCluster, AWriterUsesFreedSpaceAlsoAfterSeveralRefusals) {
+  std::optional<Result<void>> written;
+  SimClusterOptions options = small_disks(3, 2 * kGiB);
+  options.server.store.segment_size_bytes = 4 * kMiB;  // so that little space is reserved in advance
+  SimCluster cluster(10, options);
+  ASSERT_TRUE(cluster.start());
+  constexpr int kSmallFiles = 16;
+  for (int i = 0; i < kSmallFiles; ++i)
+    ASSERT_EQ(try_to_write(cluster, "f" + std::to_string(i), 1000), ErrorCode{});
+  ASSERT_EQ(try_to_write(cluster, "old", 100 * kMiB), ErrorCode{});
+  const auto remove = [&](const std::string& name) {
+    return code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.unlink(kRootInode, name); }));
+  };
+  for (int i = 0; i < kSmallFiles; ++i) {
+    for (size_t server = 0; server < 3; ++server)
+      leave(cluster, server, 6 * kMiB);
+    ASSERT_EQ(remove("f" + std::to_string(i)), ErrorCode{});  // so that the writer keeps waiting
+    if (i == 3) cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_report(fs, 63 * kMiB, &written); }, 1ms);
+    cluster.simulator().run_for(1s);
+  }
+  ASSERT_FALSE(written);
+  ASSERT_EQ(remove("old"), ErrorCode{});
+  cluster.simulator().run_for(20s);
+  EXPECT_EQ(code_of(written), ErrorCode{});
 }
 
 }  // namespace

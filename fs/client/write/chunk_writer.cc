@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/units.h"
+#include "common/rpc/room_hint.h"
 #include "common/rpc/rpc_typed.h"
 #include "fs/client/write/outcome.h"
 #include "fs/client/write/piece_checksums.h"
@@ -334,8 +335,12 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::s
       // Too few replicas would be left. The failed ones may have returned, and the master knows which servers are up.
       if (reply.failed_with(ErrorCode::kTooFewReplicas)) {
         failed.clear();
-        const bool replaced = co_await take_another();
-        if (replaced) break;
+        // Another chunk does not help on full servers. The masters would also count this one as space that is being
+        // freed, and let the writer wait again.
+        if (!waits_for_room(reply.error())) {
+          const bool replaced = co_await take_another();
+          if (replaced) break;
+        }
       }
       Result<void> slept = co_await tasks_.sleep_for(kRepairPause);
       if (!slept) break;
