@@ -128,7 +128,7 @@ std::vector<std::string> Overview::warnings() const {
     out.push_back(std::to_string(now.lost - chunks.lost) +
                   " chunks are unreadable until a chunkserver that is down returns");
   if (now.at_risk > 0) out.push_back(std::to_string(now.at_risk) + " chunks have only one reachable copy");
-  // A chunkserver in maintenance alone does not cause this warning, but the number includes its chunks.
+  // Only the records cause this warning, so that maintenance does not. The number includes servers that are down.
   if (chunks.under_goal > 0 && now.under_goal > 0)
     out.push_back(std::to_string(now.under_goal) + " chunks have fewer copies than their goal");
   return out;
