@@ -16,9 +16,11 @@ import traceback
 
 BIN = os.environ.get("CAIRN_BIN_DIR") or os.path.join(os.path.dirname(__file__), "..", "..", "build", "release", "bin")
 CAIRN = os.path.join(BIN, "cairn")
+# Seconds until a wait counts as a hang. A test that passes never waits this long, even on a slow and busy machine.
+PATIENCE = 180
 
 
-def run(args, timeout=120, check=True, **kwargs):
+def run(args, timeout=PATIENCE, check=True, **kwargs):
     """Runs a command. If it fails, the error contains its output."""
     done = subprocess.run(args, timeout=timeout, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           errors="replace", **kwargs)
@@ -27,12 +29,16 @@ def run(args, timeout=120, check=True, **kwargs):
     return done
 
 
-def wait_for(what, condition, seconds):
-    """Polls, because there are no events for changes in other processes."""
+def wait_for(what, condition, seconds=PATIENCE):
+    """Polls until the condition has a true value, and returns that value. Changes in other processes cause no events.
+    The pauses grow, because many conditions start a program."""
     end = time.monotonic() + seconds
-    while not condition():
+    pause = 0.02
+    while not (value := condition()):
         assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        subprocess.run(["sleep", "0.05"], check=True)
+        time.sleep(pause)
+        pause = min(pause * 1.3, 0.25)
+    return value
 
 
 def wait_ended(what, pid):
@@ -46,7 +52,7 @@ def wait_ended(what, pid):
         except (FileNotFoundError, ProcessLookupError):
             return True
 
-    wait_for(f"{what} to end", ended, 10)
+    wait_for(f"{what} to end", ended)
 
 
 @contextlib.contextmanager
@@ -199,7 +205,7 @@ class Cluster:
         return {name: float(value) for name, value in (line.rsplit(" ", 1) for line in lines if line and line[0] != "#")}
 
     def umount(self, path):
-        run([CAIRN, "umount", path], timeout=120)
+        run([CAIRN, "umount", path])
         self.mounts.remove(path)
 
     def clean(self):
