@@ -11,10 +11,11 @@ from pathlib import Path
 
 PROGRAM = Path(os.environ["CAIRN_BIN_DIR"]) / "cairn-chunkserver"
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
+PATIENCE = 180  # seconds until a wait counts as a hang
 
 
 def run(*arguments):
-    return subprocess.run([PROGRAM, *arguments], capture_output=True, text=True, timeout=60)
+    return subprocess.run([PROGRAM, *arguments], capture_output=True, text=True, timeout=PATIENCE)
 
 
 class Server:
@@ -23,7 +24,7 @@ class Server:
     def __init__(self, folder, **settings):
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.socket.bind(f"{folder}/notify")
-        self.socket.settimeout(30)
+        self.socket.settimeout(PATIENCE)
         self.log = Path(folder) / "log"
         arguments = [PROGRAM, "--set", f"log.file={self.log}"]
         for key, value in settings.items():
@@ -44,7 +45,7 @@ class Server:
 
     def stop(self):
         self.process.send_signal(signal.SIGTERM)
-        out, err = self.process.communicate(timeout=30)
+        out, err = self.process.communicate(timeout=PATIENCE)
         return self.process.returncode, out, err
 
     def address(self):

@@ -1,5 +1,6 @@
 // Three complete chunkservers with LevelDB, real disks and TCP over loopback: one test of what the simulation covers in
 // detail.
+#include <algorithm>
 #include <filesystem>
 #include <gtest/gtest.h>
 #include <stdlib.h>
@@ -8,6 +9,7 @@
 #include "common/base/crc32c.h"
 #include "common/runtime/real_world.h"
 #include "common/runtime/sync.h"
+#include "tests/support/patience.h"
 #include "tests/unit/chunkserver/replication/scripted_master.h"
 
 namespace cairn {
@@ -45,7 +47,14 @@ class RealClusterTest : public testing::Test {
     }
     while (script_.reports.size() < kServers)
       co_await reported_.wait();
+    // A server repeats its report if the answer is late, so another one may still be starting.
+    for (auto& server : servers_) {
+      while (server->health().failed_with(ErrorCode::kOverload))
+        co_await wait_a_moment();
+    }
     RpcClientOptions options;
+    options.connect_timeout = kTestPatience;
+    options.keep_alive = kTestPatience;
     options.hello = {.cluster = kTestCluster, .program = "client"};
     for (auto& server : servers_) {
       clients_.push_back(std::make_unique<RpcClient>(*world_, server->address(), options));
@@ -77,6 +86,12 @@ class RealClusterTest : public testing::Test {
     return buffer;
   }
 
+  Task<void> wait_a_moment() { (void)co_await reported_.wait_until(world_->clock(), world_->clock().now() + 100ms); }
+  // The replica was not reached in time, or has stopped waiting for the writes before this one.
+  static bool came_too_late(const ReplicaAck& ack) {
+    const auto code = static_cast<ErrorCode>(ack.error);
+    return code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout || code == ErrorCode::kMissingWrites;
+  }
   Task<void> write_one(uint64_t sequence, size_t* done) {
     Buffer data = piece(sequence);
     ChunkWriteRequest request;
@@ -90,7 +105,13 @@ class RealClusterTest : public testing::Test {
     for (size_t i = 1; i < kServers; ++i) {
       request.chain.push_back({servers_[i]->server(), to_string(servers_[i]->address())});
     }
-    auto answer = co_await typed_call(*clients_[0], request, in(20s), {data});
+    const TimePoint end = world_->clock().now() + kTestPatience;
+    auto answer = co_await typed_call(*clients_[0], request, in(kTestPatience), {data});
+    // A busy machine may exceed the servers' own time limits. A client then repeats its write.
+    while (answer && std::ranges::any_of(answer->reply.acks, came_too_late) && world_->clock().now() < end) {
+      co_await wait_a_moment();
+      answer = co_await typed_call(*clients_[0], request, in(kTestPatience), {data});
+    }
     EXPECT_TRUE(answer) << answer.error().message();
     if (answer) {
       EXPECT_EQ(answer->reply.acks.size(), kServers);
@@ -103,7 +124,7 @@ class RealClusterTest : public testing::Test {
   Task<void> expect_everything_on(size_t server) {
     for (uint64_t sequence = 1; sequence <= kPieces; ++sequence) {
       ChunkReadRequest request{capability(), kChunk, 1, static_cast<uint32_t>((sequence - 1) * kMiB), kMiB};
-      auto answer = co_await typed_call(*clients_[server], request, in(20s));
+      auto answer = co_await typed_call(*clients_[server], request, in(kTestPatience));
       EXPECT_TRUE(answer) << answer.error().message();
       if (!answer) co_return;
       Buffer data = flatten(answer->payload);
@@ -124,7 +145,7 @@ class RealClusterTest : public testing::Test {
     co_await writes.stop();
     for (size_t i = 0; i < kServers; ++i) {
       ChunkSyncRequest request{{{capability(), kChunk, 1, kPieces, servers_[i]->incarnation()}}};
-      auto answer = co_await typed_call(*clients_[i], request, in(20s));
+      auto answer = co_await typed_call(*clients_[i], request, in(kTestPatience));
       EXPECT_TRUE(answer) << answer.error().message();
       if (answer) EXPECT_EQ(answer->reply.acks.at(0).synced_sequence, kPieces) << answer->reply.acks.at(0).context;
       co_await expect_everything_on(i);

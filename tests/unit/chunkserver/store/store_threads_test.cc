@@ -9,6 +9,7 @@
 #include "common/base/random.h"
 #include "common/runtime/real_world.h"
 #include "common/runtime/task_group.h"
+#include "tests/support/patience.h"
 #include "tests/unit/chunkserver/store/store_fixture.h"
 
 namespace cairn {
@@ -65,7 +66,7 @@ class Threads {
         ChunkWrite write{.chunk = chunk, .version = 1, .sequence = ++sequence, .offset = offset, .length = size};
         write.checksums = piece_checksums(offset, data.span());
         write.data = std::move(data);
-        Result<WriteResult> written = co_await store_->write(std::move(write), world_.clock().now() + 60s);
+        Result<WriteResult> written = co_await store_->write(std::move(write), world_.clock().now() + kTestPatience);
         EXPECT_TRUE(written) << written.error().message();
       } else if (dice < 8) {
         std::vector<SyncItem> items(1, SyncItem{chunk, 1, sequence});

@@ -16,6 +16,7 @@
 #include "common/base/ids.h"
 #include "common/base/log_file.h"
 #include "common/base/log_thread.h"
+#include "tests/support/patience.h"
 
 namespace cairn {
 namespace {
@@ -158,7 +159,7 @@ TEST_F(Log, AThreadWaitsForAFileThatTakesNothing) {
     if (got == 0) break;
   }
   EXPECT_EQ(kLines, std::ranges::count(text, '\n'));
-  flush_log(std::chrono::seconds(10));
+  flush_log(kTestPatience);
   ::close(reader);
 }
 
@@ -166,11 +167,11 @@ TEST_F(Log, AThreadOpensTheFileAnewForRotation) {
   start_logging("cairn-test", LogLevel::kInfo, path());
   log_on_thread();
   log_info("first", "");
-  flush_log(std::chrono::seconds(10));
+  flush_log(kTestPatience);
   std::filesystem::rename(path(), path("old"));
   reopen_log();
   log_info("second", "");
-  flush_log(std::chrono::seconds(10));
+  flush_log(kTestPatience);
   EXPECT_EQ(1u, lines(path("old")).size());
   EXPECT_EQ(1u, lines(path()).size());
 }

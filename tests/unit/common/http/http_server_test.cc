@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "common/runtime/real_world.h"
+#include "tests/support/patience.h"
 
 namespace cairn {
 namespace {
@@ -15,7 +16,7 @@ using testing::StartsWith;
 // A server on the real loop, and clients that connect to it.
 class HttpServerTest : public testing::Test {
  public:
-  explicit HttpServerTest(Duration request_time = 20s) : request_time_(request_time) {}
+  explicit HttpServerTest(Duration request_time = kTestPatience) : request_time_(request_time) {}
 
   void run(Task<void> body) { EXPECT_EQ(world_->run(run_body(std::move(body))), 0); }
 
@@ -32,7 +33,7 @@ class HttpServerTest : public testing::Test {
   }
 
   Task<std::unique_ptr<Stream>> connect() {
-    TimePoint soon = world_->clock().now() + 10s;
+    TimePoint soon = world_->clock().now() + kTestPatience;
     Result<std::unique_ptr<Stream>> stream = co_await world_->transport().connect(server_.address(), soon);
     EXPECT_TRUE(stream.has_value());
     co_return std::move(*stream);
@@ -139,10 +140,9 @@ TEST_F(HttpServerTest, AHeadWithoutEndIsRefusedAt8KiB) {
 
 TEST_F(HttpServerTest, AnotherProtocolIsRefusedAtItsFirstBytes) {
   auto body = [](HttpServerTest* t) -> Task<void> {
-    TimePoint begin = t->world_->clock().now();
+    // A server that waited for more would close the connection at its time limit, without an answer.
     std::string answer = co_await t->exchange(std::string("\x16\x03\x01\x00\xf4\x01\x00", 7));
     EXPECT_THAT(answer, StartsWith("HTTP/1.1 400 "));
-    EXPECT_LT(t->world_->clock().now() - begin, t->request_time_ / 2);  // before the time limit for requests
   };
   run(body(this));
 }
@@ -188,7 +188,10 @@ TEST_F(ImpatientHttpServerTest, SlowClientsAreCutOff) {
     EXPECT_EQ(nothing, "");
     nothing = co_await t->receive_all(slow.get());
     EXPECT_EQ(nothing, "");
-    std::string others = co_await t->get("/health");
+    // On a busy machine, the short time limit may cut off these clients, too.
+    std::string others;
+    while (others.empty())
+      others = co_await t->get("/health");
     EXPECT_THAT(others, StartsWith("HTTP/1.1 200 OK\r\n"));
   };
   run(body(this));

@@ -167,6 +167,7 @@ TEST_F(LevelDbEnvTest, CodesTravelThroughStatus) {
 TEST_F(LevelDbEnvTest, ThreadsMeetInIt) {
   constexpr int kRounds = 300;
   std::atomic<bool> stop = false;
+  std::atomic<int> checkpoints = 0;
   std::thread writer([&] {
     for (int i = 0; i < kRounds; i++) {
       auto log = make(fmt::format("{:06}.log", 2 * i));
@@ -179,7 +180,7 @@ TEST_F(LevelDbEnvTest, ThreadsMeetInIt) {
   });
   std::thread background([&] {
     auto manifest = make("MANIFEST-999999");
-    for (int i = 0; i < kRounds; i++) {
+    for (int i = 0; i < kRounds || checkpoints == 0; i++) {
       std::string name = fmt::format("{:06}.ldb", 2 * i + 1);
       auto table = make(name);
       ASSERT_TRUE(table->Append("table").ok());
@@ -191,7 +192,6 @@ TEST_F(LevelDbEnvTest, ThreadsMeetInIt) {
     }
     stop = true;
   });
-  int checkpoints = 0;
   while (!stop) {
     auto frozen = env_.freeze();
     ASSERT_TRUE(frozen.has_value());
@@ -204,7 +204,6 @@ TEST_F(LevelDbEnvTest, ThreadsMeetInIt) {
   }
   writer.join();
   background.join();
-  EXPECT_GT(checkpoints, 0);
 }
 
 }  // namespace

@@ -152,8 +152,11 @@ TEST_F(Merge, SaysThatAReaderHoldsTheSpace) {
 TEST_F(Merge, SurvivesAWriteWhoseSyncFails) {
   auto merged = merge_until_paused();
   disk_.memory.fail_next_sync();
+  const uint64_t writes = disk_.memory.counters().writes;
   auto written = std::async(std::launch::async, [this] { return put(1, 'c', /*sync=*/true); });
-  (void)merged.wait_for(200ms);
+  while (disk_.memory.counters().writes == writes && written.wait_for(1ms) == std::future_status::timeout) {
+  }
+  (void)merged.wait_for(200ms);  // the writer has reached its log, and syncs it next
   disk_.go_on();
   EXPECT_TRUE(written.get().failed_with(ErrorCode::kIo));
   EXPECT_TRUE(merged.get().failed_with(ErrorCode::kIo));

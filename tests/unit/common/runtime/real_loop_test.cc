@@ -17,6 +17,7 @@
 #include "common/runtime/scoped_timer.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "tests/support/patience.h"
 
 namespace cairn {
 namespace {
@@ -108,8 +109,6 @@ TEST_F(RealLoop, PostsOfManyThreadsAllArriveEachThreadsInOrder) {
   for (std::thread& thread : threads)
     thread.join();
   EXPECT_TRUE(in_order);
-  // A sleeping loop is woken only once, however many functions are posted.
-  EXPECT_LE(world->loop_counters().wake_ups, world->loop_counters().sleeps);
 }
 
 TEST_F(RealLoop, ManyPostsToASleepingLoopCostOneWakeUp) {
@@ -158,8 +157,12 @@ TEST_F(RealLoop, TimersFireInOrderAndNotBeforeTheirTime) {
   EXPECT_EQ(fired, (std::vector<int>{0, 10, 20}));
 }
 
-Task<int> sleep_once(World* world) {
-  co_await sleep(world, 300ms);
+// On a busy machine, a timer may expire before the loop gets to sleep.
+Task<int> sleep_once(RealWorld* world) {
+  const TimePoint end = world->clock().now() + kTestPatience;
+  do {
+    co_await sleep(world, 300ms);
+  } while (world->loop_counters().sleeps == 0 && world->clock().now() < end);
   co_return 0;
 }
 

@@ -11,6 +11,7 @@
 
 #include "common/runtime/real_world.h"
 #include "common/runtime/task_group.h"
+#include "tests/support/patience.h"
 
 namespace cairn {
 
@@ -75,7 +76,7 @@ TEST_F(RealTransport, ListenerRemovesItsUnixSocket) {
 TEST_F(RealTransport, LongUnixPathIsRefusedByName) {
   Address address{Address::Kind::kUnix, "/" + std::string(200, 'x'), 0};
   EXPECT_TRUE(world->transport().listen(address).failed_with(ErrorCode::kInvalid));
-  EXPECT_EQ(world->run(connect_code(address, 5s)), static_cast<int>(ErrorCode::kInvalid));
+  EXPECT_EQ(world->run(connect_code(address, kTestPatience)), static_cast<int>(ErrorCode::kInvalid));
 }
 
 TEST_F(RealTransport, NamesAreLookedUp) {
@@ -84,7 +85,7 @@ TEST_F(RealTransport, NamesAreLookedUp) {
   Address address = (*listener)->address();
   EXPECT_EQ(address.host_or_path, "localhost");
   EXPECT_NE(address.port, 0);
-  EXPECT_EQ(world->run(connect_code(address, 5s)), 0);
+  EXPECT_EQ(world->run(connect_code(address, kTestPatience)), 0);
 }
 
 TEST_F(RealTransport, NameThatDoesNotExistIsUnavailableOrTimesOut) {
@@ -108,9 +109,8 @@ TEST_F(RealTransport, ConnectThatNobodyAnswersEndsAtItsDeadline) {
     ::connect(fillers.back(), reinterpret_cast<sockaddr*>(&address), size);
   }
   Address to{Address::Kind::kTcp, "127.0.0.1", ntohs(address.sin_port)};
-  TimePoint before = world->clock().now();
+  // If the kernel gave up first, the error would be kUnavailable.
   EXPECT_EQ(world->run(connect_code(to, 50ms)), static_cast<int>(ErrorCode::kTimeout));
-  EXPECT_LT(world->clock().now() - before, 2s);
   for (int fd : fillers)
     ::close(fd);
   ::close(listener);

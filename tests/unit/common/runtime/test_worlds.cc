@@ -49,8 +49,9 @@ class TlsTestWorld final : public RealTestWorld {
  public:
   TlsTestWorld() {
     RealWorld& real = real_world();
-    real.use_transport(
-        make_tls_transport(real, real.plain_transport(), certificates_.credentials(PeerRole::kChunkserver, "one"), {}));
+    real.use_transport(make_tls_transport(real, real.plain_transport(),
+                                          certificates_.credentials(PeerRole::kChunkserver, "one"),
+                                          {.handshake_time = kTestPatience}));
   }
 
  private:
@@ -72,6 +73,7 @@ class SimTestWorld final : public TestWorld {
     EXPECT_TRUE(simulator_.run_until([&done] { return done; }, 600s));
   }
   std::string listen_address() override { return "tcp:node:0"; }
+  bool simulated() const override { return true; }
 
  private:
   Simulator simulator_{1};

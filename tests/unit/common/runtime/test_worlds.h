@@ -7,6 +7,7 @@
 
 #include "common/runtime/task.h"
 #include "common/runtime/world.h"
+#include "tests/support/patience.h"
 
 namespace cairn {
 
@@ -18,6 +19,9 @@ class TestWorld {
   virtual void run(Task<void> body) = 0;
   // An address to listen on, which no other test uses.
   virtual std::string listen_address() = 0;
+  virtual bool simulated() const { return false; }
+  // A time limit that the test must not reach. It is `exact` in the simulator, and generous in real time.
+  Duration patience(Duration exact) const { return simulated() ? exact : Duration(kTestPatience); }
 };
 
 std::unique_ptr<TestWorld> make_real_test_world();  // TCP

@@ -45,7 +45,7 @@ class TransportTest : public testing::TestWithParam<std::unique_ptr<TestWorld> (
   std::unique_ptr<TestWorld> test_world = GetParam()();
   World& world = test_world->world();
 
-  TimePoint soon() { return world.clock().now() + 5s; }
+  TimePoint soon() { return world.clock().now() + test_world->patience(5s); }
   std::unique_ptr<Listener> listen() {
     auto listener = world.transport().listen(*parse_address(test_world->listen_address()));
     EXPECT_TRUE(listener) << listener.error().message();

@@ -9,13 +9,14 @@ from pathlib import Path
 
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
+PATIENCE = 180  # seconds until a wait counts as a hang
 DOCUMENTS = ["README.md", *sorted(str(path.relative_to(SOURCE)) for folder in ("docs", "docs/internals") for path in (SOURCE / folder).glob("*.md"))]
 COMMAND = re.compile(r"(?:^|; |&& |do |\(| -- ) *(cairn(?:-master|-chunkserver)?)(?= |$)([^;|&`#>)]*)")
 
 
 @cache
 def help_of(*words):
-    done = subprocess.run([PROGRAMS / words[0], *words[1:], "--help"], capture_output=True, text=True, timeout=60)
+    done = subprocess.run([PROGRAMS / words[0], *words[1:], "--help"], capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 0, (words, done.stderr)
     return done.stdout
 

@@ -11,6 +11,7 @@ from pathlib import Path
 
 PROGRAM = Path(os.environ["CAIRN_BIN_DIR"]) / "cairn"
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
+PATIENCE = 180  # seconds until a wait counts as a hang
 VALUES = {"cache=": "1.5G", "subdir=": "a/b", "comment=": "text", "tls_dir=": "/tmp", "x-": "any", "X-": "any"}
 MOUNT_OPTIONS = ("rw", "ro", "defaults", "_netdev", "nofail", "noauto", "x-systemd.automount", "X-mount.mkdir", "comment=x",
                  "user,exec,suid,dev", "nosuid,nodev,noexec", "noatime", "relatime", "dirsync", "async", "owner", "users",
@@ -26,7 +27,7 @@ class Helper(unittest.TestCase):
         self.directory = folder.name
 
     def call(self, *arguments):
-        return subprocess.run([self.helper, "127.0.0.1:1", self.directory, *arguments], capture_output=True, text=True, timeout=30)
+        return subprocess.run([self.helper, "127.0.0.1:1", self.directory, *arguments], capture_output=True, text=True, timeout=PATIENCE)
 
     def test_flags_of_mount_are_taken(self):
         for flags in (["-f"], ["-f", "-n", "-s", "-v"], ["-sfnv"], ["-nf"], ["-f", "-o", "rw,_netdev"], ["-o", "rw", "-vf"],
@@ -52,7 +53,7 @@ class Helper(unittest.TestCase):
 
     def test_a_master_needs_no_port(self):
         for masters in ("127.0.0.1", "[::1]", "[::1]:1,[::1],localhost"):
-            result = subprocess.run([self.helper, masters, self.directory, "-f"], capture_output=True, text=True, timeout=30)
+            result = subprocess.run([self.helper, masters, self.directory, "-f"], capture_output=True, text=True, timeout=PATIENCE)
             self.assertEqual((result.returncode, result.stderr), (0, ""), masters)
 
     def test_without_a_master_it_is_a_failed_mount(self):
@@ -68,7 +69,7 @@ class Manual(unittest.TestCase):
     @cache
     def accepted(option):
         option += VALUES.get(option, "60" if option.endswith("=") else "")
-        return subprocess.run([PROGRAM, "mount", "--fake", "-o", option, "127.0.0.1:1", "/tmp"], capture_output=True, timeout=30).returncode == 0
+        return subprocess.run([PROGRAM, "mount", "--fake", "-o", option, "127.0.0.1:1", "/tmp"], capture_output=True, timeout=PATIENCE).returncode == 0
 
     def test_the_table_is_complete(self):
         section = (SOURCE / "docs/mount.md").read_text().partition("\n## Mount options\n")[2].partition("\n## ")[0]

@@ -11,10 +11,11 @@ from pathlib import Path
 
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
+PATIENCE = 180  # seconds until a wait counts as a hang
 
 
 def cairn(*words):
-    return subprocess.run([PROGRAMS / "cairn", *words], capture_output=True, text=True, timeout=60)
+    return subprocess.run([PROGRAMS / "cairn", *words], capture_output=True, text=True, timeout=PATIENCE)
 
 
 def commands(*above):
@@ -58,7 +59,7 @@ class Usage(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder, open("/dev/full", "w") as full:
             self.assertEqual(cairn("cluster", "init", folder, "--master", "127.0.0.1").returncode, 0)
             for words in (["cluster", "token", folder, "--role", "client"], ["cluster", "show", folder, "--json"], ["completion", "fish"]):
-                done = subprocess.run([PROGRAMS / "cairn", *words], stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
+                done = subprocess.run([PROGRAMS / "cairn", *words], stdout=full, stderr=subprocess.PIPE, text=True, timeout=PATIENCE)
                 self.assertEqual(done.returncode, 1, words)
                 self.assertIn("standard output is incomplete", done.stderr)
 
@@ -67,7 +68,7 @@ class Completion(unittest.TestCase):
     def shell(self, *command):
         with tempfile.TemporaryDirectory() as home:
             done = subprocess.run(command, env={"PATH": f"{PROGRAMS}:{os.environ['PATH']}", "HOME": home}, cwd=home,
-                                  stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+                                  stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=PATIENCE)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         return done.stdout
 
@@ -88,7 +89,7 @@ class Completion(unittest.TestCase):
 class ManPages(unittest.TestCase):
     def test_each_has_examples_environment_files_and_statuses(self):
         with tempfile.TemporaryDirectory() as folder:
-            subprocess.run([sys.executable, SOURCE / "deploy/man_pages.py", PROGRAMS, folder], check=True, timeout=60)
+            subprocess.run([sys.executable, SOURCE / "deploy/man_pages.py", PROGRAMS, folder], check=True, timeout=PATIENCE)
             pages = {path.name: path.read_text() for path in Path(folder).iterdir()}
             for title in ("EXAMPLES", "ENVIRONMENT", "FILES", "EXIT STATUS"):
                 for name in ("cairn.1", "cairn-goal.1", "cairn-fsck.1", "cairn-master.1"):
@@ -98,7 +99,7 @@ class ManPages(unittest.TestCase):
                     self.assertIn(f".SH {title}\n", pages[name], name)
             self.assertIn("16  wrong", pages["cairn-fsck.1"])
             if shutil.which("groff"):
-                checked = subprocess.run(["groff", "-man", "-ww", "-z", *Path(folder).iterdir()], capture_output=True, text=True, timeout=60)
+                checked = subprocess.run(["groff", "-man", "-ww", "-z", *Path(folder).iterdir()], capture_output=True, text=True, timeout=PATIENCE)
                 self.assertEqual(checked.stderr, "")
 
 

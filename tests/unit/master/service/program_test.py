@@ -10,10 +10,11 @@ from pathlib import Path
 
 PROGRAM = Path(os.environ["CAIRN_BIN_DIR"]) / "cairn-master"
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
+PATIENCE = 180  # seconds until a wait counts as a hang
 
 
 def run(*arguments):
-    return subprocess.run([PROGRAM, *arguments], capture_output=True, text=True, timeout=60)
+    return subprocess.run([PROGRAM, *arguments], capture_output=True, text=True, timeout=PATIENCE)
 
 
 class CommandLine(unittest.TestCase):
@@ -88,7 +89,7 @@ class Process(unittest.TestCase):
     def test_says_that_it_is_ready_and_stops_cleanly(self):
         with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as ready:
             ready.bind(f"{folder}/notify")
-            ready.settimeout(30)
+            ready.settimeout(PATIENCE)
             log = Path(folder) / "log"
             process = subprocess.Popen(
                 [PROGRAM, "--init", "--set", f"log.file={log}", "--set", "master.listen=127.0.0.1:0", "--set",
@@ -100,10 +101,10 @@ class Process(unittest.TestCase):
                 # By now, the server accepts connections and handles signals.
                 line = next(line for line in log.read_text().splitlines() if " master.ready address=" in line)
                 port = line.split("address=")[1].split()[0].rsplit(":", 1)[1]
-                socket.create_connection(("127.0.0.1", int(port)), timeout=10).close()
+                socket.create_connection(("127.0.0.1", int(port)), timeout=PATIENCE).close()
                 process.send_signal(signal.SIGHUP)
                 process.send_signal(signal.SIGTERM)
-                out, err = process.communicate(timeout=30)
+                out, err = process.communicate(timeout=PATIENCE)
                 self.assertEqual((process.returncode, out, err), (0, "", ""))
                 self.assertIn("master.stopped", log.read_text())
             finally:
