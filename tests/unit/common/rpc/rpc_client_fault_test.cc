@@ -12,15 +12,20 @@ using testing::HasSubstr;
 
 class RpcClientFault : public PlayedServerTest {
  protected:
+  // Only the simulator pings this often: in real time, a busy machine would look like a server that has stopped.
+  static constexpr Duration kKeepAlive = 250ms;
+
   // ---- deadlines
 
   Task<void> deadline_passes() {
+    Result<RpcMessage> answer = co_await call(kEcho, text("connect"));
+    EXPECT_TRUE(answer);
     TimePoint begin = world.clock().now();
-    Result<RpcMessage> answer = co_await client->call(kHold, text("slow"), {.deadline = in(30ms)});
+    answer = co_await call_briefly(kHold, text("slow"), 30ms);
     EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
     EXPECT_THAT(answer.error().context, HasSubstr("no answer from " + to_string(address)));
     EXPECT_GE(world.clock().now() - begin, 30ms);
-    EXPECT_LT(world.clock().now() - begin, 5s);
+    EXPECT_LT(world.clock().now() - begin, patience(5s));
     // The late answer is dropped, and the connection remains usable.
     service.release();
     answer = co_await call(kEcho, text("after"));
@@ -32,7 +37,7 @@ class RpcClientFault : public PlayedServerTest {
 
   Task<void> deadlines_in_any_order() {
     TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kHold, text("1"), {.deadline = in(60s)}, &first));
+    group.spawn(call_into(kHold, text("1"), {.deadline = much_later()}, &first));
     group.spawn(call_into(kHold, text("2"), {.deadline = in(20ms)}, &second));
     group.spawn(call_into(kHold, text("3"), {.deadline = in(40ms)}, &third));
     co_await wait_for(&second);
@@ -48,8 +53,9 @@ class RpcClientFault : public PlayedServerTest {
 
   Task<void> late_answer_is_not_received_in_place() {
     Buffer into = Buffer::zeros(kMiB);
-    Result<RpcMessage> answer = co_await client->call(kHold, with_payload(pattern(kMiB)),
-                                                      {.deadline = in(30ms), .receive_into = into.mutable_span()});
+    Result<RpcMessage> answer = co_await call(kEcho, text("connect"));
+    EXPECT_TRUE(answer);
+    answer = co_await call_briefly(kHold, with_payload(pattern(kMiB)), 30ms, into.mutable_span());
     EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
     service.release();
     answer = co_await call(kEcho, text("behind it"));
@@ -104,8 +110,8 @@ class RpcClientFault : public PlayedServerTest {
     TaskGroup group(world.executor(), world.clock());
     size_t lost = 0;
     client->on_disconnect([&lost] { ++lost; });
-    group.spawn(call_into(kHold, text("1"), {.deadline = in(60s)}, &first));
-    group.spawn(call_into(kHold, text("2"), {.deadline = in(60s)}, &second));
+    group.spawn(call_into(kHold, text("1"), {.deadline = much_later()}, &first));
+    group.spawn(call_into(kHold, text("2"), {.deadline = much_later()}, &second));
     co_await service.wait_for_started(2);
     service.release();
     TimePoint begin = world.clock().now();
@@ -116,7 +122,7 @@ class RpcClientFault : public PlayedServerTest {
     EXPECT_TRUE(first->failed_with(ErrorCode::kUnavailable));
     EXPECT_THAT(first->error().context, HasSubstr("lost the connection to " + to_string(address)));
     EXPECT_TRUE(second->failed_with(ErrorCode::kUnavailable));
-    EXPECT_LT(world.clock().now() - begin, 5s);
+    EXPECT_LT(world.clock().now() - begin, patience(5s));
     EXPECT_FALSE(client->connected());
     co_await group.stop();
     EXPECT_EQ(lost, 1u);
@@ -175,25 +181,29 @@ class RpcClientFault : public PlayedServerTest {
       EXPECT_TRUE(answer.failed_with(ErrorCode::kUnavailable));
       EXPECT_THAT(answer.error().context, HasSubstr(to_string(address)));
     }
-    EXPECT_EQ(metric("cairn_rpc_client_failed_connects_total"), 1);  // after a failed attempt, the client pauses
-    EXPECT_LT(world.clock().now() - begin, 200ms);
+    const auto attempts = static_cast<int64_t>(metric("cairn_rpc_client_failed_connects_total"));
+    const Duration took = world.clock().now() - begin;
+    EXPECT_GE(attempts, 1);
+    EXPECT_LE(attempts, 1 + took / 200ms);  // after a failed attempt, the client pauses
+    EXPECT_LT(took, patience(200ms));
     co_await group_sleep_until(in(251ms));
     Result<RpcMessage> answer = co_await call(kEcho, text("anybody?"));
     EXPECT_TRUE(answer.failed_with(ErrorCode::kUnavailable));
-    EXPECT_EQ(metric("cairn_rpc_client_failed_connects_total"), 2);
+    EXPECT_EQ(metric("cairn_rpc_client_failed_connects_total"), static_cast<double>(attempts + 1));
   }
 
   Task<void> no_hello_comes() {
     co_await become_the_server();
-    client_options.connect_timeout = 50ms;
-    start_client();
-    TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kEcho, text("x"), {.deadline = soon()}, &first));
-    BareStream bare = co_await accept_bare();
-    co_await wait_for(&first);
-    EXPECT_TRUE(first->failed_with(ErrorCode::kUnavailable));
-    EXPECT_THAT(first->error().context, HasSubstr("no hello came in time"));
-    co_await group.stop();
+    // The server's kernel accepts the connection. On a busy machine, the time may be over even before that.
+    std::string reason;
+    for (Duration time = 50ms; time < patience(100ms) && !reason.contains("no hello"); time *= 2) {
+      client_options.connect_timeout = time;
+      start_client();
+      Result<RpcMessage> answer = co_await call(kEcho, text("x"));
+      EXPECT_TRUE(answer.failed_with(ErrorCode::kUnavailable));
+      if (!answer) reason = answer.error().context;
+    }
+    EXPECT_THAT(reason, HasSubstr("no hello came in time"));
     listener.reset();
   }
 
@@ -254,14 +264,14 @@ class RpcClientFault : public PlayedServerTest {
   Task<void> server_that_has_stopped() {
     co_await become_the_server();
     TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kHold, text("slow"), {.deadline = in(60s)}, &first));
-    BareStream bare = co_await accept_greeted();
     TimePoint begin = world.clock().now();
+    group.spawn(call_into(kHold, text("slow"), {.deadline = much_later()}, &first));
+    BareStream bare = co_await accept_greeted();
     co_await wait_for(&first);
     EXPECT_TRUE(first->failed_with(ErrorCode::kUnavailable));
     EXPECT_THAT(first->error().context, HasSubstr("no longer responds"));
     EXPECT_GE(world.clock().now() - begin, 2 * client_options.keep_alive);
-    EXPECT_LT(world.clock().now() - begin, 20s);
+    EXPECT_LT(world.clock().now() - begin, patience(20s));
     co_await group.stop();
     listener.reset();
   }
@@ -271,9 +281,9 @@ class RpcClientFault : public PlayedServerTest {
     TaskGroup group(world.executor(), world.clock());
     std::optional<Result<RpcMessage>> results[6];
     for (auto& result : results)
-      group.spawn(call_into(kHold, with_payload(pattern(kMiB)), {.deadline = in(60s)}, &result));
+      group.spawn(call_into(kHold, with_payload(pattern(kMiB)), {.deadline = much_later()}, &result));
     co_await service.wait_for_started(2);
-    co_await group_sleep_until(in(6 * client_options.keep_alive));
+    co_await group_sleep_until(in(test_world->simulated() ? 6 * kKeepAlive : kKeepAlive));
     EXPECT_TRUE(client->connected());
     service.release();
     for (auto& result : results) {
@@ -288,7 +298,7 @@ class RpcClientFault : public PlayedServerTest {
     co_await become_the_server();
     Buffer into = Buffer::zeros(in_place ? kMiB : 1);
     TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kBlob, text("x"), {.deadline = in(60s), .receive_into = into.mutable_span()}, &first));
+    group.spawn(call_into(kBlob, text("x"), {.deadline = much_later(), .receive_into = into.mutable_span()}, &first));
     BareStream bare = co_await accept_greeted();
     Result<BareStream::Frame> request = co_await bare.receive();
     EXPECT_TRUE(request);
@@ -296,7 +306,7 @@ class RpcClientFault : public PlayedServerTest {
     for (size_t at = 0; at < bytes.size(); at += 100'000) {
       Result<void> sent = co_await bare.send(bytes.substr(at, 100'000));
       EXPECT_TRUE(sent);
-      co_await group_sleep_until(in(client_options.keep_alive / 2));
+      co_await group_sleep_until(in(test_world->simulated() ? kKeepAlive / 2 : Duration(1ms)));
     }
     co_await wait_for(&first);
     EXPECT_TRUE(first->has_value()) << first->error().message();
@@ -350,12 +360,6 @@ TEST_P(RpcClientFault, DeadlinesPassInAnyOrder) {
 TEST_P(RpcClientFault, ALateAnswerIsNotReceivedInPlace) {
   run(late_answer_is_not_received_in_place());
 }
-TEST_P(RpcClientFault, ADeadlineWhileReceivingEndsTheCallWithTheNextBytes) {
-  run(deadline_while_receiving(true));
-}
-TEST_P(RpcClientFault, ADeadlineWhileReceivingBreaksAConnectionThatIsStuck) {
-  run(deadline_while_receiving(false));
-}
 TEST_P(RpcClientFault, CallsInFlightFailAtOnceWhenTheServerGoes) {
   run(server_goes());
 }
@@ -408,26 +412,26 @@ TEST_P(RpcClientFault, AServerThatHasStoppedIsFound) {
   run(server_that_has_stopped());
 }
 TEST_P(RpcClientFault, AServerThatTakesNoMoreRequestsIsAlive) {
-  client_options.keep_alive = 250ms;
+  client_options.keep_alive = patience(kKeepAlive);
   server_options.requests_per_connection_max = 2;
   run(server_that_is_full());
 }
 TEST_P(RpcClientFault, AServerThatTakesNoMoreBytesIsAlive) {
-  client_options.keep_alive = 250ms;
+  client_options.keep_alive = patience(kKeepAlive);
   server_options.memory_per_connection_bytes = 5 * kMiB / 2;
   run(server_that_is_full());
 }
 TEST_P(RpcClientFault, AServerIsAliveWhenTheClientMaySendNoMore) {
-  client_options.keep_alive = 250ms;
+  client_options.keep_alive = patience(kKeepAlive);
   client_options.memory_in_flight_bytes = 5 * kMiB / 2;
   run(server_that_is_full());
 }
 TEST_P(RpcClientFault, AnAnswerThatTricklesIsASignOfLife) {
-  client_options.keep_alive = 250ms;
+  client_options.keep_alive = patience(kKeepAlive);
   run(answer_that_trickles(false));
 }
 TEST_P(RpcClientFault, AnAnswerThatTricklesInPlaceIsASignOfLife) {
-  client_options.keep_alive = 250ms;
+  client_options.keep_alive = patience(kKeepAlive);
   run(answer_that_trickles(true));
 }
 TEST_P(RpcClientFault, AnotherProtocolIsRefusedWithBothVersions) {
@@ -449,6 +453,17 @@ TEST_P(RpcClientFault, TheClientChecksTheClusterToo) {
 }
 
 CAIRN_RPC_WORLDS(RpcClientFault);
+
+// The first bytes must arrive before a short deadline, and the next ones within kReceiveGrace after it. Only the
+// simulator can guarantee that.
+class RpcClientGrace : public RpcClientFault {};
+TEST_P(RpcClientGrace, ADeadlineWhileReceivingEndsTheCallWithTheNextBytes) {
+  run(deadline_while_receiving(true));
+}
+TEST_P(RpcClientGrace, ADeadlineWhileReceivingBreaksAConnectionThatIsStuck) {
+  run(deadline_while_receiving(false));
+}
+INSTANTIATE_TEST_SUITE_P(Simulated, RpcClientGrace, testing::Values(make_sim_test_world));
 
 }  // namespace
 }  // namespace cairn

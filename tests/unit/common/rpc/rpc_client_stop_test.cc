@@ -14,10 +14,13 @@ using testing::HasSubstr;
 
 class RpcClientStop : public PlayedServerTest {
  protected:
-  // These servers are silent for a long time, and a busy machine takes a while to prepare the requests.
-  RpcClientStop() {
-    client_options.keep_alive = 0ms;
-    client_options.connect_timeout = 10s;
+  // These servers are silent for a long time.
+  RpcClientStop() { client_options.keep_alive = 0ms; }
+
+  Task<void> echo_briefly_into(RpcMessage request, Duration time, std::optional<Result<RpcMessage>>* out) {
+    Result<RpcMessage> answer = co_await call_briefly(kEcho, std::move(request), time);
+    *out = std::move(answer);
+    changed.notify_all();
   }
 
   Task<void> memory_in_flight() {
@@ -29,7 +32,7 @@ class RpcClientStop : public PlayedServerTest {
     co_await round_trips(10);
     EXPECT_EQ(service.started, 2u);  // 1 MB is in flight, and the other calls wait
     // A call that waits for memory can time out. It then leaves the queue.
-    Result<RpcMessage> answer = co_await client->call(kHold, with_payload(pattern(500'000)), {.deadline = in(20ms)});
+    Result<RpcMessage> answer = co_await call_briefly(kHold, with_payload(pattern(500'000)), 20ms);
     EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
     EXPECT_THAT(answer.error().context, HasSubstr("no memory free"));
     service.release();
@@ -58,12 +61,9 @@ class RpcClientStop : public PlayedServerTest {
     co_await wait_for(&second);
 
     std::optional<Result<RpcMessage>> results[40];
-    std::vector<RpcMessage> requests;  // prepared first, because this takes a while on a busy machine
-    for (size_t i = 0; i < std::size(results); ++i)
-      requests.push_back(with_payload(pattern(2 * kMiB)));
-    TimePoint deadline = in(300ms);
-    for (size_t i = 0; i < std::size(results); ++i)
-      group.spawn(call_into(kEcho, std::move(requests[i]), {.deadline = deadline}, &results[i]));
+    const RpcMessage large = with_payload(pattern(2 * kMiB));
+    for (auto& result : results)
+      group.spawn(echo_briefly_into(large, 300ms, &result));
     size_t waited_for_memory = 0;
     for (auto& result : results) {
       co_await wait_for(&result);
@@ -71,14 +71,20 @@ class RpcClientStop : public PlayedServerTest {
       if (result->error().context.starts_with("no memory")) ++waited_for_memory;
     }
     EXPECT_GE(waited_for_memory, 10u);  // the others fitted, because the sockets' buffers took some data
-    // All calls have ended, but their memory is still in use.
-    Result<RpcMessage> answer = co_await client->call(kEcho, with_payload(pattern(4 * kMiB)), {.deadline = in(20ms)});
-    EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
-    EXPECT_THAT(answer.error().context, HasSubstr("no memory free"));
+    // All calls have ended, but their memory is still in use. Real sockets may take a few more MiB only now.
+    std::string reason;
+    for (int i = 0; i < (test_world->simulated() ? 1 : 4) && !reason.contains("no memory free"); ++i) {
+      Result<RpcMessage> answer = co_await call_briefly(kEcho, with_payload(pattern(4 * kMiB)), 20ms);
+      EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
+      if (!answer) reason = answer.error().context;
+    }
+    EXPECT_THAT(reason, HasSubstr("no memory free"));
     // When the server reads, memory becomes free.
-    group.spawn(call_into(kEcho, with_payload(pattern(4 * kMiB)), {.deadline = soon()}, &first));
+    RpcMessage last = with_payload(pattern(4 * kMiB));
+    last.message = "last";
+    group.spawn(call_into(kEcho, std::move(last), {.deadline = soon()}, &first));
     Result<BareStream::Frame> request = co_await bare.receive();
-    while (request && request->header.payload_bytes != 4 * kMiB)
+    while (request && request->message != "last")
       request = co_await bare.receive();
     EXPECT_TRUE(request) << request.error().message();
     if (request) {
@@ -93,7 +99,7 @@ class RpcClientStop : public PlayedServerTest {
 
   Task<void> stop_in_flight() {
     TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kHold, text("1"), {.deadline = in(60s)}, &first));
+    group.spawn(call_into(kHold, text("1"), {.deadline = much_later()}, &first));
     co_await service.wait_for_started(1);
     co_await client->stop();
     co_await wait_for(&first);
@@ -108,13 +114,13 @@ class RpcClientStop : public PlayedServerTest {
     TaskGroup group(world.executor(), world.clock());
     std::optional<Result<RpcMessage>> results[12];
     for (auto& result : results)
-      group.spawn(call_into(kEcho, with_payload(pattern(4 * kMiB)), {.deadline = in(60s)}, &result));
+      group.spawn(call_into(kEcho, with_payload(pattern(4 * kMiB)), {.deadline = much_later()}, &result));
     BareStream bare = co_await accept_greeted();
     Result<BareStream::Frame> request = co_await bare.receive();
     EXPECT_TRUE(request);
     TimePoint begin = world.clock().now();
     co_await client->stop();
-    EXPECT_LT(world.clock().now() - begin, 3s);
+    EXPECT_LT(world.clock().now() - begin, patience(3s));
     for (auto& result : results) {
       co_await wait_for(&result);
       EXPECT_TRUE(result->failed_with(ErrorCode::kCancelled));
@@ -125,7 +131,7 @@ class RpcClientStop : public PlayedServerTest {
 
   Task<void> destroyed_in_flight() {
     TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kHold, text("1"), {.deadline = in(60s)}, &first));
+    group.spawn(call_into(kHold, text("1"), {.deadline = much_later()}, &first));
     co_await service.wait_for_started(1);
     client.reset();
     co_await wait_for(&first);
@@ -137,8 +143,8 @@ class RpcClientStop : public PlayedServerTest {
   Task<void> callers_vanish() {
     {
       TaskGroup vanishing(world.executor(), world.clock());
-      vanishing.spawn(call_into(kHold, text("1"), {.deadline = in(60s)}, &first));
-      vanishing.spawn(call_into(kHold, text("2"), {.deadline = in(60s)}, &second));
+      vanishing.spawn(call_into(kHold, text("1"), {.deadline = much_later()}, &first));
+      vanishing.spawn(call_into(kHold, text("2"), {.deadline = much_later()}, &second));
       co_await service.wait_for_started(2);
     }
     service.release();

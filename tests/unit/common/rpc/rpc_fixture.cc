@@ -62,6 +62,13 @@ Task<Result<BareStream::Frame>> BareStream::receive() {
   co_return frame;
 }
 
+Task<Result<BareStream::Frame>> BareStream::receive_answer() {
+  for (;;) {
+    Result<Frame> frame = co_await receive();
+    if (!frame || frame->header.kind != FrameKind::kAnswer || frame->header.request_id != 0) co_return frame;
+  }
+}
+
 Task<std::string> BareStream::receive_all() {
   std::string all;
   std::array<std::byte, 4096> part;
@@ -103,6 +110,15 @@ Task<void> RpcTest::stop_all() {
 Task<Result<RpcMessage>> RpcTest::call(MethodId method, RpcMessage request) {
   Result<RpcMessage> answer = co_await client->call(method, std::move(request), {.deadline = soon()});
   co_return answer;
+}
+
+Task<Result<RpcMessage>> RpcTest::call_briefly(MethodId method, RpcMessage request, Duration time,
+                                               std::span<std::byte> receive_into) {
+  for (;;) {
+    RpcClient::CallOptions options{.deadline = in(time), .receive_into = receive_into};
+    Result<RpcMessage> answer = co_await client->call(method, request, options);
+    if (answer || !answer.error().context.starts_with("the deadline passed before the call")) co_return answer;
+  }
 }
 
 Task<BareStream> RpcTest::connect_bare() {

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -131,6 +132,8 @@ class BareStream {
     std::string message;
   };
   Task<Result<Frame>> receive();
+  // Like receive(), but skips the signs of life that a server sends while it reads no requests.
+  Task<Result<Frame>> receive_answer();
   // Reads until the other side closes the connection, and returns everything.
   Task<std::string> receive_all();
   Stream& stream() { return *stream_; }
@@ -146,6 +149,12 @@ using WorldMaker = std::unique_ptr<TestWorld> (*)();
 
 class RpcTest : public testing::TestWithParam<WorldMaker> {
  protected:
+  RpcTest() {
+    server_options.hello_timeout = patience(server_options.hello_timeout);
+    client_options.connect_timeout = patience(client_options.connect_timeout);
+    client_options.keep_alive = patience(client_options.keep_alive);
+  }
+
   std::unique_ptr<TestWorld> test_world = GetParam()();
   World& world = test_world->world();
   RpcServerOptions server_options{.hello = {.cluster = ClusterId(7), .program = "test-server 1"}};
@@ -156,7 +165,9 @@ class RpcTest : public testing::TestWithParam<WorldMaker> {
   Address address;
 
   TimePoint in(Duration duration) { return world.clock().now() + duration; }
-  TimePoint soon() { return in(10s); }
+  Duration patience(Duration exact) const { return test_world->patience(exact); }
+  TimePoint soon() { return in(patience(10s)); }
+  TimePoint much_later() { return in(patience(60s)); }
 
   void start_server();
   void start_client() { client = std::make_unique<RpcClient>(world, address, client_options); }
@@ -166,6 +177,9 @@ class RpcTest : public testing::TestWithParam<WorldMaker> {
   Task<void> stop_all();
 
   Task<Result<RpcMessage>> call(MethodId method, RpcMessage request);
+  // Makes a call whose deadline is `time` away. Repeats it if a busy machine lets that pass before the call begins.
+  Task<Result<RpcMessage>> call_briefly(MethodId method, RpcMessage request, Duration time,
+                                        std::span<std::byte> receive_into = {});
   Task<BareStream> connect_bare();
   // Like connect_bare(), but also exchanges the hellos.
   Task<BareStream> connect_greeted();

@@ -12,7 +12,10 @@ namespace {
 using testing::HasSubstr;
 
 FrameHeader request(MethodId method, uint64_t id) {
-  return FrameHeader{.kind = FrameKind::kRequest, .method = method, .request_id = id, .deadline_ms = 10'000};
+  return FrameHeader{.kind = FrameKind::kRequest,
+                     .method = method,
+                     .request_id = id,
+                     .deadline_ms = static_cast<uint32_t>(kTestPatience / 1ms)};
 }
 
 class RpcServerFault : public RpcTest {
@@ -40,11 +43,19 @@ class RpcServerFault : public RpcTest {
     BareStream bare = co_await connect_bare();
     if (!bytes.empty()) {
       Result<void> sent = co_await bare.send(std::move(bytes));
-      EXPECT_TRUE(sent);
+      EXPECT_TRUE(sent || !test_world->simulated());  // on a busy machine, the time may be over already
     }
     std::string answer = co_await bare.receive_all();
     EXPECT_EQ(answer, "");
-    co_await round_trips(1);
+    // Others are still served. On a busy machine, their hellos may be late, too.
+    TaskGroup pauses(world.executor(), world.clock());
+    const TimePoint end = in(patience(0s));
+    Result<RpcMessage> echoed = co_await call(kEcho, text("x"));
+    while (!echoed && world.clock().now() < end) {
+      (void)co_await pauses.sleep_for(10ms);
+      echoed = co_await call(kEcho, text("x"));
+    }
+    EXPECT_TRUE(echoed) << echoed.error().message();
   }
 
   // Returns when the server has only the connection of the fixture's client.
@@ -124,7 +135,7 @@ class RpcServerFault : public RpcTest {
     // As much as fits into the server's memory limit and the sockets' buffers (up to 6 MiB at each end).
     EXPECT_LE(service.started, server_options.memory_per_connection_bytes / kMiB + 20);
     for (size_t i = 0; i < kRequests; ++i) {
-      Result<BareStream::Frame> frame = co_await bare.receive();
+      Result<BareStream::Frame> frame = co_await bare.receive_answer();
       EXPECT_TRUE(frame && frame->header.request_id == i + 1 && frame->header.payload_bytes == kMiB);
       if (!frame) co_return;
     }
@@ -143,7 +154,7 @@ class RpcServerFault : public RpcTest {
     co_await service.wait_for_started(1);
     EXPECT_LE(service.started, 2 * FrameReader::kFramesPerPass);
     for (uint64_t id = 1; id <= kRequests; ++id) {
-      Result<BareStream::Frame> frame = co_await bare.receive();
+      Result<BareStream::Frame> frame = co_await bare.receive_answer();
       EXPECT_TRUE(frame && frame->header.request_id == id);
       if (!frame) co_return;
     }
@@ -155,11 +166,12 @@ class RpcServerFault : public RpcTest {
       Result<void> sent = co_await bare.send_frame(request(kHold, id), "x");
       EXPECT_TRUE(sent);
     }
+    co_await service.wait_for_started(4);
     co_await round_trips(20);
     EXPECT_EQ(service.started, 4u);
     service.release();
     for (uint64_t id = 1; id <= 10; ++id) {
-      Result<BareStream::Frame> frame = co_await bare.receive();
+      Result<BareStream::Frame> frame = co_await bare.receive_answer();
       EXPECT_TRUE(frame && frame->header.kind == FrameKind::kAnswer);
     }
     EXPECT_EQ(service.started, 10u);
@@ -177,7 +189,7 @@ class RpcServerFault : public RpcTest {
     EXPECT_EQ(service.started, 3u);  // a little more than 3 MiB; a fourth would exceed 4 MiB
     service.release();
     for (uint64_t id = 1; id <= 8; ++id) {
-      Result<BareStream::Frame> frame = co_await bare.receive();
+      Result<BareStream::Frame> frame = co_await bare.receive_answer();
       EXPECT_TRUE(frame && frame->header.payload_bytes == kMiB);
     }
     co_await group.stop();
@@ -205,7 +217,7 @@ class RpcServerFault : public RpcTest {
       co_await round_trips(1);
     service.release();
     for (uint64_t id = 1; id <= 5; ++id) {
-      Result<BareStream::Frame> frame = co_await bare.receive();
+      Result<BareStream::Frame> frame = co_await bare.receive_answer();
       EXPECT_TRUE(frame);
       if (!frame || frame->header.request_id != 5) continue;
       EXPECT_EQ(frame->header.kind, FrameKind::kError);

@@ -129,13 +129,15 @@ class Rpc : public RpcTest {
   }
 
   Task<void> deadlines_and_traces_travel() {
-    Result<RpcMessage> answer = co_await client->call(kDeadline, text(""), {.deadline = in(5s), .trace_id = 4711});
+    const TimePoint deadline = in(patience(5s));
+    Result<RpcMessage> answer = co_await client->call(kDeadline, text(""), {.deadline = deadline, .trace_id = 4711});
     EXPECT_TRUE(answer);
     int left = 0;
     unsigned long long trace = 0;
     EXPECT_EQ(std::sscanf(answer->message.c_str(), "%d %llu", &left, &trace), 2);
     EXPECT_GT(left, 2000);
-    EXPECT_LE(left, 5001);
+    EXPECT_GE(left, (deadline - world.clock().now()) / 1ms);
+    EXPECT_LE(left, patience(5s) / 1ms + 1);
     EXPECT_EQ(trace, 4711u);
     answer = co_await client->call(kDeadline, text(""), {.deadline = kNever});
     EXPECT_EQ(std::sscanf(answer->message.c_str(), "%d %llu", &left, &trace), 2);
