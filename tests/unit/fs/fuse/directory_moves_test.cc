@@ -2,8 +2,8 @@
 
 #include <gtest/gtest.h>
 
-#include "common/runtime/real_world.h"
 #include "common/runtime/task_group.h"
+#include "tests/unit/fs/fuse/simulated_loop.h"
 
 namespace cairn {
 namespace {
@@ -14,7 +14,7 @@ constexpr int kRenames = 1, kLooks = 2;  // threads
 
 class DirectoryMovesTest : public ::testing::Test {
  protected:
-  DirectoryMovesTest() : world_(RealWorld::make({})), tasks_(world_->executor(), world_->clock()) { found_in(kOld); }
+  DirectoryMovesTest() : world_(loop_.world()), tasks_(world_.executor(), world_.clock()) { found_in(kOld); }
   void found_in(InodeId directory) {
     InodeRef inode = inodes_.get(kMoved);
     const Attributes attributes{.inode = kMoved, .type = FileType::kDirectory};
@@ -25,7 +25,7 @@ class DirectoryMovesTest : public ::testing::Test {
     co_await std::move(work);
     *ended = true;
   }
-  Task<int> rename_and_look() {
+  Task<void> rename_and_look() {
     moves_.change_begins(kRenames, kFrom, kTo);
     tasks_.spawn(note_end(moves_.wait_for_locks(kLooks, kOld), &looked_));
     (void)co_await tasks_.sleep_for(1ms);
@@ -41,12 +41,12 @@ class DirectoryMovesTest : public ::testing::Test {
     while (!renames_again_)
       (void)co_await tasks_.sleep_for(100us);
     co_await tasks_.stop();
-    co_return 0;
   }
 
-  std::unique_ptr<RealWorld> world_;
-  KernelInodes inodes_{world_->clock(), 5s};
-  DirectoryMoves moves_{*world_, inodes_};
+  SimulatedLoop loop_;
+  World& world_;
+  KernelInodes inodes_{world_.clock(), 5s};
+  DirectoryMoves moves_{world_, inodes_};
   TaskGroup tasks_;
   bool looked_ = false, renames_again_ = false;
 };
@@ -60,7 +60,7 @@ TEST_F(DirectoryMovesTest, TheKernelMovesWhatIsFoundElsewhere) {
 }
 
 TEST_F(DirectoryMovesTest, ARenameUnderWayEndsFirstAndTheNextOneWaits) {
-  world_->run(rename_and_look());
+  loop_.run(rename_and_look());
   EXPECT_TRUE(looked_ && renames_again_);
 }
 

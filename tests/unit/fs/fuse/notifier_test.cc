@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "common/runtime/real_world.h"
+#include "tests/unit/fs/fuse/simulated_loop.h"
 
 namespace cairn {
 namespace {
@@ -89,10 +89,10 @@ class TwinKernel : public KernelNotifications {
 class NotifierTest : public ::testing::Test {
  protected:
   explicit NotifierTest(KernelPages pages = {})
-      : world_(RealWorld::make({})),
-        kernel_(world_->executor()),
-        inodes_(world_->clock(), 5s, kRootInode, pages),
-        tasks_(world_->executor(), world_->clock()) {
+      : world_(loop_.world()),
+        kernel_(world_.executor()),
+        inodes_(world_.clock(), 5s, kRootInode, pages),
+        tasks_(world_.executor(), world_.clock()) {
     for (uint64_t i = 2; i < 10; ++i) {
       InodeRef inode = inodes_.get(InodeId(i));
       inodes_.looked_up(*inode, FileType::kRegular);
@@ -102,7 +102,7 @@ class NotifierTest : public ::testing::Test {
   }
 
   void make(NotifierOptions options = {}) {
-    notifier_ = std::make_unique<Notifier>(*world_, kernel_, inodes_, directories_, [this] { give_up(); }, options);
+    notifier_ = std::make_unique<Notifier>(world_, kernel_, inodes_, directories_, [this] { give_up(); }, options);
     notifier_->begin();
     kernel_.forget_calls();
   }
@@ -111,13 +111,12 @@ class NotifierTest : public ::testing::Test {
     kernel_.let_go();
   }
   // Runs `work` on the loop, then stops the notifier.
-  void run(Task<void> work) { world_->run(run_all(std::move(work))); }
-  Task<int> run_all(Task<void> work) {
+  void run(Task<void> work) { loop_.run(run_all(std::move(work))); }
+  Task<void> run_all(Task<void> work) {
     co_await std::move(work);
     kernel_.let_go();
     co_await tasks_.stop();
     co_await notifier_->stop();
-    co_return 0;
   }
   Task<void> until(std::function<bool()> condition) {
     for (int i = 0; i < 5000 && !condition(); ++i) {
@@ -159,10 +158,11 @@ class NotifierTest : public ::testing::Test {
   Task<void> forget_name_while_changing();
   Task<void> forget_name_and_a_change_comes();
   Task<void> forget_name_under_way_listing();
-  Task<int> begin_to_drop_two_names();
+  Task<void> begin_to_drop_two_names();
   Task<void> forget_all();
 
-  std::unique_ptr<RealWorld> world_;
+  SimulatedLoop loop_;
+  World& world_;
   TwinKernel kernel_;
   KernelInodes inodes_;
   OpenDirectories directories_;
@@ -312,7 +312,7 @@ TEST_F(NotifierTest, AReadThatIsUnderWayAtTheEndOfAPassCounts) {
 
 Task<void> NotifierTest::forget_pages_around_a_write() {
   InodeRef inode = at(2);
-  PageTraffic::Write write(inode->traffic(), {4096, 8192 + 10}, world_->clock().now(), PageTraffic::WriteWay::kPages);
+  PageTraffic::Write write(inode->traffic(), {4096, 8192 + 10}, world_.clock().now(), PageTraffic::WriteWay::kPages);
   kernel_.hold({"pages 2 8192..12288"});  // the kernel waits for a page that is not up to date
   co_await notifier_->forget_pages(InodeId(2));
   EXPECT_EQ((Calls{"pages 2 0..8192", "pages 2 12288..end", "pages 2 8192..12288"}), kernel_.calls());
@@ -330,7 +330,7 @@ class FolioTest : public NotifierTest {
 
   Task<void> forget_pages_around_a_folio() {
     InodeRef inode = at(2);
-    PageTraffic::Write write(inode->traffic(), {0, 4096}, world_->clock().now(), PageTraffic::WriteWay::kPages);
+    PageTraffic::Write write(inode->traffic(), {0, 4096}, world_.clock().now(), PageTraffic::WriteWay::kPages);
     kernel_.hold({"pages 2 4096..8192", "pages 2 0..4096"});  // one folio
     co_await notifier_->forget_pages(InodeId(2));
     EXPECT_EQ((Calls{"pages 2 16384..end", "pages 2 8192..16384", "pages 2 4096..8192", "pages 2 0..4096"}),
@@ -340,7 +340,7 @@ class FolioTest : public NotifierTest {
   // The kernel can hold a page after the answer to its READ, until the program that reads it runs again.
   Task<void> forget_pages_beside_one_that_is_held() {
     InodeRef inode = at(2);
-    PageTraffic::Write part(inode->traffic(), {4096, 5000}, world_->clock().now(), PageTraffic::WriteWay::kPages);
+    PageTraffic::Write part(inode->traffic(), {4096, 5000}, world_.clock().now(), PageTraffic::WriteWay::kPages);
     kernel_.hold({"pages 2 0..4096"});
     tasks_.spawn(forget_pages(InodeId(2)));
     co_await until([this] { return kernel_.count("pages 2 4096..8192") == 1; });
@@ -353,7 +353,7 @@ class FolioTest : public NotifierTest {
   // One WRITE can hold two pages: the first and the last that it fills. It may wait for this recall.
   Task<void> forget_pages_around_two_that_a_write_holds() {
     InodeRef inode = at(2);
-    PageTraffic::Write write(inode->traffic(), {6000, 9000}, world_->clock().now(), PageTraffic::WriteWay::kPages);
+    PageTraffic::Write write(inode->traffic(), {6000, 9000}, world_.clock().now(), PageTraffic::WriteWay::kPages);
     kernel_.hold({"pages 2 8192..16384", "pages 2 4096..8192", "pages 2 8192..12288", "pages 2 0..8192"});
     co_await notifier_->forget_pages(InodeId(2));
     EXPECT_GE(kernel_.count("pages 2 0..4096"), 1u);
@@ -363,7 +363,7 @@ class FolioTest : public NotifierTest {
   // Found by seed 20001501 with --kernel.
   Task<void> forget_pages_beside_one_written_back() {
     InodeRef inode = at(2);
-    const TimePoint now = world_->clock().now();
+    const TimePoint now = world_.clock().now();
     PageTraffic::Write part(inode->traffic(), {4096, 5000}, now, PageTraffic::WriteWay::kPages);
     PageTraffic::Write stored(inode->traffic(), {0, 4096}, now, PageTraffic::WriteWay::kMapped);
     kernel_.hold({"pages 2 0..4096"});
@@ -403,7 +403,7 @@ Task<void> NotifierTest::forget_pages_while_a_write_comes() {
   tasks_.spawn(forget_pages(InodeId(2)));
   co_await until([this] { return kernel_.calls().size() == 1; });
   InodeRef inode = at(2);
-  PageTraffic::Write write(inode->traffic(), {100, 200}, world_->clock().now(), PageTraffic::WriteWay::kPages);
+  PageTraffic::Write write(inode->traffic(), {100, 200}, world_.clock().now(), PageTraffic::WriteWay::kPages);
   co_await until([this] { return kernel_.calls().size() == 2; });
   EXPECT_EQ("pages 2 4096..end", kernel_.calls().back());
   EXPECT_EQ(0, done_);
@@ -454,7 +454,7 @@ Task<void> NotifierTest::forget_name_while_changing() {
   TimePoint until = at(2)->names_until();
   co_await notifier_->forget_name(InodeId(2), "x");
   EXPECT_EQ(0u, kernel_.count("entry 2 x"));
-  if (kernel_.count("epoch") == 0) EXPECT_GE(world_->clock().now(), until);
+  if (kernel_.count("epoch") == 0) EXPECT_GE(world_.clock().now(), until);
 }
 
 TEST_F(NotifierTest, WhileAnOwnChangeIsUnderWayNamesAreForgottenByTheEpoch) {
@@ -491,12 +491,11 @@ TEST_F(NotifierTest, ANotificationBehindAChangeThatCameIsLeftAlone) {
   run(forget_name_and_a_change_comes());
 }
 
-Task<int> NotifierTest::begin_to_drop_two_names() {
+Task<void> NotifierTest::begin_to_drop_two_names() {
   kernel_.hold({"entry 2"});
   co_await notifier_->forget_name(InodeId(2), "x");
   co_await notifier_->forget_name(InodeId(2), "y");
   co_await until([this] { return kernel_.count("entry 2 x") == 1; });
-  co_return 0;
 }
 
 // Another mount may have removed a name when this one no longer had a lease on the directory. Found by simulation seed
@@ -517,14 +516,14 @@ TEST_F(NotifierTest, ARemovedFileIsDroppedUnderAllNamesThatTheKernelMayHave) {
 TEST_F(NotifierTest, MayBeDestroyedWhileOneNameWaitsForAnother) {
   kernel_.has_epoch(false);
   make();
-  world_->run(begin_to_drop_two_names());
+  loop_.run(begin_to_drop_two_names());
   notifier_.reset();
 }
 
 Task<void> NotifierTest::forget_name_under_way_listing() {
   std::shared_ptr<OpenDirectory> open = directories_.find(directories_.open(at(2)));
   at(2)->name_time(10s);
-  open->plus_given(world_->clock().now());
+  open->plus_given(world_.clock().now());
   OwnChange change(at(2));
   co_await notifier_->forget_name(InodeId(2), "x");
   EXPECT_EQ(2u, kernel_.count("epoch"));
@@ -545,7 +544,7 @@ Task<void> NotifierTest::forget_owner_of(InodeId inode) {
   at(2)->name_time(300ms);
   TimePoint until = at(2)->names_until();
   co_await notifier_->forget_owner(inode);
-  if (kernel_.count("epoch") == 0 && kernel_.calls().size() == 1) EXPECT_GE(world_->clock().now(), until);
+  if (kernel_.count("epoch") == 0 && kernel_.calls().size() == 1) EXPECT_GE(world_.clock().now(), until);
   EXPECT_TRUE(inodes_.get(inode)->owner_changed());
 }
 
@@ -582,7 +581,7 @@ Task<void> NotifierTest::forget_all() {
   at(4)->name_time(300ms);
   TimePoint until = inodes_.all_names_until();
   co_await notifier_->forget_everything();
-  if (kernel_.count("epoch") == 0) EXPECT_GE(world_->clock().now(), until);
+  if (kernel_.count("epoch") == 0) EXPECT_GE(world_.clock().now(), until);
   Calls calls = kernel_.calls();
   std::erase(calls, "epoch");
   std::ranges::sort(calls);
