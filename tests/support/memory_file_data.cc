@@ -208,8 +208,8 @@ std::vector<FileSystem::Unsynced> MemoryFileSystem::unsynced() const {
 Task<Result<void>> MemoryFileSystem::close(TimePoint deadline) {
   co_await tasks_.stop();
   TaskGroup end(world_.executor(), world_.clock());
-  Result<void> slept = co_await end.sleep_for(options_.end_takes);
-  if (!slept) co_return slept;
+  while (options_.held())
+    (void)co_await end.sleep_for(std::chrono::milliseconds(10));
   Result<void> synced = co_await sync_all(deadline);
   co_return synced;
 }

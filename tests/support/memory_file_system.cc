@@ -373,8 +373,7 @@ Task<Result<bool>> MemoryFileSystem::obey(std::string order, std::string value) 
   } else if (order == "user.forget-everything") {
     co_await caches_->forget_everything();
   } else if (order == "user.stop-loop") {
-    TimePoint end = world_.clock().now() + std::chrono::milliseconds(inode.value);
-    while (world_.clock().now() < end)
+    while (options_.held())
       ::poll(nullptr, 0, 10);
   } else if (order == "user.storm") {
     co_await storm(std::chrono::milliseconds(inode.value));

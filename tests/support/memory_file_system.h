@@ -4,6 +4,7 @@
 // Event-loop thread only.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -33,12 +34,12 @@ struct MemoryFileSystemOptions {
   //   "user.elsewhere-create" (an empty file) simulate a change by another mount, after invalidating the kernel's
   //   cache.
   // - "user.storm" invalidates random entries for this number of milliseconds.
-  // - "user.stop-loop" blocks the event loop for this number of milliseconds.
+  // - "user.stop-loop" blocks the event loop while `held` returns true.
   bool controls = false;
   // Delay of reads, writes with their close, and changes of names, as if servers were asked.
   Duration takes{};
-  // Delay of close(), as if it wrote back the remaining data slowly.
-  Duration end_takes{};
+  // While this returns true, close() waits, as if it wrote back the remaining data slowly.
+  std::function<bool()> held = [] { return false; };
 };
 
 class MemoryFileSystem final : public FileSystem {

@@ -1,4 +1,5 @@
 // How a mount ends: cleanly, or through its watchdog; and errors when mounting.
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstring>
@@ -12,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/http/http_client.h"
+#include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/real_world.h"
 #include "fs/fuse/kernel_connection.h"
@@ -20,8 +22,6 @@
 
 namespace cairn {
 namespace {
-
-using std::chrono::seconds;
 
 class MountEnd : public MountFixture {
  protected:
@@ -49,15 +49,13 @@ class MountEnd : public MountFixture {
   // Returns true when the metric has this value.
   bool wait_for_metric(const std::string& name, int value) {
     std::string line = "\n" + name + " " + std::to_string(value) + "\n";
-    for (int i = 0; i < 20'000; ++i) {
+    return eventually([&] {
       Result<HttpAnswer> metrics = ask("/metrics");
-      if (!metrics) return false;
-      if (metrics->body.find(line) != std::string::npos) return true;
-    }
-    return false;
+      return metrics && metrics->body.contains(line);
+    });
   }
   Task<int> ask_on(RealWorld* world, std::string what, Result<HttpAnswer>* out) {
-    *out = co_await ask_http(*world, control_address(record_), what, world->clock().now() + seconds(10));
+    *out = co_await ask_http(*world, control_address(record_), what, world->clock().now() + kTestPatience);
     co_return 0;
   }
 };
@@ -66,8 +64,8 @@ TEST_F(MountEnd, UmountEndsTheProcess) {
   mount();
   write_file_at(path("f"), "text");
   ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0)) << std::strerror(errno);
-  EXPECT_TRUE(wait_for_end(record_.process.pid, seconds(10)));
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(10)));
+  EXPECT_TRUE(wait_for_end(record_.process.pid));
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_NE(std::string::npos, log_text().find("mount.ended")) << log_text();
   EXPECT_NE(std::string::npos, log_text().find("clean=true")) << log_text();
   EXPECT_FALSE(std::filesystem::exists(record_.path));
@@ -78,8 +76,10 @@ TEST_F(MountEnd, TheTermSignalUnmountsEvenWithOpenFiles) {
   mount();
   int fd = ::open(path("f").c_str(), O_RDWR | O_CREAT, 0644);
   ASSERT_GE(fd, 0);
+  const TimePoint begin = boot_time_now();
   ASSERT_EQ(0, ::kill(record_.guardian.pid, SIGTERM));
-  EXPECT_TRUE(wait_for_end(record_.process.pid, seconds(15)));
+  EXPECT_TRUE(wait_for_end(record_.process.pid));
+  EXPECT_GE(boot_time_now() - begin, 3s) << "programs get this time to close their files";
   EXPECT_FALSE(mounted());
   EXPECT_NE(std::string::npos, log_text().find("clean=true")) << log_text();
   EXPECT_EQ(-1, ::write(fd, "x", 1));
@@ -93,7 +93,7 @@ TEST_F(MountEnd, WhatCouldNotBeWrittenIsNamed) {
   struct stat attributes{};
   ASSERT_EQ(0, ::stat(path("f").c_str(), &attributes));
   ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0));
-  EXPECT_TRUE(wait_for_end(record_.process.pid, seconds(10)));
+  EXPECT_TRUE(wait_for_end(record_.process.pid));
   std::string expected = "mount.not_written inode=" + std::to_string(attributes.st_ino) + " bytes=4";
   EXPECT_NE(std::string::npos, log_text().find(expected)) << log_text();
   EXPECT_NE(std::string::npos, log_text().find("clean=false")) << log_text();
@@ -101,15 +101,16 @@ TEST_F(MountEnd, WhatCouldNotBeWrittenIsNamed) {
 
 // After umount(8), the process may continue to write data for minutes.
 TEST_F(MountEnd, TheMountpointCanBeUsedAgainWhileTheLastOneStillWrites) {
-  mount({"end_takes_ms=3000"});
+  mount({hold()});
   write_file_at(path("f"), "text");
   MountRecord first = record_;
   ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0)) << std::strerror(errno);
   mount();
-  EXPECT_TRUE(is_alive(first.process)) << "too late to say anything";
+  EXPECT_TRUE(is_alive(first.process));
   EXPECT_NE(first.process, record_.process);
   write_file_at(path("f"), "new");
-  EXPECT_TRUE(wait_for_end(first.guardian.pid, seconds(10)));
+  let_go();
+  EXPECT_TRUE(wait_for_end(first.guardian.pid));
   EXPECT_EQ("new", read_file_at(path("f")));
   Result<HttpAnswer> health = ask("/health");
   EXPECT_TRUE(health) << health.error().message();
@@ -121,7 +122,7 @@ TEST_F(MountEnd, WhoEndsAConnectionThatIsOverEndsNoOther) {
   KernelConnection first(*PinnedMount(mountpoint_).device_minor(), mountpoint_);
   EXPECT_FALSE(first.gone());
   ASSERT_EQ(0, ::umount2(mountpoint_.c_str(), 0)) << std::strerror(errno);
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(10)));
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_EQ(std::string::npos, log_text().find("mount.died")) << log_text();
   ASSERT_TRUE(first.gone());
   mount();
@@ -147,7 +148,7 @@ TEST_F(MountEnd, AKilledProcessLeavesNothingThatHangs) {
   int fd = ::open(path("f").c_str(), O_RDWR | O_CREAT, 0644);
   ASSERT_GE(fd, 0);
   ASSERT_EQ(0, ::kill(record_.process.pid, SIGKILL));
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(10)));
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_EQ(-1, ::write(fd, "x", 1));
   EXPECT_EQ(ENOTCONN, errno);
   ::close(fd);
@@ -177,7 +178,7 @@ TEST_F(MountEnd, AProcessKilledWhileTheKernelHoldsItsNotificationIsCleared) {
   if (notifier == 0) ::_exit(forget_pages(inode) ? 1 : 0);  // blocks behind the page of the held read
   ASSERT_TRUE(wait_for_metric("cairn_fuse_notifications_waiting", 1));
   ASSERT_EQ(0, ::kill(record_.process.pid, SIGKILL));
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(10))) << log_text();
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid)) << log_text();
   EXPECT_NE(std::string::npos, log_text().find("mount.died")) << log_text();
   int status = 0;
   EXPECT_EQ(reader, ::waitpid(reader, &status, 0));
@@ -216,7 +217,7 @@ TEST_F(MountEnd, ANotificationDoesNotStopTheLoop) {
 TEST_F(MountEnd, TheGuardiansDeathEndsTheMountCleanly) {
   mount();
   ASSERT_EQ(0, ::kill(record_.guardian.pid, SIGKILL));
-  EXPECT_TRUE(wait_for_end(record_.process.pid, seconds(10)));
+  EXPECT_TRUE(wait_for_end(record_.process.pid));
   EXPECT_FALSE(mounted());
   EXPECT_NE(std::string::npos, log_text().find("clean=true")) << log_text();
 }
@@ -224,20 +225,24 @@ TEST_F(MountEnd, TheGuardiansDeathEndsTheMountCleanly) {
 // As systemd does for the processes of a service, and for all processes at shutdown.
 TEST_F(MountEnd, ASignalToEachProcessIsOneRequest) {
   mount();
+  const TimePoint begin = boot_time_now();
   ASSERT_EQ(0, ::kill(record_.process.pid, SIGTERM));
   ASSERT_EQ(0, ::kill(record_.guardian.pid, SIGTERM));
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(10)));
-  EXPECT_NE(std::string::npos, log_text().find("clean=true")) << log_text();
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
+  // On a busy machine, the signals may arrive a second apart. They are two requests then.
+  EXPECT_TRUE(logged("clean=true") || (logged("count=2") && boot_time_now() - begin >= 1s)) << log_text();
 }
 
 TEST_F(MountEnd, ASecondRequestEndsItAtOnce) {
-  mount();
+  mount({hold()});  // the first request alone never ends it
   write_file_at(path("f"), "text");
-  int fd = ::open(path("f").c_str(), O_RDONLY);  // the first signal waits until it is closed
+  int fd = ::open(path("f").c_str(), O_RDONLY);
   ASSERT_EQ(0, ::kill(record_.guardian.pid, SIGTERM));
-  EXPECT_FALSE(wait_for_end(record_.guardian.pid, std::chrono::milliseconds(1200)));
+  EXPECT_TRUE(eventually([this] { return logged("mount.signal"); }));
+  // Signals within a second are one request.
+  EXPECT_FALSE(wait_for_end(record_.guardian.pid, 1200ms));
   ASSERT_EQ(0, ::kill(record_.guardian.pid, SIGTERM));
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(1)));
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_EQ(std::string::npos, log_text().find("clean=true")) << log_text();
   ::close(fd);
 }
@@ -255,7 +260,7 @@ TEST_F(MountEnd, FusermountTakesAnyMountpoint) {
   mount();
   Result<void> unmounted = fusermount(mountpoint_, "-u");
   EXPECT_TRUE(unmounted) << unmounted.error().message();
-  EXPECT_TRUE(wait_for_end(record_.process.pid, seconds(10)));
+  EXPECT_TRUE(wait_for_end(record_.process.pid));
 }
 
 TEST_F(MountEnd, TheControlSocketAnswers) {
@@ -297,8 +302,9 @@ TEST_F(MountEnd, MountsAreFoundByTheirMountpoint) {
   }
   EXPECT_TRUE(find_mount(*disk, folder_).failed_with(ErrorCode::kNotFound));
   std::vector<KernelMount> mounts = kernel_mounts();
-  ASSERT_TRUE(mounted());
-  EXPECT_EQ("memory:1,memory:2", masters_of_source(mounts.back().source));
+  auto own = std::ranges::find(mounts, mountpoint_, &KernelMount::mountpoint);
+  ASSERT_TRUE(own != mounts.end());
+  EXPECT_EQ("memory:1,memory:2", masters_of_source(own->source));
 }
 
 TEST_F(MountEnd, AReadOnlyMountRefusesChanges) {

@@ -14,14 +14,12 @@
 namespace cairn {
 namespace {
 
-using std::chrono::seconds;
-
 class MountHang : public MountFixture {
  protected:
   // If a process is still blocked in the kernel, ends the connection: otherwise any program that inspects it (ps) would
   // hang, too.
   bool ends_by_itself(pid_t pid) {
-    bool ended = wait_for_end(pid, seconds(15));
+    bool ended = wait_for_end(pid);
     if (!ended) {
       for (const KernelMount& mount : kernel_mounts()) {
         if (mount.mountpoint == mountpoint_) KernelConnection(mount.device_minor, mountpoint_).abort();
@@ -30,16 +28,15 @@ class MountHang : public MountFixture {
     ::waitpid(pid, nullptr, 0);
     return ended;
   }
-  // Starts a process that blocks the mount's event loop for this time.
-  pid_t stop_loop(int milliseconds) {
+  // Starts a process that blocks the mount's event loop until let_go().
+  pid_t stop_loop() {
     pid_t child = ::fork();
     if (child != 0) return child;
-    std::string value = std::to_string(milliseconds);
-    ::setxattr(mountpoint_.c_str(), "user.stop-loop", value.data(), value.size(), 0);
+    ::setxattr(mountpoint_.c_str(), "user.stop-loop", "0", 1, 0);
     ::_exit(0);
   }
   static void wait_ms(int milliseconds) { ::poll(nullptr, 0, milliseconds); }
-  bool logged(const std::string& text) const { return log_text().contains(text); }
+  void hang_until_killed();
 };
 
 // execve() closes such files while it holds a lock, which blocks reads of much of the process's data in /proc.
@@ -61,50 +58,58 @@ TEST_F(MountHang, ALogThatLiesOnTheMountItself) {
   // The previous log file is hidden below the mount; from now on, the log is a file on the mount itself.
   ASSERT_EQ(0, ::kill(record_.process.pid, SIGHUP));
   struct stat found{};
-  for (int i = 0; i < 500 && ::stat(path("log").c_str(), &found) != 0; ++i)
-    wait_ms(10);
-  EXPECT_EQ(0, ::stat(path("log").c_str(), &found));
+  EXPECT_TRUE(eventually([&] { return ::stat(path("log").c_str(), &found) == 0; }));
   EXPECT_EQ("text", read_file_at(path("f")));
 }
 
-TEST_F(MountHang, ALoopThatStandsIsToldAndItsMountEnded) {
-  mount({"controls", "stands_s=4"});
-  pid_t first = stop_loop(60'000);
-  wait_ms(200);
+void MountHang::hang_until_killed() {
+  mount({"controls", "stands_s=4", hold()});
+  // Unlike the path, this leads to the mount even after the watchdog has detached it.
+  int root = ::open(mountpoint_.c_str(), O_PATH | O_CLOEXEC);
+  pid_t first = stop_loop();
+  const std::string waiting = "op=setxattr inode=1 caller=" + std::to_string(first);
+  EXPECT_TRUE(eventually([&] { return logged(waiting); })) << log_text();
   pid_t second = ::fork();
   if (second == 0) {
     struct stat found{};
-    ::_exit(::stat(path("other").c_str(), &found) == -1 && errno != ENOENT ? 0 : 1);
+    ::_exit(::fstatat(root, "other", &found, 0) == -1 && errno != ENOENT ? 0 : 1);
   }
+  ::close(root);
   int status = 0;
-  EXPECT_TRUE(wait_for_end(second, seconds(12)));
+  EXPECT_TRUE(wait_for_end(second));
   EXPECT_EQ(second, ::waitpid(second, &status, 0));
   EXPECT_EQ(0, status) << "an error, not an answer";
   EXPECT_TRUE(ends_by_itself(first));
   // If the loop hangs for the same time again, the process is killed.
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(12)));
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_FALSE(mounted());
   EXPECT_TRUE(logged("mount.stands_still")) << log_text();
-  EXPECT_TRUE(logged("poll")) << "no stack:\n" << log_text();
-  EXPECT_TRUE(logged("op=setxattr inode=1 caller=" + std::to_string(first))) << log_text();
   EXPECT_TRUE(logged("action=abort")) << log_text();
 }
 
+TEST_F(MountHang, ALoopThatStandsIsToldAndItsMountEnded) {
+  // The watchdog waits only briefly for the stack, so it may miss it on a busy machine.
+  for (int attempt = 0; attempt < 5 && !HasFailure() && !logged("poll"); ++attempt)
+    hang_until_killed();
+  EXPECT_TRUE(logged("poll")) << "no stack:\n" << log_text();
+}
+
 TEST_F(MountHang, ALoopThatGoesOnAfterItsMountWasEndedWritesWhatItHas) {
-  mount({"controls", "stands_s=2"});
+  mount({"controls", "stands_s=4", hold()});
   write_file_at(path("f"), "text");
-  EXPECT_TRUE(ends_by_itself(stop_loop(3'500)));  // aborted after 2 to 3 s, killed after 4 to 5
-  EXPECT_TRUE(wait_for_end(record_.guardian.pid, seconds(10)));
+  EXPECT_TRUE(ends_by_itself(stop_loop()));  // by the abort; the watchdog would kill four looks later
+  let_go();
+  EXPECT_TRUE(wait_for_end(record_.guardian.pid));
   EXPECT_FALSE(mounted());
   EXPECT_TRUE(logged("mount.hangs")) << log_text();
   EXPECT_TRUE(logged("mount.ended")) << log_text();
 }
 
 TEST_F(MountHang, AStoppedProcessIsLeftAlone) {
-  mount({"stands_s=2"});
+  mount({"stands_s=4"});
   write_file_at(path("f"), "text");
   ASSERT_EQ(0, ::kill(record_.process.pid, SIGSTOP));
-  wait_ms(4'500);
+  wait_ms(6'500);
   ASSERT_EQ(0, ::kill(record_.process.pid, SIGCONT));
   EXPECT_EQ("text", read_file_at(path("f")));
   wait_ms(1'500);

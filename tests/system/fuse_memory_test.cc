@@ -445,10 +445,7 @@ TEST_F(FuseAppend, IsSeenWhereItLandedAlthoughTheKernelThoughtOtherwise) {
     // write does not wait for it.
     char last[64] = {};
     off_t at = static_cast<off_t>(expected.size() - line.size());
-    for (int attempt = 0; attempt < 1'000'000 && std::string_view(last, line.size()) != line; ++attempt) {
-      ASSERT_LE(0, ::pread(fd, last, line.size(), at));
-      ::sched_yield();
-    }
+    ASSERT_TRUE(eventually([&] { return ::pread(fd, last, line.size(), at) < 0 || line == last; }));
     EXPECT_EQ(line, std::string_view(last, line.size()));
   }
   ::close(fd);

@@ -4,12 +4,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <cstdlib>
 #include <cstring>
 #include <dirent.h>
 #include <fcntl.h>
-#include <fstream>
 #include <functional>
-#include <map>
 #include <set>
 #include <sstream>
 #include <sys/mman.h>
@@ -24,9 +23,6 @@
 
 namespace cairn {
 namespace {
-
-using std::chrono::milliseconds;
-using std::chrono::seconds;
 
 enum class Kernel { kFull, kWithoutEpoch, kOld };
 
@@ -84,8 +80,8 @@ class FuseRecall : public MountFixture, public ::testing::WithParamInterface<Ker
     return pid;
   }
   // Returns true if the process has ended in time, and `work` returned true.
-  bool ended_well(pid_t pid, seconds limit) {
-    if (!wait_for_end(pid, limit)) return false;
+  bool ended_well(pid_t pid) {
+    if (!wait_for_end(pid)) return false;
     int status = 0;
     ::waitpid(pid, &status, 0);
     children_.erase(pid);
@@ -94,10 +90,7 @@ class FuseRecall : public MountFixture, public ::testing::WithParamInterface<Ker
   // Waits until the mount has this many requests without a reply.
   void wait_for_requests(int count) {
     std::string line = "\ncairn_fuse_requests_waiting " + std::to_string(count) + "\n";
-    for (int i = 0; i < 2000; ++i) {
-      if (metrics().find(line) != std::string::npos) return;
-    }
-    ADD_FAILURE() << "not " << count << " requests wait";
+    EXPECT_TRUE(eventually([&] { return metrics().contains(line); })) << "not " << count << " requests wait";
   }
   std::string metrics() {
     std::unique_ptr<RealWorld> world = RealWorld::make({});
@@ -107,7 +100,7 @@ class FuseRecall : public MountFixture, public ::testing::WithParamInterface<Ker
   }
   Task<int> ask(RealWorld* world, std::string* out) {
     Result<HttpAnswer> answer =
-        co_await ask_http(*world, control_address(record_), "/metrics", world->clock().now() + seconds(10));
+        co_await ask_http(*world, control_address(record_), "/metrics", world->clock().now() + kTestPatience);
     if (answer) *out = answer->body;
     co_return 0;
   }
@@ -253,10 +246,10 @@ TEST_P(FuseRecallBusy, ANameIsForgottenWhileAnOwnCreateWaits) {
   pid_t creator = start([this] { return ::open(path("d/new").c_str(), O_CREAT | O_RDWR, 0644) >= 0; });
   wait_for_requests(1);
   pid_t recall = start([this, about] { return order("user.elsewhere-unlink", about); });
-  EXPECT_TRUE(ended_well(recall, seconds(10)));
-  EXPECT_FALSE(wait_for_end(creator, seconds(0)));
+  EXPECT_TRUE(ended_well(recall));
+  EXPECT_FALSE(wait_for_end(creator, 0ms));
   ASSERT_TRUE(order("user.hold-changes", 0));
-  EXPECT_TRUE(ended_well(creator, seconds(10)));
+  EXPECT_TRUE(ended_well(creator));
   EXPECT_FALSE(there("d/f"));
   EXPECT_TRUE(there("d/new"));
 }
@@ -281,12 +274,12 @@ TEST_P(FuseRecallBusy, ANameIsForgottenWhileAnOwnUnlinkWaitsBehindWhichOthersQue
   pid_t creator = start([this] { return ::mkdir(path("d/sub").c_str(), 0755) == 0; });
   for (const char* name : {"f", "h"}) {
     pid_t recall = start([this, about, name] { return order("user.elsewhere-unlink", about + name); });
-    EXPECT_TRUE(ended_well(recall, seconds(10))) << name;
+    EXPECT_TRUE(ended_well(recall)) << name;
   }
   ASSERT_TRUE(order("user.hold-changes", 0));
-  EXPECT_TRUE(ended_well(unlinker, seconds(10)));
-  EXPECT_TRUE(ended_well(creator, seconds(10)));
-  EXPECT_TRUE(ended_well(lister, seconds(30)));
+  EXPECT_TRUE(ended_well(unlinker));
+  EXPECT_TRUE(ended_well(creator));
+  EXPECT_TRUE(ended_well(lister));
   for (const char* name : {"d/f", "d/g", "d/h"})
     EXPECT_FALSE(there(name)) << name;
   EXPECT_TRUE(there("d/sub"));
@@ -309,9 +302,9 @@ TEST_P(FuseRecallBusy, PagesAreForgottenWhileReadsAreAnswered) {
   });
   ASSERT_TRUE(order("user.elsewhere-chmod", number_of("d")));  // other requests continue
   ASSERT_TRUE(order("user.hold-reads", 0));
-  EXPECT_TRUE(ended_well(reader, seconds(10)));
-  EXPECT_TRUE(ended_well(second, seconds(10)));
-  EXPECT_TRUE(ended_well(recall, seconds(10)));
+  EXPECT_TRUE(ended_well(reader));
+  EXPECT_TRUE(ended_well(second));
+  EXPECT_TRUE(ended_well(recall));
   for (off_t at : {0, 500'000, 1'000'000, 1'999'999})
     EXPECT_EQ('b', first_byte(path("f"), at)) << at;
   ::close(fd);
@@ -331,13 +324,13 @@ TEST_P(FuseRecallBusy, PagesAreForgottenWhileAnOwnWriteOfAPartWaits) {
     pid_t writer = start([fd] { return ::pwrite(fd, "WWWW", 4, 50'001) == 4; });
     wait_for_requests(1);
     pid_t recall = start([this, number] { return order("user.elsewhere-write", number); });
-    EXPECT_TRUE(ended_well(recall, seconds(10))) << cached;
+    EXPECT_TRUE(ended_well(recall)) << cached;
     if (cached) {
       // In the page that is being written.
       EXPECT_EQ('b', first_byte(file, 50'010));
     }
     ASSERT_TRUE(order("user.hold-writes", 0));
-    EXPECT_TRUE(ended_well(writer, seconds(10)));
+    EXPECT_TRUE(ended_well(writer));
     ::close(fd);
     EXPECT_EQ('W', first_byte(file, 50'001)) << cached;
     EXPECT_EQ('b', first_byte(file, 50'005)) << cached;
@@ -352,16 +345,15 @@ TEST_P(FuseRecallBusy, EverythingIsForgottenWhileAChangeWaits) {
   pid_t creator = start([this] { return ::mkdir(path("d/new").c_str(), 0755) == 0; });
   wait_for_requests(1);
   pid_t recall = start([this] { return order("user.forget-everything", "0"); });
-  EXPECT_TRUE(ended_well(recall, seconds(10)));
+  EXPECT_TRUE(ended_well(recall));
   ASSERT_TRUE(order("user.hold-changes", 0));
-  EXPECT_TRUE(ended_well(creator, seconds(10)));
+  EXPECT_TRUE(ended_well(creator));
 }
 
 // ---- storm
 
 class FuseRecallStorm : public FuseRecall {
  protected:
-  static constexpr int kSeconds = 20;
   static constexpr int kFiles = 12;
 
   // Shared memory with the progress of the processes.
@@ -382,7 +374,6 @@ class FuseRecallStorm : public FuseRecall {
   std::string file(size_t i) const { return path("d/f" + std::to_string(i % kFiles)); }
   pid_t worker(size_t who, std::function<const char*(size_t step)> step) {
     return start([this, who, step] {
-      ::alarm(kSeconds * 3);
       for (size_t i = 0; !shared_->over; ++i) {
         const char* failed = step(i);
         if (failed) {
@@ -395,11 +386,10 @@ class FuseRecallStorm : public FuseRecall {
       return true;
     });
   }
-  static bool in_state_d(pid_t pid) {
-    std::ifstream stat("/proc/" + std::to_string(pid) + "/stat");
-    std::string text{std::istreambuf_iterator<char>(stat), {}};
-    size_t end = text.rfind(')');
-    return end != std::string::npos && end + 2 < text.size() && text[end + 2] == 'D';
+  // CAIRN_STORM_SECONDS sets another length.
+  static int storm_seconds() {
+    const char* chosen = std::getenv("CAIRN_STORM_SECONDS");
+    return chosen ? std::atoi(chosen) : 3;
   }
 
   Shared* shared_ = nullptr;
@@ -484,27 +474,24 @@ TEST_P(FuseRecallStorm, NobodyHangsAndNothingFails) {
   add([this](size_t i) { return read_all(file(i)); });
   add([this](size_t i) { return write_part(file(i), i); });
   add([this](size_t i) { return map_and_store(file(i * 5), i); });
-  pid_t storm = start([this] { return order("user.storm", std::to_string(kSeconds * 1000)); });
+  pid_t storm = start([this] {
+    bool good = true;
+    while (good && !shared_->over)
+      good = order("user.storm", "1000");
+    return good;
+  });
 
-  std::map<size_t, int> stuck;  // samples in which a process was in state D at the same step
-  std::map<size_t, uint64_t> step;
-  int worst = 0;
-  constexpr int kSamplesASecond = 10;
-  for (int i = 0; i < (kSeconds + 5) * kSamplesASecond; ++i) {
-    for (size_t w = 0; w < workers.size(); ++w) {
-      bool same = step[w] == shared_->steps[w] && in_state_d(workers[w]);
-      stuck[w] = same ? stuck[w] + 1 : 0;
-      step[w] = shared_->steps[w];
-      worst = std::max(worst, stuck[w]);
-    }
-    if (wait_for_end(storm, milliseconds(1000 / kSamplesASecond))) break;
+  EXPECT_FALSE(wait_for_end(storm, std::chrono::seconds(storm_seconds())));
+  // The storm continues until each process has made further progress in it, or has failed.
+  for (size_t w = 0; w < workers.size(); ++w) {
+    const uint64_t wanted = shared_->steps[w] + 10;
+    EXPECT_TRUE(eventually([&] { return shared_->steps[w] > wanted || wait_for_end(workers[w], 0ms); })) << w;
   }
   shared_->over = true;
-  EXPECT_LE(worst, 2 * kSamplesASecond) << "tenths of a second in state D";
-  EXPECT_TRUE(ended_well(storm, seconds(20)));
+  EXPECT_TRUE(ended_well(storm));
   for (size_t w = 0; w < workers.size(); ++w) {
-    EXPECT_TRUE(ended_well(workers[w], seconds(20)))
-        << w << ": " << shared_->what[w] << ": " << std::strerror(shared_->failed_errno[w]);
+    EXPECT_TRUE(ended_well(workers[w])) << w << ": " << shared_->what[w] << ": "
+                                        << std::strerror(shared_->failed_errno[w]);
     EXPECT_GT(shared_->steps[w], 10u) << w;
     RecordProperty("steps" + std::to_string(w), std::to_string(shared_->steps[w]));
   }

@@ -2,11 +2,12 @@
 //
 //   memory_mount MOUNTPOINT [foreground] [poll_us=N] [appends_elsewhere] [never_durable] [controls] [valid_long]
 //                [takes_ms=N] [no_conflicts] [old_kernel] [no_epoch] [ro] [no_master]
-//                [stands_s=N] [end_takes_ms=N] [log=FILE] [socket=PATH] options=A,B
+//                [stands_s=N] [held_by=FILE] [log=FILE] [socket=PATH] options=A,B
 #include <cstdio>
 #include <cstdlib>
 #include <string>
 #include <string_view>
+#include <unistd.h>
 #include <utility>
 
 #include "fs/fuse/run_mount.h"
@@ -62,8 +63,8 @@ int main(int argc, char** argv) {
                       .direct_mmap = false};
     } else if (option == "no_epoch") {
       mount.kernel.epoch = false;
-    } else if (option.starts_with("end_takes_ms=")) {
-      memory.end_takes = std::chrono::milliseconds(std::atoi(argv[i] + 13));
+    } else if (option.starts_with("held_by=")) {
+      memory.held = [file = argv[i] + 8] { return ::access(file, F_OK) == 0; };
     } else if (option.starts_with("stands_s=")) {
       mount.loop_stands_at_most = std::chrono::seconds(std::atoi(argv[i] + 9));
     } else if (option.starts_with("socket=")) {

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
 #include "fs/fuse/kernel_connection.h"
 
@@ -26,8 +27,8 @@ namespace cairn {
 
 namespace {
 
-// Ends a test with a hanging call before CTest does.
-constexpr std::chrono::milliseconds kTestTime = std::chrono::seconds(60);
+// Ends a test with a hanging call before CTest does. A wait that fails ends earlier, and names its condition.
+constexpr std::chrono::milliseconds kTestTime = 2 * kTestPatience;
 
 [[noreturn]] void watch_test(int pipe, pid_t test, const std::string& mountpoint) {
   pollfd waited{.fd = pipe, .events = POLLIN, .revents = 0};
@@ -73,14 +74,15 @@ void MountFixture::SetUp() {
 }
 
 void MountFixture::TearDown() {
+  let_go();
   if (is_alive(record_.guardian)) ::kill(record_.guardian.pid, SIGTERM);
-  if (!wait_for_end(record_.process.pid, std::chrono::seconds(10)) && is_alive(record_.process)) {
+  if (!wait_for_end(record_.process.pid) && is_alive(record_.process)) {
     ADD_FAILURE() << "the mount's process does not end:\n" << log_text();
     ::kill(record_.process.pid, SIGKILL);
   }
   if (mounted()) ::umount2(mountpoint_.c_str(), MNT_FORCE);
   if (mounted()) ::umount2(mountpoint_.c_str(), MNT_DETACH);
-  wait_for_end(record_.guardian.pid, std::chrono::seconds(5));
+  wait_for_end(record_.guardian.pid);
   [[maybe_unused]] ssize_t written = ::write(watchdog_, "k", 1);
   ::close(watchdog_);
   while (::waitpid(-1, nullptr, WNOHANG) > 0) {
@@ -96,7 +98,8 @@ int MountFixture::run_mount_program(const std::string& mountpoint, const std::ve
   const char* build = std::getenv("CAIRN_BUILD_DIR");
   std::filesystem::path beside = std::filesystem::read_symlink("/proc/self/exe").parent_path();
   std::string program = build ? std::string(build) + "/tests/memory_mount" : (beside / "memory_mount").string();
-  std::vector<std::string> words = {program, mountpoint};
+  // A busy machine must not look like a loop that hangs. A later option overrides this one.
+  std::vector<std::string> words = {program, mountpoint, "stands_s=" + std::to_string(kTestPatience.count())};
   words.insert(words.end(), options.begin(), options.end());
   std::vector<char*> arguments;
   for (std::string& word : words)
@@ -147,6 +150,15 @@ std::string MountFixture::log_text() const {
   return record_.log_file.empty() ? std::string() : read_file_at(record_.log_file);
 }
 
+std::string MountFixture::hold() const {
+  write_file_at(folder_ + "/hold", "");
+  return "held_by=" + folder_ + "/hold";
+}
+
+void MountFixture::let_go() const {
+  ::unlink((folder_ + "/hold").c_str());
+}
+
 void write_file_at(const std::string& path, std::string_view content) {
   int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0644);
   ASSERT_GE(fd, 0) << path << ": " << std::strerror(errno);
@@ -158,6 +170,15 @@ std::string read_file_at(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   EXPECT_TRUE(file) << path << ": " << std::strerror(errno);
   return {std::istreambuf_iterator<char>(file), {}};
+}
+
+bool eventually(const std::function<bool()>& condition) {
+  const TimePoint end = boot_time_now() + kTestPatience;
+  for (int pause_ms = 1; !condition(); pause_ms = std::min(2 * pause_ms, 50)) {
+    if (boot_time_now() >= end) return false;
+    ::poll(nullptr, 0, pause_ms);
+  }
+  return true;
 }
 
 bool in_child(const std::function<bool()>& work) {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "fs/fuse/mount_registry.h"
+#include "tests/support/patience.h"
 
 namespace cairn {
 
@@ -30,9 +31,13 @@ class MountFixture : public ::testing::Test {
 
   std::string path(const std::string& name) const { return mountpoint_ + "/" + name; }
   // Returns true if the process has ended in time.
-  static bool wait_for_end(pid_t pid, std::chrono::milliseconds limit);
+  static bool wait_for_end(pid_t pid, std::chrono::milliseconds limit = kTestPatience);
   bool mounted() const;
   std::string log_text() const;
+  bool logged(const std::string& text) const { return log_text().contains(text); }
+  // Returns an option for mount(). Until let_go(), that mount's process cannot finish, and "user.stop-loop" blocks.
+  std::string hold() const;
+  void let_go() const;
 
   std::string folder_;
   int watchdog_ = -1;  // a pipe: cleans up if it is closed without a message, or open for too long
@@ -56,6 +61,8 @@ class FuseFiles : public MountFixture, public ::testing::WithParamInterface<bool
 // Write and read whole files with plain system calls. Errors fail the test.
 void write_file_at(const std::string& path, std::string_view content);
 std::string read_file_at(const std::string& path);
+// Polls until the condition is true. Returns false if kTestPatience passes first.
+bool eventually(const std::function<bool()>& condition);
 // Runs `work` in a child process. Returns true if `work` did.
 bool in_child(const std::function<bool()>& work);
 
