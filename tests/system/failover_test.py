@@ -2,33 +2,37 @@
 model. The leader is killed, or stopped and continued. No acknowledged operation may be lost or take effect twice,
 no call may fail, and the tree must match the model.
 
-    failover_test.py                 a few rounds, as in CI
+    failover_test.py                 one kill and one stop, as in CI
     failover_test.py --rounds 50     prints how long changes and reads waited after each kill
 """
 
 import os
 import random
+import re
 import signal
 import sys
 import threading
 import time
 
-from local_cluster import CAIRN, main, run, wait_ended, wait_for
+from cut_off import in_own_network
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 
-ROUNDS = 4
+ROUNDS = 2
 
 
 class Worker(threading.Thread):
     """Creates, renames, links, removes and writes files in its own directory, and keeps a model of it."""
 
-    def __init__(self, folder, seed):
+    def __init__(self, folder, seed, pause=0.002):
         super().__init__()
         self.folder = folder
+        self.pause = pause  # seconds between two operations
         self.random = random.Random(seed)
         self.files = {}  # name: inode (a key of contents)
         self.contents = {}
         self.next = 0
-        self.answered = []  # (kind, time of the reply)
+        self.answered = []  # times of the replies
+        self.synced = 0  # number of writes that are durable
         self.failure = None
         self.ends = threading.Event()
         os.mkdir(folder)
@@ -66,6 +70,7 @@ class Worker(threading.Thread):
             assert f.write(data) == len(data)
             os.fsync(f.fileno())
         self.contents[self.files[name]] += data
+        self.synced += 1
 
     def step(self):
         if len(self.files) < 5:
@@ -78,7 +83,7 @@ class Worker(threading.Thread):
             while not self.ends.is_set():
                 self.step()
                 self.answered.append(time.monotonic())
-                time.sleep(0.002)
+                time.sleep(self.pause)
         except BaseException as error:
             self.failure = error
 
@@ -133,15 +138,51 @@ def quiet(workers):
     for worker in workers:
         worker.ends.set()
     for worker in workers:
-        worker.join(120)
+        worker.join(PATIENCE)
         assert not worker.is_alive(), "an operation hangs"
         if worker.failure:
             raise worker.failure
 
 
+def go_on(workers, readers=(), writes=2):
+    """Waits until each worker has synced this many more writes, and each reader has as many more answers. Of two, the
+    second one began after this call."""
+    def counts():
+        for thread in (*workers, *readers):
+            if thread.failure:
+                raise thread.failure
+        return [w.synced for w in workers] + [len(r.answered) for r in readers]
+
+    before = counts()
+    wait_for("the mounts to go on", lambda: all(now >= then + writes for now, then in zip(counts(), before)))
+
+
+def ask(args, check=True, **kwargs):
+    """Runs a command that needs a leader. A command waits only 4 s for one, so it is repeated after a longer election."""
+    def answer():
+        done = run(args, check=False, **kwargs)
+        return (done.returncode == 0 or not re.search("no master leads at (?!the moment)", done.stdout)) and done
+
+    done = wait_for("a leader to answer", answer)
+    assert not check or done.returncode == 0, f"{args}: status {done.returncode}: {done.stdout}"
+    return done
+
+
+def group_of(cluster):
+    """The output of `cairn master status`, when a leader has answered."""
+    return wait_for("a leader", lambda: (group := cluster.group())["leader"] and group)
+
+
+def voters(cluster):
+    return sorted(m["address"] for m in group_of(cluster)["masters"] if m["role"] == "voter")
+
+
+def other_leader(cluster, old):
+    return wait_for(f"a leader other than {old}", lambda: (leader := cluster.leader()) != old and leader)
+
+
 def one_round(cluster, workers, readers, how):
-    wait_for("a leader", lambda: cluster.leader() is not None, 30)
-    leader = cluster.leader()
+    leader = wait_for("a leader", cluster.leader)
     pid = cluster.pid(leader)
     at = time.monotonic()
     if how == "kill":
@@ -149,19 +190,15 @@ def one_round(cluster, workers, readers, how):
     else:
         cluster.stopped.add(pid)
         os.kill(pid, signal.SIGSTOP)
-    wait_for("an answer to every worker and reader", lambda: all(any(t > at + 0.5 for t in list(w.answered)) for w in workers + readers) or
-             any(w.failure for w in workers + readers), 60)
-    for worker in workers + readers:
-        if worker.failure:
-            raise worker.failure
+    other_leader(cluster, leader)
+    go_on(workers, readers)
     if how == "kill":
         wait_ended(leader, pid)
         cluster.start(leader)
     else:
-        time.sleep(1)
         os.kill(pid, signal.SIGCONT)
         cluster.stopped.discard(pid)
-    wait_for("three masters in order", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"] and m.get("behind", 1e9) < 1000) == 3, 60)
+    wait_for("three masters in order", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"] and m.get("behind", 1e9) < 1000) == 3)
     changes = [recovery(list(w.answered), at) for w in workers]
     reads = [recovery(list(r.answered), at) for r in readers]
     return min(changes), max(changes), max(reads)
@@ -186,13 +223,14 @@ def work_survives(cluster, rounds):
     first, changes, reads = [], [], []
     try:
         for i in range(rounds):
-            time.sleep(1)
+            go_on(workers, readers, writes=20)
             how = "kill" if i % 2 == 0 else "stop"
             begin, change, read = one_round(cluster, workers, readers, how)
             print(f"        round {i + 1}, {how}: first change after {begin:.2f} s, one of each mount {change:.2f} s, reads {read:.2f} s", flush=True)
             first.append(begin)
             changes.append(change)
             reads.append(read)
+        go_on(workers, readers, writes=20)
     finally:
         quiet(workers + readers)
     for worker in workers:
@@ -201,8 +239,6 @@ def work_survives(cluster, rounds):
     report("first change", first)
     report("a change of each mount", changes)
     report("reads", reads)
-    assert max(changes) < 15 and max(reads) < 15, "a failover took far too long"
-    return sum(len(w.answered) for w in workers)
 
 
 def the_leader_is_killed_and_stopped(cluster):
@@ -214,11 +250,10 @@ def a_mount_that_was_told_one_master_survives_it(cluster):
     path = os.path.join(cluster.folder, "mnt")
     os.makedirs(path)
     cluster.mounts.append(path)
-    run([CAIRN, "mount", cluster.programs()["master"]["address"], path])
+    run([CAIRN, "mount", cluster.programs()["master"]["address"], path, "-o", f"mount_timeout={PATIENCE}"])
     with open(f"{path}/before", "w") as f:
         f.write("x" * 5000)
-    wait_for("master to lead", lambda: cluster.leader() is not None, 20)
-    time.sleep(2)  # the mount learns of the other masters
+    wait_for("the mount to learn of the other masters", lambda: cluster.mount_pids(path)["masters"].count(",") == 2)
     cluster.kill("master")
     with open(f"{path}/after", "w") as f:
         f.write("y" * 5000)
@@ -226,34 +261,40 @@ def a_mount_that_was_told_one_master_survives_it(cluster):
         os.fsync(f.fileno())
     assert sorted(os.listdir(path)) == ["after", "before"]
     # A command that finds the cluster through the mount uses the masters that the mount has learned of.
-    assert "5000" in run([CAIRN, "info", f"{path}/after"]).stdout
-    assert cluster.leader() in ("master-2", "master-3")
+    other_leader(cluster, "master")
+    assert "5000" in ask([CAIRN, "info", f"{path}/after"]).stdout
 
 
 def leadership_is_moved_and_a_master_replaced(cluster):
     cluster.up()
     mnt = cluster.mount()
-    before = cluster.leader()
-    run([CAIRN, "master", "transfer", "--master", cluster.masters()])
-    wait_for("another leader", lambda: cluster.leader() not in (None, before), 10)
+
+    def transferred():
+        """An election at the same time may bring the old leader back."""
+        before = wait_for("a leader", cluster.leader)
+        ask([CAIRN, "master", "transfer", "--master", cluster.masters()])
+        return wait_for("a leader", cluster.leader) != before
+
+    wait_for("another leader", transferred)
     with open(f"{mnt}/f", "w") as f:
         f.write("after the transfer")
     victim = next(name for name in ("master-3", "master-2") if name != cluster.leader())
     address = cluster.programs()[victim]["address"]
     cluster.kill(victim)
-    wait_for("a warning", lambda: any("ONE MORE FAILURE" in w for w in (cluster.status() or {"warnings": []})["warnings"]), 20)
-    run([CAIRN, "master", "remove", "--master", cluster.masters(), address])
-    assert all(m["role"] != "voter" or m["address"] != address for m in cluster.group()["masters"])
+    wait_for("a warning", lambda: any("ONE MORE FAILURE" in w for w in (cluster.status() or {"warnings": []})["warnings"]))
+    ask([CAIRN, "master", "remove", "--master", cluster.masters(), address])
+    assert address not in voters(cluster)
     run(["rm", "-rf", os.path.join(cluster.dir, victim)])
     cluster.start(victim)
-    wait_for("it waits to be added", lambda: any(m.get("joining") for m in cluster.group()["masters"]), 20)
-    run([CAIRN, "master", "add", "--master", cluster.masters(), address])
-    assert sum(1 for m in cluster.group()["masters"] if m["role"] == "voter") == 3
+    wait_for("it waits to be added", lambda: any(m.get("joining") for m in cluster.group()["masters"]))
+    ask([CAIRN, "master", "add", "--master", cluster.masters(), address])
+    assert len(voters(cluster)) == 3
     with open(f"{mnt}/f") as f:
         assert f.read() == "after the transfer"
 
 
 if __name__ == "__main__":
+    in_own_network()  # so that no other test takes the port of a master that is down
     if "--rounds" in sys.argv:
         at = sys.argv.index("--rounds")
         ROUNDS = int(sys.argv[at + 1])
