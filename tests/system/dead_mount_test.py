@@ -3,8 +3,9 @@
 import os
 import signal
 import threading
+from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 
 BLOCK = 4096
 CHUNK = 1 << 26
@@ -31,13 +32,19 @@ def uncommitted_bytes_are_not_seen_behind_thousands_of_chunks(cluster, chunks=45
     open_logs = [open_with(f"{dying}/log{i}", b"A" * BLOCK) for i in range(logs)]
     run([CAIRN, "sync", dying])  # commit everything: synced files may still grow by data that follows
     master, dying_pid = cluster.pid("master"), int(cluster.mount_pids(dying)["pid"])
-    for fd in open_logs:
+    os.kill(master, signal.SIGKILL)
+    wait_ended("the master", master)
+
+    def sent():
+        return cluster.metrics(dying)["cairn_rpc_client_sent_bytes_total"]
+
+    before = sent()
+    for fd in open_logs:  # the mount still has their leases
         os.write(fd, b"B" * BLOCK)
-    os.kill(master, signal.SIGKILL)  # immediately: the mount commits automatically after 0.3 s
     closing = [threading.Thread(target=os.close, args=(fd,), daemon=True) for fd in open_logs]
     for thread in closing:  # the data reaches the chunkservers, but the commit finds no master
         thread.start()
-    threading.Event().wait(1.5)
+    wait_for("the data to be sent", lambda: sent() - before >= logs * BLOCK)
     os.kill(dying_pid, signal.SIGKILL)
     cluster.up()
     wrong, missed = [], []
@@ -55,20 +62,17 @@ def uncommitted_bytes_are_not_seen_behind_thousands_of_chunks(cluster, chunks=45
             except OSError:
                 return False
 
-        wait_for(f"{path} to be free", lengthened, 60)
+        wait_for(f"{path} to be free", lengthened)
         with open(path, "rb") as f:
             if i not in missed and f.read() != b"A" * BLOCK + bytes(BLOCK):
                 wrong.append(i)
 
-    looks = [threading.Thread(target=look, args=(i,)) for i in range(logs)]
-    for thread in looks:
-        thread.start()
-    for thread in looks:
-        thread.join()
+    with ThreadPoolExecutor(logs) as pool:
+        list(pool.map(look, range(logs)))
     assert len(missed) < logs, "every commit came through: the test has missed its moment"
     assert not wrong, f"{len(wrong)} of {logs - len(missed)} files show what was never committed"
     for thread in closing:
-        thread.join(10)
+        thread.join(PATIENCE)
 
 
 if __name__ == "__main__":
