@@ -3,12 +3,12 @@ and mounts then show the correct state."""
 
 import fcntl
 import json
+import multiprocessing
 import os
 import shutil
-import threading
 
-from local_cluster import BIN, CAIRN, main, run, wait_for
-from metadata_backup_test import content, import_into, make_tree, metadata, restore_finished, snapshot
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from metadata_backup_test import content, import_into, make_tree, metadata, restore_finished, snapshot, status_of
 
 DAMAGE = os.path.join(BIN, "..", "tests", "damage_dump")
 
@@ -21,7 +21,12 @@ def fsck(cluster, *words):
 
 
 def clean(cluster):
-    status, report = fsck(cluster)
+    def checked():
+        """Status 8: a chunkserver could not be asked, because it is starting or slow."""
+        status, report = fsck(cluster)
+        return (status != 8 or report.get("errors")) and (status, report)
+
+    status, report = wait_for("a check of all chunkservers", checked)
     assert status == 0 and report["errors"] == 0, [f for f in report["findings"] if f["error"]][:10]
     return report
 
@@ -29,18 +34,23 @@ def clean(cluster):
 def nothing_is_found_while_programs_work_and_servers_die(cluster):
     cluster.up()
     mnt = cluster.mount()
-    stop = threading.Event()
-    trees = []
+    # A process, because a command that this one starts would close the worker's files, which waits for the servers.
+    forked = multiprocessing.get_context("fork")
+    stop, trees = forked.Event(), forked.Value("i", 0)
 
     def work():
         while not stop.is_set():
-            tree = f"{mnt}/tree-{len(trees)}"
-            make_tree(tree, len(trees), 60)
-            if len(trees) % 2:
+            tree = f"{mnt}/tree-{trees.value}"
+            make_tree(tree, trees.value, 60)
+            if trees.value % 2:
                 shutil.rmtree(tree)
-            trees.append(tree)
+            trees.value += 1
 
-    worker = threading.Thread(target=work)
+    def two_more_trees():
+        done = trees.value
+        wait_for("the work to go on", lambda: trees.value > done + 1 or not worker.is_alive())
+
+    worker = forked.Process(target=work, daemon=True)
     worker.start()
     try:
         # A file that is open without a name, and a locked one.
@@ -50,17 +60,17 @@ def nothing_is_found_while_programs_work_and_servers_die(cluster):
         os.unlink(f"{mnt}/unlinked")
         locked = open(f"{mnt}/locked", "wb")
         fcntl.flock(locked, fcntl.LOCK_EX)
-        wait_for("some work to be done", lambda: len(trees) > 1, 60)
+        two_more_trees()
         clean(cluster)
         for name in ("chunkserver-2", "master"):
             cluster.kill(name)
-            done = len(trees)
             cluster.start(name)
-            wait_for(f"work to go on without {name}", lambda: len(trees) > done + 1, 90)
+            two_more_trees()
             clean(cluster)
     finally:
         stop.set()
-        worker.join()
+        worker.join(PATIENCE)
+    assert worker.exitcode == 0, "the work failed"
     unlinked.close()
     locked.close()
     run([CAIRN, "sync", mnt])
@@ -69,7 +79,7 @@ def nothing_is_found_while_programs_work_and_servers_die(cluster):
     metadata("export", dump, "--master", cluster.masters())
     done = run([CAIRN, "fsck", "--file", dump])
     assert "no errors" in done.stdout and done.stdout.count("\n") == 1, done.stdout
-    assert f"cluster {cluster.status()['cluster']}: " in done.stdout, done.stdout
+    assert f"cluster {status_of(cluster)['cluster']}: " in done.stdout, done.stdout
     for _ in range(5):  # more than the dumps that may be in progress
         report = clean(cluster)
     assert report["chunks"] > 100, report
@@ -101,7 +111,7 @@ def damage_is_found_and_repaired_under_a_mount(cluster):
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     import_into(cluster, dump + ".bad")
     cluster.up()
-    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
     metadata("accept", "--master", cluster.masters())
 
     mnt = cluster.mount("again")

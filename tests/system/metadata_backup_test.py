@@ -5,7 +5,9 @@ import json
 import os
 import random
 import shutil
+import socket
 import threading
+import time
 
 from local_cluster import CAIRN, main, run, wait_for
 
@@ -55,9 +57,16 @@ def snapshot(root):
     return out
 
 
-def drop_caches():
-    with open("/proc/sys/vm/drop_caches", "w") as f:
-        f.write("3\n")
+def uncached_snapshot(cluster, path):
+    """The snapshot of a directory of the cluster, through a new mount."""
+    mnt = cluster.mount("uncached")
+    found = snapshot(f"{mnt}/{path}")
+    cluster.umount(mnt)
+    return found
+
+
+def status_of(cluster):
+    return wait_for("the status", cluster.status)
 
 
 def metadata(*words, check=True):
@@ -80,12 +89,12 @@ def restore_finished(cluster):
 
 
 def healthy(cluster):
-    chunks = cluster.status()["chunks"]
+    chunks = status_of(cluster)["chunks"]
     return all(chunks[kind] == 0 for kind in ("under_goal", "at_risk", "lost", "open"))
 
 
 def chunks_held(cluster):
-    return sum(server["chunks"] for server in cluster.status()["servers"])
+    return sum(server["chunks"] for server in status_of(cluster)["servers"])
 
 
 def all_masters_lost_last_export_at_hand(cluster):
@@ -108,15 +117,16 @@ def all_masters_lost_last_export_at_hand(cluster):
                 f.write(content(path, 1000))
             os.rename(path, path + ".done")
             made.append(path)
+            time.sleep(0.002)
 
     worker = threading.Thread(target=work)
     worker.start()
     dump = os.path.join(cluster.folder, "dump")
     try:
-        wait_for("the workload to run", lambda: len(made) > 20, 60)
+        wait_for("the workload to run", lambda: len(made) > 20)
         metadata("export", dump, "--master", cluster.masters())
         count = len(made)
-        wait_for("the workload to go on after the export", lambda: len(made) > count + 5, 30)
+        wait_for("the workload to go on after the export", lambda: len(made) > count + 5)
     finally:
         stop.set()
         worker.join()
@@ -144,8 +154,8 @@ def all_masters_lost_last_export_at_hand(cluster):
     run([CAIRN, "local", "down", "--dir", cluster.dir])
     import_into(cluster, dump)
     cluster.up()
-    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
-    status = cluster.status()
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
+    status = status_of(cluster)
     assert any("imported from a metadata dump" in w and "metadata accept" in w for w in status["warnings"]), status["warnings"]
     found = check_of(cluster)
     assert found["restored"] and found["unknown_chunks"] >= 1, found
@@ -165,21 +175,19 @@ def all_masters_lost_last_export_at_hand(cluster):
     make_tree(f"{mnt}/new", 2, 30)
     assert os.stat(f"{mnt}/new").st_ino > after_inode + 2**32
     fresh = snapshot(f"{mnt}/new")
-    drop_caches()
-    assert snapshot(f"{mnt}/new") == fresh
-    wait_for("every chunk to be whole", lambda: healthy(cluster), 60)
+    assert uncached_snapshot(cluster, "new") == fresh
+    wait_for("every chunk to be whole", lambda: healthy(cluster))
     # Chunks that only the chunkservers know are never deleted automatically, only after the operator has accepted the
     # recovery.
-    assert chunks_held(cluster) >= held_before
+    wait_for("the chunkservers to report all their chunks", lambda: chunks_held(cluster) >= held_before)
     cluster.kill("master")
     cluster.up()
-    wait_for("every chunkserver to be heard again", lambda: check_of(cluster)["unknown_chunks"] >= found["unknown_chunks"], 30)
+    wait_for("every chunkserver to be heard again", lambda: check_of(cluster)["unknown_chunks"] >= found["unknown_chunks"])
     metadata("accept", "--master", cluster.masters())
     assert not check_of(cluster)["restored"]
-    wait_for("what is of no file to be garbage", lambda: cluster.status()["chunks"]["garbage"] > 0, 30)
+    wait_for("what is of no file to be garbage", lambda: status_of(cluster)["chunks"]["garbage"] > 0)
     assert metadata("accept", "--master", cluster.masters(), check=False).returncode == 1
-    drop_caches()
-    assert snapshot(f"{mnt}/new") == fresh
+    assert uncached_snapshot(cluster, "new") == fresh
     cluster.umount(mnt)
 
 
@@ -194,10 +202,10 @@ def write(path, text):
         except OSError:
             return False
 
-    wait_for(f"{path} to be written", done, 60)
+    wait_for(f"{path} to be written", done)
 
 
-def mounts_live_through_several_recoveries_from_one_export(cluster):
+def mounts_live_through_several_recoveries_from_one_export(cluster, recoveries=2):
     """The dump does not know of the previous recovery, whose sessions, terms and log time must not be reused."""
     cluster.up()
     mnt = cluster.mount()
@@ -206,18 +214,22 @@ def mounts_live_through_several_recoveries_from_one_export(cluster):
     dump = os.path.join(cluster.folder, "dump")
     metadata("export", dump, "--master", cluster.masters())
     other = cluster.mount("other")
-    for attempt in range(3):
+    for attempt in range(recoveries):
         cluster.kill("master")
         shutil.rmtree(os.path.join(cluster.dir, "master"))
         import_into(cluster, dump)
         cluster.start("master")
-        wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
+        wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
         for writer, reader in ((mnt, other), (other, mnt)):
             write(f"{writer}/file", f"{attempt} by {writer}")
             with open(f"{reader}/file") as f:
                 assert f.read() == f"{attempt} by {writer}", f"{reader} shows old data after recovery {attempt + 1}"
     for path in (mnt, other):
         cluster.umount(path)
+
+
+def mounts_live_through_five_recoveries(cluster):
+    mounts_live_through_several_recoveries_from_one_export(cluster, 5)
 
 
 def a_damaged_export_is_refused_and_nothing_is_made(cluster):
@@ -237,20 +249,22 @@ def a_damaged_export_is_refused_and_nothing_is_made(cluster):
         with open(bad, "wb") as f:
             f.write(data)
         for done in (metadata("verify", bad, check=False),
-                     metadata("import", bad, "--folder", folder, "--address", "127.0.0.1:1", check=False)):
+                     metadata("import", bad, "--folder", folder, "--address", cluster.masters(), check=False)):
             assert done.returncode == 1 and "dump" in done.stdout, f"{what}: {done.returncode} {done.stdout}"
         assert not os.path.exists(folder), what
     # A directory with other contents must not be changed.
     os.mkdir(folder)
     with open(os.path.join(folder, "mine"), "w") as f:
         f.write("x")
-    done = metadata("import", dump, "--folder", folder, "--address", "127.0.0.1:1", check=False)
+    done = metadata("import", dump, "--folder", folder, "--address", cluster.masters(), check=False)
     assert done.returncode == 1 and "not empty" in done.stdout, done.stdout
     assert os.listdir(folder) == ["mine"]
-    done = metadata("import", dump, "--folder", os.path.join(cluster.dir, "master"), "--address", "127.0.0.1:1", check=False)
+    done = metadata("import", dump, "--folder", os.path.join(cluster.dir, "master"), "--address", cluster.masters(), check=False)
     assert done.returncode == 1, "a running master's directory was accepted"
     # No master: no file may be left behind.
-    done = metadata("export", os.path.join(cluster.folder, "none"), "--master", "127.0.0.1:1", check=False)
+    with socket.socket() as closed:  # holds a port on which nothing listens
+        closed.bind(("127.0.0.1", 0))
+        done = metadata("export", os.path.join(cluster.folder, "none"), "--master", f"127.0.0.1:{closed.getsockname()[1]}", check=False)
     assert done.returncode == 1 and not [n for n in os.listdir(cluster.folder) if n.startswith("none")]
     cluster.umount(mnt)
 
@@ -272,8 +286,7 @@ def wait_for_dumps(cluster, mnt, more):
             os.unlink(f"{mnt}/busy")
         return dumps_kept(cluster) >= count + more
 
-    wait_for("the metadata to be kept", busy, 90)
-    return dumps_kept(cluster)
+    wait_for("the metadata to be kept", busy)
 
 
 def addresses(cluster):
@@ -286,8 +299,17 @@ def rescue(cluster, *more, check=True):
                check=check)
 
 
+def change_interval(cluster, old, new):
+    """Changes the interval between dumps for the master's next start."""
+    path = os.path.join(cluster.dir, "config", "master.toml")
+    with open(path) as f:
+        text = f.read()
+    with open(path, "w") as f:
+        f.write(text.replace(f'interval = "{old}"', f'interval = "{new}"'))
+
+
 def every_master_and_every_export_lost(cluster):
-    cluster.configure({"master": {"rescue": {"interval": '"5s"'}}})
+    cluster.configure({"master": {"rescue": {"interval": '"1s"'}}})
     cluster.up()
     mnt = cluster.mount()
     make_tree(f"{mnt}/tree", 5, 80)
@@ -301,8 +323,12 @@ def every_master_and_every_export_lost(cluster):
     refused = rescue(cluster, check=False)
     assert refused.returncode == 1 and "is not empty" in refused.stdout, refused.stdout
 
-    # The following changes are in no dump: the master dies before the next one is due.
-    count = wait_for_dumps(cluster, mnt, 2)
+    wait_for_dumps(cluster, mnt, 2)
+    # The following changes are in no dump.
+    cluster.kill("master")
+    change_interval(cluster, "1s", "0")
+    cluster.up()
+    count = dumps_kept(cluster)
     with open(f"{mnt}/after", "wb") as f:
         f.write(b"n" * 150_000)
         f.flush()
@@ -329,9 +355,10 @@ def every_master_and_every_export_lost(cluster):
     assert [(c["inode"], c["index"], c["length"]) for c in found["lost_and_found"]] == [(after_inode, 0, 150_000)], found
     assert [(c["inode"], c["index"], c["length"]) for c in found["attached"]] == [(grows_inode, 1, 5000)], found
     assert found["servers"] == 3 and found["dumps_passed_over"] == 0, found
+    change_interval(cluster, "0", "1s")
     cluster.up()
-    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster), 60)
-    assert any("rescued from chunkservers" in w for w in cluster.status()["warnings"]), cluster.status()["warnings"]
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
+    assert any("rescued from chunkservers" in w for w in status_of(cluster)["warnings"]), status_of(cluster)["warnings"]
     again = cluster.mount("again")
     now = snapshot(f"{again}/tree")
     assert now == before, [n for n in before if before[n] != now.get(n)][:5]
@@ -371,11 +398,11 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
         return [s["server"] for s in status["servers"] if any(f"cairn server remove {s['server']}" in w and "lost for good" in w and
                                                               "has been silent" in w for w in status["warnings"])] if status else []
 
-    wait_for("the lost one to be named", lambda: len(lost()) == 1, 60)
+    gone, = wait_for("the lost one to be named", lambda: len(servers := lost()) == 1 and servers)
     assert not check_of(cluster)["settled"], "a replica may be on a server that has not been heard"
-    assert any("waiting for" in w for w in cluster.status()["warnings"]), cluster.status()["warnings"]
-    run([CAIRN, "server", "remove", lost()[0], "--force", "--master", cluster.masters()])
-    wait_for("the others to be enough", lambda: restore_finished(cluster), 30)
+    assert any("waiting for" in w for w in status_of(cluster)["warnings"]), status_of(cluster)["warnings"]
+    run([CAIRN, "server", "remove", gone, "--force", "--master", cluster.masters()])
+    wait_for("the others to be enough", lambda: restore_finished(cluster))
     mnt = cluster.mount("again")
     assert snapshot(f"{mnt}/tree") == before
     cluster.umount(mnt)
@@ -383,4 +410,4 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
 
 if __name__ == "__main__":
     main([all_masters_lost_last_export_at_hand, a_chunkserver_is_lost_with_the_masters, mounts_live_through_several_recoveries_from_one_export,
-          a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost])
+          a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost], only_by_name=[mounts_live_through_five_recoveries])
