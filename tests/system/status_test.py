@@ -5,11 +5,13 @@ import os
 import time
 
 import local_cluster
+from cut_off import in_own_network
 from local_cluster import CAIRN, main, run, wait_for
 
 
 def status(cluster):
-    done = run([CAIRN, "status", "--master", cluster.masters()], check=False)
+    """Waits until the master answers."""
+    done = wait_for("the status", lambda: (done := run([CAIRN, "status", "--master", cluster.masters()], check=False)).returncode != 4 and done)
     return done.returncode, done.stdout
 
 
@@ -22,14 +24,13 @@ def a_full_disk_is_no_healthy_one(cluster):
     assert " full" not in status(cluster)[1], status(cluster)
     path = os.path.join(mnt, "large")
     with open(path, "wb") as f:
-        for _ in range(170):
-            f.write(os.urandom(1 << 20))
+        f.writelines([os.urandom(1 << 20)] * 170)
         os.fsync(f.fileno())
-    wait_for("a warning", lambda: "is full and gets no new chunks" in status(cluster)[1], 20)
-    code, said = status(cluster)
-    assert code == 3 and "NEW DATA CANNOT BE WRITTEN" in said, said
+    wait_for("a warning", lambda: "is full and gets no new chunks" in status(cluster)[1])
+    wait_for("its consequence", lambda: "NEW DATA CANNOT BE WRITTEN" in status(cluster)[1])
+    assert status(cluster)[0] == 3
     os.unlink(path)
-    wait_for("room, and no warning", lambda: " full" not in status(cluster)[1], 90)
+    wait_for("room, and no warning", lambda: " full" not in status(cluster)[1])
 
 
 def an_unknown_version_is_not_another_version(cluster):
@@ -38,7 +39,7 @@ def an_unknown_version_is_not_another_version(cluster):
     cluster.kill("chunkserver-1")
     cluster.kill("master")
     cluster.start("master")
-    wait_for("the master to list the chunkservers", lambda: "chunkserver-1" in status(cluster)[1], 30)
+    wait_for("the master to list the chunkservers", lambda: "chunkserver-1" in status(cluster)[1])
     assert "several versions" not in status(cluster)[1], status(cluster)
 
 
@@ -60,9 +61,8 @@ def an_unfinished_upgrade_is_seen(cluster):
         cluster.start("chunkserver-1")
     finally:
         local_cluster.BIN = programs
-    wait_for("both versions", lambda: "several versions run" in status(cluster)[1], 20)
-    said = status(cluster)[1]
-    assert f"{version} (chunkservers 2, masters 1); {other} (chunkservers 1)" in said, said
+    wait_for("both versions", lambda: "several versions run" in status(cluster)[1])
+    wait_for("their programs", lambda: f"{version} (chunkservers 2, masters 1); {other} (chunkservers 1)" in status(cluster)[1])
 
 
 def chunkservers_are_listed_where_a_name_is_wrong(cluster):
@@ -75,7 +75,7 @@ def chunkservers_are_listed_where_a_name_is_wrong(cluster):
     with open(path, "w") as f:
         f.writelines(lines)
     cluster.up()
-    server = cluster.status()["servers"][0]
+    server = wait_for("the status", cluster.status)["servers"][0]
     assert server["domain"] == "127.0.0.1", "scripts group chunkservers by it"
     for verb in ("drain", "undrain", "maintenance", "disks", "remove"):
         for name in ("0123456789abcdef", "0", "127.0.0.1:1", "elsewhere"):
@@ -94,7 +94,7 @@ def a_patience_of_fifty_days_is_not_cut_short(cluster):
     cluster.up()
     cluster.kill("chunkserver-1")
     time.sleep(2)
-    assert cluster.status()["servers"][0]["alive"]
+    assert wait_for("the status", cluster.status)["servers"][0]["alive"]
 
 
 def empty_arguments_are_refused(cluster):
@@ -116,6 +116,7 @@ def a_token_can_be_made_after_the_masters_were_added(cluster):
 
 
 if __name__ == "__main__":
+    in_own_network()  # so that no other test takes the cluster's ports
     main([an_unknown_version_is_not_another_version,
           an_unfinished_upgrade_is_seen, chunkservers_are_listed_where_a_name_is_wrong, a_full_disk_is_no_healthy_one,
           a_patience_of_fifty_days_is_not_cut_short, empty_arguments_are_refused,
