@@ -10,9 +10,9 @@ import shutil
 import signal
 import time
 
-from disks_test import Disk
-from local_cluster import CAIRN, main, run, wait_for
-from upkeep_test import KIB, MIB, content, disks, use_directories
+from disks_test import Disk, disks
+from local_cluster import CAIRN, main, run, wait_ended, wait_for
+from upkeep_test import KIB, MIB, content, start_and_wait, use_directories, was_avoided
 
 FILES = {f"f{i}": size for i, size in enumerate([1, 5000, 300 * KIB, 3 * MIB] * 8)}
 
@@ -20,7 +20,7 @@ FILES = {f"f{i}": size for i, size in enumerate([1, 5000, 300 * KIB, 3 * MIB] * 
 def stop(cluster, name):
     pid = cluster.pid(name)
     cluster.signal(name, signal.SIGTERM)
-    wait_for(f"{name} to end", lambda: not cluster.programs()[name]["running"] and not os.path.exists(f"/proc/{pid}"), 30)
+    wait_ended(name, pid)
 
 
 def use(cluster, name, folders, labels=()):
@@ -48,13 +48,13 @@ def places(path):
 
 
 def a_file_lies_on_the_disks_with_its_label(cluster):
-    cluster.configure({})
+    cluster.configure({"master": {"chunks": {"server_dead": '"10min"'}}})  # a busy machine must not change the placement
     for i in (1, 2, 3):
         slow, fast = new_folders(cluster, f"slow{i}", f"fast{i}")
         use(cluster, f"chunkserver-{i}", [slow, fast], [f"{fast}=flash"])
     cluster.up()
     mnt = cluster.mount()
-    wait_for("a chunkserver for each kind", lambda: sum(s["alive"] for s in cluster.status()["servers"]) == 6, 30)
+    wait_for("a chunkserver for each kind", lambda: sum(s["alive"] for s in cluster.status()["servers"]) == 6)
     flash = {s["address"] for s in cluster.status()["servers"] if s["labels"] == ["flash"]}
     assert len(flash) == 3, cluster.status()["servers"]
     assert run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout.count("  flash") == 3
@@ -67,10 +67,10 @@ def a_file_lies_on_the_disks_with_its_label(cluster):
         with open(f"{mnt}/{name}", "wb") as f:
             f.write(content(name, MIB))
     run([CAIRN, "sync", mnt])
-    assert places(f"{mnt}/d/new") < flash
+    assert places(f"{mnt}/d/new") < flash or was_avoided(cluster, mnt)
     run([CAIRN, "goal", "set", f"{mnt}/old", "3@flash"])
-    wait_for("the file to move", lambda: places(f"{mnt}/old") == flash, 60)
-    wait_for("the disks to say so", lambda: all(disks(cluster)[os.path.join(cluster.folder, f"fast{i}")]["chunks"] for i in (1, 2, 3)), 10)
+    wait_for("the file to move", lambda: places(f"{mnt}/old") == flash)
+    wait_for("the disks to say so", lambda: all(disks(cluster)[os.path.join(cluster.folder, f"fast{i}")]["chunks"] for i in (1, 2, 3)))
 
 
 def check_all(cluster, mnt):
@@ -79,7 +79,7 @@ def check_all(cluster, mnt):
         status = cluster.status()
         return status and status["chunks"]["lost"] == 0 and status["chunks"]["at_risk"] == 0 and not unreadable(mnt)
 
-    wait_for("every file to be there", none_lost, 30)
+    wait_for("every file to be there", none_lost)
 
 
 def write_files(mnt):
@@ -122,14 +122,14 @@ def a_disk_is_known_wherever_it_is(cluster):
         run([CAIRN, "sync", mnt])
         return all(disks(cluster)[folder]["chunks"] > 2 for folder in (stays, moves))
 
-    wait_for("chunks on each disk", some_on_each, 30)
+    wait_for("chunks on each disk", some_on_each)
     cluster.umount(mnt)  # so that reads do not come from its cache
 
     print("        to a machine without others, while its server goes on", flush=True)
     stop(cluster, "chunkserver-1")
     use(cluster, "chunkserver-1", [stays])
-    cluster.start("chunkserver-1")
-    wait_for("the server to be back", lambda: disks(cluster)[stays]["state"] == "ok", 30)
+    start_and_wait(cluster, "chunkserver-1")
+    wait_for("its disk to be in use", lambda: disks(cluster)[stays]["state"] == "ok")
     use(cluster, "chunkserver-3", [moves])
     cluster.start("chunkserver-3")
     mnt = cluster.mount()
@@ -149,8 +149,7 @@ def a_disk_is_known_wherever_it_is(cluster):
     use(cluster, "chunkserver-2", [own, moves], [f"{moves}=flash"])
     cluster.start("chunkserver-2")
     check_all(cluster, mnt)
-    labels = {tuple(s["labels"]) for s in cluster.status()["servers"] if s["alive"]}
-    assert ("flash",) in labels, cluster.status()["servers"]
+    wait_for("the label", lambda: any(s["alive"] and s["labels"] == ["flash"] for s in cluster.status()["servers"]))
 
     print("        a copy of it takes nothing away", flush=True)
     stop(cluster, "chunkserver-2")
@@ -160,7 +159,7 @@ def a_disk_is_known_wherever_it_is(cluster):
     check_all(cluster, mnt)
     use(cluster, "chunkserver-3", [copied])
     cluster.start("chunkserver-3")
-    wait_for("it to have said what it has", lambda: disks(cluster)[copied]["chunks"], 30)
+    wait_for("it to have said what it has", lambda: disks(cluster)[copied]["chunks"])
     stop(cluster, "chunkserver-3")
     check_all(cluster, mnt)
 
@@ -186,15 +185,16 @@ def files_are_back_with_the_disk_that_was_not_mounted(cluster):
     stop(cluster, "chunkserver-1")
     os.rename(away, f"{away}-unmounted")
     cluster.start("chunkserver-1")
-    wait_for("the loss", lambda: (cluster.status() or {"chunks": {"lost": 0}})["chunks"]["lost"] > 0, 20)
+    wait_for("the disk to be missed", lambda: disks(cluster)[away]["state"] == "failed")
+    wait_for("the loss", lambda: (cluster.status() or {"chunks": {"lost": 0}})["chunks"]["lost"] > 0)
     shutil.copytree(stays, away)  # a copy of another disk: the server would not start with it
-    time.sleep(12)
+    time.sleep(12)  # the server looks for returned disks every 10 s
     assert disks(cluster)[stays]["state"] == "ok" and disks(cluster)[away]["state"] == "failed"
     with open(os.path.join(cluster.dir, "log", "chunkserver-1.log")) as f:
         assert "starts_again" not in f.read()
     shutil.rmtree(away)
     os.rename(f"{away}-unmounted", away)
-    wait_for("the disk to be taken up", lambda: disks(cluster)[away]["state"] == "ok", 40)
+    wait_for("the disk to be taken up", lambda: disks(cluster)[away]["state"] == "ok")
     check_all(cluster, cluster.mount())
 
 
@@ -207,13 +207,13 @@ def files_are_back_with_the_disk_that_had_failed(cluster):
     os.mkdir(fails)
     try:
         mnt = only_copies_on(cluster, [stays, fails])
-        wait_for("chunks on it", lambda: disks(cluster)[fails]["chunks"] > 2, 30)
+        wait_for("chunks on it", lambda: disks(cluster)[fails]["chunks"] > 2)
         with disk.failing():
             for i in range(20):  # some of them are on the failed disk
                 with contextlib.suppress(OSError), open(f"{mnt}/d/more{i}", "wb") as f:
                     f.write(bytes(100000))
-            wait_for("the disk to be left out", lambda: disks(cluster)[fails]["state"] == "failed", 60)
-            wait_for("the loss", lambda: cluster.status()["chunks"]["lost"] > 0, 20)
+            wait_for("the disk to be left out", lambda: disks(cluster)[fails]["state"] == "failed")
+            wait_for("the loss", lambda: cluster.status()["chunks"]["lost"] > 0)
             cluster.kill("chunkserver-1")
             disk.detach()
         disk.attach()

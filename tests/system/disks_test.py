@@ -1,11 +1,13 @@
 """Disks that fail, lose power or are missing, with real filesystems."""
 
+import collections
 import contextlib
+import json
 import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 
 ATTRIBUTES = ["user.one", "user.two", "user.three", "user.four"]
 LONG = b"x" * 50_000  # more than a page, so that the next write also writes the rest of its last page to the disk
@@ -22,7 +24,7 @@ class Disk:
         with open(self.image, "w") as f:
             f.truncate(2 << 30)
         self.process = subprocess.Popen([FAILING_DISK, self.image, self.device], stdin=subprocess.DEVNULL)
-        wait_for("the device", lambda: os.path.exists(f"{self.device}/disk"), 10)
+        wait_for("the device", lambda: os.path.exists(f"{self.device}/disk"))
         self.attach()
         run(["mkfs.ext4", "-q", self.loop])
         run(["mount", self.loop, place])
@@ -30,11 +32,30 @@ class Disk:
     def attach(self):
         self.loop = run(["losetup", "--find", "--show", "--direct-io=on", f"{self.device}/disk"]).stdout.strip()
 
+    def unmount(self):
+        """Returns False if the filesystem is still in use."""
+        run(["umount", self.place], check=False)
+        with open("/proc/self/mounts") as f:
+            return not any(line.split()[0] == self.loop for line in f)
+
     def detach(self):
-        subprocess.run(["umount", self.place], stderr=subprocess.DEVNULL)
-        if self.loop:
-            subprocess.run(["losetup", "--detach", self.loop], stderr=subprocess.DEVNULL)
-            self.loop = None
+        """Returns when the kernel has released the filesystem, which then writes nothing more."""
+        if not self.loop:
+            return
+        wait_for("the disk to be unmounted", self.unmount)
+        # The mount namespaces of other programs may have copies of the mount. They end with the mount point.
+        with contextlib.suppress(OSError):
+            os.rmdir(self.place)
+            os.mkdir(self.place)
+        run(["losetup", "--detach", self.loop])
+        loop, self.loop = os.path.basename(self.loop), None
+
+        def released():
+            with contextlib.suppress(OSError), open(f"/sys/block/{loop}/loop/backing_file") as f:
+                return os.path.realpath(self.device) not in f.read()
+            return True
+
+        wait_for("the loop device to be released", released)
 
     @contextlib.contextmanager
     def failing(self):
@@ -66,11 +87,19 @@ class Disk:
         run(["mount", self.loop, self.place])
 
     def clean(self):
-        self.detach()
-        subprocess.run(["umount", "--lazy", self.device], stderr=subprocess.DEVNULL)
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            self.process.wait(10)
-        self.process.kill()
+        try:
+            self.detach()
+        finally:
+            subprocess.run(["umount", "--lazy", self.device], stderr=subprocess.DEVNULL)
+            self.process.kill()
+            self.process.wait()
+
+
+def disks(cluster):
+    """The output of `cairn server disks`, by directory."""
+    answer = run([CAIRN, "server", "disks", "--json", "--master", cluster.masters()]).stdout
+    known = {disk["directory"]: disk for disk in json.loads(answer)}
+    return collections.defaultdict(lambda: {"chunks": 0, "state": "not heard of"}, known)
 
 
 def names_outlive_a_failed_sync_and_then_a_loss_of_power(cluster):
@@ -81,18 +110,18 @@ def names_outlive_a_failed_sync_and_then_a_loss_of_power(cluster):
     background = ThreadPoolExecutor()
     try:
         cluster.up()
-        mnt = cluster.mount()
+        mnt = cluster.mount(options=f"master_timeout={PATIENCE}")
         os.mkdir(f"{mnt}/before")
         for attribute in ATTRIBUTES:  # several times, because the failure may hit different log entries
             master = cluster.pid("master")
             with disk.failing():
                 change = background.submit(os.setxattr, f"{mnt}/before", attribute, LONG)
-                wait_for("the failed sync", lambda: not cluster.programs()["master"]["running"], 20)
+                wait_for("the failed sync", lambda: not cluster.programs()["master"]["running"])
                 wait_ended("the master", master)
             if not disk.accepts_changes():
                 disk.lose_power()
             cluster.start("master")
-            change.result(timeout=30)
+            change.result(timeout=PATIENCE)
         names = [f"after-{i}" for i in range(100)]
         for name in names:
             os.mkdir(f"{mnt}/{name}")
@@ -115,10 +144,10 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
     config, second = os.path.join(cluster.dir, "config", "chunkserver-1.toml"), os.path.join(cluster.dir, "second")
     with open(config) as f:
         text = f.read()
-    first = f'"{cluster.dir}/chunks-1"'
-    assert first in text
+    first = os.path.join(cluster.dir, "chunks-1")
+    assert f'"{first}"' in text
     with open(config, "w") as f:
-        f.write(text.replace(first, f'{first}, "{second}"'))
+        f.write(text.replace(f'"{first}"', f'"{first}", "{second}"'))
     os.makedirs(second)
     cluster.up()
     mnt = cluster.mount()
@@ -126,26 +155,30 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
         with open(f"{mnt}/{i}", "wb") as f:
             f.write(bytes([i]) * 200_000)
     cluster.umount(mnt)
+    wait_for("a copy of each chunk on the two disks", lambda: sum(disks(cluster)[folder]["chunks"] for folder in (first, second)) >= 40)
+    kept = disks(cluster)[first]["chunks"]
+    assert 0 < kept < 40, f"{kept} chunks on the first disk"
     run([CAIRN, "local", "down", "--dir", cluster.dir])
 
     os.rename(second, f"{second}-unmounted")
     os.makedirs(second)  # the empty mount point of a disk that is not mounted
     cluster.up()
-    wait_for("the missing disk to be named", lambda: any(second in w for w in (cluster.status() or {"warnings": []})["warnings"]), 20)
+    wait_for("the missing disk to be named", lambda: any(second in w for w in (cluster.status() or {"warnings": []})["warnings"]))
     assert os.listdir(second) == [], "the empty mount point is used"
     mnt = cluster.mount()
     for i in range(40):
         with open(f"{mnt}/{i}", "rb") as f:
             assert f.read() == bytes([i]) * 200_000
-    held = next(s for s in cluster.status()["servers"] if s["address"] == cluster.programs()["chunkserver-1"]["address"])["chunks"]
-    assert 0 < held < 40, f"{held} chunks on the disk that is left"
+    # Repair may have added chunks to it by now.
+    wait_for("the chunks of the disk that is left", lambda: disks(cluster)[first]["chunks"] >= kept)
+    assert disks(cluster)[second]["chunks"] == 0, "the chunks of the missing disk are counted"
     cluster.umount(mnt)
     run([CAIRN, "local", "down", "--dir", cluster.dir])
 
     os.rmdir(second)
     os.rename(f"{second}-unmounted", second)
     cluster.up()
-    wait_for("all chunks to be healthy", lambda: (cluster.status() or {"chunks": {"healthy": 0}})["chunks"]["healthy"] == 40, 20)
+    wait_for("all chunks to be healthy", lambda: (cluster.status() or {"chunks": {"healthy": 0}})["chunks"]["healthy"] == 40)
 
 
 if __name__ == "__main__":

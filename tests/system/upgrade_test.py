@@ -15,7 +15,7 @@ import local_cluster
 from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
 from tree_tools import MIB, assert_consistent, assert_tree, assert_usage, cairn, describe, fails, make_varied_tree, read, refused, write
-from upkeep_test import Load
+from upkeep_test import HEAVY, Load
 
 # Whether a downgrade is possible when all masters are new: the first release does not support the formats that are used
 # then.
@@ -55,12 +55,23 @@ class Mixed(Cluster):
         told = self.told()
         return told and all(s["alive"] for s in told["servers"]) and told["chunks"]["under_goal"] + told["chunks"]["at_risk"] == 0
 
+    def wait_for_renewals(self):
+        time.sleep(3)  # until a renewal is due, because other messages also reset idle_ms
+        began = time.monotonic()
+
+        def heard():
+            passed_ms = (time.monotonic() - began) * 1000
+            told = self.told()
+            return told and all(session["idle_ms"] < passed_ms for session in told["sessions"])
+
+        wait_for("all mounts to renew their sessions", heard)
+
     def restart_all(self, programs):
         """In the order of docs/install.md, "Upgrades": masters, with the leader last, then chunkservers."""
         self.restart(self.masters_in_order() + [name for name in self.programs() if name.startswith("chunkserver")], programs)
 
     def masters_in_order(self):
-        leader = self.leader()
+        leader = wait_for("a leader", self.leader)
         return sorted((name for name in self.programs() if name.startswith("master")), key=lambda name: name == leader)
 
     def restart(self, names, programs):
@@ -68,7 +79,7 @@ class Mixed(Cluster):
         for name in names:
             self.kill(name)
             self.start(name)
-            wait_for(f"all to be well after the restart of {name}", lambda: self.leader() and self.well(), 90)
+            wait_for(f"all to be well after the restart of {name}", lambda: self.leader() and self.well())
 
 
 def there_and_back(cluster, old, goes_back):
@@ -78,19 +89,21 @@ def there_and_back(cluster, old, goes_back):
     mnt = cluster.mount()
     make_varied_tree(f"{mnt}/tree")
     os.mkdir(f"{mnt}/load")
-    with Load(f"{mnt}/load", workers=2) as load:
-        wait_for("some files", lambda: len(load.files[0]) > 5, 30)
+    with Load(f"{mnt}/load", workers=2, **HEAVY) as load:
+        load.wait_for_steps(6)
         if not goes_back:  # a downgrade is possible until the last master is new
             first = cluster.masters_in_order()[:2]
             cluster.restart(first, NEW)
-            files = len(load.files[0])
-            wait_for("more files", lambda: len(load.files[0]) > files + 5, 30)
+            load.wait_for_steps(6)
             cluster.restart(first, old)
         cluster.restart_all(NEW)
         other = cluster.mount("new")
-        with Load(f"{other}/load", workers=1) as second:
-            second.files = load.files  # each program reads files that others have written
-            wait_for("a new mount to read", lambda: second.slowest > 0, 30)
+        for writer, reader in ((mnt, other), (other, mnt)):
+            write(f"{writer}/shared", writer.encode())
+            assert read(f"{reader}/shared") == writer.encode()
+        os.mkdir(f"{other}/second")
+        with Load(f"{other}/second", workers=1) as second:
+            second.wait_for_steps()
         cluster.umount(other)
         if goes_back:
             cluster.restart_all(old)
@@ -113,7 +126,8 @@ def new_features_cover_old_files(cluster, old, old_mount):
     cairn("trash", "set", tree, "1d")
     cairn("usage", "on", tree)
     cairn("quota", "set", tree, "--bytes", str(assert_usage(tree)["bytes"] + MIB))
-    time.sleep(4)  # the old mount learns of limits when it renews its session
+    for _ in range(2):  # the old mount learns of limits when it renews its session; a second renewal follows the first one's reply
+        cluster.wait_for_renewals()
     with fails(errno.EDQUOT), open(f"{old_mount}/tree/too large", "wb") as f:
         f.write(b"x" * (2 * MIB))
         f.flush()

@@ -1,23 +1,24 @@
 """Five chunkservers with a disk each are drained, taken down, replaced, filled and slowed down, while programs read
 and write. There may be no errors and no wrong data, and every file must have all its copies at the end."""
 
-import collections
 import contextlib
 import json
 import os
 import random
 import re
+import shutil
 import signal
 import sys
 import threading
 import time
 
 from cut_off import Cuttable, in_own_network
-from disks_test import Disk
-from local_cluster import CAIRN, main, run, wait_for
+from disks_test import Disk, disks
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 
 KIB, MIB = 1 << 10, 1 << 20
 SERVERS = 5
+HEAVY = {"rest": 0.05, "files_max": 60}  # a Load for long tests
 
 
 def content(name, size):
@@ -27,9 +28,11 @@ def content(name, size):
 class Load:
     """Programs that write files, read them again and remove some of them, until they are stopped."""
 
-    def __init__(self, folder, workers=3):
+    def __init__(self, folder, workers=3, rest=0.3, files_max=10):
+        """Each program rests for `rest` seconds after a step, and keeps up to `files_max` files."""
         self.folder, self.ended, self.failures, self.slowest = folder, threading.Event(), [], 0.0
         self.files, self.paused = [{} for _ in range(workers)], False
+        self.steps, self.rest, self.files_max = [0] * workers, rest, files_max
         self.threads = [threading.Thread(target=self._work, args=(i,)) for i in range(workers)]
 
     def __enter__(self):
@@ -43,8 +46,14 @@ class Load:
     def end(self):
         self.ended.set()
         for thread in self.threads:
-            thread.join(120)
+            thread.join(PATIENCE)
         assert not any(thread.is_alive() for thread in self.threads), "a program did not end"
+        assert not self.failures, self.failures[0]
+
+    def wait_for_steps(self, count=3, unless=lambda: False):
+        """Returns when each program has finished `count` more steps, or when `unless` is true."""
+        goals = [steps + count for steps in self.steps]
+        wait_for("the programs to continue", lambda: self.failures or all(steps >= goal for steps, goal in zip(self.steps, goals)) or unless())
         assert not self.failures, self.failures[0]
 
     def _work(self, number):
@@ -64,12 +73,13 @@ class Load:
                         os.fsync(f.fileno())
                 files[name] = size
                 self.check(rng.choice(list(files)), files)
-                while len(files) > 60:
+                while len(files) > self.files_max:
                     old = rng.choice(list(files))
                     os.unlink(f"{self.folder}/{old}")
                     del files[old]
                 self.slowest = max(self.slowest, time.monotonic() - begin)
-                self.ended.wait(0.05)
+                self.steps[number] += 1
+                self.ended.wait(self.rest)
         except Exception as error:  # any error is a failure that a program has seen
             self.failures.append(f"program {number}: {type(error).__name__}: {error}")
 
@@ -119,56 +129,68 @@ def all_well(cluster):
     return waiting == 0 and chunks["under_goal"] + chunks["at_risk"] + chunks["lost"] == 0
 
 
-def wait_all_well(cluster, seconds=120):
+def wait_all_well(cluster):
     try:
-        wait_for("every file to have its copies", lambda: all_well(cluster), seconds)
+        wait_for("every file to have its copies", lambda: all_well(cluster))
     except AssertionError as error:
         status = cluster.status() or {}
         raise AssertionError(f"{error}: {status.get('repair')} {status.get('chunks')} {status.get('warnings')}") from None
 
 
 def wait_all_well_beside(cluster, load):
-    """While a mount avoids slow servers, its new files may lack a copy. So the programs pause after a minute."""
-    with contextlib.suppress(AssertionError):
-        return wait_all_well(cluster, 60)
-    print("        the programs pause", flush=True)
+    """While a mount avoids slow servers, its new files may lack a copy. So the programs pause after some steps."""
+    load.wait_for_steps(15, unless=lambda: all_well(cluster))
     load.paused = True
-    wait_all_well(cluster, 60)
+    wait_all_well(cluster)
     load.paused = False
 
 
-def emptied(cluster, name):
-    wait_for(f"{name} to be emptied", lambda: server(cluster, name)["chunks_left"] == 0, 90)
+def start_and_wait(cluster, name):
+    """Returns when the master has heard from the new process. Until then, the status may describe the old one."""
+    began = time.monotonic()
+    cluster.start(name)
+
+    def heard():
+        passed_ms = (time.monotonic() - began) * 1000
+        status = server(cluster, name)
+        return status["alive"] and status["silent_ms"] < passed_ms
+
+    wait_for(f"{name} to be back", heard)
 
 
-def drain(cluster, name):
+def work_without(cluster, load, name):
+    """The programs must continue after the master has noticed that the server is down."""
+    wait_for(f"the master to miss {name}", lambda: not server(cluster, name)["alive"])
+    load.wait_for_steps()
+
+
+def drain(cluster, load, name):
     care(cluster, "drain", cluster.programs()[name]["address"])
-    emptied(cluster, name)
+    wait_for(f"{name} to be emptied", lambda: server(cluster, name)["chunks_left"] == 0)
     care(cluster, "undrain", server(cluster, name)["server"])
 
 
-def restart(cluster, name):
+def restart(cluster, load, name):
     cluster.kill(name)
-    time.sleep(2)
-    cluster.start(name)
+    load.wait_for_steps()
+    start_and_wait(cluster, name)
 
 
-def stand_still(cluster, name):
+def stand_still(cluster, load, name):
     cluster.signal(name, signal.SIGSTOP)
-    time.sleep(6)
+    work_without(cluster, load, name)
     cluster.signal(name, signal.SIGCONT)
 
 
-def take_down(cluster, name):
+def take_down(cluster, load, name):
     care(cluster, "maintenance", server(cluster, name)["server"], "1h")
     cluster.kill(name)
-    time.sleep(5)
-    cluster.start(name)
-    wait_for(f"{name} to be back", lambda: server(cluster, name)["alive"], 30)
+    work_without(cluster, load, name)
+    start_and_wait(cluster, name)
     care(cluster, "maintenance", server(cluster, name)["server"], "0")
 
 
-def replace(cluster, name):
+def replace(cluster, load, name):
     """Loses its disk permanently, and starts it with an empty one."""
     old = server(cluster, name)["server"]
     cluster.kill(name)
@@ -180,17 +202,17 @@ def replace(cluster, name):
     def new_ones():
         return [s for s in cluster.status()["servers"] if s["address"].endswith(address) and s["server"] != old]
 
-    wait_for("the new server to come", new_ones, 30)
+    wait_for("the new server to come", new_ones)
     done = run([CAIRN, "server", "drain", old, "--master", cluster.masters()], check=False)  # without waiting for it
     assert done.returncode == 0, done.stdout
 
     def removed():
         return run([CAIRN, "server", "remove", old, "--master", cluster.masters()], check=False).returncode == 0
 
-    wait_for("the old server to be removed", removed, 60)
+    wait_for("the old server to be removed", removed)
 
 
-def rot(cluster, name):
+def rot(cluster, load, name):
     """Changes a few bytes on its disk."""
     folder = os.path.join(cluster.dir, name.replace("chunkserver", "chunks"), "log")
     segments = [os.path.join(folder, f) for f in os.listdir(folder)] if os.path.isdir(folder) else []
@@ -226,90 +248,87 @@ class Slowly:
         self.thread.join()
 
 
-def crawl(cluster, name):
+def crawl(cluster, load, name):
     """Slows the server down to a hundredth of its speed."""
     with Slowly(cluster.pid(name)):
-        time.sleep(10)
+        load.wait_for_steps(8)
 
 
-def fill(cluster, name):
+def fill(cluster, load, name):
     """Fills its disk with other data."""
     folder = os.path.join(cluster.dir, name.replace("chunkserver", "chunks"))
     ballast = os.path.join(folder, "not-ours")
     try:
-        with contextlib.suppress(OSError), open(ballast, "wb", buffering=0) as f:
+        with contextlib.suppress(OSError), open(ballast, "ab", buffering=0) as f:
+            with contextlib.suppress(OSError):  # much faster than writing
+                os.posix_fallocate(f.fileno(), 0, shutil.disk_usage(folder).free - 32 * MIB)
             while f.write(bytes(MIB)) == MIB:
                 pass
-        time.sleep(10)
+        load.wait_for_steps(8)
     finally:
         os.unlink(ballast)
 
 
-def servers_come_and_go_while_programs_work(cluster, seconds=40):
+def servers_come_and_go_while_programs_work(cluster, seconds=0, disk_size="600m", **load_options):
+    """Each event happens once. Random ones follow until `seconds` have passed."""
     cluster.tcp = True
-    configure(cluster)
+    configure(cluster, disk_size)
     with Cuttable(cluster) as network:
-        run_with_events(cluster, network, seconds)
+        run_with_events(cluster, network, seconds, load_options)
 
 
-def run_with_events(cluster, network, seconds):
-    def cut_off(_, name):
+def run_with_events(cluster, network, seconds, load_options):
+    def cut_off(cluster, load, name):
         network.cut(name)
-        time.sleep(8)
+        work_without(cluster, load, name)
         network.cut(name, off=False)
 
     mnt = cluster.mount()
     os.mkdir(f"{mnt}/load")
     chance = random.Random(time.time_ns())
-    with Load(f"{mnt}/load") as load:
-        time.sleep(3)
+    with Load(f"{mnt}/load", **load_options) as load:
+        load.wait_for_steps(10)
         events = [cut_off, fill, crawl, drain, restart, stand_still, take_down, replace, rot]
         end, rounds = time.monotonic() + seconds, 0
         while time.monotonic() < end or rounds < len(events):
             event = events[rounds] if rounds < len(events) else chance.choice(events)
             name = f"chunkserver-{chance.randrange(SERVERS) + 1}"
             print(f"        {event.__name__} {name}", flush=True)
-            event(cluster, name)
+            event(cluster, load, name)
             # Only one at a time, or a chunk might lose all its copies.
             wait_all_well_beside(cluster, load)
             rounds += 1
         load.end()
         print(f"        {rounds} events, the longest step of a program took {load.slowest:.1f} s", flush=True)
     run([CAIRN, "sync", mnt])
+    wait_all_well(cluster)
     load.check_all()
 
 
 def for_long(cluster):
-    servers_come_and_go_while_programs_work(cluster, 1200)
+    servers_come_and_go_while_programs_work(cluster, 1200, "1500m", **HEAVY)
 
 
-def a_server_at_a_hundredth_of_its_speed_holds_up_nobody_for_long(cluster):
+def files_are_read_and_written_beside_a_server_at_a_hundredth_of_its_speed(cluster):
+    """`bench/cluster/upkeep.py stalls` measures the delays."""
     mnt = set_up(cluster)
-    for i in range(60):
-        with open(f"{mnt}/{i}", "wb") as f:
-            f.write(content(str(i), MIB))
+    names = [str(i) for i in range(30)]
+    for name in names:
+        with open(f"{mnt}/{name}", "wb") as f:
+            f.write(content(name, MIB))
     run([CAIRN, "sync", mnt])
     other = cluster.mount("other")
     with Slowly(cluster.pid("chunkserver-2")):
-        took = []
-        for i in range(60):
-            begin = time.monotonic()
-            with open(f"{other}/{i}", "rb") as f:
-                assert f.read() == content(str(i), MIB)
-            took.append(time.monotonic() - begin)
-        print(f"        reading: {sum(took):.1f} s, the longest {max(took):.1f} s", flush=True)
-        reading = took
-        took = []
-        for i in range(60):
-            begin = time.monotonic()
-            with open(f"{mnt}/new-{i}", "wb") as f:
-                f.write(content(str(i), 100 * KIB))
+        for name in names:
+            with open(f"{other}/{name}", "rb") as f:
+                assert f.read() == content(name, MIB)
+        for name in names:
+            with open(f"{mnt}/new-{name}", "wb") as f:
+                f.write(content(name, 100 * KIB))
                 f.flush()
                 os.fsync(f.fileno())
-            took.append(time.monotonic() - begin)
-        print(f"        writing: {sum(took):.1f} s, the longest {max(took):.1f} s", flush=True)
-    # There may be one wait of up to 2 s. After that, it must be as fast as without the server.
-    assert sum(reading) < 4 and sum(took) < 5, (reading, took)
+            with open(f"{other}/new-{name}", "rb") as f:
+                assert f.read() == content(name, 100 * KIB)
 
 
 def use_directories(cluster, name, folders):
@@ -331,30 +350,24 @@ def mount_with_directories(cluster, folders):
     return mnt
 
 
-def disks(cluster):
-    answer = run([CAIRN, "server", "disks", "--json", "--master", cluster.masters()]).stdout
-    known = {disk["directory"]: disk for disk in json.loads(answer)}
-    return collections.defaultdict(lambda: {"chunks": 0, "state": "not heard of"}, known)
-
-
 def a_directory_is_emptied_into_the_others_of_its_server(cluster):
     cluster.configure({"master": {"cluster": {"delete_grace": '"5s"'}}})
     folders = [os.path.join(cluster.folder, f"disk{i}") for i in range(3)]
     mnt = mount_with_directories(cluster, folders)
     with Load(f"{mnt}/load") as load:
-        wait_for("chunks on every disk", lambda: all(disks(cluster)[folder]["chunks"] > 3 for folder in folders), 30)
+        wait_for("chunks on every disk", lambda: all(disks(cluster)[folder]["chunks"] > 3 for folder in folders))
         name = server(cluster, "chunkserver-1")["server"]
         care(cluster, "drain", name, "--disk", folders[1])
-        wait_for("the disk to be empty", lambda: disks(cluster)[folders[1]]["state"] == "empty", 60)
-        restart(cluster, "chunkserver-1")  # the setting is stored on the disk
-        wait_for("the server to be back", lambda: disks(cluster)[folders[1]]["state"] == "empty", 30)
+        wait_for("the disk to be empty", lambda: disks(cluster)[folders[1]]["state"] == "empty")
+        restart(cluster, load, "chunkserver-1")  # the setting is stored on the disk
+        wait_for("the disk to be empty again", lambda: disks(cluster)[folders[1]]["state"] == "empty")
         load.end()
         load.check_all()
         care(cluster, "undrain", name, "--disk", folders[1])
         for i in range(40):
             with open(f"{mnt}/new{i}", "wb") as f:
                 f.write(b"new")
-        wait_for("new chunks on it", lambda: disks(cluster)[folders[1]]["chunks"] > 0, 30)
+        wait_for("new chunks on it", lambda: disks(cluster)[folders[1]]["chunks"] > 0)
     wait_all_well(cluster)
     done = run([CAIRN, "server", "drain", name, "--disk", "/nowhere", "--master", cluster.masters()], check=False)
     assert done.returncode == 1 and "/nowhere" in done.stdout, done.stdout
@@ -377,7 +390,7 @@ def wait_repaired_then_end(cluster, load, paths):
         chunks = json.loads(run([CAIRN, "info", path, "--json"]).stdout)["chunks"]
         return all([replica["state"] for replica in chunk["replicas"]] == ["ok"] * 3 for chunk in chunks)
 
-    wait_for("the resting files to have their copies", lambda: all(has_copies(path) for path in paths), 120)
+    wait_for("the resting files to have their copies", lambda: all(has_copies(path) for path in paths))
     load.end()
     wait_all_well(cluster)
     load.check_all()
@@ -391,9 +404,9 @@ def a_disk_that_hangs_is_left_out_and_its_server_goes_on(cluster):
         mnt = mount_with_directories(cluster, folders)
         resting = write_resting_files(mnt)
         with Load(f"{mnt}/load") as load:
-            time.sleep(5)
+            load.wait_for_steps()
             disk.process.send_signal(signal.SIGSTOP)
-            wait_for("the disk to be given up", lambda: disks(cluster)[folders[0]]["state"] == "failed", 90)
+            wait_for("the disk to be given up", lambda: disks(cluster)[folders[0]]["state"] == "failed")
             assert "hangs" in disks(cluster)[folders[0]]["reason"]
             wait_repaired_then_end(cluster, load, resting)
         print(f"        the longest step of a program took {load.slowest:.1f} s", flush=True)
@@ -412,13 +425,14 @@ def a_chunkserver_goes_on_when_its_only_disk_is_well_again(cluster):
         mnt = mount_with_directories(cluster, [os.path.join(cluster.folder, "failing/cairn")])
         resting = write_resting_files(mnt)
         with Load(f"{mnt}/load") as load:
-            time.sleep(3)
+            load.wait_for_steps()
             with disk.failing():
-                wait_for("the server to leave the disk alone", lambda: not server(cluster, "chunkserver-1")["alive"], 60)
+                wait_for("the server to close the disk", lambda: "server.starts_again" in run(["cat", f"{cluster.dir}/log/chunkserver-1.log"]).stdout)
+                work_without(cluster, load, "chunkserver-1")
                 disk.detach()
             disk.attach()
             run(["mount", disk.loop, disk.place])
-            wait_for("the server to be back", lambda: server(cluster, "chunkserver-1")["alive"], 30)
+            wait_for("the server to be back", lambda: server(cluster, "chunkserver-1")["alive"])
             wait_repaired_then_end(cluster, load, resting)
         print(f"        the longest step of a program took {load.slowest:.1f} s", flush=True)
     finally:
@@ -427,9 +441,16 @@ def a_chunkserver_goes_on_when_its_only_disk_is_well_again(cluster):
         disk.clean()
 
 
+def was_avoided(cluster, mnt):
+    """Whether the mount has avoided a chunkserver for writes. A busy machine can cause that, and new files may then be
+    placed on other servers."""
+    with open(cluster.mount_pids(mnt)["log_file"], errors="replace") as f:
+        return any("client.server_silent" in line or "delays=writes" in line for line in f)
+
+
 def files_lie_where_their_label_is(cluster):
-    mnt = set_up(cluster, settings={f"chunkserver-{i}": {"chunkserver": {"labels": '["flash"]'}, "store": {"reserve": '"1MiB"'}}
-                                    for i in (1, 2, 4)})
+    labelled = {f"chunkserver-{i}": {"chunkserver": {"labels": '["flash"]'}, "store": {"reserve": '"1MiB"'}} for i in (1, 2, 4)}
+    mnt = set_up(cluster, {**labelled, "master": {"chunks": {"server_dead": '"10min"'}}})  # a busy machine must not change the placement
     with open(f"{mnt}/f", "wb") as f:
         f.write(content("f", MIB))
     run([CAIRN, "sync", mnt])
@@ -440,14 +461,14 @@ def files_lie_where_their_label_is(cluster):
         return {replica["address"] for chunk in info["chunks"] for replica in chunk["replicas"]}
 
     assert "3@flash" in run([CAIRN, "goal", "set", f"{mnt}/f", "3@flash"]).stdout
-    wait_for("the file to move", lambda: places(f"{mnt}/f") == flash, 60)
+    wait_for("the file to move", lambda: places(f"{mnt}/f") == flash)
     os.mkdir(f"{mnt}/d")
     run([CAIRN, "goal", "set", f"{mnt}/d", "2@flash"])
     assert "goal 2@flash" in run([CAIRN, "goal", "get", f"{mnt}/d"]).stdout
     with open(f"{mnt}/d/new", "wb") as f:
         f.write(b"new")
     run([CAIRN, "sync", mnt])
-    assert places(f"{mnt}/d/new") < flash
+    assert places(f"{mnt}/d/new") < flash or was_avoided(cluster, mnt)
     done = run([CAIRN, "goal", "set", f"{mnt}/d", "2@flesh"], check=False)
     assert done.returncode == 1 and "flesh" in done.stdout, done.stdout
     assert run([CAIRN, "goal", "set", f"{mnt}/d", "10"], check=False).returncode == 2
@@ -461,5 +482,5 @@ if __name__ == "__main__":
     with contextlib.suppress(KeyboardInterrupt):
         main([a_directory_is_emptied_into_the_others_of_its_server, a_disk_that_hangs_is_left_out_and_its_server_goes_on,
               a_chunkserver_goes_on_when_its_only_disk_is_well_again, files_lie_where_their_label_is,
-              a_server_at_a_hundredth_of_its_speed_holds_up_nobody_for_long, servers_come_and_go_while_programs_work],
+              files_are_read_and_written_beside_a_server_at_a_hundredth_of_its_speed, servers_come_and_go_while_programs_work],
              only_by_name=[for_long])
