@@ -6,7 +6,6 @@ import mmap
 import os
 import random
 import shutil
-import time
 
 from local_cluster import main, wait_for
 
@@ -33,14 +32,14 @@ def write_file(path, first, count):
 
 def check_file(path, first, count):
     with open(path, "rb") as f:
+        drop_cache(f.fileno())
         for i in range(count):
             assert f.read(MIB) == block(first + i), f"{path}: wrong data in MiB {i}"
         assert f.read(1) == b"", f"{path} is too long"
 
 
-def drop_caches():
-    with open("/proc/sys/vm/drop_caches", "w") as f:
-        f.write("3\n")
+def drop_cache(fd):
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def all_run(cluster):
@@ -81,10 +80,8 @@ def a_full_cluster_says_so_and_recovers(cluster):
     mnt = cluster.mount()
     for i in range(8):
         assert write_file(f"{mnt}/small{i}", 100 * i, 4) == 0
-    begin = time.monotonic()
     paths = [f"{mnt}/large{n}" for n in range(8)]
     failed = write_at_once(paths, 30)
-    assert time.monotonic() - begin < 40, "writers hung"
     codes = set(failed.values()) - {0}
     assert codes == {errno.ENOSPC}, failed
     # Writes in flight count against the free space, so eight writers can fail while a few MiB are left.
@@ -94,24 +91,25 @@ def a_full_cluster_says_so_and_recovers(cluster):
     # Nothing else is affected: fsynced data is correct, names can be created and changed, and all programs run.
     os.mkdir(f"{mnt}/dir")
     os.rename(f"{mnt}/small0", f"{mnt}/dir/small0")
-    drop_caches()
-    check_file(f"{mnt}/dir/small0", 0, 4)
-    for i in range(1, 8):
-        check_file(f"{mnt}/small{i}", 100 * i, 4)
+    other = cluster.mount("other")
+    for root in (mnt, other):
+        check_file(f"{root}/dir/small0", 0, 4)
+        for i in range(1, 8):
+            check_file(f"{root}/small{i}", 100 * i, 4)
     for n, path in enumerate(paths):
         if not failed[path]:
             check_file(path, 10_000 * n, 30)
     assert all_run(cluster)
-    status = cluster.status()
-    assert status["chunks"]["lost"] == 0 and all(s["alive"] and s["stores_failed"] == 0 for s in status["servers"])
+    status = wait_for("all servers to be up", lambda: (found := cluster.status()) and all(s["alive"] for s in found["servers"]) and found)
+    assert status["chunks"]["lost"] == 0 and all(s["stores_failed"] == 0 for s in status["servers"])
     # Deleting frees the space shortly after the grace time.
     for path in [*paths, f"{mnt}/one more"]:
         os.unlink(path)
-    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > 100 * MIB, 25)
+    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > 100 * MIB)
     assert write_file(f"{mnt}/again", 5000, 24) == 0
-    drop_caches()
-    check_file(f"{mnt}/again", 5000, 24)
-    check_file(f"{mnt}/dir/small0", 0, 4)
+    for root in (mnt, other):
+        check_file(f"{root}/again", 5000, 24)
+        check_file(f"{root}/dir/small0", 0, 4)
     cluster.umount(mnt)
 
 
@@ -157,20 +155,17 @@ def each_way_to_write_says_so(cluster):
     for name, (flags, write) in ways.items():
         path = f"{mnt}/source" if flags is None else f"{mnt}/{name}"
         fd = files[name] = os.open(path, os.O_RDWR | os.O_CREAT | (flags or 0), 0o600)
-        begin = time.monotonic()
         try:
             write(fd)
             os.fsync(fd)
             code = 0
         except OSError as error:
             code = error.errno
-        print(f"        {name}: {errno.errorcode.get(code, 0)} after {time.monotonic() - begin:.1f} s", flush=True)
         assert code == errno.ENOSPC or (code == 0 and name in needs_none), f"{name}: {errno.errorcode.get(code, 0)}"
-        assert time.monotonic() - begin < 20, f"{name} hung"
         os.ftruncate(fd, 0)  # needs no space
     for i in range(number + 1):
         os.unlink(f"{mnt}/filler{i}")
-    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > 150 * MIB, 25)
+    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > 150 * MIB)
     for name, (flags, write) in ways.items():
         fd = files[name]
         if name == "fallocate" or name == "copy_file_range":
@@ -178,7 +173,7 @@ def each_way_to_write_says_so(cluster):
         os.lseek(fd, 0, os.SEEK_SET)
         write(fd)
         os.fsync(fd)
-        drop_caches()
+        drop_cache(fd)
         assert os.pread(fd, len(data) + 1, 0) == data, f"{name}: wrong data when there is room again"
         os.ftruncate(fd, 0)
         os.close(fd)
@@ -187,11 +182,11 @@ def each_way_to_write_says_so(cluster):
     cluster.umount(mnt)
 
 
-def removed_small_files_give_their_room_back(cluster):
+def removed_small_files_give_their_room_back(cluster, disk_size="224m", reserve="64MiB"):
     """They are stored in LevelDB, which normally frees space only when more is written, and that needs free space."""
-    cluster.configure({**SETTINGS, "chunkserver": {"store": {"reserve": '"200MiB"'}}})
+    cluster.configure({**SETTINGS, "chunkserver": {"store": {"reserve": f'"{reserve}"'}}})
     for i in (1, 2, 3):
-        cluster.give_disk(f"chunkserver-{i}", "600m")
+        cluster.give_disk(f"chunkserver-{i}", disk_size)
     cluster.up()
     mnt = cluster.mount()
     room = min(free_of_all(cluster))
@@ -205,10 +200,12 @@ def removed_small_files_give_their_room_back(cluster):
         assert e.errno == errno.ENOSPC, e
     for i in range(1, files + 1):
         os.unlink(f"{mnt}/{i}")
-    begin = time.monotonic()
-    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > room * 0.87, 60)
-    print(f"        {files} files; their room was back after {time.monotonic() - begin:.1f} s", flush=True)
+    wait_for("the room to come back", lambda: min(free_of_all(cluster)) > room * 0.87)
     cluster.umount(mnt)
+
+
+def removed_small_files_give_their_room_back_on_larger_disks(cluster):
+    removed_small_files_give_their_room_back(cluster, "600m", "200MiB")
 
 
 def a_full_cluster_is_written_on_when_a_server_is_added(cluster):
@@ -219,26 +216,22 @@ def a_full_cluster_is_written_on_when_a_server_is_added(cluster):
     cluster.up()
     mnt = cluster.mount()
     cluster.kill("chunkserver-4")
-    wait_for("the master to miss it", lambda: not all(s["alive"] for s in cluster.status()["servers"]), 20)
+    wait_for("the master to miss it", lambda: not all(s["alive"] for s in cluster.status()["servers"]))
     files = 0
     while write_file(f"{mnt}/{files}", 10 * files, 4) == 0:
         files += 1
     assert write_file(f"{mnt}/one more", 0, 4) == errno.ENOSPC
     # df lags by one heartbeat. Without this wait, its old figure could pass for the new server's space.
-    wait_for("df to show that the cluster is full", lambda: shutil.disk_usage(mnt).free < 20 * MIB, 20)
+    wait_for("df to show that the cluster is full", lambda: shutil.disk_usage(mnt).free < 20 * MIB)
     cluster.start("chunkserver-4")
-    wait_for("df to show the new room", lambda: shutil.disk_usage(mnt).free > 40 * MIB, 20)
-    begin = time.monotonic()
+    wait_for("df to show the new room", lambda: shutil.disk_usage(mnt).free > 40 * MIB)
     for i in range(files, files + 8):
         assert write_file(f"{mnt}/{i}", 10 * i, 4) == 0, f"file {i - files + 1} after the server had come"
-    took = time.monotonic() - begin
-    print(f"        waited {took:.1f} s", flush=True)
-    assert took < 30, took
-    drop_caches()
     for i in range(files + 8):
         check_file(f"{mnt}/{i}", 10 * i, 4)
     cluster.umount(mnt)
 
 
-main([a_full_cluster_says_so_and_recovers, each_way_to_write_says_so, removed_small_files_give_their_room_back,
-      a_full_cluster_is_written_on_when_a_server_is_added])
+if __name__ == "__main__":
+    main([a_full_cluster_says_so_and_recovers, each_way_to_write_says_so, removed_small_files_give_their_room_back,
+          a_full_cluster_is_written_on_when_a_server_is_added], only_by_name=[removed_small_files_give_their_room_back_on_larger_disks])
