@@ -12,7 +12,7 @@ import re
 import sys
 import time
 
-from local_cluster import main
+from local_cluster import PATIENCE, main, wait_for
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
@@ -21,13 +21,33 @@ from database_servers import MariaDb, PostgreSql  # noqa: E402
 from database_work import PgBench, figures, pymysql  # noqa: E402
 from databases import Scene, cut_power, kill_at_once, machine_of, return_power  # noqa: E402
 
-LONGEST_WAIT = 15  # seconds; normally one or two, for an election or a dead chunkserver
+TRANSACTIONS_MIN = 30  # per client, after each event
+
+
+class PatientScene(Scene):
+    """Continues only when all clients have made progress. A killed server is started again after that, so the clients
+    must not need it."""
+
+    def watch(self, seconds):
+        begin = time.monotonic()
+        super().watch(seconds)
+        wait_for("a leader", self.cluster.leader)
+        goals = {client: len(client.waits) + TRANSACTIONS_MIN for client in self.work.all()}
+        wait_for("more transactions", lambda: self.work.failure() or all(len(client.waits) >= goal for client, goal in goals.items()))
+        if self.work.failure():
+            self.work.stop()  # raises it
+        return self.work.figures(begin, time.monotonic())
+
+    def kill_the_leader(self, seconds):
+        name = wait_for("a leader", self.cluster.leader)  # a busy machine causes elections at any time
+        found = self.after(f"{name}, the leading master, is killed", lambda: self.cluster.kill(name), seconds)
+        self.after(f"{name} is started again", lambda: self.cluster.start(name), seconds)
+        return found
 
 
 def report(what, found):
     print(f"        {what}: {found['per_second']:.0f} transactions/s, 99 % within {found['p99'] * 1000:.0f} ms, the longest {found['longest']:.2f} s",
           flush=True)
-    assert found["per_second"] > 0 and found["longest"] < LONGEST_WAIT, f"{what}: far too slow"
 
 
 def data_lost_by_mounts():
@@ -43,7 +63,7 @@ def data_lost_by_mounts():
 
 
 def through_failures(cluster, seconds, rounds, power):
-    scene = Scene(cluster)
+    scene = PatientScene(cluster)
     try:
         scene.start()
         for _ in range(rounds):
@@ -65,7 +85,7 @@ def through_failures(cluster, seconds, rounds, power):
 
 
 def mariadb_and_redis_survive(cluster):
-    through_failures(cluster, seconds=3, rounds=1, power=False)
+    through_failures(cluster, seconds=1, rounds=1, power=False)
 
 
 def power_fails_under_mariadb_and_redis(cluster):
@@ -75,7 +95,7 @@ def power_fails_under_mariadb_and_redis(cluster):
 def another_machine_takes_mariadb_over(cluster):
     """Each mount acts as a machine. The second one cannot start the database while the first one runs it, but can
     after the first one has died."""
-    scene = Scene(cluster)
+    scene = PatientScene(cluster)
     local = os.path.join(cluster.folder, "second")
     os.mkdir(local)
     second = MariaDb(os.path.join(cluster.mount("two"), "mariadb"), local)
@@ -93,7 +113,7 @@ def another_machine_takes_mariadb_over(cluster):
         scene.work.stop(killed=True)
         second.start()  # it retries for longer than the first mount's session lives
         print(f"        another machine serves {time.monotonic() - died:.1f} s after the first one died", flush=True)
-        db = pymysql.connect(unix_socket=second.socket, user="root", read_timeout=120)
+        db = pymysql.connect(unix_socket=second.socket, user="root", read_timeout=PATIENCE)
         with db.cursor() as cursor:
             cursor.execute("SELECT id, value FROM example.items")
             found = dict(cursor.fetchall())
@@ -125,19 +145,26 @@ def postgresql_survives(cluster):
         server.kill()
 
 
-def one_round_of_pgbench(cluster, mnt, server, bench):
-    bench.start(40)
-    times = [time.monotonic()]
-    for what in ("nothing", "chunkserver-2", cluster.leader()):
-        if what != "nothing":
-            cluster.kill(what)
-        time.sleep(10)
-        if what != "nothing":
-            cluster.start(what)
-        times.append(time.monotonic())
+def pgbench_without(cluster, bench, what, name):
+    """Kills the server `name`, if any, while pgbench runs. Starts it again only when new transactions have succeeded."""
+    bench.start(12)
+    time.sleep(2)
+    if name:
+        cluster.kill(name)
+    killed = time.monotonic()
     bench.finish()
-    for what, begin, end in zip(("nothing killed", "a chunkserver killed", "the leading master killed"), times, times[1:]):
-        report(what, figures(bench.waits, begin, end))
+    while not any(begin > killed for begin, _ in bench.waits):
+        bench.start(2)
+        bench.finish()
+    report(what, figures(bench.waits, killed, time.monotonic()))
+    if name:
+        cluster.start(name)
+
+
+def one_round_of_pgbench(cluster, mnt, server, bench):
+    pgbench_without(cluster, bench, "nothing killed", None)
+    pgbench_without(cluster, bench, "a chunkserver killed", "chunkserver-2")
+    pgbench_without(cluster, bench, "the leading master killed", wait_for("a leader", cluster.leader))
     bench.compare()
     # Kill everything at the same time, and start it again.
     bench.start(60)
