@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import time
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 
 PAGE = 4096
 CHUNK = 64 << 20
@@ -158,7 +158,7 @@ def test_ten_gigabytes_are_copied_at_once(cluster):
     os.unlink(f"{one}/copy")
     with open(f"{two}/clone", "rb") as file:
         assert os.pread(file.fileno(), 8, 3 * CHUNK) == b"   3   3"
-    wait_for("the other files' chunks to go", lambda: chunks(f"{two}/clone")[4] == (ours[4][0], 1), 20)
+    wait_for("the other files' chunks to go", lambda: chunks(f"{two}/clone")[4] == (ours[4][0], 1))
     cluster.umount(one)
     cluster.umount(two)
 
@@ -180,7 +180,7 @@ def test_shared_chunks_survive_a_killed_server(cluster):
             with open(f"{mount}/{name}", "rb") as file:
                 assert file.read() == expected, (mount, name)
     cluster.start("chunkserver-1")
-    wait_for("all copies to be there", lambda: healthy(cluster), 60)
+    wait_for("all copies to be there", lambda: healthy(cluster))
     cluster.kill("chunkserver-2")
     cluster.kill("chunkserver-3")
     for name, expected in (("file", data), ("clone", changed)):
@@ -276,12 +276,12 @@ def test_a_clone_that_is_killed_leaves_nothing(cluster):
         for server in ("chunkserver-1", "chunkserver-2", "chunkserver-3"):
             cluster.signal(server, signal.SIGSTOP)  # so that the clone waits
         with subprocess.Popen([CAIRN, "clone", f"{mount}/file", f"{mount}/new"], stdin=subprocess.DEVNULL) as clone:
-            wait_for("the clone to begin", lambda: len(os.listdir(mount)) == 2, 10)
+            wait_for("the clone to begin", lambda: len(os.listdir(mount)) == 2)
             clone.send_signal(number)
-            wait_for("the unfinished file to go", lambda: os.listdir(mount) == ["file"], 20)
+            wait_for("the unfinished file to go", lambda: os.listdir(mount) == ["file"])
             for server in ("chunkserver-1", "chunkserver-2", "chunkserver-3"):
                 cluster.signal(server, signal.SIGCONT)
-            assert clone.wait(60) == -number
+            assert clone.wait(PATIENCE) == -number
     cluster.umount(mount)
 
 

@@ -3,8 +3,6 @@ requests. Temporary files that are removed before they are written back do not c
 
 import os
 import random
-import subprocess
-import time
 
 from local_cluster import CAIRN, main, run
 from system_calls import KEEP_SIZE, PUNCH_HOLE, fallocate
@@ -56,7 +54,8 @@ def test_what_is_removed_is_no_loss(cluster):
             with open(f"{mount}/temporary{number}", "wb") as file:
                 file.write(b"x" * 5000)
             os.unlink(f"{remover}/temporary{number}")
-    time.sleep(2)  # until write-back has finished
+    run([CAIRN, "sync", mount])
+    cluster.umount(mount)  # so that the log is complete
     with open(log) as file:
         told = [line for line in file if "client.write" in line or "client.commit" in line]
     assert not told, f"{len(told)} lines, the first one: {told[0]}"
@@ -81,7 +80,7 @@ def test_a_sparse_image_costs_few_requests(cluster):
     with open(f"{mount}/formatted", "wb") as file:
         file.truncate(size)
     before = requests(cluster, mount)
-    subprocess.run(["mkfs.ext4", "-q", "-F", f"{mount}/formatted"], check=True, timeout=60)
+    run(["mkfs.ext4", "-q", "-F", f"{mount}/formatted"])
     assert requests(cluster, mount) - before < 100
 
 

@@ -30,7 +30,7 @@ def a_walk_over_many_files_leaves_only_what_fits(cluster):
     # open.
     bounded = KEPT if kernel() >= (6, 18) else KEPT[2:]
     # Leases are returned after 10 s.
-    wait_for("the rest to be forgotten", lambda: all(cluster.metrics(mnt)[name] <= BOUND * 1.1 for name in bounded), 40)
+    wait_for("the rest to be forgotten", lambda: all(cluster.metrics(mnt)[name] <= BOUND * 1.1 for name in bounded))
     assert held.read() == names[0]
     held.close()
     for name in names[::50]:

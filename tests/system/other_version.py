@@ -6,6 +6,8 @@ import socket
 import struct
 import threading
 
+from local_cluster import PATIENCE
+
 HELLO, REQUEST, ERROR, GOODBYE = 1, 2, 4, 5
 HEADER = struct.Struct("<4sBBHQQIIIIII")
 
@@ -59,7 +61,7 @@ def error_text(message):
 def ask(address, *sent):
     """Sends frames. Returns everything that is received until the connection ends."""
     host, port = address.rsplit(":", 1)
-    with socket.create_connection((host, int(port)), timeout=10) as s:
+    with socket.create_connection((host, int(port)), timeout=PATIENCE) as s:
         s.sendall(b"".join(sent))
         answers = []
         with contextlib.suppress(ConnectionError):

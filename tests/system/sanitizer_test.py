@@ -9,7 +9,7 @@ import random
 import signal
 import threading
 
-from local_cluster import CAIRN, main, run
+from local_cluster import CAIRN, PATIENCE, main, run
 
 PR_SET_CHILD_SUBREAPER = 36
 FILES = 300
@@ -33,7 +33,7 @@ class Statuses:
 
     def all(self):
         for thread in self.waiting:
-            thread.join(30)
+            thread.join(PATIENCE)
             assert not thread.is_alive(), f"a process has not ended; those that have: {self.ended}"
         return self.ended
 
@@ -45,7 +45,7 @@ def follow_programs(cluster, statuses, again=""):
 
 
 def mount(cluster, statuses, name):
-    path = cluster.mount(name)
+    path = cluster.mount(name, f"mount_timeout={PATIENCE},master_timeout={PATIENCE}")
     record = cluster.mount_pids(path)
     # The watchdog exits with the status of the mount's process.
     statuses.follow(name, int(record["guardian_pid"]))

@@ -21,7 +21,7 @@ def folder_of(cluster, name):
 def used_bytes(cluster, name):
     """Stops the chunkserver first: it then frees the space that it has reserved in advance."""
     cluster.signal(name, signal.SIGTERM)
-    wait_for(f"{name} to end", lambda: not cluster.programs()[name]["running"], 30)
+    wait_for(f"{name} to end", lambda: not cluster.programs()[name]["running"])
     return int(run(["du", "-sB1", folder_of(cluster, name)]).stdout.split()[0])
 
 
@@ -52,7 +52,7 @@ def a_replaced_chunkserver_keeps_the_sharing(cluster):
     mnt = cluster.mount()
     hashes = make_generations(mnt)
     cluster.umount(mnt)
-    wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0, 60)
+    wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0)
 
     name = "chunkserver-1"
     known = {s["server"] for s in cluster.status()["servers"]}
@@ -65,7 +65,7 @@ def a_replaced_chunkserver_keeps_the_sharing(cluster):
         new = [s for s in status["servers"] if s["server"] not in known]
         return new and new[0]["chunks"] >= len(hashes) and status["repair"]["running"] == status["repair"]["under_goal"] == 0
 
-    wait_for("the new chunkserver to have all chunks", repaired, 60)
+    wait_for("the new chunkserver to have all chunks", repaired)
 
     for other in ("chunkserver-2", "chunkserver-3"):
         cluster.kill(other)
