@@ -3,7 +3,7 @@ an error, and the results must equal those on a local disk.
 
     restart_programs_test.py [--seconds N] [NAME...]
 
-Without --seconds, the first test runs for two minutes, and the others for 15 s.
+Each test runs for at least N seconds (default 3), and until all programs have made progress through several restarts.
 """
 
 import concurrent.futures
@@ -17,8 +17,8 @@ import sys
 import threading
 import time
 
-from local_cluster import CAIRN, main, run
-from restarts import Mount, wait_for
+from local_cluster import CAIRN, main, run, wait_for
+from restarts import LONG_SESSIONS, Mount
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
@@ -26,7 +26,8 @@ sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
 from database_servers import PostgreSql  # noqa: E402
 from database_work import PgBench  # noqa: E402
 
-SECONDS = None
+SECONDS = 3
+RESTARTS_MIN, STEPS_MIN, TRANSACTIONS_MIN = 4, 5, 50
 DATE = "2020-01-01T00:00:00Z"
 GIT = {"PATH": os.environ["PATH"], "GIT_AUTHOR_DATE": DATE, "GIT_COMMITTER_DATE": DATE}
 REST = 0.25  # seconds after each round; leaves processor time to the tests that run beside this one
@@ -50,7 +51,7 @@ class Git:
             put(f"{root}/file{chooser.randrange(100)}", chooser.randbytes(chooser.randrange(30_000)))
         self.git(root, "add", "-A")
         self.git(root, "commit", "-q", "-m", str(number))
-        if number % 20 == 19:
+        if number % 20 == STEPS_MIN - 1:
             self.git(root, "repack", "-q", "-d")
 
     def result(self, root):
@@ -107,22 +108,26 @@ class Log:
             return f.read()
 
 
-def work(program, root, over):
-    """Returns the number of steps."""
+def work(program, root, steps, over):
+    """Adds the number of each finished step to `steps`."""
     os.mkdir(root)
-    steps = 0
-    while steps == 0 or not over.wait(REST):
-        program.step(root, steps)
-        steps += 1
-    return steps
+    while not over.wait(REST):
+        program.step(root, len(steps))
+        steps.append(len(steps))
 
 
-def under_programs(cluster, mount, seconds, replace, every=(1, 5)):
-    seconds = SECONDS or seconds
+def start(cluster):
+    cluster.configure(LONG_SESSIONS)
+    cluster.up()
+    return Mount(cluster)
+
+
+def under_programs(cluster, mount, replace, pause_max=5):
     seed = int.from_bytes(os.urandom(4), "big")
     print(f"        seed {seed}", flush=True)
     chooser, over = random.Random(seed), threading.Event()
     programs = {"git": Git(), "sqlite": Sqlite(), "compile": Compile(), "log": Log()}
+    steps, restarts, pause_max = {name: [] for name in programs}, 0, min(pause_max, SECONDS / 4)
     os.chmod(cluster.folder, 0o711)  # PostgreSQL does not run as root
     os.mkdir(f"{cluster.folder}/sockets")
     server = PostgreSql(f"{mount.path}/postgresql", f"{cluster.folder}/sockets")
@@ -130,17 +135,21 @@ def under_programs(cluster, mount, seconds, replace, every=(1, 5)):
         server.start()
         bench = PgBench(server, connections=2, scale=1)
         with concurrent.futures.ThreadPoolExecutor(len(programs)) as threads:
-            steps = {name: threads.submit(work, program, f"{mount.path}/{name}", over) for name, program in programs.items()}
+            workers = [threads.submit(work, program, f"{mount.path}/{name}", steps[name], over) for name, program in programs.items()]
             try:
-                bench.start(seconds, per_second=100)
-                end, count = time.monotonic() + seconds, 0
-                while time.monotonic() < end:
-                    time.sleep(chooser.uniform(*every))
-                    replace()
-                    count += 1
+                while restarts < RESTARTS_MIN or min(map(len, steps.values())) < STEPS_MIN or bench.acknowledged < TRANSACTIONS_MIN:
+                    bench.start(SECONDS, per_second=100)
+                    while bench.process.poll() is None:
+                        time.sleep(chooser.uniform(pause_max / 5, pause_max))
+                        replace()
+                        restarts += 1
+                    bench.finish()
+                    if any(worker.done() for worker in workers):  # it has failed
+                        break
             finally:
                 over.set()
-        bench.finish()
+        for worker in workers:
+            worker.result()
         transactions = bench.compare()
         assert transactions == bench.acknowledged
         server.check()
@@ -152,41 +161,37 @@ def under_programs(cluster, mount, seconds, replace, every=(1, 5)):
     for name, program in programs.items():
         local = f"{cluster.folder}/{name}"
         os.mkdir(local)
-        for number in range(steps[name].result()):
+        for number in steps[name]:
             program.step(local, number)
         assert program.result(f"{other}/{name}") == program.result(local), f"{name} differs"
     mount.check_nothing_lost()
     run([CAIRN, "fsck", "--master", cluster.masters()])
-    print(f"        {count} restarts, {transactions} transactions, steps: { {name: done.result() for name, done in steps.items()} }", flush=True)
+    print(f"        {restarts} restarts, {transactions} transactions, steps: { {name: len(done) for name, done in steps.items()} }", flush=True)
 
 
 def the_process_is_killed(cluster):
-    cluster.up()
-    mount = Mount(cluster)
-    under_programs(cluster, mount, 120, mount.kill)
+    mount = start(cluster)
+    under_programs(cluster, mount, mount.kill)
 
 
 def the_mount_is_remounted(cluster):
-    cluster.up()
-    mount = Mount(cluster)
-    under_programs(cluster, mount, 15, mount.remount, every=(0.1, 0.5))
+    mount = start(cluster)
+    under_programs(cluster, mount, mount.remount, pause_max=0.5)
 
 
 def the_leader_dies_too(cluster):
     cluster.master_count = 3
-    cluster.up()
-    mount = Mount(cluster)
+    mount = start(cluster)
     ways = [mount.kill, mount.remount]
 
     def replace():
-        wait_for("three masters", lambda: sum(master["answers"] for master in cluster.group()["masters"]) == 3 and cluster.leader(), 30)
-        leader = cluster.leader()
+        leader = wait_for("three masters", lambda: sum(master["answers"] for master in cluster.group()["masters"]) == 3 and cluster.leader())
         cluster.kill(leader)
         ways[0]()
         ways.reverse()
         cluster.start(leader)
 
-    under_programs(cluster, mount, 15, replace)
+    under_programs(cluster, mount, replace)
 
 
 def the_machine_of_the_mount_has_a_full_disk(cluster):
@@ -194,8 +199,7 @@ def the_machine_of_the_mount_has_a_full_disk(cluster):
     full = os.environ["CAIRN_RUN_DIR"]
     run(["mount", "-t", "tmpfs", "-o", "size=1m", "cairn-test", full])
     cluster.disks.append(full)
-    cluster.up()
-    mount = Mount(cluster)
+    mount = start(cluster)
 
     def replace():
         with contextlib.suppress(OSError), open(f"{full}/filler", "wb", buffering=0) as f:
@@ -203,12 +207,12 @@ def the_machine_of_the_mount_has_a_full_disk(cluster):
                 f.write(bytes(4096))
         process = mount.process()
         os.kill(process, signal.SIGKILL)
-        wait_for("the next process", lambda: mount.process() not in (None, process), 30)
+        wait_for("the next process", lambda: mount.process() not in (None, process))
         os.statvfs(mount.path)
         mount.remount()
         os.unlink(f"{full}/filler")
 
-    under_programs(cluster, mount, 15, replace)
+    under_programs(cluster, mount, replace)
 
 
 if __name__ == "__main__":

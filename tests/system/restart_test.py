@@ -15,8 +15,8 @@ import subprocess
 import threading
 import time
 
-from local_cluster import BIN, CAIRN, main, run, wait_ended
-from restarts import Mount, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from restarts import LONG_SESSIONS, Mount
 from tree_tools import assert_consistent, assert_usage, cairn, repeating
 
 FAULTY_PROCESS = os.path.realpath(os.path.join(BIN, "..", "tests", "libfaulty_process.so"))
@@ -36,6 +36,11 @@ def error_of(call, *arguments):
     return 0
 
 
+def start(cluster, settings=LONG_SESSIONS):
+    cluster.configure(settings)
+    cluster.up()
+
+
 def session_of(cluster, mount):
     return next(session for session in cluster.status()["sessions"] if session["mountpoint"] == mount.path)
 
@@ -46,6 +51,12 @@ def faulty_mount(cluster):
         return Mount(cluster)
     finally:
         del os.environ["LD_PRELOAD"]
+
+
+def waits_with_open_file(pid, path):
+    with contextlib.suppress(FileNotFoundError):  # it has just closed a file
+        opened = [os.readlink(entry.path) for entry in os.scandir(f"/proc/{pid}/fd")]
+        return os.path.realpath(path) in opened and b"(running)" not in get(f"/proc/{pid}/status")
 
 
 def keeps_what_is_open(root, other, replace):
@@ -67,14 +78,14 @@ def keeps_what_is_open(root, other, replace):
     os.ftruncate(files["mapped"], 8192)
     mapping = mmap.mmap(files["mapped"], 8192)
     mapping[5000:5003] = b"map"
-    time.sleep(0.2)
+    wait_for("flock to wait for the lock", lambda: waits_with_open_file(waiter.pid, f"{root}/flock"))
     for name, fd in files.items():
         os.write(fd, name.encode())
 
     replace()
 
     assert sorted(listed + [entry.name for entry in listing]) == sorted(names)
-    assert shell.communicate(b"\n", timeout=30)[0] == b"unsynced"
+    assert shell.communicate(b"\n", timeout=PATIENCE)[0] == b"unsynced"
     for name, fd in files.items():
         os.write(fd, b"+")
         os.fsync(fd)
@@ -92,16 +103,17 @@ def keeps_what_is_open(root, other, replace):
     mapping.close()
     for fd in files.values():
         os.close(fd)
-    assert waiter.wait(30) == 0
+    assert waiter.wait(PATIENCE) == 0
 
 
 def open_files_stay(cluster):
-    cluster.up()
+    start(cluster)
     mount, other = Mount(cluster), cluster.mount("other")
     session = session_of(cluster, mount)["session"]
     ways = {"killed: signal 9": mount.kill, "crash: signal 11": lambda: mount.kill(signal.SIGSEGV), "remount": mount.remount}
     for count, (reason, replace) in enumerate(ways.items(), 1):
         keeps_what_is_open(f"{mount.path}/{count}", f"{other}/{count}", replace)
+        wait_for("the reports of the restart", lambda: session_of(cluster, mount)["restarts"] >= count and len(mount.pauses()) >= count)
         status = session_of(cluster, mount)
         assert (status["session"], status["restarts"], status["restart_reason"]) == (session, count, reason), status
         assert reason in mount.events("mount.restarted")[-1]
@@ -113,7 +125,7 @@ def open_files_stay(cluster):
 
 
 def accepted_writes_stay_while_no_server_has_them(cluster):
-    cluster.up()
+    start(cluster)
     mount = Mount(cluster)
     data = os.urandom(3 * MIB)
     with open(f"{mount.path}/file", "wb", buffering=0) as f:
@@ -130,13 +142,13 @@ def accepted_writes_stay_while_no_server_has_them(cluster):
                 mount.kill()
             for pid in cluster.stopped:
                 os.kill(pid, signal.SIGCONT)
-            assert writing.result(60) == len(data)
+            assert writing.result(PATIENCE) == len(data)
     assert get(f"{cluster.mount('other')}/file") == b"new" + data
     mount.check_nothing_lost()
 
 
 def a_hanging_process_is_replaced(cluster):
-    cluster.up()
+    start(cluster)
     mount = faulty_mount(cluster)
     hanging = mount.process()
     with open(f"{mount.path}/file", "wb", buffering=0) as f:
@@ -145,7 +157,7 @@ def a_hanging_process_is_replaced(cluster):
         os.mkdir(f"{mount.path}/hang-once")
         f.write(b" and after")
     wait_ended("the process that could wake up", hanging)
-    wait_for("the report", lambda: mount.events("mount.restarted"), 10)
+    wait_for("the report", lambda: mount.events("mount.restarted"))
     assert 'reason="hang"' in mount.events("mount.restarted")[0] and mount.events("mount.stands_still")
     assert get(f"{cluster.mount('other')}/file") == b"before and after"
     mount.check_nothing_lost()
@@ -184,7 +196,7 @@ def write_until_memory_runs_out(cluster, inside):
         with open(f"/proc/{mount.process()}/oom_score_adj", "w") as score:
             score.write("1000")
         run([*inside, "dd", "if=/dev/zero", "of=/dev/null", "bs=250M", "count=1"], check=False)
-        wait_for("the next process", mount.pauses, 30)
+        wait_for("the next process", mount.pauses)
         f.write(data)
     with open(f"{cluster.mount('other')}/file", "rb") as f:
         assert [piece == data for piece in iter(lambda: f.read(MIB), b"")] == [True] * 401
@@ -192,7 +204,7 @@ def write_until_memory_runs_out(cluster, inside):
 
 
 def a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not(cluster):
-    cluster.up()
+    start(cluster)
     group = limited_group(200 * MIB)
     if not group:
         return print("        skipped: this process cannot create a control group with a memory limit", flush=True)
@@ -200,37 +212,37 @@ def a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not(clu
         write_until_memory_runs_out(cluster, ["sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', group])
     finally:
         for path in list(cluster.mounts):
-            run([CAIRN, "umount", path], check=False, timeout=120)
-        wait_for("the group to be empty", lambda: not error_of(os.rmdir, group), 30)
+            run([CAIRN, "umount", path], check=False)
+        wait_for("the group to be empty", lambda: not error_of(os.rmdir, group))
 
 
 def a_request_that_crashes_two_processes_is_dropped(cluster):
     """The library crashes a process only when it reads a request, and the next one inherits it. So the test must crash
     that one, while the request waits for the master."""
-    cluster.up()
+    start(cluster)
     mount = faulty_mount(cluster)
     with open(f"{mount.path}/file", "wb", buffering=0) as f, concurrent.futures.ThreadPoolExecutor() as threads:
         f.write(b"kept")
         assert error_of(os.stat, f"{mount.path}/poison") == errno.ENOENT, "one crash does no harm"
-        wait_for("the next process", mount.pauses, 10)
+        wait_for("the next process", mount.pauses)
         other = Mount(cluster, "other")
         os.mkdir(f"{other.path}/held")
         os.mkdir(f"{other.path}/held/exclusively")
         os.kill(other.process(), signal.SIGSTOP)
         try:
             waiting = threads.submit(error_of, os.mkdir, f"{mount.path}/held/exclusively/x")
-            time.sleep(1.5)  # until the mount has read the request
+            wait_for("the request to wait for the stopped mount", lambda: session_of(cluster, other)["unanswered_recalls"])
             for _ in range(2):
                 mount.kill(signal.SIGSEGV)
-            assert waiting.result(5) == errno.EIO
+            assert waiting.result(PATIENCE) == errno.EIO
         finally:
             os.kill(other.process(), signal.SIGCONT)
-        assert len(mount.events("fuse.request_dropped")) == 1
+        assert len(wait_for("the report", lambda: mount.events("fuse.request_dropped"))) == 1
     assert get(f"{other.path}/file") == b"kept"
 
 
 def a_failed_upgrade_leaves_the_previous_program(cluster):
-    cluster.up()
+    start(cluster)
     mount = faulty_mount(cluster)
     for name in ("new", "broken"):
         shutil.copy(CAIRN, f"{cluster.folder}/{name}")
@@ -242,15 +254,15 @@ def a_failed_upgrade_leaves_the_previous_program(cluster):
         mount.kill()
         run([f"{cluster.folder}/broken", "remount", mount.path], check=False)
         f.write(b" two")
-        wait_for("the report", lambda: "the previous one runs again" in mount.events("mount.restarted")[-1], 10)
+        wait_for("the report", lambda: "the previous one runs again" in mount.events("mount.restarted")[-1])
         assert os.readlink(f"/proc/{mount.process()}/exe") == f"{cluster.folder}/new (deleted)"
     assert get(f"{cluster.mount('other')}/file") == b"one two"
     mount.check_nothing_lost()
 
 
 def remounts_that_cannot_work_are_refused(cluster):
-    cluster.up()
-    mount, fixed = Mount(cluster, options="mount_timeout=4"), cluster.mount("fixed", "norestart")
+    start(cluster)
+    mount, fixed = Mount(cluster, options=""), cluster.mount("fixed", "norestart")  # a remount below waits for all of mount_timeout
     shutil.copy(CAIRN, f"{mount.path}/cairn")
     process = mount.process()
 
@@ -270,7 +282,8 @@ def remounts_that_cannot_work_are_refused(cluster):
 
 
 def a_full_cluster_loses_nothing_silently(cluster):
-    cluster.configure({"master": {"cluster": {"delete_grace": '"1s"'}}, "chunkserver": {"store": {"reserve": '"24MiB"'}}})
+    cluster.configure({"master": {"cluster": {"delete_grace": '"1s"', **LONG_SESSIONS["master"]["cluster"]}},
+                       "chunkserver": {"store": {"reserve": '"24MiB"'}}})
     for i in (1, 2, 3):
         cluster.give_disk(f"chunkserver-{i}", "120m")
     cluster.up()
@@ -299,11 +312,11 @@ def a_full_cluster_loses_nothing_silently(cluster):
     for number, outcome in enumerate(outcomes):
         assert outcome != 0 or get(f"{other}/{number}") == data, number
         os.unlink(f"{mount.path}/{number}")
-    wait_for("free space", lambda: error_of(write, f"{mount.path}/again") == 0, 60)
+    wait_for("free space", lambda: error_of(write, f"{mount.path}/again") == 0)
 
 
 def quotas_and_snapshots_stay_exact(cluster):
-    cluster.up()
+    start(cluster)
     mounts = [Mount(cluster, name) for name in ("one", "two")]
     trees = [f"{mount.path}/tree" for mount in mounts]
     os.mkdir(trees[0])
@@ -328,7 +341,8 @@ def quotas_and_snapshots_stay_exact(cluster):
     with repeating(kill), repeating(snapshot):
         for number in range(2, blocks):
             append(number)
-            time.sleep(0.005)
+            if number % 100 == 0:
+                wait_for("snapshots and restarts", lambda: min(len(snapshots), sum(len(mount.pauses()) for mount in mounts)) >= number // 100)
         assert error_of(append, 0) == error_of(append, 1) == errno.EDQUOT
     assert assert_usage(trees[0])["bytes"] == blocks * len(block)
     assert len(snapshots) > 2 and all(mount.pauses() for mount in mounts)
@@ -342,33 +356,37 @@ def quotas_and_snapshots_stay_exact(cluster):
 class Node:
     """`cairn hold`, and the mounts that use it, like the pods of one machine."""
 
-    def __init__(self, cluster, *options):
-        cluster.up()
+    def __init__(self, cluster, *options, settings=LONG_SESSIONS):
+        start(cluster, settings)
         self.cluster, self.path, self.processes = cluster, f"{cluster.folder}/mnt", []
         cluster.mounts.append(self.path)
         socket = f"{cluster.folder}/hold.sock"
         self.holders = [self.prepare("hold", socket, *options) for _ in range(2)]
         self.pods = [self.prepare("mount", cluster.masters(), self.path, "--foreground", "--mkdir", "--hold", socket) for _ in range(4)]
-        self.holder = self.hold()[0]
+        self.hold()
 
     def prepare(self, *words):
         """The command waits for start(), and inherits no file of the mount (see restarts.py)."""
         log = f"{os.environ['CAIRN_RUN_DIR']}/{words[0]}{len(self.processes)}.log"
         with open(log, "w") as out:
-            self.processes.append(subprocess.Popen(["sh", "-c", 'read go && exec "$@"', "sh", CAIRN, *words], stdin=subprocess.PIPE, stderr=out))
+            self.processes.append(subprocess.Popen(["sh", "-c", 'read go && exec "$@"', "sh", CAIRN, *words], stdin=subprocess.PIPE, stdout=out, stderr=out))
         return self.processes[-1], log
 
     @staticmethod
     def start(event, process, log):
         os.write(process.stdin.fileno(), b"\n")
-        wait_for(event, lambda: event.encode() in get(log), 20)
+        wait_for(event, lambda: event.encode() in get(log))
         return process, log
 
     def hold(self):
-        return self.start("hold.ready", *self.holders.pop(0))
+        self.holder, self.holder_log = self.start("hold.ready", *self.holders.pop(0))
+
+    def wait_until_held(self):
+        wait_for("the holder to have the mount", lambda: b"hold.keeping" in get(self.holder_log))
 
     def pod(self):
         process, log = self.start("mount.ready", *self.pods.pop(0))
+        self.wait_until_held()
         return process, Mount(self.cluster, watchdog=process.pid, log=log)
 
     def __enter__(self):
@@ -388,39 +406,44 @@ def a_held_mount_survives_its_pods(cluster):
         def replace(number):
             if number:
                 pods[-1].send_signal(number)
-                pods[-1].wait(30)
+                pods[-1].wait(PATIENCE)
             pods.append(node.pod()[0])
-            assert pods[-2].wait(30) == (-number if number == signal.SIGKILL else 0)
+            assert pods[-2].wait(PATIENCE) == (-number if number == signal.SIGKILL else 0)
 
         def with_new_holder():
             node.holder.kill()
             node.holder.wait()
-            _, log = node.hold()
-            wait_for("the mount to report itself", lambda: b"hold.keeping" in get(log), 10)
+            node.hold()
+            node.wait_until_held()
             replace(signal.SIGKILL)
 
         for count, way in enumerate((lambda: replace(None), lambda: replace(signal.SIGTERM), with_new_holder)):
             keeps_what_is_open(f"{node.path}/{count}", f"{other}/{count}", way)
         cluster.umount(node.path)
-        assert pods[-1].wait(30) == 0 and not os.path.ismount(node.path)
+        assert pods[-1].wait(PATIENCE) == 0 and not os.path.ismount(node.path)
 
 
 def a_pod_that_comes_too_late_reports_the_losses(cluster):
-    with Node(cluster) as node:
+    with Node(cluster, settings={}) as node:
+        servers, _ = node.prepare("local", "up", "--dir", cluster.dir)
         pod, mount = node.pod()
         synced, unsynced = (os.open(f"{node.path}/{name}", os.O_RDWR | os.O_CREAT) for name in ("synced", "unsynced"))
         inode = os.fstat(unsynced).st_ino
         os.write(synced, b"safe")
         run([CAIRN, "sync", node.path])
         process = mount.process()
+        for i in (1, 2, 3):  # so that the mount cannot write the data back before it is stopped
+            cluster.kill(f"chunkserver-{i}")
         os.write(unsynced, b"lost")
         os.kill(process, signal.SIGSTOP)
         pod.kill()
+        os.write(servers.stdin.fileno(), b"\n")
+        assert servers.wait(PATIENCE) == 0
         master_log = os.path.join(cluster.dir, "log", "master.log")
-        wait_for("the end of the session", lambda: b"master.session_expired" in get(master_log), 30)
+        wait_for("the end of the session", lambda: b"master.session_expired" in get(master_log))
         _, mount = node.pod()
         assert [error_of(os.fsync, fd) for fd in (unsynced, unsynced, synced)] == [errno.EIO, 0, 0]
-        assert [f"inode={inode} " in line for line in mount.events("client.writes_lost")] == [True]
+        assert [f"inode={inode} " in line for line in wait_for("the report", lambda: mount.events("client.writes_lost"))] == [True]
         assert (os.pread(synced, 10, 0), os.pread(unsynced, 10, 0)) == (b"safe", b"")
         for fd in (synced, unsynced):
             os.close(fd)
@@ -431,17 +454,18 @@ def signals_during_a_handover_lose_nothing(cluster):
     """Stopped chunkservers keep the process from syncing, so it hands over with unwritten data."""
     def stop_with_unwritten_data(mount, name, begin, meanwhile):
         servers = cluster.stopped = {cluster.pid(f"chunkserver-{i}") for i in (1, 2, 3)}
-        with open(f"{mount.path}/{name}", "wb", buffering=0) as f:
-            for pid in servers:
-                os.kill(pid, signal.SIGSTOP)
-            f.write(b"accepted")
-            begin()
-            wait_for("the handover", lambda: mount.events("mount.handing_over"), 20)
-            meanwhile()
-            wait_for("the next process", mount.pauses, 20)
-            for pid in servers:
-                os.kill(pid, signal.SIGCONT)
-        wait_for("a clean end", lambda: "clean=true" in "".join(mount.events("mount.ended")), 60)
+        fd = os.open(f"{mount.path}/{name}", os.O_WRONLY | os.O_CREAT)
+        for pid in servers:
+            os.kill(pid, signal.SIGSTOP)
+        os.write(fd, b"accepted")
+        begin()
+        wait_for("the handover", lambda: mount.events("mount.handing_over"))
+        meanwhile()
+        wait_for("the next process", mount.pauses)
+        for pid in servers:
+            os.kill(pid, signal.SIGCONT)
+        assert error_of(os.close, fd) in (0, errno.ENOTCONN, errno.ECONNABORTED)  # the mount waits only 3 s for open files
+        wait_for("a clean end", lambda: "clean=true" in "".join(mount.events("mount.ended")))
         assert get(f"{other}/{name}") == b"accepted"
 
     with Node(cluster) as node:
@@ -451,15 +475,14 @@ def signals_during_a_handover_lose_nothing(cluster):
                                  lambda: os.kill(plain.watchdog, signal.SIGTERM))
         pod, held = node.pod()
         stop_with_unwritten_data(held, "held", pod.terminate, node.holder.kill)
-        assert pod.wait(30) == 0
+        assert pod.wait(PATIENCE) == 0
 
 
 def a_holder_does_not_wait_forever(cluster):
     with Node(cluster, "--timeout", "1") as node:
         pod, _ = node.pod()
-        wait_for("the holder to have it", lambda: b"hold.keeping" in get(f"{os.environ['CAIRN_RUN_DIR']}/hold0.log"), 10)
         pod.kill()
-        wait_for("errors", lambda: error_of(os.statvfs, node.path) in (errno.ENOTCONN, errno.ECONNABORTED), 10)
+        wait_for("errors", lambda: error_of(os.statvfs, node.path) in (errno.ENOTCONN, errno.ECONNABORTED))
         node.pod()
         assert os.listdir(node.path) == []
         cluster.umount(node.path)

@@ -7,22 +7,17 @@ import contextlib
 import os
 import re
 import signal
-import time
 
-from local_cluster import CAIRN, run
+from local_cluster import CAIRN, PATIENCE, run, wait_for
 
-
-def wait_for(what, condition, seconds):
-    end = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
-        time.sleep(0.01)
+# A slow restart must not end the session. bench/cluster/pauses.py measures how long restarts take.
+LONG_SESSIONS = {"master": {"cluster": {"session_time": '"10min"'}}}
 
 
 class Mount:
     """A mount in the background, unless its watchdog and log are given."""
 
-    def __init__(self, cluster, name="mnt", options="", watchdog=None, log=None):
+    def __init__(self, cluster, name="mnt", options=f"mount_timeout={PATIENCE}", watchdog=None, log=None):
         self.path = os.path.join(cluster.folder, name) if watchdog else cluster.mount(name, options)
         self.watchdog = watchdog or int(cluster.mount_pids(self.path)["guardian_pid"])
         self.log = log or cluster.mount_pids(self.path)["log_file"]
@@ -31,9 +26,14 @@ class Mount:
         """The newest child of the watchdog, or None."""
         children = []
         for pid in filter(str.isdigit, os.listdir("/proc")):
-            with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", errors="replace") as f:
-                fields = f.read().rsplit(")", 1)[1].split()
-                if int(fields[1]) == self.watchdog and fields[0] != "Z":
+            with contextlib.suppress(OSError):
+                # Reading `stat` can wait for an execve on another test's stopped mount. Reading `status` cannot.
+                with open(f"/proc/{pid}/status", errors="replace") as f:
+                    if f"\nPPid:\t{self.watchdog}\n" not in f.read():
+                        continue
+                with open(f"/proc/{pid}/stat", errors="replace") as f:
+                    fields = f.read().rsplit(")", 1)[1].split()
+                if fields[0] != "Z":
                     children.append((int(fields[19]), int(pid)))
         return max(children)[1] if children else None
 
@@ -47,9 +47,10 @@ class Mount:
 
     def kill(self, number=signal.SIGKILL):
         """Returns when the next process serves the mount."""
-        before = len(self.pauses())
-        os.kill(self.process(), number)
-        wait_for("the next process", lambda: len(self.pauses()) > before, 30)
+        before, process = len(self.pauses()), self.process()
+        os.kill(process, number)
+        # After a remount, the line about the killed process may still be on its way to the log.
+        wait_for("the next process", lambda: any(f" pid={process} " not in line for line in self.events("mount.restarted")[before:]))
 
     def remount(self):
         run([CAIRN, "remount", self.path])
