@@ -2,6 +2,7 @@
 mounts and processes of a test are always removed at its end."""
 
 import contextlib
+import fcntl
 import json
 import os
 import shutil
@@ -57,13 +58,16 @@ def wait_ended(what, pid):
 
 @contextlib.contextmanager
 def device_for_everybody():
-    """Sets the permissions that udev gives the device. Without udev, only root may have access."""
-    mode = stat.S_IMODE(os.stat("/dev/fuse").st_mode)
-    os.chmod("/dev/fuse", 0o666)
-    try:
-        yield
-    finally:
-        os.chmod("/dev/fuse", mode)
+    """Sets the permissions that udev gives the device. Without udev, only root may have access. Tests take turns,
+    because the first one to finish would restore the old mode for all."""
+    with open("/dev/fuse", "rb", buffering=0) as device:
+        fcntl.flock(device, fcntl.LOCK_EX)
+        mode = stat.S_IMODE(os.stat("/dev/fuse").st_mode)
+        os.chmod("/dev/fuse", 0o666)
+        try:
+            yield
+        finally:
+            os.chmod("/dev/fuse", mode)
 
 
 class Cluster:
