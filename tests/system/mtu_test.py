@@ -1,10 +1,10 @@
 """A network path that silently drops full-sized packets, like a link with a smaller MTU whose router's ICMP messages
-are lost. Programs that use it must notice within seconds, log the reason, and continue without the server behind
-it. Uses network namespaces that this test creates (it needs root)."""
+are lost. Programs that use it must notice, log the reason, and continue without the server behind it.
+rpc_narrow_path_test.cc checks how long that takes. Uses network namespaces that this test creates (it needs root)."""
 
 import json
 import os
-import subprocess
+import shutil
 import sys
 import time
 
@@ -42,8 +42,8 @@ class Hosts(Machines):
             os.makedirs(f"{self.folder}/chunks-{i}")
             self.start(i, f"chunkserver-{i}", "chunkserver", "--set", f"store.directories={self.folder}/chunks-{i}", "--set",
                        f"chunkserver.masters={self.masters}", "--set", f"chunkserver.listen={address(i)}:9410")
-        wait_for("the chunkservers", lambda: len(self.alive()) == len(SERVERS), 30)
-        self.cairn(CLIENT, "mount", self.masters, self.mnt)
+        wait_for("the chunkservers", lambda: len(self.alive()) == len(SERVERS))
+        self.mount(CLIENT)
 
     def alive(self):
         done = self.cairn(1, "status", "--master", self.masters, "--json", check=False)
@@ -72,15 +72,14 @@ def a_server_behind_a_narrow_link(hosts):
     hosts.network.narrow(3)
     waits = [write(os.path.join(hosts.mnt, f"file-{i}")) for i in range(30)]
     print(f"        writes waited {max(waits):.1f} s at most, {sum(w > 0.5 for w in waits)} of {len(waits)} more than 0.5 s", flush=True)
-    assert max(waits) < 8 and sum(w > 0.5 for w in waits) <= 4, waits
     # Its heartbeats are small, so it seems healthy until the next large ping.
-    wait_for("it to find out why", lambda: "rpc.full_packets_vanish" in hosts.log_of("chunkserver-3"), 45)
+    wait_for("it to find out why", lambda: f"rpc.full_packets_vanish address=tcp:{hosts.masters}" in hosts.log_of("chunkserver-3"))
     assert "MTU" in hosts.log_of("chunkserver-3")
-    wait_for("the master to see it", lambda: f"{address(3)}:9410" not in hosts.alive(), 10)
+    wait_for("the master to see it", lambda: (alive := hosts.alive()) and f"{address(3)}:9410" not in alive)
     time.sleep(3)
     assert f"{address(3)}:9410" not in hosts.alive(), "it comes and goes"
     hosts.network.narrow(3, 1500)
-    wait_for("it to be back", lambda: len(hosts.alive()) == len(SERVERS), 20)
+    wait_for("it to be back", lambda: len(hosts.alive()) == len(SERVERS))
     write(os.path.join(hosts.mnt, "after"))
 
 
@@ -100,7 +99,7 @@ def main():
     finally:
         if hosts:
             hosts.clean()
-            subprocess.run(["rm", "-rf", hosts.folder], timeout=60)
+            shutil.rmtree(hosts.folder, ignore_errors=True)
         network.clean()
 
 
