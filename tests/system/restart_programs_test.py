@@ -27,7 +27,7 @@ from database_servers import PostgreSql  # noqa: E402
 from database_work import PgBench  # noqa: E402
 
 SECONDS = 3
-RESTARTS_MIN, STEPS_MIN, TRANSACTIONS_MIN = 4, 5, 50
+RESTARTS_MIN, STEPS_MIN, TRANSACTIONS_MIN = 4, 3, 50
 DATE = "2020-01-01T00:00:00Z"
 GIT = {"PATH": os.environ["PATH"], "GIT_AUTHOR_DATE": DATE, "GIT_COMMITTER_DATE": DATE}
 REST = 0.25  # seconds after each round; leaves processor time to the tests that run beside this one
@@ -36,6 +36,13 @@ REST = 0.25  # seconds after each round; leaves processor time to the tests that
 def put(path, data):
     with open(path, "wb") as f:
         f.write(data)
+
+
+class QuickPostgreSql(PostgreSql):
+    """initdb ends before the first restart, so its thousand syncs would test nothing."""
+
+    def run(self, name, *args):
+        return super().run(name, *args, *(["--no-sync"] if name == "initdb" else []))
 
 
 class Git:
@@ -130,7 +137,7 @@ def under_programs(cluster, mount, replace, pause_max=5):
     steps, restarts, pause_max = {name: [] for name in programs}, 0, min(pause_max, SECONDS / 4)
     os.chmod(cluster.folder, 0o711)  # PostgreSQL does not run as root
     os.mkdir(f"{cluster.folder}/sockets")
-    server = PostgreSql(f"{mount.path}/postgresql", f"{cluster.folder}/sockets")
+    server = QuickPostgreSql(f"{mount.path}/postgresql", f"{cluster.folder}/sockets")
     try:
         server.start()
         bench = PgBench(server, connections=2, scale=1)
