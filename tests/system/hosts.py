@@ -1,20 +1,42 @@
 """Test machines: a fresh Debian, installed from the mirror that apt uses here, and hosts based on it. Each host has
 systemd, a network and a disk in its own namespaces, so it disappears with its first process. Needs root,
-mmdebstrap, overlayfs and cgroup2."""
+mmdebstrap, overlayfs and cgroup2. The systems and Cairn's packages are made once for all tests. Also separates the
+ports and mounts of tests that share this machine."""
 
 import contextlib
+import ctypes
+import fcntl
+import functools
+import glob
+import hashlib
 import os
+import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
+import tempfile
 
-from local_cluster import run, wait_for
+from local_cluster import PATIENCE, run, wait_for
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
+BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release")
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 RELEASES = {"bookworm": "Debian 12", "trixie": "Debian 13"}
-PACKAGES = "systemd-sysv,dbus,iproute2,openssh-server"
+PACKAGES = {"bookworm": "systemd-sysv,dbus,iproute2,openssh-server", "trixie": "systemd-sysv"}  # hosts boot only Debian 12
+# The first three would change this machine's kernel or disks. The others only take time.
+MASKED_UNITS = ("systemd-sysctl.service", "systemd-binfmt.service", "fstrim.timer", "apt-daily.timer", "apt-daily-upgrade.timer",
+                "dpkg-db-backup.timer", "e2scrub_reap.service", "getty.target")
+# All hosts share one ssh key, and accept each other without asking. The default key exchange is slow.
+SSH_SETUP = """
+  mkdir -p -m 700 /root/.ssh
+  ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+  cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
+  printf 'StrictHostKeyChecking accept-new\\nKexAlgorithms curve25519-sha256\\n' >/root/.ssh/config"""
+# For dpkg-deb. Compression would take most of the time for building a package.
+UNCOMPRESSED = {"DPKG_DEB_COMPRESSOR_TYPE": "none"}
+INSTALL_PATIENCE = 10 * PATIENCE  # for commands that download and install packages
 # Runs a process in its own namespaces. It ends with its parent, and so do all processes that it has started.
 ALONE = ["setpriv", "--pdeathsig", "KILL",
          "unshare", "--fork", "--kill-child", "--propagation", "private", "--mount", "--pid"]
@@ -38,42 +60,137 @@ def sources(release):
     return "".join(sorted(found))
 
 
-def fresh_system(folder, release="bookworm"):
-    """A minimal Debian that boots and allows root to log in with ssh. Stored in `folder` for later tests."""
-    root = os.path.join(folder, RELEASES[release].replace(" ", "-").lower())
-    if os.path.isdir(root):
-        return root
-    if not shutil.which("mmdebstrap"):
-        raise NotHere("mmdebstrap is not installed (deploy/install-deps.sh --test)")
-    os.makedirs(folder, exist_ok=True)
-    half = root + ".half"
-    shutil.rmtree(half, ignore_errors=True)
-    made = subprocess.run(["mmdebstrap", "--mode=root", "--variant=minbase", "--format=directory",
-                           f"--include={PACKAGES}", release, half, "-"], input=sources(release), text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=900, check=False)
-    if made.returncode != 0:
-        shutil.rmtree(half, ignore_errors=True)
-        raise NotHere(f"a fresh {RELEASES[release]} cannot be had from this machine's mirror: {made.stdout[-1000:]}")
-    # apt's settings for reaching the mirror, such as proxies.
-    dump = run(["apt-config", "dump"]).stdout.splitlines()
-    with open(f"{half}/etc/apt/apt.conf.d/90test", "w") as f:
-        f.write("\n".join(line for line in dump if line.startswith("Acquire::") and '""' not in line) + "\n")
-    # All hosts share one ssh key, and accept each other without asking.
-    run(["chroot", half, "sh", "-ec", """
-      mkdir -p -m 700 /root/.ssh
-      ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
-      cp /root/.ssh/id_ed25519.pub /root/.ssh/authorized_keys
-      echo 'StrictHostKeyChecking accept-new' >/root/.ssh/config"""])
-    os.rename(half, root)
-    return root
+def shared(name, inputs, make):
+    """Returns a directory in the build directory that `make(directory)` has filled. Tests that run later or at the same
+    time get the same one while `inputs` stays the same. They must not change it."""
+    parent = os.path.abspath(os.path.join(BUILD, "shared", name))
+    os.makedirs(parent, exist_ok=True)
+    folder = os.path.join(parent, hashlib.sha256(repr(inputs).encode()).hexdigest()[:16])
+    with open(parent + ".lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not os.path.isdir(folder):
+            for old in os.listdir(parent):
+                remove_unless_used(os.path.join(parent, old))
+            os.mkdir(folder + ".half")
+            make(folder + ".half")
+            os.rename(folder + ".half", folder)
+        fcntl.flock(os.open(folder, os.O_RDONLY), fcntl.LOCK_SH)  # marks it as used until this process ends
+    return folder
 
 
-def build_packages(build, out):
-    """Builds packages from this build directory. Returns their paths."""
-    done = subprocess.run([os.path.join(SOURCE, "deploy", "build-packages.sh"), "--build", build, "--out", out], stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, timeout=600, check=False)
-    assert done.returncode == 0, done.stderr[-2000:]
-    return done.stdout.split()
+def remove_unless_used(folder):
+    fd = os.open(folder, os.O_RDONLY)
+    with contextlib.suppress(BlockingIOError):
+        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        shutil.rmtree(folder)
+    os.close(fd)
+
+
+def fresh_system(release="bookworm"):
+    """The root directory of a minimal Debian with systemd. That of the hosts also allows root to log in with ssh."""
+    options = ["--mode=root", "--variant=minbase", "--format=directory", f"--include={PACKAGES[release]}", "--dpkgopt=force-unsafe-io",
+               "--dpkgopt=path-exclude=/usr/share/locale/*", '--aptopt=Acquire::Languages "none"']
+
+    def make(folder):
+        if not shutil.which("mmdebstrap"):
+            raise NotHere("mmdebstrap is not installed (deploy/install-deps.sh --test)")
+        root = os.path.join(folder, "root")
+        hide_other_mounts()  # if mmdebstrap is killed, its mounts of /dev and /sys must not remain for rmtree
+        made = subprocess.run(["mmdebstrap", *options, release, root, "-"], input=sources(release), text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=INSTALL_PATIENCE, check=False)
+        if made.returncode != 0:
+            raise NotHere(f"a fresh {RELEASES[release]} cannot be had from this machine's mirror: {made.stdout[-1000:]}")
+        # apt's settings for reaching the mirror, such as proxies.
+        dump = run(["apt-config", "dump"]).stdout.splitlines()
+        with open(f"{root}/etc/apt/apt.conf.d/90test", "w") as f:
+            f.write("\n".join(line for line in dump if line.startswith("Acquire::") and '""' not in line and "::Languages" not in line) + "\n")
+        for unit in MASKED_UNITS:
+            os.symlink("/dev/null", f"{root}/etc/systemd/system/{unit}")
+        if "openssh-server" in PACKAGES[release]:
+            run(["chroot", root, "sh", "-ec", SSH_SETUP])
+
+    return os.path.join(shared(f"fresh-{release}", (options, MASKED_UNITS, SSH_SETUP), make), "root")
+
+
+def package_inputs():
+    """The size and time of each file from which the packages are made."""
+    paths = [os.path.join(BUILD, name) for name in ("bin/cairn", "bin/cairn-master", "bin/cairn-chunkserver", "cmake_install.cmake")]
+    paths += [os.path.join(SOURCE, name) for name in ("README.md", "CHANGELOG.md", "LICENSE")]
+    for top in ("deploy", "docs"):
+        paths += [os.path.join(folder, name) for folder, _, names in os.walk(os.path.join(SOURCE, top)) for name in names if not name.endswith(".pyc")]
+    return [(path, os.stat(path).st_size, os.stat(path).st_mtime_ns) for path in sorted(paths)]
+
+
+@functools.cache
+def package_folder():
+    """The packages of the programs in the build directory, with those of their debug symbols. Compiles nothing."""
+    def make(folder):
+        run([os.path.join(SOURCE, "deploy", "build-packages.sh"), "--build", BUILD, "--out", folder], INSTALL_PATIENCE, env={**os.environ, **UNCOMPRESSED})
+
+    return shared("packages", package_inputs(), make)
+
+
+def packages():
+    """The paths of the three packages that users install."""
+    return [path for path in sorted(glob.glob(f"{package_folder()}/*.deb")) if "dbgsym" not in os.path.basename(path)]
+
+
+def installed_system(release="bookworm"):
+    """The layers of a fresh system in which the manual's commands have installed the packages. These stay in /root."""
+    fresh = fresh_system(release)
+    commands = Manual().block("apt-get install -y ./cairn")
+
+    def make(folder):
+        system = Layer([fresh], folder)
+        os.mkdir(f"{system.upper}/root", 0o700)
+        for package in packages():
+            shutil.copy(package, f"{system.upper}/root")
+        system.run("bash", "-ec", "cd; " + commands)
+
+    return [os.path.join(shared(f"installed-{release}", (fresh, package_folder(), commands), make), "upper"), fresh]
+
+
+class Manual:
+    def __init__(self):
+        self.blocks = []
+        for page in ("install", "mount", "security", "administration", "monitoring", "recovery"):
+            with open(os.path.join(SOURCE, "docs", f"{page}.md")) as f:
+                self.blocks += re.findall(r"^ *```\w*\n(.*?)^ *```$", f.read(), re.S | re.M)
+
+    def block(self, words, number=0):
+        """Returns the code block that contains `words`; `number` chooses among several, in the order of the pages."""
+        found = [block for block in self.blocks if words in block]
+        assert len(found) > number, f"the manual has no commands with '{words}'"
+        return found[number]
+
+
+def reserved_port():
+    """A port on 127.0.0.1 that the kernel gives to no other test while this process runs. It refuses connections until
+    a server listens on it with SO_REUSEADDR."""
+    with socket.socket() as holder:
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        port = holder.getsockname()[1]
+        holder.detach()
+    return port
+
+
+def hide_other_mounts():
+    """Moves this process into its own mount namespace, without Cairn mounts and without the mounts of other tests.
+    Commands that look at all mounts then see only this test's, and its containers keep no mount of another test alive."""
+    libc = ctypes.CDLL(None, use_errno=True)
+    clone_newns, detach_without_following = 0x20000, 0x2 | 0x8
+    if libc.unshare(clone_newns) != 0:
+        raise OSError(ctypes.get_errno(), "cannot create a mount namespace")
+    run(["mount", "--make-rprivate", "/"])
+    with open("/proc/self/mounts", "rb") as f:
+        mounts = [line.split()[1:3] for line in f]
+    needed = [os.fsencode(os.path.realpath(path)) + b"/" for path in (SOURCE, BUILD, tempfile.gettempdir())]
+    for escaped, kind in mounts:
+        path = re.sub(rb"\\([0-7]{3})", lambda match: bytes([int(match[1], 8)]), escaped)
+        foreign = kind == b"fuse.cairn" or path.startswith(needed[-1] + b"cairn-")
+        if foreign and not any(folder.startswith(path + b"/") for folder in needed):
+            libc.umount2(path, detach_without_following)  # fails if it was below an earlier one
 
 
 class Layer:
@@ -88,18 +205,22 @@ class Layer:
         self.below = below
         self.options = f"lowerdir={':'.join(below)},upperdir={folder}/upper,workdir={folder}/work"
 
-    def run(self, *args, timeout=900):
+    def run(self, *args):
         """Runs a command with the layer as its root, and this machine's network. Returns its output."""
+        # The namespace must drop its copies of this machine's mounts, or other tests could not end theirs.
         script = """
           mount -t overlay overlay -o "$1" "$2"
           mount -t proc proc "$2/proc"
           mount --bind /dev "$2/dev"
           mount --bind /etc/resolv.conf "$2/etc/resolv.conf"
-          root=$2; shift 2
-          exec chroot "$root" "$@" """
+          cd "$2"; shift 2
+          mkdir -p old
+          pivot_root . old
+          umount -l /old
+          exec "$@" """
         env = {"PATH": PATH, "HOME": "/root", "LC_ALL": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
         env.update({name: value for name, value in os.environ.items() if name.endswith("_proxy")})
-        return run([*ALONE, "sh", "-ec", script, "sh", self.options, self.root, *args], timeout, env=env).stdout
+        return run([*ALONE, "sh", "-ec", script, "sh", self.options, self.root, *args], INSTALL_PATIENCE, env=env).stdout
 
     def as_below(self):
         """For layers on top of this one, when it no longer changes."""
@@ -120,7 +241,7 @@ class Network:
         holder = subprocess.Popen(["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "sleep", "infinity"],
                                   stdin=subprocess.DEVNULL)
         ours = os.readlink("/proc/self/ns/net")
-        wait_for("the network's namespace", lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != ours, 10)
+        wait_for("the network's namespace", lambda: os.readlink(f"/proc/{holder.pid}/ns/net") != ours)
         return holder
 
     @staticmethod
@@ -203,12 +324,12 @@ class Host:
         with open(self.boot_log, "a") as log:
             self.process = subprocess.Popen(["sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"', self.cgroup, *boot],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)
-        wait_for(f"{self.name} to have a first process", self._find_init, 30)
+        wait_for(f"{self.name} to have a first process", self._find_init)
         self.network.plug_in(self.init, self.address)
 
     def wait_booted(self):
         # This fails until systemd and D-Bus respond.
-        wait_for(f"{self.name} to boot", lambda: self.attempt("systemctl is-system-running")[1].strip() in ("running", "degraded"), 60)
+        wait_for(f"{self.name} to boot", lambda: self.attempt("systemctl is-system-running --wait")[1].strip() in ("running", "degraded"))
 
     def _find_init(self):
         if self.process.poll() is not None:
@@ -226,13 +347,13 @@ class Host:
         return ["nsenter", "-t", str(self.init), "-m", "-u", "-i", "-n", "-p", "-C",
                 "env", "-i", f"PATH={PATH}", "HOME=/root", "LC_ALL=C.UTF-8", *args]
 
-    def run(self, script, timeout=120):
+    def run(self, script, timeout=PATIENCE):
         """Runs a script as root, up to the first command that fails. Returns its output."""
         status, output = self.attempt(script, timeout)
         assert status == 0, f"on {self.name}: {script}\nstatus {status}: {output[-3000:]}"
         return output
 
-    def attempt(self, script, timeout=120):
+    def attempt(self, script, timeout=PATIENCE):
         """The same, but returns status and output."""
         done = subprocess.run(self._enter("bash", "-ec", f"cd; {script}"), stdin=subprocess.DEVNULL,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
@@ -240,7 +361,7 @@ class Host:
         return done.returncode, done.stdout
 
     def write(self, path, text):
-        done = subprocess.run(self._enter("tee", path), input=text, text=True, stdout=subprocess.DEVNULL, timeout=30,
+        done = subprocess.run(self._enter("tee", path), input=text, text=True, stdout=subprocess.DEVNULL, timeout=PATIENCE,
                               check=False)
         assert done.returncode == 0, f"{path} on {self.name}"
 
@@ -255,11 +376,11 @@ class Host:
         if not power_lost and self.init:
             os.kill(self.init, signal.SIGRTMIN + 4)  # systemd(1): like `systemctl poweroff`
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.wait(60)
+                self.process.wait(PATIENCE)
         self.process.kill()  # also kills all processes of the host
         self.process.wait()
         self.process = self.init = None
-        wait_for(f"the end of {self.name}'s last processes", self._remove_cgroup, 20)
+        wait_for(f"the end of {self.name}'s last processes", self._remove_cgroup)
 
     def _remove_cgroup(self):
         try:

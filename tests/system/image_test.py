@@ -8,10 +8,9 @@ import subprocess
 import sys
 import tempfile
 
-from hosts import SOURCE, NotHere, build_packages, fresh_system
-from local_cluster import run, wait_for
+from hosts import BUILD, INSTALL_PATIENCE, SOURCE, Network, NotHere, fresh_system, hide_other_mounts, package_folder
+from local_cluster import PATIENCE, run, wait_for
 
-BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release")
 CONTAINER = os.path.join(SOURCE, "deploy", "container")
 # Debian's podman sets limits that only a fully privileged root may raise.
 CONTAINERS_CONF = """
@@ -27,25 +26,22 @@ runtime = "runc"
 class Podman:
     """Stores everything in a directory of the test, and the containers' networks in a namespace."""
 
-    network = "cairn-image-test"
-
     def __init__(self, folder):
         self.folder = folder
         with open(f"{folder}/containers.conf", "w") as f:
             f.write(CONTAINERS_CONF)
         with open(f"{folder}/storage.conf", "w") as f:
             f.write(f'[storage]\ndriver = "overlay"\ngraphroot = "{folder}/store"\nrunroot = "{folder}/run"\n')
-        run(["ip", "netns", "del", self.network], check=False)  # left by a test that was killed
-        run(["ip", "netns", "add", self.network])
-        run(["ip", "-n", self.network, "link", "set", "lo", "up"])
-        self.inside = ["nsenter", f"--net=/run/netns/{self.network}"]
+        self.network = Network.namespace()
+        Network.inside(self.network.pid, "ip link set lo up")
+        self.inside = ["nsenter", f"--net=/proc/{self.network.pid}/ns/net"]
         self.mount = f"{folder}/mnt"
         os.mkdir(self.mount)
         self.env = {**os.environ, "CONTAINERS_CONF": f"{folder}/containers.conf", "CONTAINERS_STORAGE_CONF": f"{folder}/storage.conf",
                     "CAIRN_IMAGE": "localhost/cairn", "CAIRN_MOUNT": self.mount}
 
-    def __call__(self, *words, program="podman", timeout=300, check=True):
-        return run([*self.inside, program, *words], env=self.env, timeout=timeout, check=check).stdout
+    def __call__(self, *words, program="podman", check=True):
+        return run([*self.inside, program, *words], env=self.env, timeout=INSTALL_PATIENCE, check=check).stdout
 
     def compose(self, *words, **how):
         return self("-p", "cairn-test", "-f", f"{CONTAINER}/compose.yaml", *words, program="podman-compose", **how)
@@ -57,31 +53,32 @@ class Podman:
         for line in reversed(open("/proc/self/mountinfo").read().splitlines()):
             if line.split()[4].startswith(self.folder):
                 subprocess.run(["umount", "-l", line.split()[4]], check=False)
-        run(["ip", "netns", "del", self.network], check=False)
+        self.network.kill()
+        self.network.wait()
 
 
 def build_image(podman):
     tree = f"{podman.folder}/tree"
-    build_packages(BUILD, f"{tree}/build/packages")
+    shutil.copytree(package_folder(), f"{tree}/build/packages", copy_function=os.link)
     shutil.copytree(CONTAINER, f"{tree}/deploy/container")
-    base = fresh_system(os.path.join(BUILD, "fresh"))
-    run(["tar", "-C", base, "-cf", f"{podman.folder}/base.tar", "."], timeout=300)
+    # Without documents, like Debian's slim images.
+    run(["tar", "-C", fresh_system(), "--exclude=./usr/share/doc/*", "--exclude=./usr/share/man/*.gz", "-cf", f"{podman.folder}/base.tar", "."])
     podman("import", "--quiet", f"{podman.folder}/base.tar", "localhost/base")
     os.unlink(f"{podman.folder}/base.tar")
     # With this machine's network, because the packages come from its mirror.
-    run(["podman", "build", "--quiet", "--network", "host", "--build-arg", "BASE=localhost/base", "--tag", "localhost/cairn",
-         "--file", f"{tree}/deploy/container/Containerfile", tree], env=podman.env, timeout=600)
+    run(["podman", "build", "--quiet", "--layers=false", "--network", "host", "--build-arg", "BASE=localhost/base", "--tag", "localhost/cairn",
+         "--file", f"{tree}/deploy/container/Containerfile", tree], INSTALL_PATIENCE, env=podman.env)
 
 
 def a_cluster_of_containers(podman):
     subprocess.run(["mount", "--bind", podman.mount, podman.mount], check=True)
     subprocess.run(["mount", "--make-shared", podman.mount], check=True)
     podman.compose("up", "-d")
-    wait_for("the cluster to be mounted", lambda: os.path.ismount(podman.mount) and "fuse.cairn" in open("/proc/mounts").read(), 60)
-    shutil.copytree("/etc", f"{podman.mount}/etc", symlinks=True)
-    run(["diff", "-r", "--no-dereference", "/etc", f"{podman.mount}/etc"])
-    status = podman("exec", "cairn-test_master_1", "cairn", "status", check=False)
-    assert "healthy" in status, status
+    wait_for("the cluster to be mounted", lambda: f" {os.path.realpath(podman.mount)} fuse.cairn " in open("/proc/mounts").read())
+    original = f"{fresh_system()}/etc"
+    shutil.copytree(original, f"{podman.mount}/etc", symlinks=True)
+    run(["diff", "-r", "--no-dereference", original, f"{podman.mount}/etc"])
+    wait_for("the cluster to be healthy", lambda: "healthy" in podman("exec", "cairn-test_master_1", "cairn", "status", check=False))
     packages = podman("exec", "cairn-test_master_1", "dpkg-query", "--show", "cairn*")
     assert "cairn-master" in packages and "dbgsym" not in packages, packages
 
@@ -91,14 +88,14 @@ def a_container_has_its_own_mount(podman):
     start = [*podman.inside, "podman", "run", "--name", "worker", "--privileged", "--device", "/dev/fuse", "--network", "cairn-test_default",
              "--env", "CAIRN_TLS=off"]
     work = ["localhost/cairn", "with-cairn", "master:9400", "/work", "sh", "-c"]
-    done = subprocess.run([*start, "--rm", *work, "echo written > /work/file; exit 7"], env=podman.env, timeout=120, check=False)
+    done = subprocess.run([*start, "--rm", *work, "echo written > /work/file; exit 7"], env=podman.env, timeout=PATIENCE, check=False)
     assert done.returncode == 7, done
     with open(f"{podman.mount}/file") as f:
         assert f.read() == "written\n"
     # When the container is stopped, the command can finish, and its last data is stored, too.
     run([*start, "--detach", *work, "trap 'echo last words > /work/left; exit 3' TERM; touch /work/started; while :; do sleep 0.1; done"], env=podman.env)
-    wait_for("the worker", lambda: os.path.exists(f"{podman.mount}/started"), 30)
-    podman("stop", "--time", "30", "worker")
+    wait_for("the worker", lambda: os.path.exists(f"{podman.mount}/started"))
+    podman("stop", "--time", str(PATIENCE), "worker")
     assert podman("inspect", "worker", "--format", "{{.State.ExitCode}}").strip() == "3"
     with open(f"{podman.mount}/left") as f:
         assert f.read() == "last words\n"
@@ -107,6 +104,7 @@ def a_container_has_its_own_mount(podman):
 
 
 def main():
+    hide_other_mounts()
     folder = tempfile.mkdtemp(prefix="image-test-", dir=BUILD)
     podman = Podman(folder)
     try:
@@ -114,7 +112,7 @@ def main():
         a_cluster_of_containers(podman)
         a_container_has_its_own_mount(podman)
         podman("rm", "worker")
-        podman.compose("down", timeout=400)
+        podman.compose("down")
         print("ok      an image, a cluster of it, and a mount in a container", flush=True)
     except NotHere as missing:
         print(f"not tested: {missing}", flush=True)

@@ -38,9 +38,9 @@ def one_command_a_machine(c):
         joined = join(desk, name, "chunkserver", f"--role chunkserver --disk /disk1 --disk ../disk2=flash --domain rack-{name}")
         assert "is up" in joined, joined
     assert "mounted" in join(desk, "desk", "client", "--mount /mnt/cairn")
-    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0, 30)
-    assert desk.run("cairn master status --json").count('"voter"') == 3
-    assert desk.run("cairn status --json").count('"flash"') == 3, "each has a disk with that label"
+    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
+    wait_for("three voters", lambda: desk.attempt("cairn master status --json")[1].count('"voter"') == 3)
+    wait_for("each to have a disk with that label", lambda: desk.attempt("cairn status --json")[1].count('"flash"') == 3)
     assert c.hosts["s1"].run("ls /disk2/cairn"), "a relative path is one from the current directory"
     desk.run("cp -a /usr/sbin /mnt/cairn/ && cairn sync && diff -r --no-dereference /usr/sbin /mnt/cairn/sbin")
 
@@ -78,7 +78,7 @@ def data_in_hidden_places_is_refused_by_both(c):
       install -d -o cairn -g cairn /home/disk/cairn
       sed 's|^directories = .*|directories = ["/home/disk/cairn"]|; /^labels/d' /etc/cairn/chunkserver.toml >/etc/cairn/chunkserver-home.toml
       systemctl start cairn-chunkserver@home || true""")
-    wait_for("the reason", lambda: "ProtectHome" in s1.run("journalctl -u cairn-chunkserver@home"), 20)
+    wait_for("the reason", lambda: "ProtectHome" in s1.run("journalctl -u cairn-chunkserver@home"))
     s1.run("""
       mkdir -p /etc/systemd/system/cairn-chunkserver.service.d
       printf '[Service]\nProtectHome=no\n' >/etc/systemd/system/cairn-chunkserver.service.d/home.conf

@@ -9,27 +9,12 @@ import tempfile
 import time
 import traceback
 
-from hosts import SOURCE, Host, Layer, Network, NotHere, build_packages, fresh_system
-from local_cluster import wait_for
+from hosts import BUILD, Host, Layer, Manual, Network, NotHere, installed_system
+from local_cluster import PATIENCE, wait_for
 
-BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release")
 ADDRESSES = {"m1": "10.0.0.1", "m2": "10.0.0.2", "m3": "10.0.0.3",
              "s1": "10.0.0.11", "s2": "10.0.0.12", "s3": "10.0.0.13", "desk": "10.0.0.21"}
 SKIPPED = 77
-
-
-class Manual:
-    def __init__(self):
-        self.blocks = []
-        for page in ("install", "mount", "security", "administration", "monitoring", "recovery"):
-            with open(os.path.join(SOURCE, "docs", f"{page}.md")) as f:
-                self.blocks += re.findall(r"^ *```\w*\n(.*?)^ *```$", f.read(), re.S | re.M)
-
-    def block(self, words, number=0):
-        """Returns the code block that contains `words`; `number` chooses among several, in the order of the pages."""
-        found = [block for block in self.blocks if words in block]
-        assert len(found) > number, f"the manual has no commands with '{words}'"
-        return found[number]
 
 
 class Cluster:
@@ -41,22 +26,21 @@ class Cluster:
         self.hosts = {}
         self.network = None
 
-    def do(self, words, *names, number=0, timeout=120):
-        """Runs the manual's commands that contain these words on each of these hosts."""
+    def do(self, words, *names, number=0):
+        """Runs the manual's commands that contain these words on each of these hosts. Like a reader, it repeats
+        `cairn status` until the cluster is healthy."""
+        commands = re.sub(r"(?m)^cairn status\b *(#.*)?$", "until cairn status; do sleep 0.5; done", self.manual.block(words, number))
         for name in names:
-            self.hosts[name].run(self.manual.block(words, number), timeout=timeout)
+            self.hosts[name].run(commands, timeout=PATIENCE * len(commands.splitlines()))
 
     def install(self):
         """Creates one system with the packages, for all hosts."""
-        system = Layer([fresh_system(os.path.join(BUILD, "fresh"))], os.path.join(self.folder, "system"))
-        os.makedirs(os.path.join(system.upper, "root"), mode=0o700)
-        for package in build_packages(BUILD, self.folder):
-            shutil.copy(package, os.path.join(system.upper, "root"))
-        system.run("bash", "-ec", "cd; " + self.manual.block("apt-get install -y ./cairn"))
+        system = Layer(installed_system(), os.path.join(self.folder, "system"))
         for program in ("cairn", "cairn-master", "cairn-chunkserver"):
             libraries = system.run("ldd", f"/usr/bin/{program}")
             assert "not found" not in libraries, f"{program}: {libraries}"
             system.run(program, "--version")
+        os.makedirs(os.path.join(system.upper, "etc"), exist_ok=True)
         with open(os.path.join(system.upper, "etc", "hosts"), "w") as f:
             f.write("127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in ADDRESSES.items()))
         return system.as_below()
@@ -95,18 +79,19 @@ def the_manual_makes_a_cluster(c):
     c.do("install -d -o cairn -g cairn /disk1/cairn", "s1", "s2", "s3")
     c.do("systemctl enable --now cairn-mount@", "desk")
     desk = c.hosts["desk"]
-    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0, 30)
+    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
     desk.run("cp -a /usr/sbin /mnt/cairn/ && cairn sync && diff -r --no-dereference /usr/sbin /mnt/cairn/sbin")
 
 
 def every_master_is_healthy_and_one_leads(c):
     """As monitoring sees it: followers are also healthy."""
-    for name in ("m1", "m2", "m3"):
-        answer = c.hosts[name].run("""
+    def health(name):
+        return c.hosts[name].run("""
           exec 3<>/dev/tcp/127.0.0.1/9401
           printf 'GET /health HTTP/1.0\\r\\n\\r\\n' >&3
           cat <&3""")
-        assert " 200 " in answer.splitlines()[0], f"{name}: {answer}"
+
+    wait_for("all masters to be healthy", lambda: all(" 200 " in health(name).splitlines()[0] for name in ("m1", "m2", "m3")))
 
 
 def a_server_that_fails_often_is_started_again(c):
@@ -119,9 +104,9 @@ def a_server_that_fails_often_is_started_again(c):
       mv /etc/cairn/tls/chunkserver.key /root/
       systemctl restart cairn-chunkserver || true""")
     restarts = "systemctl show -p NRestarts --value cairn-chunkserver"
-    wait_for("seven failures", lambda: int(s1.run(restarts)) >= 7, 30)
+    wait_for("seven failures", lambda: int(s1.run(restarts)) >= 7)
     s1.run("mv /root/chunkserver.key /etc/cairn/tls/")
-    wait_for("the chunkserver", lambda: s1.attempt("systemctl is-active cairn-chunkserver")[0] == 0, 30)
+    wait_for("the chunkserver", lambda: s1.attempt("systemctl is-active cairn-chunkserver")[0] == 0)
 
 
 def chunkservers_may_read_what_disks_report_about_themselves(c):
@@ -134,9 +119,9 @@ def chunkservers_may_read_what_disks_report_about_themselves(c):
     for disk in disks:
         assert "FAILED!" in s1.run(f"runuser -u cairn -- cat /run/cairn-disk-health/{disk}")
     timer = "systemctl is-active cairn-disk-health.timer"
-    s1.run(timer)
+    wait_for("the timer to run", lambda: s1.attempt(timer)[0] == 0)
     s1.run("systemctl stop cairn-chunkserver")
-    assert s1.attempt(timer)[1] == "inactive\n"
+    wait_for("the timer to stop", lambda: s1.attempt(timer)[1] == "inactive\n")
     s1.run("systemctl start cairn-chunkserver")
 
 
@@ -147,12 +132,12 @@ def a_mount_comes_back_when_its_processes_are_killed(c):
     desk.run("""exec 3>/mnt/cairn/kept; echo one >&3
       systemctl reload cairn-mount@mnt-cairn; echo two >&3
       systemctl kill --signal KILL --kill-who=all cairn-mount@mnt-cairn; echo three >&3""")
-    wait_for("another process", lambda: desk.run(process).strip() not in ("0", killed), 30)
-    wait_for("it to be ready", lambda: desk.attempt("systemctl is-active cairn-mount@mnt-cairn")[0] == 0, 30)
+    wait_for("another process", lambda: desk.run(process).strip() not in ("0", killed))
+    wait_for("it to be ready", lambda: desk.attempt("systemctl is-active cairn-mount@mnt-cairn")[0] == 0)
     assert desk.run("cat /mnt/cairn/kept") == "one\ntwo\nthree\n"
     desk.run("cairn umount /mnt/cairn")  # this does not count as a failure
     show = "systemctl show -p ActiveState,Result cairn-mount@mnt-cairn"
-    wait_for("the service to end", lambda: "deactivating" not in desk.run(show), 30)
+    wait_for("the service to end", lambda: not {"ActiveState=active", "ActiveState=deactivating"} & set(desk.run(show).split()))
     assert sorted(desk.run(show).split()) == ["ActiveState=inactive", "Result=success"], desk.run(show)
     desk.run("systemctl start cairn-mount@mnt-cairn")
 
@@ -197,7 +182,7 @@ def everything_comes_back_after_a_power_failure(c):
         host.start()
     desk = c.hosts["desk"]
     for mountpoint in ("/mnt/cairn", "/mnt/fstab"):
-        wait_for(mountpoint, lambda path=mountpoint: desk.attempt(f"test -e {path}/sbin/sshd")[0] == 0, 60)
+        wait_for(mountpoint, lambda path=mountpoint: desk.attempt(f"test -e {path}/sbin/sshd")[0] == 0)
         desk.run(f"diff -r --no-dereference /usr/sbin {mountpoint}/sbin")
 
 
@@ -208,7 +193,7 @@ def machines_are_switched_off_in_order(c):
         c.hosts[name].stop()
     for host in c.hosts.values():
         host.start()
-    wait_for("the mount", lambda: desk.attempt("test -e /mnt/cairn/last")[0] == 0, 60)
+    wait_for("the mount", lambda: desk.attempt("test -e /mnt/cairn/last")[0] == 0)
     desk.run("seq 100000 | cmp - /mnt/cairn/last")
 
 

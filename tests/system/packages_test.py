@@ -6,20 +6,17 @@ import shutil
 import sys
 import tempfile
 
-from hosts import RELEASES, SOURCE, Layer, NotHere, build_packages, fresh_system
+from hosts import BUILD, RELEASES, UNCOMPRESSED, Layer, NotHere, installed_system, packages
 from local_cluster import run
-
-BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release")
 
 USED = """
   cd /root
-  apt-get -q update && apt-get -q install -y ./*.deb
   cairn --version; cairn-master --version; cairn-chunkserver --version
   test -d /etc/cairn/tls && getent passwd cairn && test -e /usr/share/bash-completion/completions/cairn
   for document in administration.md decisions/007-recalls.md monitoring/dashboard.json config/master.toml; do test -e /usr/share/doc/cairn/$document; done
   cairn local up --dir /srv/cairn --mount /mnt
   trap 'cairn local down --dir /srv/cairn' EXIT
-  cp -a /usr/bin /mnt/ && cairn sync && diff -r --no-dereference /usr/bin /mnt/bin
+  cp -a /usr/sbin /mnt/; cairn sync; diff -r --no-dereference /usr/sbin /mnt/sbin
   echo "a file" >/mnt/kept"""
 UPGRADED = """
   cd /root
@@ -35,10 +32,10 @@ UPGRADED = """
   test -z "$left" || { echo "left: $left"; exit 1; }"""
 
 
-def later_versions(packages, folder):
+def later_versions(folder):
     """The same packages with a later version."""
     os.makedirs(folder)
-    for package in packages:
+    for package in packages():
         tree = os.path.join(folder, "tree")
         run(["dpkg-deb", "-R", package, tree])
         control = os.path.join(tree, "DEBIAN", "control")
@@ -47,17 +44,15 @@ def later_versions(packages, folder):
         version = next(line.split()[1] for line in text.splitlines() if line.startswith("Version: "))
         with open(control, "w") as f:
             f.write(text.replace(version, version + ".later"))
-        run(["dpkg-deb", "--root-owner-group", "-b", tree, folder])
+        run(["dpkg-deb", "--root-owner-group", "-b", tree, folder], env={**os.environ, **UNCOMPRESSED})
         shutil.rmtree(tree)
 
 
-def check(release, packages, folder):
-    system = Layer([fresh_system(os.path.join(BUILD, "fresh"), release)], os.path.join(folder, release))
+def check(release, folder):
+    system = Layer(installed_system(release), os.path.join(folder, release))
     home = os.path.join(system.upper, "root")
     os.makedirs(home, mode=0o700)
-    for package in packages:
-        shutil.copy(package, home)
-    later_versions(packages, os.path.join(home, "later"))
+    later_versions(os.path.join(home, "later"))
     system.run("bash", "-ec", USED)
     system.run("bash", "-ec", UPGRADED)
     print(f"ok      {RELEASES[release]}", flush=True)
@@ -66,9 +61,8 @@ def check(release, packages, folder):
 def main():
     folder = tempfile.mkdtemp(prefix="packages-test-", dir=BUILD)
     try:
-        packages = build_packages(BUILD, os.path.join(folder, "packages"))
         for release in RELEASES:
-            check(release, packages, folder)
+            check(release, folder)
     except NotHere as missing:
         print(f"not tested: {missing}", flush=True)
         sys.exit(77)

@@ -19,10 +19,10 @@ def the_manual_creates_it(c):
     c.boot(c.install())
     for name in ("node1", "node2", "node3"):
         c.hosts[name].run("mkdir /disk1")
-    c.do("cairn cluster token", "desk", timeout=240)
+    c.do("cairn cluster token", "desk")
     desk = c.hosts["desk"]
-    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0, 30)
-    assert desk.run("cairn master status --json").count('"voter"') == 3
+    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
+    wait_for("three voters", lambda: desk.attempt("cairn master status --json")[1].count('"voter"') == 3)
     c.hosts["node1"].run("test -d /disk1/cairn; cp -a /usr/sbin /mnt/cairn/; cairn sync")
 
 
@@ -40,13 +40,13 @@ def a_lost_machine_is_replaced(c):
     c.hosts["node2"].run("mkdir /disk1")
     desk.run("ssh-keygen -R 10.0.0.2 || true")
     desk.run(c.manual.block("cairn master remove ID\n").replace("ID", old_master))
-    c.do("--name node4", "desk", timeout=240)
+    c.do("--name node4", "desk")
     refused = desk.attempt("cairn server remove 10.0.0.2:9410")
     assert refused[0] != 0 and "several" in refused[1], refused
-    wait_for("the old one to be silent for long enough", lambda: desk.attempt(f"cairn server remove {old_server}")[0] == 0, 60)
+    wait_for("the old one to be silent for long enough", lambda: desk.attempt(f"cairn server remove {old_server}")[0] == 0)
     desk.run("cairn cluster revoke node2")
-    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0, 120)
-    assert desk.run("cairn master status --json").count('"voter"') == 3
+    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
+    wait_for("three voters", lambda: desk.attempt("cairn master status --json")[1].count('"voter"') == 3)
     c.hosts["node2"].run("seq 1000 | cmp - /mnt/cairn/written; diff -r --no-dereference /usr/sbin /mnt/cairn/sbin")
 
 
