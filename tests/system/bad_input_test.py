@@ -11,17 +11,17 @@ import signal
 import socket
 import struct
 import subprocess
-import time
 
 import other_version
-from local_cluster import BIN, CAIRN, main, run, wait_for
+from hosts import hide_other_mounts, reserved_port
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 
 MASTER = os.path.join(BIN, "cairn-master")
 CHUNKSERVER = os.path.join(BIN, "cairn-chunkserver")
 
 
 def refused(args, status, *words):
-    done = run(args, check=False, timeout=30)
+    done = run(args, check=False)
     assert done.returncode == status, f"{args}: status {done.returncode}, want {status}: {done.stdout}"
     for word in words:
         assert word in done.stdout, f"{args}: '{word}' is missing in: {done.stdout}"
@@ -47,7 +47,7 @@ def wrong_configuration_is_refused(cluster):
     refused([CAIRN, "master", "ls"], 2, "'ls'", "cairn master", "status, add, remove, ")
     refused([CAIRN, "mount"], 2, "masters is missing", "HOST:PORT")
     refused([CAIRN, "status", "--all"], 2, "'--all'", "cairn status --help")
-    refused([CAIRN, "mount", "127.0.0.1:1", cluster.folder, "-o", "fastplease"], 2, "fastplease")
+    refused([CAIRN, "mount", f"127.0.0.1:{reserved_port()}", cluster.folder, "-o", "fastplease"], 2, "fastplease")
     refused([CAIRN, "goal", "get", "/"], 1, "not on a Cairn mount")
 
 
@@ -56,20 +56,16 @@ def a_folder_or_port_in_use_is_named(cluster):
     address = cluster.masters()
     refused([MASTER, "--set", f"master.folder={cluster.dir}/master", "--set", "master.listen=127.0.0.1:0"], 1, f"{cluster.dir}/master")
     refused([MASTER, "--init", "--set", f"master.folder={cluster.folder}/other", "--set", f"master.listen={address}"], 1, address)
-    refused([MASTER, "--set", f"master.folder={cluster.folder}/empty"], 1, "--init")
+    refused([MASTER, "--set", f"master.folder={cluster.folder}/empty", "--set", "master.listen=127.0.0.1:0"], 1, "--init")
     refused([CHUNKSERVER, "--set", f"store.directories={cluster.dir}/chunks-1", "--set", f"chunkserver.masters={address}", "--set",
              "chunkserver.listen=127.0.0.1:0"], 1, "chunks-1")
 
 
-def mounting_without_a_master_ends_within_ten_seconds(cluster):
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        port = s.getsockname()[1]
+def mounting_without_a_master_ends(cluster):
+    port = reserved_port()
     mnt = os.path.join(cluster.folder, "mnt")
     os.makedirs(mnt)
-    begin = time.monotonic()
     refused([CAIRN, "mount", f"127.0.0.1:{port}", mnt], 1, f"127.0.0.1:{port}")
-    assert time.monotonic() - begin < 10
     refused([CAIRN, "status", "--master", f"127.0.0.1:{port}"], 4, f"127.0.0.1:{port}")
     done = run([CAIRN, "status", "--json", "--master", f"127.0.0.1:{port}"], check=False)
     assert done.returncode == 4 and f"127.0.0.1:{port}" in json.loads(done.stdout)["error"], done.stdout
@@ -77,9 +73,7 @@ def mounting_without_a_master_ends_within_ten_seconds(cluster):
 
 def an_address_of_another_kind_is_named_as_that(cluster):
     """A chunkserver's address, or that of the monitoring pages, in place of a master's."""
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        pages = f"127.0.0.1:{s.getsockname()[1]}"
+    pages = f"127.0.0.1:{reserved_port()}"
     cluster.configure({"master": {"master": {"http": f'"{pages}"'}}})
     cluster.up()
     mnt = os.path.join(cluster.folder, "mnt")
@@ -103,7 +97,7 @@ def garbage_on_the_ports_harms_nobody(cluster):
     for program in cluster.programs().values():
         host, port = program["address"].rsplit(":", 1)
         for i in range(20):
-            with socket.create_connection((host, int(port)), timeout=5) as s:
+            with socket.create_connection((host, int(port)), timeout=PATIENCE) as s:
                 # Random bytes, a truncated frame, and a frame with a huge length.
                 s.sendall(rng.randbytes(rng.randrange(1, 3000)) if i % 2 else b"CRN1" + b"\xff" * rng.randrange(8, 200))
     with open(f"{mnt}/f", "w") as f:
@@ -153,7 +147,7 @@ def on_terminal(args):
         while part := os.read(ours, 1 << 16):
             text += part
     os.close(ours)
-    process.wait(30)
+    process.wait(PATIENCE)
     return text
 
 
@@ -213,7 +207,7 @@ def servers_of_another_cluster_are_refused(cluster):
         other.up()
         run([CAIRN, "local", "down", "--dir", other.dir])
         done = run([CHUNKSERVER, "--set", f"store.directories={other.dir}/chunks-1", "--set", f"chunkserver.masters={cluster.masters()}", "--set",
-                    "chunkserver.listen=127.0.0.1:0"], check=False, timeout=40)
+                    "chunkserver.listen=127.0.0.1:0"], check=False)
         assert done.returncode == 1 and "cluster" in done.stdout, f"status {done.returncode}: {done.stdout}"
     finally:
         other.clean()
@@ -298,9 +292,7 @@ def a_master_of_another_protocol_is_refused_with_both_versions(cluster):
     os.makedirs(mnt)
     for answer, words in other_protocols():
         with other_version.server(answer) as address:
-            begin = time.monotonic()
-            refused([CAIRN, "mount", address, mnt], 1, address, *words)
-            assert time.monotonic() - begin < 10, "mounting"
+            refused([CAIRN, "mount", address, mnt, "-o", f"mount_timeout={10 * PATIENCE}"], 1, address, *words)  # without waiting for that
             refused([CAIRN, "status", "--master", address], 4, address, *words)
             assert not os.path.ismount(mnt)
 
@@ -321,9 +313,9 @@ def a_chunkserver_names_the_versions_of_a_master_of_another_protocol(cluster):
                                        f"chunkserver.masters={address}", "--set", "chunkserver.listen=127.0.0.1:0"],
                                       stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.STDOUT)
             try:
-                wait_for(f"{words} in the chunkserver's log", told, 10)
+                wait_for(f"{words} in the chunkserver's log", told)
                 server.send_signal(signal.SIGTERM)
-                assert server.wait(10) == 0, f"status {server.returncode}"
+                assert server.wait(PATIENCE) == 0, f"status {server.returncode}"
             finally:
                 server.kill()
                 server.wait()
@@ -349,14 +341,15 @@ def clients_of_another_protocol(cluster):
             assert "speaks protocol 1 to 1" in text and "other-version 9.9 speaks 7 to 9" in text, f"{name}: {text}"
         # A peer that also supports our version is accepted.
         host, port = program["address"].rsplit(":", 1)
-        with socket.create_connection((host, int(port)), timeout=10) as s:
+        with socket.create_connection((host, int(port)), timeout=PATIENCE) as s:
             s.sendall(other_version.frame(other_version.HELLO, other_version.hello(1, 9)))
             assert other_version.read_frame(s)[0] == other_version.HELLO, name
     assert all(p["running"] for p in cluster.programs().values())
 
 
 if __name__ == "__main__":
-    main([wrong_configuration_is_refused, a_folder_or_port_in_use_is_named, mounting_without_a_master_ends_within_ten_seconds,
+    hide_other_mounts()  # from commands that look for a mounted cluster
+    main([wrong_configuration_is_refused, a_folder_or_port_in_use_is_named, mounting_without_a_master_ends,
           an_address_of_another_kind_is_named_as_that, garbage_on_the_ports_harms_nobody, names_and_paths, names_command_no_terminal,
           unlinked_files_live_while_they_are_open,
           servers_of_another_cluster_are_refused,

@@ -11,7 +11,8 @@ import stat
 import subprocess
 import time
 
-from local_cluster import CAIRN, device_for_everybody, main, run, wait_for
+from hosts import hide_other_mounts
+from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_for
 
 ALICE, BOB = 1000, 1001
 
@@ -71,7 +72,7 @@ def close(cluster):
 
 
 def as_user(uid, *command):
-    subprocess.run(command, user=uid, group=uid, extra_groups=[], check=True, timeout=60)
+    subprocess.run(command, user=uid, group=uid, extra_groups=[], check=True, timeout=PATIENCE)
 
 
 def a_client_sees_what_is_exported_to_it(cluster):
@@ -93,7 +94,7 @@ def a_client_sees_what_is_exported_to_it(cluster):
     close(cluster)
     status = json.loads(run([CAIRN, "status", "--json", "--master", cluster.masters()], check=False).stdout)
     assert status["exports"] == {"rules": 2, "restricted": True}
-    wait_for("the mount to go on with less", lambda: os.listdir(everything) == ["projects"], 30)
+    wait_for("the mount to go on with less", lambda: os.listdir(everything) == ["projects"])
     assert os.listdir(f"{everything}/projects") == ["a"]
     own = guests.mount("guest", subdir="projects/a")
     assert sorted(os.listdir(own)) == ["deep", "file"]
@@ -181,17 +182,15 @@ def without_an_export_calls_fail_at_once(cluster):
     run([CAIRN, "sync", mnt])
     exports(cluster, "add", "/shared", "--client", "guest")
     close(cluster)
-    guest = Guests(cluster).mount("guest", subdir="shared")
+    guest = Guests(cluster).mount("guest", subdir="shared", options=f",master_timeout={10 * PATIENCE}")  # no call may wait for this
     assert read(f"{guest}/f") == b"text"
     for _ in range(2):
         exports(cluster, "remove", "/shared", "--client", "guest")
-        begin = time.monotonic()
         for call in (lambda: os.listdir(guest), lambda: read(f"{guest}/f"), lambda: write(f"{guest}/new"), lambda: os.stat(f"{guest}/f")):
             with fails(errno.EACCES):
                 call()
-        assert time.monotonic() - begin < 10, "calls wait for something"
         exports(cluster, "add", "/shared", "--client", "guest")
-        wait_for("the mount to work again", lambda: can_read(f"{guest}/f"), 10)
+        wait_for("the mount to work again", lambda: can_read(f"{guest}/f"))
 
 
 def can_read(path):
@@ -304,7 +303,7 @@ def a_guest_is_as_fast_as_others(cluster):
     guest = Guests(cluster).mount("guest", subdir="shared", options=",allow_other")
     os.mkdir(f"{guest}/d")
     told, asked = "cairn_client_journal_messages_total", "cairn_client_master_requests_total"
-    before = cluster.metrics(guest)
+    begin, before = time.monotonic(), cluster.metrics(guest)
     for i in range(300):
         with open(f"{guest}/d/f{i}", "wb") as f:
             f.write(b"guest")
@@ -313,7 +312,8 @@ def a_guest_is_as_fast_as_others(cluster):
         os.unlink(f"{guest}/d/f{i}")
     after = cluster.metrics(guest)
     questions = after[asked] - before[asked] - (after[told] - before[told])
-    assert questions < 60, f"{questions:.0f} questions to masters for 300 files"
+    background = time.monotonic() - begin  # about one request per second, such as renewals of the session
+    assert questions < 60 + background, f"{questions:.0f} questions to masters for 300 files"
     assert after["cairn_client_journal_differ_total"] == 0
     run([CAIRN, "sync", guest])
     assert {os.stat(f"{mnt}/shared/d/{name}").st_uid for name in os.listdir(f"{mnt}/shared/d")} == {65534}
@@ -338,7 +338,10 @@ def what_is_open_stays_so_with_the_next_master(cluster):
         f.flush()
         os.fsync(f.fileno())
     os.unlink(f"{guest}/gone")
-    time.sleep(1)  # so that the masters have logged the old file's directory
+    # The master logs the old file's directory 200 ms after its first use. A later change is durable only after that.
+    time.sleep(0.5)
+    os.mkdir(f"{mnt}/later")
+    run([CAIRN, "sync", mnt])
     cluster.kill("master")
     cluster.start("master")
     for f, text in ((old, b"old"), (made, b"before"), (gone, b"before")):
@@ -377,7 +380,7 @@ def a_user_in_a_namespace_of_his_own_is_himself(cluster):
         cd /; {CAIRN} umount {own}/mnt
     """
     with device_for_everybody():
-        done = subprocess.run(["unshare", "-Urm", "sh", "-exc", script], user=ALICE, group=ALICE, extra_groups=[], timeout=60, text=True,
+        done = subprocess.run(["unshare", "-Urm", "sh", "-exc", script], user=ALICE, group=ALICE, extra_groups=[], timeout=PATIENCE, text=True,
                               env={**os.environ, "CAIRN_RUN_DIR": f"{own}/run", "HOME": own}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     assert done.returncode == 0, done.stdout
     made = os.stat(f"{mnt}/home/folder/file")
@@ -399,14 +402,16 @@ def wrong_words_are_explained(cluster):
     done = run([CAIRN, "export", "list", "--master", cluster.masters()], check=False,
                env={**os.environ, "CAIRN_TLS_DIR": Guests(cluster).certificate("guest")})
     assert done.returncode == 1 and "admin" in done.stdout, done.stdout
-    with open(os.path.join(cluster.dir, "log", "master.log")) as f:
-        log = f.read()
+    log_file = os.path.join(cluster.dir, "log", "master.log")
+    wait_for("the refusal in the log", lambda: b"audit.refused" in read(log_file))
+    log = read(log_file).decode()
     assert re.search(r'audit.done method=set_export peer=\S+ name="?local.* request=.*client = .*"a', log), log[-3000:]
     assert log.count("audit.done method=set_export") == 1, "a list was noted as a change"
     assert re.search(r'audit.refused method=set_export peer=\S+ name="?guest', log), log[-3000:]
 
 
 if __name__ == "__main__":
+    hide_other_mounts()
     main([a_client_sees_what_is_exported_to_it, a_change_disturbs_only_what_it_takes_away, without_an_export_calls_fail_at_once,
           a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
           what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, wrong_words_are_explained], tcp=True)

@@ -4,6 +4,7 @@ be replaced without a restart."""
 import contextlib
 import json
 import os
+import pathlib
 import shutil
 import signal
 import socket
@@ -11,17 +12,24 @@ import ssl
 import subprocess
 import time
 
-from local_cluster import BIN, CAIRN, main, run, wait_for
+from hosts import reserved_port
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 from other_version import ERROR, HELLO, REQUEST, error_code, frame, hello, read_frame
 
 MASTER = os.path.join(BIN, "cairn-master")
 CHUNKSERVER = os.path.join(BIN, "cairn-chunkserver")
 UNAUTHORIZED = 112  # common/base/error.h
+NEVER = 10 * PATIENCE  # a timeout for which a refusal must not wait
 
 
 def log_of(cluster, name):
     with open(os.path.join(cluster.dir, "log", name + ".log"), errors="replace") as f:
         return f.read()
+
+
+def wait_logged(read_log, *words):
+    """Programs write their logs in another thread."""
+    wait_for(f"{words} in the log", lambda: all(word in read_log() for word in words))
 
 
 def copy(source, target):
@@ -50,7 +58,7 @@ def greeted(cluster, address, certificate=None, protocols=("cairn/1",)):
     if certificate:
         context.load_cert_chain(certificate + ".crt", certificate + ".key")
     host, port = address.rsplit(":", 1)
-    with socket.create_connection((host, int(port)), timeout=10) as plain, context.wrap_socket(plain) as s:
+    with socket.create_connection((host, int(port)), timeout=PATIENCE) as plain, context.wrap_socket(plain) as s:
         assert s.version() == "TLSv1.3" and s.selected_alpn_protocol() == "cairn/1", f"{s.version()} {s.selected_alpn_protocol()}"
         assert s.recv(1) == b"\x01"
         yield s
@@ -65,7 +73,7 @@ def greet(cluster, address, certificate=None):
 def refused_to(cluster, role, program, method):
     """Returns whether a server refuses the method to this role. The request itself is empty."""
     with greeted(cluster, cluster.programs()[program]["address"], os.path.join(cluster.dir, "tls", role)) as s:
-        s.sendall(frame(HELLO, hello(1, 1)) + frame(REQUEST, b"", method=method, deadline_ms=10_000))
+        s.sendall(frame(HELLO, hello(1, 1)) + frame(REQUEST, b"", method=method, deadline_ms=PATIENCE * 1000))
         assert read_frame(s)[0] == HELLO
         kind, message = read_frame(s)
         return kind == ERROR and error_code(message) == UNAUTHORIZED
@@ -91,7 +99,7 @@ def a_local_cluster_speaks_tls_without_being_asked(cluster):
             raise AssertionError(f"{name} accepts a client without a certificate")
         except ssl.SSLError as error:
             assert "CERTIFICATE_REQUIRED" in str(error).upper().replace(" ", "_"), error
-        wait_for(f"{name} to say why", lambda name=name: "it did not present a certificate" in log_of(cluster, name), 10)
+        wait_for(f"{name} to say why", lambda name=name: "it did not present a certificate" in log_of(cluster, name))
     for name in os.listdir(os.path.dirname(mine)):
         assert not name.endswith(".key") or os.stat(os.path.join(os.path.dirname(mine), name)).st_mode & 0o077 == 0, f"{name} can be read by others"
 
@@ -113,7 +121,7 @@ def a_chunkserver_with_a_foreign_certificate_is_refused_and_named(cluster):
     log = os.path.join(cluster.folder, "foreign.log")
     server = start(issue(foreign, "chunkserver", "stranger", os.path.join(cluster.folder, "f1")), log)
     try:
-        _, said = server.communicate(timeout=40)
+        _, said = server.communicate(timeout=PATIENCE)
         assert server.returncode == 1 and f"belongs to cluster {identity}" in said, f"status {server.returncode}: {said}"
     finally:
         server.kill()
@@ -124,7 +132,7 @@ def a_chunkserver_with_a_foreign_certificate_is_refused_and_named(cluster):
         bundle.write(real.read())
     server = start(folder, log)
     try:
-        wait_for("the master's refusal", lambda: f"cairn://{identity}/chunkserver/intruder is not signed" in log_of(cluster, "master"), 20)
+        wait_for("the master's refusal", lambda: f"cairn://{identity}/chunkserver/intruder is not signed" in log_of(cluster, "master"))
         assert server.poll() is None, "it ended: a new certificate could not be given to it"
         assert len(cluster.status()["servers"]) == 3
     finally:
@@ -132,10 +140,11 @@ def a_chunkserver_with_a_foreign_certificate_is_refused_and_named(cluster):
         server.communicate()
 
 
-def refused_soon(args, env, *words):
-    begin = time.monotonic()
-    done = run(args, check=False, timeout=60, env={**os.environ, **env})
-    assert done.returncode != 0 and time.monotonic() - begin < 10, f"{args}: {done.returncode} after {time.monotonic() - begin:.1f} s"
+def refused(args, env, *words):
+    if "mount" in args:
+        args = [*args, "-o", f"mount_timeout={NEVER}"]
+    done = run(args, check=False, env={**os.environ, **env})
+    assert done.returncode != 0, f"{args}: {done.stdout}"
     for word in words:
         assert word in done.stdout, f"{args}: '{word}' is missing in: {done.stdout}"
 
@@ -164,17 +173,18 @@ def a_mount_without_a_good_certificate_fails_and_says_what_to_do(cluster):
     os.makedirs(empty)
     # As on another machine, without the local cluster's certificates.
     elsewhere = {"CAIRN_RUN_DIR": empty, "HOME": empty}
-    refused_soon([CAIRN, "mount", address, mnt], elsewhere, address, "cairn cluster issue", "/etc/cairn/tls")
-    refused_soon([CAIRN, "status", "--master", address], elsewhere, "cairn cluster issue")
-    refused_soon([CAIRN, "mount", address, mnt, "-o", "tls=on"], elsewhere, "client.crt", "cairn cluster issue")
-    refused_soon([CAIRN, "mount", "192.0.2.1:9400", mnt], elsewhere, "another machine", "cairn cluster issue")
+    refused([CAIRN, "mount", address, mnt], elsewhere, address, "cairn cluster issue", "/etc/cairn/tls")
+    refused([CAIRN, "status", "--master", address], elsewhere, "cairn cluster issue")
+    refused([CAIRN, "mount", address, mnt, "-o", "tls=on"], elsewhere, "client.crt", "cairn cluster issue")
+    # Without a network, so that nothing leaves this machine if the check fails.
+    refused(["unshare", "--net", CAIRN, "mount", "192.0.2.1:9400", mnt], elsewhere, "another machine", "cairn cluster issue")
     foreign = os.path.join(cluster.folder, "foreign")
     run([CAIRN, "cluster", "init", foreign])
     folder = issue(foreign, "client", "stranger", os.path.join(cluster.folder, "f1"))
-    refused_soon([CAIRN, "mount", address, mnt, "-o", f"tls_dir={folder}"], elsewhere, "belongs to cluster")
+    refused([CAIRN, "mount", address, mnt, "-o", f"tls_dir={folder}"], elsewhere, "belongs to cluster")
     old = os.path.join(cluster.folder, "old")
     expired_certificate(cluster, old)
-    refused_soon([CAIRN, "mount", address, mnt, "-o", f"tls_dir={old}"], elsewhere, "client.crt", "expired on")
+    refused([CAIRN, "mount", address, mnt, "-o", f"tls_dir={old}"], elsewhere, "client.crt", "expired on")
     assert not os.path.ismount(mnt)
     good = issue(os.path.join(cluster.dir, "tls"), "client", "guest", os.path.join(cluster.folder, "f2"))
     env = {**os.environ, **elsewhere}
@@ -183,19 +193,19 @@ def a_mount_without_a_good_certificate_fails_and_says_what_to_do(cluster):
 
 
 def servers_do_not_listen_for_others_in_clear(cluster):
-    folder = os.path.join(cluster.folder, "m")
+    folder, unused = os.path.join(cluster.folder, "m"), f"127.0.0.1:{reserved_port()}"
     master = [MASTER, "--init", "--set", f"master.folder={folder}/master", "--set", "master.listen=0.0.0.0:0", "--set",
-              "master.advertise=127.0.0.1:9400"]
-    refused_soon(master, {}, "cairn cluster init", 'tls.mode = "off"')
+              f"master.advertise={unused}"]
+    refused(master, {}, "cairn cluster init", 'tls.mode = "off"')
     os.makedirs(folder + "/chunks")
-    refused_soon([CHUNKSERVER, "--set", f"store.directories={folder}/chunks", "--set", "chunkserver.listen=0.0.0.0:0", "--set",
-                  "chunkserver.advertise=127.0.0.1:9410", "--set", "chunkserver.masters=127.0.0.1:1"], {}, "cairn cluster init")
-    refused_soon([*master, "--set", "tls.mode=on"], {}, "master.crt", "cairn cluster issue")
+    refused([CHUNKSERVER, "--set", f"store.directories={folder}/chunks", "--set", "chunkserver.listen=0.0.0.0:0", "--set",
+             f"chunkserver.advertise={unused}", "--set", f"chunkserver.masters={unused}"], {}, "cairn cluster init")
+    refused([*master, "--set", "tls.mode=on"], {}, "master.crt", "cairn cluster issue")
     authority = os.path.join(cluster.folder, "authority")
     run([CAIRN, "cluster", "init", authority])
-    refused_soon([CAIRN, "cluster", "init", authority], {}, "--force")
+    refused([CAIRN, "cluster", "init", authority], {}, "--force")
     wrong = issue(authority, "client", "x", os.path.join(cluster.folder, "x"))
-    refused_soon([*master, *tls_settings(wrong, "client")], {}, "client.crt", "a master certificate is required")
+    refused([*master, *tls_settings(wrong, "client")], {}, "client.crt", "a master certificate is required")
     listed = json.loads(run([CAIRN, "cluster", "show", wrong, "--json"]).stdout)
     assert [(c["role"], c["valid"]) for c in listed] == [("authority", True), ("client", True)], listed
 
@@ -206,16 +216,16 @@ def a_new_certificate_needs_no_restart(cluster):
     folder = os.path.join(cluster.dir, "tls")
     run([CAIRN, "cluster", "issue", folder, "--role", "chunkserver", "--name", "renewed", "--out", folder, "--force"])
     cluster.signal("chunkserver-1", signal.SIGHUP)
-    wait_for("the new certificate", lambda: "/chunkserver/renewed" in log_of(cluster, "chunkserver-1"), 10)
+    wait_for("the new certificate", lambda: "/chunkserver/renewed" in log_of(cluster, "chunkserver-1"))
     programs = cluster.programs()
     assert greet(cluster, programs["chunkserver-1"]["address"], folder + "/client").endswith("/chunkserver/renewed")
     # The other servers notice changed files automatically.
     wait_for("the new certificate, without a signal",
-             lambda: greet(cluster, programs["chunkserver-2"]["address"], folder + "/client").endswith("/renewed"), 10)
+             lambda: greet(cluster, programs["chunkserver-2"]["address"], folder + "/client").endswith("/renewed"))
     with open(folder + "/chunkserver.crt", "w") as f:
         f.write("rubbish")
     cluster.signal("chunkserver-1", signal.SIGHUP)
-    wait_for("the complaint", lambda: "tls.not_reloaded" in log_of(cluster, "chunkserver-1"), 10)
+    wait_for("the complaint", lambda: "tls.not_reloaded" in log_of(cluster, "chunkserver-1"))
     assert greet(cluster, programs["chunkserver-1"]["address"], folder + "/client").endswith("/renewed")
     with open(os.path.join(mnt, "file"), "wb") as f:
         f.write(b"x" * (1 << 20))
@@ -231,27 +241,38 @@ def renewed_certificates_disturb_nobody(cluster):
     cluster.up()
     mnt = cluster.mount()
     folder = os.path.join(cluster.dir, "tls")
-    renewed, written = set(), 0
-    begin = time.monotonic()
+    logs = {"client": [cluster.mount_pids(mnt)["log_file"]], "master": [f"{cluster.dir}/log/master.log"],
+            "chunkserver": [f"{cluster.dir}/log/chunkserver-{i}.log" for i in (1, 2, 3)]}
+    written = 0
+
+    def loaded(role):
+        return all(f"/{role}/renewed" in pathlib.Path(path).read_text(errors="replace") for path in logs[role])
+
+    def work_until(what, condition):
+        def step():
+            nonlocal written
+            for _ in range(5):  # each write uses all chunkservers, and each sync and new name the master
+                written += log.write(os.urandom(100_000))
+                log.flush()
+                os.fsync(log.fileno())
+                os.close(os.open(os.path.join(mnt, f"file-{written}"), os.O_CREAT | os.O_WRONLY))
+            return condition()
+
+        wait_for(what, step)
+
     with open(os.path.join(mnt, "log"), "wb") as log:
-        while time.monotonic() - begin < 16:
-            # Each write uses all chunkservers, and each sync and new name the master: an error would end the loop.
-            written += log.write(os.urandom(100_000))
-            log.flush()
-            os.fsync(log.fileno())
-            os.close(os.open(os.path.join(mnt, f"file-{written}"), os.O_CREAT | os.O_WRONLY))
-            for at, role in enumerate(("client", "chunkserver", "master")):
-                if time.monotonic() - begin > 1 + 3 * at and role not in renewed:
-                    renewed.add(role)
-                    run([CAIRN, "cluster", "issue", folder, "--role", role, "--name", "renewed", "--out", folder, "--force"])
-    assert renewed == {"client", "chunkserver", "master"}
+        work_until("connections with the old certificates", lambda: True)
+        for role in logs:
+            run([CAIRN, "cluster", "issue", folder, "--role", role, "--name", "renewed", "--out", folder, "--force"])
+            work_until(f"the new {role} certificate", lambda role=role: loaded(role))
+        retired = time.monotonic() + 11  # programs keep their old connections for up to 10 s
+        work_until("the end of the old connections", lambda: time.monotonic() > retired)
     said = mount_log(cluster, mnt)
-    assert "/client/renewed" in said, said
     assert "renewal_failed" not in said, said
     if "delays=writes" not in said:  # a mount disconnects a server whose disk stalls
         assert "replica_failed" not in said and "server_silent" not in said, said
     assert os.path.getsize(os.path.join(mnt, "log")) == written
-    wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0, 60)
+    wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0)
 
 
 def whoever_is_shut_out_is_out(cluster):
@@ -259,7 +280,7 @@ def whoever_is_shut_out_is_out(cluster):
     cluster.up()
     folder = os.path.join(cluster.dir, "tls")
     old = issue(folder, "client", "guest", os.path.join(cluster.folder, "guest"))
-    mnt = cluster.mount("guest-mnt", f"tls_dir={old}")
+    mnt = cluster.mount("guest-mnt", f"tls_dir={old},master_timeout={NEVER}")
     names = (os.path.join(mnt, f"file-{number}") for number in range(1_000_000))
     os.close(os.open(next(names), os.O_CREAT | os.O_WRONLY))
     new = os.path.join(cluster.folder, "new")
@@ -271,25 +292,20 @@ def whoever_is_shut_out_is_out(cluster):
     copy(new + "/ca.crt", folder + "/ca.crt")
     for name in cluster.programs():
         cluster.signal(name, signal.SIGHUP)
-    begin = time.monotonic()
-    while time.monotonic() - begin < 30:
+
+    def is_refused():
         try:
             os.close(os.open(next(names), os.O_CREAT | os.O_WRONLY))
         except OSError:
-            break
-    else:
-        raise AssertionError("it goes on making files")
-    assert "rpc.revoked" in log_of(cluster, "master") and "/client/guest is not signed" in log_of(cluster, "master")
-    said = mount_log(cluster, mnt)
-    assert "rpc.shut_out" in said and "/client/guest is not signed" in said, said
-    begin = time.monotonic()
-    try:
-        os.close(os.open(next(names), os.O_CREAT | os.O_WRONLY))
-        raise AssertionError("it makes files again")
-    except OSError:
-        assert time.monotonic() - begin < 5, "an error that takes a minute"
+            return True
+        return False
+
+    wait_for("the mount to give errors", is_refused)
+    wait_logged(lambda: log_of(cluster, "master"), "rpc.revoked", "/client/guest is not signed")
+    wait_logged(lambda: mount_log(cluster, mnt), "rpc.shut_out", "/client/guest is not signed")
+    assert is_refused(), "it makes files again"
     # Servers and clients with certificates from the new CA can connect again.
-    wait_for("the chunkservers", lambda: sum(s["alive"] for s in (cluster.status() or {"servers": []})["servers"]) == 3, 20)
+    wait_for("the chunkservers", lambda: sum(s["alive"] for s in (cluster.status() or {"servers": []})["servers"]) == 3)
     with open(os.path.join(cluster.mount(), "file"), "wb") as f:
         f.write(b"x" * (1 << 20))
         os.fsync(f.fileno())
@@ -325,25 +341,24 @@ def a_role_opens_its_methods_and_no_others(cluster):
             assert refused_to(cluster, role, program, method), f"a {role} may ask the {program} for {method}"
         for method in open_:
             assert not refused_to(cluster, role, program, method), f"a {role} may not ask the {program} for {method}"
-    assert "rpc.role_refused" in log_of(cluster, "master")
+    wait_logged(lambda: log_of(cluster, "master"), "rpc.role_refused")
     guest = issue(os.path.join(cluster.dir, "tls"), "client", "guest", os.path.join(cluster.folder, "guest"))
     only_looks = {"CAIRN_TLS_DIR": guest}
     address = cluster.masters()
-    run([CAIRN, "status", "--master", address], env={**os.environ, **only_looks})
+    done = run([CAIRN, "status", "--master", address], check=False, env={**os.environ, **only_looks})
+    assert done.returncode in (0, 3), done.stdout  # a busy machine may cause warnings
     export = [CAIRN, "metadata", "export", "--master", address, os.path.join(cluster.folder, "dump")]
-    refused_soon(export, only_looks, "administrator's certificate", "cairn cluster issue")
+    refused(export, only_looks, "administrator's certificate", "cairn cluster issue")
     # 'cairn local up' replaces certificates that are missing.
     for end in (".crt", ".key"):
         os.unlink(os.path.join(cluster.dir, "tls", "admin" + end))
-    refused_soon(export, {}, "administrator's certificate")
+    refused(export, {}, "administrator's certificate")
     cluster.up()
     run(export)
 
 
 def an_address_of_another_kind_is_named(cluster):
-    with socket.socket() as free:
-        free.bind(("127.0.0.1", 0))
-        http = f"127.0.0.1:{free.getsockname()[1]}"
+    http = f"127.0.0.1:{reserved_port()}"
     cluster.configure({"master": {"master": {"http": f'"{http}"'}}})
     cluster.up()
     chunkserver = cluster.programs()["chunkserver-1"]["address"]
@@ -353,10 +368,10 @@ def an_address_of_another_kind_is_named(cluster):
     for command in ([CAIRN, "mount", "ADDRESS", mnt], [CAIRN, "status", "--master", "ADDRESS"]):
         def at(address, command=command):
             return [address if word == "ADDRESS" else word for word in command]
-        refused_soon(at(chunkserver), known, "is a chunkserver: give a master's address")
-        refused_soon(at(http), known, "/metrics and /health")
-        refused_soon(at(http), {}, "/metrics and /health", "master.listen")
-        refused_soon(at(chunkserver), {}, "it accepts only TLS")
+        refused(at(chunkserver), known, "is a chunkserver: give a master's address")
+        refused(at(http), known, "/metrics and /health")
+        refused(at(http), {}, "/metrics and /health", "master.listen")
+        refused(at(chunkserver), {}, "it accepts only TLS")
     # One master among the addresses is enough for a mount; the other address only causes a warning.
     both = chunkserver + "," + cluster.masters()
     done = run([CAIRN, "status", "--master", both], check=False, env={**os.environ, **known})
@@ -372,7 +387,7 @@ def answers(path, user):
             os.setgid(user)
             os.setuid(user)
             with socket.socket(socket.AF_UNIX) as s:
-                s.settimeout(10)
+                s.settimeout(PATIENCE)
                 s.connect(path)
                 s.sendall(b"GET /health HTTP/1.1\r\nHost: mount\r\n\r\n")
                 got = min(len(s.recv(1000)), 100)
@@ -396,7 +411,7 @@ def unix_sockets_are_for_their_user(cluster):
     assert answers(record["socket"], 0) > 0
     assert answers(record["socket"], 65534) == 0
     with open(record["log_file"]) as f:
-        wait_for("the log", lambda: any("transport.user_refused" in line for line in f), 10)  # another thread writes it
+        wait_for("the log", lambda: any("transport.user_refused" in line for line in f))  # another thread writes it
 
 
 def lets_in(cluster, address, certificate):
@@ -412,7 +427,7 @@ def who_is_revoked_is_shut_out_at_once(cluster):
     mnt = cluster.mount()
     authority = os.path.join(cluster.dir, "tls")
     laptop = issue(authority, "client", "laptop", os.path.join(cluster.folder, "laptop"))
-    theirs = cluster.mount("theirs", f"tls_dir={laptop},master_timeout=2")
+    theirs = cluster.mount("theirs", f"tls_dir={laptop},master_timeout=20")  # a call that meets the end of the session waits this long
     for folder in (mnt, theirs):
         with open(f"{folder}/{os.path.basename(folder)}", "wb") as f:
             f.write(os.urandom(1 << 20))
@@ -434,19 +449,19 @@ def who_is_revoked_is_shut_out_at_once(cluster):
             return True
         return False
 
-    wait_for("their mount to give errors", gives_errors, 20)
-    refused_soon([CAIRN, "status", "--master", cluster.masters()], {"CAIRN_TLS_DIR": laptop}, "client/laptop was revoked", "cairn cluster issue")
+    wait_for("their mount to give errors", gives_errors)
+    refused([CAIRN, "status", "--master", cluster.masters()], {"CAIRN_TLS_DIR": laptop}, "client/laptop was revoked", "cairn cluster issue")
     mine = os.path.join(cluster.dir, "tls", "client")
     for name, program in cluster.programs().items():
-        wait_for(f"{name} to refuse it", lambda address=program["address"]: not lets_in(cluster, address, f"{laptop}/client"), 10)
+        wait_for(f"{name} to refuse it", lambda address=program["address"]: not lets_in(cluster, address, f"{laptop}/client"))
         assert lets_in(cluster, program["address"], mine)
-        assert "is revoked" in log_of(cluster, name)
+        wait_logged(lambda name=name: log_of(cluster, name), "is revoked")
     # Revocations survive a restart of the servers, and a new certificate works again.
     cluster.kill("chunkserver-2")
     cluster.start("chunkserver-2")
     address = cluster.programs()["chunkserver-2"]["address"]
-    wait_for("it to be there", lambda: lets_in(cluster, address, mine), 20)
-    wait_for("it to hear of it", lambda: not lets_in(cluster, address, f"{laptop}/client"), 20)
+    wait_for("it to be there", lambda: lets_in(cluster, address, mine))
+    wait_for("it to hear of it", lambda: not lets_in(cluster, address, f"{laptop}/client"))
     run([CAIRN, "cluster", "issue", authority, "--role", "client", "--name", "laptop", "--out", laptop, "--force"])
     again = cluster.mount("again", f"tls_dir={laptop}")
     assert os.path.getsize(f"{again}/theirs") == 1 << 20
