@@ -9,14 +9,14 @@ import os
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import urllib.error
 import urllib.parse
 import urllib.request
 
-from local_cluster import BIN, CAIRN, main, run, wait_for
+from hosts import reserved_port
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 from restarts import Mount
 from upkeep_test import disks, use_directories
 
@@ -41,16 +41,10 @@ def prometheus():
     return program
 
 
-def free_port():
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
-
-
 class Prometheus:
     def __init__(self, folder, targets):
         program = prometheus()
-        self.address = f"127.0.0.1:{free_port()}"
+        self.address = f"127.0.0.1:{reserved_port()}"
         with open(os.path.join(MONITORING, "alerts.yml")) as f:
             rules = re.sub(r"for: \w+", "for: 1s", f.read())
         with open(os.path.join(folder, "alerts.yml"), "w") as f:
@@ -66,7 +60,7 @@ class Prometheus:
     def ask(self, path, **words):
         query = "?" + urllib.parse.urlencode(words) if words else ""
         try:
-            with urllib.request.urlopen(f"http://{self.address}/api/v1/{path}{query}", timeout=10) as answer:
+            with urllib.request.urlopen(f"http://{self.address}/api/v1/{path}{query}", timeout=PATIENCE) as answer:
                 return json.load(answer)["data"]
         except urllib.error.HTTPError as error:
             raise AssertionError(f"{words}: {error.read().decode()[:500]}") from None
@@ -78,7 +72,7 @@ class Prometheus:
         return {alert["labels"]["alertname"] for alert in self.ask("alerts")["alerts"] if alert["state"] == "firing"}
 
     def ready(self):
-        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.address}/-/ready", timeout=10) as answer:
+        with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.address}/-/ready", timeout=PATIENCE) as answer:
             return answer.status == 200
         return False
 
@@ -88,7 +82,7 @@ class Prometheus:
 
 
 def what_the_cluster_says_is_understood(cluster):
-    ports = {name: free_port() for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3")}
+    ports = {name: reserved_port() for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3")}
     cluster.configure({name: {name.split("-")[0]: {"http": f'"127.0.0.1:{port}"'}} for name, port in ports.items()})
     cluster.up()
     mnt = cluster.mount()
@@ -99,24 +93,24 @@ def what_the_cluster_says_is_understood(cluster):
     prom = Prometheus(cluster.folder, {"cairn-master": [f"127.0.0.1:{ports['master']}"],
                                        "cairn-chunkserver": [f"127.0.0.1:{port}" for name, port in ports.items() if name != "master"]})
     try:
-        wait_for("all servers to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 4, 30)
-        wait_for("two answers of each", lambda: prom.series("rate(cairn_rpc_server_requests_total[15s])"), 30)
+        wait_for("all servers to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 4)
+        wait_for("two answers of each", lambda: prom.series("rate(cairn_rpc_server_requests_total[15s])"))
         for panel in panels:
             for target in panel["targets"]:
                 query = target["expr"].replace("$__rate_interval", "15s")
-                wait_for(f"{panel['title']}: values for {query}", lambda query=query: prom.series(query), 20)
-        assert prom.series("cairn_master_leading")[0]["value"][1] == "1"
-        assert prom.series('cairn_cluster_chunkservers{state="up"}')[0]["value"][1] == "3"
-        assert float(prom.series("cairn_tls_certificate_expires_timestamp_seconds - time()")[0]["value"][1]) > 86400
-        wait_for("no alert", lambda: not prom.alerts(), 20)
+                wait_for(f"{panel['title']}: values for {query}", lambda query=query: prom.series(query))
+        for fact in ("cairn_master_leading == 1", 'cairn_cluster_chunkservers{state="up"} == 3',
+                     "min(cairn_tls_certificate_expires_timestamp_seconds) - time() > 86400"):
+            wait_for(fact, lambda fact=fact: prom.series(fact))  # a scrape that is late leaves a gap
+        wait_for("no alert", lambda: not prom.alerts())
         mount = Mount(cluster, "restarted")
         for _ in range(3):
             mount.kill()
-        wait_for("the alert about restarts", lambda: prom.alerts() == {"CairnMountRestarts"}, 30)
+        wait_for("the alert about restarts", lambda: prom.alerts() == {"CairnMountRestarts"})
         cluster.kill("chunkserver-2")
-        wait_for("its alerts", lambda: {"CairnChunkserverSilent", "CairnServerDown"} <= prom.alerts(), 30)
+        wait_for("its alerts", lambda: {"CairnChunkserverSilent", "CairnServerDown"} <= prom.alerts())
         cluster.signal("master", signal.SIGKILL)
-        wait_for("that there is no leader", lambda: "CairnNoLeader" in prom.alerts(), 60)
+        wait_for("that there is no leader", lambda: "CairnNoLeader" in prom.alerts())
     finally:
         prom.end()
 
@@ -124,8 +118,8 @@ def what_the_cluster_says_is_understood(cluster):
 def alerts_and_sums_do_not_depend_on_who_leads(cluster):
     cluster.master_count = 3
     names = ("master", "master-2", "master-3")
-    ports = {name: free_port() for name in names}
-    cluster.configure({name: {"master": {"http": f'"127.0.0.1:{port}"'}} for name, port in ports.items()})
+    ports = {name: reserved_port() for name in names}
+    cluster.configure({name: {"master": {"http": f'"127.0.0.1:{port}"'}, "consensus": {"election_timeout": '"3 s"'}} for name, port in ports.items()})
     cluster.up()
     mnt = cluster.mount()
     with open(f"{mnt}/file", "wb") as f:
@@ -142,31 +136,34 @@ def alerts_and_sums_do_not_depend_on_who_leads(cluster):
         return float(found[0]["value"][1]) if len(found) == 1 else None
 
     try:
-        wait_for("all masters to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 3, 30)
-        wait_for("the sum of mounts", lambda: value("sum(cairn_cluster_sessions)") == 1, 30)
-        wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0, 30)
+        wait_for("all masters to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 3)
+        wait_for("the sum of mounts", lambda: value("sum(cairn_cluster_sessions)") == 1)
+        wait_for("all copies", lambda: cluster.status()["chunks"]["under_goal"] == 0)
         cluster.kill("chunkserver-2")
-        wait_for("the alert", lambda: [state for state, _ in silent()] == ["firing"], 30)
-        wait_for("chunks that lack a copy", lambda: (value('sum(cairn_cluster_chunks_reachable{health="under_goal"})') or 0) > 0, 30)
-        assert value('sum(cairn_cluster_chunks{health="under_goal"})') == 0, "the records name the copies still"
-        before, leader = silent(), cluster.leader()
+        wait_for("the alert", lambda: [state for state, _ in silent()] == ["firing"])
+        wait_for("chunks that lack a copy", lambda: (value('sum(cairn_cluster_chunks_reachable{health="under_goal"})') or 0) > 0)
+        recorded = wait_for("the count of the records", lambda: prom.series('sum(cairn_cluster_chunks{health="under_goal"})'))
+        assert recorded[0]["value"][1] == "0", "the records name the copies still"
+        before, leader = silent(), wait_for("a leader", cluster.leader)
         run([CAIRN, "master", "transfer", "--master", cluster.masters()])
-        assert cluster.leader() != leader
-        instance = f"127.0.0.1:{ports[cluster.leader()]}"
+        successor = wait_for("a leader", cluster.leader)
+        assert successor != leader
+        instance = f"127.0.0.1:{ports[successor]}"
         wait_for("the series of the new leader alone",
-                 lambda: [s["metric"]["instance"] for s in prom.series("cairn_cluster_sessions")] == [instance], 30)
+                 lambda: [s["metric"]["instance"] for s in prom.series("cairn_cluster_sessions")] == [instance])
         assert silent() == before, "the alert lost its time"
-        assert value("sum(cairn_cluster_sessions)") == 1
+        wait_for("the same sum of mounts", lambda: value("sum(cairn_cluster_sessions)") == 1)
     finally:
         prom.end()
 
 
 def each_alert_ends_when_what_the_manual_says_is_done(cluster):
-    ports = {name: free_port() for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3")}
+    ports = {name: reserved_port() for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3")}
     cluster.tcp = True
-    cluster.configure({name: {name.split("-")[0]: {"http": f'"127.0.0.1:{port}"'}} for name, port in ports.items()})
+    more = {"master": {"cluster": {"delete_grace": '"1s"'}}, "chunkserver": {"store": {"reserve": '"24MiB"'}}}
+    cluster.configure({name: {name.split("-")[0]: {"http": f'"127.0.0.1:{port}"'}, **more[name.split("-")[0]]} for name, port in ports.items()})
     for i in (1, 2, 3):
-        cluster.give_disk(f"chunkserver-{i}", "1g")
+        cluster.give_disk(f"chunkserver-{i}", "200m")
     first, second = folders = [f"{cluster.dir}/chunks-1/{name}" for name in ("first", "second")]
     os.mkdir(first)
     os.mkdir(second)
@@ -176,7 +173,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
     mnt = cluster.mount()
     os.mkdir(f"{mnt}/single")
     run([CAIRN, "goal", "set", f"{mnt}/single", "1"])
-    wait_for("all servers", lambda: sum(s["alive"] for s in cluster.status()["servers"]) == 3, 30)
+    wait_for("all servers", lambda: sum(s["alive"] for s in cluster.status()["servers"]) == 3)
     # Both directories are on one disk, so this server seems to be fuller, and its chunks would move away.
     run([CAIRN, "server", "balance", "off", "--master", cluster.masters()])
     names = itertools.count()
@@ -192,7 +189,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         with open(f"{mnt}/{name}", "wb") as f:
             f.write(b"x" * 50000)
 
-    wait_for("files on the disk that will be away", some_are_there, 60)
+    wait_for("files on the disk that will be away", some_are_there)
     for i in range(20):
         write(i)
     run([CAIRN, "sync", mnt])
@@ -200,10 +197,10 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
                                        "cairn-chunkserver": [f"127.0.0.1:{port}" for name, port in ports.items() if name != "master"]})
 
     def comes(*names):
-        wait_for(f"the alerts {names}", lambda: set(names) <= prom.alerts(), 40)
+        wait_for(f"the alerts {names}", lambda: set(names) <= prom.alerts())
 
     def all_well():
-        wait_for("no alert", lambda: not prom.alerts(), 60)
+        wait_for("no alert", lambda: not prom.alerts())
 
     def restart(name):
         cluster.kill(name)
@@ -227,7 +224,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         run([CAIRN, "cluster", "issue", folder, "--role", "chunkserver", "--name", "local", "--days", days, "--out", folder, "--force"])
 
     try:
-        wait_for("all servers to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 4, 30)
+        wait_for("all servers to be asked", lambda: prom.ready() and len(prom.series("up == 1")) == 4)
         all_well()
         print("        servers are gone, and started again", flush=True)
         cluster.kill("chunkserver-2")
@@ -247,7 +244,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         all_well()
         print("        the disks are nearly full, and files are deleted", flush=True)
         with contextlib.suppress(OSError), open(f"{mnt}/large", "wb") as f:
-            for _ in range(900):
+            for _ in range(200):
                 f.write(bytes(1 << 20))
         comes("CairnNearlyFull")
         os.unlink(f"{mnt}/large")
@@ -260,7 +257,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         print("        two servers are lost for good, and others take their place", flush=True)
         shutil.rmtree(f"{mnt}/single")
         lost = [lose(name) for name in ("chunkserver-2", "chunkserver-3")]
-        wait_for("them to be removed", lambda: all(known not in servers().values() or removed(known) for known in lost), 60)
+        wait_for("them to be removed", lambda: all(known not in servers().values() or removed(known) for known in lost))
         comes("CairnSingleCopies")
         cluster.start("chunkserver-2")
         comes("CairnUnderGoal")
