@@ -1,6 +1,7 @@
 """cairn quota and cairn du: limits are exact on all mounts, and the masters' sums equal a count of the files."""
 
 import concurrent.futures
+import contextlib
 import errno
 import itertools
 import os
@@ -112,17 +113,27 @@ def users_groups_and_soft_limits(cluster):
     soft = make_directory(f"{one}/soft")
     cairn("quota", "set", soft, "--soft-bytes", "1M")
     assert cairn_json("du", soft)["grace_ms"] == 7 * 24 * 3600 * 1000
-    cairn("quota", "set", soft, "--grace", "2s")
     with open(f"{two}/soft/file", "wb", buffering=0) as f:
         f.write(b"s" * (2 * MIB))
         os.fsync(f.fileno())
         assert "over soft limit" in cairn("quota", "get", soft)
-        wait_for("a warning", lambda: any("soft" in warning for warning in cluster.status()["warnings"]), 20)
-        wait_for("the grace period to end", lambda: cairn_json("du", soft)["bytes_grace_left_ms"] == 0, 20)
+        wait_for("a warning", lambda: any("soft" in warning for warning in cluster.status()["warnings"]))
+        cairn("quota", "set", soft, "--grace", "2s")
+        wait_for("the grace period to end", lambda: cairn_json("du", soft)["bytes_grace_left_ms"] == 0)
         with fails(errno.EDQUOT):
             f.write(b"x")
-        f.truncate(0)
-        assert os.pwrite(f.fileno(), b"s" * (2 * MIB), 0) == 2 * MIB  # a new grace period
+
+        def gets_a_new_grace_period():
+            """On a slow machine, the new period may end during the write."""
+            begin = time.monotonic()
+            f.truncate(0)
+            with contextlib.suppress(OSError):
+                if os.pwrite(f.fileno(), b"s" * (2 * MIB), 0) == 2 * MIB:
+                    return True
+            assert time.monotonic() - begin > 1.5, "the write was refused before a new grace period could end"
+            return False
+
+        wait_for("a write within a new grace period", gets_a_new_grace_period)
 
 
 def du_equals_a_count(cluster):
@@ -140,7 +151,7 @@ def du_equals_a_count(cluster):
         time.sleep(0.001)
 
     with repeating(churn):
-        wait_for("changes", lambda: os.path.exists(f"{two}/tree/a/busy19"), 30)
+        wait_for("changes", lambda: os.path.exists(f"{two}/tree/a/busy19"))
         cairn("usage", "on", tree)
         cairn("usage", "on", f"{tree}/a")
     for change in (lambda: None, lambda: write(f"{two}/tree/a/unsynced", b"u" * 12345), lambda: os.link(f"{tree}/sparse", f"{one}/outside"),

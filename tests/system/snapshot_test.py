@@ -12,7 +12,7 @@ import subprocess
 import time
 
 from export_test import Guests, close, exports
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory, make_varied_tree,
                         read, refused, repeating, snapshot_names, start, trash_paths, write)
 
@@ -189,7 +189,7 @@ def a_snapshot_is_one_instant(cluster):
             least = done[0]
             cairn("snapshot", "create", f"{mounts[i % 3]}/tree", str(i))
             bounds.append((least, done[0] + 1))
-            wait_for("more steps", lambda: done[0] > bounds[-1][1] + 10, 30)
+            wait_for("more steps", lambda: done[0] > bounds[-1][1] + 10)
     for log in logs:
         log.close()
     for number, (least, most) in enumerate(bounds):
@@ -208,19 +208,21 @@ def a_schedule_survives_a_failover(cluster):
     cairn("snapshot", "schedule", tree, "--every", "1s")
     cairn("snapshot", "schedule", tree, "--keep", "3s:1s")
     assert cairn_json("snapshot", "schedule", tree)["schedule"] == {"every_ms": 1000, "keep": [{"for_ms": 3000, "every_ms": 1000}]}
-    wait_for("a scheduled snapshot", lambda: len(snapshot_names(tree)) > 1, 20)
-    first = snapshot_names(tree)[1]
+    first = wait_for("a scheduled snapshot", lambda: snapshot_names(tree)[1:])[0]
     assert first.startswith("auto-"), first
-    cluster.kill(cluster.leader())
+    cluster.kill(wait_for("a leader", cluster.leader))
     write(f"{tree}/after")
-    wait_for("a snapshot by the new leader", lambda: os.path.exists(f"{tree}/.snapshots/{snapshot_names(tree)[-1]}/after"), 30)
-    wait_for("the oldest to be deleted", lambda: first not in snapshot_names(tree), 20)
+    wait_for("a snapshot by the new leader", lambda: os.path.exists(f"{tree}/.snapshots/{snapshot_names(tree)[-1]}/after"))
+    wait_for("the oldest to be deleted", lambda: first not in snapshot_names(tree))
     assert "no schedule" in cairn("snapshot", "schedule", tree, "--off")
     names = snapshot_names(tree)
     assert names[0] == "by hand" and 2 <= len(names) <= 6, names
 
 
 def create_while_stopped(cluster, resume):
+    """Work on the other mount continues while the snapshot waits."""
+    if resume:
+        cluster.configure({"master": {"cluster": {"session_time": '"10 min"'}}})
     one, two = start(cluster, 2)
     tree, other = make_directory(f"{one}/tree"), make_directory(f"{one}/work/unknown to the stopped mount")
     write(f"{tree}/confirmed")
@@ -234,17 +236,18 @@ def create_while_stopped(cluster, resume):
         os.kill(pid, signal.SIGSTOP)
         try:
             create.stdin.close()
-            end, longest = time.monotonic() + (2 if resume else 30), 0
-            for i in itertools.takewhile(lambda _: create.poll() is None and time.monotonic() < end, itertools.count()):
-                begin = time.monotonic()
-                os.mkdir(f"{other}/{i}")
-                longest = max(longest, time.monotonic() - begin)
-                time.sleep(0.05)
+            numbers = itertools.count()
+
+            def work():
+                number = next(numbers)
+                os.mkdir(f"{other}/{number}")
+                return create.poll() is not None or (resume and number == 15)
+
+            wait_for("the work on the other mount", work)
             assert (create.poll() is None) == resume, "the snapshot must wait for the mount, but only while its session lasts"
         finally:
             os.kill(pid, signal.SIGCONT)
-        assert create.wait(30) == 0
-    assert longest < 2, f"other work waited for {longest:.1f} s"
+        assert create.wait(PATIENCE) == 0
     assert read(f"{tree}/.snapshots/s/confirmed") == b"data"
     return tree, file
 

@@ -117,14 +117,20 @@ def entries_expire_and_count_as_free(cluster):
     empty = free_mib()
     write(f"{mount}/long/large", os.urandom(40 * MIB))
     cairn("sync", mount)
-    wait_for("df to show the file", lambda: free_mib() < empty - 35, 20)
-    write(f"{mount}/short/file")
+    wait_for("df to show the file", lambda: free_mib() < empty - 35)
     write(f"{mount}/long/off/file")
-    for path in ("long/large", "long/off/file", "short/file"):
+    for path in ("long/large", "long/off/file"):
         os.unlink(f"{mount}/{path}")
-    assert trash_paths(mount) == ["long/large", "short/file"]
-    wait_for("df to count the trash as free", lambda: abs(free_mib() - empty) < 8, 20)
-    wait_for("the entry to expire", lambda: trash_paths(mount) == ["long/large"], 20)
+    assert trash_paths(mount) == ["long/large"]
+
+    def listed_after_removal():
+        write(f"{mount}/short/file")
+        os.unlink(f"{mount}/short/file")
+        return trash_paths(mount) == ["long/large", "short/file"]
+
+    wait_for("an entry that is listed before it expires", listed_after_removal)
+    wait_for("df to count the trash as free", lambda: abs(free_mib() - empty) < 8)
+    wait_for("the entry to expire", lambda: trash_paths(mount) == ["long/large"])
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ import random
 import stat
 import threading
 
-from local_cluster import CAIRN, run
+from local_cluster import CAIRN, PATIENCE, run
 
 ALICE, BOB, STAFF = 1000, 1001, 2000
 KIB, MIB = 1 << 10, 1 << 20
@@ -198,7 +198,7 @@ def repeating(*steps):
     finally:
         stop.set()
         for thread in threads:
-            thread.join(120)
+            thread.join(PATIENCE)
         if errors:
             raise errors[0]
     assert not any(thread.is_alive() for thread in threads), "a step hangs"

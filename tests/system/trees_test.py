@@ -45,13 +45,13 @@ def a_full_cluster_names_what_to_delete(cluster):
     def advice():
         return [warning for warning in cluster.status()["warnings"] if "cairn snapshot delete" in warning]
 
-    wait_for("advice", advice, 20)
-    assert "/data" in advice()[0] and "version0" in advice()[0], advice()
+    wait_for("advice that names the oldest snapshot", lambda: any("/data" in warning and "version0" in warning for warning in advice()))
     assert [snapshot["kept_bytes"] for snapshot in cairn_json("snapshot", "list", data)["snapshots"]] == [20 * MIB] * 7
     cairn("snapshot", "delete", *(f"{data}/.snapshots/version{i}" for i in range(6)))
-    wait_for("free space", lambda: min(server["free_bytes"] for server in cluster.status()["servers"]) > 100 * MIB, 30)
+    wait_for("free space", lambda: min(server["free_bytes"] for server in cluster.status()["servers"]) > 100 * MIB)
     write_synced(f"{data}/again", 60)
-    assert len(read(f"{data}/.snapshots/version6/file")) == 20 * MIB and not advice()
+    assert len(read(f"{data}/.snapshots/version6/file")) == 20 * MIB
+    wait_for("the advice to end", lambda: not advice())
 
 
 def a_metadata_dump_has_all_of_it(cluster):
@@ -85,7 +85,7 @@ def a_metadata_dump_has_all_of_it(cluster):
     shutil.rmtree(f"{cluster.dir}/master")
     import_into(cluster, dump)
     cluster.up()
-    wait_for("the reports of the chunkservers", lambda: restore_finished(cluster), 60)
+    wait_for("the reports of the chunkservers", lambda: restore_finished(cluster))
     cluster.mount("mnt0")
     assert settings() == expected, f"{settings()} instead of {expected}"
     assert_tree(f"{tree}/.snapshots/kept", before)
