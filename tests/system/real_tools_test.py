@@ -1,14 +1,18 @@
 """Real tools on a mount with three copies: archives, git, SQLite, rsync, a compiler, fio, large files and
-directories."""
+directories.
+
+    real_tools_test.py [NAME...]      only by name: the same with more data (see the end of this file)
+"""
 
 import os
 import sqlite3
 
-from local_cluster import main, run
+from local_cluster import PATIENCE, main, run
 
 GIT = {"GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
        "GIT_COMMITTER_NAME": "t", "GIT_COMMITTER_EMAIL": "t@t", "HOME": "/nonexistent", "PATH": os.environ["PATH"]}
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(__file__), "..", "..")
+LARGE_JOB = 5 * PATIENCE  # for commands that process ten thousand files
 
 
 def make_tree(root, files):
@@ -27,7 +31,7 @@ def make_tree(root, files):
 
 
 def same_trees(a, b):
-    run(["diff", "-r", "--no-dereference", a, b], timeout=600)
+    run(["diff", "-r", "--no-dereference", a, b], LARGE_JOB)
     for folder, names, files in os.walk(a):
         for name in names + files:
             one = os.lstat(os.path.join(folder, name))
@@ -39,19 +43,19 @@ def same_trees(a, b):
             assert two.st_mode == one.st_mode, f"{folder}/{name}: mode {two.st_mode:o}, want {one.st_mode:o}"
 
 
-def an_archive_of_ten_thousand_files_unpacks_equal(cluster):
+def an_archive_unpacks_equal(cluster, files=1000):
     cluster.up()
     mnt = cluster.mount()
     original = os.path.join(cluster.folder, "original")
     os.makedirs(original)
-    make_tree(original, 10_000)
+    make_tree(original, files)
     archive = os.path.join(cluster.folder, "tree.tar")
     run(["tar", "--format=posix", "-cf", archive, "-C", cluster.folder, "original"])
-    run(["tar", "xf", archive, "-C", mnt], timeout=600)
+    run(["tar", "xf", archive, "-C", mnt], LARGE_JOB)
     same_trees(original, os.path.join(mnt, "original"))
     second = cluster.mount("second")
-    run(["tar", "df", archive, "-C", second], timeout=600)
-    run(["rm", "-rf", os.path.join(mnt, "original")], timeout=300)
+    run(["tar", "df", archive, "-C", second], LARGE_JOB)
+    run(["rm", "-rf", os.path.join(mnt, "original")], LARGE_JOB)
     assert os.listdir(mnt) == []
 
 
@@ -82,12 +86,12 @@ def incremental_archives_go_on_after_a_new_mount(cluster):
     assert archived(second, "--no-check-device") == ["d/new"]
 
 
-def copying_tools_agree(cluster):
+def copying_tools_agree(cluster, files=300):
     cluster.up()
     mnt = cluster.mount()
     original = os.path.join(cluster.folder, "original")
     os.makedirs(original)
-    make_tree(original, 800)
+    make_tree(original, files)
     run(["cp", "-a", original, os.path.join(mnt, "cp")])
     # By default, rsync does not set the time of a new link or directory if the second is already right.
     run(["rsync", "-aH", "--modify-window=-1", original + "/", os.path.join(mnt, "rsync")])
@@ -99,7 +103,7 @@ def copying_tools_agree(cluster):
     run(["mv", os.path.join(mnt, "cp"), os.path.join(mnt, "into", "moved")])
     same_trees(original, os.path.join(mnt, "into", "moved"))
     found = run(["find", mnt, "-name", "file-*", "-type", "f"]).stdout.splitlines()
-    assert len(found) == 2 * (800 + 8), len(found)
+    assert len(found) == 2 * (files + files // 100), len(found)
 
 
 def git_works(cluster):
@@ -116,19 +120,19 @@ def git_works(cluster):
     run(["diff", "-r", "-x", ".git", repo, os.path.join(mnt, "clone")])
 
 
-def sqlite_commits_a_thousand_times(cluster):
+def sqlite_commits(cluster, count=200):
     cluster.up()
     path = os.path.join(cluster.mount(), "db")
     db = sqlite3.connect(path, isolation_level=None)
     db.execute("PRAGMA synchronous=FULL")
     db.execute("CREATE TABLE t (k INTEGER PRIMARY KEY, v TEXT)")
-    for i in range(1000):
+    for i in range(count):
         db.execute("BEGIN")
         db.execute("INSERT INTO t VALUES (?, ?)", (i, f"value {i} " * 9))
         db.execute("COMMIT")
     db.close()
     db = sqlite3.connect(path)
-    assert db.execute("SELECT count(*), sum(k) FROM t").fetchone() == (1000, 499500)
+    assert db.execute("SELECT count(*), sum(k) FROM t").fetchone() == (count, sum(range(count)))
     assert db.execute("PRAGMA integrity_check").fetchone() == ("ok",)
     db.close()  # otherwise Python closes it only at its next garbage collection, and an open file keeps the mount busy
 
@@ -136,40 +140,47 @@ def sqlite_commits_a_thousand_times(cluster):
 def a_program_compiles(cluster):
     cluster.up()
     mnt = cluster.mount()
-    run(["cp", "-r", os.path.join(SOURCE, "common"), mnt])
-    for name in ("bytes", "random", "quantity"):
-        run(["clang++-19", "-std=c++23", "-I", mnt, "-c", f"{mnt}/common/base/{name}.cc", "-o", f"{mnt}/{name}.o"], timeout=300)
-        run(["clang++-19", "-std=c++23", "-I", SOURCE, "-c", f"{mnt}/common/base/{name}.cc", "-o", f"{cluster.folder}/{name}.o"], timeout=300)
-        assert os.path.getsize(f"{mnt}/{name}.o") > 1000
-    run(["ar", "rcs", f"{mnt}/lib.a", f"{mnt}/bytes.o", f"{mnt}/random.o", f"{mnt}/quantity.o"])
+    names = ("one", "two", "three")
+    with open(f"{mnt}/parts.h", "w") as f:
+        f.write("".join(f"int {name}();\n" for name in names))
+    with open(f"{mnt}/main.cc", "w") as f:
+        f.write('#include "parts.h"\nint main() { return one() + two() + three(); }\n')
+    for value, name in enumerate(names, 1):
+        with open(f"{mnt}/{name}.cc", "w") as f:  # the compiler maps only large sources into memory
+            f.write('#include "parts.h"\n' + "// padding\n" * 10_000 + f"int {name}() {{ return {value}; }}\n")
+        run(["clang++-19", "-c", f"{name}.cc"], cwd=mnt)
+    run(["ar", "rcs", "lib.a", *(f"{name}.o" for name in names)], cwd=mnt)
     assert len(run(["ar", "t", f"{mnt}/lib.a"]).stdout.split()) == 3
+    run(["clang++-19", "main.cc", "lib.a", "-o", "program"], cwd=mnt)
+    assert run([f"{mnt}/program"], check=False).returncode == 6
 
 
-def fio_verifies(cluster):
+def fio_verifies(cluster, size="8m"):
     cluster.up()
     mnt = cluster.mount()
     for mode, block in (("randwrite", "4k"), ("write", "1m"), ("randrw", "13k")):
-        run(["fio", "--name=v", f"--filename={mnt}/fio-{mode}", f"--rw={mode}", f"--bs={block}", "--size=48m", "--verify=crc32c", "--do_verify=1",
-             "--verify_fatal=1", "--verify_state_save=0", "--ioengine=psync", "--fsync=200"], timeout=300)
+        run(["fio", "--name=v", f"--filename={mnt}/fio-{mode}", f"--rw={mode}", f"--bs={block}", f"--size={size}", "--verify=crc32c", "--do_verify=1",
+             "--verify_fatal=1", "--verify_state_save=0", "--ioengine=psync", "--fsync=200"])
 
 
-def a_large_file_keeps_every_byte(cluster):
+def a_large_file_keeps_every_byte(cluster, blocks=(*range(130), 2047, 2048, 4095, 4096)):
+    """`blocks` are the numbers of the MiB to write. By default they fill two chunks, and cross 2 GiB and 4 GiB."""
     cluster.up()
     mnt = cluster.mount()
-    size_mib = int(os.environ.get("CAIRN_LARGE_FILE_MIB", "4096"))
     path = os.path.join(mnt, "large")
     # Numbered blocks, to detect blocks at the wrong place as well as wrong bytes.
     with open(path, "wb") as f:
         base = os.urandom(1 << 20)
-        for i in range(size_mib):
+        for i in blocks:
+            f.seek(i << 20)
             f.write(i.to_bytes(8, "little") + base[8:])
         f.flush()
         os.fsync(f.fileno())
-    assert os.path.getsize(path) == size_mib << 20
-    with open("/proc/sys/vm/drop_caches", "w") as f:
-        f.write("3\n")
+    assert os.path.getsize(path) == (blocks[-1] + 1) << 20
     with open(path, "rb") as f:
-        for i in range(size_mib):
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        for i in blocks:
+            f.seek(i << 20)
             block = f.read(1 << 20)
             assert block[:8] == i.to_bytes(8, "little") and block[8:] == base[8:], f"wrong data in MiB {i}"
     os.truncate(path, 100_000_000)
@@ -205,7 +216,28 @@ def a_directory_of_fifty_thousand_entries(cluster):
     fill_list_and_empty(cluster, 50_000)
 
 
+def an_archive_of_ten_thousand_files_unpacks_equal(cluster):
+    an_archive_unpacks_equal(cluster, 10_000)
+
+
+def copying_tools_agree_on_more_files(cluster):
+    copying_tools_agree(cluster, 800)
+
+
+def sqlite_commits_a_thousand_times(cluster):
+    sqlite_commits(cluster, 1000)
+
+
+def fio_verifies_larger_files(cluster):
+    fio_verifies(cluster, "48m")
+
+
+def a_file_of_four_gib_keeps_every_byte(cluster):
+    a_large_file_keeps_every_byte(cluster, range(int(os.environ.get("CAIRN_LARGE_FILE_MIB", "4096"))))
+
+
 if __name__ == "__main__":
-    main([an_archive_of_ten_thousand_files_unpacks_equal, incremental_archives_go_on_after_a_new_mount, copying_tools_agree, git_works,
-          sqlite_commits_a_thousand_times, a_program_compiles, fio_verifies, a_large_file_keeps_every_byte, a_directory_of_five_thousand_entries],
-         only_by_name=[a_directory_of_fifty_thousand_entries])
+    main([an_archive_unpacks_equal, incremental_archives_go_on_after_a_new_mount, copying_tools_agree, git_works,
+          sqlite_commits, a_program_compiles, fio_verifies, a_large_file_keeps_every_byte, a_directory_of_five_thousand_entries],
+         only_by_name=[a_directory_of_fifty_thousand_entries, an_archive_of_ten_thousand_files_unpacks_equal, copying_tools_agree_on_more_files,
+                       sqlite_commits_a_thousand_times, fio_verifies_larger_files, a_file_of_four_gib_keeps_every_byte])
