@@ -7,7 +7,8 @@ import stat
 import subprocess
 import tarfile
 
-from local_cluster import main, run
+from hosts import hide_other_mounts
+from local_cluster import PATIENCE, main, run
 from system_calls import HAS_IDMAP, idmapped, user_namespace
 
 BUSYBOX = "/bin/busybox"
@@ -25,13 +26,13 @@ class Podman:
         self.words = ["podman", "--root", f"{mount}/store", "--runroot", self.run_folder, "--tmpdir", f"{self.run_folder}/tmp", "--runtime", "runc",
                       "--storage-driver", "overlay", "--cgroup-manager", "cgroupfs", "--events-backend", "none"]
 
-    def __call__(self, *words, timeout=60):
-        return run([*self.words, *words], timeout=timeout).stdout.strip()
+    def __call__(self, *words):
+        return run([*self.words, *words]).stdout.strip()
 
     def end(self):
         """Removes the containers, and what podman has mounted for them, even after a failed test."""
-        subprocess.run([*self.words, "rm", "--all", "--force", "--time", "0"], capture_output=True, timeout=60, check=False)
-        subprocess.run([*self.words, "unmount", "--all", "--force"], capture_output=True, timeout=60, check=False)
+        subprocess.run([*self.words, "rm", "--all", "--force", "--time", "0"], capture_output=True, timeout=PATIENCE, check=False)
+        subprocess.run([*self.words, "unmount", "--all", "--force"], capture_output=True, timeout=PATIENCE, check=False)
         for line in reversed(open("/proc/self/mountinfo").read().splitlines()):
             path = line.split()[4]
             if path.startswith((self.words[2], self.run_folder)):
@@ -62,8 +63,8 @@ def images_and_containers_live_on_a_mount(cluster):
         script = "for i in $(seq 200); do echo $i > /data/$i; done; rm /bin/vi; mv /bin/wc /bin/count; sync"
         podman("run", "--name", "changer", *PLAIN, "--volume", f"{mount}/volume:/data", "base:1", "/bin/sh", "-c", script)
         podman("commit", "--quiet", "changer", "base:2")
-        assert "count" in podman("run", "--rm", *PLAIN, "base:2", "/bin/ls", "/bin").split()
-        assert "vi" not in podman("run", "--rm", *PLAIN, "base:2", "/bin/ls", "/bin").split()
+        programs = podman("run", "--rm", *PLAIN, "base:2", "/bin/ls", "/bin").split()
+        assert "count" in programs and "vi" not in programs, programs
         assert "vi" in podman("run", "--rm", *PLAIN, "base:1", "/bin/ls", "/bin").split()
 
         # Data in its volume is visible on another mount.
@@ -95,4 +96,5 @@ def images_and_containers_live_on_a_mount(cluster):
 
 
 if __name__ == "__main__":
+    hide_other_mounts()
     main([images_and_containers_live_on_a_mount])

@@ -11,7 +11,8 @@ import stat
 import subprocess
 import time
 
-from local_cluster import CAIRN, device_for_everybody, main, run, wait_ended, wait_for
+from hosts import hide_other_mounts
+from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_ended, wait_for
 from system_calls import LIBC, checked, outcome, same_as_locally
 
 AT_FDCWD, AT_EMPTY_PATH = -100, 0x1000
@@ -80,18 +81,18 @@ def files_without_a_name(cluster):
     # It is deleted with its last handle, and with its mount. Closes are reported with a delay, so those from above may
     # still be pending.
     before = 4  # the root, the first test's directory with its file, and this file
-    wait_for("what has no name to go", lambda: inodes_used(two) == before, 10)
+    wait_for("what has no name to go", lambda: inodes_used(two) == before)
     fds = [unnamed(one) for _ in range(3)]
     assert inodes_used(two) == before + 3
     os.close(fds.pop())
-    wait_for("a closed one to go", lambda: inodes_used(two) == before + 2, 10)
+    wait_for("a closed one to go", lambda: inodes_used(two) == before + 2)
     pid = int(cluster.mount_pids(one)["pid"])
     os.kill(pid, signal.SIGKILL)
     wait_ended("the mount", pid)
     for left in fds:
         with contextlib.suppress(OSError):
             os.close(left)
-    wait_for("those of a dead mount to go", lambda: inodes_used(two) == before, 30)
+    wait_for("those of a dead mount to go", lambda: inodes_used(two) == before)
     assert os.path.exists(f"{two}/named")
 
 
@@ -141,7 +142,7 @@ def a_subdirectory_is_a_root(cluster):
 
 def as_nobody(*args):
     home = os.environ["CAIRN_RUN_DIR"] + "-nobody"
-    return subprocess.run(args, user=NOBODY, group=NOBODY, extra_groups=[], timeout=60, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+    return subprocess.run(args, user=NOBODY, group=NOBODY, extra_groups=[], timeout=PATIENCE, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT, text=True, env={"CAIRN_RUN_DIR": home, "CAIRN_TLS_DIR": home, "PATH": os.environ["PATH"]},
                           check=False)
 
@@ -218,11 +219,12 @@ def words_of_mount_hold(cluster):
 
 # ---- times
 
-def times_follow_each_other(cluster):
-    """make(1) relies on this, under any load, and also while the mount adjusts its estimate of the master's clock."""
+def times_follow_each_other(cluster, seconds=4):
+    """make(1) relies on this, under any load, and also while the mount adjusts its estimate of the master's clock.
+    It does so at least every 3 s."""
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
-    last, end = 0, time.monotonic() + 10
+    last, end = 0, time.monotonic() + seconds
     with open(f"{one}/a", "wb", buffering=0) as a, open(f"{one}/b", "wb", buffering=0) as b:
         while time.monotonic() < end:
             for file in (a, b) * 100:
@@ -235,6 +237,10 @@ def times_follow_each_other(cluster):
                 made = os.stat(f"{mount}/{last}").st_mtime_ns
                 assert made > last, f"made later, and {last - made} ns older"
                 last = made
+
+
+def times_follow_each_other_for_longer(cluster):
+    times_follow_each_other(cluster, 10)
 
 
 # ---- access times
@@ -254,6 +260,7 @@ def relative_access_times(folder):
     now = time.time_ns()
 
     def moved(what, use):
+        time.sleep(0.02)  # a local disk gives the same time to all calls within one tick of the kernel's clock
         before = os.stat(what).st_atime_ns
         use(what)
         return os.stat(what).st_atime_ns > before
@@ -293,7 +300,7 @@ def access_times(cluster):
         os.stat(path)
         return cluster.metrics(mnt)[requests] > before
 
-    assert not all(asked() for _ in range(5)), "reading asked a master"  # others run in the background
+    wait_for("a read that asks no master", lambda: not asked())  # other requests run in the background
     seen = os.stat(path).st_atime_ns
     assert seen > HOUR
     # Access times are reported with a delay, at the latest when the mount ends.
@@ -326,7 +333,7 @@ def room_is_what_can_be_written(cluster):
     with open(f"{mnt}/two/f", "wb") as f:
         f.write(bytes(range(256)) * 4096 * 100)
         os.fsync(f.fileno())
-    wait_for("the room to go down", lambda: os.statvfs(f"{mnt}/two").f_bavail * 4096 // mib <= free["two"] - 90, 15)
+    wait_for("the room to go down", lambda: os.statvfs(f"{mnt}/two").f_bavail * 4096 // mib <= free["two"] - 90)
     space = os.statvfs(mnt)
     assert space.f_files == 20 and space.f_ffree == 20 - inodes_used(mnt) > 0
     made = 0
@@ -512,7 +519,7 @@ def files_are_used_on_without_a_name(cluster):
     before = inodes_used(mnt)
     same_as_locally(mnt, used_without_being_open)
     left = len(os.listdir(f"{mnt}/{used_without_being_open.__name__}")) + 1
-    wait_for("the removal of unused inodes", lambda: inodes_used(mnt) == before + left, 10)
+    wait_for("the removal of unused inodes", lambda: inodes_used(mnt) == before + left)
 
 
 def corners(cluster):
@@ -528,6 +535,7 @@ def corners(cluster):
 
 
 if __name__ == "__main__":
+    hide_other_mounts()  # from `cairn sync`
     main([files_without_a_name, a_subdirectory_is_a_root, ordinary_users_mount_too, words_of_mount_hold,
           times_follow_each_other, access_times, room_is_what_can_be_written, a_disk_that_servers_share_counts_once, corners,
-          files_are_used_on_without_a_name])
+          files_are_used_on_without_a_name], only_by_name=[times_follow_each_other_for_longer])

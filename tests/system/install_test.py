@@ -5,7 +5,8 @@ import shutil
 import stat
 import subprocess
 
-from local_cluster import main, run
+from hosts import hide_other_mounts
+from local_cluster import PATIENCE, main, run
 
 BUILD = os.environ["CAIRN_BUILD_DIR"]
 
@@ -112,7 +113,7 @@ def mount_finds_its_helper(cluster):
       grep -q ' {mnt} .*noexec' /proc/self/mountinfo
       echo hello > {mnt}/f
       test "$(cat {mnt}/f)" = hello
-      unshare --mount --propagation private sleep 100 & other=$!
+      unshare --mount --propagation private sleep {PATIENCE} >/dev/null 2>&1 & other=$!
       until [ "$(readlink /proc/$other/ns/mnt)" != "$(readlink /proc/self/ns/mnt)" ]; do sleep 0.05; done
       mkdir {mnt}-other
       mount -N $other -t cairn 'cairn#{cluster.masters()}' {mnt}-other
@@ -122,9 +123,10 @@ def mount_finds_its_helper(cluster):
       kill $other
       echo mounted"""
     done = subprocess.run(["unshare", "--mount", "--propagation", "private", "bash", "-c", script], stdin=subprocess.DEVNULL,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=120, check=False)
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=PATIENCE, check=False)
     assert done.returncode == 0 and "mounted" in done.stdout, done.stdout
 
 
+hide_other_mounts()
 main([everything_is_installed, each_commit_is_a_version_of_its_own, systemd_takes_the_units, disks_are_asked_about_their_health,
       mount_finds_its_helper])

@@ -15,7 +15,7 @@ import tempfile
 import threading
 import time
 
-from local_cluster import main, run
+from local_cluster import PATIENCE, main, run
 
 MIB = 1 << 20
 GIT = {"GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
@@ -70,10 +70,10 @@ def npm_installs(folder):
             put(f"{folder}/source/p{i}/lib/part{j}.js", f"// {i} {j}\n" * (j * 30))
     run(["npm", "pack", "--silent", *[f"{folder}/source/p{i}" for i in range(count)]], cwd=folder, env=environment)
     put(f"{folder}/app/package.json", json.dumps({"name": "app", "version": "1.0.0", "dependencies": {"p0": f"file:{folder}/p0-1.0.0.tgz"}}))
-    run(["npm", "install", "--silent"], cwd=f"{folder}/app", env=environment, timeout=200)
+    run(["npm", "install", "--silent"], cwd=f"{folder}/app", env=environment)
     run(["npm", "ls", "--all"], cwd=f"{folder}/app", env=environment)
     assert run([f"{folder}/app/node_modules/.bin/run-p0"], env=environment).stdout.strip() == str(sum(range(count)))
-    run(["npm", "ci", "--silent"], cwd=f"{folder}/app", env=environment, timeout=200)
+    run(["npm", "ci", "--silent"], cwd=f"{folder}/app", env=environment)
     assert run(["node", "-p", "require('p0')"], cwd=f"{folder}/app", env=environment).stdout.strip() == str(sum(range(count)))
 
 
@@ -139,7 +139,7 @@ def cmake_builds(folder):
     for generator in ("Ninja", "Unix Makefiles"):
         build = f"{folder}/{generator.split()[-1]}"
         run(["cmake", "-S", f"{folder}/source", "-B", build, "-G", generator, "-DCMAKE_CXX_COMPILER=clang++-19"])
-        run(["cmake", "--build", build, "-j4"], timeout=300)
+        run(["cmake", "--build", build, "-j4"])
         assert run([f"{build}/program"]).stdout == "276\n"
     assert "no work to do" in run(["cmake", "--build", f"{folder}/Ninja"]).stdout
     put(f"{folder}/source/part3.cc", '#include "all.h"\nint part3() { return 1003; }\n')
@@ -326,16 +326,17 @@ def python_modules(folder):
 def sqlite_in_each_mode(folder):
     for mode in ("delete", "truncate", "persist", "memory", "wal"):
         path = f"{folder}/{mode}.db"
-        with contextlib.closing(sqlite3.connect(path, timeout=60, isolation_level=None)) as db:
+        with contextlib.closing(sqlite3.connect(path, timeout=PATIENCE, isolation_level=None)) as db:
             assert db.execute(f"PRAGMA journal_mode={mode}").fetchone() == (mode,)
             db.execute("PRAGMA mmap_size=10000000")
             db.execute("CREATE TABLE t (who INTEGER, n INTEGER, text TEXT)")
             db.execute("CREATE INDEX i ON t (text)")
-        program = ("import sqlite3, sys\ndb = sqlite3.connect(sys.argv[1], timeout=60, isolation_level=None)\ndb.execute('PRAGMA mmap_size=10000000')\n"
+        program = (f"import sqlite3, sys\ndb = sqlite3.connect(sys.argv[1], timeout={PATIENCE}, isolation_level=None)\n"
+                   "db.execute('PRAGMA mmap_size=10000000')\n"
                    "for n in range(60):\n    db.execute('BEGIN IMMEDIATE')\n    db.execute('INSERT INTO t VALUES (?, ?, ?)', (int(sys.argv[2]), n, 'x' * n * 20))\n"
                    "    db.execute('COMMIT')\ndb.close()\n")
         writers = [subprocess.Popen(["python3", "-c", program, path, str(who)]) for who in range(3)]
-        assert [writer.wait(120) for writer in writers] == [0, 0, 0], mode
+        assert [writer.wait(PATIENCE) for writer in writers] == [0, 0, 0], mode
         with contextlib.closing(sqlite3.connect(path)) as db:
             assert db.execute("SELECT count(*), sum(n) FROM t").fetchone() == (180, 3 * 1770), mode
             assert db.execute("PRAGMA integrity_check").fetchone() == ("ok",), mode
@@ -440,7 +441,7 @@ def fio_engines(folder):
     for engine, direct in ways:
         done = run(["fio", "--name=v", f"--filename={folder}/{engine}{direct}", "--rw=randrw", "--bsrange=4k-128k", "--bs_unaligned" if not direct else "--blockalign=512",
                     "--size=12m", f"--ioengine={engine}", f"--direct={direct}", "--iodepth=16", "--verify=crc32c", "--verify_fatal=1", "--verify_state_save=0",
-                    "--verify_backlog=64", "--norandommap=0", "--fdatasync=50"], check=False, timeout=120)
+                    "--verify_backlog=64", "--norandommap=0", "--fdatasync=50"], check=False)
         if engine == "io_uring" and done.returncode and any(text in done.stdout for text in ("not permitted", "not implemented", "Invalid argument")):
             print("        io_uring is not allowed here: left out", flush=True)
             continue
