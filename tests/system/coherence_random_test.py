@@ -4,10 +4,13 @@ returns an older value than the last acknowledged write, on any mount. This must
 while mounts are stopped, continued and killed.
 
     coherence_random_test.py [TEST] [--seed N] [--seconds N]
+
+By default, each test makes a fixed number of calls and faults. With --seconds, it goes on for that long.
 """
 
 import contextlib
 import errno
+import itertools
 import mmap
 import multiprocessing
 import os
@@ -21,7 +24,7 @@ import time
 import traceback
 
 from linearizability import NEVER, Op, first_wrong, without_unseen, wrong_log
-from local_cluster import main, wait_ended, wait_for
+from local_cluster import PATIENCE, main, wait_ended, wait_for
 
 SEED = None
 SECONDS = None
@@ -337,6 +340,7 @@ class Worker:
         if longest > 3:
             print(f"        {time.strftime('%H:%M:%S')} mount {self.mount}: {work.__name__} took {longest:.1f} s", flush=True)
         self.shared.longest[self.number] = max(self.shared.longest[self.number], longest)
+        self.shared.steps[self.number] += 1
 
     def open_again(self):
         """After an error, the handles may belong to a mount that has died."""
@@ -364,7 +368,30 @@ class Shared:
     def __init__(self, workers, mounts, fsyncs, allowed, maps):
         self.over = multiprocessing.Event()
         self.longest = multiprocessing.Array("d", workers)
+        self.steps = multiprocessing.Array("L", workers, lock=False)  # those without an error
         self.mounts, self.fsyncs, self.allowed, self.maps = mounts, fsyncs, allowed, maps
+
+
+class Pace:
+    """Paces a test by the progress of its workers."""
+
+    def __init__(self, shared, processes):
+        self.shared, self.processes = shared, processes
+        self.until = time.monotonic() + (SECONDS or 0)
+
+    def failed(self):
+        return not all(process.is_alive() for process in self.processes)
+
+    def work(self, steps, seconds_if_long=0):
+        """Waits until each worker has made this many more steps, or one has failed."""
+        goals = [done + steps for done in self.shared.steps]
+        if SECONDS:
+            time.sleep(seconds_if_long)
+        wait_for(f"{steps} steps of each worker", lambda: self.failed() or all(done >= goal for done, goal in zip(self.shared.steps, goals)))
+
+    def rounds(self, count):
+        """The numbers of at least this many rounds. More follow until the time of --seconds is over."""
+        return itertools.takewhile(lambda number: not self.failed() and (number < count or time.monotonic() < self.until), itertools.count())
 
 
 def work_in_a_process(worker, path):
@@ -441,11 +468,10 @@ def read_log_at_last(mnt):
     return {"log": (begin, time.monotonic(), [data[i : i + RECORD] for i in range(0, len(data), RECORD)])}
 
 
-def random_work(cluster, options, seconds, faults=None, fsyncs=False, allowed=(), maps=True, each=2):
-    """Runs workers on mounts with these options for some seconds. In the meantime, `faults(mounts, until)` runs, and
-    returns the Blind times."""
+def random_work(cluster, options, steps, faults=None, fsyncs=False, allowed=(), maps=True, each=2):
+    """Runs workers on mounts with these options. `faults(mounts, pace)` runs meanwhile, and returns the Blind times.
+    Each worker makes `steps` steps before the faults, and again after them."""
     seed = SEED if SEED is not None else int.from_bytes(os.urandom(4), "big")
-    seconds = SECONDS or seconds
     print(f"        seed {seed}", flush=True)
     mounts = [cluster.mount(f"m{i}", options=option) for i, option in enumerate(options)]
     prepare(mounts[0])
@@ -457,15 +483,16 @@ def random_work(cluster, options, seconds, faults=None, fsyncs=False, allowed=()
     processes = [fork.Process(target=work_in_a_process, args=(w, f), daemon=True) for w, f in zip(workers, files)]
     for process in processes:
         process.start()
-    until = time.monotonic() + seconds
+    pace = Pace(shared, processes)
     try:
-        blind = faults(mounts, until) if faults else None
-        while time.monotonic() < until and all(p.is_alive() for p in processes):
-            time.sleep(0.1)
+        pace.work(steps)
+        blind = faults(mounts, pace) if faults else None
+        for _ in pace.rounds(1):
+            pace.work(steps)
     finally:
         shared.over.set()
         for process in processes:
-            process.join(60)
+            process.join(PATIENCE)
     assert not any(p.is_alive() for p in processes), "an operation hangs"
     results = []
     for path in files:
@@ -485,12 +512,12 @@ def random_work(cluster, options, seconds, faults=None, fsyncs=False, allowed=()
 
 def three_mounts(cluster):
     cluster.up()
-    random_work(cluster, ["", "", "kernel=6.1"], 12)
+    random_work(cluster, ["", "", "kernel=6.1"], 200)
 
 
 def two_mounts_with_what_linux_6_1_has(cluster):
     cluster.up()
-    random_work(cluster, ["kernel=6.1", "kernel=6.1"], 8)
+    random_work(cluster, ["kernel=6.1", "kernel=6.1"], 150)
 
 
 def leaders_are_killed(cluster):
@@ -498,28 +525,24 @@ def leaders_are_killed(cluster):
     cluster.tcp = True
     cluster.up()
 
-    def faults(mounts, until):
-        while time.monotonic() < until - 5:
-            leader = cluster.leader()
-            if not leader:
-                time.sleep(0.1)
-                continue
+    def faults(mounts, pace):
+        for _ in pace.rounds(3):
+            leader = wait_for("a leader", cluster.leader)
             cluster.kill(leader)
-            time.sleep(2)
+            pace.work(30, seconds_if_long=2)
             cluster.start(leader)
-            wait_for("three masters", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"]) == 3, 30)
-            time.sleep(2)
+            wait_for("three masters", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"]) == 3)
+            pace.work(10, seconds_if_long=2)
 
-    random_work(cluster, ["", ""], 15, faults)
+    random_work(cluster, ["", ""], 30, faults)
 
 
 def mounts_are_stopped(cluster, how_long=(0.5, 3, 12)):
     cluster.up()
 
-    def faults(mounts, until):
+    def faults(mounts, pace):
         blind = []
         for i, seconds in enumerate(how_long):
-            time.sleep(1)
             mnt = mounts[i % len(mounts)]
             pid = int(cluster.mount_pids(mnt)["pid"])
             begin = time.monotonic()
@@ -530,10 +553,10 @@ def mounts_are_stopped(cluster, how_long=(0.5, 3, 12)):
             cluster.stopped.discard(pid)
             os.statvfs(mnt)
             blind.append(Blind(str(i % len(mounts)), begin, time.monotonic()))
-        time.sleep(2)
+            pace.work(30)
         return blind
 
-    random_work(cluster, ["", ""], sum(how_long) + 3, faults, fsyncs=True, allowed=(errno.EIO,))
+    random_work(cluster, ["", ""], 30, faults, fsyncs=True, allowed=(errno.EIO,))
 
 
 def a_mount_is_stopped_for_a_minute(cluster):
@@ -543,21 +566,19 @@ def a_mount_is_stopped_for_a_minute(cluster):
 def mounts_are_killed(cluster):
     cluster.up()
 
-    def faults(mounts, until):
-        number = 0
-        while time.monotonic() < until - 3:
-            time.sleep(2)
+    def faults(mounts, pace):
+        for number in pace.rounds(4):
             mnt = mounts[number % len(mounts)]
-            number += 1
             pid = int(cluster.mount_pids(mnt)["pid"])
             os.kill(pid, signal.SIGKILL)
             wait_ended("the mount", pid)
             subprocess.run(["umount", "-l", mnt], stderr=subprocess.DEVNULL, check=False)
             cluster.mounts.remove(mnt)
             cluster.mount(os.path.basename(mnt), "norestart")
+            pace.work(40, seconds_if_long=2)
 
     # No mappings: accessing one on a dead mount causes SIGBUS.
-    random_work(cluster, ["norestart"] * 2, 10, faults, fsyncs=True, maps=False,
+    random_work(cluster, ["norestart"] * 2, 30, faults, fsyncs=True, maps=False,
                 allowed=(errno.EIO, errno.ENOTCONN, errno.ECONNABORTED, errno.ENODEV))
 
 
@@ -565,15 +586,15 @@ def processes_of_mounts_are_replaced(cluster):
     """No call may fail."""
     cluster.up()
 
-    def faults(mounts, until):
-        while time.monotonic() < until - 1:
-            for mnt in mounts:
-                time.sleep(0.2)
-                pid = cluster.mount_pids(mnt)["pid"]
-                os.kill(int(pid), signal.SIGKILL)
-                wait_for("the next process", lambda: cluster.mount_pids(mnt)["pid"] != pid, 30)
+    def faults(mounts, pace):
+        for number in pace.rounds(16):
+            mnt = mounts[number % len(mounts)]
+            pid = cluster.mount_pids(mnt)["pid"]
+            os.kill(int(pid), signal.SIGKILL)
+            wait_for("the next process", lambda: cluster.mount_pids(mnt)["pid"] != pid)
+            pace.work(15)  # a process that is killed before it works counts as a failed start
 
-    random_work(cluster, ["", ""], 10, faults)
+    random_work(cluster, ["", ""], 30, faults)
 
 
 if __name__ == "__main__":
