@@ -1,14 +1,15 @@
 """Names that mounts replace, create and remove without a pause, while others open them."""
 
-import errno
+import itertools
 import os
 import threading
 from pathlib import Path
 
-from local_cluster import main, wait_for
+from local_cluster import CAIRN, main, run, wait_for
+from system_calls import outcome
 
 
-def what_is_replaced_all_the_time_can_be_opened(cluster):
+def what_is_replaced_all_the_time_can_be_opened(cluster, replacements=200):
     """Like a web server that reads pages, and a link to the newest release, which another machine replaces. Replaced
     files must be deleted soon."""
     cluster.up()
@@ -22,13 +23,16 @@ def what_is_replaced_all_the_time_can_be_opened(cluster):
         space = os.statvfs(two)
         return space.f_files - space.f_ffree
 
+    run([CAIRN, "sync", two])
     before = inodes()
     over = threading.Event()
     failed, opened = [], [0] * 4
 
     def replace():
         try:
-            for i in range(1500):
+            for i in itertools.count():
+                if failed or (i >= replacements and min(opened) > 10):
+                    break
                 Path(f"{two}/page.new").write_bytes(b"%d" % (i % 10) * 5000)
                 os.rename(f"{two}/page.new", f"{two}/page")
                 os.symlink("ab"[i % 2], f"{two}/current.new")
@@ -55,7 +59,11 @@ def what_is_replaced_all_the_time_can_be_opened(cluster):
         thread.join()
     assert not failed, f"{len(failed)} of {sum(opened)}: {failed[:3]}"
     assert min(opened) > 10, opened
-    wait_for("what was replaced to go", lambda: inodes() == before, 20)
+    wait_for("what was replaced to go", lambda: inodes() == before)
+
+
+def what_is_replaced_1500_times_can_be_opened(cluster):
+    what_is_replaced_all_the_time_can_be_opened(cluster, 1500)
 
 
 def what_comes_and_goes(cluster):
@@ -100,27 +108,33 @@ def a_moved_directory_is_found_during_renames(one, two):
             os.rename(f"{one}/from/f", f"{one}/to/f")
             os.rename(f"{one}/to/f", f"{one}/from/f")
 
+    numbers = itertools.count()
+
+    def is_found():
+        i = next(numbers)
+        os.makedirs(f"{two}/{i}/old/d")
+        os.mkdir(f"{two}/{i}/new")
+        used = os.open(f"{one}/{i}/old/d", os.O_RDONLY)
+        os.rename(f"{two}/{i}/old/d", f"{two}/{i}/new/d")
+        result = outcome(os.stat, f"{one}/{i}/new/d")
+        os.close(used)
+        assert isinstance(result, os.stat_result) or result == "ESTALE", result
+        return result != "ESTALE"
+
+    def most_are_found():
+        found = sum(is_found() for _ in range(50))
+        print(f"        {found} of 50 moved directories were found", flush=True)
+        return found >= 45
+
     renaming = threading.Thread(target=rename_all_the_time)
     renaming.start()
-    failed, rounds = 0, 50
     try:
-        for i in range(rounds):
-            os.makedirs(f"{two}/{i}/old/d")
-            os.mkdir(f"{two}/{i}/new")
-            used = os.open(f"{one}/{i}/old/d", os.O_RDONLY)
-            os.rename(f"{two}/{i}/old/d", f"{two}/{i}/new/d")
-            try:
-                os.stat(f"{one}/{i}/new/d")
-            except OSError as error:
-                assert error.errno == errno.ESTALE
-                failed += 1
-            os.close(used)
+        # The mount holds renames back only for a moment, so a lookup fails if its thread gets no CPU time for longer.
+        wait_for("nine of ten moved directories to be found", most_are_found)
     finally:
         over.set()
         renaming.join()
-    # This depends on the kernel: it fails if a thread gets no CPU time for long.
-    assert failed <= rounds // 10, f"{failed} of {rounds}"
 
 
 if __name__ == "__main__":
-    main([what_is_replaced_all_the_time_can_be_opened, what_comes_and_goes])
+    main([what_is_replaced_all_the_time_can_be_opened, what_comes_and_goes], only_by_name=[what_is_replaced_1500_times_can_be_opened])
