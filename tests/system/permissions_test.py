@@ -369,7 +369,8 @@ def tools_keep_them(cluster):
 def requests(cluster, mount):
     metrics = cluster.metrics(mount)
     count = 'cairn_fuse_request_seconds_count{op="%s"}'
-    return metrics["cairn_client_master_requests_total"], metrics.get(count % "getxattr", 0)
+    # Without reports of local changes: the slower a program is, the fewer changes share one.
+    return metrics["cairn_client_master_requests_total"] - metrics["cairn_client_journal_messages_total"], metrics.get(count % "getxattr", 0)
 
 
 def looking_for_lists_asks_no_master(cluster):
@@ -404,11 +405,11 @@ def looking_for_lists_asks_no_master(cluster):
         os.chown("new", BOB, BOB)
         os.chmod("new", 0o777)
         asked, lists = cost("100 files made by the owner", lambda: as_user(BOB, make, "new"))
-        assert asked < 110 and lists < 5
+        assert asked < 100 and lists < 5
         run(["rm", "-r", "new"])
         os.mkdir("new")
         os.chmod("new", 0o777)
-        assert cost("100 files created by another user", lambda: as_user(BOB, make, "new"))[0] < 110
+        assert cost("100 files created by another user", lambda: as_user(BOB, make, "new"))[0] < 100
     finally:
         os.chdir("/")
 

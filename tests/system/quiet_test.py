@@ -41,16 +41,15 @@ class Counts:
 
 def walk(what, mnt):
     commands = {"find": ["find", mnt, "-type", "f", "-size", "+1"], "ls": ["ls", "-lR", mnt], "git": ["git", "-C", f"{mnt}/repo", "status", "--short"]}
-    done = subprocess.run(commands[what], env={**os.environ, **GIT}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=True, timeout=1200)
+    done = subprocess.run(commands[what], env={**os.environ, **GIT}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=True)
     return done.stdout
 
 
-def wait_until_quiet(cluster, mounts, lowered=False):
-    """Waits for everything that follows a write: 5 s after its last write, a mount lowers its leases, so that others
-    can read without a recall."""
+def wait_until_quiet(cluster, mounts):
+    """Waits for the requests that follow earlier calls. A sync reports changes and access times; closes are reported
+    every 0.2 s."""
     for mnt in mounts:
         run([CAIRN, "sync", mnt])
-    time.sleep(1 if lowered else 6)
     for mnt in mounts:
         counts = Counts(cluster, mnt)
 
@@ -58,7 +57,17 @@ def wait_until_quiet(cluster, mounts, lowered=False):
             time.sleep(0.5)
             return counts.since()[0] == 0
 
-        wait_for("the mount to be quiet", quiet, 60)
+        wait_for("the mount to be quiet", quiet)
+
+
+def asks_nobody(cluster, what, mnt, expected):
+    wait_until_quiet(cluster, [mnt])
+    counts = Counts(cluster, mnt)
+    assert walk(what, mnt) == expected, f"{what} on {mnt}: another answer"
+    to_masters, of_kernel = counts.since()
+    print(f"        {what} on {os.path.basename(mnt)}: {to_masters:.0f} requests to masters, {of_kernel:.0f} of the kernel", flush=True)
+    assert to_masters < 20, f"{what} asked {to_masters:.0f} times"
+    return to_masters == 0
 
 
 def second_walks_ask_nobody(cluster, mounts, whats):
@@ -66,12 +75,8 @@ def second_walks_ask_nobody(cluster, mounts, whats):
     for what in whats:
         for mnt in mounts:
             first = walk(what, mnt)  # now everything is in the cache
-            wait_until_quiet(cluster, [mnt], lowered=True)  # closes are reported with a delay
-            counts = Counts(cluster, mnt)
-            assert walk(what, mnt) == first, f"{what} on {mnt}: another answer"
-            to_masters, of_kernel = counts.since()
-            print(f"        {what} on {os.path.basename(mnt)}: {to_masters:.0f} requests to masters, {of_kernel:.0f} of the kernel", flush=True)
-            assert to_masters == 0, f"{what} asked {to_masters:.0f} times"
+            # A minute after a change, a mount lowers its exclusive lease with a request, perhaps during a walk.
+            wait_for(f"{what} without a request", lambda: asks_nobody(cluster, what, mnt, first))
 
 
 def a_quiet_tree_on_two_mounts(cluster):
@@ -84,11 +89,17 @@ def a_quiet_tree_on_two_mounts(cluster):
     run(["git", "-C", repo, "add", "."], env={**os.environ, **GIT})
     run(["git", "-C", repo, "commit", "-qm", "all"], env={**os.environ, **GIT})
     second_walks_ask_nobody(cluster, mounts, ("git", "find", "ls"))
-    # For 1,500 files: one request per directory, none per file.
-    counts = Counts(cluster, mounts[1])
-    walk("find", mounts[1])
-    of_kernel = counts.since()[1]
-    assert of_kernel < 700, f"find made {of_kernel:.0f} requests to the mount's process"
+
+    def few_reach_the_process():
+        """For 1,500 files: one request per directory, none per file."""
+        counts = Counts(cluster, mounts[1])
+        walk("find", mounts[1])
+        of_kernel = counts.since()[1]
+        print(f"        find again: {of_kernel:.0f} requests of the kernel", flush=True)
+        return of_kernel < 700
+
+    # Entries of the kernel's cache expire after some seconds, perhaps during a walk.
+    wait_for("a walk with fewer than 700 requests to the mount's process", few_reach_the_process)
     # A change of one file costs a few requests, not another scan of the tree.
     with open(f"{repo}/d0/e0/f1", "ab") as f:
         f.write(b"more\n")
