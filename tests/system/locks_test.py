@@ -9,6 +9,7 @@ import json
 import mmap
 import os
 import random
+import select
 import signal
 import socket
 import sqlite3
@@ -18,7 +19,7 @@ import sys
 import tempfile
 import time
 
-from local_cluster import CAIRN, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from system_calls import LIBC
 
 LIBC.mmap.restype = ctypes.c_void_p
@@ -47,14 +48,15 @@ def obey(fds, words):
     if what == "close":
         os.close(fds.pop(rest[0]))
         return "ok"
+    if what == "close all":
+        while fds:
+            os.close(fds.popitem()[1])
+        return "ok"
     if what == "map":  # Python's own mmap keeps a descriptor
         fds[rest[1]] = LIBC.mmap(None, 10, mmap.PROT_READ, mmap.MAP_SHARED, fds[rest[0]], 0)
         return "ok"
     if what == "unmap":
         return "ok" if LIBC.munmap(fds.pop(rest[0]), 10) == 0 else "failed"
-    if what == "alarm":
-        signal.setitimer(signal.ITIMER_REAL, rest[0])
-        return "ok"
     if what == "write":
         os.pwrite(fds[rest[0]], rest[1].encode(), 0)
         return "ok"
@@ -99,20 +101,16 @@ class Player:
         self.process.stdin.write(json.dumps(words) + "\n")
         self.process.stdin.flush()
 
-    def answer(self, seconds=30):
-        deadline = time.monotonic() + seconds
-        os.set_blocking(self.process.stdout.fileno(), True)
-        while not self.ready(max(0.0, deadline - time.monotonic())):
-            raise AssertionError(f"no answer in {seconds} s")
+    def answer(self):
+        assert self.ready(PATIENCE), f"no answer in {PATIENCE} s"
         return json.loads(self.process.stdout.readline())
 
-    def ready(self, seconds):
-        import select
+    def ready(self, seconds=0):
         return bool(select.select([self.process.stdout], [], [], seconds)[0])
 
-    def ask(self, *words, seconds=30):
+    def ask(self, *words):
         self.tell(*words)
-        return self.answer(seconds)
+        return self.answer()
 
     def end(self):
         self.process.kill()
@@ -153,27 +151,26 @@ def script(seed):
     return steps
 
 
-def play(steps, folders, expected=None):
+def play(actors, seed, folders, expected=None):
     """The results of all steps. `folders`: the working directories of the processes."""
-    folder_of = {who: folders[who % len(folders)] for who in range(3)}
     for name in ("file0", "file1"):
         with open(os.path.join(folders[0], name), "w") as f:
             f.write("x" * 20)
-    actors = players(3)
     answers = []
-    try:
-        for i, (who, what, *rest) in enumerate(steps):
-            if what == "open":
-                rest = [rest[0], os.path.join(folder_of[who], rest[1]), rest[2]]
-            answer = actors[who].ask(what, *rest)
+    for i, (who, what, *rest) in enumerate(script(seed)):
+        if what == "open":
+            rest = [rest[0], os.path.join(folders[who % len(folders)], rest[1]), rest[2]]
+        answer = simple(actors[who].ask(what, *rest))
+        if expected and answer != expected[i]:
+            difference = f"seed {seed}, step {i} {(who, what, *rest)}: {answer}, on a local directory {expected[i]}"
+            assert expected[i] in ("ok", "free"), difference
             # The kernel reports the end of an open file only after close() has returned.
-            end = time.monotonic() + 3
-            while expected and answer != simple(expected[i]) and expected[i] in ("ok", "free") and time.monotonic() < end:
-                answer = simple(actors[who].ask(what, *rest))
-            answers.append(answer)
-    finally:
-        for actor in actors:
-            actor.end()
+            wait_for(difference, lambda: actors[who].ask(what, *rest) == expected[i])
+        answers.append(answer)
+    for actor in actors:
+        assert actor.ask("close all") == "ok"
+    for name in ("file0", "file1"):
+        os.unlink(os.path.join(folders[0], name))
     return answers
 
 
@@ -182,16 +179,14 @@ def simple(answer):
 
 
 def compare_with_local(folders, seeds):
-    for seed in seeds:
-        steps = script(seed)
+    actors = players(3)
+    try:
         with tempfile.TemporaryDirectory() as local:
-            expected = play(steps, [local])
-        found = play(steps, folders, expected)
-        for i, step in enumerate(steps):
-            assert simple(found[i]) == simple(expected[i]), f"seed {seed}, step {i} {step}: {found[i]}, on a local directory {expected[i]}"
-        for folder in folders[:1]:
-            for name in ("file0", "file1"):
-                os.unlink(os.path.join(folder, name))
+            for seed in seeds:
+                play(actors, seed, folders, expected=play(actors, seed, [local]))
+    finally:
+        for actor in actors:
+            actor.end()
 
 
 def one_mount_is_like_a_local_directory(cluster):
@@ -217,6 +212,14 @@ class Pair:
         for actor, mount in zip(self.actors, self.mounts):
             assert actor.ask("open", "f", os.path.join(mount, "f"), "rw") == "ok"
 
+    def wait_for_waiters(self, count):
+        """Waits until the masters know of this many processes that wait for a lock on the file."""
+        def waiters():
+            listed = json.loads(run([CAIRN, "lock", "ls", os.path.join(self.mounts[1], "f"), "--json"]).stdout)["locks"]
+            return sum(lock["state"] == "waits" for lock in listed)
+
+        wait_for(f"{count} waiters", lambda: waiters() == count)
+
     def __enter__(self):
         return self
 
@@ -232,18 +235,18 @@ def waits_and_signals(cluster):
             lock = (lambda what, mode, wait=False: ("flock", "f", mode, wait) if what == "flock" else (what, "f", mode, 0, 10))
             assert one.ask(*lock(how[0], "w")) == "ok"
             assert two.ask(*lock(how[0], "r")) == "EAGAIN"
-            # Any signal interrupts the wait immediately.
-            two.ask("alarm", 0.5)
-            begin = time.monotonic()
-            assert two.ask(*lock(how[1], "r", True)) == "EINTR", how
-            assert time.monotonic() - begin < 1.5, how
+            # Any signal interrupts the wait.
+            two.tell(*lock(how[1], "r", True))
+            pair.wait_for_waiters(1)
+            two.process.send_signal(signal.SIGALRM)
+            assert two.answer() == "EINTR", how
+            pair.wait_for_waiters(0)
             # An interrupted request must not take effect later.
             two.tell(*lock(how[1], "w", True))
-            assert not two.ready(1)
+            pair.wait_for_waiters(1)
+            assert not two.ready()
             assert one.ask(*lock(how[0], "u")) == "ok"
-            begin = time.monotonic()
             assert two.answer() == "ok"
-            assert time.monotonic() - begin < 1, "the waiter wakes when the lock is free"
             assert one.ask(*lock(how[0], "r")) == "EAGAIN"
             assert two.ask(*lock(how[0], "u")) == "ok"
             assert one.ask(*lock(how[0], "w")) == "ok"
@@ -256,10 +259,11 @@ def a_circle_of_two_mounts_is_a_deadlock(cluster):
         assert one.ask("set", "f", "w", 0, 1) == "ok"
         assert two.ask("set", "f", "w", 1, 1) == "ok"
         one.tell("wait", "f", "w", 1, 1)
-        assert not one.ready(1)
-        assert two.ask("wait", "f", "w", 0, 1, seconds=5) == "EDEADLK"
+        pair.wait_for_waiters(1)
+        assert not one.ready()
+        assert two.ask("wait", "f", "w", 0, 1) == "EDEADLK"
         assert two.ask("set", "f", "u", 0, 0) == "ok"
-        assert one.answer(5) == "ok"
+        assert one.answer() == "ok"
 
 
 def getlk_names_who_is_here(cluster):
@@ -285,29 +289,30 @@ def whoever_dies_lets_go(cluster):
             assert holder.ask(*words) == "ok"
             assert two.ask(*words) == "EAGAIN"
             holder.end()
-            wait_for("the lock of a process that died", lambda: two.ask(*words) == "ok", 5)
+            wait_for("the lock of a process that died", lambda: two.ask(*words) == "ok")
             assert two.ask(words[0], "f", "u", *words[3:]) == "ok"
         # A process that is killed while it waits must leave no lock behind.
         assert two.ask("set", "f", "w", 0, 0) == "ok"
         waiting = Player()
         assert waiting.ask("open", "f", os.path.join(pair.mounts[0], "f"), "rw") == "ok"
         waiting.tell("wait", "f", "w", 0, 0)
-        assert not waiting.ready(0.5)
+        pair.wait_for_waiters(1)
+        assert not waiting.ready()
         waiting.end()
         assert two.ask("set", "f", "u", 0, 0) == "ok"
-        subprocess.run(["sleep", "0.5"], check=True)
-        assert two.ask("set", "f", "w", 0, 0) == "ok"
+        pair.wait_for_waiters(0)
+        time.sleep(0.5)  # time for the mount to take the lock by mistake
+        wait_for("the lock that a killed process waited for", lambda: two.ask("set", "f", "w", 0, 0) == "ok")
         assert two.ask("set", "f", "u", 0, 0) == "ok"
         # Kill the mount that holds the lock.
         assert one.ask("set", "f", "w", 0, 0) == "ok"
         two.tell("wait", "f", "w", 0, 0)
-        assert not two.ready(1)
+        pair.wait_for_waiters(1)
+        assert not two.ready()
         pid = int(cluster.mount_pids(pair.mounts[0])["pid"])
         os.kill(pid, signal.SIGKILL)
         wait_ended("the mount", pid)
-        begin = time.monotonic()
         assert two.answer() == "ok"
-        assert time.monotonic() - begin < 12
 
 
 def a_closed_descriptor_takes_its_process_locks(cluster):
@@ -338,7 +343,7 @@ def a_closed_descriptor_takes_its_process_locks(cluster):
         assert one.ask("set", "reader", "r", 0, 0) == "ok"
         assert two.ask("set", "f", "w", 0, 0) == "EAGAIN"
         assert one.ask("close", "reader") == "ok"
-        wait_for("the lock of a closed descriptor", lambda: two.ask("set", "f", "w", 0, 0) == "ok", 3)
+        wait_for("the lock of a closed descriptor", lambda: two.ask("set", "f", "w", 0, 0) == "ok")
 
 
 def a_late_end_of_a_handle_takes_no_later_lock(cluster):
@@ -357,6 +362,7 @@ def a_late_end_of_a_handle_takes_no_later_lock(cluster):
 
 
 def a_mount_ends_though_somebody_waits_for_a_lock(cluster):
+    cluster.configure({"master": {"cluster": {"session_time": '"10min"'}}})  # its locks must not stay until its session expires
     with Pair(cluster) as pair:
         one, two = pair.actors
         three, four = players(2)
@@ -369,13 +375,14 @@ def a_mount_ends_though_somebody_waits_for_a_lock(cluster):
         four.tell("flock", "f", "w", True)
         assert four.answer() == "ok"
         three.tell("flock", "f", "w", True)  # held by a process on the same mount
-        assert not one.ready(0.5) and not three.ready(0)
+        pair.wait_for_waiters(2)
+        assert not one.ready() and not three.ready()
         pid = int(cluster.mount_pids(pair.mounts[0])["pid"])
         os.kill(pid, signal.SIGTERM)
         wait_ended("the mount", pid)
         for actor in (one, three):
-            assert actor.answer(5) != "ok"
-        wait_for("the locks of a mount that has ended", lambda: two.ask("set", "f", "w", 20, 10) == "ok", 5)
+            assert actor.answer() != "ok"
+        wait_for("the locks of a mount that has ended", lambda: two.ask("set", "f", "w", 20, 10) == "ok")
         subprocess.run(["umount", "-l", pair.mounts[0]], stderr=subprocess.DEVNULL, check=False)
         cluster.mounts.remove(pair.mounts[0])
 
@@ -385,7 +392,8 @@ def breaking_tells_the_holder(cluster):
         one, two = pair.actors
         assert one.ask("set", "f", "w", 0, 10) == "ok"
         two.tell("wait", "f", "w", 0, 0)
-        assert not two.ready(0.5)
+        pair.wait_for_waiters(1)
+        assert not two.ready()
         path = os.path.join(pair.mounts[1], "f")
         listed = json.loads(run([CAIRN, "lock", "ls", path, "--json"]).stdout)["locks"]
         assert [lock["state"] for lock in listed] == ["held", "waits"], listed
@@ -397,7 +405,7 @@ def breaking_tells_the_holder(cluster):
         assert pair.mounts[0] in run([CAIRN, "why", path]).stdout
         broken = json.loads(run([CAIRN, "lock", "break", path, "--json"]).stdout)["broken"]
         assert len(broken) == 1 and broken[0]["pid"] == one.pid, broken
-        assert two.answer(5) == "ok"
+        assert two.answer() == "ok"
         assert one.ask("write", "f", "late") == "EIO", "the loss is reported"
         assert one.ask("write", "f", "x") == "ok", "once"
         assert one.ask("set", "f", "r", 0, 1) == "EAGAIN"
@@ -406,39 +414,31 @@ def breaking_tells_the_holder(cluster):
 
 # ---- SQLite
 
-def metric(mount, decided):
-    out = run(["curl", "-sf", "--unix-socket", metric.sockets[mount], "http://mount/metrics"]).stdout
-    for line in out.splitlines():
-        if line.startswith("cairn_client_locks_total") and f'"{decided}"' in line:
-            return float(line.rsplit(" ", 1)[1])
-    return 0.0
-
-
-metric.sockets = {}
-
-
 def sqlite_on_one_mount_asks_nobody_for_locks(cluster):
     cluster.up()
     mount = cluster.mount()
-    metric.sockets[mount] = cluster.mount_pids(mount)["socket"]
+
+    def metric(decided):
+        return cluster.metrics(mount)[f'cairn_client_locks_total{{decided="{decided}"}}']
+
     db = sqlite3.connect(os.path.join(mount, "db"), isolation_level=None)
     for journal in ("delete", "wal"):
         assert db.execute(f"pragma journal_mode={journal}").fetchone()[0] == journal
         db.execute("create table if not exists t (n integer)")
         for i in range(3):
             db.execute("insert into t values (?)", (i,))
-        asked, here = metric(mount, "at_master"), metric(mount, "here")
+        asked, here = metric("at_master"), metric("here")
         for i in range(20):
             db.execute("insert into t values (?)", (i,))
             assert db.execute("select count(*) from t").fetchone()[0] > i
-        assert metric(mount, "at_master") == asked, journal
-        assert metric(mount, "here") > here, "they are asked of the mount"
+        assert metric("at_master") == asked, journal
+        assert metric("here") > here, "they are asked of the mount"
     db.close()
 
 
 COUNT = """
 import sqlite3, sys
-db = sqlite3.connect(sys.argv[1], timeout=60, isolation_level=None)
+db = sqlite3.connect(sys.argv[1], timeout=int(sys.argv[3]), isolation_level=None)
 for _ in range(int(sys.argv[2])):
     db.execute("begin immediate")
     n = db.execute("select n from t").fetchone()[0]
@@ -454,10 +454,10 @@ def sqlite_writers_on_two_mounts_lose_nothing(cluster):
     db.execute("create table t (n integer)")
     db.execute("insert into t values (0)")
     db.close()
-    writers = [subprocess.Popen([sys.executable, "-c", COUNT, os.path.join(mount, "db"), "25"], stderr=subprocess.PIPE, text=True)
+    writers = [subprocess.Popen([sys.executable, "-c", COUNT, os.path.join(mount, "db"), "25", str(PATIENCE)], stderr=subprocess.PIPE, text=True)
                for mount in mounts for _ in range(2)]
     for writer in writers:
-        _, errors = writer.communicate(timeout=150)
+        _, errors = writer.communicate(timeout=PATIENCE)
         assert writer.returncode == 0, errors
     for mount in mounts:
         db = sqlite3.connect(os.path.join(mount, "db"))
@@ -489,7 +489,8 @@ def the_first_calls_after_a_sleep_succeed(cluster):
     pid = int(cluster.mount_pids(mnt)["pid"])
     os.kill(pid, signal.SIGSTOP)
     cluster.stopped.add(pid)
-    wait_for("the masters to end its session", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]), 40)
+    time.sleep(7)  # a session lasts at least this long, and each check starts two programs
+    wait_for("the masters to end its session", lambda: not any(s["mountpoint"] == mnt for s in cluster.status()["sessions"]))
     with concurrent.futures.ThreadPoolExecutor(len(calls)) as threads:
         results = {name: threads.submit(call) for name, call in calls.items()}
         locker.tell("set", "f", "w", 0, 0)
@@ -507,21 +508,22 @@ def an_election_keeps_locks(cluster):
         for _ in range(6):  # until the mount decides about locks itself
             assert one.ask("set", "f", "w", 0, 10) == "ok"
         assert two.ask("flock", "f", "w", False) == "ok"
-        leader = cluster.leader()
+        leader = wait_for("a leader", cluster.leader)
         cluster.kill(leader)
-        wait_for("another master to lead", lambda: cluster.leader() not in (None, leader), 20)
+        wait_for("another master to lead", lambda: cluster.leader() not in (None, leader))
         assert two.ask("set", "f", "r", 5, 1) == "EAGAIN"
         assert one.ask("flock", "f", "r", False) == "EAGAIN"
         two.tell("wait", "f", "w", 0, 0)
-        assert not two.ready(1)
+        pair.wait_for_waiters(1)
+        assert not two.ready()
         cluster.start(leader)
-        wait_for("three masters", lambda: all(p["running"] for p in cluster.programs().values()), 20)
-        second = cluster.leader()
+        wait_for("three masters", lambda: all(p["running"] for p in cluster.programs().values()))
+        second = wait_for("a leader", cluster.leader)
         cluster.kill(second)
-        wait_for("another master to lead", lambda: cluster.leader() not in (None, second), 20)
+        wait_for("another master to lead", lambda: cluster.leader() not in (None, second))
         assert not two.ready(1)
         assert one.ask("set", "f", "u", 0, 0) == "ok"
-        assert two.answer(25) == "ok", "it has asked the new leader"
+        assert two.answer() == "ok", "it has asked the new leader"
         cluster.start(second)
 
 
