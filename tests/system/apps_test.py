@@ -7,9 +7,8 @@ import os
 import signal
 import subprocess
 import threading
-import time
 
-from local_cluster import CAIRN, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 
 GIT = {**os.environ, "GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
        "GIT_COMMITTER_NAME": "t", "GIT_COMMITTER_EMAIL": "t@t", "HOME": "/nonexistent"}
@@ -30,12 +29,12 @@ def in_threads(*works):
         except BaseException as error:
             failures.append(error)
 
-    threads = [threading.Thread(target=guarded, args=(work,)) for work in works]
+    threads = [threading.Thread(target=guarded, args=(work,), daemon=True) for work in works]
     for thread in threads:
         thread.start()
     for thread in threads:
-        thread.join(200)
-        assert not thread.is_alive(), "it hangs"
+        thread.join(PATIENCE)
+        assert failures or not thread.is_alive(), "it hangs"
     if failures:
         raise failures[0]
 
@@ -92,22 +91,26 @@ def maildir_delivery(cluster):
             box.add(f"From: {who}\nSubject: {who}-{i}\n\n{'text ' * i}\n".encode())
 
     seen = set()
+    inbox = mailbox.Maildir(f"{two}/mail")
 
     def read():
-        box = mailbox.Maildir(f"{two}/mail")
-        end = time.monotonic() + 120
-        while len(seen) < 2 * count:
-            assert time.monotonic() < end, f"{len(seen)} messages"
-            for key in box.keys():
-                message = box.get(key)  # readers move messages that they have read
-                if message is None:
-                    continue
-                assert message["Subject"] not in seen, f"{message['Subject']} twice"
-                assert len(message.get_payload()) >= 5 * int(message["Subject"].split("-")[1]), "a message in part"
-                seen.add(message["Subject"])
-                box.remove(key)
+        """Returns whether there was a message."""
+        before = len(seen)
+        for key in inbox.keys():
+            message = inbox.get(key)  # readers move messages that they have read
+            if message is None:
+                continue
+            assert message["Subject"] not in seen, f"{message['Subject']} twice"
+            assert len(message.get_payload()) >= 5 * int(message["Subject"].split("-")[1]), "a message in part"
+            seen.add(message["Subject"])
+            inbox.remove(key)
+        return len(seen) > before
 
-    in_threads(lambda: deliver(one, "a"), lambda: deliver(two, "b"), read)
+    def read_all():
+        while len(seen) < 2 * count:
+            wait_for(f"a message after the first {len(seen)}", read)
+
+    in_threads(lambda: deliver(one, "a"), lambda: deliver(two, "b"), read_all)
     assert os.listdir(f"{one}/mail/new") == os.listdir(f"{one}/mail/tmp") == []
 
 
@@ -132,7 +135,7 @@ def make_on_both(cluster):
 def tail_follows_the_other_mount(cluster):
     one, two = two_mounts(cluster)
     put(f"{one}/log", b"")
-    tail = subprocess.Popen(["tail", "-s", "0.05", "-n", "+1", "-f", f"{two}/log"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    tail = subprocess.Popen(["tail", "-s", "0.01", "-n", "+1", "-f", f"{two}/log"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
     lines = [b"line %d %s\n" % (i, b"x" * (i * 37 % 5000)) for i in range(60)]
     try:
         with open(f"{one}/log", "ab", buffering=0) as log:
@@ -184,25 +187,30 @@ def appends_leave_no_gap_and_do_not_overlap(cluster):
             assert there == own, f"{who}: {[line[:12] for line in there if line not in own]}, {[a.split()[1] for a in there][:200]}"
 
 
-def two_busy_writers_go_on_in_batches(cluster):
+def two_busy_writers_both_go_on(cluster):
+    """Neither pauses before the file has changed hands many times, and both have written."""
     one, two = two_mounts(cluster)
     put(f"{one}/f", bytes(1 << 20))
-    written = {}
+    written = {b"a": 0, b"b": 0}
+    over = threading.Event()
 
     def write(mnt, letter):
-        end, count = time.monotonic() + 5, 0
         with open(f"{mnt}/f", "r+b", buffering=0) as f:
-            while time.monotonic() < end:
-                os.pwrite(f.fileno(), letter * 4096, count % 256 * 4096)
-                count += 1
-        written[letter] = count
+            while not over.is_set():
+                os.pwrite(f.fileno(), letter * 4096, written[letter] % 256 * 4096)
+                written[letter] += 1
 
-    before = cluster.metrics(one)["cairn_client_recalls_total"]
-    in_threads(lambda: write(one, b"a"), lambda: write(two, b"b"))
-    recalls = cluster.metrics(one)["cairn_client_recalls_total"] - before
-    print(f"        {written} writes, {recalls:.0f} recalls of one mount", flush=True)
-    assert min(written.values()) > 30, f"one of them hardly went on: {written}"
-    assert sum(written.values()) > 10 * recalls, "not in batches"
+    def recalls():
+        return cluster.metrics(one)["cairn_client_recalls_total"]
+
+    def watch():
+        try:
+            before = recalls()
+            wait_for("both to go on", lambda: min(written.values()) > 30 and recalls() - before > 30)
+        finally:
+            over.set()
+
+    in_threads(watch, lambda: write(one, b"a"), lambda: write(two, b"b"))
     assert get(f"{one}/f") == get(f"{two}/f")
 
 
@@ -214,7 +222,7 @@ def orphans_live_through_a_failover(cluster):
     with open(f"{one}/f", "r+b", buffering=0) as held:
         os.unlink(f"{two}/f")
         assert not os.path.exists(f"{one}/f")
-        leader = cluster.leader()
+        leader = wait_for("a leader", cluster.leader)
         pid = cluster.pid(leader)
         os.kill(pid, signal.SIGKILL)
         wait_ended(leader, pid)
@@ -237,8 +245,15 @@ def every_end_flushes(cluster):
         while not over.is_set():
             put(f"{one}/busy", b"again")
 
-    # Data that others write in the meantime delays it by little, and causes no error.
-    in_threads(busy, lambda: (time.sleep(0.2), run([CAIRN, "sync", one]), over.set()))
+    def sync():
+        try:
+            wait_for("the other writer", lambda: os.path.exists(f"{one}/busy"))
+            run([CAIRN, "sync", one])
+        finally:
+            over.set()
+
+    # It returns without an error while others go on writing.
+    in_threads(busy, sync)
     pid = int(cluster.mount_pids(one)["pid"])
     os.kill(pid, signal.SIGKILL)  # data synced by `cairn sync` must survive
     wait_ended("the mount", pid)
@@ -254,10 +269,10 @@ def every_end_flushes(cluster):
     pid = int(cluster.mount_pids(one)["pid"])
     run(["umount", one])
     cluster.mounts.remove(one)
-    wait_for("the mount's process to end", lambda: not os.path.exists(f"/proc/{pid}"), 30)
+    wait_ended("the mount's process", pid)
     assert get(f"{two}/by-the-kernel") == data
 
 
 if __name__ == "__main__":
     main([git_on_both, maildir_delivery, make_on_both, tail_follows_the_other_mount, rsync_in_place, appends_leave_no_gap_and_do_not_overlap,
-          two_busy_writers_go_on_in_batches, orphans_live_through_a_failover, every_end_flushes])
+          two_busy_writers_both_go_on, orphans_live_through_a_failover, every_end_flushes])

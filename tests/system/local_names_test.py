@@ -1,12 +1,13 @@
 """Names that a mount creates locally, in a directory that it holds exclusively: all other mounts see them
 immediately. A killed mount may lose its last changes, but none before them, and nothing that was synced."""
 
+import concurrent.futures
 import contextlib
 import os
 import signal
 import threading
 
-from local_cluster import main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 
 
 def tree(root):
@@ -91,12 +92,12 @@ def a_killed_mount_loses_only_the_end(cluster):
 
         worker = threading.Thread(target=work)
         worker.start()
-        wait_for("some hundred directories", lambda made=made: len(made) > 300 * (life + 1), 60)
+        wait_for("some hundred directories", lambda made=made: len(made) > 300 * (life + 1))
         os.kill(pid, signal.SIGKILL)
         wait_ended("the mount", pid)
-        worker.join(60)
+        worker.join(PATIENCE)
         assert not worker.is_alive(), "a change hangs on a mount that is gone"
-        wait_for("the dead mount's names", lambda life=life: os.path.isdir(f"{other}/life{life}"), 60)
+        wait_for("the dead mount's names", lambda life=life: os.path.isdir(f"{other}/life{life}"))
         left = sorted(int(name) for name in os.listdir(f"{other}/life{life}"))
         assert left == list(range(len(left))), f"something in the middle is missing: {left[-5:]}"
         assert len(left) > (synced or [-1])[-1], f"{len(left)} left, {synced[-1]} was synced"
@@ -116,7 +117,7 @@ def a_new_name_of_what_was_synced_is_on_disk(cluster):
         os.rename(f"{root}/new", f"{root}/document")
         os.kill(pid, signal.SIGKILL)
         wait_ended("the mount", pid)
-        wait_for("the document", lambda life=life: os.path.exists(f"{other}/careful{life}/document"), 60)
+        wait_for("the document", lambda life=life: os.path.exists(f"{other}/careful{life}/document"))
         with open(f"{other}/careful{life}/document") as f:
             assert f.read() == "whole"
 
@@ -126,13 +127,22 @@ def a_restart_of_the_master_loses_nothing(cluster):
     here, there = cluster.mount("here"), cluster.mount("there")
     root = f"{here}/restarts"
     os.mkdir(root)
-    for i in range(3):
-        for j in range(300):
-            os.mkdir(f"{root}/{i}-{j}")
-        cluster.kill("master")
-        for j in range(300, 350):  # while no master is running
-            os.mkdir(f"{root}/{i}-{j}")
-        cluster.up()
+
+    def make(life, numbers):
+        for number in numbers:
+            os.mkdir(f"{root}/{life}-{number}")
+
+    with concurrent.futures.ThreadPoolExecutor(1) as thread:
+        for life in range(3):
+            make(life, range(300))
+            run([CAIRN, "sync", here])
+            cluster.kill("master")
+            make(life, [300])  # it needs no master
+            # Once a change has been unreported for a second, later ones wait for a master.
+            making = thread.submit(make, life, range(301, 350))
+            concurrent.futures.wait([making], timeout=1)
+            cluster.up()
+            making.result()
     assert len(os.listdir(f"{there}/restarts")) == 1050
     assert len(os.listdir(root)) == 1050
 
@@ -155,10 +165,10 @@ def a_log_outlives_its_mount(cluster):
 
         worker = threading.Thread(target=work)
         worker.start()
-        wait_for("some hundred lines", lambda lines=lines: len(lines) > 200 + 70 * life, 60)
+        wait_for("some hundred lines", lambda lines=lines: len(lines) > 200 + 70 * life)
         os.kill(pid, signal.SIGKILL)
         wait_ended("the mount", pid)
-        worker.join(60)
+        worker.join(PATIENCE)
         with open(f"{other}/log{life}/log") as log:
             read = log.read().splitlines()
         assert len(read) >= len(lines), f"{len(lines)} were synced, {len(read)} were read"
