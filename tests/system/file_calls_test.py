@@ -376,7 +376,7 @@ def special_files(calls):
 def programs_that_run(calls):
     path = calls.path("true")
     run(["cp", "/bin/sleep", path])
-    process = subprocess.Popen([path, "60"])
+    process = subprocess.Popen([path, "infinity"])
     try:
         calls.python("write to a program that runs", os.open, path, os.O_WRONLY)
         calls.python("truncate it", os.truncate, path, 0)

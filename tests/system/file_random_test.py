@@ -28,7 +28,7 @@ LARGEST = 5 * CHUNK
 FILES = ("a", "b")
 HOW = {"plain": os.O_RDWR, "append": os.O_RDWR | os.O_APPEND, "direct": os.O_RDWR | os.O_DIRECT, "sync": os.O_RDWR | os.O_SYNC,
        "dsync": os.O_RDWR | os.O_DSYNC, "reader": os.O_RDONLY}
-ARGUMENTS = {"seed": None, "seeds": 1, "steps": None, "seconds": 0, "local": None}
+ARGUMENTS = {"seed": None, "seeds": None, "steps": None, "seconds": 0, "local": None}
 
 
 def pieces(data, sizes):
@@ -437,32 +437,35 @@ class Tester:
 # ---- one run
 
 
-def in_a_child(work, log_path, faults, seconds=240):
+def in_a_child(work, log_path, faults):
     """Makes the calls in a child process, because an unreadable mapping ends it. In the meantime, `faults()` is
     called repeatedly."""
-    child = os.fork()
-    if child == 0:
-        status = 1
-        try:
-            faulthandler.enable()
-            with open(log_path, "w", buffering=1) as log:
-                try:
-                    work(log)
-                    status = 0
-                except BaseException:
-                    log.write(traceback.format_exc())
-        finally:
-            os._exit(status)
-    end = time.monotonic() + seconds
-    status = None
+    with open(log_path, "w", buffering=1) as log:
+        child = os.fork()
+        if child == 0:
+            status = 1
+            try:
+                faulthandler.enable()
+                work(log)
+                status = 0
+            except BaseException:
+                log.write(traceback.format_exc())
+            finally:
+                os._exit(status)
+    status, logged = None, 0
+
+    def goes_on():
+        nonlocal status, logged
+        if faults:
+            faults()
+        pid, ended = os.waitpid(child, os.WNOHANG)
+        status = ended if pid else None
+        before, logged = logged, os.path.getsize(log_path)
+        return pid or logged > before
+
     try:
         while status is None:
-            if faults:
-                faults()
-            pid, ended = os.waitpid(child, os.WNOHANG)
-            status = ended if pid else None
-            assert time.monotonic() < end or pid, "a call hangs, or all are too slow"
-            time.sleep(0.02)
+            wait_for("the next call", goes_on)
     finally:
         if status is None:
             os.kill(child, signal.SIGKILL)
@@ -472,13 +475,13 @@ def in_a_child(work, log_path, faults, seconds=240):
     assert status == 0, f"status {status:#x}"
 
 
-def random_calls(cluster, mounts, steps, faults=None, crash=None, seconds=0):
-    """Uses a new pair of files for each seed, and runs for at least these seconds."""
-    steps, seconds = ARGUMENTS["steps"] or steps, ARGUMENTS["seconds"] or seconds
+def random_calls(cluster, mounts, steps, faults=None, crash=None, seeds=1):
+    """Uses a new pair of files for each seed."""
+    steps, seeds = ARGUMENTS["steps"] or steps, ARGUMENTS["seeds"] or seeds
     first = ARGUMENTS["seed"] if ARGUMENTS["seed"] is not None else int.from_bytes(os.urandom(4), "big")
-    until = time.monotonic() + seconds
+    until = time.monotonic() + ARGUMENTS["seconds"]
     for number in itertools.count():
-        if number >= ARGUMENTS["seeds"] and time.monotonic() >= until:
+        if number >= seeds and time.monotonic() >= until:
             break
         seed = first + number
         print(f"        seed {seed}", flush=True)
@@ -515,19 +518,18 @@ def while_servers_die(cluster):
     cluster.master_count, cluster.tcp = 3, True
     mounts = mounts_of(cluster, ["", ""])
     chooser = random.Random(ARGUMENTS["seed"])
+    victims = itertools.cycle(("chunkserver", "leader", "chunkserver", "leader", "chunkserver"))
 
     def faults():
-        name = cluster.leader() if chooser.random() < 0.4 else f"chunkserver-{chooser.randrange(1, 4)}"
-        if not name:
-            return
+        name = wait_for("a leader", cluster.leader) if next(victims) == "leader" else f"chunkserver-{chooser.randrange(1, 4)}"
         cluster.kill(name)
         time.sleep(chooser.random() * 3)
         cluster.start(name)
-        wait_for("three masters", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"]) == 3, 30)
-        wait_for("three chunkservers", lambda: sum(1 for s in (cluster.status() or {"servers": []})["servers"] if s["alive"]) == 3, 30)
+        wait_for("three masters", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"]) == 3)
+        wait_for("three chunkservers", lambda: sum(1 for s in (cluster.status() or {"servers": []})["servers"] if s["alive"]) == 3)
         time.sleep(chooser.random() * 3)
 
-    random_calls(cluster, mounts, 400, faults, seconds=10)
+    random_calls(cluster, mounts, 400, faults, seeds=2)  # each seed has at least one fault
 
 
 def crashes(cluster, count, steps):

@@ -7,9 +7,8 @@ import random
 import signal
 import subprocess
 import tempfile
-import time
 
-from local_cluster import main, run, wait_for
+from local_cluster import main, run, wait_ended, wait_for
 from system_calls import COLLAPSE, INSERT, KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate, outcome
 
 PAGE = 4096
@@ -145,6 +144,9 @@ def test_what_is_reserved_counts_as_locally(cluster):
 
 
 def test_what_is_reserved_is_missing_elsewhere(cluster):
+    cluster.configure({"chunkserver": {"store": {"reserve": '"1MiB"'}}})
+    for i in (1, 2, 3):
+        cluster.give_disk(f"chunkserver-{i}", "4g")  # other programs change the free space of the machine's disk
     cluster.up()
     one, two = cluster.mount("one"), cluster.mount("two")
 
@@ -161,7 +163,7 @@ def test_what_is_reserved_is_missing_elsewhere(cluster):
     with open(f"{two}/other", "wb") as file:
         assert outcome(fallocate, file.fileno(), 0, 0, before * 3 // 4) == "ENOSPC"
     os.unlink(f"{one}/file")
-    wait_for("the room to be free again", lambda: free() > before * 0.9, 20)
+    wait_for("the room to be free again", lambda: free() > before * 0.9)
     cluster.umount(one)
     cluster.umount(two)
 
@@ -289,7 +291,7 @@ def test_the_other_mount_sees_it_at_once(cluster):
     cluster.umount(two)
 
 
-def killed_in(cluster, call, *args):
+def killed_in(cluster, mount, call, *args):
     """Makes the call while no chunkserver answers, and kills its process before they do."""
     servers = [program["pid"] for name, program in cluster.programs().items() if name.startswith("chunkserver")]
     for pid in servers:
@@ -297,11 +299,19 @@ def killed_in(cluster, call, *args):
         cluster.stopped.add(pid)
     child = os.fork()
     if child == 0:
-        call(*args)
-        os._exit(0)
-    time.sleep(0.3)
+        try:
+            call(*args)
+        finally:
+            os._exit(0)
+
+    def waits_or_has_ended():
+        with open(f"/proc/{child}/stat") as f:
+            ended = f.read().rsplit(")", 1)[1].split()[0] == "Z"
+        return ended or cluster.metrics(mount)["cairn_fuse_requests_waiting"] > 0
+
+    wait_for("the call", waits_or_has_ended)
     os.kill(child, signal.SIGKILL)
-    time.sleep(0.3)  # the mount notices after a while that no process waits
+    wait_ended("the killed process", child)
     for pid in servers:
         os.kill(pid, signal.SIGCONT)
         cluster.stopped.discard(pid)
@@ -316,11 +326,11 @@ def test_who_is_killed_while_it_asks_harms_nobody(cluster):
         fd = file.fileno()
         os.pwrite(fd, b"x" * (16 * PAGE), 0)
         os.fsync(fd)
-        killed_in(cluster, os.lseek, fd, 0, os.SEEK_HOLE)
+        killed_in(cluster, one, os.lseek, fd, 0, os.SEEK_HOLE)
         assert os.lseek(fd, 0, os.SEEK_HOLE) == 16 * PAGE
         assert os.pread(fd, PAGE, 0) == b"x" * PAGE
-        killed_in(cluster, fallocate, fd, PUNCH_HOLE | KEEP_SIZE, 0, 4 * PAGE)
-        wait_for("the range to be as the other mount sees it", lambda: os.pread(fd, PAGE, 0) == os.pread(theirs.fileno(), PAGE, 0), 20)
+        killed_in(cluster, one, fallocate, fd, PUNCH_HOLE | KEEP_SIZE, 0, 4 * PAGE)
+        wait_for("the range to be as the other mount sees it", lambda: os.pread(fd, PAGE, 0) == os.pread(theirs.fileno(), PAGE, 0))
         assert os.lseek(fd, 0, os.SEEK_DATA) == os.lseek(theirs.fileno(), 0, os.SEEK_DATA)
     cluster.umount(one)
     cluster.umount(two)
