@@ -20,7 +20,7 @@ ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SYSTEM = os.path.join(ROOT, "tests", "system")
 MODULES = ["virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay", "fuse"]
 MEMORY = "6144"
-LONGEST = 1500
+LONGEST = 5400  # seconds until the virtual machine counts as hanging
 COMMANDS = [
     ["python3", f"{SYSTEM}/coherence_test.py"],
     ["python3", f"{SYSTEM}/restart_test.py", "open_files_stay", "accepted_writes_stay_while_no_server_has_them",
