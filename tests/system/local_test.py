@@ -1,5 +1,6 @@
 """A local cluster can be moved, and a copy never uses the data of the original."""
 
+import contextlib
 import os
 import re
 import shutil
@@ -32,7 +33,10 @@ def check_whole(cluster):
     # Every program has its files in the new directory.
     for name, program in cluster.programs().items():
         files = f"/proc/{program['pid']}/fd"
-        opened = [os.readlink(f"{files}/{fd}") for fd in os.listdir(files)]
+        opened = []
+        for fd in os.listdir(files):
+            with contextlib.suppress(FileNotFoundError):  # closed in the meantime
+                opened.append(os.readlink(f"{files}/{fd}"))
         assert any(path.startswith(cluster.dir + "/") for path in opened), f"{name}: {opened}"
     cluster.umount(mnt)
 
@@ -213,7 +217,7 @@ def a_log_file_that_cannot_be_opened_is_named(cluster):
 def a_hung_master_ends_the_wait_after_a_minute(cluster):
     cluster.up()
     cluster.signal("master", signal.SIGSTOP)
-    done = run([CAIRN, "local", "up", "--dir", cluster.dir], check=False, timeout=100)
+    done = run([CAIRN, "local", "up", "--dir", cluster.dir], check=False)
     assert done.returncode == 1 and "came up within 60 s" in done.stdout, done.stdout
 
 

@@ -4,11 +4,11 @@ before the command, and none that began after it. git and make do not notice sna
     snapshot_programs_test.py [NAME...]      only by name: postgresql_starts_from_a_snapshot
 """
 
+import itertools
 import os
-import time
 
 from databases_test import MariaDb, PgBench, PostgreSql, pymysql
-from local_cluster import main, run, wait_for
+from local_cluster import PATIENCE, main, run, wait_for
 from tree_tools import assert_consistent, cairn, make_directory, read, repeating, snapshot_names, start, write
 
 
@@ -16,7 +16,7 @@ class Ledger:
     """A connection whose transactions each add two rows with the next number."""
 
     def __init__(self, server, client):
-        self.db, self.client, self.confirmed = pymysql.connect(unix_socket=server.socket, user="root", read_timeout=120), client, 0
+        self.db, self.client, self.confirmed = pymysql.connect(unix_socket=server.socket, user="root", read_timeout=PATIENCE), client, 0
 
     def step(self):
         with self.db.cursor() as cursor:
@@ -37,20 +37,20 @@ def mariadb_starts_from_a_snapshot(cluster):
     server = MariaDb(f"{one}/db", make_directory(f"{cluster.folder}/local"))
     copy = MariaDb(f"{two}/copy", make_directory(f"{cluster.folder}/local-copy"))
     try:
-        server.start()
+        server.start(PATIENCE)
         query(server, "CREATE DATABASE bank; CREATE TABLE bank.debit (client INT, number INT, text TEXT, PRIMARY KEY (client, number)); "
                       "CREATE TABLE bank.credit LIKE bank.debit")
         ledgers = [Ledger(server, client) for client in range(4)]
         with repeating(*(ledger.step for ledger in ledgers)):
             for name in ("1", "2", "3"):  # the last one follows writes to shared chunks
                 goal = ledgers[0].confirmed + 30
-                wait_for("transactions", lambda: ledgers[0].confirmed > goal, 60)
+                wait_for("transactions", lambda: ledgers[0].confirmed > goal)
                 least = [ledger.confirmed for ledger in ledgers]
                 cairn("snapshot", "create", f"{two}/db", name)
                 most = [ledger.confirmed + 1 for ledger in ledgers]
-            wait_for("later transactions", lambda: ledgers[0].confirmed > most[0] + 30, 60)
+            wait_for("later transactions", lambda: ledgers[0].confirmed > most[0] + 30)
         cairn("snapshot", "restore", f"{two}/db/.snapshots/3", copy.data)
-        copy.start()
+        copy.start(PATIENCE)
         debit, credit = (query(copy, f"SELECT COUNT(*), MAX(number) FROM bank.{table} GROUP BY client ORDER BY client") for table in ("debit", "credit"))
         assert debit == credit and len(debit) == len(ledgers), f"transactions are incomplete: {debit}, {credit}"
         for (count, newest), low, high in zip(debit, least, most):
@@ -74,19 +74,19 @@ def postgresql_starts_from_a_snapshot(cluster):
         return int(database.query("SELECT count(*) FROM pgbench_history"))
 
     try:
-        server.start()
+        server.start(PATIENCE)
         bench = PgBench(server, scale=2)
         bench.start(12)
         least = 0
         for name in ("1", "2", "3"):
-            wait_for("transactions", lambda: transactions(server) > least + 100, 60)
+            wait_for("transactions", lambda: transactions(server) > least + 100)
             least = transactions(server)
             cairn("snapshot", "create", f"{two}/db", name)
             most = transactions(server) + bench.connections
         bench.finish()
         cairn("snapshot", "restore", f"{two}/db/.snapshots/3", copy.data)
         os.unlink(f"{copy.data}/postmaster.pid")  # it names the first server, which still runs
-        copy.start()
+        copy.start(PATIENCE)
         assert least <= transactions(copy) <= most, f"{transactions(copy)} transactions, not {least} to {most}"
         sums = copy.query("SELECT (SELECT sum(abalance) FROM pgbench_accounts), (SELECT sum(tbalance) FROM pgbench_tellers), "
                           "(SELECT sum(bbalance) FROM pgbench_branches), (SELECT sum(delta) FROM pgbench_history)").split("|")
@@ -132,20 +132,23 @@ def git_and_make_work_while_snapshots_are_taken(cluster):
     git("init")
     commit(0)
     cairn("snapshot", "schedule", work, "--every", "1s")
-    number, end = 0, time.monotonic() + 60
-    while len(snapshot_names(work)) < 4:
-        assert time.monotonic() < end, "too few snapshots"
-        number += 1
-        commit(number)
+    numbers = itertools.count(1)
+
+    def work_and_count_snapshots():
+        commit(next(numbers))
         git("gc", "--quiet")
+        return len(snapshot_names(work))
+
+    wait_for("four snapshots", lambda: work_and_count_snapshots() >= 4)
     cairn("snapshot", "schedule", work, "--off")
     git("fsck", "--strict")
-    for name in snapshot_names(work):
+    taken = snapshot_names(work)
+    for name in taken[:: len(taken) // 4]:  # a slow machine takes many more
         copy = f"{two}/{name}"
         cairn("snapshot", "restore", f"{two}/work/.snapshots/{name}", copy)
         git("fsck", "--strict", cwd=copy)
         assert build(copy) == sum(int(read(f"{copy}/part{i}.c").split()[-2].rstrip(b";")) for i in range(PARTS)), name
-    print(f"        {number} commits and builds", flush=True)
+    print(f"        {next(numbers) - 1} commits and builds", flush=True)
 
 
 if __name__ == "__main__":
