@@ -260,6 +260,8 @@ def a_snapshot_waits_for_a_stopped_mount(cluster):
 
 def a_stopped_mount_delays_a_snapshot_until_its_session_ends(cluster):
     _, file = create_while_stopped(cluster, resume=False)
+    log = cluster.mount_pids(cluster.mounts[1])["log_file"]
+    wait_for("the mount to notice its loss", lambda: b"client.write_failed" in read(log))  # close does not wait for 1 MiB
     with fails(errno.EIO):
         file.close()
     assert_consistent(cluster)
