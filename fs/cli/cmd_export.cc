@@ -55,14 +55,14 @@ void print_rules(ClusterId cluster, const ExportRules& rules, bool json) {
 }
 
 // The masters wait until mounts have written back data and dropped cached entries that the change affects.
-constexpr Duration kChangeLimit = std::chrono::seconds(30);
+constexpr Duration kExportLimit = std::chrono::seconds(30);
 
 Task<int> change_export(RealWorld& world, std::vector<Address> masters, SetExportRequest request) {
   const std::string what = std::string("export ") + (request.remove ? "remove " : "add ") + request.rule.path;
   const bool removes = request.remove;
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain(what, cluster.error());
-  Result<SetExportReply> reply = co_await ask_masters(world, *cluster, std::move(request), kChangeLimit, kChangeLimit);
+  Result<SetExportReply> reply = co_await ask_masters(world, *cluster, std::move(request), kExportLimit, kExportLimit);
   if (!reply) co_return complain(what, reply.error());
   print_rules(cluster->id, reply->rules, false);
   if (reply->sessions > 0) print_line("\n{} mounts have fewer rights now, and keep running", reply->sessions);
@@ -81,7 +81,7 @@ Task<int> list_exports(RealWorld& world, std::vector<Address> masters, bool json
 }
 
 // "1000:100,27": a user id, its group id, and further group ids.
-bool parse_user(std::string_view text, ExportRule& rule) {
+bool parse_ids(std::string_view text, ExportRule& rule) {
   std::vector<uint32_t> ids;
   for (size_t begin = 0; begin <= text.size();) {
     const size_t end = std::min(text.find_first_of(":,", begin), text.size());
@@ -109,7 +109,7 @@ int ask(const ExportArguments& arguments, bool remove) {
                     kExitUsage);
   }
   if (!arguments.user.empty()) {
-    if (!parse_user(arguments.user, request.rule)) {
+    if (!parse_ids(arguments.user, request.rule)) {
       return complain(
           "export add: '" + arguments.user + "' is not a valid user for --as: use UID:GID[,GID...], as in 1000:1000",
           kExitUsage);

@@ -43,7 +43,7 @@ constexpr int kVersionWithLink = 3;  // releases up to 76cd37c do not create the
 constexpr Duration kStartLimit = 60s;
 constexpr Duration kProgressPeriod = 5s;
 constexpr Duration kLocalLimit = std::chrono::seconds(2);
-constexpr Duration kAddLimit = std::chrono::minutes(5);
+constexpr Duration kVoterLimit = std::chrono::minutes(5);
 constexpr Duration kMasterStart = 10s;
 constexpr int kStopSeconds = 20;
 constexpr const char* kLoopback = "127.0.0.1:";
@@ -481,11 +481,11 @@ Result<void> LocalCluster::add_masters() const {
     if (voter != group.masters.end()) {
       say("the master on " + name + " lost its directory: removing the former master");
       auto removed =
-          ask_and_wait(*addresses, RemoveMasterRequest{.master = voter->member->master}, kAddLimit, kAddLimit);
+          ask_and_wait(*addresses, RemoveMasterRequest{.master = voter->member->master}, kVoterLimit, kVoterLimit);
       if (!removed) return removed.error().in("removing the former master on " + name);
     }
     say("adding the master on " + name);
-    auto added = ask_and_wait(*addresses, AddMasterRequest{.address = to_string(address)}, kAddLimit, kAddLimit);
+    auto added = ask_and_wait(*addresses, AddMasterRequest{.address = to_string(address)}, kVoterLimit, kVoterLimit);
     if (!added) return added.error().in("adding the master on " + name);
   }
   return {};

@@ -59,9 +59,9 @@ Result<std::string> MountedDirectory::call(uint16_t method, const std::string& m
 
 template <class Request>
 auto MountedDirectory::ask(const Request& request) const {
-  using Reply = Method<Request>::Reply;
+  using Body = Method<Request>::Reply;
   Result<std::string> answer = call(Method<Request>::kId, encode(request));
-  return answer ? decode<Reply>(*answer) : Result<Reply>(answer.error());
+  return answer ? decode<Body>(*answer) : Result<Body>(answer.error());
 }
 
 Result<void> MountedDirectory::apply(const MetaOp& op) const {

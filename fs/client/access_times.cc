@@ -11,8 +11,8 @@ namespace cairn {
 namespace {
 constexpr FileTime kDay = FileTime{24} * 60 * 60 * 1'000'000'000;
 constexpr size_t kNotedMax = 100'000;  // beyond this limit, reads of more inodes are not recorded
-constexpr size_t kBatch = 256;         // the masters apply a request in one step, so it must be short
-static_assert(kBatch <= kAccessTimesMax);
+constexpr size_t kTimesMax = 256;      // the masters apply a request in one step, so it must be short
+static_assert(kTimesMax <= kAccessTimesMax);
 }  // namespace
 
 AccessTimes::AccessTimes(World& world, MasterLink& master, Inodes& inodes, const ClientOptions& options)
@@ -59,7 +59,7 @@ Task<void> AccessTimes::tell(TimePoint deadline) {
     co_await told_.wait();
   while (!noted_.empty()) {
     SetAccessTimesOp op;
-    while (!noted_.empty() && op.items.size() < kBatch) {
+    while (!noted_.empty() && op.items.size() < kTimesMax) {
       auto first = noted_.extract(noted_.begin());
       op.items.push_back({.inode = first.key(), .atime = first.mapped()});
       telling_.insert(std::move(first));

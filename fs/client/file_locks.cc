@@ -9,8 +9,8 @@ namespace cairn {
 
 namespace {
 constexpr Duration kWaitAtMaster = std::chrono::seconds(20);  // longer than the master keeps such a request
-constexpr Duration kAskAgain = std::chrono::milliseconds(100);
-constexpr Duration kTellAgain = std::chrono::milliseconds(500);
+constexpr Duration kLockAgain = std::chrono::milliseconds(100);
+constexpr Duration kHandOverAgain = std::chrono::milliseconds(500);
 constexpr Duration kKeepLease = std::chrono::seconds(5);  // after the last lock or unlock
 // After this many locks in a row without a competitor, take the exclusive lease even if other mounts have shared ones.
 constexpr uint32_t kAloneMax = 4;
@@ -345,13 +345,13 @@ Task<void> FileLocks::hand_over(InodeId inode) {
     if (told || session != master_.session()) co_return;
     log_warning("client.locks_not_handed_over", "inode={} error={}", inode, quoted(told.error().message()));
     guard = {};
-    Result<void> slept = co_await tasks_->sleep_for(kTellAgain);
+    Result<void> slept = co_await tasks_->sleep_for(kHandOverAgain);
     if (!slept) co_return;
   }
 }
 
 Task<void> FileLocks::tell_later(InodeId inode, std::optional<Duration> delay) {
-  Result<void> slept = co_await tasks_->sleep_for(delay.value_or(kTellAgain));
+  Result<void> slept = co_await tasks_->sleep_for(delay.value_or(kHandOverAgain));
   while (slept && find(inode)) {
     Using state(*this, inode);
     Semaphore::Permit guard = co_await state->mutex.lock();
@@ -360,7 +360,7 @@ Task<void> FileLocks::tell_later(InodeId inode, std::optional<Duration> delay) {
     Result<void> told = co_await tell_all(inode, *state);
     if (told || session != master_.session()) co_return;
     guard = {};
-    slept = co_await tasks_->sleep_for(kTellAgain);
+    slept = co_await tasks_->sleep_for(kHandOverAgain);
   }
 }
 
@@ -379,7 +379,7 @@ Task<Result<void>> FileLocks::wait_at_master(InodeId inode, const FileLock& lock
   if (reply || reply.failed_with(ErrorCode::kTimeout)) co_return Result<void>();
   if (reply.failed_with(ErrorCode::kDeadlock)) co_return reply.error();
   // If no master responds, the next attempt to set the lock returns the error.
-  Result<void> slept = co_await tasks_->sleep_for(kAskAgain);
+  Result<void> slept = co_await tasks_->sleep_for(kLockAgain);
   co_return slept;
 }
 

@@ -125,14 +125,14 @@ void warn_of_rare_heartbeats(const MasterSettings& s) {
 }
 
 // Prints the error, and returns the exit status.
-int fail(const Error& error) {
+int fail_start(const Error& error) {
   std::fprintf(stderr, "cairn-master: %s\n", error.message().c_str());
   return 1;
 }
 
 // After a failed sync, the contents of the disk are unknown. So end immediately; the next process reads them again.
 [[noreturn]] void end_at_once(const Error& error) {
-  const int status = fail(error);
+  const int status = fail_start(error);
   std::fflush(stderr);
   std::_Exit(status);
 }
@@ -152,20 +152,20 @@ Task<int> get_ready(RealWorld& world, MasterSettings settings) {
   Result<std::string> ready = prepare_folder(world, settings);
   Result<void> given = ready ? owner.give() : Result<void>();
   if (!given) ready = given.error();
-  if (!ready) co_return fail(ready.error());
+  if (!ready) co_return fail_start(ready.error());
   std::printf("%s\n", ready->c_str());
   co_return 0;
 }
 
 Task<int> live(RealWorld& world, MasterSettings settings, std::shared_ptr<Credentials> credentials) {
   Result<void> sound = check_start(world, settings);
-  if (!sound) co_return fail(sound.error());
+  if (!sound) co_return fail_start(sound.error());
   if (credentials)
     settings.on_revoked = [credentials](std::vector<RevokedName> revoked) {
       credentials->set_revoked(std::move(revoked));
     };
   Result<std::unique_ptr<MasterServer>> server = co_await MasterServer::start(world, std::move(settings));
-  if (!server) co_return fail(server.error());
+  if (!server) co_return fail_start(server.error());
   Promise<int> ended(world.executor());
   // Destroyed before `ended`, which it completes.
   TaskGroup signals(world.executor(), world.clock());
@@ -238,7 +238,7 @@ int run_master_program(int argc, char** argv) {
   set_build_info(real.metrics(), settings.master.program);
   Result<std::shared_ptr<Credentials>> credentials =
       use_tls(real, settings.tls, PeerRole::kMaster, {tls_folder_beside(settings.master.folder)});
-  if (!credentials) return fail(credentials.error());
+  if (!credentials) return fail_start(credentials.error());
   if (*credentials) settings.master.cluster = (*credentials)->identity().cluster;
   if (prepare) return real.run(get_ready(real, std::move(settings.master)));
   return real.run(live(real, std::move(settings.master), std::move(*credentials)));

@@ -12,7 +12,7 @@ namespace {
 constexpr uint32_t kBatchMax = 64;      // chunks that are requested in advance
 constexpr uint32_t kUnservedMax = 192;  // further ones for waiting writers; the masters store the whole reply
 constexpr size_t kReturnedAtOnce = 1024;
-constexpr Duration kAskAgain = std::chrono::milliseconds(500);
+constexpr Duration kRefillAgain = std::chrono::milliseconds(500);
 // Older grants are not used: their capabilities may have expired, and their servers may be full or down.
 constexpr Duration kGrantAgeMax = std::chrono::minutes(5);
 }  // namespace
@@ -50,7 +50,7 @@ Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimeP
       } else if (error.code != ErrorCode::kTooFewReplicas || world_.clock().now() >= until) {
         co_return error;
       }
-      Result<void> slept = co_await tasks_.sleep_for(kAskAgain);
+      Result<void> slept = co_await tasks_.sleep_for(kRefillAgain);
       if (!slept) co_return slept.error();
       rounds = kind.rounds;
       continue;

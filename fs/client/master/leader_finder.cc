@@ -7,7 +7,7 @@
 namespace cairn {
 
 namespace {
-constexpr Duration kWatchPeriod = std::chrono::milliseconds(250);
+constexpr Duration kCheckPeriod = std::chrono::milliseconds(250);
 constexpr Duration kStatusDeadline = std::chrono::milliseconds(500);
 constexpr Duration kLongSeek = std::chrono::seconds(3);  // an election takes about a second
 
@@ -272,7 +272,7 @@ Task<void> LeaderFinder::watch() {
   Result<void> slept = co_await tasks_.sleep_for(kHeadStart);
   doubt();
   while (slept) {
-    slept = co_await tasks_.sleep_for(kWatchPeriod);
+    slept = co_await tasks_.sleep_for(kCheckPeriod);
     if (!slept) co_return;
     if (!leader_) continue;
     TimePoint now = world_.clock().now();
