@@ -166,11 +166,11 @@ constexpr uint8_t kFormatVersion = 1;
 
 template <size_t kIndex = 0>
 Result<Command> decode_alternative(size_t index, std::string_view bytes) {
-  if constexpr (kIndex == std::variant_size_v<Command>) {
+  if constexpr (kIndex == std::variant_size_v<CommandVariant>) {
     return Error(ErrorCode::kCorrupt, "unknown command number " + std::to_string(index));
   } else {
     if (index != kIndex) return decode_alternative<kIndex + 1>(index, bytes);
-    using T = std::variant_alternative_t<kIndex, Command>;
+    using T = std::variant_alternative_t<kIndex, CommandVariant>;
     if constexpr (std::is_same_v<T, SessionMutation>) {
       Result<MutateRequest> mutation = decode<MutateRequest>(bytes);
       if (!mutation) return Error(ErrorCode::kCorrupt, "mutation: " + mutation.error().context);

@@ -4,6 +4,7 @@ cairn_library(master_namespace
     accounts.cc
     chunk_table.cc
     cluster_record.cc
+    command.cc
     history.cc
     keys.cc
     machine.cc

@@ -363,13 +363,24 @@ struct FillDirectory {
 template <int kNumber>
 struct ReservedCommand {};
 
-using Command = std::variant<SessionMutation, MakeCluster, RotateKeys, Tick, OpenSession, RenewSessions, EndSession,
-                             RegisterServer, RemoveServer, BeginRaise, FinishRaise, AbandonRaise, SealChunk,
-                             SetReplicas, MarkReplica, MarkReplicas, AddGarbage, RemoveGarbage, CloseInodes, DropServer,
-                             BeginRestore, AdoptReplicas, FinishRestore, AcceptRestore, AttachFound, BeginKeptDump,
-                             GrantKeptDumpChunk, FinishKeptDump, BreakLocks, UnshareChunk, ReservedCommand<30>,
-                             RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport,
-                             KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots, FillDirectory>;
+using CommandVariant =
+    std::variant<SessionMutation, MakeCluster, RotateKeys, Tick, OpenSession, RenewSessions, EndSession, RegisterServer,
+                 RemoveServer, BeginRaise, FinishRaise, AbandonRaise, SealChunk, SetReplicas, MarkReplica, MarkReplicas,
+                 AddGarbage, RemoveGarbage, CloseInodes, DropServer, BeginRestore, AdoptReplicas, FinishRestore,
+                 AcceptRestore, AttachFound, BeginKeptDump, GrantKeptDumpChunk, FinishKeptDump, BreakLocks,
+                 UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
+                 RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
+                 FillDirectory>;
+
+// The special members of so large a variant take seconds to compile, so only command.cc defines them.
+struct Command : CommandVariant {
+  using CommandVariant::CommandVariant;
+  Command(const Command& other);
+  Command(Command&& other) noexcept;
+  Command& operator=(const Command& other);
+  Command& operator=(Command&& other) noexcept;
+  ~Command();
+};
 
 struct LogEntry {
   LogContext context;

@@ -72,7 +72,7 @@ class ReferenceTables(unittest.TestCase):
         self.assertEqual(for_admins, {int(row[0]) for row in table if row[2].startswith("administrator")})
 
     def test_log_commands(self):
-        variant = re.search(r"using Command =\s*std::variant<(.*?)>;", (SOURCE / "master/namespace/command.h").read_text(), re.S)
+        variant = re.search(r"using CommandVariant =\s*std::variant<(.*?)>;", (SOURCE / "master/namespace/command.h").read_text(), re.S)
         in_code = {(number, name.strip()) for number, name in enumerate(variant[1].split(",")) if "ReservedCommand" not in name}
         table = [row for row in rows("internals/formats.md", "## Master's commands") if row[0].isdigit()]
         self.assertEqual(in_code, {(int(row[0]), names(row[1])[0]) for row in table})
@@ -85,7 +85,7 @@ class ReferenceTables(unittest.TestCase):
 
     def test_system_tests(self):
         """Each test in CTest, except variants that only run for longer."""
-        registered = re.findall(r"(?:NAME |cairn_test\()(\w+_test)\b", (SOURCE / "tests/system/CMakeLists.txt").read_text())
+        registered = re.findall(r"(?:NAME |cairn_test\(|cairn_system_test\()(\w+_test)\b", (SOURCE / "tests/system/CMakeLists.txt").read_text())
         documented = [name for row in rows("internals/testing.md", "## System tests") for name in names(row[0])]
         self.assertCountEqual([name for name in registered if not name.endswith("_long_test")], documented)
 
