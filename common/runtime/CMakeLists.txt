@@ -10,6 +10,7 @@ cairn_library(runtime
   SOURCES
     address.cc
     asio_loop.cc
+    blocking_pool.cc
     boot_clock.cc
     boot_id.cc
     data_place.cc

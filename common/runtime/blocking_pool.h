@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <type_traits>
 
 #include "common/base/result.h"
@@ -29,20 +30,28 @@ class BlockingPool {
   // outlive the pool.
   template <class F>
   auto run(F work) -> Task<std::invoke_result_t<F&>> {
-    using R = std::invoke_result_t<F&>;
-    using T = typename R::value_type;  // the function returns a Result<T>
-    struct Job {
-      explicit Job(F work_in, Executor& executor) : work(std::move(work_in)), promise(executor) {}
-      F work;
-      std::optional<R> result;
-      Promise<T> promise;
-    };
-    auto job = std::make_shared<Job>(std::move(work), executor());
-    Future<T> future = job->promise.future();
-    submit([job] { job->result.emplace(job->work()); }, [job] { job->promise.set(std::move(*job->result)); });
-    R result = co_await std::move(future);
-    co_return result;
+    auto job = std::make_shared<TypedWork<F>>(std::move(work));
+    Result<void> done = co_await start(job);
+    if (!done) co_return done.error();
+    co_return std::move(*job->result);
   }
+
+ private:
+  // There are hundreds of calls of run(). It compiles faster the less of it depends on the function's type.
+  struct Work {
+    virtual ~Work() = default;
+    virtual void run() = 0;
+    std::optional<Promise<void>> promise;
+  };
+  template <class F>
+  struct TypedWork final : Work {
+    explicit TypedWork(F function_in) : function(std::move(function_in)) {}
+    void run() override { result.emplace(function()); }
+    F function;
+    std::optional<std::invoke_result_t<F&>> result;
+  };
+
+  Future<void> start(const std::shared_ptr<Work>& work);
 };
 
 }  // namespace cairn
