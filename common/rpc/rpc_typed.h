@@ -63,14 +63,20 @@ constexpr RpcServer::DescribeRequest describe_for_audit() {
   return !reads && (callers == Callers::kAdmins || callers == Callers::kGroup) ? &text_of_change<Request> : nullptr;
 }
 
-namespace rpc_detail {
-
-template <class Request, class Function>
-Task<Result<RpcMessage>> run_handler(Function function, RpcRequest raw) {
-  using Body = typename Method<Request>::Reply;
+// Decodes the message of `raw`, and frees it.
+template <class Request>
+Result<Request> take_request(RpcRequest& raw) {
   Result<Request> request = decode<Request>(raw.message);
-  if (!request) co_return request.error().in("a request " + std::string(Method<Request>::kName));
+  if (!request) return request.error().in("a request " + std::string(Method<Request>::kName));
   raw.message = {};
+  return request;
+}
+
+// Calls a handler, and encodes its answer. For `function`, see add_handler().
+template <class Request, class Function>
+Task<Result<RpcMessage>> run_handler(Function function, Result<Request> request, RpcRequest raw) {
+  using Body = typename Method<Request>::Reply;
+  if (!request) co_return request.error();
   auto result = co_await function(std::move(*request), std::move(raw));
   if (!result) co_return result.error();
   if constexpr (std::is_same_v<decltype(result), Result<Body>>) {
@@ -81,22 +87,28 @@ Task<Result<RpcMessage>> run_handler(Function function, RpcRequest raw) {
   }
 }
 
-}  // namespace rpc_detail
+// Handles Request with a function that takes and returns encoded messages.
+template <class Request>
+void add_raw_handler(RpcServer& server, RpcHandler handler) {
+  server.handle(Method<Request>::kId, std::string(Method<Request>::kName), std::move(handler),
+                Method<Request>::kCallers, describe_for_audit<Request>());
+}
 
 // Handles Request with `function`: Task<Result<Reply>> or Task<Result<Answer<Reply>>> f(Request, RpcRequest). The
 // RpcRequest contains the payload, the deadline and the connection; its message is empty. The objects that it refers to
 // must outlive the server's stop().
 template <class Request, class Function>
 void add_handler(RpcServer& server, Function function) {
-  RpcHandler handler = [function](RpcRequest raw) {
-    return rpc_detail::run_handler<Request>(function, std::move(raw));
-  };
-  server.handle(Method<Request>::kId, std::string(Method<Request>::kName), std::move(handler),
-                Method<Request>::kCallers, describe_for_audit<Request>());
+  add_raw_handler<Request>(server, [function](RpcRequest raw) {
+    Result<Request> request = take_request<Request>(raw);
+    return run_handler<Request>(function, std::move(request), std::move(raw));
+  });
 }
 template <class Request, class Object, class Returned>
 void add_handler(RpcServer& server, Object* object, Returned (Object::*function)(Request, RpcRequest)) {
-  add_handler<Request>(server, std::bind_front(function, object));
+  add_handler<Request>(server, [object, function](Request&& request, RpcRequest&& raw) {
+    return (object->*function)(std::move(request), std::move(raw));
+  });
 }
 
 }  // namespace cairn

@@ -16,14 +16,6 @@ constexpr uint32_t kInfoChunksMax = 4096;
 // Limits the sessions in one answer. Its other parts need space, too: a thousand chunkservers take 250 KB.
 constexpr size_t kSessionsBytesMax = kMaxMessageBytes / 2;
 constexpr size_t kSessionBytes = 128;  // without its strings
-
-template <class Request, class Function>
-Task<Result<typename Method<Request>::Reply>> as_leader(MasterCore* core, Function answer, Request request,
-                                                        RpcRequest rpc) {
-  if (!core->leading()) co_return core->not_leader();
-  auto reply = co_await answer(std::move(request), std::move(rpc));
-  co_return reply;
-}
 }  // namespace
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
@@ -42,7 +34,11 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
 
 template <class Request, class Function>
 void ControlService::add(RpcServer& server, Function answer) {
-  add_handler<Request>(server, std::bind_front(as_leader<Request, Function>, &core_, answer));
+  add_raw_handler<Request>(server, [this, answer](RpcRequest rpc) {
+    Result<Request> request = take_request<Request>(rpc);
+    if (request && !core_.leading()) return run_handler<Request>(answer, core_.not_leader(), {});
+    return run_handler<Request>(answer, std::move(request), std::move(rpc));
+  });
 }
 
 void ControlService::add_handlers(RpcServer& server) {

@@ -40,7 +40,21 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
 
 template <class Request, class Function>
 void MetaService::add(RpcServer& server, Function answer) {
-  add_handler<Request>(server, std::bind_front(&MetaService::checked<Request, Function>, this, answer));
+  add_raw_handler<Request>(server, [this, answer](RpcRequest rpc) {
+    Result<Request> request = take_request<Request>(rpc);
+    const Result<void> able = request ? ready(request->session, rpc) : request.error();
+    if (!able) return run_handler<Request>(answer, able.error(), {});
+    if constexpr (requires { wants_of(*request); }) {
+      Access access{.client = rights_.restricted(*rpc.connection),
+                    .session = request->session,
+                    .connection = rpc.connection,
+                    .deadline = rpc.deadline};
+      if (access.client) access.wants = wants_of(*request);
+      return if_allowed(std::move(access), run_handler<Request>(answer, std::move(request), std::move(rpc)));
+    } else {
+      return run_handler<Request>(answer, std::move(request), std::move(rpc));
+    }
+  });
 }
 
 void MetaService::add_handlers(RpcServer& server) {
@@ -149,30 +163,21 @@ Result<void> MetaService::ready(SessionId session, const RpcRequest& rpc) {
   return in_order ? sessions_.check(session) : in_order;
 }
 
-template <class Request, class Function>
-Task<Result<typename Method<Request>::Reply>> MetaService::checked(Function answer, Request request, RpcRequest rpc) {
-  Result<void> able = ready(request.session, rpc);
-  if (!able) co_return able.error();
-  if constexpr (requires { wants_of(request); }) {
-    const std::shared_ptr<RpcConnection> connection = rpc.connection;
-    const ClientRights::ClientRef client = rights_.restricted(*connection);
-    // Rights to some files depend on what the session holds, so wait until it has reported that to this leader.
-    if (client) able = co_await sessions_.wait_said(request.session, rpc.deadline);
-    if (client && able) able = co_await rights_.allow(client, request.session, wants_of(request));
-    Result<typename Method<Request>::Reply> reply(ErrorCode::kAccess);
-    if (able) {
-      reply = co_await answer(std::move(request), std::move(rpc));
-    } else {
-      reply = able.error();
-    }
-    // The answer, and its lease, may exceed the client's new rights.
-    if (client != rights_.restricted(*connection))
-      co_return Error(ErrorCode::kOverload, "the exports changed during the request");
-    co_return reply;
+Task<Result<RpcMessage>> MetaService::if_allowed(Access access, Task<Result<RpcMessage>> answer) {
+  Result<void> able;
+  // Rights to some files depend on what the session holds, so wait until it has reported that to this leader.
+  if (access.client) able = co_await sessions_.wait_said(access.session, access.deadline);
+  if (access.client && able) able = co_await rights_.allow(access.client, access.session, std::move(access.wants));
+  Result<RpcMessage> reply;
+  if (able) {
+    reply = co_await std::move(answer);
   } else {
-    auto reply = co_await answer(std::move(request), std::move(rpc));
-    co_return reply;
+    reply = able.error();
   }
+  // The answer, and its lease, may exceed the client's new rights.
+  if (access.client != rights_.restricted(*access.connection))
+    co_return Error(ErrorCode::kOverload, "the exports changed during the request");
+  co_return reply;
 }
 
 // ---------------------------------------------------------------- changes

@@ -32,16 +32,27 @@ class MetaService {
   void add_handlers(RpcServer& server);
 
  private:
+  // Who sent a request, and which rights it needs.
+  struct Access {
+    ClientRights::ClientRef client;  // null: the client has no restrictions
+    SessionId session;
+    std::shared_ptr<RpcConnection> connection;
+    TimePoint deadline;
+    std::vector<Want> wants;
+  };
+
   // Adds a handler for requests within a session. Before it is called, this is verified: this master leads, the session
   // exists and belongs to the client, and the client's exports permit the request.
   template <class Request, class Function>
   void add(RpcServer& server, Function answer);
   template <class Request, class Returned>
   void add(RpcServer& server, Returned (MetaService::*answer)(Request, RpcRequest)) {
-    add<Request>(server, std::bind_front(answer, this));
+    add<Request>(server, [this, answer](Request&& request, RpcRequest&& rpc) {
+      return (this->*answer)(std::move(request), std::move(rpc));
+    });
   }
-  template <class Request, class Function>
-  Task<Result<typename Method<Request>::Reply>> checked(Function answer, Request request, RpcRequest rpc);
+  // Starts `answer` only if the client's exports permit the request.
+  Task<Result<RpcMessage>> if_allowed(Access access, Task<Result<RpcMessage>> answer);
 
   Task<Result<OpenSessionReply>> open_session(OpenSessionRequest request, RpcRequest rpc);
   Task<Result<RenewSessionReply>> renew_session(RenewSessionRequest request, RpcRequest rpc);
