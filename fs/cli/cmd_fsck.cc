@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <memory>
+#include <set>
 #include <string>
 #include <unistd.h>
 #include <vector>
@@ -148,8 +149,11 @@ Task<void> check_servers(RealWorld& world, std::vector<Address> masters, FsckRep
       left = found;
     }
     if (!found) continue;
+    std::set<std::string_view> still_there;
+    for (const Finding& finding : *left)
+      still_there.insert(finding.text);
     for (Finding& finding : *found) {
-      finding.repaired = std::ranges::find(*left, finding.text, &Finding::text) == left->end();
+      finding.repaired = !still_there.contains(finding.text);
       if (!finding.repaired && !finding.is_error()) {
         report.add_note(std::move(finding));
         continue;
