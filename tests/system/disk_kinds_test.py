@@ -77,7 +77,7 @@ def check_all(cluster, mnt):
     """Call it when every server has reported its chunks."""
     def none_lost():
         status = cluster.status()
-        return status and status["chunks"]["lost"] == 0 and status["chunks"]["at_risk"] == 0 and not unreadable(mnt)
+        return status["chunks"]["lost"] == 0 and status["chunks"]["at_risk"] == 0 and not unreadable(mnt)
 
     wait_for("every file to be there", none_lost)
 
@@ -186,7 +186,7 @@ def files_are_back_with_the_disk_that_was_not_mounted(cluster):
     os.rename(away, f"{away}-unmounted")
     cluster.start("chunkserver-1")
     wait_for("the disk to be missed", lambda: disks(cluster)[away]["state"] == "failed")
-    wait_for("the loss", lambda: (cluster.status() or {"chunks": {"lost": 0}})["chunks"]["lost"] > 0)
+    wait_for("the loss", lambda: cluster.status()["chunks"]["lost"] > 0)
     shutil.copytree(stays, away)  # a copy of another disk: the server would not start with it
     time.sleep(12)  # the server looks for returned disks every 10 s
     assert disks(cluster)[stays]["state"] == "ok" and disks(cluster)[away]["state"] == "failed"

@@ -163,7 +163,7 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
     os.rename(second, f"{second}-unmounted")
     os.makedirs(second)  # the empty mount point of a disk that is not mounted
     cluster.up()
-    wait_for("the missing disk to be named", lambda: any(second in w for w in (cluster.status() or {"warnings": []})["warnings"]))
+    wait_for("the missing disk to be named", lambda: any(second in w for w in cluster.status()["warnings"]))
     assert os.listdir(second) == [], "the empty mount point is used"
     mnt = cluster.mount()
     for i in range(40):
@@ -178,7 +178,7 @@ def a_missing_disk_is_named_and_the_others_serve(cluster):
     os.rmdir(second)
     os.rename(f"{second}-unmounted", second)
     cluster.up()
-    wait_for("all chunks to be healthy", lambda: (cluster.status() or {"chunks": {"healthy": 0}})["chunks"]["healthy"] == 40)
+    wait_for("all chunks to be healthy", lambda: cluster.status()["chunks"]["healthy"] == 40)
 
 
 if __name__ == "__main__":

@@ -281,7 +281,7 @@ def leadership_is_moved_and_a_master_replaced(cluster):
     victim = next(name for name in ("master-3", "master-2") if name != cluster.leader())
     address = cluster.programs()[victim]["address"]
     cluster.kill(victim)
-    wait_for("a warning", lambda: any("ONE MORE FAILURE" in w for w in (cluster.status() or {"warnings": []})["warnings"]))
+    wait_for("a warning", lambda: any("ONE MORE FAILURE" in w for w in cluster.status()["warnings"]))
     ask([CAIRN, "master", "remove", "--master", cluster.masters(), address])
     assert address not in voters(cluster)
     run(["rm", "-rf", os.path.join(cluster.dir, victim)])

@@ -58,10 +58,6 @@ def resume(pids):
         os.kill(pid, signal.SIGCONT)
 
 
-def status_of(cluster):
-    return wait_for("the status", cluster.status)
-
-
 def a_chunkserver_killed_while_writing(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -75,7 +71,7 @@ def a_chunkserver_killed_while_writing(cluster):
 
 def healthy(cluster):
     status = cluster.status()
-    return status is not None and status["chunks"]["under_goal"] == 0 and status["chunks"]["at_risk"] == 0 and status["chunks"]["lost"] == 0
+    return status["chunks"]["under_goal"] == 0 and status["chunks"]["at_risk"] == 0 and status["chunks"]["lost"] == 0
 
 
 def a_chunkserver_killed_while_reading(cluster):
@@ -422,7 +418,7 @@ def a_flipped_byte_is_found_and_repaired(cluster):
         f.write(data)
         f.flush()
         os.fsync(f.fileno())
-    wait_for("the chunk to be sealed", lambda: status_of(cluster)["chunks"]["open"] == 0 and healthy(cluster))
+    wait_for("the chunk to be sealed", lambda: cluster.status()["chunks"]["open"] == 0 and healthy(cluster))
     # Change the same byte of the file in the value logs of two chunkservers.
     for server in (1, 2):
         flip(os.path.join(cluster.dir, f"chunks-{server}"), data[5000:5064])
@@ -442,7 +438,7 @@ def a_flipped_byte_that_nobody_reads_is_found_and_repaired(cluster):
     with open(f"{mnt}/f", "wb") as f:
         f.write(data)
     cluster.umount(mnt)  # so that no client reads the file
-    wait_for("the chunk to be sealed", lambda: status_of(cluster)["chunks"]["open"] == 0 and healthy(cluster))
+    wait_for("the chunk to be sealed", lambda: cluster.status()["chunks"]["open"] == 0 and healthy(cluster))
     needle = data[5000:5064]
     folder = os.path.join(cluster.dir, "chunks-1")
     cluster.signal("chunkserver-1", signal.SIGTERM)
@@ -461,11 +457,11 @@ def a_server_that_is_gone_for_good_is_removed(cluster):
     mnt = cluster.mount()
     for i in range(12):
         write_blocks(f"{mnt}/f{i}", 1)
-    wait_for("all chunks to be sealed", lambda: status_of(cluster)["chunks"]["open"] == 0)
+    wait_for("all chunks to be sealed", lambda: cluster.status()["chunks"]["open"] == 0)
 
     def first():
         address = cluster.programs()["chunkserver-1"]["address"]
-        return next(s for s in status_of(cluster)["servers"] if s["address"].endswith(address))
+        return next(s for s in cluster.status()["servers"] if s["address"].endswith(address))
 
     wait_for("it to say what it holds", lambda: first()["chunks"] > 0)
     gone = first()
@@ -499,9 +495,9 @@ def a_server_that_is_gone_for_good_is_removed(cluster):
     assert removed.returncode == 0, removed.stdout
     lost = {int(line) for line in removed.stdout.splitlines() if line.isdigit()}
     assert lost and lost < {os.stat(path).st_ino for path in singles}, removed.stdout
-    assert len(status_of(cluster)["servers"]) == 3
-    wait_for("no silent server", lambda: all(s["alive"] for s in status_of(cluster)["servers"]))
-    wait_for("no warning about one", lambda: not any("has been silent" in w for w in status_of(cluster)["warnings"]))
+    assert len(cluster.status()["servers"]) == 3
+    wait_for("no silent server", lambda: all(s["alive"] for s in cluster.status()["servers"]))
+    wait_for("no warning about one", lambda: not any("has been silent" in w for w in cluster.status()["warnings"]))
     for i in range(12):
         drop_pages(f"{mnt}/f{i}")
         check_blocks(f"{mnt}/f{i}", 1)
@@ -512,7 +508,7 @@ def a_server_that_is_gone_for_good_is_removed(cluster):
         os.unlink(path)
     # If the server returns after all, it is a new one, and its old chunks cause no problems.
     cluster.up()
-    wait_for("it to be there again", lambda: (s := cluster.status()) and len(s["servers"]) == 4 and healthy(cluster))
+    wait_for("it to be there again", lambda: len(cluster.status()["servers"]) == 4 and healthy(cluster))
     check_blocks(f"{mnt}/f0", 1)
 
 
@@ -532,8 +528,8 @@ def cairn_reports_and_ends_cleanly(cluster):
     wait_for("a good replica", lambda: "ok" in run([CAIRN, "info", f"{mnt}/f"]).stdout)
     run([CAIRN, "goal", "set", f"{mnt}/f", "2"])
     assert "goal 2" in run([CAIRN, "goal", "get", f"{mnt}/f"]).stdout
-    wait_for("no chunk to be at risk", lambda: (chunks := status_of(cluster)["chunks"])["single_copy"] == chunks["at_risk"] == 0)
-    status = status_of(cluster)
+    wait_for("no chunk to be at risk", lambda: (chunks := cluster.status()["chunks"])["single_copy"] == chunks["at_risk"] == 0)
+    status = cluster.status()
     refused = run([CAIRN, "server", "remove", status["servers"][0]["server"], "--force", "--master", cluster.masters()], check=False)
     assert refused.returncode == 1 and "was active" in refused.stdout, refused.stdout
     for words in ("export list", "export list --json", "server disks", "metadata check", "metadata check --json", "fsck", "fsck --json"):

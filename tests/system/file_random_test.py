@@ -526,7 +526,7 @@ def while_servers_die(cluster):
         time.sleep(chooser.random() * 3)
         cluster.start(name)
         wait_for("three masters", lambda: sum(1 for m in cluster.group()["masters"] if m["answers"]) == 3)
-        wait_for("three chunkservers", lambda: sum(1 for s in (cluster.status() or {"servers": []})["servers"] if s["alive"]) == 3)
+        wait_for("three chunkservers", lambda: sum(1 for s in cluster.status()["servers"] if s["alive"]) == 3)
         time.sleep(chooser.random() * 3)
 
     random_calls(cluster, mounts, 400, faults, seeds=2)  # each seed has at least one fault

@@ -8,7 +8,7 @@ import os
 import shutil
 
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
-from metadata_backup_test import content, import_into, make_tree, metadata, restore_finished, snapshot, status_of
+from metadata_backup_test import content, import_into, make_tree, metadata, restore_finished, snapshot
 
 DAMAGE = os.path.join(BIN, "..", "tests", "damage_dump")
 
@@ -79,7 +79,7 @@ def nothing_is_found_while_programs_work_and_servers_die(cluster):
     metadata("export", dump, "--master", cluster.masters())
     done = run([CAIRN, "fsck", "--file", dump])
     assert "no errors" in done.stdout and done.stdout.count("\n") == 1, done.stdout
-    assert f"cluster {status_of(cluster)['cluster']}: " in done.stdout, done.stdout
+    assert f"cluster {cluster.status()['cluster']}: " in done.stdout, done.stdout
     for _ in range(5):  # more than the dumps that may be in progress
         report = clean(cluster)
     assert report["chunks"] > 100, report

@@ -45,10 +45,6 @@ def refused(cluster, *args, words):
         assert word in done.stdout, f"{args}: '{word}' is missing in: {done.stdout}"
 
 
-def status_of(cluster):
-    return wait_for("the status", cluster.status)
-
-
 def state_of(cluster, name):
     """The master's entry in `cairn master status`, when it has answered."""
     address = cluster.programs()[name]["address"]
@@ -111,7 +107,7 @@ def answers(cluster, address):
 
 def strangers_are_refused(cluster):
     cluster.up()
-    identity = status_of(cluster)["cluster"]
+    identity = cluster.status()["cluster"]
     foreign = os.path.join(cluster.folder, "foreign")
     run([CAIRN, "cluster", "init", foreign + "/tls"])
     run([CAIRN, "cluster", "issue", foreign + "/tls", "--role", "master", "--name", "x", "--out", foreign + "/x"])
@@ -143,7 +139,7 @@ def a_master_of_another_cluster_is_refused_without_certificates_too(cluster):
         with master_process(folder, address, "--init", "--set", "tls.mode=off", log=log):
             wait_for("the other cluster's master", lambda: answers(cluster, address) and "master.ready" in open(log).read())
             other = next(w for w in open(log).read().split() if w.startswith("cluster=")).split("=")[1]
-            refused(cluster, "add", address, words=[address, status_of(cluster)["cluster"], other, "belongs to cluster"])
+            refused(cluster, "add", address, words=[address, cluster.status()["cluster"], other, "belongs to cluster"])
             wait_for("it to answer again", lambda: answers(cluster, address))
             assert len(voters(cluster)) == 1
         # The last voter cannot be removed.
@@ -221,7 +217,7 @@ def the_leader_is_removed_and_a_wiped_master_added_again(cluster):
         cluster.start(leader)
         wait_for("it waits", lambda: any(m["address"] == address and m.get("joining") for m in cluster.group()["masters"]))
         cluster.umount(cluster.mount("other"))
-        assert status_of(cluster)["servers"]
+        assert cluster.status()["servers"]
         command(cluster, "add", address)
         wait_for("three masters in order", lambda: in_order(cluster, 3))
 
@@ -315,7 +311,7 @@ def one_of_three_masters_is_left(cluster):
         assert shows(f"{late}/new", "new") and shows(f"{late}/folder/file", "synced")
         wait_for("the survivor to lead alone", lambda: cluster.leader() == left and voters(cluster) == [address])
         wait_for("warnings about the others", lambda: all(a in " ".join(group_of(cluster)["warnings"]) for a in old))
-        assert len(status_of(cluster)["servers"]) == 3
+        assert len(cluster.status()["servers"]) == 3
         refused(cluster, "add", old[0], words=[old[0], "another group"])
         for name in lost:
             cluster.kill(name)
@@ -323,7 +319,7 @@ def one_of_three_masters_is_left(cluster):
         # An empty one must not create a new cluster, either.
         run([CAIRN, "local", "up", "--dir", cluster.dir])
         wait_for("three masters in order", lambda: in_order(cluster, 3))
-        assert status_of(cluster)["inodes"] > 3, cluster.status()
+        assert cluster.status()["inodes"] > 3, cluster.status()
         go_on([worker])
 
 

@@ -172,8 +172,12 @@ class Cluster:
             f.write(f"{process.pid} {started}\n")
 
     def status(self):
-        done = run([CAIRN, "status", "--master", self.masters(), "--json"], check=False)
-        return json.loads(done.stdout) if done.returncode in (0, 3) else None
+        """The output of `cairn status`, as soon as a leader answers."""
+        def answer():
+            done = run([CAIRN, "status", "--master", self.masters(), "--json"], check=False)
+            return done.returncode in (0, 3) and json.loads(done.stdout)
+
+        return wait_for("the status", answer)
 
     def mount(self, name="mnt", options=""):
         path = os.path.join(self.folder, name)

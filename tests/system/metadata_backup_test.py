@@ -65,10 +65,6 @@ def uncached_snapshot(cluster, path):
     return found
 
 
-def status_of(cluster):
-    return wait_for("the status", cluster.status)
-
-
 def metadata(*words, check=True):
     return run([CAIRN, "metadata", *words], check=check)
 
@@ -84,17 +80,17 @@ def import_into(cluster, dump):
 
 
 def restore_finished(cluster):
-    status = cluster.status()
-    return status is not None and check_of(cluster)["settled"]
+    cluster.status()  # waits for a leader
+    return check_of(cluster)["settled"]
 
 
 def healthy(cluster):
-    chunks = status_of(cluster)["chunks"]
+    chunks = cluster.status()["chunks"]
     return all(chunks[kind] == 0 for kind in ("under_goal", "at_risk", "lost", "open"))
 
 
 def chunks_held(cluster):
-    return sum(server["chunks"] for server in status_of(cluster)["servers"])
+    return sum(server["chunks"] for server in cluster.status()["servers"])
 
 
 def all_masters_lost_last_export_at_hand(cluster):
@@ -155,7 +151,7 @@ def all_masters_lost_last_export_at_hand(cluster):
     import_into(cluster, dump)
     cluster.up()
     wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
-    status = status_of(cluster)
+    status = cluster.status()
     assert any("imported from a metadata dump" in w and "metadata accept" in w for w in status["warnings"]), status["warnings"]
     found = check_of(cluster)
     assert found["restored"] and found["unknown_chunks"] >= 1, found
@@ -185,7 +181,7 @@ def all_masters_lost_last_export_at_hand(cluster):
     wait_for("every chunkserver to be heard again", lambda: check_of(cluster)["unknown_chunks"] >= found["unknown_chunks"])
     metadata("accept", "--master", cluster.masters())
     assert not check_of(cluster)["restored"]
-    wait_for("what is of no file to be garbage", lambda: status_of(cluster)["chunks"]["garbage"] > 0)
+    wait_for("what is of no file to be garbage", lambda: cluster.status()["chunks"]["garbage"] > 0)
     assert metadata("accept", "--master", cluster.masters(), check=False).returncode == 1
     assert uncached_snapshot(cluster, "new") == fresh
     cluster.umount(mnt)
@@ -358,7 +354,7 @@ def every_master_and_every_export_lost(cluster):
     change_interval(cluster, "0", "1s")
     cluster.up()
     wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
-    assert any("rescued from chunkservers" in w for w in status_of(cluster)["warnings"]), status_of(cluster)["warnings"]
+    assert any("rescued from chunkservers" in w for w in cluster.status()["warnings"]), cluster.status()["warnings"]
     again = cluster.mount("again")
     now = snapshot(f"{again}/tree")
     assert now == before, [n for n in before if before[n] != now.get(n)][:5]
@@ -396,11 +392,11 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
         """Servers that `cairn status` suggests to remove, because they have been silent for a while."""
         status = cluster.status()
         return [s["server"] for s in status["servers"] if any(f"cairn server remove {s['server']}" in w and "lost for good" in w and
-                                                              "has been silent" in w for w in status["warnings"])] if status else []
+                                                              "has been silent" in w for w in status["warnings"])]
 
     gone, = wait_for("the lost one to be named", lambda: len(servers := lost()) == 1 and servers)
     assert not check_of(cluster)["settled"], "a replica may be on a server that has not been heard"
-    assert any("waiting for" in w for w in status_of(cluster)["warnings"]), status_of(cluster)["warnings"]
+    assert any("waiting for" in w for w in cluster.status()["warnings"]), cluster.status()["warnings"]
     run([CAIRN, "server", "remove", gone, "--force", "--master", cluster.masters()])
     wait_for("the others to be enough", lambda: restore_finished(cluster))
     mnt = cluster.mount("again")

@@ -75,7 +75,7 @@ def chunkservers_are_listed_where_a_name_is_wrong(cluster):
     with open(path, "w") as f:
         f.writelines(lines)
     cluster.up()
-    server = wait_for("the status", cluster.status)["servers"][0]
+    server = cluster.status()["servers"][0]
     assert server["domain"] == "127.0.0.1", "scripts group chunkservers by it"
     for verb in ("drain", "undrain", "maintenance", "disks", "remove"):
         for name in ("0123456789abcdef", "0", "127.0.0.1:1", "elsewhere"):
@@ -94,7 +94,7 @@ def a_patience_of_fifty_days_is_not_cut_short(cluster):
     cluster.up()
     cluster.kill("chunkserver-1")
     time.sleep(2)
-    assert wait_for("the status", cluster.status)["servers"][0]["alive"]
+    assert cluster.status()["servers"][0]["alive"]
 
 
 def empty_arguments_are_refused(cluster):

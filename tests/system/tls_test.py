@@ -305,7 +305,7 @@ def whoever_is_shut_out_is_out(cluster):
     wait_logged(lambda: mount_log(cluster, mnt), "rpc.shut_out", "/client/guest is not signed")
     assert is_refused(), "it makes files again"
     # Servers and clients with certificates from the new CA can connect again.
-    wait_for("the chunkservers", lambda: sum(s["alive"] for s in (cluster.status() or {"servers": []})["servers"]) == 3)
+    wait_for("the chunkservers", lambda: sum(s["alive"] for s in cluster.status()["servers"]) == 3)
     with open(os.path.join(cluster.mount(), "file"), "wb") as f:
         f.write(b"x" * (1 << 20))
         os.fsync(f.fileno())

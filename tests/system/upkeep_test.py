@@ -133,7 +133,7 @@ def wait_all_well(cluster):
     try:
         wait_for("every file to have its copies", lambda: all_well(cluster))
     except AssertionError as error:
-        status = cluster.status() or {}
+        status = cluster.status()
         raise AssertionError(f"{error}: {status.get('repair')} {status.get('chunks')} {status.get('warnings')}") from None
 
 
