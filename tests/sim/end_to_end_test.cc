@@ -76,6 +76,49 @@ TEST_F(EndToEnd, AChunkserverKilledWhileWritingLosesNothing) {
   expect_content(cluster, 1, "file", data);
 }
 
+// docs/consistency.md, "Failures": up to 2 s, and only once.
+TEST_F(EndToEnd, AStoppedChunkserverDelaysAMountOnlyOnce) {
+  constexpr int kFiles = 40;
+  for (size_t servers : {3, 4}) {
+    SimCluster cluster(13, {.chunkservers = servers, .mounts = 2});
+    ASSERT_TRUE(cluster.start());
+    Buffer data = pattern(5000, 1);
+    for (int i = 0; i < kFiles; ++i)
+      write(cluster, "before" + std::to_string(i), data);
+    cluster.server(1).pause();
+    TimePoint began = cluster.simulator().now();
+    for (int i = 0; i < kFiles; ++i)
+      write(cluster, "after" + std::to_string(i), data, i % 2 == 0);
+    write(cluster, "large", pattern(4 << 20, 2));
+    EXPECT_LT(cluster.simulator().now() - began, std::chrono::seconds(4)) << servers;
+    began = cluster.simulator().now();
+    for (int i = 0; i < kFiles; ++i)
+      expect_content(cluster, 1, "before" + std::to_string(i), data);
+    EXPECT_LT(cluster.simulator().now() - began, std::chrono::seconds(4)) << servers;
+    cluster.server(1).resume();
+  }
+}
+
+TEST_F(EndToEnd, TheLossOfTheLeaderDelaysAWriteOnlyByAnElection) {
+  for (bool hangs : {false, true}) {
+    SimCluster cluster(14, {.masters = 3, .mounts = 1});
+    ASSERT_TRUE(cluster.start());
+    Buffer data = pattern(5000, 1);
+    write(cluster, "before", data);
+    std::optional<size_t> leader = cluster.leading_master();
+    ASSERT_TRUE(leader);
+    if (hangs) {
+      cluster.master(*leader).pause();
+    } else {
+      cluster.master(*leader).crash(Crash::kProcess);
+    }
+    const TimePoint began = cluster.simulator().now();
+    write(cluster, "after", data);
+    EXPECT_LT(cluster.simulator().now() - began, std::chrono::seconds(5)) << hangs;
+    if (hangs) cluster.master(*leader).resume();
+  }
+}
+
 TEST_F(EndToEnd, WhatWasSyncedSurvivesAPowerCutOfEverything) {
   SimCluster cluster(3, {.mounts = 1});
   ASSERT_TRUE(cluster.start());
@@ -261,6 +304,27 @@ TEST_F(EndToEnd, WhatIsDirtyWhenTheMasterGoesIsWrittenWhenItIsBack) {
   }
 }
 
+// The write-back has begun before the fsync, and waits, too. The fsync must not wait for both in sequence.
+TEST_F(EndToEnd, AnFsyncWithoutAMasterFailsAfterOneTimeout) {
+  SimClusterOptions options{.mounts = 1};
+  options.client.request_timeout = std::chrono::seconds(3);
+  SimCluster cluster(15, options);
+  ASSERT_TRUE(cluster.start());
+  auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "unsent"); });
+  ASSERT_DONE(made);
+  const FS::HandleId handle = (*made)->handle;
+  Buffer data = pattern(5000, 1);
+  auto written = cluster.run<Result<void>>(0, [&](FS& fs) -> Task<Result<void>> { return fs.write(handle, 0, data); });
+  ASSERT_DONE(written);
+  cluster.master().crash(Crash::kProcess);
+  cluster.simulator().run_for(std::chrono::seconds(1));
+  const TimePoint asked = cluster.simulator().now();
+  auto synced = cluster.run<Result<void>>(0, [&](FS& fs) -> Task<Result<void>> { return fs.fsync(handle, false); });
+  ASSERT_TRUE(synced.has_value());
+  EXPECT_FALSE(synced->has_value());
+  EXPECT_LT(cluster.simulator().now() - asked, std::chrono::milliseconds(4500));
+}
+
 // There are more open files than fit into one message: a new master must get all of them before it deletes removed
 // files.
 TEST_F(EndToEnd, AfterARestartOfTheMasterAllOpenFilesAreStillOpen) {
@@ -291,6 +355,29 @@ TEST_F(EndToEnd, AfterARestartOfTheMasterAllOpenFilesAreStillOpen) {
     auto read = cluster.run<Result<Payload>>(0, [&](FS& fs) { return read_handle(fs, handle, 1000); });
     ASSERT_DONE(read);
     EXPECT_TRUE(text_of(**read) == pattern(1000, static_cast<uint8_t>(i)).view()) << i;
+  }
+}
+
+Task<Result<void>> connect_another_mount(World& world, ClientOptions options) {
+  Result<std::unique_ptr<FileSystem>> connected = co_await FileSystem::connect(world, std::move(options));
+  if (!connected) co_return connected.error();
+  co_return Result<void>();
+}
+
+TEST_F(EndToEnd, MountingWithoutAMasterFailsAfterEightSeconds) {
+  for (Crash crash : {Crash::kProcess, Crash::kPower}) {
+    ClientOptions client;
+    SimClusterOptions options;
+    options.before_mount = [&](size_t, ClientOptions& used) { client.masters = used.masters; };
+    SimCluster cluster(11, options);
+    ASSERT_TRUE(cluster.start());
+    cluster.master().crash(crash);
+    const TimePoint began = cluster.simulator().now();
+    auto mounted = cluster.run<Result<void>>(
+        0, [&](FS&) { return connect_another_mount(cluster.mount_node(0), client); }, std::chrono::seconds(10));
+    ASSERT_TRUE(mounted.has_value()) << "it did not end";
+    EXPECT_TRUE(mounted->failed_with(ErrorCode::kUnavailable));
+    EXPECT_GE(cluster.simulator().now() - began, std::chrono::seconds(8));
   }
 }
 

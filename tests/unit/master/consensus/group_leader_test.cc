@@ -38,6 +38,22 @@ TEST(GroupLeader, CutOffAnswersNothingOnceAnotherLeads) {
   EXPECT_EQ(group.master(0)->machine().commands(), std::vector<std::string>{"from the new one"});
 }
 
+TEST(GroupLeader, CutOffStopsLeadingSoonAndReturnsWithoutAnElection) {
+  TestGroup group(6);
+  ASSERT_TRUE(group.make(3));
+  for (size_t other : {1, 2})
+    group.simulator.block(group.node(0), group.node(other));
+  EXPECT_TRUE(group.wait([&] { return !group.leads(0); }, 1200ms));  // two election timeouts and some heartbeats
+  ASSERT_TRUE(group.wait([&] { return group.leads(1) || group.leads(2); }, 3s));
+  const size_t leads = *group.leader();
+  const Term term = group.log(leads)->term();
+  group.simulator.run_for(10s);
+  group.simulator.unblock_all();
+  group.simulator.run_for(10s);
+  EXPECT_TRUE(group.leads(leads));
+  EXPECT_EQ(group.log(0)->term(), term);
+}
+
 // LevelDB may write the state to disk at any time. If it contained an entry that only the other masters have on disk,
 // the state would be ahead of this master's log after a power failure.
 TEST(GroupLeader, AppliesOnlyWhatItsOwnDiskHolds) {
