@@ -12,7 +12,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 Task<Result<void>> append_line(FS& fs, std::string line) {
   Result<Entry> entry = co_await fs.lookup(kRootInode, "log");
@@ -140,7 +139,7 @@ TEST_F(AlternatingWriters, SurviveARestartOfTheMaster) {
   expect_all();
 }
 
-constexpr uint32_t kPages = 600;
+constexpr uint32_t kPageCount = 600;
 constexpr uint32_t kPageBytes = 1024;
 
 // Reads each page separately, like a database. Returns the first byte of each.
@@ -148,7 +147,7 @@ Task<Result<std::string>> read_pages(FS& fs, InodeId inode) {
   Result<FS::Opened> opened = co_await fs.open(inode, {.read = true});
   if (!opened) co_return opened.error();
   std::string seen;
-  for (uint32_t page = 0; page < kPages; ++page) {
+  for (uint32_t page = 0; page < kPageCount; ++page) {
     Result<Payload> data = co_await fs.read(opened->handle, uint64_t{page} * kPageBytes, kPageBytes);
     if (!data) co_return data.error();
     seen += flatten(*data).view().front();
@@ -171,7 +170,7 @@ Task<Result<InodeId>> make_pages(FS& fs) {
   Result<OpenFile> file = co_await make_open_file(fs, "database");
   if (!file) co_return file.error();
   Result<void> done =
-      co_await fs.write(file->handle, 0, Buffer::copy_of(std::string(uint64_t{kPages} * kPageBytes, 'a')));
+      co_await fs.write(file->handle, 0, Buffer::copy_of(std::string(uint64_t{kPageCount} * kPageBytes, 'a')));
   co_await fs.release(file->handle);
   if (!done) co_return done.error();
   co_return file->inode;
@@ -182,7 +181,7 @@ TEST_F(AlternatingWriters, OfADatabaseReadItInLargePieces) {
   ASSERT_TRUE(made && *made);
   InodeId inode = **made;
   auto calls = [&] { return cluster.mount_node(1).metrics().counter("cairn_rpc_client_calls_total", "").value(); };
-  std::string expected(kPages, 'a');
+  std::string expected(kPageCount, 'a');
   for (uint32_t round = 0; round < 6; ++round) {
     uint32_t page = round * 97;
     char fill = static_cast<char>('b' + round);

@@ -14,15 +14,14 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
-constexpr uint64_t kFileBytes = 2 * kMiB;
+constexpr uint64_t kSourceBytes = 2 * kMiB;
 
-Task<Result<void>> write_file(FS& fs, std::string name, char fill) {
+Task<Result<void>> write_filled_file(FS& fs, std::string name, char fill) {
   Result<OpenFile> file = co_await make_open_file(fs, name);
   if (!file) co_return file.error();
   Result<void> done;
-  for (uint64_t at = 0; done && at < kFileBytes; at += kMiB)
+  for (uint64_t at = 0; done && at < kSourceBytes; at += kMiB)
     done = co_await fs.write(file->handle, at, Buffer::copy_of(std::string(kMiB, fill)));
   co_await fs.release(file->handle);
   co_return done;
@@ -41,7 +40,7 @@ Task<Result<uint64_t>> clone_file(FS& fs, std::string from, std::string to, bool
   Result<FS::Opened> source = co_await open_file(fs, from);
   if (!source) co_return source.error();
   Result<uint64_t> copied =
-      co_await fs.copy_range(source->handle, 0, target->handle, 0, kFileBytes, [=] { return wanted; });
+      co_await fs.copy_range(source->handle, 0, target->handle, 0, kSourceBytes, [=] { return wanted; });
   co_await fs.release(source->handle);
   co_await fs.release(target->handle);
   co_return copied;
@@ -80,10 +79,10 @@ class Clone : public testing::Test {
     ASSERT_TRUE(done->has_value()) << what << ": " << done->error().message();
   }
   static void make_both(SimCluster& cluster) {
-    expect_done(cluster.run<Result<void>>(0, [](FS& fs) { return write_file(fs, "a", 'a'); }), "write");
+    expect_done(cluster.run<Result<void>>(0, [](FS& fs) { return write_filled_file(fs, "a", 'a'); }), "write");
     auto cloned = cluster.run<Result<uint64_t>>(0, [](FS& fs) { return clone_file(fs, "a", "b"); });
     expect_done(cloned, "clone");
-    EXPECT_EQ(**cloned, kFileBytes);
+    EXPECT_EQ(**cloned, kSourceBytes);
     EXPECT_EQ(cluster.master_server()->machine().counters().chunks, 1u) << "data was copied";
   }
   static void write(SimCluster& cluster, size_t mount, const std::string& name, uint64_t offset,
@@ -120,7 +119,7 @@ TEST_F(Clone, EachFileGoesItsOwnWayOnAllMounts) {
 TEST_F(Clone, WhoWasLetGoChangesNothingAnyMore) {
   SimCluster cluster(43, {});
   ASSERT_TRUE(cluster.start());
-  expect_done(cluster.run<Result<void>>(0, [](FS& fs) { return write_file(fs, "a", 'a'); }), "write");
+  expect_done(cluster.run<Result<void>>(0, [](FS& fs) { return write_filled_file(fs, "a", 'a'); }), "write");
   auto cloned = cluster.run<Result<uint64_t>>(0, [](FS& fs) { return clone_file(fs, "a", "b", false); });
   ASSERT_TRUE(cloned.has_value());
   EXPECT_TRUE(cloned->failed_with(ErrorCode::kInterrupted));

@@ -9,7 +9,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 struct Maker {
   size_t files = 0;
@@ -35,8 +34,8 @@ Task<Result<void>> make_file(FS* fs, InodeId directory, std::string name, bool r
   co_return renamed;
 }
 
-Task<void> make_files(SimNode& node, FS* fs, InodeId directory, std::string tag, bool rename,
-                      std::shared_ptr<Maker> maker) {
+Task<void> keep_making_files(SimNode& node, FS* fs, InodeId directory, std::string tag, bool rename,
+                             std::shared_ptr<Maker> maker) {
   Condition never(node.executor());
   while (!maker->stop && maker->failed) {
     (void)co_await never.wait_until(node.clock(), node.clock().now() + 100us);  // CPU time of the program itself
@@ -83,9 +82,9 @@ TEST_P(CrowdedDirectory, BelongsToOneAfterTheOther) {
   std::vector<std::shared_ptr<Maker>> makers;
   for (size_t mount = 0; mount < 2; ++mount) {
     makers.push_back(std::make_shared<Maker>());
-    cluster_.mount_node(mount).spawn(make_files(cluster_.mount_node(mount), cluster_.file_system(mount), directory,
-                                                std::string(1, static_cast<char>('a' + mount)), GetParam(),
-                                                makers.back()));
+    cluster_.mount_node(mount).spawn(keep_making_files(cluster_.mount_node(mount), cluster_.file_system(mount),
+                                                       directory, std::string(1, static_cast<char>('a' + mount)),
+                                                       GetParam(), makers.back()));
   }
   cluster_.simulator().run_for(2500ms);
   size_t before = 0;

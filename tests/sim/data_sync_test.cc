@@ -10,7 +10,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 // Like the log of a database: the file gets its full size before the data is written.
@@ -25,7 +24,7 @@ Task<Result<OpenFile>> make_log(FS& fs) {
   co_return file;
 }
 
-Task<Result<void>> write_and_sync(FS& fs, FS::HandleId handle, uint64_t offset, std::string text) {
+Task<Result<void>> write_and_datasync(FS& fs, FS::HandleId handle, uint64_t offset, std::string text) {
   Result<void> done = co_await fs.write(handle, offset, Buffer::copy_of(text));
   if (done) done = co_await fs.fsync(handle, true);
   co_return done;
@@ -39,7 +38,7 @@ TEST(DataSync, WithinTheFilesSizeNeedsNoMasterAndSurvivesAPowerCut) {
   OpenFile log = **made;
   cluster.simulator().block(cluster.mount_node(0), cluster.master());
   auto synced =
-      cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_sync(fs, log.handle, 100'000, "second"); }, 1s);
+      cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_datasync(fs, log.handle, 100'000, "second"); }, 1s);
   ASSERT_TRUE(synced) << "it waits for the master";
   ASSERT_TRUE(*synced) << synced->error().message();
 
@@ -55,7 +54,7 @@ TEST(DataSync, WithinTheFilesSizeNeedsNoMasterAndSurvivesAPowerCut) {
 }
 
 Task<Result<FileTime>> write_and_sync_all(FS& fs, OpenFile log, TimePoint deadline) {
-  Result<void> done = co_await write_and_sync(fs, log.handle, 0, "third");
+  Result<void> done = co_await write_and_datasync(fs, log.handle, 0, "third");
   Result<AttributesView> seen = co_await fs.get_attributes(log.inode);
   if (done) done = co_await fs.sync_all(deadline);
   if (!done) co_return done.error();
@@ -114,12 +113,13 @@ TEST(DataSync, AnAppendIsOneMessageToEachServerAndOneToTheMaster) {
   auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_log(fs); });
   ASSERT_TRUE(made && *made);
   OpenFile log = **made;
-  auto first = cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_sync(fs, log.handle, kMiB, "one more"); });
+  auto first =
+      cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_datasync(fs, log.handle, kMiB, "one more"); });
   ASSERT_TRUE(first && *first);
   auto calls = [&] { return cluster.mount_node(0).metrics().counter("cairn_rpc_client_calls_total", "").value(); };
   double before = calls();
   auto second =
-      cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_sync(fs, log.handle, kMiB + 8, "and more"); });
+      cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_datasync(fs, log.handle, kMiB + 8, "and more"); });
   ASSERT_TRUE(second && *second);
   EXPECT_EQ(calls() - before, 4);
 }

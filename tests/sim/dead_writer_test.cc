@@ -11,7 +11,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 constexpr uint32_t kBlock = 4096;
 
@@ -19,7 +18,7 @@ Buffer block_of(char c) {
   return Buffer::copy_of(std::string(kBlock, c));
 }
 
-Task<Result<void>> write_and_sync(FS& fs, FS::HandleId handle, uint64_t offset, char c) {
+Task<Result<void>> write_synced_block(FS& fs, FS::HandleId handle, uint64_t offset, char c) {
   Result<void> done = co_await fs.write(handle, offset, block_of(c));
   if (done) done = co_await fs.fsync(handle, false);
   co_return done;
@@ -72,7 +71,8 @@ class DeadWriter : public testing::Test {
     std::vector<OpenFile> logs;
     for (int i = 0; i < 5; ++i) {
       logs.push_back(make(cluster, "log" + std::to_string(i)));
-      expect_done(cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_sync(fs, logs.back().handle, 0, 'a'); }));
+      expect_done(
+          cluster.run<Result<void>>(0, [&](FS& fs) { return write_synced_block(fs, logs.back().handle, 0, 'a'); }));
     }
     cluster.master().pause();
     for (const OpenFile& log : logs)

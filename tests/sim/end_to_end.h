@@ -10,8 +10,6 @@
 
 namespace cairn {
 
-using FS = FileSystem;
-
 inline Buffer pattern(size_t size, uint8_t seed) {
   Buffer buffer = Buffer::allocate(size);
   for (size_t i = 0; i < size; ++i)

@@ -20,7 +20,7 @@ struct Tree {
   InodeId mine, other, my_file, secret;
 };
 
-Task<InodeId> make(MasterLink& link, InodeId parent, std::string name, FileType type) {
+Task<InodeId> make_inode(MasterLink& link, InodeId parent, std::string name, FileType type) {
   CreateOp create;
   create.parent = parent;
   create.name = std::move(name);
@@ -35,10 +35,10 @@ Task<Result<void>> make_tree(World& world, std::shared_ptr<Tree> tree) {
   MasterLink link(world, options());
   Result<void> opened = co_await link.open_session();
   if (!opened) co_return opened;
-  tree->mine = co_await make(link, kRootInode, "mine", FileType::kDirectory);
-  tree->other = co_await make(link, kRootInode, "other", FileType::kDirectory);
-  tree->my_file = co_await make(link, tree->mine, "file", FileType::kRegular);
-  tree->secret = co_await make(link, tree->other, "secret", FileType::kRegular);
+  tree->mine = co_await make_inode(link, kRootInode, "mine", FileType::kDirectory);
+  tree->other = co_await make_inode(link, kRootInode, "other", FileType::kDirectory);
+  tree->my_file = co_await make_inode(link, tree->mine, "file", FileType::kRegular);
+  tree->secret = co_await make_inode(link, tree->other, "secret", FileType::kRegular);
   co_await link.close(world.clock().now() + 5s);
   co_return Result<void>();
 }

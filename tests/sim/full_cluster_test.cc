@@ -11,7 +11,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 // The content of the test files at `offset`. It is incompressible, because the chunkservers' LevelDB compresses.
 std::string content_at(uint64_t offset, size_t bytes) {

@@ -12,7 +12,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 // Counts the requests to invalidate pages.
@@ -111,7 +110,7 @@ TEST_F(GivenUp, WhereTwoOfThreeAreFullTheOneThatTookTheWriteGivesWay) {
     EXPECT_TRUE(content == expected);
 }
 
-Task<Result<void>> write_and_sync(FS& fs, InodeId inode, uint64_t offset, Buffer data) {
+Task<Result<void>> open_write_and_sync(FS& fs, InodeId inode, uint64_t offset, Buffer data) {
   Result<FS::Opened> opened = co_await fs.open(inode, {.read = true, .write = true});
   if (!opened) co_return opened.error();
   Result<void> done = co_await fs.write(opened->handle, offset, std::move(data));
@@ -125,8 +124,8 @@ Task<Result<void>> write_and_sync(FS& fs, InodeId inode, uint64_t offset, Buffer
 TEST_F(GivenUp, WhereAnotherMountGaveItsWriteUpTheFirstOneWritesOn) {
   fill_two_disks();
   Buffer data = Buffer::copy_of(std::string(kOld, 'b'));
-  auto other = cluster_.run<Result<void>>(
-      1, [&](FS& fs) { return write_and_sync(fs, file_.inode, kLostAt, data); });
+  auto other =
+      cluster_.run<Result<void>>(1, [&](FS& fs) { return open_write_and_sync(fs, file_.inode, kLostAt, data); });
   ASSERT_EQ(code_of(other), ErrorCode::kNoSpace);
   for (size_t i : {1, 2})
     cluster_.server(i).memory_disk().set_capacity(8ull << 30);

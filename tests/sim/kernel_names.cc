@@ -6,12 +6,6 @@
 
 namespace cairn {
 
-namespace {
-// Without faults, older changes are on the masters' disks.
-constexpr Duration kToldWithin = std::chrono::milliseconds(1500);
-constexpr Duration kWellAfter = std::chrono::seconds(4);  // after a fault
-}  // namespace
-
 void KernelRun::names_changed(const CallPtr& call) {
   // A new leader accepts no changes before the sessions of dead mounts have ended.
   if (now() > calm_at_ + kWellAfter && !dead_sessions_.left(now())) told_until_ = now() - kToldWithin;

@@ -14,18 +14,13 @@
 #include <vector>
 
 #include "common/sim/sim_world.h"
+#include "tests/sim/keep_result.h"
 #include "tests/support/sim_kernel.h"
 
 namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-
-template <class T>
-Task<void> keep(Task<T> call, std::shared_ptr<std::optional<T>> result) {
-  T value = co_await std::move(call);
-  result->emplace(std::move(value));
-}
 
 template <class T>
 std::string bytes(const T& value) {
@@ -137,7 +132,7 @@ class KernelRules : public testing::Test {
   template <class T>
   std::shared_ptr<std::optional<T>> begin(Task<T> call) {
     auto result = std::make_shared<std::optional<T>>();
-    node_.spawn(keep<T>(std::move(call), result));
+    node_.spawn(keep_result<T>(std::move(call), result));
     go();
     return result;
   }

@@ -11,13 +11,12 @@ namespace cairn {
 
 namespace {
 using namespace std::chrono_literals;
-constexpr size_t kWorkersPerMount = 3;
-constexpr size_t kFolders = 2;
-constexpr size_t kNames = 4;
+constexpr size_t kWorkersPerKernel = 3;
+constexpr size_t kKernelFolders = 2;
+constexpr size_t kKernelNames = 4;
 constexpr uint64_t kDiesOneInMin = 50;  // of the points before and after messages
-constexpr int64_t kDriftPpmMax = 500;
 constexpr Duration kBoundWithFaults = 75s;  // request_timeout, plus the possible cost of a stall
-constexpr Duration kBound = 15s;
+constexpr Duration kBoundWithoutFaults = 15s;
 constexpr Duration kEnd = 600s;
 // Short enough that no session ends.
 constexpr Duration kShort = 5s;
@@ -25,7 +24,7 @@ constexpr Duration kErrorsAreTold = 90s;
 constexpr Duration kDurableWithin = 5s;  // until written data is durable without an fsync
 constexpr Duration kFreedWithin = 60s;   // files without a name: the session of a dead mount must end first
 
-SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
+SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
   std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x4e12);
   cluster.mounts = 2 + random->below(2);
@@ -60,11 +59,8 @@ RunResult run_kernel_seed(uint64_t seed, const WorkloadOptions& options) {
 }
 
 KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
-    : options_(options),
-      random_(make_seeded_random(seed)),
-      settings_(kernel_settings(seed)),
-      cluster_(seed, [&] {
-        SimClusterOptions cluster = cluster_options(seed, options);
+    : options_(options), random_(make_seeded_random(seed)), settings_(kernel_settings(seed)), cluster_(seed, [&] {
+        SimClusterOptions cluster = kernel_cluster_options(seed, options);
         cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
           SimWatchdog* watchdog = options_.restarts ? &watchdogs_[mount] : nullptr;
           if (mounted_[mount].life == 0) mounted_[mount].life = ++lives_;
@@ -77,14 +73,14 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
           cluster.before_mount = [this](size_t mount, ClientOptions& client) { watchdogs_[mount].prepare(client); };
         return cluster;
       }()) {
-  for (size_t folder = 0; folder < kFolders; ++folder) {
-    for (size_t name = 0; name < kNames; ++name)
+  for (size_t folder = 0; folder < kKernelFolders; ++folder) {
+    for (size_t name = 0; name < kKernelNames; ++name)
       slots_.push_back({.folder = folder, .name = std::string(1, static_cast<char>('a' + name))});
   }
   mounted_.resize(cluster_.mounts());
   untold_.resize(cluster_.mounts());
   for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
-    for (size_t i = 0; i < kWorkersPerMount; ++i)
+    for (size_t i = 0; i < kWorkersPerKernel; ++i)
       workers_.push_back({.mount = mount, .left = options_.operations});
     if (options_.restarts) watchdogs_.emplace_back(cluster_, mount, [this, mount] { return fate(mount); });
   }
@@ -141,7 +137,7 @@ void KernelRun::watch() {
       mounted_[mount].stopped = false;
     }
   }
-  Duration bound = options_.faults == 0 ? kBound : kBoundWithFaults;
+  Duration bound = options_.faults == 0 ? kBoundWithoutFaults : kBoundWithFaults;
   if (options_.bound > Duration::zero()) bound = options_.bound;
   watch_locks();
   for (const auto& [number, call] : calls_) {
@@ -204,7 +200,7 @@ bool KernelRun::start() {
 
 namespace {
 Task<void> make_folders(SimKernel* kernel, std::shared_ptr<int> left) {
-  for (size_t folder = 0; folder < kFolders; ++folder) {
+  for (size_t folder = 0; folder < kKernelFolders; ++folder) {
     int error = co_await kernel->mkdir("/d" + std::to_string(folder));
     if (error == 0) --*left;
   }
@@ -227,7 +223,7 @@ std::string KernelRun::at_end() {
       fmt::format("started with {} mounts, {} masters; epoch={} parallel={} direct_mmap={} plus={} checks={} evicts={}",
                   cluster_.mounts(), cluster_.wanted_masters().size(), settings_.epoch, settings_.parallel_dirops,
                   settings_.direct_mmap, settings_.readdirplus, settings_.checks_setattr, settings_.evicts_one_in));
-  auto left = std::make_shared<int>(kFolders);
+  auto left = std::make_shared<int>(kKernelFolders);
   cluster_.kernel_node(0).spawn(make_folders(kernel(0), left));
   if (!cluster_.simulator().run_until([&] { return *left == 0; }, 30s)) return "the directories could not be created";
   TimePoint deadline = now() + kEnd;

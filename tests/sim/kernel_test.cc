@@ -8,18 +8,13 @@
 #include <string>
 #include <utility>
 
+#include "tests/sim/keep_result.h"
 #include "tests/support/sim_kernel_mount.h"
 
 namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-
-template <class T>
-Task<void> keep(Task<T> call, std::shared_ptr<std::optional<T>> result) {
-  T value = co_await std::move(call);
-  result->emplace(std::move(value));
-}
 
 // Two mounts whose kernels evict nothing and process replies without delay.
 class Kernels : public testing::Test {
@@ -50,7 +45,7 @@ class Kernels : public testing::Test {
   template <class T>
   std::shared_ptr<std::optional<T>> begin(size_t i, Task<T> call) {
     auto result = std::make_shared<std::optional<T>>();
-    cluster_->kernel_node(i).spawn(keep<T>(std::move(call), result));
+    cluster_->kernel_node(i).spawn(keep_result<T>(std::move(call), result));
     return result;
   }
   template <class T>

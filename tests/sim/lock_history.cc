@@ -19,7 +19,7 @@ bool excludes(LockHistory::Mode a, LockHistory::Mode b) {
   return a != kNone && b != kNone && (a == kExclusive || b == kExclusive);
 }
 
-double seconds(TimePoint time) {
+double in_seconds(TimePoint time) {
   return time == kNever ? -1 : std::chrono::duration<double>(time.time_since_epoch()).count();
 }
 }  // namespace
@@ -77,8 +77,8 @@ std::string LockHistory::describe(const Wanted& wanted) const {
     for (const Held& held : found->second) {
       if (held.owner == wanted.owner || !excludes(held.mode, wanted.mode)) continue;
       text += fmt::format("; cell {} was asked for by {:x} at {:.6f}, his from {:.6f} to {:.6f}, gone at {:.6f}{}",
-                          cell, held.owner, seconds(held.asked), seconds(held.had), seconds(held.given_up),
-                          seconds(held.gone), held.doubtful ? ", perhaps lost" : "");
+                          cell, held.owner, in_seconds(held.asked), in_seconds(held.had), in_seconds(held.given_up),
+                          in_seconds(held.gone), held.doubtful ? ", perhaps lost" : "");
     }
   }
   return text;

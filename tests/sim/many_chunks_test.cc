@@ -11,7 +11,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 constexpr uint64_t kMany = 7000;  // a log command has space for 6,550
@@ -69,7 +68,7 @@ TEST(ManyChunks, OneFsyncMakesAllOfThemDurable) {
   EXPECT_EQ((*found)->right, kMany);
 }
 
-Task<void> close_file(FS& fs, FS::HandleId handle) {
+Task<void> flush_and_close(FS& fs, FS::HandleId handle) {
   Result<void> flushed = co_await fs.flush(handle);
   EXPECT_TRUE(flushed);
   co_await fs.release(handle);
@@ -80,7 +79,7 @@ TEST(ManyChunks, TheLastCloseMakesThemDurableAndSealsThem) {
   ASSERT_TRUE(cluster.start());
   auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return write_chunks(fs, "image", kMany); });
   ASSERT_TRUE(made && *made) << (made ? made->error().message() : "no end");
-  cluster.mount_node(0).spawn(close_file(*cluster.file_system(0), (*made)->handle));
+  cluster.mount_node(0).spawn(flush_and_close(*cluster.file_system(0), (*made)->handle));
   cluster.simulator().run_for(10s);
   EXPECT_TRUE(cluster.file_system(0)->unsynced().empty());
   Result<std::vector<FileChunk>> chunks =

@@ -11,12 +11,11 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 const std::string kContent = "what is in it";
 
-Task<Result<InodeId>> make(FS& fs, std::string name) {
+Task<Result<InodeId>> make_closed_file(FS& fs, std::string name) {
   Result<OpenFile> file = co_await make_open_file(fs, name);
   if (!file) co_return file.error();
   Result<void> done = co_await fs.write(file->handle, 0, Buffer::copy_of(kContent));
@@ -35,7 +34,7 @@ TEST_P(OpenedAgain, WhileItsCloseIsOnTheWayIsOpen) {
   SimOptions slow{.latency_min = 19ms, .latency_max = 20ms};
   SimCluster cluster(5, {.masters = 3, .mounts = 2, .simulator = slow});
   ASSERT_TRUE(cluster.start());
-  auto made = cluster.run<Result<InodeId>>(0, [](FS& fs) { return make(fs, "file"); });
+  auto made = cluster.run<Result<InodeId>>(0, [](FS& fs) { return make_closed_file(fs, "file"); });
   ASSERT_TRUE(made && *made);
   cluster.simulator().run_for(GetParam() * 10ms);
   auto opened = cluster.run<Result<FS::Opened>>(0, [&](FS& fs) { return fs.open(**made, {.read = true}); });

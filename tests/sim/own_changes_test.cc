@@ -7,7 +7,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 Task<Result<InodeId>> make_and_close(FS& fs, std::string name) {
   Result<OpenFile> file = co_await make_open_file(fs, name);
@@ -179,14 +178,6 @@ Task<Result<InodeId>> write_and_close(FS& fs, std::string content) {
   if (written) written = co_await fs.flush(file->handle);
   co_await fs.release(file->handle);
   co_return written ? Result<InodeId>(file->inode) : Result<InodeId>(written.error());
-}
-
-Task<Result<void>> overwrite(FS& fs, InodeId file, std::string content) {
-  Result<FS::Opened> opened = co_await fs.open(file, {.write = true});
-  if (!opened) co_return opened.error();
-  Result<void> written = co_await fs.write(opened->handle, 0, Buffer::copy_of(content));
-  co_await fs.release(opened->handle);
-  co_return written;
 }
 
 TEST(OwnChanges, ReadingANewFileBackAsksNoServer) {

@@ -7,6 +7,7 @@
 // One thread. The same seed and options give the same trace, event by event.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -15,6 +16,11 @@
 #include "common/runtime/clock.h"
 
 namespace cairn {
+
+inline constexpr int64_t kDriftPpmMax = 500;  // a poor quartz oscillator has 100
+// Without faults, older changes of names are on the masters' disks.
+inline constexpr Duration kToldWithin = std::chrono::milliseconds(1500);
+inline constexpr Duration kWellAfter = std::chrono::seconds(4);  // after a fault
 
 // Kinds of faults, as bits.
 enum Fault : uint32_t {

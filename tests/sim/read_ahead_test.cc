@@ -9,14 +9,13 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
-constexpr size_t kFiles = 40;
+constexpr size_t kListedFiles = 40;
 constexpr size_t kWriter = 0;
 constexpr size_t kReader = 1;
 
-Task<Result<InodeId>> make_file(FS& fs, std::string text) {
+Task<Result<InodeId>> make_text_file(FS& fs, std::string text) {
   Result<OpenFile> file = co_await make_open_file(fs, text);
   if (!file) co_return file.error();
   Result<void> done = co_await fs.write(file->handle, 0, Buffer::copy_of(text));
@@ -25,26 +24,18 @@ Task<Result<InodeId>> make_file(FS& fs, std::string text) {
   co_return done ? Result<InodeId>(file->inode) : done.error();
 }
 
-Task<Result<void>> overwrite(FS& fs, InodeId inode, std::string text) {
-  Result<FS::Opened> opened = co_await fs.open(inode, {.write = true});
-  if (!opened) co_return opened.error();
-  Result<void> done = co_await fs.write(opened->handle, 0, Buffer::copy_of(text));
-  co_await fs.release(opened->handle);
-  co_return done;
-}
-
 class ReadAheadTest : public testing::Test {
  protected:
   void SetUp() override {
     ASSERT_TRUE(cluster_.start());
-    for (size_t i = 0; i < kFiles; ++i) {
-      auto made = cluster_.run<Result<InodeId>>(kWriter, [i](FS& fs) { return make_file(fs, text_of(i)); });
+    for (size_t i = 0; i < kListedFiles; ++i) {
+      auto made = cluster_.run<Result<InodeId>>(kWriter, [i](FS& fs) { return make_text_file(fs, text_of(i)); });
       ASSERT_TRUE(made && *made);
       files_.push_back(**made);
     }
     cluster_.simulator().run_for(10s);  // the writer lowers its leases
     auto listed = cluster_.run<Result<FS::Listing>>(
-        kReader, [](FS& fs) { return fs.read_directory(kRootInode, 0, 2 * kFiles, true); });
+        kReader, [](FS& fs) { return fs.read_directory(kRootInode, 0, 2 * kListedFiles, true); });
     ASSERT_TRUE(listed && *listed);
   }
 
@@ -82,7 +73,7 @@ TEST_F(ReadAheadTest, TheNextFileNeedsNoServer) {
 
 // The kernel drops pages long before it forgets their inode.
 TEST_F(ReadAheadTest, FilesThatWereOpenBeforeAreFetchedAgain) {
-  read_first(kFiles);
+  read_first(kListedFiles);
   read_first(5);
   EXPECT_TRUE(reads_without_servers(5));
 }
@@ -125,7 +116,7 @@ TEST_F(ReadAheadTest, FetchesDoNotDelayAnUnmountWithoutMasters) {
 TEST_F(ReadAheadTest, ADeadChunkserverFailsNoRead) {
   read_first(5);
   cluster_.server(0).crash(Crash::kPower);
-  for (size_t i = 5; i < kFiles; ++i)
+  for (size_t i = 5; i < kListedFiles; ++i)
     EXPECT_EQ(read(i), text_of(i));
 }
 

@@ -29,7 +29,7 @@ inline Task<Result<void>> set_goal_of_root(World& world, uint8_t goal) {
   co_return reply ? Result<void>() : Result<void>(reply.error());
 }
 
-inline Task<Result<void>> write_file(FileSystem& fs, std::string name, size_t bytes = 1) {
+inline Task<Result<void>> write_small_file(FileSystem& fs, std::string name, size_t bytes = 1) {
   Result<OpenFile> file = co_await make_open_file(fs, name);
   if (!file) co_return file.error();
   Result<void> done = co_await fs.write(file->handle, 0, Buffer::copy_of(std::string(bytes, name.front())));
@@ -42,6 +42,11 @@ inline Task<Result<void>> write_synced(FileSystem& fs, FileSystem::HandleId hand
   Result<void> done = co_await fs.write(handle, 0, std::move(data));
   if (done) done = co_await fs.fsync(handle, false);
   co_return done;
+}
+
+inline Task<Result<void>> close_file(FileSystem& fs, FileSystem::HandleId handle) {
+  co_await fs.release(handle);
+  co_return Result<void>();
 }
 
 template <class Request>
@@ -65,7 +70,7 @@ class RepairFixture : public testing::Test {
     return reply && *reply ? std::move(**reply) : Answered();
   }
   void write(SimCluster& cluster, const std::string& name, size_t bytes = 1) {
-    auto written = cluster.run<Result<void>>(0, [&](FileSystem& fs) { return write_file(fs, name, bytes); });
+    auto written = cluster.run<Result<void>>(0, [&](FileSystem& fs) { return write_small_file(fs, name, bytes); });
     ASSERT_TRUE(written.has_value()) << "it did not end";
     ASSERT_TRUE(written->has_value()) << written->error().message();
   }

@@ -12,14 +12,8 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 class Repair : public RepairFixture {};
-
-Task<Result<void>> close_file(FS& fs, FS::HandleId handle) {
-  co_await fs.release(handle);
-  co_return Result<void>();
-}
 
 TEST_F(Repair, ManySmallChunksAreCopiedOneAfterAnotherWithoutPauses) {
   SimClusterOptions options{.chunkservers = 4};

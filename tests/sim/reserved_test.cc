@@ -10,7 +10,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 constexpr auto kWanted = [] { return true; };
 
 struct Space {

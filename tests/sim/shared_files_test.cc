@@ -7,9 +7,8 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
-constexpr int kFiles = 500;
+constexpr int kSharedFiles = 500;
 
 std::string name_of(int file) {
   return "f" + std::to_string(file);
@@ -33,7 +32,7 @@ class SharedFiles : public testing::Test {
     cluster_.simulator().run_for(2s);
   }
   static Task<Result<void>> fill(FS& fs, InodeId directory) {
-    for (int i = 0; i < kFiles; ++i) {
+    for (int i = 0; i < kSharedFiles; ++i) {
       Result<Entry> made = co_await fs.create(directory, name_of(i), 0644, {});
       if (!made) co_return made.error();
       Result<FS::HandleId> handle = fs.opened_by_create(made->attributes.inode, {.write = true});
@@ -43,7 +42,7 @@ class SharedFiles : public testing::Test {
     co_return Result<void>();
   }
   static Task<Result<void>> look_at_all(FS& fs, InodeId directory) {
-    for (int i = 0; i < kFiles; ++i) {
+    for (int i = 0; i < kSharedFiles; ++i) {
       Result<Entry> entry = co_await fs.lookup(directory, name_of(i));
       if (!entry) co_return entry.error();
       Result<AttributesView> seen = co_await fs.get_attributes(entry->attributes.inode);
@@ -52,7 +51,7 @@ class SharedFiles : public testing::Test {
     co_return Result<void>();
   }
   static Task<Result<void>> remove_all(FS& fs, InodeId directory) {
-    for (int i = 0; i < kFiles; ++i) {
+    for (int i = 0; i < kSharedFiles; ++i) {
       Result<Entry> entry = co_await fs.lookup(directory, name_of(i));  // as the kernel does
       if (!entry) co_return entry.error();
       Result<void> removed = co_await fs.unlink(directory, name_of(i));

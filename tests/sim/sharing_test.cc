@@ -11,22 +11,16 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 constexpr uint32_t kFileBytes = 2 * kMiB;
 constexpr uint32_t kChangeBytes = 68 * kKiB;  // too long to be stored inline
 constexpr uint32_t kGenerations = 20;
 constexpr double kFamilyBytes = kFileBytes + kGenerations * kChangeBytes;
 
-Task<Result<void>> overwrite(FS& fs, FS::HandleId handle, uint64_t offset, std::string text) {
+Task<Result<void>> write_durably(FS& fs, FS::HandleId handle, uint64_t offset, std::string text) {
   Result<void> done = co_await fs.write(handle, offset, Buffer::copy_of(text));
   if (done) done = co_await fs.fsync(handle, false);
   co_return done;
-}
-
-Task<Result<void>> close_file(FS& fs, FS::HandleId handle) {
-  co_await fs.release(handle);
-  co_return Result<void>();
 }
 
 class Sharing : public RepairFixture {
@@ -52,14 +46,14 @@ class Sharing : public RepairFixture {
     OpenFile current = run<OpenFile>([](FS& fs) { return make_open_file(fs, "0"); });
     std::string content(kFileBytes, '.');
     for (uint32_t at = 0; at < kFileBytes; at += kMiB)
-      run<void>([&](FS& fs) { return overwrite(fs, current.handle, at, content.substr(at, kMiB)); });
+      run<void>([&](FS& fs) { return write_durably(fs, current.handle, at, content.substr(at, kMiB)); });
     for (uint32_t i = 1; i <= kGenerations; ++i) {
       OpenFile kept = clone(current, std::to_string(i));
       if (chain) std::swap(current, kept);
       contents_[kept.inode] = content;
       const std::string change(kChangeBytes, static_cast<char>('a' + i));
       content.replace(i * kChangeBytes, kChangeBytes, change);
-      run<void>([&](FS& fs) { return overwrite(fs, current.handle, i * kChangeBytes, change); });
+      run<void>([&](FS& fs) { return write_durably(fs, current.handle, i * kChangeBytes, change); });
     }
     contents_[current.inode] = content;
     cluster_->simulator().run_for(5s);
@@ -162,7 +156,7 @@ TEST_P(SharingWithFaults, CopiesAreRightIfTheFileIsWrittenAndTheTargetLosesPower
   for (uint32_t i = 0; i < 40; ++i) {
     const std::string change(5000, static_cast<char>('A' + i));
     contents_[current.inode].replace(i * 50'000, change.size(), change);
-    run<void>([&](FS& fs) { return overwrite(fs, current.handle, i * 50'000, change); });
+    run<void>([&](FS& fs) { return write_durably(fs, current.handle, i * 50'000, change); });
     if (i != 3 * GetParam()) continue;
     cluster_->server(target).crash(Crash::kPower);
     cluster_->start_server(target);

@@ -7,6 +7,8 @@
 
 namespace cairn {
 
+using FS = FileSystem;
+
 struct OpenFile {
   InodeId inode;
   FileSystem::HandleId handle = 0;
@@ -28,6 +30,15 @@ inline Task<Result<Payload>> read_range(FileSystem& fs, InodeId inode, uint64_t 
   Result<Payload> data = co_await fs.read(opened->handle, offset, size);
   co_await fs.release(opened->handle);
   co_return data;
+}
+
+// Opens the file, writes at its start, and closes it.
+inline Task<Result<void>> overwrite(FileSystem& fs, InodeId file, std::string content) {
+  Result<FileSystem::Opened> opened = co_await fs.open(file, {.write = true});
+  if (!opened) co_return opened.error();
+  Result<void> written = co_await fs.write(opened->handle, 0, Buffer::copy_of(content));
+  co_await fs.release(opened->handle);
+  co_return written;
 }
 
 // All machines lose power at the same time. cluster.start() starts them again.

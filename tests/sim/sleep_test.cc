@@ -7,7 +7,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 template <class T>
 Result<void> outcome(const Result<T>& result) {
@@ -40,7 +39,7 @@ Task<Result<Files>> make_files(FS& fs) {
   co_return files;
 }
 
-Task<Result<void>> write_new_file(FS& fs) {
+Task<Result<void>> create_and_write(FS& fs) {
   Result<OpenFile> file = co_await make_open_file(fs, "new");
   if (!file) co_return file.error();
   Result<void> written = co_await fs.write(file->handle, 0, Buffer::allocate(4));
@@ -75,7 +74,7 @@ struct Call {
 
 const Call kCalls[] = {
     {"mkdir", [](FS& fs, const Files&) { return outcome_of(fs.make_directory(kRootInode, "e", 0755, {})); }},
-    {"create", [](FS& fs, const Files&) { return write_new_file(fs); }},
+    {"create", [](FS& fs, const Files&) { return create_and_write(fs); }},
     {"unlink", [](FS& fs, const Files&) { return fs.unlink(kRootInode, "g"); }},
     {"rmdir", [](FS& fs, const Files&) { return fs.remove_directory(kRootInode, "d"); }},
     {"rename", [](FS& fs, const Files&) { return fs.rename(kRootInode, "f", kRootInode, "g", 0); }},

@@ -9,7 +9,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 // Reads the attributes of a file that another mount has written (if any), then writes. Returns the new time of the

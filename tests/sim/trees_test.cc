@@ -13,7 +13,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 using HandleId = FS::HandleId;
 
 // Leaves the file open, and its data unsynced.
@@ -28,7 +27,7 @@ Task<Result<HandleId>> start_file(FS& fs, InodeId directory, std::string name, s
   co_return written.error();
 }
 
-Task<Result<void>> write_file(FS& fs, InodeId directory, std::string name, std::string content) {
+Task<Result<void>> write_file_in(FS& fs, InodeId directory, std::string name, std::string content) {
   Result<HandleId> handle = co_await start_file(fs, directory, name, content);
   if (!handle) co_return handle.error();
   Result<void> synced = co_await fs.fsync(*handle, false);
@@ -70,7 +69,7 @@ class Trees : public testing::Test {
     return succeeded;
   }
   Result<void> write(size_t mount, const std::string& name, const std::string& content, Duration limit = 120s) {
-    return on<void>(mount, [&](FS& fs) { return write_file(fs, top_, name, content); }, limit);
+    return on<void>(mount, [&](FS& fs) { return write_file_in(fs, top_, name, content); }, limit);
   }
   Result<HandleId> write_unsynced(size_t mount, const std::string& name, const std::string& content) {
     return on<HandleId>(mount, [&](FS& fs) { return start_file(fs, top_, name, content); });

@@ -10,7 +10,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 enum class Finish : uint8_t { kFlush, kFsync, kSyncAll };  // of each line

@@ -9,7 +9,6 @@ namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-using FS = FileSystem;
 
 constexpr std::string_view kLine = "a line of a log\n";
 
@@ -96,7 +95,7 @@ Task<bool> close(FS& fs, FS::HandleId handle) {
   co_return true;
 }
 
-Task<Result<void>> write_synced(FS& fs, FS::HandleId handle, uint64_t offset) {
+Task<Result<void>> write_synced_page(FS& fs, FS::HandleId handle, uint64_t offset) {
   Result<void> done = co_await fs.write(handle, offset, Buffer::copy_of(std::string(4 * kKiB, 'd')));
   if (done) done = co_await fs.fsync(handle, false);
   co_return done;
@@ -108,7 +107,7 @@ Task<Result<std::vector<uint64_t>>> write_over(FS& fs, InodeId file) {
   if (!opened) co_return opened.error();
   std::vector<uint64_t> allocated;
   for (uint64_t part = 0; part < 3; ++part) {
-    Result<void> done = co_await write_synced(fs, opened->handle, part * kChunkSizeBytes);
+    Result<void> done = co_await write_synced_page(fs, opened->handle, part * kChunkSizeBytes);
     if (!done) co_return done.error();
     Result<AttributesView> seen = co_await fs.get_attributes(file);
     if (!seen) co_return seen.error();

@@ -12,7 +12,6 @@
 namespace cairn {
 namespace {
 
-using FS = FileSystem;
 using namespace std::chrono_literals;
 
 constexpr uint64_t kPage = 8 * kKiB;

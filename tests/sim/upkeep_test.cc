@@ -184,7 +184,7 @@ TEST_F(Upkeep, AFullClusterIsWrittenOnWhenOneServerIsAdded) {
   cluster.server(3).crash(Crash::kProcess);
   cluster.simulator().run_for(5s);
   auto try_to_write = [&](const std::string& name) {
-    auto written = cluster.run<Result<void>>(0, [&](FileSystem& fs) { return write_file(fs, name, 4 * kMiB); });
+    auto written = cluster.run<Result<void>>(0, [&](FileSystem& fs) { return write_small_file(fs, name, 4 * kMiB); });
     return written ? *written : Error(ErrorCode::kTimeout, "it did not end");
   };
   int files = 0;

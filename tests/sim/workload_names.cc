@@ -8,12 +8,6 @@
 
 namespace cairn {
 
-namespace {
-// Without faults, older changes are on the masters' disks.
-constexpr Duration kToldWithin = 1500ms;
-constexpr Duration kWellAfter = 4s;  // after a fault
-}  // namespace
-
 void WorkloadRun::note_told_by_time() {
   TimePoint now = cluster_.simulator().now();
   // A new leader accepts no changes before the sessions of dead mounts have ended. Found by seed 8004452.

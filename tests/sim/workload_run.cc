@@ -14,7 +14,6 @@ namespace {
 constexpr size_t kWorkersPerMount = 2;
 constexpr size_t kFolders = 3;
 constexpr size_t kNames = 5;
-constexpr int64_t kDriftPpmMax = 500;  // a poor quartz oscillator has 100
 constexpr Duration kWallErrorMax = 20s;
 constexpr Duration kChangeEnds = 120s;                 // without other faults
 constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus the possible cost of a stall

@@ -15,7 +15,7 @@
 namespace cairn {
 namespace {
 
-constexpr ChunkId kChunk{0x77};
+constexpr ChunkId kRealChunk{0x77};
 constexpr size_t kServers = 3;
 constexpr uint64_t kPieces = 24;
 
@@ -72,7 +72,7 @@ class RealClusterTest : public testing::Test {
   }
 
   std::string capability() const {
-    Capability capability{kChunk, 1, SessionId(5), CapabilityRights::kRead | CapabilityRights::kWrite,
+    Capability capability{kRealChunk, 1, SessionId(5), CapabilityRights::kRead | CapabilityRights::kWrite,
                           script_.log_time_ms + 600'000};
     return sign_capability(capability, kTestKeyId, kTestKey);
   }
@@ -96,7 +96,7 @@ class RealClusterTest : public testing::Test {
     Buffer data = piece(sequence);
     ChunkWriteRequest request;
     request.capability = capability();
-    request.chunk = kChunk;
+    request.chunk = kRealChunk;
     request.version = 1;
     request.sequence = sequence;
     request.offset = static_cast<uint32_t>((sequence - 1) * kMiB);
@@ -123,7 +123,7 @@ class RealClusterTest : public testing::Test {
   }
   Task<void> expect_everything_on(size_t server) {
     for (uint64_t sequence = 1; sequence <= kPieces; ++sequence) {
-      ChunkReadRequest request{capability(), kChunk, 1, static_cast<uint32_t>((sequence - 1) * kMiB), kMiB};
+      ChunkReadRequest request{capability(), kRealChunk, 1, static_cast<uint32_t>((sequence - 1) * kMiB), kMiB};
       auto answer = co_await typed_call(*clients_[server], request, in(kTestPatience));
       EXPECT_TRUE(answer) << answer.error().message();
       if (!answer) co_return;
@@ -144,7 +144,7 @@ class RealClusterTest : public testing::Test {
       co_await reported_.wait();
     co_await writes.stop();
     for (size_t i = 0; i < kServers; ++i) {
-      ChunkSyncRequest request{{{capability(), kChunk, 1, kPieces, servers_[i]->incarnation()}}};
+      ChunkSyncRequest request{{{capability(), kRealChunk, 1, kPieces, servers_[i]->incarnation()}}};
       auto answer = co_await typed_call(*clients_[i], request, in(kTestPatience));
       EXPECT_TRUE(answer) << answer.error().message();
       if (answer) EXPECT_EQ(answer->reply.acks.at(0).synced_sequence, kPieces) << answer->reply.acks.at(0).context;

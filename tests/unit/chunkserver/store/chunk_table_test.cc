@@ -5,8 +5,6 @@
 namespace cairn {
 namespace {
 
-constexpr ChunkId kA{101};
-
 class ChunkTableTest : public StorePartsTest {
  protected:
   ChunkTable& chunks() { return parts->chunks; }

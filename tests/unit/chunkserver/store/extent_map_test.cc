@@ -5,18 +5,12 @@
 
 #include "common/base/crc32c.h"
 #include "common/base/random.h"
+#include "tests/unit/chunkserver/store/test_pieces.h"
 
 namespace cairn {
 namespace {
 
 using Where = ExtentMap::View::Where;
-
-PiecePtr piece_of(uint32_t blocks, char byte) {
-  auto piece = std::make_shared<Piece>();
-  piece->data = Buffer::copy_of(std::string(blocks * kBlockSizeBytes, byte));
-  piece->checksums = block_checksums(piece->data.span());
-  return piece;
-}
 
 ExtentMap fresh() {
   ExtentMap map;

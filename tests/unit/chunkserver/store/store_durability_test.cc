@@ -1,17 +1,9 @@
 // The parts of the store that make data durable: StoreFlusher, LogRuns, SegmentRecords, BatchQueue, StoreCommitter.
 #include "tests/unit/chunkserver/store/parts_fixture.h"
+#include "tests/unit/chunkserver/store/test_pieces.h"
 
 namespace cairn {
 namespace {
-
-constexpr ChunkId kA{101};
-
-PiecePtr piece_of(uint32_t blocks, char byte = 'x') {
-  auto piece = std::make_shared<Piece>();
-  piece->data = Buffer::copy_of(std::string(blocks * kBlockSizeBytes, byte));
-  piece->checksums = block_checksums(piece->data.span());
-  return piece;
-}
 
 class StoreFlusherTest : public testing::Test {
  protected:

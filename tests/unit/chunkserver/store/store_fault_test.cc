@@ -7,14 +7,8 @@
 namespace cairn {
 namespace {
 
-constexpr ChunkId kA{101};
-constexpr ChunkId kB{102};
 constexpr StoreParam kPlain{DiskKind::kMemory, open_memory_store, 16 * kKiB, ""};
 constexpr StoreParam kLevel{DiskKind::kMemory, kLevelDb, 16 * kKiB, ""};
-
-Buffer filled(size_t size, char byte) {
-  return Buffer::copy_of(std::string(size, byte));
-}
 
 TEST(StoreIdentity, AFolderOfAnotherClusterIsRefusedAndBothAreNamed) {
   StoreUnderTest t(kPlain);

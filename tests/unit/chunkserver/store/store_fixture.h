@@ -21,6 +21,8 @@
 namespace cairn {
 
 inline constexpr StoreIdentity kTestIdentity{ClusterId(0xC1), ServerId(0x51), 0};
+inline constexpr ChunkId kA{101};
+inline constexpr ChunkId kB{102};
 
 enum class DiskKind { kMemory, kPosix };
 inline constexpr OpenKv kLevelDb = nullptr;
@@ -42,6 +44,10 @@ inline const StoreParam kAllParams[] = {
     {DiskKind::kPosix, kLevelDb, 16 * kKiB, "PosixDiskLevelDb"},
     {DiskKind::kPosix, open_memory_store, 0, "PosixDiskAllInLog"},
 };
+
+inline Buffer filled(size_t size, char byte) {
+  return Buffer::copy_of(std::string(size, byte));
+}
 
 // The checksums that a writer sends: one per block, and one for each part of a block at the ends.
 inline std::vector<uint32_t> piece_checksums(uint32_t offset, std::span<const std::byte> bytes) {

@@ -5,12 +5,6 @@
 namespace cairn {
 namespace {
 
-constexpr ChunkId kA{101};
-
-Buffer filled(size_t size, char byte) {
-  return Buffer::copy_of(std::string(size, byte));
-}
-
 class Install : public testing::TestWithParam<StoreParam> {
  protected:
   void SetUp() override { t.open(); }

@@ -9,10 +9,6 @@
 namespace cairn {
 namespace {
 
-Buffer filled(size_t size, char byte) {
-  return Buffer::copy_of(std::string(size, byte));
-}
-
 // A MemoryDisk on which one directory can be made to fail.
 class OneFolderFails final : public Disk {
  public:

@@ -5,9 +5,6 @@
 namespace cairn {
 namespace {
 
-constexpr ChunkId kA{101};
-constexpr ChunkId kB{102};
-
 class SpaceGuardTest : public StorePartsTest {};
 
 TEST_F(SpaceGuardTest, RefusesDataForWhichTheDiskHasNoSpace) {

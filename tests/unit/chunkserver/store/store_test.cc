@@ -4,13 +4,6 @@
 namespace cairn {
 namespace {
 
-constexpr ChunkId kA{101};
-constexpr ChunkId kB{102};
-
-Buffer filled(size_t size, char byte) {
-  return Buffer::copy_of(std::string(size, byte));
-}
-
 class Store : public testing::TestWithParam<StoreParam> {
  protected:
   void SetUp() override { t.open(); }

@@ -17,7 +17,7 @@ namespace {
 
 constexpr size_t kWorkers = 12;
 constexpr int kSteps = 60;
-constexpr uint32_t kBytes = 600'000;
+constexpr uint32_t kRangeBytes = 600'000;
 
 class Threads {
  public:
@@ -58,7 +58,7 @@ class Threads {
       uint64_t dice = random->below(10);
       if (dice < 6) {
         uint32_t size = 1 + static_cast<uint32_t>(random->below(random->chance(1, 2) ? 5000 : 250'000));
-        uint32_t offset = static_cast<uint32_t>(random->below(kBytes - size));
+        uint32_t offset = static_cast<uint32_t>(random->below(kRangeBytes - size));
         if (random->chance(1, 2)) offset -= offset % kBlockSizeBytes;
         Buffer data = random_bytes(*random, size);
         if (content.size() < offset + size) content.resize(offset + size, '\0');
@@ -79,7 +79,7 @@ class Threads {
     done.set({});
   }
   Task<void> check(ChunkId chunk, std::string expected) {
-    Result<ReadResult> got = co_await store_->read(chunk, 1, 0, kBytes);
+    Result<ReadResult> got = co_await store_->read(chunk, 1, 0, kRangeBytes);
     if (expected.empty()) co_return;
     EXPECT_TRUE(got) << got.error().message();
     if (!got) co_return;

@@ -2,7 +2,6 @@
 // the unsynced data. The batches that survive must be the first ones, without gaps, up to the last synced one or later.
 #include <fmt/format.h>
 #include <gtest/gtest.h>
-#include <map>
 #include <vector>
 
 #include "common/base/random.h"
@@ -11,8 +10,6 @@
 
 namespace cairn {
 namespace {
-
-using Model = std::map<std::string, std::string>;
 
 constexpr int kBatches = 330;  // enough for several logs of LevelDB and a merge of its tables
 
@@ -36,15 +33,6 @@ void apply_to(Model& model, const WriteBatch& batch) {
       model.erase(std::string(change.key));
     }
   }
-}
-
-Model contents(const KvStore& store) {
-  Model all;
-  auto it = store.iterate();
-  for (it->seek(""); it->valid(); it->next())
-    all.emplace(it->key(), it->value());
-  EXPECT_TRUE(it->status().has_value());
-  return all;
 }
 
 // The content of a store after batch `end` (-1: none).
@@ -141,8 +129,8 @@ class Crash : public testing::Test {
   }
 };
 
-using Kinds = testing::Types<MemoryKind, LevelDbKind>;
-TYPED_TEST_SUITE(Crash, Kinds, KindNames);
+using CrashKinds = testing::Types<MemoryKind, LevelDbKind>;
+TYPED_TEST_SUITE(Crash, CrashKinds, KindNames);
 
 TYPED_TEST(Crash, WhereverItStopsAPrefixSurvivesThatHasAllSyncedBatches) {
   this->stop_at_every_operation(true, MemoryDisk::LastOperation::kHasNoEffect);

@@ -161,7 +161,7 @@ TEST_F(Damage, ALogThatIsDamagedThoughALaterOneFollowsIsRefused) {
 }
 
 // A batch with one put, in the format of LevelDB's write_batch.cc.
-std::string batch_of(uint64_t number, std::string_view key) {
+std::string encoded_batch(uint64_t number, std::string_view key) {
   ByteWriter out;
   out.u64(number);
   out.u32(1);
@@ -175,14 +175,14 @@ std::string batch_of(uint64_t number, std::string_view key) {
 TEST_F(Damage, ALogWhoseEndIsMissingThoughALaterOneFollowsIsRefused) {
   fill(0, 20);
   std::string next;
-  append_record(next, batch_of(25, "later"));
+  append_record(next, encoded_batch(25, "later"));
   ASSERT_TRUE(write_file(disk_, "db/999999.log", next).has_value());
   auto store = LevelDbKind::open(disk_, "db");
   ASSERT_TRUE(store.failed_with(ErrorCode::kCorrupt));
   EXPECT_THAT(store.error().context, HasSubstr("its end is missing, but the later log 999999.log has records"));
 
   next.clear();
-  append_record(next, batch_of(21, "later"));
+  append_record(next, encoded_batch(21, "later"));
   ASSERT_TRUE(write_file(disk_, "db/999999.log", next).has_value());
   ASSERT_TRUE(cut_torn_tails(disk_, "db", false).has_value());
   // An empty log is complete only if the store syncs each log before it begins the next one.

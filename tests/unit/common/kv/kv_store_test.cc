@@ -5,7 +5,6 @@
 #include <filesystem>
 #include <fmt/format.h>
 #include <gtest/gtest.h>
-#include <map>
 #include <thread>
 #include <unistd.h>
 
@@ -15,17 +14,6 @@
 
 namespace cairn {
 namespace {
-
-using Model = std::map<std::string, std::string>;
-
-Model contents(const KvStore& store) {
-  Model all;
-  auto it = store.iterate();
-  for (it->seek(""); it->valid(); it->next())
-    all.emplace(it->key(), it->value());
-  EXPECT_TRUE(it->status().has_value());
-  return all;
-}
 
 WriteBatch one(std::string_view key, std::string_view value) {
   WriteBatch batch;

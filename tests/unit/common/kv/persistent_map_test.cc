@@ -9,10 +9,10 @@
 namespace cairn {
 namespace {
 
-using Model = std::map<std::string, std::string>;
+using Entries = std::map<std::string, std::string>;
 
-Model contents(const PersistentMap& map) {
-  Model all;
+Entries entries_of(const PersistentMap& map) {
+  Entries all;
   PersistentMap::Cursor cursor(map);
   for (cursor.seek(""); cursor.valid(); cursor.next())
     all.emplace(cursor.key(), cursor.value());
@@ -22,8 +22,8 @@ Model contents(const PersistentMap& map) {
 TEST(PersistentMap, AgreesWithAModelAndKeepsEverySnapshot) {
   auto random = make_seeded_random(8);
   PersistentMap map;
-  Model model;
-  std::vector<std::pair<PersistentMap, Model>> snapshots;
+  Entries model;
+  std::vector<std::pair<PersistentMap, Entries>> snapshots;
   for (int i = 0; i < 20000; i++) {
     std::string key = std::to_string(random->below(400));
     if (random->chance(2, 5)) {
@@ -41,10 +41,10 @@ TEST(PersistentMap, AgreesWithAModelAndKeepsEverySnapshot) {
     if (random->chance(1, 2000))
       snapshots.erase(snapshots.begin(), snapshots.begin() + static_cast<long>(snapshots.size() / 2));
   }
-  EXPECT_EQ(contents(map), model);
+  EXPECT_EQ(entries_of(map), model);
   EXPECT_GT(snapshots.size(), 5u);
   for (auto& [snapshot, expected] : snapshots)
-    EXPECT_EQ(contents(snapshot), expected);
+    EXPECT_EQ(entries_of(snapshot), expected);
 }
 
 TEST(PersistentMap, CountsItsContent) {

@@ -2,6 +2,8 @@
 // that a few hundred writes switch logs, merge tables, rewrite journals, and flush buffered batches.
 #pragma once
 
+#include <gtest/gtest.h>
+#include <map>
 #include <memory>
 #include <string>
 
@@ -54,5 +56,16 @@ struct KindNames {
     return Kind::kName;
   }
 };
+
+using Model = std::map<std::string, std::string>;
+
+inline Model contents(const KvStore& store) {
+  Model all;
+  auto it = store.iterate();
+  for (it->seek(""); it->valid(); it->next())
+    all.emplace(it->key(), it->value());
+  EXPECT_TRUE(it->status().has_value());
+  return all;
+}
 
 }  // namespace cairn

@@ -11,6 +11,7 @@
 namespace cairn {
 namespace {
 
+using LockMode::kUnlock, LockMode::kShared, LockMode::kExclusive;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
@@ -22,7 +23,6 @@ FileLock posix(uint64_t owner, LockMode mode, uint64_t start, uint64_t end, Sess
 FileLock flock(uint64_t owner, LockMode mode, SessionId session = kHere) {
   return {.session = session, .owner = owner, .kind = LockKind::kFlock, .mode = mode};
 }
-constexpr LockMode kUnlock = LockMode::kUnlock, kShared = LockMode::kShared, kExclusive = LockMode::kExclusive;
 
 TEST(InodeLocks, OnlySharedLocksOfOthersGoTogether) {
   InodeLocks locks;

@@ -6,11 +6,11 @@
 namespace cairn {
 namespace {
 
+using LockMode::kShared, LockMode::kExclusive;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 
 constexpr InodeId kFile{1}, kOther{2};
-constexpr LockMode kShared = LockMode::kShared, kExclusive = LockMode::kExclusive;
 
 FileLock lock(uint64_t owner, LockMode mode, uint64_t start = 0, uint64_t end = kLockRangeEnd) {
   return {.session = SessionId(1 + owner % 2), .owner = owner, .mode = mode, .start = start, .end = end};

@@ -28,7 +28,7 @@ FrameHeader request_header() {
                      .message_crc = 0xDEADBEEF};
 }
 
-Result<FrameHeader> decode(const Bytes& bytes) {
+Result<FrameHeader> header_from(const Bytes& bytes) {
   return decode_header(std::as_bytes(std::span(bytes)));
 }
 
@@ -47,7 +47,7 @@ void expect_bad(const Result<FrameHeader>& result, const std::string& context) {
 }
 
 TEST(Frame, HeaderComesBackAsItWas) {
-  Result<FrameHeader> decoded = decode(encode_header(request_header()));
+  Result<FrameHeader> decoded = header_from(encode_header(request_header()));
   ASSERT_TRUE(decoded.has_value()) << decoded.error().message();
   EXPECT_EQ(*decoded, request_header());
 }
@@ -63,20 +63,21 @@ TEST(Frame, HeaderBytesAreThoseOfTheFormat) {
 }
 
 TEST(Frame, AnotherMagicIsNotAFrame) {
-  expect_bad(decode(with_byte(encode_header(request_header()), 0, 'G')), "not a frame");
+  expect_bad(header_from(with_byte(encode_header(request_header()), 0, 'G')), "not a frame");
 }
 
 TEST(Frame, AnotherVersionIsRefusedWithBothVersions) {
-  expect_bad(decode(with_byte(encode_header(request_header()), 4, 2)), "frame version 2; this program supports only 1");
+  expect_bad(header_from(with_byte(encode_header(request_header()), 4, 2)),
+             "frame version 2; this program supports only 1");
 }
 
 TEST(Frame, UnknownKindsAreRefused) {
-  expect_bad(decode(with_byte(encode_header(request_header()), 5, 0)), "unknown kind of frame 0");
-  expect_bad(decode(with_byte(encode_header(request_header()), 5, 6)), "unknown kind of frame 6");
+  expect_bad(header_from(with_byte(encode_header(request_header()), 5, 0)), "unknown kind of frame 0");
+  expect_bad(header_from(with_byte(encode_header(request_header()), 5, 6)), "unknown kind of frame 6");
 }
 
 TEST(Frame, UnknownFlagsAreRefused) {
-  expect_bad(decode(with_byte(encode_header(request_header()), 40, 2)), "unknown flags 0x2");
+  expect_bad(header_from(with_byte(encode_header(request_header()), 40, 2)), "unknown flags 0x2");
 }
 
 TEST(Frame, EveryFlippedBitOfTheHeaderIsSeen) {
@@ -84,7 +85,7 @@ TEST(Frame, EveryFlippedBitOfTheHeaderIsSeen) {
   for (size_t bit = 0; bit < 8 * kFrameHeaderBytes; ++bit) {
     Bytes bad = good;
     bad[bit / 8] = static_cast<char>(bad[bit / 8] ^ (1 << (bit % 8)));
-    EXPECT_FALSE(decode(bad).has_value()) << "bit " << bit;
+    EXPECT_FALSE(header_from(bad).has_value()) << "bit " << bit;
   }
 }
 
@@ -92,20 +93,20 @@ TEST(Frame, LengthsAreHeldToTheirBounds) {
   FrameHeader header = request_header();
   header.message_bytes = kMaxMessageBytes;
   header.payload_bytes = kMaxPayloadBytes;
-  EXPECT_TRUE(decode(encode_header(header)).has_value());
+  EXPECT_TRUE(header_from(encode_header(header)).has_value());
   header.message_bytes = kMaxMessageBytes + 1;
-  expect_bad(decode(encode_header(header)), "a message of 1048577 bytes");
+  expect_bad(header_from(encode_header(header)), "a message of 1048577 bytes");
   header.message_bytes = UINT32_MAX;
-  expect_bad(decode(encode_header(header)), "a message of");
+  expect_bad(header_from(encode_header(header)), "a message of");
   header.message_bytes = 0;
   header.payload_bytes = kMaxPayloadBytes + 1;
-  expect_bad(decode(encode_header(header)), "a payload of 4194305 bytes");
+  expect_bad(header_from(encode_header(header)), "a payload of 4194305 bytes");
 }
 
 TEST(Frame, HelloErrorAndGoodbyeAreSmallAndHaveNoPayload) {
   for (FrameKind kind : {FrameKind::kHello, FrameKind::kError, FrameKind::kGoodbye}) {
-    expect_bad(decode(encode_header(FrameHeader{.kind = kind, .message_bytes = 2000})), "a message of 2000 bytes");
-    expect_bad(decode(encode_header(FrameHeader{.kind = kind, .payload_bytes = 1})), "a payload of 1 bytes");
+    expect_bad(header_from(encode_header(FrameHeader{.kind = kind, .message_bytes = 2000})), "a message of 2000 bytes");
+    expect_bad(header_from(encode_header(FrameHeader{.kind = kind, .payload_bytes = 1})), "a payload of 1 bytes");
   }
 }
 
@@ -126,7 +127,7 @@ TEST(Frame, RandomBytesNeverGiveAHeaderOutOfBounds) {
     for (size_t i = 0; i < changes; ++i)
       bytes[random->below(bytes.size())] = static_cast<char>(random->next_u64());
     if (random->chance(3, 4)) bytes = with_byte(bytes, 5, static_cast<uint8_t>(random->below(8)));
-    Result<FrameHeader> decoded = decode(bytes);
+    Result<FrameHeader> decoded = header_from(bytes);
     if (!decoded) {
       ASSERT_EQ(decoded.code(), ErrorCode::kBadMessage);
       continue;
@@ -175,8 +176,8 @@ TEST(Frame, LongProgramNamesAndContextsAreCut) {
   ASSERT_TRUE(hello.has_value());
   EXPECT_EQ(hello->program.size(), kMaxProgramBytes);
   std::string error = encode_error(Error(ErrorCode::kIo, std::string(100'000, 'x')));
-  EXPECT_TRUE(decode(encode_header(
-                         FrameHeader{.kind = FrameKind::kError, .message_bytes = static_cast<uint32_t>(error.size())}))
+  EXPECT_TRUE(header_from(encode_header(FrameHeader{.kind = FrameKind::kError,
+                                                    .message_bytes = static_cast<uint32_t>(error.size())}))
                   .has_value());
   EXPECT_EQ(decode_error(error).context.size(), kMaxErrorContextBytes);
 }

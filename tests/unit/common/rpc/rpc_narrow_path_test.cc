@@ -11,7 +11,7 @@ namespace cairn {
 namespace {
 
 using testing::HasSubstr;
-constexpr MethodId kEcho = 1;
+constexpr MethodId kNarrowEcho = 1;
 constexpr size_t kPacketBytes = 1400;
 
 class NarrowStream final : public Stream {
@@ -79,7 +79,7 @@ class RpcNarrowPath : public testing::Test {
     node_.start();
     world_.emplace(node_, &narrow_);
     server_.emplace(node_, RpcServerOptions{});
-    server_->handle(kEcho, "echo", [](RpcRequest request) { return echo(std::move(request)); });
+    server_->handle(kNarrowEcho, "echo", [](RpcRequest request) { return echo(std::move(request)); });
     Result<Address> address = server_->listen(*parse_address("127.0.0.1:0"));
     EXPECT_TRUE(address);
     client_.emplace(*world_, *address, RpcClientOptions{});
@@ -89,7 +89,7 @@ class RpcNarrowPath : public testing::Test {
   }
   static Task<void> call_into(RpcClient* client, TimePoint deadline, std::optional<Result<RpcMessage>>* out) {
     Result<RpcMessage> answer =
-        co_await client->call(kEcho, RpcMessage{.message = "small", .payload = {}}, {.deadline = deadline});
+        co_await client->call(kNarrowEcho, RpcMessage{.message = "small", .payload = {}}, {.deadline = deadline});
     out->emplace(std::move(answer));
   }
   // Makes a small request. Returns its result, and how long it took.

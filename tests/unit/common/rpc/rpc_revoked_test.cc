@@ -16,7 +16,6 @@ namespace {
 
 using testing::HasSubstr;
 constexpr MethodId kWork = 1;
-constexpr int64_t kDayNs = 86400ll * 1'000'000'000ll;
 constexpr int64_t kHourNs = 3600ll * 1'000'000'000ll;
 
 // The World of a program with a certificate. Several of them share a simulated node.

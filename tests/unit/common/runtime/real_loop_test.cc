@@ -34,12 +34,12 @@ Task<void> sleep(World* world, Duration duration) {
   (void)slept;
 }
 
-Task<int> answer(int value) {
+Task<int> return_at_once(int value) {
   co_return value;
 }
 
 TEST_F(RealLoop, RunGivesTheValueOfMain) {
-  EXPECT_EQ(world->run(answer(7)), 7);
+  EXPECT_EQ(world->run(return_at_once(7)), 7);
 }
 
 Task<int> post_in_order(World* world, std::string* log) {

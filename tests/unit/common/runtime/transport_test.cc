@@ -10,18 +10,11 @@
 
 #include "common/base/bytes.h"
 #include "common/runtime/task_group.h"
+#include "sim_programs.h"
 #include "test_worlds.h"
 
 namespace cairn {
 namespace {
-
-using StreamPtr = std::unique_ptr<Stream>;
-
-Task<Result<void>> send_text(Stream* stream, std::string text) {
-  std::span<const std::byte> piece = bytes_of(text);
-  Result<void> sent = co_await stream->write(std::span(&piece, 1));
-  co_return sent;
-}
 
 Task<Result<std::string>> receive_text(Stream* stream, size_t size) {
   std::string text(size, '\0');

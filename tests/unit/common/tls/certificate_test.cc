@@ -10,8 +10,6 @@
 namespace cairn {
 namespace {
 
-constexpr int64_t kDayNs = 86400ll * 1'000'000'000ll;
-
 TEST(Identity, IsReadAsItIsWritten) {
   for (PeerRole role : {PeerRole::kMaster, PeerRole::kChunkserver, PeerRole::kClient, PeerRole::kAdmin}) {
     PeerIdentity identity{.cluster = ClusterId(0xAB), .role = role, .name = "rack-1.host_2"};

@@ -14,6 +14,7 @@ namespace cairn {
 
 inline constexpr ClusterId kTestCluster{0xA1};
 inline constexpr WallTime kTestNow{1'800'000'000ll * 1'000'000'000ll};  // January 2027
+inline constexpr int64_t kDayNs = 86400ll * 1'000'000'000ll;
 
 class TestCertificates {
  public:

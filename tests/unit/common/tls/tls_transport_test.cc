@@ -16,7 +16,6 @@ namespace {
 
 using testing::HasSubstr;
 using StreamPtr = std::unique_ptr<Stream>;
-constexpr int64_t kDayNs = 86400ll * 1'000'000'000ll;
 
 std::span<const std::byte> bytes_of(std::string_view text) {
   return std::as_bytes(std::span(text));

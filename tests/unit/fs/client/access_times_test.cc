@@ -5,24 +5,24 @@
 namespace cairn {
 namespace {
 
-constexpr FileTime kHour = FileTime{3600} * 1'000'000'000;
-constexpr FileTime kNow = 1'000'000 * kHour;
+constexpr FileTime kHourNs = FileTime{3600} * 1'000'000'000;
+constexpr FileTime kNow = 1'000'000 * kHourNs;
 
 bool moves(AccessTimeRule rule, FileTime atime, FileTime mtime, FileTime ctime) {
   return read_moves_atime(rule, {.inode = InodeId(2), .atime = atime, .mtime = mtime, .ctime = ctime}, kNow);
 }
 
 TEST(Relatime, MovesOnceAfterEachChange) {
-  const FileTime changed = kNow - 2 * kHour;
+  const FileTime changed = kNow - 2 * kHourNs;
   EXPECT_TRUE(moves(AccessTimeRule::kRelative, changed, changed, changed));
-  EXPECT_TRUE(moves(AccessTimeRule::kRelative, changed, changed - kHour, changed));
-  EXPECT_TRUE(moves(AccessTimeRule::kRelative, changed, changed, changed - kHour));
+  EXPECT_TRUE(moves(AccessTimeRule::kRelative, changed, changed - kHourNs, changed));
+  EXPECT_TRUE(moves(AccessTimeRule::kRelative, changed, changed, changed - kHourNs));
   EXPECT_FALSE(moves(AccessTimeRule::kRelative, changed + 1, changed, changed));
 }
 
 TEST(Relatime, MovesOnceADay) {
-  EXPECT_FALSE(moves(AccessTimeRule::kRelative, kNow - 24 * kHour + 1, 0, 0));
-  EXPECT_TRUE(moves(AccessTimeRule::kRelative, kNow - 24 * kHour, 0, 0));
+  EXPECT_FALSE(moves(AccessTimeRule::kRelative, kNow - 24 * kHourNs + 1, 0, 0));
+  EXPECT_TRUE(moves(AccessTimeRule::kRelative, kNow - 24 * kHourNs, 0, 0));
   EXPECT_TRUE(moves(AccessTimeRule::kRelative, INT64_MIN + 1, INT64_MIN, INT64_MIN));
 }
 
@@ -32,7 +32,7 @@ TEST(AccessTimeRules, StrictMovesAlwaysNeverNever) {
 }
 
 TEST(AccessTimeRules, ATimeInTheFutureStays) {
-  EXPECT_FALSE(moves(AccessTimeRule::kRelative, kNow + kHour, kNow + 2 * kHour, kNow));
+  EXPECT_FALSE(moves(AccessTimeRule::kRelative, kNow + kHourNs, kNow + 2 * kHourNs, kNow));
   EXPECT_FALSE(moves(AccessTimeRule::kStrict, kNow, 0, 0));
 }
 

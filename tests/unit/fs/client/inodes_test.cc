@@ -5,11 +5,11 @@
 namespace cairn {
 namespace {
 
-constexpr InodeId kFile{3};
+constexpr InodeId kKnownFile{3};
 
 Attributes at(uint64_t change) {
   Attributes a;
-  a.inode = kFile;
+  a.inode = kKnownFile;
   a.nlink = 1;
   a.change = change;
   return a;
@@ -18,7 +18,7 @@ Attributes at(uint64_t change) {
 class InodesTest : public testing::Test {
  protected:
   Inodes inodes_;
-  Inode& file_ = inodes_.get(kFile);
+  Inode& file_ = inodes_.get(kKnownFile);
 };
 
 TEST_F(InodesTest, WhatComesLateDoesNotReplaceWhatIsNewer) {
@@ -122,19 +122,19 @@ TEST_F(InodesTest, WhatNobodyNeedsGoes) {
   {
     Using use(file_);
     inodes_.clean();
-    EXPECT_NE(inodes_.find(kFile), nullptr);
+    EXPECT_NE(inodes_.find(kKnownFile), nullptr);
   }
   inodes_.heard(file_, at(1));
   inodes_.clean();
-  EXPECT_NE(inodes_.find(kFile), nullptr);
+  EXPECT_NE(inodes_.find(kKnownFile), nullptr);
   inodes_.forget(file_);
   (void)inodes_.file_of(file_);
   inodes_.clean();
-  EXPECT_NE(inodes_.find(kFile), nullptr);
+  EXPECT_NE(inodes_.find(kKnownFile), nullptr);
   EXPECT_EQ(inodes_.files(), 1u);
   inodes_.drop_file(file_);
   inodes_.clean();
-  EXPECT_EQ(inodes_.find(kFile), nullptr);
+  EXPECT_EQ(inodes_.find(kKnownFile), nullptr);
   EXPECT_EQ(inodes_.size(), 0u);
 }
 

@@ -11,7 +11,7 @@ namespace {
 using testing::ElementsAre;
 using testing::IsEmpty;
 
-constexpr InodeId kFile{3};
+constexpr InodeId kLocalFile{3};
 
 class Kernel final : public KernelCaches {
  public:
@@ -25,7 +25,7 @@ class LocalFilesTest : public testing::Test {
  protected:
   Attributes file(uint32_t nlink) {
     Attributes a;
-    a.inode = kFile;
+    a.inode = kLocalFile;
     a.nlink = nlink;
     a.change = ++change_;
     return a;
@@ -46,7 +46,7 @@ class LocalFilesTest : public testing::Test {
 TEST_F(LocalFilesTest, WithItsLastHandleAFileIsClosedForTheMasters) {
   Inode& inode = open(false);
   files_.opened(inode, true);
-  EXPECT_THAT(files_.open_inodes(), ElementsAre(kFile));
+  EXPECT_THAT(files_.open_inodes(), ElementsAre(kLocalFile));
   files_.closed(inode, true);
   EXPECT_EQ(inode.counted, Counted::kOpen);
   files_.closed(inode, false);
@@ -62,18 +62,18 @@ TEST_F(LocalFilesTest, WhatIsOpenedWithoutAWordIsClosedWithoutOne) {
   EXPECT_FALSE(files_.untold(inode));
   EXPECT_EQ(inode.counted, Counted::kNo);
   files_.opened(inode, false);
-  EXPECT_THAT(files_.open_inodes(), ElementsAre(kFile));  // reported to a new leader
+  EXPECT_THAT(files_.open_inodes(), ElementsAre(kLocalFile));  // reported to a new leader
   EXPECT_FALSE(files_.untold(inode));
   files_.closed(inode, false);
   EXPECT_EQ(inode.counted, Counted::kClosed);
 }
 
 TEST_F(LocalFilesTest, WhatIsBeingOpenedIsInUse) {
-  Inode& inode = client_->inodes.get(kFile);
+  Inode& inode = client_->inodes.get(kLocalFile);
   {
     LocalFiles::Opening opening(inode);
     EXPECT_TRUE(files_.in_use(inode));
-    EXPECT_THAT(files_.open_inodes(), ElementsAre(kFile));
+    EXPECT_THAT(files_.open_inodes(), ElementsAre(kLocalFile));
   }
   EXPECT_FALSE(files_.in_use(inode));
   files_.not_opened(inode);  // the masters may count it as open all the same
@@ -83,17 +83,17 @@ TEST_F(LocalFilesTest, WhatIsBeingOpenedIsInUse) {
 TEST_F(LocalFilesTest, AFileWithoutANameStaysUntilTheKernelHasForgottenIt) {
   client_->set_kernel_caches(&kernel_);
   files_.removed(file(0));
-  Inode& inode = *client_->inodes.find(kFile);
+  Inode& inode = *client_->inodes.find(kLocalFile);
   EXPECT_TRUE(files_.in_use(inode));
-  EXPECT_THAT(files_.open_inodes(), ElementsAre(kFile));
-  files_.forgotten(kFile);
+  EXPECT_THAT(files_.open_inodes(), ElementsAre(kLocalFile));
+  files_.forgotten(kLocalFile);
   EXPECT_FALSE(files_.in_use(inode));
   EXPECT_EQ(inode.counted, Counted::kClosed);
 }
 
 TEST_F(LocalFilesTest, WithoutAKernelItGoesWithItsLastHandle) {
   files_.removed(file(0));
-  EXPECT_EQ(client_->inodes.find(kFile), nullptr) << "it was never open here";
+  EXPECT_EQ(client_->inodes.find(kLocalFile), nullptr) << "it was never open here";
   Inode& inode = open(false);
   files_.removed(file(0));
   EXPECT_FALSE(files_.gone(inode));

@@ -9,28 +9,28 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr TimePoint kBegin = TimePoint{} + 24h;
+constexpr TimePoint kFirstNote = TimePoint{} + 24h;
 
 TEST(FillForecast, GoesByWhatWasTakenLately) {
   FillForecast forecast;
   for (int minute = 0; minute <= 600; ++minute)
-    forecast.note(kBegin + minute * 1min, 1000 * kGiB, 500 * kGiB - static_cast<uint64_t>(minute) * kGiB / 6);
+    forecast.note(kFirstNote + minute * 1min, 1000 * kGiB, 500 * kGiB - static_cast<uint64_t>(minute) * kGiB / 6);
   ASSERT_TRUE(forecast.full_in());
   EXPECT_NEAR(static_cast<double>(*forecast.full_in() / 1h), 40, 1);
 }
 
 TEST(FillForecast, SaysNothingTooEarlyOrWhereNothingGrows) {
   FillForecast forecast;
-  forecast.note(kBegin, 1000 * kGiB, 500 * kGiB);
-  forecast.note(kBegin + 10min, 1000 * kGiB, 400 * kGiB);
+  forecast.note(kFirstNote, 1000 * kGiB, 500 * kGiB);
+  forecast.note(kFirstNote + 10min, 1000 * kGiB, 400 * kGiB);
   EXPECT_FALSE(forecast.full_in());
-  forecast.note(kBegin + 2h, 1000 * kGiB, 500 * kGiB);
+  forecast.note(kFirstNote + 2h, 1000 * kGiB, 500 * kGiB);
   EXPECT_FALSE(forecast.full_in());
-  forecast.note(kBegin + 3h, 1000 * kGiB, 499 * kGiB);
+  forecast.note(kFirstNote + 3h, 1000 * kGiB, 499 * kGiB);
   EXPECT_FALSE(forecast.full_in()) << "two months are too far away";
-  forecast.note(kBegin + 4h, 1000 * kGiB, 100 * kGiB);
+  forecast.note(kFirstNote + 4h, 1000 * kGiB, 100 * kGiB);
   EXPECT_TRUE(forecast.full_in());
-  forecast.note(kBegin + 5h, 2000 * kGiB, 1100 * kGiB);
+  forecast.note(kFirstNote + 5h, 2000 * kGiB, 1100 * kGiB);
   EXPECT_FALSE(forecast.full_in()) << "a server has been added";
 }
 

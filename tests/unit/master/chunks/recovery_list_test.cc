@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 using ::testing::ElementsAre;
 
-class Recoveries : public testing::Test {
+class Recoveries : public ::testing::Test {
  protected:
   void ended(std::vector<SessionId> sessions) { list_.set_ended(sessions, now_); }
   static ChunkEntry chunk(uint64_t id, uint64_t inode, uint64_t session = 1, uint32_t refs = 1) {

@@ -17,12 +17,12 @@ namespace {
 
 constexpr ClusterId kCluster{0xC1};
 constexpr uint64_t kPerLife = 2000;
-constexpr size_t kProposers = 20;
+constexpr size_t kRealProposers = 20;
 
 // Opens the log, makes proposals and checkpoints, and stops.
-class Life {
+class RealMaster {
  public:
-  Life(RealWorld& world, std::string folder)
+  RealMaster(RealWorld& world, std::string folder)
       : machine(world.disk()), world_(world), folder_(std::move(folder)), tasks_(world.executor(), world.clock()) {}
 
   Task<int> main() {
@@ -40,7 +40,7 @@ class Life {
     commands_found = machine.commands().size();
     term = log_->term();
     left_ = kPerLife;
-    for (size_t i = 0; i < kProposers; ++i)
+    for (size_t i = 0; i < kRealProposers; ++i)
       tasks_.spawn(propose_all());
     for (int i = 0; i < 3; ++i) {
       Result<LogIndex> made = co_await log_->checkpoint();
@@ -92,7 +92,7 @@ TEST(ReplicatedLogOnRealFiles, LivesFollowOneAnother) {
     if (life == 2) {
       ASSERT_TRUE(write_file(world->disk(), master + "/state-origin", "another boot"));
     }
-    Life program(*world, master);
+    RealMaster program(*world, master);
     ASSERT_EQ(world->run(program.main()), 0) << program.error->message();
     EXPECT_EQ(program.commands_found, life * kPerLife);
     EXPECT_EQ(program.answered, kPerLife);

@@ -478,7 +478,7 @@ TEST(LogCrash, WhatAFailedSyncLeftInMemoryIsNotBuiltUpon) {
   }
 }
 
-void crash_everywhere(bool keep_some, MemoryDisk::LastOperation last) {
+void crash_log_everywhere(bool keep_some, MemoryDisk::LastOperation last) {
   set_log_level(LogLevel::kError);
   constexpr int kSteps = 60;
   for (uint64_t seed = 1; seed <= 3; ++seed) {
@@ -511,13 +511,13 @@ void crash_everywhere(bool keep_some, MemoryDisk::LastOperation last) {
 }
 
 TEST(LogCrash, AtEveryOperationWithEverythingUnsyncedLost) {
-  crash_everywhere(false, MemoryDisk::LastOperation::kHasNoEffect);
+  crash_log_everywhere(false, MemoryDisk::LastOperation::kHasNoEffect);
 }
 TEST(LogCrash, AtEveryOperationWithSomeOfTheUnsyncedKept) {
-  crash_everywhere(true, MemoryDisk::LastOperation::kHasNoEffect);
+  crash_log_everywhere(true, MemoryDisk::LastOperation::kHasNoEffect);
 }
 TEST(LogCrash, AfterEveryOperationWithSomeOfTheUnsyncedKept) {
-  crash_everywhere(true, MemoryDisk::LastOperation::kTakesEffect);
+  crash_log_everywhere(true, MemoryDisk::LastOperation::kTakesEffect);
 }
 
 }  // namespace

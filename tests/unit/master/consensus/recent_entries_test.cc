@@ -6,7 +6,7 @@
 namespace cairn {
 namespace {
 
-RaftEntryPtr entry(LogIndex index, std::string payload) {
+RaftEntryPtr raft_entry(LogIndex index, std::string payload) {
   return std::make_shared<RaftEntry>(RaftEntry{.index = index, .payload = std::move(payload)});
 }
 
@@ -24,7 +24,7 @@ TEST(RecentEntries, FindsRangesThatAreWhollyInMemory) {
   RecentEntries recent(100);
   EXPECT_EQ(find(recent, 1, 1), "none");
   for (LogIndex index : {5, 6, 7})
-    recent.add(entry(index, std::to_string(index)));
+    recent.add(raft_entry(index, std::to_string(index)));
   EXPECT_EQ(find(recent, 5, 3), "567");
   EXPECT_EQ(find(recent, 6, 1), "6");
   EXPECT_EQ(find(recent, 4, 2), "none");
@@ -33,13 +33,13 @@ TEST(RecentEntries, FindsRangesThatAreWhollyInMemory) {
 
 TEST(RecentEntries, OldestGoFirstAndTheNewestStays) {
   RecentEntries recent(10);
-  recent.add(entry(1, "aaaa"));
-  recent.add(entry(2, "bbbb"));
-  recent.add(entry(3, "cccc"));
+  recent.add(raft_entry(1, "aaaa"));
+  recent.add(raft_entry(2, "bbbb"));
+  recent.add(raft_entry(3, "cccc"));
   EXPECT_EQ(find(recent, 1, 1), "none");
   EXPECT_EQ(find(recent, 2, 2), "bbbbcccc");
   const std::string large(20, 'd');
-  recent.add(entry(4, large));
+  recent.add(raft_entry(4, large));
   EXPECT_EQ(find(recent, 4, 1), large);
   EXPECT_EQ(find(recent, 3, 1), "none");
 }
@@ -47,16 +47,16 @@ TEST(RecentEntries, OldestGoFirstAndTheNewestStays) {
 TEST(RecentEntries, AnotherLeadersEntriesReplaceThem) {
   RecentEntries recent(100);
   for (LogIndex index : {1, 2, 3})
-    recent.add(entry(index, "old"));
-  recent.add(entry(2, "new"));
+    recent.add(raft_entry(index, "old"));
+  recent.add(raft_entry(2, "new"));
   EXPECT_EQ(find(recent, 1, 2), "oldnew");
   EXPECT_EQ(find(recent, 3, 1), "none");
 }
 
 TEST(RecentEntries, NothingIsKeptFromBeforeAGap) {
   RecentEntries recent(100);
-  recent.add(entry(1, "a"));
-  recent.add(entry(5, "b"));
+  recent.add(raft_entry(1, "a"));
+  recent.add(raft_entry(5, "b"));
   EXPECT_EQ(find(recent, 1, 1), "none");
   EXPECT_EQ(find(recent, 5, 1), "b");
 }

@@ -12,10 +12,9 @@
 
 #include "master/consensus/raft_message.h"
 #include "tests/sim/group/group_master.h"
+#include "tests/unit/master/consensus/test_ids.h"
 
 namespace cairn {
-
-inline constexpr ClusterId kTestCluster{0xC1};
 
 // Master 0 creates the group, and the others join it.
 class TestGroup {

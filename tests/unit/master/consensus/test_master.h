@@ -12,11 +12,9 @@
 #include "common/sim/sim_world.h"
 #include "master/consensus/engine.h"
 #include "tests/support/test_machine.h"
+#include "tests/unit/master/consensus/test_ids.h"
 
 namespace cairn {
-
-inline constexpr ClusterId kTestCluster{0xC1};
-inline constexpr MasterId kTestMaster{0xA1};
 
 class TestMaster {
  public:

@@ -2,11 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/unit/master/leases/test_ids.h"
+
 namespace cairn {
 namespace {
-
-constexpr SessionId kAnna{1}, kBert{2};
-constexpr InodeId kDirectory{7};
 
 class Offers : public ::testing::Test {
  protected:

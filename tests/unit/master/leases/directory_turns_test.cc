@@ -2,11 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/unit/master/leases/test_ids.h"
+
 namespace cairn {
 namespace {
-
-constexpr SessionId kAnna{1}, kBert{2}, kCleo{3};
-constexpr InodeId kDirectory{7};
 
 class Turns : public ::testing::Test {
  protected:
@@ -25,9 +24,9 @@ TEST_F(Turns, BeginWhenChangesKeepColliding) {
   collide();
   EXPECT_TRUE(turns_.due(kAnna, kDirectory));
   EXPECT_TRUE(turns_.due(kBert, kDirectory));
-  EXPECT_FALSE(turns_.due(kCleo, kDirectory)) << "this session has changed nothing";
-  turns_.works(kCleo, kDirectory, false, now_);
-  EXPECT_TRUE(turns_.due(kCleo, kDirectory));
+  EXPECT_FALSE(turns_.due(kCora, kDirectory)) << "this session has changed nothing";
+  turns_.works(kCora, kDirectory, false, now_);
+  EXPECT_TRUE(turns_.due(kCora, kDirectory));
 }
 
 // Each change would wait for the end of the other session's turn.

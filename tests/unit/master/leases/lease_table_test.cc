@@ -2,11 +2,12 @@
 
 #include <gtest/gtest.h>
 
+#include "tests/unit/master/leases/test_ids.h"
+
 namespace cairn {
 namespace {
 
-constexpr SessionId kAnna{1}, kBert{2}, kCora{3};
-constexpr InodeId kDir{10}, kFile{11}, kOther{12};
+constexpr InodeId kDir{10};
 
 Touched name(const std::string& what = "x") {
   return {.inode = kDir, .kind = RecallKind::kName, .name = what};

@@ -3,12 +3,10 @@
 #include <gtest/gtest.h>
 
 #include "master/leases/unheld_files.h"
+#include "tests/unit/master/leases/test_ids.h"
 
 namespace cairn {
 namespace {
-
-constexpr SessionId kAnna{1}, kBert{2};
-constexpr InodeId kFile{10}, kOther{11};
 
 TEST(OpenFiles, KnowsWhoHasWhatOpenOnce) {
   OpenFiles files;

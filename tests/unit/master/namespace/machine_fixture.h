@@ -119,6 +119,7 @@ class DescribedChanges {
 
 inline constexpr uint32_t kSessionMs = 10'000;
 inline constexpr uint32_t kGraceMs = 60'000;
+inline const User kAdmin{.admin = true};
 
 class Leader {
  public:

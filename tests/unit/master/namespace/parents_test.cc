@@ -5,7 +5,7 @@
 namespace cairn {
 namespace {
 
-class Parents : public MachineTest {
+class StoredParents : public MachineTest {
  protected:
   // Without the index of names, which gives all files a parent.
   void SetUp() override {
@@ -25,7 +25,7 @@ class Parents : public MachineTest {
   InodeId parent_of(InodeId inode) { return leader.machine().inode(inode, ReadMode::kMayBlock)->parent; }
 };
 
-TEST_F(Parents, FollowAFilesNames) {
+TEST_F(StoredParents, FollowAFilesNames) {
   const InodeId a = make(kRootInode, "a", FileType::kDirectory);
   const InodeId b = make(kRootInode, "b", FileType::kDirectory);
   const InodeId old = make(a, "old");
@@ -48,7 +48,7 @@ TEST_F(Parents, FollowAFilesNames) {
   EXPECT_EQ(parent_of(old), a);
 }
 
-TEST_F(Parents, ExchangedFilesExchangeThem) {
+TEST_F(StoredParents, ExchangedFilesExchangeThem) {
   set_export(kRootInode);
   const InodeId a = make(kRootInode, "a", FileType::kDirectory);
   const InodeId b = make(kRootInode, "b", FileType::kDirectory);
@@ -60,7 +60,7 @@ TEST_F(Parents, ExchangedFilesExchangeThem) {
   EXPECT_EQ(parent_of(other), a);
 }
 
-TEST_F(Parents, TheFirstExportStandsBesideTheOpenRoot) {
+TEST_F(StoredParents, TheFirstExportStandsBesideTheOpenRoot) {
   EXPECT_EQ(leader.machine().exports(), nullptr);
   const InodeId a = make(kRootInode, "a", FileType::kDirectory);
   set_export(a);

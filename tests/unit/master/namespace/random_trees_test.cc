@@ -16,10 +16,9 @@
 namespace cairn {
 namespace {
 
-constexpr ReadMode kBlock = ReadMode::kMayBlock;
+constexpr ReadMode kMayBlock = ReadMode::kMayBlock;
 constexpr size_t kInodesMax = 30, kSnapshotsMax = 4;
 constexpr uint64_t kFarIndex = 2000;  // removing and truncating such a file leaves work for ticks
-const User kAdmin{.admin = true};
 const std::vector<std::string> kNames{"a", "b", "c", "d", "e"};
 
 template <class Key, class Record>
@@ -141,7 +140,7 @@ class RandomTrees {
   }
   MetaOp any_removal() {
     auto [directory, name] = any_entry();
-    const Result<EntryReply> entry = machine().lookup(directory, name, kBlock);
+    const Result<EntryReply> entry = machine().lookup(directory, name, kMayBlock);
     if (entry && entry->attributes.type == FileType::kDirectory) return RmdirOp{directory, name};
     return UnlinkOp{directory, name, any_holders()};
   }
@@ -174,7 +173,7 @@ class RandomTrees {
     const uint64_t index = any_index();
     const uint32_t length = 4096 * (1 + below(8));
     const uint64_t end = index * kChunkSizeBytes + length;
-    const Result<std::vector<FileChunk>> old = machine().layout(file, index, 1, kBlock);
+    const Result<std::vector<FileChunk>> old = machine().layout(file, index, 1, kMayBlock);
     if (!old || !get_escrow({.bytes = end})) return std::nullopt;
     ChunkId chunk;
     if (old->empty()) {
@@ -188,7 +187,7 @@ class RandomTrees {
   }
   std::optional<Command> any_unshare() {
     const InodeId file = any_file();
-    const Result<std::vector<FileChunk>> chunks = machine().layout(file, 0, UINT32_MAX, kBlock);
+    const Result<std::vector<FileChunk>> chunks = machine().layout(file, 0, UINT32_MAX, kMayBlock);
     if (!chunks || chunks->empty()) return std::nullopt;
     const FileChunk chunk = any_of(*chunks);
     const Result<MutationReply> begun = leader_.ask<MutationReply>(UnshareChunk{file, chunk.index, chunk.id});
@@ -430,9 +429,9 @@ class RandomTrees {
     live_ = TreeReader(machine()).read(kRootInode);
     directories_.clear();
     entries_.clear();
-    std::erase_if(unnamed_, [&](InodeId id) { return machine().orphan_holders(id, kBlock)->empty(); });
+    std::erase_if(unnamed_, [&](InodeId id) { return machine().orphan_holders(id, kMayBlock)->empty(); });
     for (InodeId file : files_) {
-      if (!machine().orphan_holders(file, kBlock)->empty() && !std::ranges::count(unnamed_, file))
+      if (!machine().orphan_holders(file, kMayBlock)->empty() && !std::ranges::count(unnamed_, file))
         unnamed_.push_back(file);
     }
     files_ = unnamed_;
@@ -450,8 +449,8 @@ class RandomTrees {
       EXPECT_EQ(compare(snapshot.copy, TreeReader(machine(), 1 + below(4), {any_name()}).read(top)), "")
           << "snapshot " << epoch;
       if (snapshot.name.empty()) continue;
-      const InodeId list = machine().lookup(snapshot.root, kSnapshotsName, kBlock).value().attributes.inode;
-      EXPECT_EQ(machine().lookup(list, snapshot.name, kBlock).value().attributes.inode, top);
+      const InodeId list = machine().lookup(snapshot.root, kSnapshotsName, kMayBlock).value().attributes.inode;
+      EXPECT_EQ(machine().lookup(list, snapshot.name, kMayBlock).value().attributes.inode, top);
     }
     const TreeTables tables = tables_of(leader_).trees;
     for (const auto& [id, account] : tables.accounts) {
@@ -526,10 +525,10 @@ class RandomTrees {
   TreeCounters counters() { return machine().counters().trees; }
   InodeId in_slot(uint64_t epoch, InodeId live) {
     return *machine().read(
-        kBlock, [&](const RecordReader& records) -> Result<InodeId> { return inode_in_slot(records, epoch, live); });
+        kMayBlock, [&](const RecordReader& records) -> Result<InodeId> { return inode_in_slot(records, epoch, live); });
   }
   ListTrashReply list_trash() {
-    return *machine().read(kBlock, [&](const RecordReader& records) {
+    return *machine().read(kMayBlock, [&](const RecordReader& records) {
       return read_trash(records, {.directory = kRootInode, .user = kAdmin}, leader_.log_time_ms());
     });
   }

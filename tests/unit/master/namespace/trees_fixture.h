@@ -8,7 +8,6 @@
 
 namespace cairn {
 
-inline const User kAdmin{.admin = true};
 inline const User kOwner{.uid = 10, .gid = 20};  // of what MachineTest creates
 inline const User kStranger{.uid = 11, .gid = 21};
 

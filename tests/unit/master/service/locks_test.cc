@@ -10,17 +10,12 @@ namespace {
 using ::testing::IsEmpty;
 using testing::milliseconds;
 using testing::seconds;
+using testing::short_sessions;
 using testing::SimClient;
 using testing::SimMaster;
 using ::testing::SizeIs;
 
 constexpr LockMode kUnlock = LockMode::kUnlock, kShared = LockMode::kShared, kExclusive = LockMode::kExclusive;
-
-MasterSettings settings() {
-  MasterSettings settings;
-  settings.session_time = seconds(3);
-  return settings;
-}
 
 FileLock lock(LockMode mode, uint64_t start = 0, uint64_t end = kLockRangeEnd, uint64_t owner = 7) {
   return {.owner = owner, .mode = mode, .start = start, .end = end, .pid = 77};
@@ -61,7 +56,7 @@ class Locks : public ::testing::Test {
     CHECK(bert_.ask(RenewSessionRequest{.known_term = bert_.term()}));
   }
 
-  SimMaster master_{1, settings()};
+  SimMaster master_{1, short_sessions()};
   SimClient anna_{master_, "anna"};
   SimClient bert_{master_, "bert"};
   InodeId file_, other_;

@@ -8,14 +8,9 @@ namespace {
 
 using testing::milliseconds;
 using testing::seconds;
+using testing::short_sessions;
 using testing::SimClient;
 using testing::SimMaster;
-
-MasterSettings settings() {
-  MasterSettings settings;
-  settings.session_time = seconds(3);
-  return settings;
-}
 
 class OpenAtMaster : public ::testing::Test {
  protected:
@@ -43,7 +38,7 @@ class OpenAtMaster : public ::testing::Test {
     return renewed->term;
   }
 
-  SimMaster master_{1, settings()};
+  SimMaster master_{1, short_sessions()};
   SimClient anna_{master_, "anna"};
   SimClient bert_{master_, "bert"};
 };
@@ -99,7 +94,7 @@ TEST_F(OpenAtMaster, AFileIsOpenWhoseCreatorHasNoAnswerYet) {
 }
 
 TEST(InodeLimit, ACreationThatWasDoneIsNotRefused) {
-  MasterSettings small = settings();
+  MasterSettings small = short_sessions();
   small.inodes_max = 3;
   SimMaster master(1, small);
   SimClient client(master, "anna");

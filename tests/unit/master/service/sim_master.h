@@ -24,6 +24,12 @@ namespace cairn::testing {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
+inline MasterSettings short_sessions() {
+  MasterSettings settings;
+  settings.session_time = seconds(3);
+  return settings;
+}
+
 class SimMaster {
  public:
   SimMaster(uint64_t seed, MasterSettings settings)

@@ -10,7 +10,7 @@ namespace {
 
 constexpr MethodId kOfALaterVersion = 4711;
 
-class WaitingMaster : public testing::Test {
+class WaitingMaster : public ::testing::Test {
  protected:
   // Starts a server, sends it all kinds of requests, and stops it.
   Task<void> ask_everything() {

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr ServerId kBefore{1}, kNow{2};  // at the same address: the server's disk was replaced
+constexpr ServerId kOldServer{1}, kNewServer{2};  // at the same address: the server's disk was replaced
 
 // A master with a single chunkserver, which may be full for a while.
 struct GrantingMaster {
@@ -52,7 +52,7 @@ struct GrantingMaster {
     if (grant && world.clock().now() < free_at) co_return room_is_being_freed();
     for (size_t i = 0; grant && i < grant->placements.size(); ++i)
       reply.grants.push_back(
-          {.chunk = ChunkId(++chunks), .version = 1, .replicas = {{kNow, "c:9410"}}, .capability = {}});
+          {.chunk = ChunkId(++chunks), .version = 1, .replicas = {{kNewServer, "c:9410"}}, .capability = {}});
     co_return reply;
   }
   World& world;
@@ -74,7 +74,7 @@ struct GrantedClient {
     master.set_open_inodes([] { return std::vector<InodeId>(); });
     Result<void> opened = co_await master.open_session();
     EXPECT_TRUE(opened);
-    servers.note_failure({.server = kBefore, .address = "c:9410"}, world.clock().now() - 1s);
+    servers.note_failure({.server = kOldServer, .address = "c:9410"}, world.clock().now() - 1s);
     EXPECT_TRUE(servers.silent("c:9410"));
     Result<ChunkGrant> grant = co_await pool.take(1, 1, world.clock().now() + 10s);
     EXPECT_TRUE(grant);

@@ -20,7 +20,7 @@ Lease lease(uint64_t sequence, uint64_t term = 5) {
 }
 
 // Determines the master's answers, and records its requests. Outlives the master's process.
-struct Script {
+struct LeaseScript {
   uint64_t term = 5;
   uint32_t duration_ms = 10'000;
   uint64_t sessions = 0;
@@ -34,15 +34,15 @@ struct Script {
   size_t answer_requests = 0, renewals = 0, at_once = 0;
 };
 
-struct FakeMaster {
-  FakeMaster(World& world_in, Script& script_in)
+struct LeaseMaster {
+  LeaseMaster(World& world_in, LeaseScript& script_in)
       : world(world_in), script(script_in), tell(world.executor()), rpc(world, {.hello = {.program = "m"}}) {
-    add_handler(rpc, this, &FakeMaster::status);
-    add_handler(rpc, this, &FakeMaster::open);
-    add_handler(rpc, this, &FakeMaster::renew);
-    add_handler(rpc, this, &FakeMaster::take);
-    add_handler(rpc, this, &FakeMaster::answer);
-    add_handler(rpc, this, &FakeMaster::give_back);
+    add_handler(rpc, this, &LeaseMaster::status);
+    add_handler(rpc, this, &LeaseMaster::open);
+    add_handler(rpc, this, &LeaseMaster::renew);
+    add_handler(rpc, this, &LeaseMaster::take);
+    add_handler(rpc, this, &LeaseMaster::answer);
+    add_handler(rpc, this, &LeaseMaster::give_back);
     EXPECT_TRUE(rpc.listen(*parse_address("m:9400")));
   }
   Task<Result<MasterStatusReply>> status(MasterStatusRequest, RpcRequest) {
@@ -98,13 +98,13 @@ struct FakeMaster {
     co_return LeaseNumberReply{.term = script.term, .sequence = 20};
   }
   World& world;
-  Script& script;
+  LeaseScript& script;
   Condition tell;
   RpcServer rpc;
 };
 
-struct Client {
-  Client(World& world_in, size_t leases_max)
+struct LeaseClient {
+  LeaseClient(World& world_in, size_t leases_max)
       : world(world_in),
         link(world, {.masters = {*parse_address("m:9400")}, .program = "test"}),
         let_go(world.executor()),
@@ -151,7 +151,7 @@ class LeaseKeeperTest : public testing::Test {
     client_node_ = &sim_.add_node("c");
     start_master();
     client_node_->start([&](World& world) {
-      auto client = std::make_shared<Client>(world, leases_max);
+      auto client = std::make_shared<LeaseClient>(world, leases_max);
       client_ = client.get();
       return client;
     });
@@ -165,7 +165,7 @@ class LeaseKeeperTest : public testing::Test {
   }
   void start_master() {
     master_node_->start([&](World& world) {
-      auto master = std::make_shared<FakeMaster>(world, script_);
+      auto master = std::make_shared<LeaseMaster>(world, script_);
       master_ = master.get();
       return master;
     });
@@ -184,11 +184,11 @@ class LeaseKeeperTest : public testing::Test {
   }
 
   Simulator sim_{1};
-  Script script_;
+  LeaseScript script_;
   SimNode* master_node_ = nullptr;
   SimNode* client_node_ = nullptr;
-  FakeMaster* master_ = nullptr;
-  Client* client_ = nullptr;
+  LeaseMaster* master_ = nullptr;
+  LeaseClient* client_ = nullptr;
 };
 
 TEST_F(LeaseKeeperTest, AGrantIsHeldAndLastsAsLongAsTheSession) {

@@ -48,11 +48,11 @@ struct Replica {
 using Replicas = std::map<std::string, Replica>;  // by address
 
 // A chunkserver that also stores the data on the other replicas of the chain.
-struct FakeServer {
-  FakeServer(World& world, Replicas& all_in, const std::string& address)
+struct FakeReplica {
+  FakeReplica(World& world, Replicas& all_in, const std::string& address)
       : world(world), all(all_in), own(all_in.at(address)), rpc(world, {.hello = {.program = "fake"}}) {
-    add_handler(rpc, this, &FakeServer::write);
-    add_handler(rpc, this, &FakeServer::write_many);
+    add_handler(rpc, this, &FakeReplica::write);
+    add_handler(rpc, this, &FakeReplica::write_many);
     EXPECT_TRUE(rpc.listen(*parse_address(address)));
   }
   Task<Result<ChunkWriteReply>> write(ChunkWriteRequest request, RpcRequest raw) {
@@ -82,8 +82,8 @@ struct FakeServer {
   RpcServer rpc;
 };
 
-struct Client {
-  Client(World& world, ChunkGrant grant)
+struct WritingClient {
+  WritingClient(World& world, ChunkGrant grant)
       : master(world, {}), servers(world, {}), writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX) {}
   MasterLink master;
   ServerPool servers;
@@ -105,11 +105,11 @@ class ChunkWriterTest : public testing::Test {
       grant.replicas.push_back({ServerId(i + 1), address});
       nodes_.push_back(&sim_.add_node(name));
       nodes_.back()->start(
-          [this, address](World& world) { return std::make_shared<FakeServer>(world, replicas_, address); });
+          [this, address](World& world) { return std::make_shared<FakeReplica>(world, replicas_, address); });
     }
     nodes_.insert(nodes_.begin(), &sim_.add_node("client"));
     nodes_.front()->start([this, grant](World& world) {
-      auto client = std::make_shared<Client>(world, grant);
+      auto client = std::make_shared<WritingClient>(world, grant);
       writer_ = &client->writer;
       return client;
     });

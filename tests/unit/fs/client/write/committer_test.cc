@@ -8,7 +8,7 @@
 namespace cairn {
 namespace {
 
-using Kind = Committer::Kind;
+using CommitKind = Committer::Kind;
 using testing::ElementsAre;
 using testing::IsEmpty;
 
@@ -17,7 +17,7 @@ class CommitterTest : public testing::Test {
   explicit CommitterTest(uint64_t size = 0, const std::vector<uint64_t>& chunks = {}) : cluster_(size, chunks) {
     cluster_.grant_lease();
   }
-  Result<void> write_and_sync(uint64_t offset, size_t size, Kind kind) {
+  Result<void> write_and_sync(uint64_t offset, size_t size, CommitKind kind) {
     EXPECT_TRUE(parts_.write(offset, size));
     return parts_.run(committer_.sync(kind));
   }
@@ -35,34 +35,34 @@ class CommitterOfAWrittenFileTest : public CommitterTest {
 };
 
 TEST_F(CommitterTest, DataIsOnDiskBeforeTheMastersLearnOfIt) {
-  EXPECT_TRUE(write_and_sync(0, 5, Kind::kFsync));
+  EXPECT_TRUE(write_and_sync(0, 5, CommitKind::kFsync));
   EXPECT_THAT(cluster_.seen(), ElementsAre("write 0+5, sync", "commit size 5 chunk 0"));
   EXPECT_FALSE(parts_.pending.dirty());
-  EXPECT_TRUE(parts_.run(committer_.sync(Kind::kFsync)));
+  EXPECT_TRUE(parts_.run(committer_.sync(CommitKind::kFsync)));
   EXPECT_THAT(cluster_.seen(), IsEmpty()) << "nothing has changed since";
 }
 
 TEST_F(CommitterTest, TheSecondFsyncOfAGrowingFileNeedsNoMaster) {
-  EXPECT_TRUE(write_and_sync(0, 5, Kind::kFsync));
-  EXPECT_TRUE(write_and_sync(5, 5, Kind::kFsync));
+  EXPECT_TRUE(write_and_sync(0, 5, CommitKind::kFsync));
+  EXPECT_TRUE(write_and_sync(5, 5, CommitKind::kFsync));
   EXPECT_THAT(cluster_.seen(), ElementsAre("write 0+5, sync", "commit size 5 chunk 0", "write 5+5, sync"));
   EXPECT_TRUE(parts_.pending.uncommitted());
-  EXPECT_TRUE(parts_.run(committer_.sync(Kind::kBackground)));
+  EXPECT_TRUE(parts_.run(committer_.sync(CommitKind::kBackground)));
   EXPECT_THAT(cluster_.seen(), ElementsAre("commit size 10 chunk 0"));
   EXPECT_FALSE(parts_.pending.uncommitted());
 }
 
 TEST_F(CommitterOfAWrittenFileTest, AnFdatasyncWithinTheFileNeedsNoMaster) {
-  EXPECT_TRUE(write_and_sync(4096, 100, Kind::kFdatasync));
+  EXPECT_TRUE(write_and_sync(4096, 100, CommitKind::kFdatasync));
   EXPECT_THAT(cluster_.seen(), ElementsAre("open chunk 0", "write 4096+100, sync"));
   EXPECT_TRUE(parts_.pending.uncommitted()) << "its time is left for later";
 }
 
 TEST_F(CommitterTest, TheBackgroundSyncAfterTheLastCloseSealsTheChunks) {
-  EXPECT_TRUE(write_and_sync(0, 5, Kind::kBackground));
+  EXPECT_TRUE(write_and_sync(0, 5, CommitKind::kBackground));
   EXPECT_EQ(parts_.chunks.size(), 1u);
   open_ = false;
-  EXPECT_TRUE(parts_.run(committer_.sync(Kind::kBackground)));
+  EXPECT_TRUE(parts_.run(committer_.sync(CommitKind::kBackground)));
   EXPECT_THAT(cluster_.seen(), ElementsAre("write 0+5, sync", "commit size 5 chunk 0", "commit sealed chunk 0"));
   EXPECT_TRUE(parts_.chunks.empty());
 }
@@ -70,7 +70,7 @@ TEST_F(CommitterTest, TheBackgroundSyncAfterTheLastCloseSealsTheChunks) {
 TEST_F(CommitterTest, AnFsyncWithoutAnAnswerFailsAndKeepsTheData) {
   EXPECT_TRUE(parts_.write(0, 5));
   cluster_.cut_off_master();
-  EXPECT_FALSE(parts_.run(committer_.sync(Kind::kFsync)));
+  EXPECT_FALSE(parts_.run(committer_.sync(CommitKind::kFsync)));
   EXPECT_EQ(parts_.errors.count(), 1u);
   EXPECT_TRUE(parts_.pending.dirty());
 }
@@ -79,7 +79,7 @@ TEST_F(CommitterTest, AnFsyncWithoutAnAnswerKeepsAnExtension) {
   parts_.pending.grow_to(8192);
   parts_.pending.written(0, 0, {});
   cluster_.cut_off_master();
-  EXPECT_FALSE(parts_.run(committer_.sync(Kind::kFsync)));
+  EXPECT_FALSE(parts_.run(committer_.sync(CommitKind::kFsync)));
   EXPECT_EQ(parts_.errors.count(), 1u);
   EXPECT_EQ(parts_.pending.size(), 8192u);
   EXPECT_TRUE(parts_.pending.dirty());
@@ -88,24 +88,24 @@ TEST_F(CommitterTest, AnFsyncWithoutAnAnswerKeepsAnExtension) {
 TEST_F(CommitterTest, ABackgroundSyncWithoutAnAnswerIsNotAnErrorOfTheHandles) {
   EXPECT_TRUE(parts_.write(0, 5));
   cluster_.cut_off_master();
-  EXPECT_FALSE(parts_.run(committer_.sync(Kind::kBackground)));
+  EXPECT_FALSE(parts_.run(committer_.sync(CommitKind::kBackground)));
   EXPECT_EQ(parts_.errors.count(), 0u);
   EXPECT_TRUE(parts_.pending.dirty());
 }
 
 TEST_F(CommitterTest, RefusedDataIsReportedOnceAndDropped) {
   cluster_.script.commit_error = ErrorCode::kAccess;
-  EXPECT_TRUE(write_and_sync(0, 5, Kind::kFsync).failed_with(ErrorCode::kAccess));
+  EXPECT_TRUE(write_and_sync(0, 5, CommitKind::kFsync).failed_with(ErrorCode::kAccess));
   EXPECT_EQ(parts_.errors.count(), 1u);
   EXPECT_FALSE(parts_.pending.uncommitted());
-  EXPECT_TRUE(parts_.run(committer_.sync(Kind::kFsync)));
+  EXPECT_TRUE(parts_.run(committer_.sync(CommitKind::kFsync)));
   EXPECT_EQ(parts_.errors.count(), 1u);
 }
 
 TEST_F(CommitterTest, WhileCommitsArePausedNoneBegins) {
   Semaphore::Permit pause = parts_.run(committer_.pause());
   EXPECT_TRUE(parts_.write(0, 5));
-  auto synced = FileCluster::begin(parts_.tasks, committer_.sync(Kind::kFsync));
+  auto synced = FileCluster::begin(parts_.tasks, committer_.sync(CommitKind::kFsync));
   cluster_.simulator.run_for(100ms);
   EXPECT_THAT(cluster_.seen(), IsEmpty());
   pause = {};

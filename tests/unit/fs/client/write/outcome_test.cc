@@ -5,7 +5,7 @@
 namespace cairn {
 namespace {
 
-using Kind = Outcome::Kind;
+using OutcomeKind = Outcome::Kind;
 
 const Error kNobodyAnswers(ErrorCode::kIo, "no server answers");
 const Error kTaken(ErrorCode::kStale, "taken by another session");
@@ -13,26 +13,26 @@ const Error kNoRoom(ErrorCode::kNoSpace, "no room");
 
 TEST(Outcome, WhatNobodyAnsweredForIsKept) {
   WriteErrors errors;
-  EXPECT_EQ(errors.outcome({}, {}, errors.now()).kind, Kind::kDone);
+  EXPECT_EQ(errors.outcome({}, {}, errors.now()).kind, OutcomeKind::kDone);
   Outcome outcome = errors.outcome(kNobodyAnswers, {}, errors.now());
-  EXPECT_EQ(outcome.kind, Kind::kKept);
+  EXPECT_EQ(outcome.kind, OutcomeKind::kKept);
   EXPECT_FALSE(outcome.is_loss());
   EXPECT_TRUE(outcome.result().failed_with(ErrorCode::kIo));
 }
 
 TEST(Outcome, TheMastersLastWordIsALoss) {
   WriteErrors errors;
-  EXPECT_EQ(errors.outcome(kTaken, {}, errors.now()).kind, Kind::kRefused);
-  EXPECT_EQ(errors.outcome(Error(ErrorCode::kReadOnly), {}, errors.now()).kind, Kind::kRefused);
+  EXPECT_EQ(errors.outcome(kTaken, {}, errors.now()).kind, OutcomeKind::kRefused);
+  EXPECT_EQ(errors.outcome(Error(ErrorCode::kReadOnly), {}, errors.now()).kind, OutcomeKind::kRefused);
 }
 
 TEST(Outcome, AChunkThatBrokeIsWhyTheRestFailed) {
   WriteErrors errors;
   Outcome outcome = errors.outcome(kNobodyAnswers, kNoRoom, errors.now());
-  EXPECT_EQ(outcome.kind, Kind::kBroken);
+  EXPECT_EQ(outcome.kind, OutcomeKind::kBroken);
   EXPECT_TRUE(outcome.result().failed_with(ErrorCode::kNoSpace));
-  EXPECT_EQ(errors.outcome(kNobodyAnswers, kTaken, errors.now()).kind, Kind::kRefused);
-  EXPECT_EQ(errors.outcome({}, kNoRoom, errors.now()).kind, Kind::kDone) << "only later writes were lost";
+  EXPECT_EQ(errors.outcome(kNobodyAnswers, kTaken, errors.now()).kind, OutcomeKind::kRefused);
+  EXPECT_EQ(errors.outcome({}, kNoRoom, errors.now()).kind, OutcomeKind::kDone) << "only later writes were lost";
 }
 
 TEST(Outcome, WhatWasToldMeanwhileIsNotToldOnceMore) {
@@ -43,9 +43,9 @@ TEST(Outcome, WhatWasToldMeanwhileIsNotToldOnceMore) {
   EXPECT_FALSE(errors.any_since(began)) << "no data was lost with the session";
   errors.add(kNoRoom);
   Outcome outcome = errors.outcome(kTaken, {}, began);
-  EXPECT_EQ(outcome.kind, Kind::kTold);
+  EXPECT_EQ(outcome.kind, OutcomeKind::kTold);
   EXPECT_TRUE(outcome.result().failed_with(ErrorCode::kNoSpace));
-  EXPECT_EQ(errors.outcome(kTaken, {}, errors.now()).kind, Kind::kRefused);
+  EXPECT_EQ(errors.outcome(kTaken, {}, errors.now()).kind, OutcomeKind::kRefused);
 }
 
 }  // namespace

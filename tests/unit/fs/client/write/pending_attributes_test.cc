@@ -9,7 +9,7 @@ namespace {
 using testing::ElementsAre;
 using Reservation = CommitOp::Reservation;
 
-Attributes file(uint64_t size, uint64_t change) {
+Attributes file_of_size(uint64_t size, uint64_t change) {
   Attributes a;
   a.size = a.allocated_bytes = size;
   a.change = a.data_change = change;
@@ -24,7 +24,7 @@ class PendingAttributesTest : public testing::Test {
     pending_.overlay(attributes, 1000);
     return attributes;
   }
-  Attributes known_ = file(100, 1);
+  Attributes known_ = file_of_size(100, 1);
   PendingAttributes pending_{known_};
 };
 
@@ -68,7 +68,7 @@ TEST_F(PendingAttributesTest, AReservationThatGrowsDuringItsCommitIsReportedAgai
 
 TEST_F(PendingAttributesTest, ANewSizeFromTheMastersEndsEarlierChanges) {
   pending_.written(90, 60, 20);
-  pending_.truncated(file(40, 2));
+  pending_.truncated(file_of_size(40, 2));
   EXPECT_EQ(pending_.size(), 40u);
   EXPECT_EQ(pending_.mtime(), std::nullopt);
   EXPECT_EQ(pending_.content(), 2u);
@@ -76,7 +76,7 @@ TEST_F(PendingAttributesTest, ANewSizeFromTheMastersEndsEarlierChanges) {
 
 TEST_F(PendingAttributesTest, AnotherMountsContentReplacesOnlyCleanContent) {
   pending_.written(90, 60, 20);
-  known_ = file(10, 2);
+  known_ = file_of_size(10, 2);
   EXPECT_FALSE(pending_.outdated());
   pending_.discard();
   EXPECT_TRUE(pending_.outdated());

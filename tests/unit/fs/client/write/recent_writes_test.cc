@@ -6,7 +6,7 @@
 namespace cairn {
 namespace {
 
-constexpr InodeId kFile{7};
+constexpr InodeId kWrittenFile{7};
 constexpr RecentWrites::Content kWritten{.generation = 3};
 
 // Three pages, the last one incomplete, in two buffers that do not end at a page.
@@ -15,13 +15,13 @@ Payload three_pages() {
 }
 
 std::string found(const RecentWrites& recent, RecentWrites::Content content, uint64_t offset, uint64_t size) {
-  std::optional<Buffer> data = recent.find(kFile, content, offset, size);
+  std::optional<Buffer> data = recent.find(kWrittenFile, content, offset, size);
   return data ? std::string(data->view()) : "none";
 }
 
 TEST(RecentWrites, KeepsThePagesThatItIsGiven) {
   RecentWrites recent;
-  recent.keep(kFile, kWritten, three_pages(), {1, 2});
+  recent.keep(kWrittenFile, kWritten, three_pages(), {1, 2});
   EXPECT_EQ(found(recent, kWritten, 4096, 4096), std::string(904, 'a') + std::string(3192, 'b'));
   EXPECT_EQ(found(recent, kWritten, 8192, 808), std::string(808, 'b'));
   EXPECT_EQ(found(recent, kWritten, 8190, 4), "none") << "two pages";
@@ -31,20 +31,20 @@ TEST(RecentWrites, KeepsThePagesThatItIsGiven) {
 
 TEST(RecentWrites, KnowsWhichContentItKeeps) {
   RecentWrites recent;
-  recent.keep(kFile, kWritten, three_pages(), {2});
+  recent.keep(kWrittenFile, kWritten, three_pages(), {2});
   EXPECT_EQ(found(recent, {.generation = 4}, 8192, 1), "none") << "written since";
-  recent.writer_left(kFile, 3, 9);
+  recent.writer_left(kWrittenFile, 3, 9);
   EXPECT_EQ(found(recent, kWritten, 8192, 1), "none");
   EXPECT_EQ(found(recent, {.change = 9}, 8192, 1), "b");
-  recent.forget(kFile);
+  recent.forget(kWrittenFile);
   EXPECT_EQ(found(recent, {.change = 9}, 8192, 1), "none");
   EXPECT_EQ(recent.bytes(), 0u);
 }
 
 TEST(RecentWrites, ForgetsWhatItsWriterHasChangedSince) {
   RecentWrites recent;
-  recent.keep(kFile, {.generation = 1}, three_pages(), {2});
-  recent.writer_left(kFile, 2, 9);
+  recent.keep(kWrittenFile, {.generation = 1}, three_pages(), {2});
+  recent.writer_left(kWrittenFile, 2, 9);
   EXPECT_EQ(found(recent, {.generation = 1}, 8192, 1), "none") << "the first change of the next writer";
   EXPECT_EQ(found(recent, {.change = 9}, 8192, 1), "none");
 }
@@ -60,7 +60,7 @@ TEST(RecentWrites, DropsTheOldestFilesAtItsLimit) {
 
 TEST(RecentWrites, DoesNotKeepLargeFiles) {
   RecentWrites recent;
-  recent.keep(kFile, kWritten, {Buffer::zeros(RecentWrites::kFileBytesMax + 1)}, {0});
+  recent.keep(kWrittenFile, kWritten, {Buffer::zeros(RecentWrites::kFileBytesMax + 1)}, {0});
   EXPECT_EQ(recent.bytes(), 0u);
 }
 
