@@ -1,4 +1,4 @@
-# Cairn's build. Presets: release, debug, asan, tsan (CMakePresets.json). For the tests, see docs/internals/testing.md.
+# Cairn's build. Presets: release, dev, debug, asan, tsan (CMakePresets.json). For the tests, see docs/internals/testing.md.
 cmake_minimum_required(VERSION 3.25)
 project(Cairn VERSION 0.1.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
 
@@ -10,12 +10,15 @@ set(CAIRN_VERSION "" CACHE STRING "Version of the programs; empty: ${PROJECT_VER
 option(CAIRN_WERROR "Treat warnings in Cairn's own code as errors" ON)
 option(CAIRN_TESTS "Build the tests" ON)
 option(CAIRN_BENCHMARKS "Build the benchmarks in bench" OFF)
-option(CAIRN_BATCHES "Compile several sources at once: a third of the time for all of it, longer after a change of one" ON)
+option(CAIRN_BATCHES "Compile the sources of a target as one file: far faster for all of them, slower after a change of one" ON)
+option(CAIRN_PRECOMPILE "Use precompiled headers: faster, but hides a missing #include" ON)
 option(CAIRN_FUZZERS "Build tests/fuzz with libFuzzer instead of replaying its corpora" OFF)
 
 include(CairnCompiler)      # compiler, linker, flags
 include(CairnDependencies)  # every find_package, with the versions we need
-include(CairnTargets)       # cairn_library, cairn_executable, cairn_test, cairn_capnp, ...
+include(CairnBuildTime)     # batches, cold code, precompiled headers
+include(CairnTargets)       # cairn_library, cairn_executable, cairn_capnp, ...
+include(CairnTests)         # cairn_test, cairn_script_test, ...
 
 if(CAIRN_TESTS)
   enable_testing()

@@ -11,7 +11,6 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
-set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY "${CMAKE_BINARY_DIR}/bin")
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -31,19 +30,31 @@ if(NOT CAIRN_LLD)
   message(FATAL_ERROR "lld is missing: run deploy/install-deps.sh --build")
 endif()
 
+# With jemalloc, the compiler needs a fourteenth less time. With huge pages, it is up to three times as fast in virtual
+# machines, where new small pages are expensive.
+set(cairn_fast_compiler env)
+find_library(CAIRN_COMPILER_ALLOCATOR jemalloc)
+if(CAIRN_COMPILER_ALLOCATOR)
+  list(APPEND cairn_fast_compiler "LD_PRELOAD=${CAIRN_COMPILER_ALLOCATOR}" MALLOC_CONF=thp:always,metadata_thp:always)
+endif()
 # With a base directory, clones in different places share one cache. In depend mode, ccache does not preprocess sources
-# to look them up. With huge pages, the compiler is up to three times as fast in virtual machines, where new small pages
-# are expensive.
+# to look them up. For precompiled headers, see CairnBuildTime.cmake.
 find_program(CAIRN_CCACHE ccache)
-if(CAIRN_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  set(cairn_launcher env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
-                         GLIBC_TUNABLES=glibc.malloc.hugetlb=1 "${CAIRN_CCACHE}")
+if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
+  set(cairn_launcher ${cairn_fast_compiler})
+  if(CAIRN_CCACHE)
+    list(APPEND cairn_launcher "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+                               CCACHE_PCH_EXTSUM=1 CCACHE_SLOPPINESS=pch_defines,time_macros "${CAIRN_CCACHE}")
+  endif()
   set(CMAKE_C_COMPILER_LAUNCHER ${cairn_launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${cairn_launcher})
 endif()
 # __FILE__ and debug information contain "common/base/check.h", wherever the clone is.
 file(RELATIVE_PATH cairn_source_from_build "${PROJECT_BINARY_DIR}" "${PROJECT_SOURCE_DIR}")
 add_compile_options("-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=" "-ffile-prefix-map=${cairn_source_from_build}=")
+
+# Libraries get the same option as programs, so that both can use one precompiled header.
+add_compile_options($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,MODULE_LIBRARY>>:-fPIE>)
 
 if(CAIRN_SANITIZE)
   set(cairn_sanitize_flags "-fsanitize=${CAIRN_SANITIZE}" -fno-omit-frame-pointer -fno-sanitize-recover=all)

@@ -12,5 +12,11 @@ add_subdirectory(trees)
 add_subdirectory(service)
 add_subdirectory(restore)
 
-cairn_executable(cairn-master SOURCES check_program.cc main.cc
+cairn_executable(cairn-master
+  SOURCES
+    check_program.cc
+    main.cc
+    restore/recover_program.cc
+    restore/restore_program.cc
+    service/program.cc
   DEPS cairn::master_check cairn::master_service cairn::master_restore cairn::dump cairn::json cairn::version CLI11::CLI11)

@@ -1,6 +1,6 @@
 add_subdirectory(support)
-add_subdirectory(unit)
 add_subdirectory(sim)
+add_subdirectory(unit)
 add_subdirectory(fuzz)
 add_subdirectory(system)
 add_subdirectory(layering)

@@ -1,22 +1,23 @@
 #!/usr/bin/env bash
-# Installs missing packages, builds, runs all tests, and ends with CTest's summary. See docs/internals/testing.md.
+# Installs missing packages, builds, runs all tests, and ends with a summary. See docs/internals/testing.md.
 set -euo pipefail
 
 usage() {
   cat <<'USAGE'
 usage: tests/run.sh [options]
 
-  --preset NAME   only this preset (release, debug, asan, tsan); otherwise release and then asan
-  -R REGEX        only tests whose name matches
-  --long          the tests labelled 'long' too
-  --no-install    do not look for missing packages
-  --no-system     leave out the tests that mount (they need root and /dev/fuse)
+  --changed [COMMIT]  only tests that the changes since COMMIT can affect (default: the uncommitted changes)
+  --preset NAME       only this preset (release, dev, debug, asan, tsan); otherwise release and asan
+  -R REGEX            only tests whose name matches
+  --long              the tests labelled 'long' too
+  --no-install        do not look for missing packages
+  --no-system         leave out the tests that mount (they need root and /dev/fuse)
   -h, --help
 
-The presets asan and tsan run the labels unit, sim and asan, the others run all tests. If asan follows release, release
+The presets asan and tsan run the labels unit, sim and asan, the others run all tests. Together with asan, release
 leaves out what asan tests as well, except simulations with many seeds. Release also checks the style of new lines
 (tests/style/check.py). CAIRN_SKIP_ASAN=1 leaves out asan. CAIRN_JOBS sets how many jobs build and test in parallel
-(default: the number of cores).
+(default: the number of cores). System tests mostly wait, so twice as many of them run at a time.
 
 Tests that this machine or user cannot run are skipped and named at the end. Exit status: 0 if all others passed. With
 CI=true a skipped group of tests is a failure.
@@ -26,15 +27,20 @@ USAGE
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root"
 
-presets=()
+preset=${CAIRN_SKIP_ASAN:+release}
 install=true
 long=false
 system=true
-name_filter=()
+since=
+name_filter=
 while [ $# -gt 0 ]; do
   case $1 in
-    --preset) presets=("${2:?--preset needs a name}"); shift ;;
-    -R) name_filter=(-R "${2:?-R needs a regular expression}"); shift ;;
+    --changed)
+      since=HEAD
+      if [[ ${2:--} != -* ]]; then since=$2 && shift; fi
+      ;;
+    --preset) preset=${2:?--preset needs a name}; shift ;;
+    -R) name_filter=${2:?-R needs a regular expression}; shift ;;
     --long) long=true ;;
     --no-install) install=false ;;
     --no-system) system=false ;;
@@ -43,173 +49,190 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
-if [ ${#presets[@]} = 0 ]; then
-  presets=(release asan)
-  if [ -n "${CAIRN_SKIP_ASAN:-}" ]; then
-    presets=(release)
-  fi
-fi
-# A name may match only under one preset. The end of this script checks that it matched anywhere.
-no_tests=error
-if [ ${#name_filter[@]} -gt 0 ]; then
-  no_tests=ignore
+if [ -n "$since" ] && ! git rev-parse --quiet --verify "$since^{commit}" >/dev/null; then
+  echo "run.sh: --changed $since: git knows no such commit here" >&2
+  exit 2
 fi
 jobs=${CAIRN_JOBS:-$(nproc)}
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}
 
-say() { printf '\n== %s (%d:%02d)\n' "$*" $((SECONDS / 60)) $((SECONDS % 60)); }
+# The results of this run: for each phase NAME.log, for each group of tests NAME.selected, and the table `phases`.
+results=build/results${preset:+-$preset}
+rm -rf "$results"
+mkdir -p "$results"
+skipped=()
+must_run=()  # groups that cannot be empty, unless their label was lost
 
-has_target() { ninja -C "$1" -t query "$2" >/dev/null 2>&1; }
+clock() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
+say() { printf '\n== %s (%s)\n' "$*" "$(clock "$SECONDS")"; }
 
-# Builds the targets that this preset's tests need. Release builds everything.
-build() {
-  local preset=$1 directory=build/$1 targets=() kinds=() kind
-  cmake --preset "$preset" >"build/$preset.configure.log" 2>&1 || {
-    cat "build/$preset.configure.log" >&2
-    return 1
-  }
-  if [[ $preset == asan || $preset == tsan ]]; then
-    kinds=(unit sim asan)
-  elif [ "${presets[*]}" = "release asan" ]; then
-    kinds=(system seeds layering)
-    ! $long || kinds+=(long)
-    targets=(cairn cairn-master cairn-chunkserver)
-  else
-    targets=(all)
-  fi
-  for kind in "${kinds[@]}"; do
-    if has_target "$directory" "cairn_tests_$kind"; then
-      targets+=("cairn_tests_$kind")
-    fi
-  done
-  cmake --build "$directory" -j "$jobs" --target "${targets[@]}"
+# phase NAME COMMAND...: runs the command, and records its output, its times and its status.
+phase() {
+  local name=$1 began=$SECONDS status=0 TIMEFORMAT='%0U %0S' user kernel
+  shift
+  say "$name"
+  { time "$@" 2>&1 | tee "$results/$name.log" || status=$?; } 2>"$results/$name.time"
+  read -r user kernel <"$results/$name.time"
+  echo "$name $status $began $((SECONDS - began)) $((user + kernel))" >>"$results/phases"
+  return "$status"
 }
 
-# Runs the tests with these labels, or all. The complete output is also in build/NAME.ctest.log.
-run_tests() {
-  local name=$1 preset=$2 labels=$3
-  local ctest=(ctest --test-dir "build/$preset" --output-on-failure "--no-tests=$no_tests" -j "$jobs" "${name_filter[@]}")
-  local without=()
-  if [ -n "$labels" ]; then
-    ctest+=(-L "^($labels)\$")
-  fi
-  [[ $preset != release || ${presets[*]} != "release asan" ]] || without+=(asan)
+install_packages() {
+  deploy/install-deps.sh --build --run --check || return
+  # Only the system tests use these packages.
+  deploy/install-deps.sh --test || ! $system || return
+  if $long; then deploy/install-deps.sh --long; fi
+}
+
+# Configures a preset, and prints CMake's output only if that fails.
+configure() {
+  local output
+  output=$(cmake --preset "$1" 2>&1) || { echo "$output" && return 1; }
+}
+
+# select_tests GROUP PRESET LABELS [LABEL_TO_LEAVE_OUT...]: writes the tests of a group that the options ask for.
+select_tests() {
+  local group=$1 directory=build/$2 labels=$3 without=("${@:4}")
   $long || without+=(long)
   $system || without+=(system)
-  if [ ${#without[@]} -gt 0 ]; then
-    ctest+=(-LE "^($(IFS='|'; echo "${without[*]}"))\$")
-  fi
-  "${ctest[@]}" 2>&1 | python3 tests/show_budgets.py "build/$preset" | tee "build/$name.ctest.log"
+  tests/runner/select_tests.py "$directory" ${since:+--since "$since"} ${name_filter:+-R "$name_filter"} \
+    -L "^($labels)\$" -LE "^($(IFS='|' && echo "${without[*]:-none}"))\$" >"$results/$group.selected"
 }
 
-skipped=()
+# Builds the programs of the selected tests of a preset. The groups of a preset begin with its name.
+build_selected() {
+  local targets
+  mapfile -t targets < <(cut -s -d' ' -f2- "$results/$1"-*.selected | tr ' ' '\n' | sort -u)
+  [ ${#targets[@]} = 0 ] || cmake --build "build/$1" -j "$jobs" --target "${targets[@]}"
+}
+
+# run_group GROUP JOBS
+run_group() {
+  local group=$1 names
+  names=$(cut -d' ' -f1 "$results/$group.selected" | sed 's/\./\\./g' | paste -s -d'|')
+  [ -z "$names" ] || phase "$group" ctest --test-dir "build/${group%%-*}" --output-on-failure --no-tests=error \
+    -j "$2" -R "^($names)\$" || true
+}
+
+check_style() { [ -n "$name_filter" ] || phase style tests/style/check.py ${since:+--since "$since"} || true; }
+
+# ---------------------------------------------------------------- one preset
+
+build_one() {
+  local labels='.*'
+  [[ $preset != asan && $preset != tsan ]] || labels='unit|sim|asan'
+  configure "$preset" &&
+    select_tests "$preset-tests" "$preset" "$labels" system &&
+    select_tests "$preset-system" "$preset" "$([ "$labels" = '.*' ] && echo system || echo asan)" &&
+    build_selected "$preset"
+}
+
+run_one_preset() {
+  phase "$preset-build" build_one || return 0
+  [ "$preset" != release ] || check_style
+  run_group "$preset-tests" "$jobs"
+  run_group "$preset-system" $((2 * jobs))
+}
+
+# ---------------------------------------------------------------- release and asan
+
+build_release() {
+  configure release &&
+    select_tests release-system release system asan &&
+    select_tests release-seeds release 'seeds|layering' &&
+    select_tests release-long release long system &&
+    build_selected release
+}
+
+build_asan() {
+  configure asan &&
+    select_tests asan-sim asan sim long &&
+    select_tests asan-unit asan 'unit|asan' &&
+    build_selected asan
+}
+
+# Uses the processor time that the system tests leave. Nothing here runs in real time, so it may wait for minutes.
+work_beside_system_tests() {
+  chrt --idle --pid 0 "$BASHPID"
+  if phase asan-build build_asan; then run_group asan-sim "$jobs"; fi
+  run_group release-seeds "$jobs"
+  check_style
+}
+
+run_release_and_asan() {
+  phase release-build build_release || return 0
+  set -m  # a separate process group, so that all of it can be killed at exit
+  work_beside_system_tests >"$results/beside.txt" 2>&1 &
+  beside=$!
+  set +m
+  trap 'kill -- "-$beside" 2>/dev/null || true' EXIT
+  run_group release-system $((2 * jobs))
+  # Shows that output from its start, and follows it until the unit tests can run.
+  say "meanwhile"
+  tail -n +1 -f --pid "$beside" "$results/beside.txt" &
+  local shown=$!
+  until grep -q '^asan-build ' "$results/phases" || ! kill -0 "$beside" 2>/dev/null; do sleep 1; done
+  if grep -q '^asan-build 0 ' "$results/phases"; then run_group asan-unit "$jobs" >"$results/unit.txt"; fi
+  wait "$beside" || echo "beside 1 0 0 0" >>"$results/phases"
+  wait "$shown"
+  [ ! -e "$results/unit.txt" ] || cat "$results/unit.txt"
+  run_group release-long "$jobs"
+  [ -n "$since$name_filter" ] || ! $system || must_run=(release-system release-seeds asan-sim asan-unit)
+}
+
+# ---------------------------------------------------------------- summary
+
+# Repeats the results, so that the end of the output is complete. Returns 1 if something has failed.
+summarize() {
+  local name status began elapsed processor failed=() ran=false
+  while read -r name status _; do
+    if [ -e "$results/$name.selected" ]; then
+      ran=true
+      printf '\n== %s: summary\n' "$name"
+      sed -n '/tests passed, /p; /^The following tests/,/^$/p' "$results/$name.log"
+      sed -n '/^failed:$/,/^$/p' "$results/$name.log"  # one line with the reason for each
+    elif [ "$name" = style ] && [ "$status" = 77 ]; then
+      skipped+=("the style checks: $(tail -n 1 "$results/style.log")")
+      continue
+    elif [ "$status" != 0 ]; then
+      printf '\n== %s: end of the output\n' "$name"
+      tail -n 30 "$results/$name.log" || true
+    fi
+    [ "$status" = 0 ] || failed+=("$name")
+  done <"$results/phases"
+
+  if $ran; then
+    printf '\n== the slowest tests, in seconds\n'
+    # 3/9 Test #3: base_test.error ......   Passed    0.02 sec
+    (cd "$results" && grep -H '' -- *.log) |
+      sed -nE 's/^(.*)\.log: *[0-9]+\/[0-9]+ Test +#[0-9]+: ([^ ]+) .* ([0-9]+)\.[0-9]+ sec$/\3 \2 (\1)/p' |
+      sort -rn | awk 'NR <= 10 { printf "%6d  %s %s\n", $1, $2, $3 }'
+  fi
+  printf '\n== phases, in minutes\n%-16s %8s %8s %10s\n' '' start elapsed processor
+  while read -r name status began elapsed processor; do
+    printf '%-16s %8s %8s %10s\n' "$name" "$(clock "$began")" "$(clock "$elapsed")" "$(clock "$processor")"
+  done < <(sort -s -n -k3,3 "$results/phases")
+  printf '%-16s %8s %8s\n\n' total '' "$(clock "$SECONDS")"
+
+  if [ ${#failed[@]} = 0 ] && ! $ran; then
+    if [ -n "$since" ]; then echo "The changes since $since affect none of these tests."; else failed=("no test ran"); fi
+  fi
+  for name in "${must_run[@]}"; do
+    [ ${#failed[@]} -gt 0 ] || [ -s "$results/$name.selected" ] || failed+=("$name has no tests")
+  done
+  if [ ${#skipped[@]} -gt 0 ]; then
+    printf 'SKIPPED: %s\n' "${skipped[@]}"
+    [ -z "${CI:-}" ] || failed+=("skipped tests, which CI must run")
+  fi
+  [ ${#failed[@]} = 0 ] || { printf 'FAILED: %s\n' "${failed[@]}" && return 1; }
+}
+
 if $system && { [ "$(id -u)" != 0 ] || [ ! -c /dev/fuse ]; }; then
   system=false
   skipped+=("the tests that mount: they need root and /dev/fuse")
 fi
-
-if $install; then
-  say "packages"
-  deploy/install-deps.sh --build --run --check
-  # Only the system tests use these packages.
-  deploy/install-deps.sh --test || ! $system
-  if $long; then deploy/install-deps.sh --long; fi
-fi
-
-# Status 77: a tool is missing.
-look_at_style() { [ ${#name_filter[@]} -gt 0 ] || tests/style/check.py; }
-note_style() {
-  case $1 in
-    0) ;;
-    77) skipped+=("the style checks: $(tail -n 1 build/style.log)") ;;
-    *) failed+=("style") ;;
-  esac
-}
-
-# Runs with the processor time that the release tests leave, because they mostly wait: the style checks, the asan build,
-# and the asan tests with simulated time. The other asan tests run alone later.
-beside_the_tests() {
-  chrt --idle --pid 0 "$BASHPID"
-  local style=0 simulated=0
-  look_at_style >build/style.log 2>&1 || style=$?
-  echo "$style" >build/style.status
-  build asan >build/asan.build.log 2>&1 || return
-  run_tests asan-sim asan sim >build/asan-sim.log 2>&1 || simulated=$?
-  echo "$simulated" >build/asan-sim.status
-}
-
-mkdir -p build
-failed=()
-ran_as=()  # names of the runs
-beside=
-for preset in "${presets[@]}"; do
-  say "$preset: build"
-  if [ -n "$beside" ] && [ "$preset" = asan ]; then
-    wait "$beside" && built=true || built=false
-    cat build/style.log build/asan.build.log
-    note_style "$(cat build/style.status)"
-    if $built; then
-      cat build/asan-sim.log
-      ran_as+=(asan-sim)
-      [ "$(cat build/asan-sim.status)" = 0 ] || failed+=(asan-sim)
-    fi
-  else
-    build "$preset" && built=true || built=false
-  fi
-  if ! $built; then
-    failed+=("$preset (build)")
-    continue
-  fi
-  if [ "${presets[*]}" = "release asan" ] && [ "$preset" = release ]; then
-    set -m  # a separate process group, so that all of it can be killed at exit
-    beside_the_tests &
-    beside=$!
-    set +m
-    trap 'kill -- "-$beside" 2>/dev/null || true' EXIT
-  elif [ "$preset" = release ]; then
-    say "style of what is new"
-    style=0
-    look_at_style 2>&1 | tee build/style.log || style=$?
-    note_style "$style"
-  fi
-  say "$preset: tests"
-  labels=
-  if [ -n "$beside" ] && [ "$preset" = asan ]; then
-    labels='unit|asan'
-  elif [[ $preset == asan || $preset == tsan ]]; then
-    labels='unit|sim|asan'
-  elif [ "${presets[*]}" = "release asan" ]; then
-    labels='system|seeds|layering|long'
-  fi
-  ran_as+=("$preset")
-  run_tests "$preset" "$preset" "$labels" || failed+=("$preset")
-done
-
-# Repeat each preset's summary, so that the end of the output is complete.
-ran=false
-for name in "${ran_as[@]}"; do
-  log="build/$name.ctest.log"
-  say "$name: summary"
-  if grep -q 'tests passed, ' "$log"; then
-    ran=true
-  fi
-  sed -n '/tests passed, /,$p; /No tests were found/p' "$log"
-  sed -n '/^failed:$/,/^$/p' "$log"  # one line with the reason for each
-done
-if [[ " ${failed[*]:-} " == *" style "* ]]; then
-  say "style: summary"
-  tail -n 30 build/style.log
-fi
-if [ ${#failed[@]} = 0 ] && ! $ran; then
-  failed=("no test ran")
-fi
-if [ ${#skipped[@]} -gt 0 ]; then
-  printf 'SKIPPED: %s\n' "${skipped[@]}"
-  [ -z "${CI:-}" ] || failed+=("skipped tests, which CI must run")
-fi
-if [ ${#failed[@]} -gt 0 ]; then
-  printf 'FAILED: %s\n' "${failed[@]}"
-  exit 1
-fi
+if $install; then phase packages install_packages; fi
+if [ -n "$preset" ]; then run_one_preset; else run_release_and_asan; fi
+summarize

@@ -14,6 +14,7 @@ cairn_batch(generator generator/main.cc generator/schemas.cc generator/write_cod
 add_executable(cairn_generator ${SOURCES})
 set_target_properties(cairn_generator PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 target_link_libraries(cairn_generator PRIVATE cairn::kj_fix cairn::fmt cairn_warnings)
+target_compile_options(cairn_generator PRIVATE -O0)
 get_target_property(schemas cairn_schemas CAIRN_SCHEMAS)
 set(generated message_structs.h codec_structs.h)
 list(TRANSFORM generated PREPEND "${CAIRN_GENERATED_DIR}/common/proto/")

@@ -1,5 +1,8 @@
 cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages)
 
+# These sort all names of a tree, so they need optimization, which the program's own sources do not get.
+cairn_library(tree_listings SOURCES snapshot_diff.cc trash_selection.cc DEPS cairn::proto cairn::runtime)
+
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn
   SOURCES
@@ -41,9 +44,7 @@ cairn_executable(cairn
     mounted_file.cc
     output.cc
     owners.cc
-    snapshot_diff.cc
     snapshot_restore.cc
     trash_restore.cc
-    trash_selection.cc
     usage.cc
-  DEPS cairn::typed_values cairn::master_check cairn::master_commands cairn::fuse cairn::http cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::typed_values cairn::tree_listings cairn::master_check cairn::master_commands cairn::fuse cairn::http cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -1,4 +1,5 @@
 # The replicated log: libraft's pure core behind C functions, with Cairn's own log files and checkpoints.
+set_source_files_properties(raft_core.c PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
 cairn_library(master_consensus
   SOURCES raft_core.c
           log_record.cc

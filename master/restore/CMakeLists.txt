@@ -3,9 +3,6 @@
 cairn_library(master_restore
   SOURCES
     import.cc
-    recover_program.cc
     rescue.cc
-    restore_program.cc
     surviving_master.cc
-  DEPS cairn::master_core cairn::master_proto cairn::master_namespace cairn::master_consensus cairn::dump cairn::kv cairn::rpc cairn::proto cairn::json cairn::tls cairn::runtime cairn::base
-  PRIVATE_DEPS CLI11::CLI11)
+  DEPS cairn::master_core cairn::master_proto cairn::master_namespace cairn::master_consensus cairn::dump cairn::kv cairn::rpc cairn::proto cairn::tls cairn::runtime cairn::base)

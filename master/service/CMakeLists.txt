@@ -1,7 +1,4 @@
-# Only the program needs this file, so tests can link the rest without cairn::version.
-set_source_files_properties(program.cc PROPERTIES CAIRN_ALONE ON)
-
-# The handlers of all requests to a master, and the program.
+# The handlers of all requests to a master.
 cairn_library(master_service
   SOURCES
     cluster_metrics.cc
@@ -21,9 +18,7 @@ cairn_library(master_service
     meta_service.cc
     object_locks.cc
     prepare_folder.cc
-    program.cc
     raft_peers.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_access cairn::master_trees cairn::locks cairn::master_namespace cairn::master_leases
        cairn::master_placement cairn::master_consensus cairn::kv cairn::rpc cairn::dump cairn::proto cairn::http cairn::tls cairn::runtime
-       cairn::base
-  PRIVATE_DEPS CLI11::CLI11)
+       cairn::base)

@@ -1,4 +1,7 @@
 # One cairn_fuzzer() per decoder, with its corpus in corpus/.
+add_library(cairn_replay_main STATIC replay_main.cc)
+target_link_libraries(cairn_replay_main PRIVATE cairn_warnings)
+
 cairn_fuzzer(codec_fuzz SOURCES codec_fuzz.cc CORPUS corpus/codec DEPS cairn::proto)
 cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS cairn::rpc)
 cairn_fuzzer(master_disk_fuzz SOURCES master_disk_fuzz.cc CORPUS corpus/master_disk

@@ -11,7 +11,6 @@ from source_text import CODE_FOLDERS, Finding, files, read
 NAMED_IS_ENOUGH = {
     "bench/cluster/": "bench/cluster/CMakeLists.txt",
     "bench/micro/": "bench/micro/CMakeLists.txt",
-    "tests/fuzz/replay_main.cc": "cmake/CairnTargets.cmake",
 }
 
 

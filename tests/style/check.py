@@ -124,7 +124,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--since", default="")
     parser.add_argument("--build", default="build/release")
-    parser.add_argument("--tidy-minutes", type=float, default=4)
+    parser.add_argument("--tidy-minutes", type=float, default=1)
     arguments = parser.parse_args()
     since = arguments.since or beginning()
     if not since:

@@ -28,3 +28,8 @@ cairn_library(sim_kernel
     sim_kernel_pages.cc
     sim_watchdog.cc
   DEPS cairn::fuse cairn::runtime cairn::sim_cluster)
+
+# main() of the GoogleTest programs.
+add_library(cairn_test_main STATIC test_main.cc)
+target_compile_options(cairn_test_main PRIVATE -O0)
+target_link_libraries(cairn_test_main PUBLIC GTest::gmock PRIVATE cairn_warnings)

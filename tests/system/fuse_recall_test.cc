@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <csignal>
-#include <cstdlib>
 #include <cstring>
 #include <dirent.h>
 #include <fcntl.h>
@@ -19,6 +18,7 @@
 
 #include "common/http/http_client.h"
 #include "common/runtime/real_world.h"
+#include "tests/support/repetitions.h"
 #include "tests/system/mount_fixture.h"
 
 namespace cairn {
@@ -386,11 +386,7 @@ class FuseRecallStorm : public FuseRecall {
       return true;
     });
   }
-  // CAIRN_STORM_SECONDS sets another length.
-  static int storm_seconds() {
-    const char* chosen = std::getenv("CAIRN_STORM_SECONDS");
-    return chosen ? std::atoi(chosen) : 3;
-  }
+  static int storm_seconds() { return repetitions(3, 20); }
 
   Shared* shared_ = nullptr;
 };

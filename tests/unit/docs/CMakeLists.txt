@@ -1,2 +1,3 @@
-cairn_script_test(NAME reference_tables_test SCRIPT reference_tables_test.py LABELS unit TIMEOUT 30)
-cairn_script_test(NAME phrases_test SCRIPT phrases_test.py LABELS unit TIMEOUT 30)
+cairn_script_test(NAME reference_tables_test SCRIPT reference_tables_test.py
+  READS chunkserver common deploy/monitoring docs fs master tests/system/CMakeLists.txt)
+cairn_script_test(NAME phrases_test SCRIPT phrases_test.py READS tests/style)

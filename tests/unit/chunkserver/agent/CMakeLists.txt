@@ -5,5 +5,4 @@ cairn_test(chunk_agent_test
     server_agent_test.cc
     server_state_test.cc
     state_keeper_test.cc
-  DEPS cairn::chunkserver
-  TIMEOUT 120)
+  DEPS cairn::chunkserver)

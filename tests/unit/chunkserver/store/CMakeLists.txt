@@ -1,4 +1,4 @@
-cairn_test(chunk_store_test APART
+cairn_test(chunk_store_test
   SOURCES
     chunk_places_test.cc
     chunk_table_test.cc
@@ -6,6 +6,7 @@ cairn_test(chunk_store_test APART
     disk_watch_test.cc
     erased_test.cc
     extent_map_test.cc
+    store_crash_test.cc
     store_durability_test.cc
     store_fault_test.cc
     store_install_test.cc
@@ -18,10 +19,4 @@ cairn_test(chunk_store_test APART
     store_test.cc
     store_threads_test.cc
     value_log_test.cc
-  DEPS cairn::chunk_store
-  TIMEOUT 240)
-cairn_test(chunk_store_crash_test
-  SOURCES
-    store_crash_test.cc
-  DEPS cairn::chunk_store
-  TIMEOUT 300)
+  DEPS cairn::chunk_store)

@@ -11,5 +11,4 @@ cairn_test(base_test
     metrics_test.cc
     printable_test.cc
     random_test.cc
-  DEPS cairn::base Threads::Threads
-  LABELS unit)
+  DEPS cairn::base Threads::Threads)

@@ -1,1 +1,1 @@
-cairn_test(dump_test SOURCES dump_format_test.cc DEPS cairn::dump LABELS unit TIMEOUT 60)
+cairn_test(dump_test SOURCES dump_format_test.cc DEPS cairn::dump)

@@ -3,5 +3,4 @@ cairn_test(http_test
     http_request_test.cc
     http_server_test.cc
     slow_peers_test.cc
-  DEPS cairn::http cairn::sim_world
-  LABELS unit)
+  DEPS cairn::http cairn::sim_world)

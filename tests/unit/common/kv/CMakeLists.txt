@@ -1,4 +1,11 @@
-cairn_test(kv_test APART
-  SOURCES crash_test.cc damage_test.cc get_cached_test.cc kv_store_test.cc leveldb_env_test.cc merge_test.cc persistent_map_test.cc
-                     write_behind_store_test.cc DEPS
-               cairn::kv leveldb::static Threads::Threads LABELS unit TIMEOUT 300)
+cairn_test(kv_test
+  SOURCES
+    crash_test.cc
+    damage_test.cc
+    get_cached_test.cc
+    kv_store_test.cc
+    leveldb_env_test.cc
+    merge_test.cc
+    persistent_map_test.cc
+    write_behind_store_test.cc
+  DEPS cairn::kv leveldb::static Threads::Threads)

@@ -1,2 +1,5 @@
-cairn_test(locks_test APART
-  SOURCES inode_locks_test.cc lock_waits_test.cc DEPS cairn::locks LABELS unit TIMEOUT 60)
+cairn_test(locks_test
+  SOURCES
+    inode_locks_test.cc
+    lock_waits_test.cc
+  DEPS cairn::locks)

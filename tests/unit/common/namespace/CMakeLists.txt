@@ -1,1 +1,6 @@
-cairn_test(namespace_rules_test SOURCES actor_test.cc inode_numbers_test.cc operations_test.cc DEPS cairn::namespace_rules LABELS unit)
+cairn_test(namespace_rules_test
+  SOURCES
+    actor_test.cc
+    inode_numbers_test.cc
+    operations_test.cc
+  DEPS cairn::namespace_rules)

@@ -16,6 +16,4 @@ cairn_test(rpc_test
     rpc_sim_test.cc
     rpc_test.cc
     rpc_typed_test.cc
-  DEPS cairn::rpc cairn::proto cairn::tls
-  LABELS unit
-  TIMEOUT 120)
+  DEPS cairn::rpc cairn::proto cairn::tls)

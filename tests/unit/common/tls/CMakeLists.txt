@@ -1,4 +1,4 @@
-cairn_test(tls_test APART
+cairn_test(tls_test
   SOURCES
     certificate_test.cc
     tls_transport_test.cc

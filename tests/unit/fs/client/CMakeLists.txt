@@ -1,12 +1,35 @@
-cairn_test(access_times_test SOURCES access_times_test.cc DEPS cairn::client)
-cairn_test(inodes_test SOURCES inodes_test.cc DEPS cairn::client)
-cairn_test(local_files_test SOURCES local_files_test.cc DEPS cairn::client)
-cairn_test(names_test SOURCES names_test.cc DEPS cairn::client)
-cairn_test(slow_servers_test SOURCES slow_servers_test.cc DEPS cairn::client)
-cairn_test(server_pool_test SOURCES server_pool_test.cc DEPS cairn::client)
-cairn_test(state_memory_test SOURCES state_memory_test.cc DEPS cairn::client)
-cairn_test(synced_before_test SOURCES synced_before_test.cc DEPS cairn::client)
-add_subdirectory(master)
-add_subdirectory(ops)
-add_subdirectory(read)
-add_subdirectory(write)
+cairn_test(client_test
+  SOURCES
+    access_times_test.cc
+    inodes_test.cc
+    local_files_test.cc
+    master/grant_pool_test.cc
+    master/leader_finder_test.cc
+    master/lease_keeper_test.cc
+    master/master_clock_test.cc
+    master/past_recalls_test.cc
+    names_test.cc
+    ops/copy_plan_test.cc
+    read/layout_cache_test.cc
+    read/nearby_reads_test.cc
+    server_pool_test.cc
+    slow_servers_test.cc
+    state_memory_test.cc
+    synced_before_test.cc
+    write/chunk_opener_test.cc
+    write/chunk_writer_test.cc
+    write/committer_test.cc
+    write/exclusive_lease_test.cc
+    write/file_writer_test.cc
+    write/known_holes_test.cc
+    write/outcome_test.cc
+    write/outside_changes_test.cc
+    write/pending_attributes_test.cc
+    write/recall_test.cc
+    write/recent_writes_test.cc
+    write/retained_writes_test.cc
+    write/sender_test.cc
+    write/unsent_writes_test.cc
+    write/write_back_test.cc
+    write/written_chunks_test.cc
+  DEPS cairn::client)

@@ -1,5 +1,1 @@
-cairn_test(metadata_check_test
-  SOURCES metadata_check_test.cc
-  DEPS cairn::master_check cairn::master_namespace cairn::kv cairn::runtime
-  LABELS unit
-  TIMEOUT 120)
+cairn_test(master_check_test SOURCES metadata_check_test.cc DEPS cairn::master_check cairn::master_namespace cairn::kv cairn::runtime)

@@ -1,5 +1,1 @@
-cairn_test(master_core_test
-  SOURCES command_limits_test.cc
-  DEPS cairn::master_core
-  LABELS unit
-  TIMEOUT 10)
+cairn_test(master_core_test SOURCES command_limits_test.cc DEPS cairn::master_core)

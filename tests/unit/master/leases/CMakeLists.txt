@@ -1,10 +1,9 @@
-cairn_test(master_leases_test APART
+cairn_test(master_leases_test
   SOURCES
     directory_offers_test.cc
     directory_turns_test.cc
-    lease_table_test.cc
     lease_table_random_test.cc
+    lease_table_test.cc
     open_files_test.cc
     released_chunks_test.cc
-  DEPS cairn::master_leases
-  LABELS unit)
+  DEPS cairn::master_leases)

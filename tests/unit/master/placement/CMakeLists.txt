@@ -9,5 +9,4 @@ cairn_test(master_placement_test
     repair_queue_test.cc
     server_lottery_test.cc
     storable_test.cc
-  DEPS cairn::master_placement
-  LABELS unit)
+  DEPS cairn::master_placement)

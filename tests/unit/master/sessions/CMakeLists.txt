@@ -1,5 +1,1 @@
-cairn_test(master_sessions_test
-  SOURCES recent_names_test.cc
-  DEPS cairn::master_sessions
-  LABELS unit
-  TIMEOUT 10)
+cairn_test(master_sessions_test SOURCES recent_names_test.cc DEPS cairn::master_sessions)

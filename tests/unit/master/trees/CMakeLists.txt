@@ -1,4 +1,1 @@
-cairn_test(master_trees_test
-  SOURCES retention_test.cc
-  DEPS cairn::master_trees
-  LABELS unit)
+cairn_test(master_trees_test SOURCES retention_test.cc DEPS cairn::master_trees)

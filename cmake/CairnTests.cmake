@@ -1,0 +1,131 @@
+# Functions that build tests and register them in CTest.
+#
+#   cairn_test(base_test SOURCES error_test.cc ... DEPS cairn::base [LABELS unit] [NEEDS target...] [READS path...])
+#       GoogleTest program, one for each directory. Each source NAME_test.cc is a test in CTest: base_test.error. The
+#       program may use the simulated world (common/sim).
+#   cairn_long_test(kv_long_test PROGRAM kv_test SOURCE crash_test.cc [LABELS system] [NEEDS target...])
+#       Runs the tests of that source with all their repetitions (tests/support/repetitions.h).
+#   cairn_script_test(NAME usage_test SCRIPT usage_test.py [ARGS ...] [LABELS unit] [TIMEOUT 1200] [NEEDS cairn ...]
+#                     [READS path...])
+#       A .py or .sh test, with CAIRN_BIN_DIR, CAIRN_BUILD_DIR and CAIRN_SOURCE_DIR in its environment.
+#   cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS ...)
+#       <build>/tests/cairn_sim, a program that tests run.
+#   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 40 [ARGS --copies ...])
+#       Runs a simulator's program with COUNT seeds, starting at SEED; with a sanitizer only the first tenth of them.
+#   cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS ...)
+#       LLVMFuzzerTestOneInput. Built with libFuzzer if CAIRN_FUZZERS is on, otherwise a unit test with the corpus.
+#
+# NEEDS names the programs that a test runs. READS names the other files and directories that it uses, relative to the
+# root of the repository. tests/run.sh builds the former, and --changed uses both.
+#
+# Labels: unit, sim, seeds, layering, system (needs root and /dev/fuse), long (only with tests/run.sh --long), asan (a
+# system test that also runs in the asan build).
+
+function(cairn_test_program NAME)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS")
+  cairn_refuse_unknown(cairn_test_program)
+  cairn_batch(${NAME} ${arg_SOURCES})
+  add_executable(${NAME} ${SOURCES})
+  set_target_properties(${NAME} PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+  target_include_directories(${NAME} PRIVATE "${PROJECT_SOURCE_DIR}" "${CAIRN_GENERATED_DIR}")
+  target_link_libraries(${NAME} PRIVATE ${arg_DEPS} cairn_warnings)
+  cairn_unoptimized(${NAME})
+endfunction()
+
+function(cairn_test NAME)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS;LABELS;NEEDS;READS")
+  cairn_refuse_unknown(cairn_test)
+  cairn_test_program(${NAME} SOURCES ${arg_SOURCES} DEPS ${arg_DEPS} cairn::sim_world cairn_test_main)
+  cairn_use_precompiled(${NAME} tests)
+  list(FILTER arg_SOURCES INCLUDE REGEX "_test\\.cc$")
+  foreach(source IN LISTS arg_SOURCES)
+    cmake_path(GET source FILENAME file)
+    string(REGEX REPLACE "_test\\.cc$" "" subject "${file}")
+    cairn_register_test(${NAME}.${subject} COMMAND $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
+      LABELS ${arg_LABELS} NEEDS ${NAME} ${arg_NEEDS} READS ${arg_READS})
+  endforeach()
+endfunction()
+
+function(cairn_long_test NAME)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SOURCE" "LABELS;NEEDS")
+  cairn_refuse_unknown(cairn_long_test)
+  cairn_register_test(${NAME} COMMAND env CAIRN_LONG=1 $<TARGET_FILE:${arg_PROGRAM}> --gtest_brief=1 --source=${arg_SOURCE}
+    LABELS long ${arg_LABELS} NEEDS ${arg_PROGRAM} ${arg_NEEDS})
+endfunction()
+
+function(cairn_script_test)
+  cmake_parse_arguments(PARSE_ARGV 0 arg "" "NAME;SCRIPT;TIMEOUT" "ARGS;LABELS;NEEDS;READS")
+  cairn_refuse_unknown(cairn_script_test)
+  cmake_path(ABSOLUTE_PATH arg_SCRIPT NORMALIZE)
+  if(arg_SCRIPT MATCHES "\\.py$")
+    set(interpreter "${Python3_EXECUTABLE}")
+  else()
+    set(interpreter bash)
+  endif()
+  cairn_register_test(${arg_NAME} COMMAND "${interpreter}" "${arg_SCRIPT}" ${arg_ARGS}
+    LABELS ${arg_LABELS} TIMEOUT ${arg_TIMEOUT} NEEDS ${arg_NEEDS} READS "${arg_SCRIPT}" ${arg_READS})
+endfunction()
+
+# Release builds find the errors of a simulation in a fraction of the time. Sanitizers check memory accesses, which
+# differ little between seeds.
+function(cairn_seeds_test NAME)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT" "ARGS")
+  cairn_refuse_unknown(cairn_seeds_test)
+  if(CAIRN_SANITIZE)
+    math(EXPR arg_COUNT "(${arg_COUNT} + 9) / 10")
+  endif()
+  cairn_register_test(${NAME}
+    COMMAND $<TARGET_FILE:${arg_PROGRAM}> --seed ${arg_SEED} --count ${arg_COUNT} --quiet ${arg_ARGS}
+    LABELS sim seeds NEEDS ${arg_PROGRAM})
+endfunction()
+
+function(cairn_fuzzer NAME)
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "CORPUS" "SOURCES;DEPS")
+  cairn_refuse_unknown(cairn_fuzzer)
+  cmake_path(ABSOLUTE_PATH arg_CORPUS NORMALIZE)
+  if(CAIRN_FUZZERS)
+    cairn_test_program(${NAME} SOURCES ${arg_SOURCES} DEPS ${arg_DEPS})
+    target_link_options(${NAME} PRIVATE -fsanitize=fuzzer)
+    # New inputs stay in the build tree. Add them to corpus/ by hand, together with the fix.
+    set(found "${CMAKE_CURRENT_BINARY_DIR}/${NAME}.found")
+    file(MAKE_DIRECTORY "${found}")
+    set(options -runs=20000 "-artifact_prefix=${found}/" "${found}")
+  else()
+    cairn_test_program(${NAME} SOURCES ${arg_SOURCES} DEPS ${arg_DEPS} cairn_replay_main)
+    set(options)
+  endif()
+  cairn_register_test(${NAME} COMMAND ${NAME} ${options} "${arg_CORPUS}" NEEDS ${NAME} READS "${arg_CORPUS}")
+endfunction()
+
+# Adds a test to CTest. The time limits only end a test that hangs: a slow or busy machine must never reach them.
+function(cairn_register_test NAME)
+  cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "COMMAND;LABELS;NEEDS;READS")
+  if(NOT test_LABELS)
+    set(test_LABELS unit)
+  endif()
+  foreach(label IN LISTS test_LABELS)
+    if(NOT label MATCHES "^(unit|sim|seeds|layering|system|long|asan)$")
+      message(FATAL_ERROR "test ${NAME}: unknown label '${label}' (unit, sim, seeds, layering, system, long, asan)")
+    endif()
+  endforeach()
+  if("sim" IN_LIST test_LABELS)
+    # Simulations run at idle priority and can get no processor for minutes, so their limit counts processor time. At the
+    # soft limit they get SIGXCPU.
+    list(PREPEND test_COMMAND prlimit --cpu=900:905 --core=0)
+    set(test_TIMEOUT 3600)
+  elseif(NOT test_TIMEOUT AND "long" IN_LIST test_LABELS)
+    set(test_TIMEOUT 7200)
+  elseif(NOT test_TIMEOUT)
+    set(test_TIMEOUT 1200)
+  endif()
+  list(TRANSFORM test_NEEDS REPLACE "(.+)" "$<TARGET_FILE:\\1>" OUTPUT_VARIABLE required)
+  foreach(path IN LISTS test_READS)
+    cmake_path(ABSOLUTE_PATH path BASE_DIRECTORY "${PROJECT_SOURCE_DIR}" NORMALIZE)
+    list(APPEND required "${path}")
+  endforeach()
+  add_test(NAME ${NAME} COMMAND ${test_COMMAND})
+  # 77: this machine lacks something that the test needs; its output names it.
+  set_tests_properties(${NAME} PROPERTIES
+    LABELS "${test_LABELS}" TIMEOUT ${test_TIMEOUT} SKIP_RETURN_CODE 77 REQUIRED_FILES "${required}"
+    ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;CAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR};CAIRN_BUILD_DIR=${PROJECT_BINARY_DIR}")
+endfunction()

@@ -1,0 +1,13 @@
+// How often a test repeats the same thing: a few times in each run, and many times with tests/run.sh --long.
+#pragma once
+
+#include <cstdlib>
+
+namespace cairn {
+
+// Register the long run with cairn_long_test(), which sets CAIRN_LONG.
+inline int repetitions(int usual, int in_long_run) {
+  return std::getenv("CAIRN_LONG") ? in_long_run : usual;
+}
+
+}  // namespace cairn

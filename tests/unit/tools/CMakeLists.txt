@@ -1,0 +1,2 @@
+# The scripts that build and run the tests, on a small project of their own (small_project.py).
+cairn_script_test(NAME run_script_test SCRIPT run_script_test.py)
