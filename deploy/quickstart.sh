@@ -61,14 +61,14 @@ fi
 step "Installing packages"
 "$here/deploy/install-deps.sh" --build --run
 
-step "Building Cairn; the first build takes several minutes"
+step "Building Cairn"
 # The clone may belong to root, or contain files that 'sudo tests/run.sh' has built.
 build_as=as_user
 for path in "$here" "$here/build/release" "$here/build/release/.ninja_log"; do
   [ ! -e "$path" ] || as_user test -w "$path" || build_as=as_root
 done
 $build_as cmake -S "$here" --preset release >/dev/null || fail "cmake failed; for its output run 'cmake --preset release' in $here"
-$build_as cmake --build "$here/build/release" --target cairn cairn-master cairn-chunkserver
+$build_as "$here/deploy/build-with-progress.sh" "$here/build/release" cairn cairn-master cairn-chunkserver
 cairn=$here/build/release/bin/cairn
 
 step "Starting a local cluster and mounting it on $mountpoint"
