@@ -11,6 +11,7 @@ option(CAIRN_WERROR "Treat warnings in Cairn's own code as errors" ON)
 option(CAIRN_TESTS "Build the tests" ON)
 option(CAIRN_BENCHMARKS "Build the benchmarks in bench" OFF)
 option(CAIRN_BATCHES "Compile the sources of a target as one file: far faster for all of them, slower after a change of one" ON)
+set(CAIRN_UNBATCHED "" CACHE STRING "Sources to compile separately because they change often, such as fs/client/names.cc")
 option(CAIRN_PRECOMPILE "Use precompiled headers: faster, but hides a missing #include" ON)
 option(CAIRN_FUZZERS "Build tests/fuzz with libFuzzer instead of replaying its corpora" OFF)
 

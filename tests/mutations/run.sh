@@ -13,6 +13,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
 jobs=${CAIRN_JOBS:-$(nproc)}
 time_limit=300  # a test that hangs has also detected the mutation
+export GTEST_FAIL_FAST=1
 
 copy=$(mktemp -d "${TMPDIR:-/tmp}/cairn-mutations-XXXXXX")
 trap 'rm -rf "$copy"' EXIT
@@ -20,7 +21,9 @@ trap 'rm -rf "$copy"' EXIT
 export GIT_CEILING_DIRECTORIES=$copy/..
 tar -C "$root" --exclude=./build --exclude=./.git -cf - . | tar -C "$copy" -xf -
 cd "$copy"
-cmake --preset release >configure.log 2>&1 || { cat configure.log >&2; exit 1; }
+# The patched sources are compiled separately, so that a mutation does not compile its whole library again.
+patched=$(sed -n 's|^+++ b/||p' "$here"/*.patch | sort -u | paste -s -d';')
+cmake --preset release "-DCAIRN_UNBATCHED=$patched" >configure.log 2>&1 || { cat configure.log >&2; exit 1; }
 
 build() { cmake --build build/release -j "$jobs" --target "$1" >build.log 2>&1; }
 field() { sed -n "s/^$2: //p" "$1" | head -n 1; }
