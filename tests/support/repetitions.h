@@ -6,7 +6,8 @@
 namespace cairn {
 
 // Register the long run with cairn_long_test(), which sets CAIRN_LONG.
-inline int repetitions(int usual, int in_long_run) {
+template <class Count>
+Count repetitions(Count usual, Count in_long_run) {
   return std::getenv("CAIRN_LONG") ? in_long_run : usual;
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/base/random.h"
 #include "common/sim/memory_disk.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/common/kv/stores.h"
 
 namespace cairn {
@@ -142,7 +143,7 @@ TYPED_TEST(Crash, ThePrefixHoldsWhenARandomPartOfTheUnsyncedSurvives) {
 
 // Several crashes in a row, some while the store is being opened. Random parts of the unsynced data survive.
 TYPED_TEST(Crash, ARowOfCrashesNeverTakesBackWhatWasSynced) {
-  for (uint64_t seed = 0; seed < 60; seed++) {
+  for (uint64_t seed = 0; seed < repetitions(20u, 60u); seed++) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
     auto random = make_seeded_random(seed);
     MemoryDisk disk;
@@ -225,7 +226,7 @@ TYPED_TEST(Crash, ACheckpointIsWholeOrNotThere) {
   bool all_done = false;
   for (uint64_t stop = 0; !all_done; stop++) {
     ASSERT_LT(stop, 1000u);
-    for (uint64_t seed = 0; seed < 16; seed++) {
+    for (uint64_t seed = 0; seed < repetitions(4u, 16u); seed++) {
       SCOPED_TRACE(fmt::format("stopped at operation {}, seed {}", stop, seed));
       const int count = seed % 2 == 0 ? 31 : 199;  // in the log only; also in tables
       auto random = make_seeded_random(seed);

@@ -8,6 +8,7 @@
 
 #include "common/base/random.h"
 #include "common/proto/codec.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/common/proto/plain_value.h"
 
 namespace cairn {
@@ -31,7 +32,7 @@ std::string words(std::initializer_list<uint64_t> list) {
 
 // ---- random damage
 
-constexpr int kMutationsOfAType = 3000;
+const int kMutationsOfAType = repetitions(500, 3000);
 
 // Damages the message once. Half of the cases change whole words, which contain pointers and lengths.
 void damage(std::string& bytes, Random& random) {

@@ -26,3 +26,4 @@ cairn_test(master_namespace_test
     tree_test.cc
     upgrade_test.cc
   DEPS cairn::master_namespace cairn::kv cairn::runtime cairn::master_check)
+cairn_long_test(master_namespace_random_long_test PROGRAM master_namespace_test SOURCE random_test.cc)

@@ -3,6 +3,7 @@
 #include "common/base/random.h"
 
 #include "tests/support/check_machine.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/master/namespace/machine_fixture.h"
 #include "tests/unit/master/namespace/tree_model.h"
 
@@ -382,7 +383,7 @@ TEST_P(RandomOperations, MatchTheModelOnLevelDb) {
   tree.run(4'000);
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, RandomOperations, ::testing::Values(1, 2, 3, 4));
+INSTANTIATE_TEST_SUITE_P(Seeds, RandomOperations, ::testing::Range<RandomOperations::ParamType>(1, repetitions(3, 5)));
 
 }  // namespace
 }  // namespace cairn

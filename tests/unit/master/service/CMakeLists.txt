@@ -13,3 +13,4 @@ cairn_test(master_service_test
   DEPS cairn::master_service)
 
 cairn_script_test(NAME master_program_test SCRIPT program_test.py NEEDS cairn-master READS deploy/config)
+cairn_long_test(master_service_journals_random_long_test PROGRAM master_service_test SOURCE journals_random_test.cc)

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "common/namespace/inode_numbers.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/master/service/recalls.h"
 
 namespace cairn {
@@ -343,7 +344,7 @@ TEST_P(SharedTree, IsOneForAllSessions) {
   EXPECT_GT(told(), 20u) << "the journals were hardly used";
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, SharedTree, ::testing::Range<uint64_t>(1, 7));
+INSTANTIATE_TEST_SUITE_P(Seeds, SharedTree, ::testing::Range<uint64_t>(1, repetitions(3, 7)));
 
 }  // namespace
 }  // namespace cairn
