@@ -101,6 +101,8 @@ set(cairn_tests_headers ${cairn_product_headers} gmock/gmock.h common/sim/sim_wo
 
 # By default, CMake marks them as system headers. The compiler would neither warn in them, nor notice their changes.
 set(CMAKE_PCH_PROLOGUE "")
+# By default, CMake also passes the absolute path of their list, which ccache would compare.
+set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
 
 # Creates the target that precompiles the headers of a KIND.
 function(cairn_precompile KIND)

@@ -8,8 +8,8 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(os.environ.get("CAIRN_SOURCE_DIR") or Path(__file__).parents[3])
-COPIED = ("CMakePresets.json", "cmake/CairnBuildTime.cmake", "cmake/CairnTargets.cmake", "cmake/CairnTests.cmake", "tests/run.sh",
-          "tests/runner/select_tests.py")
+COPIED = ("CMakePresets.json", "cmake/CairnBuildTime.cmake", "cmake/CairnCompiler.cmake", "cmake/CairnTargets.cmake",
+          "cmake/CairnTests.cmake", "tests/run.sh", "tests/runner/select_tests.py")
 FILES = {
     ".gitignore": "/build/\n__pycache__/\n",
     "CMakeLists.txt": """
