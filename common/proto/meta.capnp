@@ -52,6 +52,8 @@ struct UnlinkOp {
   manyHolders @3 :Data;           # replaces `holders` above 30,000 sessions: ascending ids, as LEB128 differences
   hasBy @4 :Bool;
   by @5 :UInt32;                  # the calling user, for the trash
+  removal @6 :UInt64;             # for the trash: equal for all names that one `rm -r` removes; 0: unknown
+  underLock @7 :Bool;             # for the trash: the caller holds an exclusive lock on a file in `parent`
 }
 
 struct RmdirOp {
@@ -59,6 +61,7 @@ struct RmdirOp {
   name @1 :Data;
   hasBy @2 :Bool;
   by @3 :UInt32;                  # as in UnlinkOp
+  removal @4 :UInt64;             # as in UnlinkOp
 }
 
 struct RenameOp {

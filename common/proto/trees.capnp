@@ -118,6 +118,9 @@ struct TrashEntry {
   removedBy @5 :UInt32;           # kUnknownUser if the mount did not report it
   removed @6 :Int64;
   leftMs @7 :UInt64;
+  parent @8 :UInt64 $as("InodeId");
+  removal @9 :UInt64;             # this and the next: as in UnlinkOp
+  underLock @10 :Bool;
 }
 
 struct ListTrashRequest {
@@ -132,6 +135,9 @@ struct ListTrashRequest {
 struct ListTrashReply {
   entries @0 :List(TrashEntry);   # ordered by the end of their time; may be empty although more follow
   next @1 :Data;                  # empty: this is the last page
+  parents @2 :List(TrashEntry);
+  # The other removed directories: those of other users, and those that were restored. Entries may have been in them.
+  # They have only `inode`, `directory`, `parent`, `removed` and `removal`.
 }
 
 # ---------------------------------------------------------------- usage and quotas

@@ -1,7 +1,8 @@
 cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages)
 
 # These sort all names of a tree, so they need optimization, which the program's own sources do not get.
-cairn_library(tree_listings SOURCES snapshot_diff.cc trash_selection.cc DEPS cairn::proto cairn::runtime)
+cairn_library(trash_removals SOURCES trash_removals.cc DEPS cairn::messages)
+cairn_library(tree_listings SOURCES snapshot_diff.cc trash_selection.cc DEPS cairn::trash_removals cairn::proto cairn::runtime)
 
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn

@@ -27,6 +27,7 @@ struct TrashArguments {
   TrashFilter filter;
   TrashRestoreOptions restore;
   uint64_t time_ms = 0;
+  bool all = false;
   bool json = false;
 };
 
@@ -111,10 +112,21 @@ Result<void> list_trash(const TrashArguments& arguments) {
   return {};
 }
 
+std::string about_older_entries(size_t count) {
+  return fmt::format("{} in the trash, such as journals and lock files; --all restores these too",
+                     counted(count, "older entry stays", "older entries stay"));
+}
+
 Result<void> restore_from_trash(const TrashArguments& arguments) {
-  Result<TrashSelection> selection = select_trash(arguments.filter);
+  TrashFilter filter = arguments.filter;
+  filter.with_older = arguments.all;
+  Result<TrashSelection> selection = select_trash(filter);
   if (!selection) return selection.error();
-  if (selection->chosen.empty()) return Error(ErrorCode::kNotFound, nothing_in_trash(*selection, arguments.filter));
+  if (selection->chosen.empty()) {
+    return Error(ErrorCode::kNotFound, selection->older > 0
+                                           ? "nothing to restore: " + about_older_entries(selection->older)
+                                           : nothing_in_trash(*selection, filter));
+  }
   TrashRestoreOptions options = arguments.restore;
   options.all_versions = !arguments.filter.ids.empty();
   Result<TrashRestoreReport> report = restore_trash(*selection, options);
@@ -123,6 +135,7 @@ Result<void> restore_from_trash(const TrashArguments& arguments) {
     print_line("restored as {}", path);
   print_line("restored {} and {}", counted(report->files, "file", "files"),
              counted(report->directories, "directory", "directories"));
+  if (selection->older > 0) print_line("{}", about_older_entries(selection->older));
   if (report->failures.empty()) return {};
   std::fflush(stdout);
   for (const Error& failure : report->failures | std::views::take(kFailuresShownMax))
@@ -201,6 +214,7 @@ void add_trash_commands(CLI::App& app, Action& action) {
   add_trash_filter(*restore, arguments->filter);
   restore->add_option("--to", arguments->restore.to, "Restore below this directory, on the same mount");
   restore->add_flag("--keep-both", arguments->restore.keep_both, "If a name is taken, restore as NAME.restored");
+  restore->add_flag("--all", arguments->all, "Also restore what was removed before its directory, and journals");
   restore->footer(
       "Examples:\n"
       "  cairn trash restore ~/project                      # undo 'rm -rf ~/project'\n"

@@ -85,16 +85,17 @@ Result<TreeInfoReply> MountedDirectory::settings_and_snapshots() const {
   return all;
 }
 
-Result<std::vector<TrashEntry>> MountedDirectory::trash() const {
-  std::vector<TrashEntry> entries;
+Result<ListTrashReply> MountedDirectory::trash() const {
+  ListTrashReply all;
   ListTrashRequest request;
   do {
     Result<ListTrashReply> page = ask(request);
-    if (!page) return page.error();
-    std::ranges::move(page->entries, std::back_inserter(entries));
+    if (!page) return page;
+    std::ranges::move(page->entries, std::back_inserter(all.entries));
+    std::ranges::move(page->parents, std::back_inserter(all.parents));
     request.from = std::move(page->next);
   } while (!request.from.empty());
-  return entries;
+  return all;
 }
 
 Result<std::vector<AccountInfo>> MountedDirectory::accounts(AccountChoice choice, AccountId account) const {

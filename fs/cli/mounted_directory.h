@@ -29,7 +29,8 @@ class MountedDirectory {
   Result<TreeInfoReply> settings() const;
   // The settings and all snapshots.
   Result<TreeInfoReply> settings_and_snapshots() const;
-  Result<std::vector<TrashEntry>> trash() const;
+  // All pages in one.
+  Result<ListTrashReply> trash() const;
   // Empty if no such account exists.
   Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
 

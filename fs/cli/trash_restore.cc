@@ -82,8 +82,11 @@ Result<RestoreTargetPtr> open_target(int parent, const std::string& name, std::f
 
 class TrashRestore {
  public:
-  TrashRestore(const MountedDirectory& base, bool keep_both)
-      : base_(base), attempts_(keep_both ? kRestoredNamesMax : 1) {}
+  // In its original place, a directory without an entry may have been closed to other users.
+  TrashRestore(const MountedDirectory& base, const TrashRestoreOptions& options)
+      : base_(base),
+        attempts_(options.keep_both ? kRestoredNamesMax : 1),
+        new_directory_mode_(options.to.empty() ? 0700 : 0777) {}
 
   TrashRestoreReport run(const RestoreTargetPtr& target, const TrashNode& root) {
     add_children(target, root);
@@ -168,7 +171,7 @@ class TrashRestore {
     if (target.failed_with(ErrorCode::kNotFound)) {
       Result<void> made;
       if (node.directory) made = restore_entry(*node.directory, parent, name);
-      if (!node.directory && ::mkdirat(parent.descriptor.fd(), name.c_str(), 0777) != 0)
+      if (!node.directory && ::mkdirat(parent.descriptor.fd(), name.c_str(), new_directory_mode_) != 0)
         made = errno_error(path.string());
       if (!made && made.code() != ErrorCode::kExists) return made;
       target = open();
@@ -183,6 +186,7 @@ class TrashRestore {
 
   const MountedDirectory& base_;
   const int attempts_;
+  const mode_t new_directory_mode_;
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::vector<Job> jobs_;  // a stack: going depth first keeps few directories open
@@ -202,7 +206,7 @@ Result<TrashRestoreReport> restore_trash(const TrashSelection& selection, const 
   Result<RestoreTargetPtr> target = open_target(AT_FDCWD, top, top, 0);
   if (!target) return target.error();
   const TrashNode root = plan_restore(selection, options);
-  return TrashRestore(selection.base, options.keep_both).run(*target, root);
+  return TrashRestore(selection.base, options).run(*target, root);
 }
 
 }  // namespace cairn

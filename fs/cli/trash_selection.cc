@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <fmt/core.h>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string_view>
+
+#include "fs/cli/trash_removals.h"
 
 namespace cairn {
 
@@ -61,6 +64,10 @@ Result<PathSet> find_typed_paths(const TrashFilter& filter, const std::filesyste
   return found;
 }
 
+void sort_by_removal(std::vector<TrashEntry>& entries) {
+  std::ranges::sort(entries, {}, [](const TrashEntry& entry) { return std::pair(entry.removed, entry.inode.value); });
+}
+
 }  // namespace
 
 Result<TrashSelection> select_trash(const TrashFilter& filter) {
@@ -76,26 +83,37 @@ Result<TrashSelection> select_trash(const TrashFilter& filter) {
 
   Result<MountedDirectory> directory = MountedDirectory::open(base);
   if (!directory) return directory.error();
-  Result<std::vector<TrashEntry>> entries = directory->trash();
-  if (!entries) return entries.error();
-  std::ranges::sort(*entries, {}, [](const TrashEntry& entry) { return std::pair(entry.removed, entry.inode.value); });
+  Result<ListTrashReply> trash = directory->trash();
+  if (!trash) return trash.error();
+  std::vector<TrashEntry>& entries = trash->entries;
+  sort_by_removal(entries);
   const auto is_below_top = [tops = PathSet{*path_below(base, top)}](const TrashEntry& entry) {
     return is_at_or_below(entry.path, tops);
   };
   if (!std::filesystem::exists(std::filesystem::symlink_status(top, failed)) &&
-      std::ranges::none_of(*entries, is_below_top))
+      std::ranges::none_of(entries, is_below_top))
     return Error(ErrorCode::kNotFound, "it does not exist, and is not in the trash");
-  Result<PathSet> paths = find_typed_paths(filter, top, base, *entries);
+  Result<PathSet> paths = find_typed_paths(filter, top, base, entries);
   if (!paths) return paths.error();
 
   TrashSelection selection{.base = std::move(*directory), .base_path = base};
+  std::vector<TrashEntry> parents = name_parents(entries, std::move(trash->parents));
+  selection.other_directories = parents;
+  const auto is_asked_for = [&](const TrashEntry& entry) {
+    return entry.removed >= filter.since_ns && entry.removed < filter.before_ns && is_at_or_below(entry.path, *paths);
+  };
   std::set<uint64_t> missing_ids(filter.ids.begin(), filter.ids.end());
-  for (TrashEntry& entry : *entries) {
-    const bool matches = entry.removed >= filter.since_ns && entry.removed < filter.before_ns &&
-                         is_at_or_below(entry.path, *paths) &&
-                         (filter.ids.empty() || missing_ids.erase(entry.inode.value) > 0);
+  for (TrashEntry& entry : entries) {
+    const bool matches = is_asked_for(entry) && (filter.ids.empty() || missing_ids.erase(entry.inode.value) > 0);
     if (matches || entry.directory)
       (matches ? selection.chosen : selection.other_directories).push_back(std::move(entry));
+  }
+  sort_by_removal(selection.other_directories);
+  if (!filter.with_older && filter.ids.empty()) {
+    std::erase_if(parents, std::not_fn(is_asked_for));
+    const size_t all = selection.chosen.size();
+    erase_older_entries(selection.chosen, parents, {paths->begin(), paths->end()});
+    selection.older = all - selection.chosen.size();
   }
   if (!missing_ids.empty())
     return Error(ErrorCode::kNotFound,

@@ -16,6 +16,7 @@ struct TrashFilter {
   std::vector<std::string> paths;  // absolute, or relative to `directory` or the working directory; empty: all
   std::vector<uint64_t> ids;       // empty: all
   int64_t since_ns = std::numeric_limits<int64_t>::min(), before_ns = std::numeric_limits<int64_t>::max();
+  bool with_older = true;  // false: without what erase_older_entries() erases, unless `ids` names it
 };
 
 struct TrashSelection {
@@ -23,7 +24,8 @@ struct TrashSelection {
   MountedDirectory base;
   std::filesystem::path base_path;
   std::vector<TrashEntry> chosen = {};             // in the order of their removal
-  std::vector<TrashEntry> other_directories = {};  // removed directories that do not match the filter
+  std::vector<TrashEntry> other_directories = {};  // the other removed directories, in the same order
+  size_t older = 0;                                // entries that are left out for TrashFilter::with_older
 };
 
 // kNotFound if one of the paths or ids matches nothing.

@@ -65,16 +65,15 @@ class Client final : public FileSystem {
     return ops::link(*this, inode, new_parent, std::move(new_name), request);
   }
   bool has_trash() const override { return escrow.rules().trash; }
-  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {},
-                            RequestId request = 0) override {
+  Task<Result<void>> unlink(InodeId parent, std::string name, Remover by = {}, RequestId request = 0) override {
     return ops::unlink(*this, parent, std::move(name), by, request);
   }
-  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+  Task<Result<void>> remove_directory(InodeId parent, std::string name, Remover by = {},
                                       RequestId request = 0) override {
     return ops::remove_directory(*this, parent, std::move(name), by, request);
   }
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name, uint32_t flags,
-                            std::optional<uint32_t> by = {}, RequestId request = 0) override {
+                            Remover by = {}, RequestId request = 0) override {
     return ops::rename(*this, parent, std::move(name), new_parent, std::move(new_name), flags, by, request);
   }
   Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message,

@@ -80,6 +80,12 @@ struct Caller {  // the calling process, whose user owns new files
   RequestId request = 0;
 };
 
+struct Remover {  // the process that removes a name, for the trash: see UnlinkOp
+  std::optional<uint32_t> user;
+  uint64_t removal = 0;
+  bool under_lock = false;
+};
+
 // KernelCaches invalidates what the kernel has cached. A mount does this through FUSE notifications; commands need
 // none. Each call runs concurrently with requests, and completes when the kernel has dropped the entries. Until then,
 // keep answering requests for the object, above all reads of its data: the kernel may be waiting for them. Reads that
@@ -164,13 +170,11 @@ class FileSystem {
   virtual Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) = 0;
   virtual Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) = 0;
   virtual bool has_trash() const { return false; }  // anywhere in the cluster
-  // `by`: the calling user, for the trash.
-  virtual Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {},
-                                    RequestId request = 0) = 0;
-  virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+  virtual Task<Result<void>> unlink(InodeId parent, std::string name, Remover by = {}, RequestId request = 0) = 0;
+  virtual Task<Result<void>> remove_directory(InodeId parent, std::string name, Remover by = {},
                                               RequestId request = 0) = 0;
   virtual Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                                    uint32_t flags, std::optional<uint32_t> by = {},
+                                    uint32_t flags, Remover by = {},
                                     RequestId request = 0) = 0;  // flags: RENAME_*
   // Passes the request of a command to the masters, and returns their answer (fs/fuse/tree_ioctl.h).
   virtual Task<Result<std::string>> command(InodeId directory, User user, uint16_t method, std::string message,

@@ -37,6 +37,7 @@ cairn_library(fuse
     page_traffic.cc
     proc_file.cc
     process_id.cc
+    removers.cc
     reply.cc
     requests.cc
     restart/holder.cc

@@ -102,8 +102,11 @@ std::optional<CallerInfo::Identity> identity_in(std::string_view status) {
   constexpr size_t kForFiles = 3;
   const std::vector<uint32_t> users = numbers_in(status, "\nUid:"), groups = numbers_in(status, "\nGid:");
   if (users.size() <= kForFiles || groups.size() <= kForFiles) return std::nullopt;
-  return CallerInfo::Identity{
-      .uid = users[kForFiles], .gid = groups[kForFiles], .groups = numbers_in(status, "\nGroups:")};
+  const std::vector<uint32_t> process = numbers_in(status, "\nTgid:");
+  return CallerInfo::Identity{.uid = users[kForFiles],
+                              .gid = groups[kForFiles],
+                              .groups = numbers_in(status, "\nGroups:"),
+                              .process = process.empty() ? 0 : process.front()};
 }
 
 bool CallerInfo::has_capability(int thread, int capability) const {

@@ -35,6 +35,7 @@ class CallerInfo {
   struct Identity {
     uint32_t uid = 0, gid = 0;
     std::vector<uint32_t> groups;  // supplementary groups
+    uint32_t process = 0;          // the id of the thread's process; 0: unknown
   };
   std::optional<Identity> identity(int thread) const;
   // An unknown thread (0) counts as kAskedToStop.

@@ -132,6 +132,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       answers_(file_system, inodes, limit_),
       privileges_(file_system, channel, inodes, notifier, callers_),
       moves_(world, inodes),
+      removers_(world.clock(), callers_),
       mount_{.clock = world.clock(),
              .file_system = file_system,
              .inodes = inodes,
@@ -141,6 +142,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .privileges = privileges_,
              .callers = callers_,
              .moves = moves_,
+             .removers = removers_,
              .tasks = tasks_,
              .listing_entries_max = listing_entries_max,
              .listed_ahead = Condition(world.executor())},
@@ -156,6 +158,26 @@ void Requests::collect() {
   known_.set(static_cast<double>(mount_.inodes.known()));
 }
 
+void Requests::tell_removers(const fuse_in_header& head) {
+  switch (head.opcode) {
+    case FUSE_CREATE:
+    case FUSE_RENAME:
+    case FUSE_RENAME2:
+    case FUSE_FSYNC:
+      return removers_.changes_file(head.pid);
+    case FUSE_OPENDIR:
+      return removers_.opens_directory(head.pid);
+    case FUSE_SETLK:
+    case FUSE_SETLKW: {
+      const KernelInode* file = mount_.inodes.find(InodeId(head.nodeid));
+      const bool exclusive = file && channel_.argument<fuse_lk_in>().lk.type == F_WRLCK;
+      return removers_.locks(head.pid, exclusive ? file->parent() : InodeId());
+    }
+    default:
+      return;
+  }
+}
+
 Reply Requests::reply_to(fuse_req* request, uint64_t bytes) {
   const fuse_in_header& head = channel_.header();
   Histogram*& seconds = seconds_[std::min<size_t>(head.opcode, seconds_.size() - 1)];
@@ -167,6 +189,7 @@ Reply Requests::reply_to(fuse_req* request, uint64_t bytes) {
   const bool renames = head.opcode == FUSE_RENAME || head.opcode == FUSE_RENAME2;
   const bool changes_names = renames || changes_one_directory(head.opcode);
   const InodeId directory(head.nodeid);
+  if (mount_.file_system.has_trash()) tell_removers(head);
   moves_.request_comes(caller);
   if (changes_names)
     moves_.change_begins(caller, directory, renames ? InodeId(channel_.argument<fuse_rename_in>().newdir) : directory);

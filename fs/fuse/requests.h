@@ -55,6 +55,8 @@ class Requests {
 
   // Creates the Reply for the last request that was received.
   Reply reply_to(fuse_req* request, uint64_t bytes = 0);
+  // Reports the last request to the Removers.
+  void tell_removers(const fuse_in_header& head);
   void start(Task<void> operation) { tasks_.spawn(std::move(operation)); }
 
   World& world_;
@@ -64,6 +66,7 @@ class Requests {
   Answers answers_;
   Privileges privileges_;
   DirectoryMoves moves_;
+  Removers removers_;
   fuse_ops::Mount mount_;
   RequestGate gate_;
   CallerWatch watch_;

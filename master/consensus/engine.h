@@ -88,7 +88,8 @@ class StateMachine {
 //      SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport, KnowParents
 //   8: MoveReplicas
 //   9: trash, snapshots and quotas
-inline constexpr uint8_t kApplyLevel = 9;  // at most 15: messages have 4 bits for it
+//   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal
+inline constexpr uint8_t kApplyLevel = 10;  // at most 15: messages have 4 bits for it
 
 class Peers;
 

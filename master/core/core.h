@@ -16,11 +16,13 @@
 
 namespace cairn {
 
-// kApplyLevel of the released versions of masters: 0 (5ff77f7), 7 (ec43ad4), 8 (76cd37c) and 9. A leader checks these
-// before it uses anything newer. docs/internals/formats.md lists the code that exists only for earlier releases.
+// kApplyLevel of the released versions of masters: 0 (5ff77f7), 7 (ec43ad4), 8 (76cd37c), 9 (20834fd0) and 10. A leader
+// checks these before it uses anything newer. docs/internals/formats.md lists the code that exists only for earlier
+// releases.
 inline constexpr uint8_t kSecondRelease = 7;
 inline constexpr uint8_t kThirdRelease = 8;
 inline constexpr uint8_t kFourthRelease = 9;
+inline constexpr uint8_t kFifthRelease = 10;
 
 class MasterCore {
  public:

@@ -26,6 +26,8 @@ constexpr uint8_t kWriterAheadFormat = 3;
 constexpr uint8_t kExtrasFormat = 4;
 // Counters with the fields of version 2 and TreeCounters. Masters that do not know it must refuse the whole state.
 constexpr uint8_t kTreeCountersFormat = 3;
+// The same fields, in a state with TreeCounters::has_removals. Masters that do not know it cannot read the trash.
+constexpr uint8_t kRemovalsFormat = 4;
 // Names and refs with a stamp, and work items with spans, after the fields of version 1.
 constexpr uint8_t kStampedFormat = 2;
 
@@ -242,14 +244,19 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
      v.next_work, v.inodes, v.orphans, v.sessions, v.servers, v.work, v.allocated_bytes, v.chunks, v.healthy,
      v.under_goal, v.one_copy, v.lost, v.over_goal, v.open, v.granted, v.garbage);
   if (format >= kReservedFormat) io(v.reserved_bytes);
-  if (format == kTreeCountersFormat) io.nested(v.trees);
+  if (format >= kTreeCountersFormat) io.nested(v.trees);
+  io.implied(v.trees.has_removals, format == kRemovalsFormat);
+}
+static uint8_t format_of(const CounterRecord& r) {
+  if (r.trees.has_removals) return kRemovalsFormat;
+  if (r.trees != TreeCounters()) return kTreeCountersFormat;
+  return r.reserved_bytes != 0 ? kReservedFormat : kFormat;
 }
 std::string encode(const CounterRecord& r) {
-  const bool has_trees = r.trees != TreeCounters();
-  return encode_record(r, has_trees ? kTreeCountersFormat : r.reserved_bytes != 0 ? kReservedFormat : kFormat, 96);
+  return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kTreeCountersFormat);
+  return decode_record(bytes, r, "counter record", kRemovalsFormat);
 }
 
 }  // namespace cairn

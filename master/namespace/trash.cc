@@ -45,10 +45,13 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
                           .bytes = a.type == FileType::kRegular ? a.size : 0,
                           .stored_bytes = a.allocated_bytes * copies_of(a.goal),
                           .trees = directory ? std::vector<InodeId>() : trees_above(tx, removal.place.directory),
-                          .trash_ms = time.root == a.inode ? std::optional(time.ms) : std::nullopt};
+                          .trash_ms = time.root == a.inode ? std::optional(time.ms) : std::nullopt,
+                          .removal = removal.number,
+                          .under_lock = removal.under_lock};
   // A directory must outlast the files that were in it, also if they were removed in the same millisecond.
   inode.trash_due_ms = tx.counters().log_time_ms + time.ms + (directory ? 1 : 0);
   TreeCounters& counters = tx.counters().trees;
+  if (entry.knows_removal()) counters.has_removals = true;
   if (counters.trash_entries == 0 || inode.trash_due_ms < counters.trash_from_ms)
     counters.trash_from_ms = inode.trash_due_ms;
   tx.put(keys::trash(inode.trash_due_ms, a.inode), encode(entry));

@@ -65,6 +65,8 @@ struct Removal {
   std::string_view name;
   std::optional<uint32_t> by;           // the calling user
   std::vector<SessionId> holders = {};  // the sessions that have the file open
+  uint64_t number = 0;                  // UnlinkOp::removal
+  bool under_lock = false;              // UnlinkOp::under_lock
 };
 // Call this after removing a name of the inode, and lowering its link count. If it was the last one, the inode stays in
 // the trash, or as an orphan if one of the holders is alive; otherwise it is removed. Writes or erases the inode.

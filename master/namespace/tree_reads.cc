@@ -15,11 +15,21 @@ namespace {
 // A page ends when it has this size. The item that exceeds it adds at most a path.
 constexpr size_t kPageBytes = 10'000;
 constexpr size_t kPathBytesMax = 4096;
-constexpr size_t kTrashItemBytes = 64, kAccountItemBytes = 192;  // in a message, without names
+constexpr size_t kTrashItemBytes = 80, kAccountItemBytes = 192;  // in a message, without names
 constexpr uint32_t kTrashLookedAtMax = 4096;                     // for one page
 
 std::string shortened(std::string path) {
   return path.size() <= kPathBytesMax ? path : "..." + path.substr(path.size() - kPathBytesMax + 3);
+}
+
+// The fields that every user may see: where and when the inode was removed, without any name.
+TrashEntry place_in_trash(const InodeRecord& inode, const TrashRecord& entry) {
+  return {.inode = inode.attributes.inode,
+          .directory = inode.attributes.type == FileType::kDirectory,
+          .removed = entry.removed,
+          .parent = inode.parent,
+          .removal = entry.removal,
+          .under_lock = entry.under_lock};
 }
 
 std::vector<InodeId> limited_trees(const RecordReader& records, const InodeRecord& inode) {
@@ -124,6 +134,23 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
   ListTrashReply reply;
   std::map<std::pair<InodeId, InodeId>, std::optional<std::string>> paths;  // by directory and TrashRecord::root
   size_t bytes = 0;
+  const auto add = [&](const InodeRecord& inode, const TrashRecord& entry) {
+    const Attributes& a = inode.attributes;
+    const bool listed = !entry.restored && (request.user.admin || a.uid == request.user.uid);
+    if (!listed && a.type != FileType::kDirectory) return;
+    auto [path, is_new] = paths.try_emplace({inode.parent, entry.root});
+    if (is_new) path->second = trash_path(records, inode, entry, request.directory);
+    if (!path->second) return;
+    TrashEntry& item = (listed ? reply.entries : reply.parents).emplace_back(place_in_trash(inode, entry));
+    if (listed) {
+      item.path = shortened(*path->second + entry.name);
+      item.owner = a.uid;
+      item.size = a.size;
+      item.removed_by = entry.removed_by;
+      item.left_ms = inode.trash_due_ms - std::min(inode.trash_due_ms, log_time_ms);
+    }
+    bytes += kTrashItemBytes + item.path.size();
+  };
   uint32_t looked_at = 0;
   const std::string first = keys::trash(records.counters().trees.trash_from_ms, {});
   records.scan(keys::prefix(keys::Kind::kTrash), std::max(first, request.from),
@@ -134,21 +161,7 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
                  }
                  const std::optional<TrashRecord> entry = records.decoded<TrashRecord>(value);
                  const std::optional<InodeRecord> inode = records.inode(InodeId{keys::second_id(key)});
-                 if (!entry || !inode || entry->restored) return true;
-                 const Attributes& a = inode->attributes;
-                 if (!request.user.admin && a.uid != request.user.uid) return true;
-                 auto [path, is_new] = paths.try_emplace({inode->parent, entry->root});
-                 if (is_new) path->second = trash_path(records, *inode, *entry, request.directory);
-                 if (!path->second) return true;
-                 reply.entries.push_back({.inode = a.inode,
-                                          .path = shortened(*path->second + entry->name),
-                                          .directory = a.type == FileType::kDirectory,
-                                          .owner = a.uid,
-                                          .size = a.size,
-                                          .removed_by = entry->removed_by,
-                                          .removed = entry->removed,
-                                          .left_ms = inode->trash_due_ms - std::min(inode->trash_due_ms, log_time_ms)});
-                 bytes += kTrashItemBytes + reply.entries.back().path.size();
+                 if (entry && inode) add(*inode, *entry);
                  return true;
                });
   return reply;

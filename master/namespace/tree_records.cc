@@ -48,6 +48,7 @@ static void visit(auto& io, AccountRecord& v) {
 static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
      v.restored);
+  if (io.has_more(v.knows_removal())) io(v.removal, v.under_lock);
 }
 static void visit(auto& io, FillRecord& v) {
   io(v.source, v.cookie, v.clone, v.stamp);

@@ -61,6 +61,7 @@ struct TreeCounters {
   uint64_t unfilled = 0;            // FillRecords
   InodeId fill_from;                // none has a lower number
   uint64_t clone_links = 0;         // records of the kind kCloneLink
+  bool has_removals = false;        // a TrashRecord was written with knows_removal(); stored as the counters' format
 
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
   bool operator==(const TreeCounters&) const = default;
@@ -130,6 +131,10 @@ struct TrashRecord {
   std::vector<InodeId> trees;        // the accounts whose `trash_files` include it
   std::optional<uint64_t> trash_ms;  // of a directory: its own setting
   bool restored = false;             // a directory that only remains for the paths of other entries
+  uint64_t removal = 0;              // this and the next: as in UnlinkOp
+  bool under_lock = false;
+
+  bool knows_removal() const { return removal != 0 || under_lock; }
 };
 
 // Key: a directory of a clone whose entries are still to be copied.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -154,8 +155,10 @@ Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint dead
   refuse(session, *objects, *journal);
   std::vector<Removals::Hold> removals = open_and_remove(session, *objects, *journal);
   NameTurns::Changes names;
-  for (const JournalEntry& entry : journal->entries)
+  for (JournalEntry& entry : journal->entries) {
+    clear_fields_unknown_to_group(core_, entry.op);
     turns_.add(entry.op, names);
+  }
   turns_.begin(names);
   request.op = std::move(*journal);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), true);

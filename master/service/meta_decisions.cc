@@ -4,6 +4,7 @@
 #include <string>
 
 #include "common/base/units.h"
+#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -14,6 +15,7 @@ constexpr uint64_t kRoomPart = 16;
 }  // namespace
 
 Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
+  clear_fields_unknown_to_group(core_, op);
   Result<void> done;
   if (auto* numbers = std::get_if<GrantInodesOp>(&op)) {
     done = offer_numbers(session, *numbers);

@@ -171,7 +171,7 @@ Task<Result<Entry>> MemoryFileSystem::link(InodeId id, InodeId new_parent, std::
   co_return entry_of(*inode);
 }
 
-Task<Result<void>> MemoryFileSystem::unlink(InodeId parent, std::string name, std::optional<uint32_t>, RequestId) {
+Task<Result<void>> MemoryFileSystem::unlink(InodeId parent, std::string name, Remover, RequestId) {
   co_await change_may_begin(parent);
   Result<Inode::Named*> named = entry(parent, name);
   if (!named) co_return named.error();
@@ -182,8 +182,7 @@ Task<Result<void>> MemoryFileSystem::unlink(InodeId parent, std::string name, st
   co_return Result<void>();
 }
 
-Task<Result<void>> MemoryFileSystem::remove_directory(InodeId parent, std::string name, std::optional<uint32_t>,
-                                                      RequestId) {
+Task<Result<void>> MemoryFileSystem::remove_directory(InodeId parent, std::string name, Remover, RequestId) {
   co_await change_may_begin(parent);
   Result<Inode::Named*> named = entry(parent, name);
   if (!named) co_return named.error();
@@ -196,7 +195,7 @@ Task<Result<void>> MemoryFileSystem::remove_directory(InodeId parent, std::strin
 }
 
 Task<Result<void>> MemoryFileSystem::rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                                            uint32_t flags, std::optional<uint32_t>, RequestId) {
+                                            uint32_t flags, Remover, RequestId) {
   co_await change_may_begin(parent);
   co_await change_may_begin(new_parent);
   Result<Inode::Named*> named = entry(parent, name);

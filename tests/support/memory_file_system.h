@@ -57,12 +57,11 @@ class MemoryFileSystem final : public FileSystem {
   Task<Result<Entry>> make_directory(InodeId parent, std::string name, uint32_t mode, Caller caller) override;
   Task<Result<Entry>> make_symlink(InodeId parent, std::string name, std::string target, Caller caller) override;
   Task<Result<Entry>> link(InodeId inode, InodeId new_parent, std::string new_name, RequestId request = 0) override;
-  Task<Result<void>> unlink(InodeId parent, std::string name, std::optional<uint32_t> by = {},
-                            RequestId request = 0) override;
-  Task<Result<void>> remove_directory(InodeId parent, std::string name, std::optional<uint32_t> by = {},
+  Task<Result<void>> unlink(InodeId parent, std::string name, Remover by = {}, RequestId request = 0) override;
+  Task<Result<void>> remove_directory(InodeId parent, std::string name, Remover by = {},
                                       RequestId request = 0) override;
   Task<Result<void>> rename(InodeId parent, std::string name, InodeId new_parent, std::string new_name, uint32_t flags,
-                            std::optional<uint32_t> by = {}, RequestId request = 0) override;
+                            Remover by = {}, RequestId request = 0) override;
   Task<Result<std::string>> read_link(InodeId inode) override;
   Task<Result<Listing>> read_directory(InodeId directory, uint64_t cookie, uint32_t count_max, bool plus) override;
 

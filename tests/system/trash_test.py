@@ -3,6 +3,8 @@ ends."""
 
 import os
 import shutil
+import sqlite3
+from contextlib import closing
 
 from local_cluster import main, run, wait_for
 from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, make_directory, make_varied_tree, read,
@@ -83,6 +85,87 @@ def versions_of_one_path(cluster):
     assert os.listdir(f"{one}/found") == ["here"]
 
 
+def commit_rows(path, mode):
+    with closing(sqlite3.connect(path, isolation_level=None)) as db:
+        db.execute(f"pragma journal_mode={mode}")
+        db.execute("create table t(x)")
+        for row in range(3):
+            db.execute("insert into t values(?)", (row,))
+
+
+def assert_rows(path):
+    assert run(["sqlite3", path, "pragma integrity_check; select count(*) from t"]).stdout.split() == ["ok", "3"]
+
+
+def a_directory_returns_as_it_was_when_its_removal_began(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    for name, remove in (("by rm", lambda path: run(["rm", "-rf", path])), ("by the writer", shutil.rmtree)):
+        project = make_directory(f"{mount}/{name}")
+        run(["git", "init", "-q", project])
+        for text in (b"first", b"second"):  # as vim saves
+            write(f"{project}/.notes.swp")
+            if os.path.exists(f"{project}/notes"):
+                os.rename(f"{project}/notes", f"{project}/notes~")
+            write(f"{project}/notes", text)
+            run(["git", "-C", project, "add", "notes"])
+            run(["git", "-C", project, "-c", "user.name=a", "-c", "user.email=a@localhost", "commit", "-qm", "notes"])
+            os.unlink(f"{project}/.notes.swp")
+        os.unlink(f"{project}/notes~")
+        run(["git", "-C", project, "gc", "-q"])
+        commit_rows(f"{project}/wal.db", "wal")
+        commit_rows(f"{project}/journal.db", "delete")
+        before = describe(project, directory_times=False)
+        remove(project)
+        assert "older entries stay" in cairn("trash", "restore", project)
+        assert_tree(project, before, directory_times=False)
+        refused("--all restores", "trash", "restore", mount, name, "--since", "1h")
+        assert_rows(f"{project}/wal.db")
+        assert_rows(f"{project}/journal.db")
+        run(["git", "-C", project, "fsck", "--strict"])
+
+    cairn("trash", "restore", mount, "by rm/notes~")
+    assert read(f"{mount}/by rm/notes~") == b"first"
+    cairn("trash", "restore", mount, "by rm", "--all", "--to", f"{mount}/all")
+    assert {".notes.swp", "journal.db-journal"} <= set(os.listdir(f"{mount}/all/by rm"))
+    assert_consistent(cluster)
+
+
+def journals_stay_in_the_trash_of_an_existing_directory(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    for mode in ("delete", "wal"):
+        commit_rows(f"{mount}/{mode}.db", mode)
+    run(["rm", f"{mount}/delete.db", f"{mount}/wal.db"])
+    cairn("trash", "restore", mount)
+    assert sorted(os.listdir(mount)) == ["delete.db", "wal.db"]
+    for mode in ("delete", "wal"):
+        assert_rows(f"{mount}/{mode}.db")
+
+
+def a_closed_directory_stays_closed(cluster):
+    (mount,) = start(cluster)
+    team = make_directory(f"{mount}/team", mode=0o777)
+    cairn("trash", "set", team, "1d")
+    secret = make_directory(f"{team}/secret", BOB, 0o2770)
+    os.chown(secret, BOB, ALICE)
+    write(f"{secret}/of alice", uid=ALICE)
+    run(["rm", "-r", secret])
+    refused("only its owner or root", "trash", "restore", secret, uid=ALICE)
+    assert os.listdir(team) == []
+    cairn("trash", "restore", secret, uid=BOB)
+    cairn("trash", "restore", team, "secret", uid=ALICE)
+    found = os.stat(secret)
+    assert (found.st_uid, found.st_mode & 0o7777, os.listdir(secret)) == (BOB, 0o2770, ["of alice"])
+
+    # Without the directory's entry, its mode is unknown.
+    run(["rm", "-r", secret])
+    (directory,) = (entry["id"] for entry in cairn_json("trash", "list", team)["entries"] if entry["directory"])
+    cairn("trash", "empty", team, "--id", str(directory))
+    cairn("trash", "restore", team)
+    assert os.stat(f"{team}/lost-{directory}").st_mode & 0o777 == 0o700
+
+
 def owners_see_only_their_files(cluster):
     (mount,) = start(cluster)
     shared = make_directory(f"{mount}/shared", mode=0o777)
@@ -134,4 +217,5 @@ def entries_expire_and_count_as_free(cluster):
 
 
 if __name__ == "__main__":
-    main([a_removed_tree_comes_back, versions_of_one_path, owners_see_only_their_files, entries_expire_and_count_as_free])
+    main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
+          journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files, entries_expire_and_count_as_free])

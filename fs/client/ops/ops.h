@@ -30,13 +30,11 @@ Task<Result<Entry>> make_symlink(Client& client, InodeId parent, std::string nam
 // link.cc
 Task<Result<Entry>> link(Client& client, InodeId inode, InodeId new_parent, std::string new_name, RequestId request);
 // remove.cc
-Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
-                          RequestId request);
-Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
-                                    RequestId request);
+Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remover by, RequestId request);
+Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, Remover by, RequestId request);
 // rename.cc
 Task<Result<void>> rename(Client& client, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                          uint32_t flags, std::optional<uint32_t> by, RequestId request);
+                          uint32_t flags, Remover by, RequestId request);
 // command.cc
 Task<Result<std::string>> command(Client& client, InodeId directory, User user, uint16_t method, std::string message,
                                   RequestId request);

@@ -5,12 +5,11 @@
 
 namespace cairn::ops {
 
-Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
-                          RequestId request) {
+Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remover by, RequestId request) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   if (client.escrow.rules().trash) co_await complete_for_trash(client, parent, name);
   std::vector<NameChange> names{{parent, name, false, {}}};
-  UnlinkOp op{parent, std::move(name), keepers(client), by};
+  UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
   if (!reply) co_return reply.error();
   client.escrow.forget_terms(reply->attributes.inode);
@@ -18,12 +17,11 @@ Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, std:
   co_return Result<void>();
 }
 
-Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, std::optional<uint32_t> by,
-                                    RequestId request) {
+Task<Result<void>> remove_directory(Client& client, InodeId parent, std::string name, Remover by, RequestId request) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   std::vector<NameChange> names{{parent, name, false, {}}};
   Result<MutationReply> reply =
-      co_await change_names(client, RmdirOp{parent, std::move(name), by}, std::move(names), request);
+      co_await change_names(client, RmdirOp{parent, std::move(name), by.user, by.removal}, std::move(names), request);
   if (!reply) co_return reply.error();
   co_return Result<void>();
 }

@@ -27,7 +27,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
 }  // namespace
 
 Task<Result<void>> rename(Client& client, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
-                          uint32_t flags, std::optional<uint32_t> by, RequestId request) {
+                          uint32_t flags, Remover by, RequestId request) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   bool known = (flags & ~(kRenameNoReplace | kRenameExchange | kRenameWhiteout)) == 0;
   if (!known || ((flags & kRenameExchange) != 0 && flags != kRenameExchange))
@@ -44,7 +44,7 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
               .exchange = exchange,
               .holders = keepers(client),
               .whiteout = (flags & kRenameWhiteout) != 0,
-              .by = by};
+              .by = by.user};
   bool stays = exchange || op.whiteout;  // the old name still exists afterwards
   std::vector<NameChange> names{{parent, op.name, stays, {}}, {new_parent, op.new_name, true, {}}};
   std::vector<NameChange> both = names;

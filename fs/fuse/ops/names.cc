@@ -3,14 +3,10 @@
 #include <utility>
 
 #include "fs/fuse/ops/ops.h"
-#include "fs/fuse/own_users.h"
 
 namespace cairn::fuse_ops {
 
 namespace {
-
-// Reading /proc for each file would slow `rm -r` down by a third.
-constexpr Duration kRemoverKnown = std::chrono::milliseconds(5);
 
 Result<FileType> node_type(uint32_t mode) {
   if ((mode & S_IFMT) == 0) return FileType::kRegular;
@@ -49,17 +45,9 @@ Task<void> lookup_parent(Mount& mount, Reply reply, InodeId directory) {
   co_await lookup_self(mount, std::move(reply), parent);
 }
 
-// The user whom the trash records. With FUSE_ALLOW_IDMAP only /proc knows, so this is looked up only if there is a
-// trash.
-std::optional<uint32_t> remover(Mount& mount, const Caller& caller) {
-  if (!mount.file_system.has_trash()) return std::nullopt;
-  if (caller.uid != kUnknownUser) return caller.uid;
-  if (caller.pid != mount.last_remover.pid || mount.clock.now() >= mount.last_remover.until) {
-    const std::optional<CallerInfo::Identity> who = mount.callers.identity(static_cast<int>(caller.pid));
-    mount.last_remover = {.pid = caller.pid, .until = mount.clock.now() + kRemoverKnown};
-    if (who) mount.last_remover.uid = own_users().outside(who->uid);
-  }
-  return mount.last_remover.uid;
+// This reads /proc, so a cluster without a trash skips it.
+Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
+  return mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
 }
 
 }  // namespace
@@ -150,15 +138,15 @@ Task<void> link(Mount& mount, Reply reply, InodeId inode, InodeId new_parent, st
 Task<void> unlink(Mount& mount, Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(mount.inodes.get(parent));
   Result<void> removed =
-      co_await mount.file_system.unlink(parent, std::move(name), remover(mount, caller), reply.number());
+      co_await mount.file_system.unlink(parent, std::move(name), remover(mount, caller, parent), reply.number());
   directory->names_change();
   answer_in_directory(reply, removed);
 }
 
 Task<void> remove_directory(Mount& mount, Reply reply, InodeId parent, std::string name, Caller caller) {
   OwnChange directory(mount.inodes.get(parent));
-  Result<void> removed =
-      co_await mount.file_system.remove_directory(parent, std::move(name), remover(mount, caller), reply.number());
+  Result<void> removed = co_await mount.file_system.remove_directory(parent, std::move(name),
+                                                                     remover(mount, caller, parent), reply.number());
   directory->names_change();
   answer_in_directory(reply, removed);
 }
@@ -174,7 +162,7 @@ Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, I
   };
   names_move();
   Result<void> renamed = co_await mount.file_system.rename(parent, name, new_parent, new_name, flags,
-                                                           remover(mount, caller), reply.number());
+                                                           remover(mount, caller, new_parent), reply.number());
   if (renamed) {
     mount.inodes.renamed(parent, name);
     mount.inodes.renamed(new_parent, new_name);

@@ -20,6 +20,7 @@
 #include "fs/fuse/notifier.h"
 #include "fs/fuse/open_directory.h"
 #include "fs/fuse/ops/privileges.h"
+#include "fs/fuse/removers.h"
 #include "fs/fuse/reply.h"
 
 namespace cairn::fuse_ops {
@@ -35,17 +36,13 @@ struct Mount {
   Privileges& privileges;
   const CallerInfo& callers;
   DirectoryMoves& moves;
+  Removers& removers;
   TaskGroup& tasks;
   const uint32_t listing_entries_max;  // per request to the file system
 
   Condition listed_ahead;  // a part of a listing was read ahead
   BusyOpeners openers;
   uint32_t lock_waits = 0;  // requests that wait for a lock
-  struct Remover {          // the last caller that removed a name
-    uint32_t pid = 0;
-    TimePoint until = {};
-    std::optional<uint32_t> uid = {};
-  } last_remover;
 };
 
 // ---------------------------------------------------------------- names.cc

@@ -19,7 +19,9 @@ Result<MutationReply> apply_op(OpContext& op, const UnlinkOp& unlink) {
   remove_name(parent->attributes, entry->type, op.now);
   remove_link(inode->attributes, op.now);
   op.tx.put_inode(*parent);
-  keep_or_remove(op.tx, *inode, {{unlink.parent, entry->cookie}, unlink.name, unlink.by, unlink.holders});
+  keep_or_remove(
+      op.tx, *inode,
+      {{unlink.parent, entry->cookie}, unlink.name, unlink.by, unlink.holders, unlink.removal, unlink.under_lock});
   return MutationReply{.attributes = inode->attributes, .parent = parent->attributes};
 }
 
@@ -39,7 +41,7 @@ Result<MutationReply> apply_op(OpContext& op, const RmdirOp& rmdir) {
   remove_name(parent->attributes, entry->type, op.now);
   remove_directory(directory->attributes, op.now);
   op.tx.put_inode(*parent);
-  keep_or_remove(op.tx, *directory, {{rmdir.parent, entry->cookie}, rmdir.name, rmdir.by});
+  keep_or_remove(op.tx, *directory, {{rmdir.parent, entry->cookie}, rmdir.name, rmdir.by, {}, rmdir.removal});
   return MutationReply{.attributes = directory->attributes, .parent = parent->attributes};
 }
 

@@ -12,6 +12,7 @@ cairn_test(fuse_test
     open_directory_test.cc
     own_users_test.cc
     page_traffic_test.cc
+    removers_test.cc
     reply_test.cc
     stale_callers_test.cc
     succession_test.cc

@@ -167,6 +167,9 @@ TEST(Records, OfTreesHaveTheirDocumentedBytes) {
       {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 1, 15, 16, 17, 18, 19, 20});
   expect_bytes(TrashRecord{"n", InodeId{2}, 3, 4, 5, 6, 7, {InodeId{8}}, 9, true},
                {1, 1, 'n', 2, 3, 4, 5, 6, 7, 1, 8, 1, 9, 1});
+  const TrashRecord with_removal{"n", InodeId{2}, 3, 4, 5, 6, 7, {}, std::nullopt, false, 8, true};
+  EXPECT_EQ(encode(with_removal), std::string("\1\1n\2\3\4\5\6\7\0\0\0\10\1", 14));
+  EXPECT_EQ(round_trip(with_removal).removal, 8u);
   expect_bytes(FillRecord{InodeId{2}, 3, InodeId{4}, 5}, {1, 2, 3, 4, 5});
   expect_bytes(BlockRecord{300}, {1, 0xAC, 2});
   expect_bytes(InodeExtras{{5, 6, 7, spans}, {{InodeId{8}, 9}}, 10}, {1, 5, 6, 7, 1, 2, 3, 4, 1, 8, 9, 10});

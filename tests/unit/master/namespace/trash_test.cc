@@ -13,6 +13,10 @@ class Trash : public TreesTest {
     TreesTest::SetUp();
     set_trash(d, kTrashMs);
   }
+  ListTrashReply first_page(const User& user) {
+    const ListTrashRequest request{.directory = d, .user = user};
+    return read([&](auto& records) { return read_trash(records, request, leader.log_time_ms()); }).value();
+  }
   std::vector<std::string> paths(InodeId top, const User& user = kAdmin) {
     std::vector<std::string> found;
     ListTrashRequest request{.directory = top, .user = user};
@@ -38,6 +42,32 @@ TEST_F(Trash, RestoresAFileWithItsDataAndAttributes) {
   ASSERT_TRUE(mutate(RestoreTrashOp{d, f, d, "g", kOwner}));
   EXPECT_EQ(copy_of(find(d, "g")).at("").content, content);
   EXPECT_THAT(paths(d), ElementsAre());
+}
+
+// Entries without a removal are those of 20834fd0, which must refuse a state that has others.
+TEST_F(Trash, ChangesItsFormatWithTheFirstRemovalAndKeepsEarlierEntries) {
+  file(d, "old");
+  file(d, "new");
+  ASSERT_TRUE(unlink(d, "old"));
+  EXPECT_EQ(encode(machine().counters()).front(), 3);
+  ASSERT_TRUE(mutate(UnlinkOp{.parent = d, .name = "new", .removal = 7, .under_lock = true}));
+  EXPECT_EQ(encode(machine().counters()).front(), 4);
+  const ListTrashReply list = first_page(kAdmin);
+  ASSERT_EQ(list.entries.size(), 2u);
+  EXPECT_EQ(std::tuple(list.entries[0].path, list.entries[0].removal, list.entries[0].under_lock),
+            std::tuple("old", 0u, false));
+  EXPECT_EQ(std::tuple(list.entries[1].path, list.entries[1].removal, list.entries[1].under_lock),
+            std::tuple("new", 7u, true));
+}
+
+TEST_F(Trash, ListsTheDirectoriesOfOtherUsersWithoutTheirNames) {
+  const InodeId secret = directory(d, "secret");
+  file(secret, "f");
+  ASSERT_TRUE(unlink(secret, "f") && rmdir(d, "secret"));
+  const ListTrashReply list = first_page(kStranger);
+  EXPECT_THAT(list.entries, ElementsAre());
+  ASSERT_EQ(list.parents.size(), 1u);
+  EXPECT_EQ(std::tuple(list.parents[0].inode, list.parents[0].parent, list.parents[0].path), std::tuple(secret, d, ""));
 }
 
 TEST_F(Trash, TakesReplacedFilesButNoFurtherNames) {

@@ -1,0 +1,22 @@
+// Keeps new fields of operations out of the log while a master of the group would ignore them.
+#pragma once
+
+#include <variant>
+
+#include "common/proto/messages.h"
+#include "master/core/core.h"
+
+namespace cairn {
+
+// Masters up to 20834fd0 do not record which removal an entry of the trash belongs to. They refuse a state
+// with removals, so after the first one every master knows them, even if it is down.
+inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
+  if (core.all_since(kFifthRelease) || core.machine().counters().trees.has_removals) return;
+  if (auto* rmdir = std::get_if<RmdirOp>(&op)) rmdir->removal = 0;
+  if (auto* unlink = std::get_if<UnlinkOp>(&op)) {
+    unlink->removal = 0;
+    unlink->under_lock = false;
+  }
+}
+
+}  // namespace cairn
