@@ -2,7 +2,7 @@
 // they differ from those of live files, so that tools do not take a file and its old version for one file. Pure.
 //
 // Bit 62 is set. The next 16 bits are the snapshot's slot; slot 0 is for the directories named `.snapshots`. The lowest
-// 46 bits identify the live inode (master/namespace/snapshot_view.h).
+// 46 bits identify the live inode (master/namespace/snapshot_view.h). Programs see shorter numbers: shown_number().
 #pragma once
 
 #include <cstdint>
@@ -14,6 +14,7 @@ namespace cairn {
 
 inline constexpr std::string_view kSnapshotsName = ".snapshots";
 inline constexpr int kSnapshotFileBits = 46;
+inline constexpr int kLiveInodeBits = 36;  // the lowest of these are those of the live inode's number
 inline constexpr uint64_t kSnapshotSlots = 65'536;
 
 constexpr bool in_snapshot(InodeId inode) {
@@ -28,6 +29,21 @@ constexpr uint64_t snapshot_file(InodeId inode) {
 }
 constexpr InodeId snapshot_inode(uint64_t slot, uint64_t file) {
   return InodeId{uint64_t{1} << 62 | slot << kSnapshotFileBits | file};
+}
+
+// JavaScript rounds integers above 2^53, and would take different files for one.
+inline constexpr uint64_t kFirstShownInSnapshot = uint64_t{1} << 52;
+// A mount answers getxattr(2) for this name with the real number of an inode, in decimal. Listings do not have it.
+inline constexpr char kInodeXattr[] = "system.cairn.inode";
+
+// The st_ino and d_ino of an inode: below 2^53, and unique within a snapshot. The slot and the upper bits of the file
+// must share 16 bits. These upper bits are 0 until the metadata is recovered or 2^36 inodes were created. After that,
+// two files in different snapshots can have the same number.
+constexpr uint64_t shown_number(InodeId inode) {
+  if (!in_snapshot(inode)) return inode.value;
+  constexpr uint64_t kSpread = 40'503;  // odd, so upper bits stay distinct; large, so that neighboring slots differ
+  const uint64_t window = (snapshot_slot(inode) + (snapshot_file(inode) >> kLiveInodeBits) * kSpread) % kSnapshotSlots;
+  return kFirstShownInSnapshot | window << kLiveInodeBits | inode.value % (uint64_t{1} << kLiveInodeBits);
 }
 
 }  // namespace cairn

@@ -12,6 +12,7 @@
 
 #include "common/base/units.h"
 #include "common/runtime/owned_file.h"
+#include "fs/cli/inode_number.h"
 #include "fs/cli/mount_tools.h"
 #include "fs/cli/mounted_directory.h"
 #include "fs/cli/mounted_file.h"
@@ -189,7 +190,8 @@ Result<void> clone_tree(const std::string& directory, const std::string& to) {
   Result<MountedDirectory> parent = MountedDirectory::open(path.has_parent_path() ? path.parent_path() : ".");
   if (!parent) return parent.error();
   report_changes(directory);
-  return parent->apply(CloneTreeOp{.name = path.filename(), .source = InodeId(source.st_ino)});
+  return parent->apply(
+      CloneTreeOp{.name = path.filename(), .source = inode_number(directory, source.st_ino, Symlink::kFollow)});
 }
 
 }  // namespace cairn

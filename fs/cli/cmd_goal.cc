@@ -12,6 +12,7 @@
 #include "common/base/version.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
+#include "fs/cli/inode_number.h"
 #include "fs/cli/masters.h"
 #include "fs/cli/mounted_file.h"
 #include "fs/cli/output.h"
@@ -109,7 +110,8 @@ Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::strin
       continue;
     }
     if (S_ISDIR(st.st_mode)) report_changes(it->path());
-    if (S_ISDIR(st.st_mode) || S_ISREG(st.st_mode)) inodes.push_back(InodeId(st.st_ino));
+    if (S_ISDIR(st.st_mode) || S_ISREG(st.st_mode))
+      inodes.push_back(inode_number(it->path(), st.st_ino, Symlink::kItself));
   }
   if (failed) return errno_error(path, failed);
   return inodes;

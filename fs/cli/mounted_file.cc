@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/runtime/owned_file.h"
+#include "fs/cli/inode_number.h"
 #include "fs/cli/mount_tools.h"
 
 namespace cairn {
@@ -43,7 +44,7 @@ Result<MountedFile> find_file(const std::string& path, const std::string& given,
   if (!options.cached) report_changes(changed_directory(path, found, options.follow));
   Result<Cluster> own = cluster_of(*mount);
   if (!own) return own.error();
-  MountedFile file{.inode = InodeId(found.stx_ino),
+  MountedFile file{.inode = inode_number(path, found.stx_ino, options.follow ? Symlink::kFollow : Symlink::kItself),
                    .size_bytes = found.stx_size,
                    .allocated_bytes = found.stx_blocks * kBlockBytes,
                    .cluster = std::move(*own)};

@@ -10,6 +10,7 @@
 
 #include "common/namespace/snapshot_inodes.h"
 #include "common/runtime/owned_file.h"
+#include "fs/cli/inode_number.h"
 #include "fs/cli/mounted_directory.h"
 
 namespace cairn {
@@ -18,7 +19,7 @@ namespace {
 
 // A live inode and its versions share only these bits after a recovery of the metadata
 // (master/namespace/snapshot_view.h).
-constexpr uint64_t kLiveInodeMask = (uint64_t{1} << 36) - 1;
+constexpr uint64_t kLiveInodeMask = (uint64_t{1} << kLiveInodeBits) - 1;
 
 // One name of a file, in one version of the tree.
 struct NameVersion {
@@ -79,15 +80,16 @@ Result<NameVersions> read_tree_version(const std::string& top) {
   return names;
 }
 
-// Makes the numbers of one file equal in both versions.
-void align_inode_numbers(NameVersions& older, NameVersions& newer) {
-  const bool live = !in_snapshot(InodeId(older.front().file)) || !in_snapshot(InodeId(newer.front().file));
-  const auto aligned = [live](uint64_t inode) { return live ? inode & kLiveInodeMask : snapshot_file(InodeId(inode)); };
-  for (NameVersions* names : {&older, &newer}) {
-    for (NameVersion& name : *names) {
-      name.parent = aligned(name.parent);
-      name.file = aligned(name.file);
-    }
+// Makes the numbers of one file equal in both versions. In two snapshots, all numbers differ by the same amount as
+// those of the top directory (shown_number()). `live`: one of the versions is not a snapshot.
+void align_inode_numbers(NameVersions& names, bool live) {
+  const uint64_t top = names.front().file & ~kLiveInodeMask;
+  const auto aligned = [=](uint64_t inode) {
+    return live ? inode & kLiveInodeMask : (inode - top) % kFirstShownInSnapshot;
+  };
+  for (NameVersion& name : names) {
+    if (name.parent != 0) name.parent = aligned(name.parent);
+    name.file = aligned(name.file);
   }
 }
 
@@ -139,7 +141,10 @@ Result<std::vector<Difference>> compare_trees(const std::string& older, const st
   Result<NameVersions> b = read_tree_version(newer), a = reading.get();
   if (!a) return a.error();
   if (!b) return b.error();
-  align_inode_numbers(*a, *b);
+  const bool live = !in_snapshot(inode_number(older, a->front().file, Symlink::kFollow)) ||
+                    !in_snapshot(inode_number(newer, b->front().file, Symlink::kFollow));
+  align_inode_numbers(*a, live);
+  align_inode_numbers(*b, live);
 
   std::vector<Difference> out;
   const auto kept = [&](const NameVersion& x, const NameVersion& y) { compare_versions(x, y, false, out); };

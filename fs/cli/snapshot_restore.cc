@@ -13,6 +13,7 @@
 
 #include "common/namespace/snapshot_inodes.h"
 #include "fs/cli/clones.h"
+#include "fs/cli/inode_number.h"
 #include "fs/cli/mount_tools.h"
 #include "fs/cli/mounted_directory.h"
 
@@ -29,7 +30,7 @@ bool name_is_taken(const std::filesystem::path& name) {
 
 bool is_in_snapshot(const std::filesystem::path& name) {
   struct stat st{};
-  return ::lstat(name.c_str(), &st) == 0 && in_snapshot(InodeId(st.st_ino));
+  return ::lstat(name.c_str(), &st) == 0 && in_snapshot(inode_number(name, st.st_ino, Symlink::kItself));
 }
 
 // False for a symbolic link to one.

@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "fs/cli/clones.h"
+#include "fs/cli/inode_number.h"
 #include "fs/cli/output.h"
 
 namespace cairn {
@@ -154,8 +155,8 @@ class TrashRestore {
   }
 
   Result<void> restore_entry(const TrashEntry& entry, const RestoreTarget& parent, const std::string& name) {
-    Result<void> done = base_.apply(
-        RestoreTrashOp{.inode = entry.inode, .new_parent = InodeId(parent.attributes.st_ino), .new_name = name});
+    const InodeId directory = inode_number(parent.path, parent.attributes.st_ino, Symlink::kFollow);
+    Result<void> done = base_.apply(RestoreTrashOp{.inode = entry.inode, .new_parent = directory, .new_name = name});
     if (!done) return done.error().in((parent.path / name).string());
     const std::lock_guard lock(mutex_);
     ++(entry.directory ? report_.directories : report_.files);

@@ -16,6 +16,7 @@
 #include <sys/xattr.h>
 #include <utility>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/fuse/operation_name.h"
 #include "fs/fuse/own_users.h"
 #include "fs/fuse/tree_ioctl.h"
@@ -296,7 +297,9 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
   ops.getxattr = [](fuse_req_t request, fuse_ino_t inode, const char* name, size_t size) {
     Requests& own = requests_of(request);
     Reply reply = own.reply_to(request);
-    if (int refused = refused_xattr(name, own.channel_.keeps_acls()); refused != 0) {
+    if (std::string_view(name) == kInodeXattr) {
+      fuse_ops::get_inode_number(std::move(reply), InodeId(inode), size);
+    } else if (int refused = refused_xattr(name, own.channel_.keeps_acls()); refused != 0) {
       reply.error(refused);
     } else {
       own.start(fuse_ops::get_xattr(own.mount_, std::move(reply), InodeId(inode), name, size));

@@ -8,7 +8,7 @@
 namespace cairn {
 namespace {
 
-constexpr int kBlockBits = 36;
+constexpr int kBlockBits = kLiveInodeBits;
 constexpr uint64_t kBlocksMax = uint64_t{1} << (kSnapshotFileBits - kBlockBits);
 constexpr uint64_t kBlockMask = (uint64_t{1} << kBlockBits) - 1;
 constexpr size_t kReadAhead = 256;  // records of one scan

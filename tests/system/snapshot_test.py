@@ -46,6 +46,10 @@ def a_snapshot_keeps_everything(cluster):
     assert_tree(second, after)
     assert ".snapshots" not in os.listdir(tree)
     assert sorted(os.listdir(f"{tree}/.snapshots")) == sorted(snapshot_names(tree)) == [os.path.basename(second), "first"]
+    entries = [entry for top in (tree, f"{two}/tree/.snapshots", kept, second) for entry in os.scandir(top) if entry.is_dir(follow_symlinks=False)]
+    assert all(entry.inode() == entry.stat().st_ino < 2**53 for entry in entries), "JavaScript would round them"
+    assert len({entry.inode() for entry in entries}) == len(entries)
+    cairn("info", f"{kept}/large")
     assert os.stat(f"{kept}/sparse").st_blocks < 100
     assert "Permission denied" in as_user(BOB, "cat", f"{kept}/large", check=False).stdout  # the mode of that instant
 

@@ -95,6 +95,10 @@ Task<void> get_xattr(Mount& mount, Reply reply, InodeId inode, std::string name,
   }
 }
 
+void get_inode_number(Reply reply, InodeId inode, size_t size) {
+  give_bytes(reply, std::to_string(inode.value), size);
+}
+
 Task<void> list_xattr(Mount& mount, Reply reply, InodeId inode, size_t size, Caller caller) {
   Result<std::vector<std::string>> names = co_await mount.file_system.list_xattr(inode);
   if (!names) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/fuse/ops/ops.h"
 
 namespace cairn::fuse_ops {
@@ -32,7 +33,7 @@ class Listing {
   // Adds only the entry's number and type. The kernel does not get a reference to the inode.
   bool add_bare(const std::string& name, InodeId inode, FileType type, uint64_t cookie) {
     fuse_entry_param param{};
-    param.attr.st_ino = inode.value;
+    param.attr.st_ino = shown_number(inode);
     param.attr.st_mode = file_type_bits(type);
     return add(name, param, cookie);
   }

@@ -74,6 +74,8 @@ Task<void> fsync_directory(Mount& mount, Reply reply, InodeId directory);
 Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode);
 Task<void> set_attributes(Mount& mount, Reply reply, InodeId inode, FileSystem::Changes changes, Caller caller);
 Task<void> get_xattr(Mount& mount, Reply reply, InodeId inode, std::string name, size_t size);
+// Answers a request for kInodeXattr.
+void get_inode_number(Reply reply, InodeId inode, size_t size);
 Task<void> list_xattr(Mount& mount, Reply reply, InodeId inode, size_t size, Caller caller);
 Task<void> set_xattr(Mount& mount, Reply reply, InodeId inode, std::string name, std::string value, bool create_only,
                      bool replace_only);

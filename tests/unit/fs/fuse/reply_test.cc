@@ -4,6 +4,9 @@
 
 #include <fuse_lowlevel.h>
 #include <gtest/gtest.h>
+#include <set>
+
+#include "common/namespace/snapshot_inodes.h"
 
 namespace cairn {
 namespace {
@@ -33,6 +36,17 @@ TEST(ToEntryParam, CarriesWhatIsLeftOfTheLease) {
   EXPECT_DOUBLE_EQ(0.25, param.entry_timeout);
   EXPECT_DOUBLE_EQ(0.5, param.attr_timeout);
   EXPECT_EQ(5u, param.ino);
+}
+
+TEST(Reply, InodeNumbersInSnapshotsAreDistinctAndExactInJavaScript) {
+  std::set<uint64_t> shown;
+  const auto show = [&shown](InodeId inode) { return shown.insert(to_stat({.inode = inode}).st_ino).second; };
+  for (uint64_t slot = 0; slot < kSnapshotSlots; ++slot)
+    ASSERT_TRUE(show(snapshot_inode(slot, 7)));
+  for (uint64_t block = 0; block < 1024; ++block)  // after recoveries of the metadata
+    ASSERT_TRUE(show(snapshot_inode(kSnapshotSlots - 1, ((block + 1) << kLiveInodeBits) - 1)));
+  EXPECT_TRUE(show(InodeId(7)));
+  EXPECT_LT(*shown.rbegin(), uint64_t{1} << 53);
 }
 
 }  // namespace
