@@ -10,6 +10,7 @@ cairn_library(chunk_replication
     chunk_copier.cc
     chunk_peers.cc
     copy_budget.cc
+    equal_blocks.cc
     open_chunks.cc
     write_path.cc
   DEPS cairn::base cairn::chunk_store cairn::chunk_version_rule cairn::proto cairn::rpc cairn::runtime)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "chunkserver/replication/equal_blocks.h"
 #include "chunkserver/store/family_copy.h"
 #include "common/base/log.h"
 #include "common/rpc/retry.h"
@@ -114,6 +115,7 @@ Task<Result<ReplicaStatus>> ChunkCopier::do_copy(RunPtr run) {
   run->began = true;
   chunks_.copy_began(order.chunk, order.version, source.taken);
   if (nearest) map->data = co_await share(run, std::move(relatives), std::move(map->data));
+  if (order.seal) map->data = co_await keep_equal_blocks(run, std::move(map->data));
   run->pieces = split_into_pieces(map->data);
   Result<void> fetched = co_await fetch_pieces(run);
   if (!fetched) co_return fetched.error();
@@ -178,6 +180,23 @@ Task<std::vector<ChunkMapReply::Range>> ChunkCopier::share(RunPtr run, std::vect
   co_return data;
 }
 
+Task<std::vector<ChunkMapReply::Range>> ChunkCopier::keep_equal_blocks(RunPtr run,
+                                                                       std::vector<ChunkMapReply::Range> data) {
+  const CopyChunkRequest& order = run->order;
+  if (bytes_of(data) <= kCopiedWholeBytes) co_return data;
+  std::optional<EqualBlocks> equal = co_await EqualBlocks::begin(store_, order.chunk, order.version);
+  if (!equal) co_return data;
+  for (Piece piece : split_into_pieces(data)) {
+    Semaphore::Permit room = co_await memory_.acquire(piece.length);
+    Result<ReadResult> theirs = co_await read_source(run, piece);
+    if (!theirs || run->error) break;  // fetch() tries the rest again
+    co_await equal->compare(piece.offset, flatten(theirs->data));
+  }
+  std::vector<SharedBlocks> kept = {equal->found()};
+  data = co_await share_blocks(store_, order.chunk, order.version, std::move(kept), std::move(data));
+  co_return data;
+}
+
 Task<Result<void>> ChunkCopier::fetch_pieces(RunPtr run) {
   run->workers = std::min(kCopyPiecesInFlight, run->pieces.size());
   for (size_t i = run->workers; i > 0; --i)
@@ -217,31 +236,37 @@ Task<Result<void>> ChunkCopier::fetch(RunPtr run, Piece piece) {
   }
 }
 
-Task<Result<void>> ChunkCopier::fetch_once(RunPtr run, Piece piece) {
+Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
   const CopyChunkRequest& order = run->order;
-  Semaphore::Permit room = co_await memory_.acquire(piece.length);
-  std::string at =
-      "chunk " + to_string(order.chunk) + " at " + std::to_string(piece.offset) + " from " + order.source.address;
   Result<ChunkPeers::Client> client = peers_.client(order.source.address);
   if (!client) co_return client.error();
   ChunkReadRequest request{order.capability, order.chunk, order.version, piece.offset, piece.length};
   RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
   options.answer_bytes_hint = piece.length;
   auto answer = co_await typed_call(**client, std::move(request), options);
-  if (!answer) co_return answer.error().in(at);
+  if (!answer) co_return answer.error();
   ChunkReadReply& reply = answer->reply;
   bool sound =
       reply.offset == piece.offset && reply.length <= piece.length && reply.length == payload_size(answer->payload);
-  if (!sound) co_return Error(ErrorCode::kBadMessage, at + ": the reply is for a different range");
+  if (!sound) co_return Error(ErrorCode::kBadMessage, "the reply is for a different range");
+  co_return ReadResult{reply.offset, reply.length, std::move(answer->payload), std::move(reply.checksums)};
+}
+
+Task<Result<void>> ChunkCopier::fetch_once(RunPtr run, Piece piece) {
+  const CopyChunkRequest& order = run->order;
+  Semaphore::Permit room = co_await memory_.acquire(piece.length);
+  std::string at =
+      "chunk " + to_string(order.chunk) + " at " + std::to_string(piece.offset) + " from " + order.source.address;
+  Result<ReadResult> read = co_await read_source(run, piece);
+  if (!read) co_return read.error().in(at);
   // The chunk was truncated after the map was made. The copy receives the truncation as a write.
-  if (reply.length == 0) co_return Result<void>();
-  uint64_t bytes = reply.length;
+  if (read->length == 0) co_return Result<void>();
   // The store verifies the checksums before it accepts any data.
-  Result<void> filled = co_await store_.fill(order.chunk, order.version, piece.offset, std::move(answer->payload),
-                                             std::move(reply.checksums));
+  Result<void> filled =
+      co_await store_.fill(order.chunk, order.version, piece.offset, std::move(read->data), std::move(read->checksums));
   if (!filled) co_return filled.error().in(at);
-  run->copied_bytes += bytes;
-  copied_bytes_.add(static_cast<double>(bytes));
+  run->copied_bytes += read->length;
+  copied_bytes_.add(static_cast<double>(read->length));
   co_return Result<void>();
 }
 

@@ -73,6 +73,8 @@ class ChunkCopier {
   // Shares blocks with these relatives. Returns the parts of `data` that must still be fetched.
   Task<std::vector<ChunkMapReply::Range>> share(RunPtr run, std::vector<ChunkId> relatives,
                                                 std::vector<ChunkMapReply::Range> data);
+  // On a nearly full disk, keeps the blocks of the existing replica that equal the source's. Returns as share() does.
+  Task<std::vector<ChunkMapReply::Range>> keep_equal_blocks(RunPtr run, std::vector<ChunkMapReply::Range> data);
   // Calls the source, up to kCopyAttempts times.
   template <class Reply, class Request>
   Task<Result<Reply>> ask_source(RunPtr run, Request request);
@@ -80,6 +82,7 @@ class ChunkCopier {
   Task<void> work(RunPtr run);
   Task<Result<void>> keep_pace(RunPtr run, uint32_t bytes);
   Task<Result<void>> fetch(RunPtr run, Piece piece);
+  Task<Result<ReadResult>> read_source(RunPtr run, Piece piece);
   Task<Result<void>> fetch_once(RunPtr run, Piece piece);
   // Returns whether to retry after this error. If so, it has waited before.
   Task<bool> again(RunPtr run, int attempt, ErrorCode code);

@@ -23,6 +23,7 @@
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/extent_map.h"
 #include "chunkserver/store/key_layout.h"
+#include "chunkserver/store/space_account.h"
 #include "common/base/check.h"
 #include "common/runtime/sync.h"
 
@@ -39,6 +40,7 @@ struct BlockPatch {
 
 // State that exists only while a copy is being filled.
 struct Install {
+  SpaceFor space_for = SpaceFor::kNewData;
   std::bitset<kBlocksPerChunk> complete;  // filled, or completely written: filling it again would undo a newer write
   // Partial writes to blocks that are not filled yet. They are applied in order when the block is filled.
   std::map<uint32_t, std::vector<BlockPatch>> patches;

@@ -223,7 +223,7 @@ class ChunkStore {
                                            ChunkId relative = {}) = 0;
   // Fills blocks by sharing them with this store's replica of a relative. `blocks` comes from the source's
   // shared_blocks(). Returns the ranges that it has shared; the caller must fill the others. kConflict if the replica
-  // differs from the source's; kNotFound, kInvalid.
+  // differs from the source's; kNotFound, kInvalid. The relative may be the existing copy of the chunk itself.
   virtual Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version,
                                                                 SharedBlocks blocks) = 0;
   // Adds whole blocks at a multiple of 4096 (the last one may be short), in the format of ReadResult. Verifies them

@@ -10,6 +10,10 @@
 
 namespace cairn {
 
+// A copy that makes the replicas of a chunk equal may use half of the reserve. Until it is done, nothing can read the
+// chunk, and a full cluster must stay readable.
+enum class SpaceFor : uint8_t { kNewData, kRecovery };
+
 class SpaceAccount {
  public:
   explicit SpaceAccount(uint64_t reserve_bytes) : reserve_bytes_(reserve_bytes) {}
@@ -25,27 +29,30 @@ class SpaceAccount {
     total_bytes_ = space.total_bytes;
     disk_free_bytes_ = space.free_bytes;
     uint64_t plus = space.free_bytes + reserved_ahead_bytes_;
-    uint64_t minus = reserve_bytes_ + memory_only_bytes_;
-    sampled_bytes_ = plus > minus ? plus - minus : 0;
+    sampled_bytes_ = plus > memory_only_bytes_ ? plus - memory_only_bytes_ : 0;
     // The disk's answer may or may not include what was accepted in the meantime: keep counting it.
     charged_ -= charged_before_;
     charged_before_ = 0;
   }
-  bool try_charge(uint64_t bytes) {
-    if (bytes > free_bytes()) return false;
+  bool try_charge(uint64_t bytes, SpaceFor purpose = SpaceFor::kNewData) {
+    if (bytes > bytes_above(purpose == SpaceFor::kRecovery ? reserve_bytes_ / 2 : reserve_bytes_)) return false;
     charged_ += bytes;
     return true;
   }
-  uint64_t free_bytes() const { return sampled_bytes_ > charged_ ? sampled_bytes_ - charged_ : 0; }
+  uint64_t free_bytes() const { return bytes_above(reserve_bytes_); }
   uint64_t total_bytes() const { return total_bytes_; }
   // The disk's latest answer, including the reserve.
   uint64_t disk_free_bytes() const { return disk_free_bytes_; }
 
  private:
+  uint64_t bytes_above(uint64_t kept_bytes) const {
+    return sampled_bytes_ > kept_bytes + charged_ ? sampled_bytes_ - kept_bytes - charged_ : 0;
+  }
+
   const uint64_t reserve_bytes_;
   uint64_t total_bytes_ = 0;
   uint64_t disk_free_bytes_ = 0;
-  uint64_t sampled_bytes_ = 0;
+  uint64_t sampled_bytes_ = 0;  // including the reserve
   uint64_t charged_ = 0;
   uint64_t charged_before_ = 0;
   uint64_t memory_only_bytes_ = 0;

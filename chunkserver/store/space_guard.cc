@@ -24,11 +24,11 @@ bool SpaceGuard::outdated() const {
   return !sampling_ && world_.clock().now() - sampled_at_ > kSampleAge;
 }
 
-Task<Result<void>> SpaceGuard::take(uint64_t bytes) {
-  if (!account_.try_charge(bytes)) {
+Task<Result<void>> SpaceGuard::take(uint64_t bytes, SpaceFor purpose) {
+  if (!account_.try_charge(bytes, purpose)) {
     Result<void> sampled = co_await sample();
     if (!sampled) co_return sampled;
-    if (!account_.try_charge(bytes)) {
+    if (!account_.try_charge(bytes, purpose)) {
       reclaim_();
       co_return Error(ErrorCode::kNoSpace, health_.folder() + " is full");
     }

@@ -24,7 +24,7 @@ class SpaceGuard {
 
   // Call it before accepting data; zero and truncate writes do not. If the account has too little, waits for a new
   // sample(). If it still has too little, starts reclaiming and returns kNoSpace without waiting for that.
-  Task<Result<void>> take(uint64_t bytes);
+  Task<Result<void>> take(uint64_t bytes, SpaceFor purpose = SpaceFor::kNewData);
   Task<Result<void>> sample();
   // True if the last sample is older than 1 s, and no new one is in progress.
   bool outdated() const;

@@ -52,8 +52,11 @@ Task<Result<void>> StoreInstaller::begin(ChunkId id, uint64_t version, uint64_t 
   if (found && (*found)->lowest_version > version) co_return (*found)->check_version(version);
   Result<void> dropped = co_await remover_.remove_incoming(id);
   if (!dropped) co_return dropped;
-  if (!chunks_.add_incoming(id, version, sequence, owner))
-    co_return Error(ErrorCode::kBusy, "chunk " + to_string(id) + " is already being copied to this server");
+  const ChunkPtr copy = chunks_.add_incoming(id, version, sequence, owner);
+  if (!copy) co_return Error(ErrorCode::kBusy, "chunk " + to_string(id) + " is already being copied to this server");
+  // A recovery has bumped the version of the existing copy, and has not sealed it yet.
+  if (found && (*found)->version == version && (*found)->state == ChunkState::kOpen)
+    copy->install->space_for = SpaceFor::kRecovery;
   co_return Result<void>{};
 }
 
@@ -103,7 +106,8 @@ Task<Result<void>> StoreInstaller::fill_now(ChunkPtr chunk, uint32_t offset, Pay
     checksums.back() = checksum_with_zeros(checksums.back(), zeros);
     bytes = std::move(whole);
   }
-  Result<void> space = co_await space_.take(bytes.size());
+  if (!chunk->install) co_return cancelled(chunk->id);
+  Result<void> space = co_await space_.take(bytes.size(), chunk->install->space_for);
   if (!space) co_return space;
   Result<void> room = co_await flusher_.wait_for_memory(tasks_.clock().now() + kFillWait);
   if (!room) co_return room;

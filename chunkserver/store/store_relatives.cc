@@ -236,7 +236,8 @@ Task<Result<Ranges>> StoreRelatives::share_now(ChunkId id, uint64_t version, Sha
   const Result<BlockSet> offered = blocks_in(blocks.ranges);
   if (!offered) co_return offered.error();
   const ChunkPtr copy = chunks_.incoming(id);
-  if (!copy || copy->version != version) co_return not_being_copied(id);
+  if (!copy || !copy->install || copy->version != version) co_return not_being_copied(id);
+  const SpaceFor purpose = copy->install->space_for;
   Result<ChunkPtr> found = co_await chunks_.find(blocks.relative);
   if (!found) co_return found.error();
   const ChunkPtr relative = std::move(*found);
@@ -244,7 +245,7 @@ Task<Result<Ranges>> StoreRelatives::share_now(ChunkId id, uint64_t version, Sha
   // The replica that the copy replaces may be damaged, and the relative may have the same damaged blocks.
   Result<ChunkPtr> replaced = co_await chunks_.find(id);
   if (!replaced.failed_with(ErrorCode::kNotFound)) taken = co_await intact(relative, taken);
-  Result<void> ready = co_await space_.take(kBlockSizeBytes);
+  Result<void> ready = co_await space_.take(kBlockSizeBytes, purpose);
   if (ready) ready = co_await chunks_.load_groups(relative, groups_of(*offered));
   if (!ready) co_return ready.error();
 

@@ -156,6 +156,78 @@ TEST_F(FullCluster, AnOpenChunkMovesOffFullServers) {
 }
 
 // Rebalancing to the large server helps little, because it can store only one copy of each chunk.
+// The replicas differ in the last write, and neither server has space for a second copy of the chunk.
+class TwoFullServers : public FullCluster {
+ protected:
+  static constexpr size_t kSyncedBytes = 20 * kMiB;  // more than a recovery may take from the reserve
+
+  TwoFullServers() : cluster(4, options()) {}
+  static SimClusterOptions options() {
+    SimClusterOptions options = small_disks(2, kGiB);
+    options.server.store.segment_size_bytes = 4 * kMiB;  // so that little space is reserved in advance
+    options.mounts = 2;
+    return options;
+  }
+  void SetUp() override {
+    FullCluster::SetUp();
+    ASSERT_TRUE(cluster.start());
+    auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "image"); });
+    ASSERT_TRUE(made && *made);
+    file = **made;
+    ASSERT_EQ(code_of(cluster.run<Result<void>>(
+                  0, [&](FS& fs) { return write_synced_at(fs, file.handle, 0, kSyncedBytes); })),
+              ErrorCode{});
+    leave(cluster, 0, 0);
+    leave(cluster, 1, 2 * kMiB);
+    cluster.simulator().run_for(5s);
+  }
+  // Small writes go to both replicas directly, so that the one with space accepts them.
+  Result<void> append(uint64_t offset) {
+    const Buffer data = Buffer::copy_of(content_at(offset, 60'000));
+    Result<void> done =
+        cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, offset, data); }).value();
+    return done ? cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file.handle, false); }).value() : done;
+  }
+  void expect_synced_data_on_the_other_mount() {
+    for (uint64_t at : {uint64_t{0}, uint64_t{kSyncedBytes - kMiB}}) {
+      const Result<Payload> read =
+          cluster.run<Result<Payload>>(1, [&](FS& fs) { return read_range(fs, file.inode, at, kMiB); }).value();
+      ASSERT_TRUE(read) << read.error().message();
+      EXPECT_TRUE(flatten(*read).view() == content_at(at, kMiB));
+    }
+    const ChunkRecord chunk = cluster.master_server()->machine().chunks(ChunkId{}, 1)->front().chunk;
+    EXPECT_EQ(chunk.current_copies(), 2u);
+    EXPECT_FALSE(chunk.pending);
+  }
+
+  SimCluster cluster;
+  OpenFile file;
+};
+
+TEST_F(TwoFullServers, SyncedDataCanBeReadAfterAWriteWasGivenUp) {
+  Result<void> done;
+  for (uint64_t at = kSyncedBytes; done && at < 2 * kSyncedBytes; at += 60'000)
+    done = append(at);
+  ASSERT_TRUE(done.failed_with(ErrorCode::kNoSpace));
+  expect_synced_data_on_the_other_mount();
+}
+
+// Here the replica with more data is the source, so the full server must take the difference.
+TEST_F(TwoFullServers, SyncedDataCanBeReadAfterTheWriterHasDied) {
+  const DiskSpace space = *cluster.server(0).memory_disk().space("/");
+  cluster.server(0).memory_disk().set_capacity(space.total_bytes - 6 * kMiB);  // also what the value log has reserved
+  cluster.simulator().run_for(5s);
+  const Buffer data = Buffer::copy_of(content_at(kSyncedBytes, 60'000));
+  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, kSyncedBytes, data); })),
+            ErrorCode{});
+  cluster.master().crash(Crash::kPower);  // so that the writer cannot give the write up
+  cluster.simulator().run_for(1s);
+  cluster.mount_node(0).crash(Crash::kPower);
+  cluster.start_master();
+  cluster.simulator().run_for(30s);
+  expect_synced_data_on_the_other_mount();
+}
+
 TEST_F(FullCluster, WhatDfShowsCanBeWritten) {
   SimCluster cluster(4, small_disks(4, 400 * kMiB));
   ASSERT_TRUE(cluster.start());

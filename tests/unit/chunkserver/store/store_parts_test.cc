@@ -126,6 +126,9 @@ TEST(SpaceAccount, WhatCameWhileTheDiskWasAskedIsCounted) {
   space.end_sample({1000, 500});
   EXPECT_EQ(space.free_bytes(), 500u - 100 - 150 - 100);
   EXPECT_FALSE(space.try_charge(151));
+  EXPECT_FALSE(space.try_charge(201, SpaceFor::kRecovery));
+  EXPECT_TRUE(space.try_charge(200, SpaceFor::kRecovery)) << "half of the reserve";
+  EXPECT_EQ(space.free_bytes(), 0u);
 }
 
 TEST(StoreNumbers, AreSavedOnceAfterAChange) {
