@@ -117,7 +117,7 @@ void FileModel::end_copy(const FileContent& from, uint64_t bytes) {
   synced();
 }
 
-bool FileModel::size_is_possible(uint64_t size) const {
+bool FileModel::size_is_possible(uint64_t size, bool disks_were_full) const {
   std::set<uint64_t> possible = {durable_.size()};
   uint64_t reached = durable_.size();
   for (const Pending& pending : pending_) {
@@ -133,6 +133,8 @@ bool FileModel::size_is_possible(uint64_t size) const {
     // A write across a chunk boundary counts as two.
     uint64_t border = pending.end / kChunkSizeBytes * kChunkSizeBytes;
     if (border > pending.begin) possible.insert(std::max(reached, border));
+    if (disks_were_full) possible.insert(std::max(durable_.size(), pending.end));
+    if (disks_were_full && border > pending.begin) possible.insert(std::max(durable_.size(), border));
     reached = std::max(reached, pending.end);
     possible.insert(reached);
   }

@@ -50,7 +50,8 @@ class FileModel {
 
   const FileContent& current() const { return current_; }
   bool clean() const { return pending_.empty(); }
-  bool size_is_possible(uint64_t size) const;
+  // `disks_were_full`: a file then ends with any write that is left before the lost data.
+  bool size_is_possible(uint64_t size, bool disks_were_full = false) const;
   // The ranges that may contain other bytes than zeros, with a margin: the parts of a file of `size` bytes that are
   // worth reading.
   std::vector<std::pair<uint64_t, uint64_t>> regions(uint64_t size) const;

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "common/base/units.h"
@@ -44,11 +45,13 @@ class GivenUp : public testing::Test {
   }
   // Leaves less free space than the store's reserve.
   void fill_two_disks() {
-    for (size_t i : {1, 2}) {
-      const DiskSpace space = *cluster_.server(i).memory_disk().space("/");
-      cluster_.server(i).memory_disk().set_capacity(space.total_bytes - space.free_bytes + 128 * kMiB);
-    }
+    for (size_t i : {1, 2})
+      cluster_.server(i).memory_disk().set_capacity(used_bytes(i) + 128 * kMiB);
     cluster_.simulator().run_for(5s);
+  }
+  uint64_t used_bytes(size_t server) {
+    const DiskSpace space = *cluster_.server(server).memory_disk().space("/");
+    return space.total_bytes - space.free_bytes;
   }
   static ErrorCode code_of(const std::optional<Result<void>>& done) {
     if (!done) return ErrorCode::kTimeout;
@@ -81,7 +84,7 @@ TEST_F(GivenUp, WhatIsReadAfterTheNextFsyncIsTheSameOnAllReplicasAndSurvivesAPow
   fill_two_disks();
   ASSERT_EQ(put(kLostAt, 'b', kOld), ErrorCode{});  // one of the three replicas accepts it
   ASSERT_EQ(fsync(), ErrorCode::kNoSpace);
-  // The error was reported once, and there is still no space. The write's size is now part of the file.
+  // The error was reported once, and there is still no space.
   ASSERT_EQ(fsync(), ErrorCode{});
   std::vector<std::string> before = as_read();
   ASSERT_EQ(before[0].substr(0, kLostAt - kStart), std::string(kLostAt - kStart, 'a'));
@@ -101,7 +104,7 @@ TEST_F(GivenUp, WhereTwoOfThreeAreFullTheOneThatTookTheWriteGivesWay) {
   ASSERT_EQ(fsync(), ErrorCode::kNoSpace);
   EXPECT_LE(cluster_.simulator().now() - before, 10s);
   ASSERT_EQ(fsync(), ErrorCode{});
-  std::string expected = std::string(kOld, 'a') + std::string(kLostAt + kOld - kStart - kOld, '\0');
+  std::string expected = std::string(kOld, 'a');
   for (const std::string& content : as_read())
     EXPECT_TRUE(content == expected);
   cut_power(cluster_);
@@ -109,6 +112,71 @@ TEST_F(GivenUp, WhereTwoOfThreeAreFullTheOneThatTookTheWriteGivesWay) {
   for (const std::string& content : as_read())
     EXPECT_TRUE(content == expected);
 }
+
+// As a logger does: it goes on after errors. The appends begin in an open chunk, or cross into a new one.
+class GivenUpAppends : public GivenUp, public testing::WithParamInterface<std::tuple<uint64_t, bool>> {};
+
+TEST_P(GivenUpAppends, LeaveNoZerosInTheFile) {
+  const auto [start, syncs] = GetParam();
+  const auto append = [&](char letter) {
+    const Buffer data = Buffer::copy_of(std::string(300'000, letter));
+    const bool written =
+        cluster_.run<Result<uint64_t>>(0, [&](FS& fs) { return fs.append(file_.handle, data); }).value().has_value();
+    return written && (!syncs || fsync() == ErrorCode{});
+  };
+  ASSERT_EQ(put(start - 1, 'a', 1), ErrorCode{});
+  ASSERT_EQ(fsync(), ErrorCode{});
+  fill_two_disks();
+  int failures = 0;
+  for (int i = 0; i < 1000 && failures < 2; ++i) {
+    failures += append('b') ? 0 : 1;
+    cluster_.simulator().run_for(100ms);
+  }
+  ASSERT_EQ(failures, 2);
+  for (size_t i : {1, 2})
+    cluster_.server(i).memory_disk().set_capacity(8ull << 30);
+  cluster_.simulator().run_for(10s);
+  (void)fsync();  // may report the last loss
+  ASSERT_TRUE(append('c'));
+  ASSERT_EQ(fsync(), ErrorCode{});
+  const Result<Payload> read =
+      cluster_.run<Result<Payload>>(1, [&](FS& fs) { return read_range(fs, file_.inode, start, kMiB); }).value();
+  ASSERT_TRUE(read);
+  const Buffer tail = flatten(*read);
+  EXPECT_EQ(tail.view().find('\0'), std::string_view::npos);
+  EXPECT_TRUE(tail.view().ends_with(std::string(300'000, 'c')));
+}
+
+// The masters keep the lines that reached all replicas, although no fsync has confirmed them.
+TEST_F(GivenUp, AWriterThatWasAheadAppendsAtTheEndThatTheMastersHave) {
+  const auto append = [&](char letter) {
+    const Buffer data = Buffer::copy_of(std::string(kMiB, letter));
+    return cluster_.run<Result<uint64_t>>(0, [&](FS& fs) { return fs.append(file_.handle, data); }).value();
+  };
+  for (size_t i : {1, 2})
+    cluster_.server(i).memory_disk().set_capacity(used_bytes(i) + StoreOptions().reserve_bytes + 8 * kMiB);
+  cluster_.simulator().run_for(5s);
+  ASSERT_TRUE(append('a'));
+  ASSERT_EQ(fsync(), ErrorCode{});
+  for (int i = 0; i < 60 && append('b'); ++i) {
+  }
+  (void)fsync();
+  for (size_t i : {1, 2})
+    cluster_.server(i).memory_disk().set_capacity(8ull << 30);
+  cluster_.simulator().run_for(10s);
+  (void)fsync();
+  const Result<uint64_t> at = append('c');
+  ASSERT_TRUE(at);
+  ASSERT_EQ(fsync(), ErrorCode{});
+  EXPECT_LT(*at, kStart + 60 * kMiB) << "nothing was lost";
+  EXPECT_EQ(cluster_.master_server()->machine().inode(file_.inode, ReadMode::kMayBlock)->attributes.size, *at + kMiB);
+}
+
+INSTANTIATE_TEST_SUITE_P(Places, GivenUpAppends,
+                         testing::Combine(testing::Values<uint64_t>(uint64_t{kChunkSizeBytes} + 200'000,
+                                                                    uint64_t{2} * kChunkSizeBytes - 100,
+                                                                    uint64_t{2} * kChunkSizeBytes),
+                                          testing::Bool()));
 
 Task<Result<void>> open_write_and_sync(FS& fs, InodeId inode, uint64_t offset, Buffer data) {
   Result<FS::Opened> opened = co_await fs.open(inode, {.read = true, .write = true});

@@ -79,7 +79,7 @@ Task<Result<void>> WorkloadRun::read_and_adopt(FileSystem& fs, FileSystem::Handl
   Result<AttributesView> view = co_await fs.get_attributes(object->inode);
   if (!view) co_return view.error();
   uint64_t size = view->attributes.size;
-  if (!object->model.size_is_possible(size))
+  if (!object->model.size_is_possible(size, full_until_ != TimePoint{}))
     co_return Error(ErrorCode::kCorrupt,
                     name + ": size " + std::to_string(size) + " cannot be; " + object->model.describe(0));
   object->model.begin_adoption(size);

@@ -181,6 +181,8 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     if (done && seal) nobody_writes = co_await sender_.lock(kNever);
     // The current state belongs to the next session, so the results so far do not apply to it.
     if (errors_.session_ended_since(written.began)) co_return what_was_lost(written);
+    // After a cut, the size in `written` may cover new data that is not on disk.
+    if (written.attributes.cuts != pending_.cuts()) co_return what_was_lost(written);
     seal = seal && seals(kind) && written.attributes.generation == pending_.generation();
     size_t open = chunks_.size();
     bool leased = has_lease();
@@ -332,6 +334,11 @@ Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Time
       co_return reply.error();
     }
     committed(op, *reply);
+    // A cut came too late for this commit: its data is part of the file.
+    if (written.attributes.cuts != pending_.cuts()) {
+      pending_.grow_to(std::min(size, inode_.attributes.size));
+      co_return what_was_lost(written);
+    }
     if (next < items.size() && errors_.session_ended_since(written.began)) co_return what_was_lost(written);
   } while (next < items.size());
   pending_.committed(written.attributes);

@@ -24,6 +24,11 @@ ExclusiveLease::ExclusiveLease(WriterShared& shared, const Inode& inode, const P
 Task<Result<void>> ExclusiveLease::take(TimePoint until, bool beside_recall) {
   for (;;) {
     changes_.let_go_of_idle();
+    if (pending_.end_unknown()) {
+      Result<void> asked = co_await changes_.ask_end(until);
+      if (!asked) co_return asked;
+      continue;
+    }
     if (batching_ && may_write()) co_return Result<void>();
     while (!leases_.may_ask(inode_) && !(beside_recall && recall_is_over())) {
       Result<void> waited = co_await leases_.wait_news(until);

@@ -68,7 +68,8 @@ Task<Result<Semaphore::Permit>> FileWriter::lock_to_write(TimePoint until) {
     Result<void> leased = co_await lease_.take(until);
     if (!leased) co_return leased.error();
     Result<Semaphore::Permit> lock = co_await sender_.lock(until);
-    if (!lock || lease_.may_write()) co_return lock;  // otherwise it was recalled meanwhile
+    // Otherwise the lease was recalled meanwhile, or data was lost.
+    if (!lock || (lease_.may_write() && !pending_.end_unknown())) co_return lock;
   }
 }
 
@@ -290,8 +291,10 @@ Task<void> FileWriter::replay_writes(std::vector<ReplayedWrite> writes) {
       if (!sent) co_return;
     }
     if (!dirty()) co_return;
+    if (write.kept.begin >= pending_.size()) continue;  // past the end after a loss, which the handles have got
     if (write.kept.what == KeptContent::kData) {
-      sender_.collect_again(write.kept.begin, std::move(write.data));
+      const uint64_t length = std::min<uint64_t>(write.data.size(), pending_.size() - write.kept.begin);
+      sender_.collect_again(write.kept.begin, write.data.slice(0, length));
     } else {
       co_await replay_zeros(write.kept);
     }

@@ -55,6 +55,7 @@ void KeptWrites::adopt(StateMemory::Found<KeptContent> found, Semaphore::Permit 
 
 void KeptWrites::follow() {
   if (!memory_.enabled()) return;
+  if (std::exchange(cuts_, pending_.cuts()) != pending_.cuts()) drop(pending_.size(), UINT64_MAX);
   const uint64_t reported = pending_.uncommitted() ? pending_.committed_generation() : UINT64_MAX;
   while (!changes_.empty() && changes_.front().generation <= reported)
     changes_.pop_front();

@@ -36,8 +36,8 @@ class KeptWrites {
   void add_range(KeptContent::What what, uint64_t begin, uint64_t end);
   void adopt(StateMemory::Found<KeptContent> found, Semaphore::Permit room);
 
-  // Call it after each change of `pending`. Records the pending mtime, and frees the records of committed changes.
-  // Frees all records if nothing is left to commit.
+  // Call it after each change of `pending`. Records the pending mtime, and frees the records of committed changes
+  // and of those past a cut. Frees all records if nothing is left to commit.
   void follow();
   // The masters have cut off or replaced [begin, end). Changes that begin in it are dropped whole, so they must end in
   // it too. Changes that only end in it are shortened.
@@ -58,6 +58,7 @@ class KeptWrites {
   const PendingAttributes& pending_;
   std::deque<Change> changes_;
   Record time_;
+  uint64_t cuts_ = 0;  // PendingAttributes::cuts() at the last follow()
 };
 
 }  // namespace cairn

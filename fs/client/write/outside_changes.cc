@@ -80,6 +80,17 @@ void OutsideChanges::replaced(const Attributes& attributes, uint64_t first, uint
   if (chunks_.empty() && unsent_.empty()) pending_.clean();
 }
 
+Task<Result<void>> OutsideChanges::ask_end(TimePoint until) {
+  const uint64_t cuts = pending_.cuts();
+  GetAttributesRequest request{.inode = inode_.id()};
+  auto reply = co_await shared_.master.ask_until(request, until);
+  if (!reply) co_return reply.error();
+  if (reply->attributes.change >= inode_.attributes.change) shared_.learned(reply->attributes, reply->lease, false);
+  pending_.grow_to(inode_.attributes.size);
+  if (pending_.cuts() == cuts) pending_.end_is_known();
+  co_return Result<void>();
+}
+
 Task<Result<void>> OutsideChanges::ask_size(TimePoint until) {
   GetAttributesRequest request{.inode = inode_.id()};
   auto reply = co_await shared_.master.ask_until(request, until);

@@ -23,8 +23,13 @@ void PendingAttributes::overlay(Attributes& attributes, FileTime now) const {
 
 // ---------------------------------------------------------------- changes by this mount
 
+void PendingAttributes::grow_to(uint64_t size) {
+  size_ = std::max(size_, size);
+  grown_to_ = std::max(grown_to_, size);
+}
+
 void PendingAttributes::written(uint64_t offset, uint64_t length, FileTime now) {
-  grow_to(offset + length);
+  size_ = std::max(size_, offset + length);
   bytes_ += length;
   range_changed(now);
 }
@@ -90,11 +95,13 @@ void PendingAttributes::synced(const State& state, int64_t allocated) {
 void PendingAttributes::follow() {
   content_ = known_.data_change;
   size_ = known_.size;
+  grown_to_ = 0;
 }
 
 void PendingAttributes::truncated(const Attributes& now) {
   content_ = now.data_change;
   size_ = now.size;
+  grown_to_ = 0;
   size_in_doubt_ = false;
   ahead_ = false;
   unreported_.reset();
@@ -123,9 +130,20 @@ void PendingAttributes::discard() {
 
 void PendingAttributes::lost() {
   mtime_.reset();
-  size_ = known_.size;
-  if (unreported_) grow_to(unreported_->size);
+  grown_to_ = 0;
+  size_ = sure_size();
   dirty_ = unreported_.has_value();
+  changed();
+}
+
+uint64_t PendingAttributes::sure_size() const {
+  return std::max({known_.size, grown_to_, unreported_ ? unreported_->size : 0});
+}
+
+void PendingAttributes::cut(uint64_t size) {
+  size_ = size;
+  ++cuts_;
+  end_unknown_ = end_unknown_ || ahead_ || known_.writer_ahead;
   changed();
 }
 

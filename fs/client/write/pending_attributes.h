@@ -45,7 +45,7 @@ class PendingAttributes {
   // ---- changes by this mount. `now`: the masters' time
   void written(uint64_t offset, uint64_t length, FileTime now);
   void range_changed(FileTime now);  // the size has changed, or a range reads as zeros
-  void grow_to(uint64_t size) { size_ = size > size_ ? size : size_; }
+  void grow_to(uint64_t size);       // a program has set the size, with ftruncate or fallocate
   // `range`: whole blocks that the masters count for the file from the next commit on, or (if released) no longer
   // count.
   void reserve(CommitOp::Reservation range);
@@ -59,8 +59,11 @@ class PendingAttributes {
     std::optional<FileTime> mtime;
     uint64_t bytes = 0;  // that uncommitted writes may take on a server
     uint64_t generation = 0;
+    uint64_t cuts = 0;
   };
-  State state() const { return {.size = size_, .mtime = mtime_, .bytes = bytes_, .generation = generation_}; }
+  State state() const {
+    return {.size = size_, .mtime = mtime_, .bytes = bytes_, .generation = generation_, .cuts = cuts_};
+  }
   void commit_begins() { ahead_ = false; }  // whatever its result is
   // The masters have accepted `op`, which may be only a part of the commit.
   void accepted(const CommitOp& op, const Attributes& answer);
@@ -95,6 +98,14 @@ class PendingAttributes {
   // Call after an error that leaves no open chunk and no unsent data. Drops the pending mtime, and resets size() to the
   // masters' size, or to a larger one that a program has synced.
   void lost();
+  // The size that does not depend on unsynced writes: it is committed, synced, or was set by a program.
+  uint64_t sure_size() const;
+  // Data past sure_size() is lost, so the file ends at `size`.
+  void cut(uint64_t size);
+  uint64_t cuts() const { return cuts_; }  // increases with each cut()
+  // After a cut, the masters may know a larger size: they keep all that the replicas have of a writer that was ahead.
+  bool end_unknown() const { return end_unknown_; }
+  void end_is_known() { end_unknown_ = false; }
 
  private:
   struct Unreported {
@@ -109,10 +120,13 @@ class PendingAttributes {
 
   const Attributes& known_;
   uint64_t size_;
+  uint64_t grown_to_ = 0;  // by grow_to(), since the size was last taken from the masters
+  uint64_t cuts_ = 0;
   uint64_t content_;
   bool dirty_ = false;
   bool ahead_ = false;
   bool size_in_doubt_ = false;
+  bool end_unknown_ = false;
   std::optional<FileTime> mtime_;
   bool mtime_was_set_ = false;
   std::optional<Unreported> unreported_;

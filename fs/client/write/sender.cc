@@ -40,6 +40,7 @@ Task<Result<Semaphore::Permit>> Sender::lock(TimePoint until) {
 Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
                                  const Collected& collected) {
   WriteErrors::Moment began = errors_.now();
+  const uint64_t cuts = pending_.cuts();
   while (!data.empty()) {
     uint64_t in_chunk = kChunkSizeBytes - offset % kChunkSizeBytes;
     size_t size = static_cast<size_t>(std::min<uint64_t>(data.size(), in_chunk));
@@ -48,6 +49,7 @@ Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit
     Result<void> sent;
     if (must_send_before(offset, size)) sent = co_await send_all(Delivery::kAccepted, until);
     if (sent && errors_.session_ended_since(began)) co_return errors_.last();  // the lease has ended, too
+    if (sent && pending_.cuts() != cuts) co_return errors_.last();             // `offset` may be past the new end
     if (!sent) co_return sent;
     put(offset, piece, std::exchange(room, {}), collected);
     offset += size;
@@ -117,6 +119,8 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   }
   if (errors_.session_ended_since(began)) co_return errors_.last();
   uint64_t begin = index * kChunkSizeBytes;
+  // The file got shorter while the chunk was opened. The masters refuse a commit with a chunk past the end.
+  if (begin >= pending_.size() && chunks_.contains(index)) chunks_.retire(index);
   if (!unsent_.overlaps(begin, begin + kChunkSizeBytes))
     co_return Result<void>();  // truncated, or the file was deleted
   const WrittenChunk* chunk = chunks_.find(index);
@@ -131,6 +135,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   if (!room && may_come_back) co_return room;
   std::vector<UnsentWrites::Range> ranges = unsent_.take_chunk(index);
   if (!room) {  // final: this data can never be written
+    end_before_loss(ranges.front().offset, ranges.back().offset + ranges.back().size);
     failed(room.error());
     co_return room;
   }
@@ -196,8 +201,29 @@ Task<Result<void>> Sender::flush(TimePoint until) {
 
 // ---------------------------------------------------------------- losses
 
+// Later data is dropped, too. Otherwise a log would have zeros where the lost lines were.
+void Sender::end_before_loss(uint64_t begin, uint64_t end) {
+  const uint64_t sure = pending_.sure_size();
+  if (end <= sure || pending_.size() <= sure) return;
+  const uint64_t lost_from = std::max(begin, sure);
+  unsent_.drop(lost_from, UINT64_MAX);
+  chunks_.retire_within(chunk_index(lost_from + kChunkSizeBytes - 1), UINT64_MAX);
+  uint64_t size = std::max(sure, unsent_.end());
+  for (const auto& [index, chunk] : chunks_.all())
+    size = std::max(size, index * kChunkSizeBytes + chunk.writer->length());
+  pending_.cut(std::min({size, lost_from, pending_.size()}));
+}
+
 void Sender::failed(Error error) {
+  // All of a broken chunk past the sure size counts as lost, also what is on disk. See
+  // PendingAttributes::end_unknown().
+  std::vector<std::pair<uint64_t, uint64_t>> lost;
+  for (const auto& [index, chunk] : chunks_.all()) {
+    if (chunk.writer->broken()) lost.emplace_back(index * kChunkSizeBytes, chunk.writer->length());
+  }
   chunks_.retire_broken();
+  for (const auto& [begin, length] : lost)
+    end_before_loss(begin, begin + length);
   delayed(std::move(error));
   if (chunks_.empty() && unsent_.empty()) pending_.lost();
 }

@@ -51,9 +51,8 @@ class Sender {
   uint64_t unsynced_bytes() const { return unsent_.bytes() + chunks_.unsynced_bytes(); }
 
   // ---- losses
-  // Reports an error to the file's handles, and drops broken chunks. Other data is kept. While any chunk is open or
-  // any data is unsent, the size is kept too: the next commit then includes the lost range. Otherwise the size is
-  // reset (PendingAttributes::lost).
+  // Reports an error to the file's handles, and drops broken chunks. If they had made the file longer, it ends before
+  // them, and later data is dropped too. Other data is kept.
   void failed(Error error);
   // Only reports the error: everything is kept, and tried again.
   void delayed(Error error);
@@ -66,6 +65,8 @@ class Sender {
   bool opens_too_many(uint64_t index) const;
   Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, TimePoint until);
   void put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected);
+  // The data in [begin, end) is lost. If it had made the file longer, the file ends with the data before it.
+  void end_before_loss(uint64_t begin, uint64_t end);
   void note_edge(uint64_t offset);
   void keep_recent(const Payload& data);
 

@@ -43,6 +43,7 @@ class UnsentWrites {
   uint64_t bytes() const { return bytes_; }
   size_t pieces() const { return pieces_.size(); }  // at least as many as ranges
   uint64_t first_offset() const { return pieces_.begin()->first; }
+  uint64_t end() const { return empty() ? 0 : pieces_.rbegin()->first + pieces_.rbegin()->second.data.size(); }
   std::vector<uint64_t> chunks() const;  // the indexes, ascending
   bool overlaps(uint64_t begin, uint64_t end) const;
 
