@@ -94,7 +94,8 @@ Result<void> check_settings(const ChunkServerSettings& settings) {
 struct ChunkServer::Parts {
   std::unique_ptr<BlockingPool> pool;
   std::unique_ptr<ChunkStore> store;
-  std::vector<std::string> folders;  // in use
+  std::vector<KnownFolder> known_folders;  // in use
+  std::vector<std::string> folders;        // their paths
   ServerState state;
   ReplicaIdentity self;
   std::optional<OpenChunks> chunks;
@@ -148,6 +149,7 @@ Task<Result<void>> ChunkServer::open_store() {
     in_use = static_cast<const StoreSet&>(**store).folders();
   }
   p.store = std::move(*store);
+  p.known_folders = in_use;
   for (const KnownFolder& folder : in_use)
     p.folders.push_back(folder.folder);
 
@@ -176,8 +178,11 @@ Task<Result<void>> ChunkServer::start() {
   p.peers.emplace(world_, hello);
   p.writes.emplace(world_, *p.store, *p.chunks, *p.access, *p.peers, p.self);
   p.copier.emplace(world_, *p.store, *p.chunks, *p.peers);
-  for (ChunkStore* disk : p.store->disks())
-    p.scrubbers.push_back(std::make_unique<Scrubber>(world_, *disk, settings_.scrubber));
+  for (ChunkStore* disk : p.store->disks()) {
+    const auto known = std::ranges::find(p.known_folders, disk->identity().store_id, &KnownFolder::store_id);
+    if (known != p.known_folders.end())
+      p.scrubbers.push_back(std::make_unique<Scrubber>(world_, *disk, known->folder, settings_.scrubber));
+  }
   ChunkService::Parts service{*p.store, *p.chunks, *p.access, *p.writes, *p.copier, p.budget};
   p.service.emplace(world_, service, p.self);
   RpcServerOptions rpc;
@@ -294,7 +299,9 @@ void ChunkServer::export_gauges(const Labels& labels) {
   set("cairn_chunkserver_stores", "Data directories in use", space.stores);
   set("cairn_chunkserver_stores_failed", "Data directories that failed", space.stores_failed);
   ScrubProgress scrubbed{.rounds = UINT64_MAX};
+  Duration scrub_age{};
   for (const auto& scrubber : parts_->scrubbers) {
+    scrub_age = std::max(scrub_age, scrubber->age());
     const ScrubProgress& one = scrubber->progress();
     scrubbed.rounds = std::min(scrubbed.rounds, one.rounds);
     scrubbed.bytes += one.bytes;
@@ -302,6 +309,8 @@ void ChunkServer::export_gauges(const Labels& labels) {
   }
   set("cairn_chunkserver_scrub_rounds", "Completed scrubs of all chunks since the start", scrubbed.rounds);
   set("cairn_chunkserver_scrub_bytes", "Bytes verified by scrubbing since the start", scrubbed.bytes);
+  set("cairn_chunkserver_scrub_age_seconds", "Time since the last scrub of all chunks ended, on the slowest disk",
+      static_cast<uint64_t>(scrub_age / std::chrono::seconds(1)));
   set("cairn_chunkserver_scrub_bad", "Damaged chunks found by scrubbing", scrubbed.bad);
   set("cairn_chunkserver_copies_running", "Chunks that are being copied to this server", parts_->copier->running());
   set("cairn_chunkserver_log_time_ms", "Latest known time of the masters' log", parts_->access->log_time_ms());

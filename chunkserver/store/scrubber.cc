@@ -1,6 +1,7 @@
 #include "chunkserver/store/scrubber.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/log.h"
 
@@ -9,16 +10,46 @@ namespace {
 
 constexpr uint32_t kScrubReadBytes = 1 * kMiB;
 constexpr size_t kPageChunks = 256;
+constexpr Duration kSavePositionEvery = std::chrono::minutes(1);
 constexpr int kPartOfTime = 10;
 constexpr uint32_t kSkipsPerRead = 64;  // for the pace: skipping this many blocks costs as much as reading one
 
 }  // namespace
 
-Scrubber::Scrubber(World& world, ChunkStore& store, ScrubberOptions options)
-    : store_(store), clock_(world.clock()), options_(options), tasks_(world.executor(), world.clock()) {}
+Scrubber::Scrubber(World& world, ChunkStore& store, std::string folder, ScrubberOptions options)
+    : store_(store),
+      clock_(world.clock()),
+      disk_(world.disk()),
+      folder_(std::move(folder)),
+      options_(options),
+      pool_(world.make_pool("scrub", 1)),
+      position_{.after = {}, .since = clock_.wall()},
+      tasks_(world.executor(), world.clock()) {}
 
 void Scrubber::start() {
   if (options_.bytes_per_second > 0) tasks_.spawn(run());
+}
+
+Duration Scrubber::age() const {
+  if (options_.bytes_per_second == 0) return Duration::zero();
+  return Duration(std::max<int64_t>(clock_.wall().ns - position_.since.ns, 0));
+}
+
+Task<void> Scrubber::load_position() {
+  Result<ScrubPosition> saved =
+      co_await pool_->run([disk = &disk_, folder = folder_] { return load_scrub_position(*disk, folder); });
+  if (saved) position_ = *saved;
+  if (!saved && !saved.failed_with(ErrorCode::kNotFound))
+    log_warning("scrub.position", "directory={} error={}", folder_, quoted(saved.error().message()));
+  saved_at_ = clock_.now();
+}
+
+Task<void> Scrubber::save_position() {
+  if (!std::exchange(unsaved_, false) || store_.failed()) co_return;
+  Result<void> saved = co_await pool_->run(
+      [disk = &disk_, folder = folder_, position = position_] { return save_scrub_position(*disk, folder, position); });
+  if (!saved) log_warning("scrub.position", "directory={} error={}", folder_, quoted(saved.error().message()));
+  saved_at_ = clock_.now();
 }
 
 uint64_t Scrubber::rate() const {
@@ -29,10 +60,12 @@ uint64_t Scrubber::rate() const {
 }
 
 Task<void> Scrubber::run() {
+  co_await load_position();
   while (true) {
     rate_ = rate();
     bool on = co_await scrub_all();
     verified_ = {};
+    co_await save_position();
     if (!on) co_return;
     ++progress_.rounds;
     Result<void> slept = co_await tasks_.sleep_for(options_.pause);
@@ -41,23 +74,30 @@ Task<void> Scrubber::run() {
 }
 
 Task<bool> Scrubber::scrub_all() {
-  ChunkId after;
-  while (true) {
-    Result<ChunkPage> page = co_await store_.list(after, kPageChunks);
+  for (ChunkId listed = position_.after;;) {
+    Result<ChunkPage> page = co_await store_.list(listed, kPageChunks);
     if (!page) {
       if (page.failed_with(ErrorCode::kCancelled)) co_return false;
       log_warning("scrub.list", "error={}", quoted(page.error().message()));
+      position_.after = {};  // the chunks before the damage must still be verified again
       co_return true;
     }
     for (const ReplicaStatus& status : page->chunks) {
       if (!status.complete) continue;  // still being filled
       bool on = co_await scrub_chunk(status);
       if (!on) co_return false;
+      position_.after = status.chunk;
+      unsaved_ = true;
+      if (clock_.now() >= saved_at_ + kSavePositionEvery) co_await save_position();
     }
-    if (page->last || page->chunks.empty()) co_return true;
-    after = page->chunks.back().chunk;
+    if (page->last || page->chunks.empty()) break;
+    listed = page->chunks.back().chunk;
     if (tasks_.stop_requested()) co_return false;
   }
+  if (store_.failed()) co_return true;  // nothing was verified
+  unsaved_ = position_.after != ChunkId();
+  position_ = {.after = {}, .since = clock_.wall()};
+  co_return true;
 }
 
 Task<bool> Scrubber::scrub_chunk(ReplicaStatus status) {

@@ -177,7 +177,7 @@ TEST(StoreRot, AFlippedByteIsSeenByTheReaderByAPartialWriteAndByTheScrubber) {
   EXPECT_EQ(t.bad.size(), 1u);
   ASSERT_TRUE(t.seal(kA, 2, 1));
   t.bad.clear();
-  Scrubber scrubber(*t.world, *t.store, {.bytes_per_second = 1 * kMiB});
+  Scrubber scrubber(*t.world, *t.store, t.options.folder, {.bytes_per_second = 1 * kMiB});
   scrubber.start();
   t.world->run_for(10s);
   EXPECT_EQ(t.bad, (std::vector{std::pair{kA, ErrorCode::kCorrupt}}));
@@ -199,7 +199,7 @@ TEST(StoreRot, TheScrubberKeepsToItsPaceAndReadsOpenChunksToo) {
   ASSERT_TRUE(t.seal(kA, 1, 1));
   ASSERT_TRUE(t.write(kB, 1, 1, 0, filled(4 * kMiB, 'b')));
   ASSERT_TRUE(t.sync(kB, 1, 1));
-  Scrubber scrubber(*t.world, *t.store, {.bytes_per_second = 1 * kMiB});
+  Scrubber scrubber(*t.world, *t.store, t.options.folder, {.bytes_per_second = 1 * kMiB});
   scrubber.start();
   t.world->run_for(2s);
   EXPECT_LE(scrubber.progress().bytes, 3 * kMiB);
@@ -210,13 +210,38 @@ TEST(StoreRot, TheScrubberKeepsToItsPaceAndReadsOpenChunksToo) {
   t.world->wait(scrubber.stop());
 }
 
+TEST(StoreRot, TheScrubberContinuesAfterARestart) {
+  set_log_level(LogLevel::kOff);
+  StoreUnderTest t(kPlain);
+  t.open();
+  for (uint64_t id = 1; id <= 4; ++id) {
+    ASSERT_TRUE(t.write(ChunkId(id), 1, 1, 0, filled(100 * kKiB, 'a')));
+    ASSERT_TRUE(t.seal(ChunkId(id), 1, 1));
+  }
+  // Each chunk takes 100 s. Returns the number of chunks that were verified, and the age in seconds.
+  const auto scrub_for = [&t](Duration time) {
+    Scrubber scrubber(*t.world, *t.store, t.options.folder, {.bytes_per_second = kKiB});
+    scrubber.start();
+    t.world->run_for(time);
+    t.world->wait(scrubber.stop());
+    return std::pair<uint64_t, int64_t>(scrubber.progress().chunks, (scrubber.age() + 5s) / 10s * 10);
+  };
+  using Seen = std::pair<uint64_t, int64_t>;
+  EXPECT_EQ(scrub_for(250s), Seen(2, 250));
+  EXPECT_EQ(scrub_for(150s), Seen(1, 400));
+  EXPECT_EQ(scrub_for(130s), Seen(1, 30));
+  EXPECT_EQ(scrub_for(150s), Seen(1, 180));
+  ASSERT_TRUE(write_file(t.disk(), t.options.folder + "/SCRUB", "damaged"));
+  EXPECT_EQ(scrub_for(450s), Seen(4, 50));
+}
+
 TEST(StoreRot, TheScrubberGoesFasterWhereARoundWouldTakeTooLong) {
   StoreUnderTest t(kPlain);
   t.open();
   ASSERT_TRUE(t.write(kA, 1, 1, 0, filled(32 * kMiB, 'a')));
   ASSERT_TRUE(t.seal(kA, 1, 1));
   t.world->run_for(2s);  // the store measures its free space
-  Scrubber scrubber(*t.world, *t.store, {.bytes_per_second = 1 * kMiB, .round_within = 16s});
+  Scrubber scrubber(*t.world, *t.store, t.options.folder, {.bytes_per_second = 1 * kMiB, .round_within = 16s});
   scrubber.start();
   t.world->run_for(8s);
   EXPECT_GT(scrubber.progress().bytes, 12 * kMiB);

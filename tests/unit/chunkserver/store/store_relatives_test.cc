@@ -201,7 +201,7 @@ TEST_F(Relatives, SmallWritesAreNotCopiedIntoEveryClone) {
 }
 
 TEST_F(Relatives, TheScrubberReadsSharedBlocksOncePerRound) {
-  Scrubber scrubber(*source.world, *source.store, {.bytes_per_second = kMiB, .pause = 10s});
+  Scrubber scrubber(*source.world, *source.store, source.options.folder, {.bytes_per_second = kMiB, .pause = 10s});
   scrubber.start();
   source.world->run_for(2s);
   EXPECT_EQ(scrubber.progress().rounds, 1u);
