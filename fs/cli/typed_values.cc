@@ -96,6 +96,14 @@ uint64_t duration_factor(std::string_view unit) {
   return found == std::end(kOtherUnits) ? 0 : found->ms;
 }
 
+// Whether the unit "m" cannot mean months. `before`: the factor of the previous term; 0: none. `rest`: the next terms.
+bool means_minutes(const Term& term, uint64_t before, std::string_view rest, std::string_view whole) {
+  constexpr uint64_t kMonthsMax = 24;  // people count longer times in years
+  if (before != 0) return before <= 7 * kDayMs;
+  if (const std::optional<Term> next = take_term(rest)) return duration_factor(next->unit) == kSecondMs;
+  return term.digits / term.divisor > kMonthsMax && !whole.contains('M');  // for systemd, M is months
+}
+
 Result<uint64_t> parse_amount(std::string_view text, uint64_t (*factor_of)(std::string_view), std::string_view advice) {
   if (text == "none" || text == "unlimited") return 0;
   if (text.contains(','))
@@ -146,16 +154,16 @@ Result<uint64_t> parse_typed_count(std::string_view text) {
 Result<uint64_t> parse_typed_duration_ms(std::string_view text) {
   if (text == "0" || text == "off") return 0;
   constexpr std::string_view kAdvice = "is not a valid duration: use a number and s, min, h, d, w or y, as in 7d";
-  uint64_t total_ms = 0;
+  uint64_t total_ms = 0, factor = 0;
   std::string_view rest = text;
   do {
     const std::optional<Term> term = take_term(rest);
     if (!term) return refusal(text, kAdvice);
     if (term->unit.empty() && rest.empty()) return refusal(text, "needs a unit: s, min, h, d, w or y");
-    if (term->unit == "m")
+    if (term->unit == "m" && !means_minutes(*term, factor, rest, text))
       return refusal(text, "is ambiguous: m can mean minutes or months; use min, or days as in 30d");
     if (term->unit.starts_with("mo")) return refusal(text, "is ambiguous: months differ in length; use days as in 30d");
-    const uint64_t factor = duration_factor(term->unit);
+    factor = term->unit == "m" ? kMinuteMs : duration_factor(term->unit);
     if (factor == 0) return refusal(text, kAdvice);
     const std::optional<uint64_t> ms = term->times(factor, kTreeTimeMaxMs - total_ms);
     if (!ms) return refusal(text, "is too long: the limit is 100 years");

@@ -59,6 +59,13 @@ TEST(TypedDuration, AcceptsShortAndLongUnits) {
   EXPECT_EQ(parse_typed_duration_ms("off").value(), 0u);
 }
 
+TEST(TypedDuration, AcceptsMinutesAsMWhereMonthsMakeNoSense) {
+  for (const char* text : {"90m", "1h30m", "1H30M", "1h 30m", "89m60s"})
+    EXPECT_EQ(parse_typed_duration_ms(text).value(), 90 * 60'000u) << text;
+  for (const char* text : {"6m", "24m", "36M", "1y6m", "1m15d"})
+    EXPECT_THAT(refusal_of(parse_typed_duration_ms(text)), HasSubstr("minutes or months")) << text;
+}
+
 TEST(TypedDuration, RefusalsNameTheCause) {
   EXPECT_THAT(refusal_of(parse_typed_duration_ms("1m")), HasSubstr("minutes or months"));
   EXPECT_THAT(refusal_of(parse_typed_duration_ms("1M")), HasSubstr("minutes or months"));
