@@ -300,8 +300,10 @@ Task<void> MountProcess::watch_signals() {
     guardian_.ending();
     log_info("mount.signal", "signal={} count={}", signal, signals_);
     changed_.notify_all();
-    if (signals_ < 2) continue;
+    const bool waits_for_masters = !file_system_ && !options_.succession;  // nothing is mounted yet
+    if (signals_ < 2 && !waits_for_masters) continue;
     // The second request means immediately. The watchdog unmounts.
+    if (waits_for_masters) readiness_.failed("stopped by a signal");
     log_unsynced();
     flush_log(std::chrono::seconds(1));
     std::_Exit(1);

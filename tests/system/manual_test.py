@@ -142,6 +142,18 @@ def a_mount_comes_back_when_its_processes_are_killed(c):
     desk.run("systemctl start cairn-mount@mnt-cairn")
 
 
+def services_wait_for_a_mount_that_waits_for_its_masters(c):
+    desk = c.hosts["desk"]
+    desk.run("""systemctl stop cairn-mount@mnt-cairn
+      cp /etc/cairn/mount.conf /tmp/mount.conf; echo CAIRN_MASTERS=127.0.0.1:9 >/etc/cairn/mount.conf
+      systemctl start --no-block cairn-mount@mnt-cairn
+      systemd-run --no-block -p After=cairn-mount@mnt-cairn.service touch /mnt/cairn/early
+      sleep 10  # longer than a mount waits by default""")
+    assert desk.run("ls -A /mnt/cairn; systemctl show -p SubState,NRestarts cairn-mount@mnt-cairn | sort").split() == ["NRestarts=0", "SubState=start"]
+    desk.run("""systemctl stop 'run-*.service'; systemctl stop cairn-mount@mnt-cairn
+      cp /tmp/mount.conf /etc/cairn/mount.conf; systemctl start cairn-mount@mnt-cairn""")
+
+
 def packages_remount_only_on_request(c):
     desk = c.hosts["desk"]
     program = "readlink /proc/$(systemctl show -p MainPID --value cairn-mount@mnt-cairn)/exe"
@@ -211,7 +223,8 @@ def an_export_replaces_masters_that_are_lost(c):
 
 STEPS = [the_manual_makes_a_cluster, every_master_is_healthy_and_one_leads, a_server_that_fails_often_is_started_again,
          chunkservers_may_read_what_disks_report_about_themselves,
-         a_mount_comes_back_when_its_processes_are_killed, packages_remount_only_on_request,
+         a_mount_comes_back_when_its_processes_are_killed, services_wait_for_a_mount_that_waits_for_its_masters,
+         packages_remount_only_on_request,
          a_line_in_fstab_mounts, packages_stop_what_they_remove]
 LONG_STEPS = [everything_comes_back_after_a_power_failure, machines_are_switched_off_in_order,
               an_export_replaces_masters_that_are_lost]

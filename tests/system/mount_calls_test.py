@@ -6,12 +6,13 @@ import errno
 import fcntl
 import os
 import signal
+import socket
 import struct
 import subprocess
 import time
 
 from file_calls_test import PAGE, in_c
-from local_cluster import PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from system_calls import LIBC, checked
 
 
@@ -157,6 +158,20 @@ def descriptors_outlive_the_mount(cluster):
     cluster.umount(again)
 
 
+def a_signal_ends_the_wait_for_the_masters(cluster):
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        os.mkdir(f"{cluster.folder}/mnt")
+        command = [CAIRN, "mount", "-f", "-o", "tls=off,mount_timeout=86400", f"127.0.0.1:{silent.getsockname()[1]}", f"{cluster.folder}/mnt"]
+        with subprocess.Popen(command, stderr=subprocess.DEVNULL) as mount:
+            try:
+                silent.settimeout(PATIENCE)
+                with silent.accept()[0]:
+                    mount.terminate()
+                    assert mount.wait(PATIENCE) == 1
+            finally:
+                mount.kill()
+
+
 def synchronous_writes_outlive_the_mount(cluster):
     """All ways to write with O_SYNC and O_DSYNC: when the call returns, the mount may die immediately. Includes
     files that another mount is using."""
@@ -269,4 +284,5 @@ def jobs_are_stopped_and_go_on(cluster):
 
 
 main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
-      descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on])
+      descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
+      a_signal_ends_the_wait_for_the_masters])

@@ -293,8 +293,10 @@ Task<bool> MasterLink::may_retry(Error error, TimePoint deadline, SessionId used
 
 Task<void> MasterLink::replace_session() {
   log_warning("client.session_ended", "session={}", session_);
+  // A mount at boot has a long timeout, but failures must still appear in the log.
+  const Duration attempt = std::min(options_.connect_timeout, ClientOptions().connect_timeout);
   while (!tasks_.stop_requested()) {
-    Result<void> opened = co_await try_open_session(world_.clock().now() + options_.connect_timeout);
+    Result<void> opened = co_await try_open_session(world_.clock().now() + attempt);
     if (opened) break;
     log_warning("client.no_session", "error={}", quoted(opened.error().message()));
     shut_out_ = opened.failed_with(ErrorCode::kAccess) ? std::optional(opened.error()) : std::nullopt;

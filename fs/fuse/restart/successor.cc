@@ -1,5 +1,6 @@
 #include "fs/fuse/restart/successor.h"
 
+#include <algorithm>
 #include <cstdio>
 #include <poll.h>
 #include <sys/wait.h>
@@ -18,6 +19,8 @@ namespace cairn {
 namespace {
 // The previous process is killed with its watchdog, which takes a moment.
 constexpr Duration kPreviousExitWait = std::chrono::seconds(10);
+// Below the time that the watchdog gives a check, so that a failure names the masters.
+constexpr Duration kCheckConnectWait = std::chrono::seconds(25);
 
 Task<int> try_masters(World* world, ClientOptions options, Result<void>* outcome) {
   Result<std::unique_ptr<FileSystem>> connected = co_await FileSystem::connect(*world, std::move(options));
@@ -52,6 +55,7 @@ Result<void> check_successor(const MountOptions& options, int memory) {
   if (!able) return able;
   ClientOptions client = options.client;
   client.mountpoint.clear();  // a session like that of a command
+  client.connect_timeout = std::min(client.connect_timeout, kCheckConnectWait);
   Result<std::vector<MountRecord>> mounts = list_mounts(*make_posix_disk());
   for (const MountRecord& record : mounts.value_or(std::vector<MountRecord>())) {
     if (record.mountpoint == options.mountpoint) add_masters(client.masters, record.masters);
