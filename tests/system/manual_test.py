@@ -164,6 +164,12 @@ def packages_remount_only_on_request(c):
     assert desk.run(program) == "/usr/bin/cairn\n"
 
 
+def needrestart_leaves_the_services_alone(c):
+    """needrestart evaluates its configuration as Perl, and looks for a matching pattern."""
+    script = 'do "/etc/needrestart/conf.d/cairn-needrestart.conf"; $r = $nrconf{override_rc}; for $p (keys %$r) { print $$r{$p} for grep /$p/, @ARGV }'
+    assert c.hosts["desk"].run(f"perl -e '{script}' cairn-mount@mnt-cairn.service cairn-master.service cairn-chunkserver@b.service ssh.service") == "000"
+
+
 def a_line_in_fstab_mounts(c):
     line = c.manual.block("cairn#10.0.0.1:9400").replace("/mnt/cairn", "/mnt/fstab")
     desk = c.hosts["desk"]
@@ -225,7 +231,7 @@ STEPS = [the_manual_makes_a_cluster, every_master_is_healthy_and_one_leads, a_se
          chunkservers_may_read_what_disks_report_about_themselves,
          a_mount_comes_back_when_its_processes_are_killed, services_wait_for_a_mount_that_waits_for_its_masters,
          packages_remount_only_on_request,
-         a_line_in_fstab_mounts, packages_stop_what_they_remove]
+         needrestart_leaves_the_services_alone, a_line_in_fstab_mounts, packages_stop_what_they_remove]
 LONG_STEPS = [everything_comes_back_after_a_power_failure, machines_are_switched_off_in_order,
               an_export_replaces_masters_that_are_lost]
 
