@@ -129,6 +129,7 @@ def a_mount_comes_back_when_its_processes_are_killed(c):
     desk = c.hosts["desk"]
     process = "systemctl show -p MainPID --value cairn-mount@mnt-cairn"
     killed = desk.run(process).strip()
+    wait_for("systemd to keep all descriptors", lambda: desk.run("systemctl show -p NFileDescriptorStore --value cairn-mount@mnt-cairn").strip() == "4")
     desk.run("""exec 3>/mnt/cairn/kept; echo one >&3
       systemctl reload cairn-mount@mnt-cairn; echo two >&3
       systemctl kill --signal KILL --kill-who=all cairn-mount@mnt-cairn; echo three >&3""")

@@ -46,7 +46,9 @@ class SystemdKeeper final : public MountKeeper {
   void keep(const MountFiles& files, bool is_new) override {
     if (!is_new) return;
     for (const auto& [name, fd] : named(files)) {
-      if (fd >= 0) notify_service_manager("FDSTORE=1\nFDNAME=" + name, fd);
+      // systemd drops a descriptor that it cannot poll, such as one with O_PATH.
+      const std::string polled = name == "waiting" ? "\nFDPOLL=0" : "";
+      if (fd >= 0) notify_service_manager(fmt::format("FDSTORE=1\nFDNAME={}{}", name, polled), fd);
     }
   }
 
