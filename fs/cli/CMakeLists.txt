@@ -38,6 +38,7 @@ cairn_executable(cairn
     master_group.cc
     masters.cc
     metadata_export.cc
+    mount_copies.cc
     mount_namespace.cc
     mount_tools.cc
     mount_words.cc

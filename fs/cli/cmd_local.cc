@@ -99,7 +99,9 @@ int down(const LocalArguments& arguments) {
   Result<LocalCluster> cluster = LocalCluster::load(absolute(arguments.folder));
   if (!cluster) return complain("local down", cluster.error());
   int status = kExitOk;
-  for (const KernelMount& mount : kernel_mounts()) {
+  std::vector<KernelMount> mounts = kernel_mounts();
+  std::ranges::reverse(mounts);  // a bind mount goes before its original, which waits for the data
+  for (const KernelMount& mount : mounts) {
     if (!cluster->has_mount(mount)) continue;
     say("unmounting " + mount.mountpoint);
     int unmounted = unmount(mount.mountpoint);

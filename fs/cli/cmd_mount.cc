@@ -3,7 +3,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <memory>
 #include <poll.h>
 #include <pwd.h>
@@ -13,6 +13,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "common/base/printable.h"
 #include "common/base/version.h"
 #include "common/http/http_client.h"
 #include "common/runtime/posix_disk.h"
@@ -22,6 +23,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/masters.h"
+#include "fs/cli/mount_copies.h"
 #include "fs/cli/mount_namespace.h"
 #include "fs/cli/mount_tools.h"
 #include "fs/cli/mount_words.h"
@@ -160,6 +162,44 @@ int sync(const std::string& path) {
   return status;
 }
 
+// Does nothing if no mount of this user has the device.
+int sync_device(Disk& disk, uint32_t device_minor) {
+  for (const MountRecord& record : list_mounts(disk).value_or(std::vector<MountRecord>())) {
+    if (!record.left && record.device_minor == device_minor) return run_on_loop(sync_mount, record);
+  }
+  return kExitOk;
+}
+
+// The process serves the copies until they are unmounted too.
+int leave_to_copies(const MountRecord& record, const std::vector<std::string>& copies) {
+  const int synced = run_on_loop(sync_mount, record);
+  if (synced != kExitOk) return synced;
+  const std::string text = fmt::format("unmounted {}, and its data is durable; the filesystem is still mounted on {}",
+                                       record.mountpoint, fmt::join(copies, ", "));
+  std::fprintf(stderr, "cairn: %s\n", printable(text).c_str());
+  return kExitOk;
+}
+
+// The kernel has unmounted it. Waits while the process writes back data.
+int wait_until_ended(Disk& disk, const MountRecord& record) {
+  constexpr int kLookEveryMs = 50, kReportEveryMs = 5000;
+  const std::string what = "umount " + record.mountpoint;
+  for (int waited_ms = kLookEveryMs; is_alive(record.process); waited_ms += kLookEveryMs) {
+    ::poll(nullptr, 0, kLookEveryMs);
+    if (waited_ms % kReportEveryMs != 0) continue;
+    if (Result<void> runs = check_not_stopped(record); !runs)
+      return complain(what + ": unmounted, but its data may not be durable: " + runs.error().context);
+    const std::vector<std::string> copies = find_mount_copies(record.device_minor);
+    // The kernel reuses the number of a device that is gone.
+    Result<MountRecord> now = find_mount(disk, record.mountpoint);
+    if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
+    std::fprintf(stderr, "cairn: writing dirty data; %d s\n", waited_ms / 1000);
+  }
+  Result<std::string> left = unwritten_at_end(disk, record);
+  if (left && !left->empty()) return complain(what + ": some data could not be written: " + *left);
+  return kExitOk;
+}
+
 }  // namespace
 
 int unmount(const std::string& mountpoint) {
@@ -172,8 +212,14 @@ int unmount(const std::string& mountpoint) {
     if (record && waited_ms >= kSuccessorWaitMs) record->process = record->guardian;
   }
   std::string target = record ? record->mountpoint : mountpoint;
-  bool mounted = std::ranges::any_of(kernel_mounts(), [&](const KernelMount& m) { return m.mountpoint == target; });
+  const std::vector<KernelMount> mounts = kernel_mounts();
+  const auto place = std::ranges::find(mounts, target, &KernelMount::mountpoint);
+  const bool mounted = place != mounts.end();
+  if (mounted && record && record->device_minor == 0) record->device_minor = place->device_minor;
   if (!mounted && !record) return complain("umount " + mountpoint + ": not a Cairn mount");
+  // A bind mount may be the last place of its filesystem.
+  if (const int synced = mounted && !record ? sync_device(*disk, place->device_minor) : kExitOk; synced != kExitOk)
+    return synced;
   if (mounted && ::umount2(target.c_str(), 0) != 0) {
     Error error = errno_error("umount " + target);
     if (error.code == ErrorCode::kBusy)
@@ -182,16 +228,7 @@ int unmount(const std::string& mountpoint) {
     Result<void> unmounted = fusermount(target, "-u");
     if (!unmounted) return complain("umount " + target, unmounted.error());
   }
-  if (!record) return kExitOk;
-  // The kernel has unmounted it, but the process is still writing back data.
-  for (int waited_ms = 0; is_alive(record->process); waited_ms += 50) {
-    if (waited_ms > 0 && waited_ms % 5000 == 0)
-      std::fprintf(stderr, "cairn: writing dirty data; %d s\n", waited_ms / 1000);
-    ::poll(nullptr, 0, 50);
-  }
-  Result<std::string> left = unwritten_at_end(*disk, *record);
-  if (left && !left->empty()) return complain("umount " + target + ": some data could not be written: " + *left);
-  return kExitOk;
+  return record ? wait_until_ended(*disk, *record) : kExitOk;
 }
 
 int mount_in_background(const std::string& masters, const std::string& mountpoint) {

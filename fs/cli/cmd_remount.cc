@@ -1,5 +1,6 @@
 // cairn remount and cairn hold.
 #include <algorithm>
+#include <fmt/core.h>
 #include <memory>
 #include <poll.h>
 #include <string>
@@ -30,6 +31,10 @@ int remount(const MountRecord& record) {
   if (record.watchdog_socket.empty()) {
     return complain(what + ": its process cannot be replaced, because it belongs to an earlier release or has the " +
                     "option norestart; unmount and mount again");
+  }
+  if (is_stopped(record.guardian.pid)) {
+    return complain(fmt::format("{}: the mount's watchdog is stopped; continue it with 'kill -CONT {} {}'", what,
+                                record.guardian.pid, record.process.pid));
   }
   const TimePoint until = boot_time_now() + kWatchdogWait;
   Result<Duration> pause = request_remount(record.watchdog_socket);

@@ -60,6 +60,13 @@ std::optional<MountRecord> record_of(const KernelMount& mount) {
   return std::nullopt;
 }
 
+// A watchdog that runs replaces or ends a stopped process.
+Result<void> check_not_stopped(const MountRecord& record) {
+  if (!is_stopped(record.guardian.pid) || !is_stopped(record.process.pid)) return {};
+  return Error(ErrorCode::kBusy, fmt::format("the mount's processes are stopped; continue them with 'kill -CONT {} {}'",
+                                             record.guardian.pid, record.process.pid));
+}
+
 Result<std::string> unwritten_at_end(Disk& disk, const MountRecord& record) {
   if (record.log_file.empty()) return std::string();
   Result<std::string> log = read_file(disk, record.log_file);

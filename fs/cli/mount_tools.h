@@ -25,4 +25,7 @@ std::optional<MountRecord> record_of(const KernelMount& mount);
 // The data that an ended mount could not write, as described in the last lines of its log; empty: none.
 Result<std::string> unwritten_at_end(Disk& disk, const MountRecord& record);
 
+// kBusy, with the remedy, if the mount's process and its watchdog are stopped: neither will answer.
+Result<void> check_not_stopped(const MountRecord& record);
+
 }  // namespace cairn

@@ -30,6 +30,7 @@ struct MountRecord {
   std::string log_file;    // empty: standard error
   std::string path;        // of the run file itself
   std::string watchdog_socket;  // for `cairn remount`; empty: the process cannot be replaced
+  uint32_t device_minor = 0;    // as in KernelMount; 0: unknown, as with mounts up to 20834fd0
   bool left = false;       // unmounted, but still writing back data
 };
 

@@ -1,13 +1,16 @@
 #include "fs/fuse/proc_file.h"
 
 #include <fstream>
-#include <iterator>
+#include <sstream>
+#include <utility>
 
 namespace cairn {
 
 std::string read_proc(int thread, const char* file) {
   std::ifstream in("/proc/" + (thread == 0 ? "self" : std::to_string(thread)) + "/" + file);
-  return {std::istreambuf_iterator<char>(in), {}};
+  std::ostringstream text;
+  text << in.rdbuf();  // unlike an iterator, this does not throw if the process ends meanwhile
+  return std::move(text).str();
 }
 
 }  // namespace cairn

@@ -48,4 +48,9 @@ bool is_zombie(pid_t pid) {
   return stat && stat->state == 'Z';
 }
 
+bool is_stopped(pid_t pid) {
+  std::optional<ProcessStat> stat = read_stat(pid);
+  return stat && (stat->state == 'T' || stat->state == 't');
+}
+
 }  // namespace cairn

@@ -18,5 +18,7 @@ struct ProcessId {
 std::optional<ProcessId> find_process(pid_t pid);
 bool is_alive(const ProcessId& process);
 bool is_zombie(pid_t pid);
+// By a signal or a debugger.
+bool is_stopped(pid_t pid);
 
 }  // namespace cairn

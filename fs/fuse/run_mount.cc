@@ -72,7 +72,7 @@ Result<void> wait_until_left(const std::string& mountpoint) {
     if (!before || before->left) return {};
     if (waited_ms >= kWaitMaxMs) {
       constexpr const char* kText =
-          "process {} is still writing back data of {}, which was unmounted; `cairn umount {}` waits for it";
+          "process {} still serves {}, which was unmounted; `cairn umount {}` waits for it, or says what uses it";
       return Error(ErrorCode::kBusy, fmt::format(kText, before->process.pid, mountpoint, mountpoint));
     }
     ::poll(nullptr, 0, kLookEveryMs);

@@ -158,6 +158,38 @@ def descriptors_outlive_the_mount(cluster):
     cluster.umount(again)
 
 
+def umount_names_the_copies_of_a_mount(cluster):
+    cluster.up()
+    mnt, bound = cluster.mount(), f"{cluster.folder}/bound"
+    process = int(cluster.mount_pids(mnt)["pid"])
+    os.mkdir(bound)
+    run(["mount", "--bind", mnt, bound])
+    cluster.mounts.append(bound)
+    # The new namespace lets go of the mounts of other tests.
+    script = 'findmnt -rn -t fuse.cairn -o TARGET | grep -vxF "$0" | xargs -rn1 umount -lc 2>/dev/null; echo ready; exec cat'
+    with subprocess.Popen(["unshare", "-m", "sh", "-c", script, mnt], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as container:
+        container.stdout.readline()
+        said = run([CAIRN, "umount", mnt]).stdout
+        assert f"still mounted on {bound}, " in said and f"{mnt} in the mount namespace of process {container.pid} (cat)" in said, said
+        os.mkdir(f"{bound}/still served")
+        run([CAIRN, "local", "down", "--dir", cluster.dir])
+        assert not os.path.ismount(bound)
+    wait_ended("the mount's process", process)
+
+
+def commands_name_a_stopped_mount(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    record = cluster.mount_pids(mnt)
+    for pid in (int(record["guardian_pid"]), int(record["pid"])):
+        cluster.stopped.add(pid)
+        os.kill(pid, signal.SIGSTOP)
+        wait_for("it to stop", lambda pid=pid: run(["ps", "-o", "state=", str(pid)]).stdout.strip() == "T")
+    for command in ("remount", "umount"):
+        done = run([CAIRN, command, mnt], check=False)
+        assert done.returncode == 1 and f"kill -CONT {record['guardian_pid']} {record['pid']}" in done.stdout, done.stdout
+
+
 def a_signal_ends_the_wait_for_the_masters(cluster):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         os.mkdir(f"{cluster.folder}/mnt")
@@ -285,4 +317,4 @@ def jobs_are_stopped_and_go_on(cluster):
 
 main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
-      a_signal_ends_the_wait_for_the_masters])
+      umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters])
