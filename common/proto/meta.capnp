@@ -477,6 +477,7 @@ struct ListXattrReply {
 struct StatFsRequest {
   session @0 :UInt64 $as("SessionId");
   inode @1 :UInt64 $as("InodeId");  # sizes are computed for its goal
+  fileLimits @2 :Bool;            # also report quotas for a file, as always for a directory. fallocate needs the real space
 }
 
 struct StatFsReply {

@@ -103,7 +103,9 @@ class Client final : public FileSystem {
   }
   Task<Result<void>> set_acl(InodeId inode, AclKind kind, std::string value, bool clear_set_gid,
                              std::optional<Ownership> owned_by, RequestId request = 0) override;
-  Task<Result<StatFsReply>> stat_fs(InodeId inode) override { return ops::stat_fs(*this, inode); }
+  Task<Result<StatFsReply>> stat_fs(InodeId inode) override {
+    return master.ask(StatFsRequest{.inode = inode, .file_limits = true});
+  }
 
   Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override {
     return ops::open(*this, inode, flags, request);

@@ -184,9 +184,9 @@ Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsR
   return reply;
 }
 
-Result<StatFsReply> limit_space(const RecordReader& records, InodeId id, StatFsReply space) {
-  const std::optional<InodeRecord> inode = in_snapshot(id) ? std::nullopt : records.inode(id);
-  if (!inode || inode->attributes.type != FileType::kDirectory) return space;  // fallocate gets EDQUOT, not ENOSPC
+Result<StatFsReply> limit_space(const RecordReader& records, const StatFsRequest& request, StatFsReply space) {
+  const std::optional<InodeRecord> inode = in_snapshot(request.inode) ? std::nullopt : records.inode(request.inode);
+  if (!inode || (inode->attributes.type != FileType::kDirectory && !request.file_limits)) return space;
   uint64_t least_bytes = UINT64_MAX, least_files = UINT64_MAX;
   for (InodeId tree : limited_trees(records, *inode)) {
     const AccountRecord& account = *records.accounts.find({AccountKind::kTree, tree.value});

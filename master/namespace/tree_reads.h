@@ -12,6 +12,6 @@ Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfo
 Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRequest& request, uint64_t log_time_ms);
 Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsRequest& request, uint64_t log_time_ms);
 // Lowers the sizes of `space` to the limits of the trees that contain the inode.
-Result<StatFsReply> limit_space(const RecordReader& records, InodeId inode, StatFsReply space);
+Result<StatFsReply> limit_space(const RecordReader& records, const StatFsRequest& request, StatFsReply space);
 
 }  // namespace cairn

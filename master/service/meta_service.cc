@@ -374,7 +374,7 @@ Task<Result<StatFsReply>> MetaService::stat_fs(StatFsRequest request, RpcRequest
   // Inode numbers that the session already has are free for it.
   if (Result<SessionRecord> session = core_.machine().session(request.session); session)
     reply.inodes_free += session->numbers.left();
-  Result<StatFsReply> adjusted = co_await trees_.adjust_space(request.inode, goal, reply);
+  Result<StatFsReply> adjusted = co_await trees_.adjust_space(request, goal, reply);
   co_return adjusted;
 }
 

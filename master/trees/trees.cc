@@ -140,13 +140,13 @@ void Trees::refused(const Error& error) {
 
 // ---------------------------------------------------------------- reports
 
-Task<Result<StatFsReply>> Trees::adjust_space(InodeId inode, uint8_t goal, StatFsReply space) {
+Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, uint8_t goal, StatFsReply space) {
   const TreeCounters trees = core_.machine().counters().trees;
   const uint64_t trash_bytes = trees.trash_stored_bytes / std::max<uint8_t>(copies_of(goal), 1);
   if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
   if (trees.limited_trees == 0) co_return space;
-  auto ask = [inode, space](Machine& machine, ReadMode mode) {
-    return machine.read(mode, [&](const RecordReader& records) { return limit_space(records, inode, space); });
+  auto ask = [request, space](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) { return limit_space(records, request, space); });
   };
   Result<StatFsReply> limited = co_await core_.read(ask);
   co_return limited;

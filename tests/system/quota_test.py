@@ -59,8 +59,8 @@ def every_call_that_adds_is_limited(cluster):
     write(f"{one}/outside", b"o" * (2 * MIB))
     cairn("quota", "set", f"{two}/tree", "--bytes", "4MiB")
     cairn("quota", "set", f"{two}/tree/inner", "--bytes", "1G")
-    space = os.statvfs(tree)
-    assert (space.f_blocks * space.f_frsize, space.f_bavail * space.f_frsize) == (4 * MIB, MIB), space
+    for space in (os.statvfs(tree), os.statvfs(f"{inner}/file")):
+        assert (space.f_blocks * space.f_frsize, space.f_bavail * space.f_frsize) == (4 * MIB, MIB), space
     with open(f"{inner}/file", "r+b", buffering=0) as f, open(f"{one}/outside", "rb") as outside:
         for change in (lambda: f.truncate(5 * MIB), lambda: os.posix_fallocate(f.fileno(), 0, 5 * MIB), lambda: os.pwrite(f.fileno(), b"x", 4 * MIB),
                        lambda: os.copy_file_range(outside.fileno(), f.fileno(), 2 * MIB, 0, 64 * MIB),

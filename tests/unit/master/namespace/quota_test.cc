@@ -109,7 +109,7 @@ TEST_F(Quotas, CountTheTrashAndSnapshotsSeparately) {
   written(d, "new");
   EXPECT_ERROR(mutate(RestoreTrashOp{d, f, d, "f", kAdmin}), ErrorCode::kQuota);
   const StatFsReply all{.total_bytes = 1 << 30, .free_bytes = 1 << 30};
-  EXPECT_EQ(read([&](auto& records) { return limit_space(records, d, all); })->free_bytes, 5000u - 4096);
+  EXPECT_EQ(read([&](auto& records) { return limit_space(records, {.inode = d}, all); })->free_bytes, 5000u - 4096);
 }
 
 }  // namespace
