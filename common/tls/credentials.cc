@@ -78,6 +78,17 @@ Result<std::shared_ptr<Credentials>> Credentials::load(TlsFiles files, PeerRole 
   return made;
 }
 
+Result<std::shared_ptr<Credentials>> Credentials::resume(TlsPems pems, PeerRole role, WallTime now) {
+  std::shared_ptr<Credentials> made(new Credentials(pems.files, role));
+  Result<std::shared_ptr<const TlsContext>> context = parse(std::move(pems), role, now);
+  if (!context) return context.error();
+  made->context_ = std::move(*context);
+  return made;
+}
+
+const TlsPems& Credentials::pems() const {
+  return context_->pems;
+}
 const PeerIdentity& Credentials::identity() const {
   return context_->identity;
 }
@@ -107,12 +118,16 @@ Result<std::shared_ptr<const TlsContext>> Credentials::read(const TlsFiles& file
   if (!private_enough) return private_enough.error();
   Result<std::string> key_pem = read_pem_file(files.key);
   if (!key_pem) return key_pem.error();
+  return parse({files, std::move(*ca_pem), std::move(*certificate_pem), std::move(*key_pem)}, role, now);
+}
 
-  Result<std::vector<CertificatePtr>> authorities = parse_certificates(*ca_pem);
+Result<std::shared_ptr<const TlsContext>> Credentials::parse(TlsPems pems, PeerRole role, WallTime now) {
+  const TlsFiles& files = pems.files;
+  Result<std::vector<CertificatePtr>> authorities = parse_certificates(pems.ca);
   if (!authorities) return unfit(files.ca, authorities.error().context);
-  Result<std::vector<CertificatePtr>> own = parse_certificates(*certificate_pem);
+  Result<std::vector<CertificatePtr>> own = parse_certificates(pems.certificate);
   if (!own) return unfit(files.certificate, own.error().context);
-  Result<KeyPtr> key = parse_key(*key_pem);
+  Result<KeyPtr> key = parse_key(pems.key);
   if (!key) return unfit(files.key, key.error().context);
   Result<CertificateInfo> info = info_of(own->front().get());
   if (!info) return unfit(files.certificate, info.error().context);
@@ -142,7 +157,8 @@ Result<std::shared_ptr<const TlsContext>> Credentials::read(const TlsFiles& file
   return std::make_shared<const TlsContext>(TlsContext{.ssl = std::move(*ssl),
                                                        .identity = *info->identity,
                                                        .not_before = info->not_before,
-                                                       .not_after = info->not_after});
+                                                       .not_after = info->not_after,
+                                                       .pems = std::move(pems)});
 }
 
 Credentials::Stamp Credentials::stamp(const TlsFiles& files) {
@@ -199,6 +215,7 @@ void Credentials::take(Found found) {
     return;
   }
   use(***found.context);
+  if (on_loaded_) on_loaded_(pems());
   warned_ = {};
   log_info("tls.loaded", "certificate={} identity={} expires={}", quoted(files_.certificate),
            to_string(context_->identity), quoted(date_of(context_->not_after)));

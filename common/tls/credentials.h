@@ -27,6 +27,12 @@ struct TlsFiles {
   std::string key;
 };
 
+// The contents of the three files.
+struct TlsPems {
+  TlsFiles files;
+  std::string ca, certificate, key;
+};
+
 // The contents of a PEM file. An empty file is an error.
 Result<std::string> read_pem_file(const std::string& path);
 
@@ -38,6 +44,8 @@ class Credentials {
   // Errors contain the path of the file. kUnauthorized: the files do not match each other or the role, the certificate
   // has expired, other users can read the key, or (clients only) the certificate is not valid yet.
   static Result<std::shared_ptr<Credentials>> load(TlsFiles files, PeerRole role, WallTime now);
+  // Begins with contents that an earlier process has read. look() then tries their files.
+  static Result<std::shared_ptr<Credentials>> resume(TlsPems pems, PeerRole role, WallTime now);
 
   const PeerIdentity& identity() const;
   WallTime expires() const;
@@ -46,6 +54,9 @@ class Credentials {
   // A warning for people, from kWarnBefore the expiry on; otherwise empty.
   std::string warning(WallTime now) const;
   const TlsFiles& files() const { return files_; }
+  const TlsPems& pems() const;  // of the current version
+  // `callback` is called when a new version was loaded.
+  void on_loaded(std::function<void(const TlsPems&)> callback) { on_loaded_ = std::move(callback); }
 
   // The newest version that could be loaded.
   const std::shared_ptr<const TlsContext>& current() const { return context_; }
@@ -76,6 +87,7 @@ class Credentials {
   // Any thread.
   static Found find(const TlsFiles& files, PeerRole role, const std::optional<Stamp>& known, WallTime now);
   static Result<std::shared_ptr<const TlsContext>> read(const TlsFiles& files, PeerRole role, WallTime now);
+  static Result<std::shared_ptr<const TlsContext>> parse(TlsPems pems, PeerRole role, WallTime now);
   static Stamp stamp(const TlsFiles& files);
   void take(Found found);
   void use(const TlsContext& context);
@@ -87,6 +99,7 @@ class Credentials {
   Stamp loaded_{};
   std::shared_ptr<const std::vector<RevokedName>> revoked_;
   std::function<void()> revoked_changed_;
+  std::function<void(const TlsPems&)> on_loaded_;
   WallTime warned_;
   bool warned_expired_ = false;
 };

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "common/base/revoked_name.h"
+#include "common/tls/credentials.h"
 #include "common/tls/openssl.h"
 
 namespace cairn {
@@ -15,6 +16,7 @@ struct TlsContext {
   WallTime not_before;
   WallTime not_after;
   std::shared_ptr<const std::vector<RevokedName>> revoked;  // null: no names are revoked
+  TlsPems pems = {};
 };
 
 }  // namespace cairn

@@ -50,6 +50,15 @@ Result<std::optional<TlsFiles>> choose_files(const TlsSettings& settings, PeerRo
                                          ": create one with `cairn cluster issue`");
 }
 
+// Null without TLS.
+Result<std::shared_ptr<Credentials>> load_credentials(const TlsSettings& settings, PeerRole role,
+                                                      const std::vector<std::string>& folders, WallTime now) {
+  Result<std::optional<TlsFiles>> files = choose_files(settings, role, folders);
+  if (!files) return files.error();
+  if (!*files) return std::shared_ptr<Credentials>();
+  return Credentials::load(std::move(**files), role, now);
+}
+
 }  // namespace
 
 void add_tls_keys(ConfigScheme& scheme, TlsSettings* settings) {
@@ -82,7 +91,7 @@ std::string tls_folder_beside(const std::string& data_folder) {
 }
 
 Result<std::shared_ptr<Credentials>> use_tls(RealWorld& world, const TlsSettings& settings, PeerRole role,
-                                             const std::vector<std::string>& folders) {
+                                             const std::vector<std::string>& folders, std::optional<TlsPems> earlier) {
   std::vector<uint32_t> users;
   for (const std::string& text : settings.unix_users) {
     Result<uint32_t> user = user_of(text);
@@ -90,13 +99,17 @@ Result<std::shared_ptr<Credentials>> use_tls(RealWorld& world, const TlsSettings
     users.push_back(*user);
   }
   world.allow_unix_users(std::move(users));
-  Result<std::optional<TlsFiles>> files = choose_files(settings, role, folders);
-  if (!files) return files.error();
-  std::shared_ptr<Credentials> credentials;
-  if (*files) {
-    Result<std::shared_ptr<Credentials>> loaded = Credentials::load(std::move(**files), role, world.clock().wall());
-    if (!loaded) return loaded.error();
-    credentials = std::move(*loaded);
+  const WallTime now = world.clock().wall();
+  Result<std::shared_ptr<Credentials>> loaded = load_credentials(settings, role, folders, now);
+  // If its files are missing, the search may have found those of another identity.
+  if (earlier && (!loaded || !*loaded || (*loaded)->files().certificate != earlier->files.certificate)) {
+    const std::string reason = loaded ? earlier->files.certificate + " is missing" : loaded.error().message();
+    log_error("tls.not_reloaded", "error={}", cairn::quoted(reason));
+    loaded = Credentials::resume(std::move(*earlier), role, now);
+  }
+  if (!loaded) return loaded.error();
+  std::shared_ptr<Credentials> credentials = std::move(*loaded);
+  if (credentials) {
     log_info("tls.on", "identity={} certificate={} expires={}", to_string(credentials->identity()),
              cairn::quoted(credentials->files().certificate), cairn::quoted(date_of(credentials->expires())));
     Gauge& expires = world.metrics().gauge("cairn_tls_certificate_expires_timestamp_seconds",

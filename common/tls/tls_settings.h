@@ -34,9 +34,11 @@ std::optional<TlsFiles> find_tls_files(const std::string& folder, PeerRole role)
 
 // Sets up world.transport() as configured. If the settings name no certificates, it searches `folders`, then
 // /etc/cairn/tls. Returns the credentials, or null without TLS. kInvalid: the settings contradict each other.
-// kNotFound, kAccess and kUnauthorized (credentials.h) contain the path of the file.
+// kNotFound, kAccess and kUnauthorized (credentials.h) contain the path of the file. `earlier`: the credentials of the
+// process that this one replaces. They are used if the files are missing or unusable.
 Result<std::shared_ptr<Credentials>> use_tls(RealWorld& world, const TlsSettings& settings, PeerRole role,
-                                             const std::vector<std::string>& folders);
+                                             const std::vector<std::string>& folders,
+                                             std::optional<TlsPems> earlier = {});
 
 // The directory "tls" next to a data directory.
 std::string tls_folder_beside(const std::string& data_folder);

@@ -41,6 +41,7 @@ cairn_library(fuse
     reply.cc
     requests.cc
     restart/holder.cc
+    restart/kept_credentials.cc
     restart/mount_keeper.cc
     restart/process_lock.cc
     restart/remounts.cc

@@ -242,7 +242,8 @@ class Guardian {
                     .since = now,
                     .session = heard_.session,
                     .requester = remount_.requester.fd(),
-                    .keeper = mount_.keeper ? mount_.keeper->connection() : -1};
+                    .keeper = mount_.keeper ? mount_.keeper->connection() : -1,
+                    .credentials = mount_.credentials};
     next.failed_starts = count_failed_starts(mount_.succession ? mount_.succession->failed_starts : 0, death);
     const OwnedFile own(::open("/proc/self/exe", O_PATH | O_CLOEXEC));
     if (leaving_ && heard_.handed_over) next.reason = "'cairn hold' has ended";
@@ -261,7 +262,11 @@ class Guardian {
       next.reason = "the new program has failed (" + next.reason + "), and the previous one runs again";
       execute(previous_program_.fd(), next);
     }
-    if (next.failed_starts < Succession::kFailedStartsMax) execute(own.fd(), next);
+    if (next.failed_starts >= Succession::kFailedStartsMax) return;
+    // A process that was ready has crashed at a request, and waiting does not change that.
+    if (!death.was_ready)
+      ::poll(nullptr, 0, static_cast<int>(pause_before_start(next.failed_starts) / milliseconds(1)));
+    execute(own.fd(), next);
   }
 
   // Signals stay blocked, so none is lost.

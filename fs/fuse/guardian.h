@@ -31,6 +31,7 @@ struct GuardedMount {
   std::function<void(SessionId)> end_session;
 
   int memory = -1;                       // -1: the process is never replaced
+  int credentials = -1;                  // Succession::credentials
   std::vector<std::string> arguments;    // of `cairn mount`, with the program's name
   std::optional<Succession> succession;  // the mount exists already
   MountKeeper* keeper = nullptr;

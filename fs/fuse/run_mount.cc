@@ -21,6 +21,7 @@
 #include "fs/fuse/kernel_mount.h"
 #include "fs/fuse/mount_process.h"
 #include "fs/fuse/mount_registry.h"
+#include "fs/fuse/restart/kept_credentials.h"
 #include "fs/fuse/restart/successor.h"
 #include "fs/fuse/user_mount.h"
 
@@ -123,10 +124,21 @@ Result<void> prepare(MountOptions& options) {
   return may ? wait_until_left(options.mountpoint) : may;
 }
 
+Result<std::shared_ptr<Credentials>> secure(RealWorld& world, const MountOptions& options) {
+  const int file = options.kept_credentials;
+  const bool planned = options.succession && options.succession->planned;  // a remount may move to other files
+  Result<std::shared_ptr<Credentials>> secured = use_tls(world, options.tls, PeerRole::kClient, options.tls_folders,
+                                                         planned ? std::nullopt : kept_credentials(file));
+  if (!secured || !*secured) return secured;
+  keep_credentials(file, (*secured)->pems());
+  (*secured)->on_loaded([file](const TlsPems& pems) { keep_credentials(file, pems); });
+  return secured;
+}
+
 int serve(MountOptions options, GuardianLink& guardian, Readiness& readiness) {
   std::unique_ptr<RealWorld> world = RealWorld::make({.poll = options.poll});
   set_build_info(world->metrics(), options.client.program);
-  Result<std::shared_ptr<Credentials>> secured = use_tls(*world, options.tls, PeerRole::kClient, options.tls_folders);
+  Result<std::shared_ptr<Credentials>> secured = secure(*world, options);
   if (!secured) {
     readiness.failed(secured.error().message());
     return 1;
@@ -151,7 +163,7 @@ Task<int> end_session_of(World* world, const MountOptions* options, SessionId se
 void end_dead_session(const MountOptions& options, SessionId session) {
   if (options.connect) return;  // tests have no cluster
   std::unique_ptr<RealWorld> world = RealWorld::make({});
-  Result<std::shared_ptr<Credentials>> secured = use_tls(*world, options.tls, PeerRole::kClient, options.tls_folders);
+  Result<std::shared_ptr<Credentials>> secured = secure(*world, options);
   if (!secured) {
     log_warning("mount.session_not_ended", "session={} error={}", session, cairn::quoted(secured.error().message()));
     return;
@@ -164,8 +176,8 @@ bool logs_to_mount(const MountOptions& options) {
   return options.log_file.starts_with(options.mountpoint + "/");
 }
 
-// Describes the mount for its watchdog. `options` must outlive the result.
-GuardedMount guarded(const MountOptions& options, MountKeeper* keeper) {
+// Describes the mount for its watchdog, and sets `kept_credentials`. `options` must outlive the result.
+GuardedMount guarded(MountOptions& options, MountKeeper* keeper) {
   GuardedMount mount{.mountpoint = options.mountpoint,
                      .loop_stands_at_most = options.loop_stands_at_most,
                      .end_session = [&options](SessionId session) { end_dead_session(options, session); },
@@ -179,6 +191,8 @@ GuardedMount guarded(const MountOptions& options, MountKeeper* keeper) {
     return mount;
   }
   mount.memory = *memory;
+  const int inherited = options.succession ? options.succession->credentials : -1;
+  options.kept_credentials = mount.credentials = inherited >= 0 ? inherited : create_kept_credentials();
   mount.keeper = keeper;
   mount.reopens_log = !logs_to_mount(options);
   mount.arguments.insert(mount.arguments.end(), options.arguments.begin(), options.arguments.end());

@@ -68,6 +68,7 @@ struct MountOptions {
   std::string hold;                      // the MountKeeper; empty: none
   bool makes_mountpoint = false;         // if it does not exist
   std::optional<Succession> succession;  // the watchdog has executed this program
+  int kept_credentials = -1;             // Succession::credentials; run_mount() sets it
   bool only_check = false;               // with `succession`: prints "ready" if this program could take over
 
   // For a mount in the background. Empty: next to the run file (mount_registry.h).

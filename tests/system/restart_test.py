@@ -241,6 +241,22 @@ def a_request_that_crashes_two_processes_is_dropped(cluster):
     assert get(f"{other.path}/file") == b"kept"
 
 
+def a_crash_during_a_renewal_keeps_the_certificate(cluster):
+    cluster.tcp = True
+    start(cluster)
+    keys = shutil.copytree(f"{cluster.dir}/tls", f"{cluster.folder}/keys")
+    mount = Mount(cluster, options=f"tls_dir={keys},mount_timeout={PATIENCE}")
+    with open(f"{mount.path}/file", "wb", buffering=0) as f:
+        for damage in (lambda: os.truncate(f"{keys}/client.key", 0), lambda: os.unlink(f"{keys}/client.crt")):
+            damage()
+            f.write(b"accepted ")
+            mount.kill()
+            os.fsync(f.fileno())
+    assert get(f"{mount.path}/file") == b"accepted " * 2
+    assert all(keys in line for line in mount.events("tls.on"))
+    mount.check_nothing_lost()
+
+
 def a_failed_upgrade_leaves_the_previous_program(cluster):
     start(cluster)
     mount = faulty_mount(cluster)
@@ -492,6 +508,7 @@ if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     main([open_files_stay, accepted_writes_stay_while_no_server_has_them, a_hanging_process_is_replaced,
           a_request_that_crashes_two_processes_is_dropped, a_failed_upgrade_leaves_the_previous_program,
+          a_crash_during_a_renewal_keeps_the_certificate,
           remounts_that_cannot_work_are_refused, a_full_cluster_loses_nothing_silently, quotas_and_snapshots_stay_exact,
           a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not,
           a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,

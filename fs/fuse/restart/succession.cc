@@ -34,8 +34,8 @@ void MountFiles::close() {
 }
 
 std::vector<int> Succession::descriptors() const {
-  std::vector<int> all{files.device, files.memory, files.control[0], files.control[1], previous_program,
-                       requester,    keeper};
+  std::vector<int> all{files.device,     files.memory, files.control[0], files.control[1],
+                       previous_program, requester,    keeper,           credentials};
   std::erase(all, -1);
   return all;
 }
@@ -44,11 +44,11 @@ std::string to_text(const Succession& succession) {
   const MountFiles& files = succession.files;
   return fmt::format(
       "device={},memory={},abort={},waiting={},minor={},planned={:d},own_fault={:d},failed_starts={},since_ns={},"
-      "session={},previous_program={},requester={},keeper={},{}{}",
+      "session={},previous_program={},requester={},keeper={},credentials={},{}{}",
       files.device, files.memory, files.control[0], files.control[1], files.device_minor, succession.planned,
       succession.own_fault, succession.failed_starts, succession.since.time_since_epoch().count(),
       static_cast<int64_t>(succession.session.value), succession.previous_program, succession.requester,
-      succession.keeper, kReason, succession.reason);
+      succession.keeper, succession.credentials, kReason, succession.reason);
 }
 
 Result<Succession> parse_succession(std::string_view text) {
@@ -74,12 +74,18 @@ Result<Succession> parse_succession(std::string_view text) {
                     .session = SessionId(static_cast<uint64_t>(numbers["session"])),
                     .previous_program = file("previous_program"),
                     .requester = file("requester"),
-                    .keeper = file("keeper")};
+                    .keeper = file("keeper"),
+                    .credentials = file("credentials")};
 }
 
 uint32_t count_failed_starts(uint32_t before, const Death& death) {
   const bool failed = !death.was_ready || (death.own_fault && death.worked < kStarted);
   return failed ? before + 1 : 0;
+}
+
+Duration pause_before_start(uint32_t failed_starts) {
+  if (failed_starts >= Succession::kFailedStartsTrusted) return std::chrono::seconds(5);
+  return std::chrono::milliseconds(failed_starts == 0 ? 0 : 50 << failed_starts);
 }
 
 }  // namespace cairn

@@ -45,6 +45,7 @@ struct Succession {
   int previous_program = -1;  // to return to if the process of a remount fails
   int requester = -1;         // `cairn remount`, which waits for the outcome
   int keeper = -1;            // the connection to `cairn hold`
+  int credentials = -1;       // kept_credentials.h
 
   std::vector<int> descriptors() const;
 };
@@ -60,5 +61,8 @@ struct Death {
 };
 // The number of failed starts in a row, with this process. `before`: without it.
 uint32_t count_failed_starts(uint32_t before, const Death& death);
+// How long to wait before the next start, so that a passing cause does not use up all attempts. The trusted ones fit
+// into the 7 s for which the session lasts.
+Duration pause_before_start(uint32_t failed_starts);
 
 }  // namespace cairn

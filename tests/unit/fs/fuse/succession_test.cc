@@ -28,5 +28,15 @@ TEST(Succession, OnlyEarlyCrashesAreFailedStarts) {
   EXPECT_EQ(0U, count_failed_starts(2, {.own_fault = false, .was_ready = true}));
 }
 
+TEST(Succession, AttemptsPauseButTheTrustedOnesFitIntoTheSession) {
+  Duration waited{};
+  for (uint32_t failed = 0; failed < Succession::kFailedStartsMax; ++failed) {
+    if (failed == Succession::kFailedStartsTrusted) EXPECT_LT(waited, std::chrono::seconds(4));
+    waited += pause_before_start(failed);
+  }
+  EXPECT_EQ(pause_before_start(0), Duration::zero());
+  EXPECT_GT(waited, std::chrono::seconds(20));
+}
+
 }  // namespace
 }  // namespace cairn
