@@ -86,7 +86,10 @@ const Attributes* View::known(InodeId id) {
 Attributes View::seen(Attributes attributes) const {
   const Inode* inode = inodes_.find(attributes.inode);
   // This answer may arrive after that to a later commit. It then lacks data that is no longer dirty.
-  if (inode && attributes.change < inode->attributes.change) attributes = inode->attributes;
+  const bool late = inode && attributes.change < inode->attributes.change;
+  // The masters lack the changes in the journal. Their counter may still be as high, because it includes a commit.
+  const bool lacks_changes = inode && inode->in_journal && inode->edition != 0;
+  if (late || lacks_changes) attributes = inode->attributes;
   access_times_.overlay(attributes);
   if (inode && inode->writer()) inode->writer()->overlay(attributes);
   return attributes;

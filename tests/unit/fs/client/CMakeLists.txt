@@ -16,6 +16,7 @@ cairn_test(client_test
     slow_servers_test.cc
     state_memory_test.cc
     synced_before_test.cc
+    view_test.cc
     write/chunk_opener_test.cc
     write/chunk_writer_test.cc
     write/committer_test.cc
