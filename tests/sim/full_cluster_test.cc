@@ -347,7 +347,7 @@ TEST_F(FullCluster, AWriterUsesFreedSpaceAlsoAfterSeveralRefusals) {
   };
   for (int i = 0; i < kSmallFiles; ++i) {
     for (size_t server = 0; server < 3; ++server)
-      leave(cluster, server, 4 * kMiB);  // in all rounds together, too little for the file
+      leave(cluster, server, 4 * kMiB);                       // in all rounds together, too little for the file
     ASSERT_EQ(remove("f" + std::to_string(i)), ErrorCode{});  // so that the writer keeps waiting
     if (i == 3) cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_report(fs, 63 * kMiB, &written); }, 1ms);
     cluster.simulator().run_for(1s);
