@@ -24,6 +24,10 @@ class [[nodiscard]] Task;
 
 namespace task_detail {
 
+// Not inlined. A compiler that sees the whole life of a frame puts it inside the caller's frame. Each call would then
+// allocate the frames of all its rare paths: up to 29 KiB, which is too large for the allocator's thread cache.
+[[gnu::noinline]] inline void destroy_frame(std::coroutine_handle<> frame) noexcept { frame.destroy(); }
+
 struct FinalAwaiter {
   bool await_ready() const noexcept { return false; }
   template <class Promise>
@@ -98,7 +102,7 @@ class [[nodiscard]] Task {
 
  private:
   void destroy() {
-    if (handle_) std::exchange(handle_, {}).destroy();
+    if (handle_) task_detail::destroy_frame(std::exchange(handle_, {}));
   }
   Handle handle_;
 };
