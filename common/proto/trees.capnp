@@ -133,7 +133,7 @@ struct ListTrashRequest {
 }
 
 struct ListTrashReply {
-  entries @0 :List(TrashEntry);   # ordered by the end of their time; may be empty although more follow
+  entries @0 :List(TrashEntry);   # in any order; may be empty although more follow, and may repeat earlier ones
   next @1 :Data;                  # empty: this is the last page
   parents @2 :List(TrashEntry);
   # The other removed directories: those of other users, and those that were restored. Entries may have been in them.

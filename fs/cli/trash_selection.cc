@@ -86,7 +86,11 @@ Result<TrashSelection> select_trash(const TrashFilter& filter) {
   Result<ListTrashReply> trash = directory->trash();
   if (!trash) return trash.error();
   std::vector<TrashEntry>& entries = trash->entries;
-  sort_by_removal(entries);
+  for (std::vector<TrashEntry>* list : {&entries, &trash->parents}) {
+    sort_by_removal(*list);
+    // The masters list a directory again if it has moved meanwhile.
+    list->erase(std::ranges::unique(*list, {}, &TrashEntry::inode).begin(), list->end());
+  }
   const auto is_below_top = [tops = PathSet{*path_below(base, top)}](const TrashEntry& entry) {
     return is_at_or_below(entry.path, tops);
   };

@@ -8,5 +8,6 @@ cairn_library(master_check
     metadata_check.cc
     placement_audit.cc
     snapshot_check.cc
+    trash_index_check.cc
     tree_check.cc
   DEPS cairn::master_namespace cairn::master_placement cairn::locks cairn::base)

@@ -81,7 +81,7 @@ struct CountedInode {
 };
 
 struct TrashedInode {
-  uint64_t id = 0, due_ms = 0;
+  uint64_t id = 0, due_ms = 0, parent = 0;
 };
 
 struct CountedChunk {

@@ -11,6 +11,7 @@
 #include "master/check/holder_check.h"
 #include "master/check/placement_audit.h"
 #include "master/check/snapshot_check.h"
+#include "master/check/trash_index_check.h"
 #include "master/check/tree_check.h"
 #include "master/namespace/keys.h"
 
@@ -48,10 +49,12 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kSessionLocks:
     case keys::Kind::kCloneLink:
     case keys::Kind::kTrash:
+    case keys::Kind::kTrashPlace:
     case keys::Kind::kAccount:
       return key.size() == 1 + 2 * kId;
     case keys::Kind::kCookie:
     case keys::Kind::kGarbageDue:
+    case keys::Kind::kTrashAge:
       return key.size() == 1 + 3 * kId;
     case keys::Kind::kRef:
       return key.size() ==
@@ -124,7 +127,7 @@ class Checker {
   Result<void> read_all(const RecordStep& step) const;
   // First pass: which objects exist.
   void gather(keys::Kind kind, std::string_view key, std::string_view value);
-  void judge_totals();
+  void judge_totals(const TrashIndexCheck& trash_index);
 
   const RecordSource& records_;
   CheckReport report_;
@@ -160,7 +163,7 @@ void Checker::gather(keys::Kind kind, std::string_view key, std::string_view val
       state.type = record.attributes.type;
       if (state.type == FileType::kDirectory) state.parent = record.parent.value;
       if (id != kRootInode.value) state.places -= recorded_places(record);
-      if (record.trash_due_ms != 0) objects_.trashed.add(id).due_ms = record.trash_due_ms;
+      if (record.trash_due_ms != 0) objects_.trashed.add(id) = {id, record.trash_due_ms, record.parent.value};
       return;
     }
     case keys::Kind::kAccount: {
@@ -215,7 +218,7 @@ void Checker::gather(keys::Kind kind, std::string_view key, std::string_view val
   }
 }
 
-void Checker::judge_totals() {
+void Checker::judge_totals(const TrashIndexCheck& trash_index) {
   struct Total {
     const char* name;
     uint64_t CounterRecord::* at;
@@ -257,6 +260,10 @@ void Checker::judge_totals() {
     wanted.*next.at = std::max(counters_.*next.at, least);
   }
   correct_tree_totals(report_.counted.trees, wanted.trees, text);
+  if (counters_.trees.trash_index == TrashIndex::kComplete && !trash_index.matches()) {
+    add_difference(text, "the index of the trash differs from its entries");
+    wanted.trees.trash_index = TrashIndex::kClearing;
+  }
   if (text.empty()) return;
   findings_.add(
       {.what = "totals",
@@ -280,6 +287,7 @@ Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answerin
   ChunkCheck chunks(objects_, findings_, report_.counted, audit);
   TreeCheck tree(objects_, chunks, findings_, report_);
   HolderCheck holders(objects_, findings_);
+  TrashIndexCheck trash_index(objects_);
   AccountCheck accounts(objects_, findings_, report_.counted.trees);
   read = read_all([&](keys::Kind kind, std::string_view key, std::string_view value) {
     if (kind == keys::Kind::kDentry) tree.count_name(key, value);
@@ -292,6 +300,7 @@ Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answerin
     if (kind == keys::Kind::kServerChunk || kind == keys::Kind::kOpenChunk) chunks.count_listed(kind, key);
     if (key.size() > 1) holders.read(kind, key, value);
     snapshots.read(kind, key, value);
+    trash_index.read(kind, key, value);
   });
   if (!read) return read.error();
   findings_.all_read();
@@ -316,7 +325,7 @@ Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answerin
   holders.finish();
   snapshots.finish();
   accounts.finish();
-  judge_totals();
+  judge_totals(trash_index);
   read = findings_.find_paths([this](const RecordStep& step) { return read_all(step); }, objects_.inodes);
   if (!read) return read.error();
   return std::move(report_);

@@ -52,6 +52,8 @@ cairn_library(master_namespace
     snapshot_view.cc
     transaction.cc
     trash.cc
+    trash_index.cc
+    trash_walk.cc
     tree.cc
     tree_reads.cc
     tree_records.cc

@@ -342,6 +342,7 @@ struct MoveReplicas {
 // of files, which older masters cannot keep up.
 struct TendTrees {
   uint64_t trash_bytes = 0;  // purge so much of the trash early, counted with all copies
+  bool index_trash = false;  // begin to index the trash; masters up to 20834fd0 cannot read this
 };
 // Makes the scheduled snapshots of these directories. -> MutationReply: refusals
 struct MakeSnapshots {

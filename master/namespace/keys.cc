@@ -151,6 +151,12 @@ std::string clone_link(InodeId clone, InodeId source) {
 std::string trash(uint64_t due_ms, InodeId inode) {
   return pair(Kind::kTrash, due_ms, inode.value);
 }
+std::string trash_age(uint64_t removed_index, bool directory, InodeId inode) {
+  return KeyBuilder(Kind::kTrashAge, 25).u64(removed_index).u64(directory ? 1 : 0).u64(inode.value).take();
+}
+std::string trash_place(InodeId directory, InodeId inode) {
+  return pair(Kind::kTrashPlace, directory.value, inode.value);
+}
 std::string account(AccountId account) {
   return pair(Kind::kAccount, static_cast<uint64_t>(account.kind), account.number);
 }
@@ -215,6 +221,7 @@ bool is_looked_up(std::string_view key) {
     case Kind::kVersionList:
     case Kind::kBlock:
     case Kind::kTrash:
+    case Kind::kTrashAge:
     case Kind::kAccount:
       return false;
     default:

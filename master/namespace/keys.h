@@ -46,6 +46,8 @@ enum class Kind : char {
   kFill = 'f',           // directory
   kCloneLink = 'j',      // top directory of a clone, a file with hard links in its source
   kTrash = 'b',          // due time, inode
+  kTrashAge = 'T',       // index of the log entry, 1 for a directory or 0, inode
+  kTrashPlace = 'U',     // directory, inode
   kAccount = 'u',        // AccountKind as u64, number
 };
 
@@ -82,6 +84,8 @@ std::string block(uint64_t number);
 std::string fill(InodeId directory);
 std::string clone_link(InodeId clone, InodeId source);
 std::string trash(uint64_t due_ms, InodeId inode);
+std::string trash_age(uint64_t removed_index, bool directory, InodeId inode);  // directories after their files
+std::string trash_place(InodeId directory, InodeId inode);
 std::string account(AccountId account);
 
 // The prefix of all records of a kind, or of those whose first id is this one.
@@ -96,7 +100,7 @@ bool is_looked_up(std::string_view key);
 // Parts of a key. The key must be of the stated kind, and made by a function above.
 uint64_t first_id(std::string_view key);   // the id after the kind
 uint64_t second_id(std::string_view key);  // the id after that (chunk, inode, sequence, cookie, due time)
-uint64_t third_id(std::string_view key);   // garbage_due: the chunk
+uint64_t third_id(std::string_view key);   // garbage_due: the chunk; trash_age: the inode
 uint64_t ref_index(std::string_view key);
 std::string_view name_of(std::string_view key);  // dentry, xattr
 AccountId account_of(std::string_view key);

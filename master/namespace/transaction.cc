@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "master/namespace/accounts.h"
 #include "master/namespace/history.h"
+#include "master/namespace/trash.h"
 
 namespace cairn {
 
@@ -42,6 +43,7 @@ bool Transaction::is_alive(SessionId id) const {
 }
 
 void Transaction::put_inode(const InodeRecord& inode) {
+  follow_in_trash(*this, inode);
   const InodeId id = inode.attributes.inode;
   if (snapshots.empty() && accounts.empty()) return put(keys::inode(id), encode(inode));
   const std::optional<InodeRecord> stored = this->inode(id);

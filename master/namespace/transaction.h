@@ -54,8 +54,8 @@ class Transaction final : public RecordReader {
   void set_present(std::string key, bool present) {
     set(std::move(key), present ? std::optional(std::string()) : std::nullopt);
   }
-  // These keep the old record for snapshots, and update the accounts. Stamps come from the stored record, except for
-  // `xattrs_since`.
+  // These keep the old record for snapshots, and update the accounts and the trash. Stamps come from the stored record,
+  // except for `xattrs_since`.
   void put_inode(const InodeRecord& inode);
   void erase_inode(InodeId id);
   void put_ref(InodeId inode, uint64_t index, ChunkRef ref);

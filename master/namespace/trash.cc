@@ -1,10 +1,12 @@
 #include "master/namespace/trash.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "master/namespace/accounts.h"
+#include "master/namespace/trash_index.h"
 #include "master/namespace/tree_settings.h"
 
 namespace cairn {
@@ -25,9 +27,62 @@ void count_trash(Transaction& tx, const TrashRecord& entry, int sign) {
   }
 }
 
-void erase_entry(Transaction& tx, std::string key) {
-  if (const std::optional<TrashRecord> entry = tx.find<TrashRecord>(key)) count_trash(tx, *entry, -1);
+std::optional<TrashRecord> erase_entry(Transaction& tx, std::string key) {
+  std::optional<TrashRecord> entry = tx.find<TrashRecord>(key);
+  if (entry) count_trash(tx, *entry, -1);
   tx.erase(std::move(key));
+  return entry;
+}
+
+// For TrashRecord::bytes and stored_bytes.
+std::pair<uint64_t, uint64_t> trash_sizes(const InodeRecord& inode) {
+  const Attributes& a = inode.attributes;
+  return {a.type == FileType::kRegular ? a.size : 0, a.allocated_bytes * copies_of(a.goal)};
+}
+
+void correct_sizes(Transaction& tx, const InodeRecord& inode, TrashRecord entry) {
+  if (trash_sizes(inode) == std::pair(entry.bytes, entry.stored_bytes)) return;
+  count_trash(tx, entry, -1);
+  std::tie(entry.bytes, entry.stored_bytes) = trash_sizes(inode);
+  count_trash(tx, entry, 1);
+  tx.put(keys::trash(inode.trash_due_ms, inode.attributes.inode), encode(entry));
+}
+
+// Purges the entries that are due, and further ones while the trash has more than `left_bytes`. Returns their number.
+uint32_t purge_by_due_time(Transaction& tx, uint64_t left_bytes, uint32_t budget) {
+  TreeCounters& counters = tx.counters().trees;
+  const std::vector<std::string> entries =
+      tx.keys_from(keys::prefix(keys::Kind::kTrash), keys::trash(counters.trash_from_ms, {}), budget);
+  if (entries.empty()) counters.trash_from_ms = UINT64_MAX;
+  uint32_t purged = 0;
+  for (const std::string& key : entries) {
+    const uint64_t due_ms = keys::first_id(key);
+    const InodeId id{keys::second_id(key)};
+    counters.trash_from_ms = due_ms;
+    if (due_ms > tx.counters().log_time_ms && counters.trash_stored_bytes <= left_bytes) break;
+    std::optional<InodeRecord> inode = tx.inode(id);
+    if (inode && inode->trash_due_ms == due_ms) {
+      purge_inode(tx, std::move(*inode));
+    } else {
+      erase_entry(tx, keys::trash(due_ms, id));  // damaged
+    }
+    ++purged;
+  }
+  return purged;
+}
+
+void purge_by_age(Transaction& tx, uint64_t left_bytes, uint32_t budget) {
+  TreeCounters& counters = tx.counters().trees;
+  const std::string from = keys::prefix(keys::Kind::kTrashAge, counters.trash_from_index);
+  for (std::string& key : tx.keys_from(keys::prefix(keys::Kind::kTrashAge), from, budget)) {
+    if (counters.trash_stored_bytes <= left_bytes) return;
+    counters.trash_from_index = keys::first_id(key);
+    std::optional<InodeRecord> inode = tx.inode(InodeId{keys::third_id(key)});
+    const auto entry =
+        inode ? tx.find<TrashRecord>(keys::trash(inode->trash_due_ms, inode->attributes.inode)) : std::nullopt;
+    if (entry && entry->removed_index == counters.trash_from_index) purge_inode(tx, std::move(*inode));
+    tx.erase(std::move(key));  // also if the other records are damaged
+  }
 }
 
 }  // namespace
@@ -37,13 +92,14 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
   const bool directory = a.type == FileType::kDirectory;
   const TrashTime time = trash_time(tx, directory ? a.inode : removal.place.directory);
   if (time.ms == 0) return;
+  const auto [bytes, stored_bytes] = trash_sizes(inode);
   const TrashRecord entry{.name = std::string(removal.name),
                           .root = time.root,
                           .removed_by = removal.by.value_or(kUnknownUser),
                           .removed = a.ctime,
                           .removed_index = tx.context().index,
-                          .bytes = a.type == FileType::kRegular ? a.size : 0,
-                          .stored_bytes = a.allocated_bytes * copies_of(a.goal),
+                          .bytes = bytes,
+                          .stored_bytes = stored_bytes,
                           .trees = directory ? std::vector<InodeId>() : trees_above(tx, removal.place.directory),
                           .trash_ms = time.root == a.inode ? std::optional(time.ms) : std::nullopt,
                           .removal = removal.number,
@@ -56,10 +112,12 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
     counters.trash_from_ms = inode.trash_due_ms;
   tx.put(keys::trash(inode.trash_due_ms, a.inode), encode(entry));
   count_trash(tx, entry, 1);
+  set_indexed(tx, inode, entry, true);
 }
 
 void take_from_trash(Transaction& tx, InodeRecord& inode) {
-  erase_entry(tx, keys::trash(std::exchange(inode.trash_due_ms, 0), inode.attributes.inode));
+  if (auto entry = erase_entry(tx, keys::trash(std::exchange(inode.trash_due_ms, 0), inode.attributes.inode)))
+    set_indexed(tx, inode, *entry, false);
 }
 
 void purge_inode(Transaction& tx, InodeRecord inode) {
@@ -72,22 +130,44 @@ void purge_inode(Transaction& tx, InodeRecord inode) {
 }
 
 void purge_trash(Transaction& tx, uint64_t stored_bytes, uint32_t budget) {
-  TreeCounters& counters = tx.counters().trees;
-  const std::vector<std::string> entries =
-      tx.keys_from(keys::prefix(keys::Kind::kTrash), keys::trash(counters.trash_from_ms, {}), budget);
-  if (entries.empty()) counters.trash_from_ms = UINT64_MAX;
+  const TreeCounters& counters = tx.counters().trees;
   const uint64_t left_bytes = counters.trash_stored_bytes - std::min(counters.trash_stored_bytes, stored_bytes);
+  // Masters up to 20834fd0 have no index by age.
+  budget -= purge_by_due_time(tx, counters.trash_index == TrashIndex::kOff ? left_bytes : UINT64_MAX, budget);
+  if (counters.trash_index == TrashIndex::kComplete && counters.trash_stored_bytes > left_bytes && budget > 0)
+    purge_by_age(tx, left_bytes, budget);
+}
+
+void follow_in_trash(Transaction& tx, const InodeRecord& inode) {
+  const TreeCounters& counters = tx.counters().trees;
+  if (!counters.has_removals || counters.trash_entries == 0) return;
+  if (inode.trash_due_ms == 0 && inode.attributes.type != FileType::kDirectory) return;
+  const std::optional<InodeRecord> stored = tx.inode(inode.attributes.inode);
+  if (!stored) return;
+  move_in_trash_index(tx, inode.attributes.inode, stored->parent, inode.parent);
+  if (inode.trash_due_ms == 0 || trash_sizes(*stored) == trash_sizes(inode)) return;
+  if (auto entry = tx.find<TrashRecord>(keys::trash(inode.trash_due_ms, inode.attributes.inode)))
+    correct_sizes(tx, inode, std::move(*entry));
+}
+
+void index_trash(Transaction& tx, uint32_t budget) {
+  TreeCounters& counters = tx.counters().trees;
+  if (counters.trash_index == TrashIndex::kClearing && !clear_trash_index(tx, budget)) return;
+  counters.trash_index = TrashIndex::kBuilding;
+  counters.trash_from_index = 0;
+  const std::vector<std::string> entries =
+      tx.keys_from(keys::prefix(keys::Kind::kTrash), std::exchange(counters.trash_index_next, {}), budget);
   for (const std::string& key : entries) {
-    const uint64_t due_ms = keys::first_id(key);
-    const InodeId id{keys::second_id(key)};
-    counters.trash_from_ms = due_ms;
-    if (due_ms > tx.counters().log_time_ms && counters.trash_stored_bytes <= left_bytes) return;
-    std::optional<InodeRecord> inode = tx.inode(id);
-    if (inode && inode->trash_due_ms == due_ms) {
-      purge_inode(tx, std::move(*inode));
-    } else {
-      erase_entry(tx, keys::trash(due_ms, id));  // damaged
-    }
+    const std::optional<InodeRecord> inode = tx.inode(InodeId{keys::second_id(key)});
+    std::optional<TrashRecord> entry = tx.find<TrashRecord>(key);
+    if (!entry || !inode || inode->trash_due_ms != keys::first_id(key)) continue;  // damaged
+    set_indexed(tx, *inode, *entry, true);
+    correct_sizes(tx, *inode, std::move(*entry));
+  }
+  if (entries.size() < budget) {
+    counters.trash_index = TrashIndex::kComplete;
+  } else {
+    counters.trash_index_next = entries.back() + '\0';
   }
 }
 

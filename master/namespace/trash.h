@@ -18,8 +18,12 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal);
 void take_from_trash(Transaction& tx, InodeRecord& inode);
 // Also removes the inode, unless a session has it open.
 void purge_inode(Transaction& tx, InodeRecord inode);
-// Purges up to `budget` entries: those that are due, and then the next ones until they add up to `stored_bytes`.
+// Purges up to `budget` entries: those that are due, and then the oldest until they add up to `stored_bytes`.
 void purge_trash(Transaction& tx, uint64_t stored_bytes, uint32_t budget);
+// Call this before an inode is written. Directories move with their entries, and open files change in the trash.
+void follow_in_trash(Transaction& tx, const InodeRecord& inode);
+// Continues to build the indexes (trash_index.h) with up to `budget` entries, and corrects their sizes.
+void index_trash(Transaction& tx, uint32_t budget);
 
 // The path of the entry's directory below `top`, as in path_below(). If a directory on the way is gone, the path is
 // "lost-INODE/" below the directory whose trash time applied.

@@ -7,6 +7,7 @@
 #include "master/namespace/history.h"
 #include "master/namespace/name_places.h"
 #include "master/namespace/trash.h"
+#include "master/namespace/trash_index.h"
 #include "master/namespace/tree_settings.h"
 
 namespace cairn {
@@ -164,6 +165,7 @@ void remove_inode(Transaction& tx, const InodeRecord& inode) {
     push_work(
         tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id, .spans = snapshots_with(tx, stored.value_or(inode))});
   }
+  if (inode.attributes.type == FileType::kDirectory) move_in_trash_index(tx, id, inode.parent, kLostDirectories);
   tx.erase_inode(id);
   --tx.counters().inodes;
 }

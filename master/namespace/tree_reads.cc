@@ -7,6 +7,7 @@
 #include "master/namespace/accounts.h"
 #include "master/namespace/snapshot_view.h"
 #include "master/namespace/trash.h"
+#include "master/namespace/trash_walk.h"
 #include "master/namespace/tree_settings.h"
 
 namespace cairn {
@@ -16,7 +17,6 @@ namespace {
 constexpr size_t kPageBytes = 10'000;
 constexpr size_t kPathBytesMax = 4096;
 constexpr size_t kTrashItemBytes = 80, kAccountItemBytes = 192;  // in a message, without names
-constexpr uint32_t kTrashLookedAtMax = 4096;                     // for one page
 
 std::string shortened(std::string path) {
   return path.size() <= kPathBytesMax ? path : "..." + path.substr(path.size() - kPathBytesMax + 3);
@@ -151,19 +151,10 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
     }
     bytes += kTrashItemBytes + item.path.size();
   };
-  uint32_t looked_at = 0;
-  const std::string first = keys::trash(records.counters().trees.trash_from_ms, {});
-  records.scan(keys::prefix(keys::Kind::kTrash), std::max(first, request.from),
-               [&](std::string_view key, std::string_view value) {
-                 if (bytes >= kPageBytes || ++looked_at > kTrashLookedAtMax) {
-                   reply.next = key;
-                   return false;
-                 }
-                 const std::optional<TrashRecord> entry = records.decoded<TrashRecord>(value);
-                 const std::optional<InodeRecord> inode = records.inode(InodeId{keys::second_id(key)});
-                 if (entry && inode) add(*inode, *entry);
-                 return true;
-               });
+  reply.next = walk_trash(records, request.directory, request.from, [&](const auto& inode, const auto& entry) {
+    add(inode, entry);
+    return bytes < kPageBytes;
+  });
   return reply;
 }
 

@@ -18,6 +18,7 @@ static void visit(auto& io, TreeCounters& v) {
   io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,
      v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
      v.clone_links);
+  if (io.has_more(v.trash_index != TrashIndex::kOff)) io(v.trash_index, v.trash_index_next, v.trash_from_index);
 }
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);
@@ -49,6 +50,9 @@ static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
      v.restored);
   if (io.has_more(v.knows_removal())) io(v.removal, v.under_lock);
+}
+static void visit(auto& io, TrashPlace& v) {
+  io(v.removed, v.children);
 }
 static void visit(auto& io, FillRecord& v) {
   io(v.source, v.cookie, v.clone, v.stamp);

@@ -43,6 +43,9 @@ struct NamePlace {
 // The progress of the task that fills in NamePlaces and parents of older inodes.
 enum class NameIndex : uint8_t { kOff = 0, kBuilding = 1, kComplete = 2 };
 
+// The progress of the task that builds the indexes of the trash (trash_index.h).
+enum class TrashIndex : uint8_t { kOff = 0, kClearing = 1, kBuilding = 2, kComplete = 3 };
+
 // A part of CounterRecord.
 struct TreeCounters {
   NameIndex name_index = NameIndex::kOff;
@@ -62,7 +65,11 @@ struct TreeCounters {
   InodeId fill_from;                // none has a lower number
   uint64_t clone_links = 0;         // records of the kind kCloneLink
   bool has_removals = false;        // a TrashRecord was written with knows_removal(); stored as the counters' format
+  TrashIndex trash_index = TrashIndex::kOff;
+  std::string trash_index_next;   // kClearing, kBuilding: the key with which the task continues
+  uint64_t trash_from_index = 0;  // no entry has a lower TrashRecord::removed_index
 
+  bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
   bool operator==(const TreeCounters&) const = default;
 };
@@ -137,6 +144,13 @@ struct TrashRecord {
   bool knows_removal() const { return removal != 0 || under_lock; }
 };
 
+// Key: (directory, inode). Exists while the inode is in the trash, or has such records below it.
+struct TrashPlace {
+  bool removed = false;   // the inode itself is in the trash
+  uint64_t children = 0;  // records whose directory is this inode
+  bool operator==(const TrashPlace&) const = default;
+};
+
 // Key: a directory of a clone whose entries are still to be copied.
 struct FillRecord {
   InodeId source;       // in a snapshot
@@ -175,6 +189,7 @@ struct InodeExtras {
   X(Xattrs)                   \
   X(AccountRecord)            \
   X(TrashRecord)              \
+  X(TrashPlace)               \
   X(FillRecord)               \
   X(BlockRecord)              \
   X(InodeExtras)

@@ -20,7 +20,8 @@ constexpr Duration kRecallDeletedPause = std::chrono::seconds(1);  // it goes th
 uint64_t Tending::trash_to_purge(const TreeCounters& trees) {
   const TimePoint now = core_.world().clock().now();
   const uint64_t bytes = trees.trash_stored_bytes;
-  if (bytes <= trash_goal_bytes_) trash_goal_bytes_ = UINT64_MAX;
+  if (bytes <= trash_goal_bytes_ || trees.indexes_trash()) trash_goal_bytes_ = UINT64_MAX;
+  if (trees.indexes_trash()) return 0;  // the oldest entries are not known yet
   const TimePoint lacked_at = chunks_.space_lacked_at();
   const bool lacks = lacked_at > purged_at_ + kPurgePause && lacked_at > now - kPurgePause;
   if (bytes > 0 && trash_goal_bytes_ == UINT64_MAX && lacks) {
@@ -40,8 +41,10 @@ Task<bool> Tending::step() {
   if (recall_deleted_ && sessions_.all_reclaimed() && now >= recalled_at_ + kRecallDeletedPause)
     co_await recall_deleted();
   const uint64_t trash_bytes = trash_to_purge(trees);
-  if (trash_bytes == 0 && !needs_tending(trees, core_.log_time_ms())) co_return false;
-  Result<ReplyBody> done = co_await core_.propose(TendTrees{trash_bytes}, true);
+  const bool index_trash = trees.trash_index == TrashIndex::kOff && trees.trash_entries > 0 &&
+                           (trees.has_removals || core_.all_since(kFifthRelease));
+  if (trash_bytes == 0 && !index_trash && !needs_tending(trees, core_.log_time_ms())) co_return false;
+  Result<ReplyBody> done = co_await core_.propose(TendTrees{trash_bytes, index_trash}, true);
   if (trash_bytes > 0 && core_.machine().counters().trees.trash_entries == trees.trash_entries)
     trash_goal_bytes_ = UINT64_MAX;  // nothing can be purged
   co_return done.has_value();

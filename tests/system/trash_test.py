@@ -216,6 +216,19 @@ def entries_expire_and_count_as_free(cluster):
     wait_for("the entry to expire", lambda: trash_paths(mount) == ["long/large"])
 
 
+def an_open_file_counts_with_its_present_size(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    cairn("usage", "on", mount)
+    with open(f"{mount}/log", "wb") as log:
+        os.unlink(log.name)
+        log.write(os.urandom(MIB))
+    cairn("sync", mount)
+    assert cairn_json("du", mount)["trash_bytes"] == MIB
+    assert_consistent(cluster)
+
+
 if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
-          journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files, entries_expire_and_count_as_free])
+          journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
+          entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size])

@@ -142,9 +142,11 @@ Task<void> complete_for_trash(Client& client, InodeId directory, const std::stri
   std::optional<InodeId> file = client.names.find(directory, name);
   if (!file) file = client.names.placed(directory, name);
   const Inode* inode = file ? client.inodes.find(*file) : nullptr;
-  if (!inode || !inode->writer() || !inode->writer()->uncommitted()) co_return;
+  if (!inode || !inode->writer() || !(inode->writer()->uncommitted() || inode->writer()->open())) co_return;
   const bool trash = co_await client.escrow.has_trash(directory, client.for_writers.deadline());
-  if (trash) co_await sync_if_uncommitted(client.inodes.find(*file));
+  Inode* kept = trash ? client.inodes.find(*file) : nullptr;
+  if (kept) client.files.not_here_only(*kept);  // otherwise its last close would discard later writes
+  co_await sync_if_uncommitted(kept);
 }
 
 }  // namespace cairn

@@ -65,6 +65,8 @@ void repair_tree_totals(TreeCounters& now, const TreeCounters& seen, const TreeC
   now.last_epoch = std::max(now.last_epoch, wanted.last_epoch);
   now.trash_from_ms = std::min(now.trash_from_ms, wanted.trash_from_ms);
   now.fill_from = std::min(now.fill_from, wanted.fill_from);
+  if (now.trash_index == TrashIndex::kComplete && wanted.trash_index != seen.trash_index)
+    now.trash_index = TrashIndex::kClearing;
   if (seen.rules() != wanted.rules()) ++now.rules_version;
 }
 

@@ -39,14 +39,19 @@ void drop_clone_links(Transaction& tx) {
 }  // namespace
 
 bool needs_tending(const TreeCounters& trees, uint64_t log_time_ms) {
-  return trees.name_index == NameIndex::kBuilding || trees.counting > 0 || trees.deleting > 0 ||
+  return trees.name_index == NameIndex::kBuilding || trees.counting > 0 || trees.deleting > 0 || trees.indexes_trash() ||
          (trees.trash_entries > 0 && trees.trash_from_ms <= log_time_ms) ||
          (trees.clone_links > 0 && trees.unfilled == 0);
 }
 
 Reply apply_command(Transaction& tx, const TendTrees& tend) {
   if (!tx.cluster()) return ErrorCode::kUnavailable;
-  const TreeCounters& trees = tx.counters().trees;
+  TreeCounters& trees = tx.counters().trees;
+  if (tend.index_trash && trees.trash_index == TrashIndex::kOff) {
+    trees.trash_index = TrashIndex::kClearing;
+    trees.has_removals = true;
+  }
+  if (trees.indexes_trash()) index_trash(tx, kIndexedAtOnce);
   if (trees.name_index != NameIndex::kComplete) index_names(tx, kIndexedAtOnce);
   if (trees.counting > 0) count_accounts(tx, kCountedAtOnce);
   if (trees.deleting > 0) continue_deleting(tx);

@@ -125,6 +125,23 @@ TEST_F(DamagedTrees, FileWithoutItsTrashEntryGetsAName) {
   EXPECT_EQ(difference(before, copy_of(top)), "");
 }
 
+TEST_F(DamagedTrees, IndexOfTheTrashIsBuiltAgain) {
+  ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
+  TrashRecord entry;
+  ASSERT_TRUE(decode(leader.store().get(trash_key()).value(), entry));
+  const std::function<void()> damages[] = {
+      [&] { damage(keys::trash_place(d, gone)); }, [&] { damage(keys::trash_place(kRootInode, d)); },
+      [&] { damage(keys::trash_place(d, gone), "?"); }, [&] { damage(keys::trash_age(entry.removed_index, false, gone)); }};
+  for (const auto& cause_damage : damages) {
+    cause_damage();
+    EXPECT_THAT(findings(), ElementsAre("totals"));
+    repair();
+    tend();
+    EXPECT_EQ(counters().trash_index, TrashIndex::kComplete);
+    EXPECT_THAT(findings(), ElementsAre());
+  }
+}
+
 TEST_F(DamagedTrees, RepairLeavesAFileInTheTrash) {
   const std::string seen = leader.store().get(keys::inode(gone)).value();
   EXPECT_ERROR(leader.tell(RepairMetadata{.kind = RepairMetadata::Kind::kUnnamed, .inode = gone, .seen = seen}),

@@ -1,10 +1,12 @@
 // The trash: what it keeps, for how long, under which path, and for whom.
+#include "master/namespace/trash_walk.h"
 #include "tests/unit/master/namespace/trees_fixture.h"
 
 namespace cairn {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::UnorderedElementsAre;
 
 class Trash : public TreesTest {
  protected:
@@ -163,6 +165,96 @@ TEST_F(Trash, IsNotSubtractedFromAnAccountThatNeverCountedIt) {
   mutate_many(std::size(ops), [&](size_t i) { return ops[i]; });
   ASSERT_TRUE(mutate(PurgeTrashOp{d, {f}, kAdmin}));
   EXPECT_EQ(account(d).trash_files, 0u);
+}
+
+// The tests above have the records of 20834fd0.
+class IndexedTrash : public Trash {
+ protected:
+  void index() {
+    ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
+    tend();
+    ASSERT_EQ(counters().trash_index, TrashIndex::kComplete);
+  }
+  void remove_many(InodeId parent, size_t count) {
+    create_many(parent, count);
+    mutate_many(count, [&](size_t i) { return UnlinkOp{parent, std::to_string(i)}; });
+  }
+  size_t entries_read_for(InodeId top) {
+    return *read([&](const RecordReader& records) -> Result<size_t> {
+      size_t count = 0;
+      walk_trash(records, top, "", [&](const InodeRecord&, const TrashRecord&) { return ++count > 0; });
+      return count;
+    });
+  }
+};
+
+TEST_F(IndexedTrash, ReadsOnlyTheEntriesBelowADirectoryAfterAnUpgrade) {
+  const InodeId busy = directory(d, "busy"), quiet = directory(d, "quiet");
+  remove_many(busy, 1100);
+  remove_many(directory(quiet, "sub"), 1);
+  EXPECT_EQ(entries_read_for(quiet), 1101u);
+  ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
+  ASSERT_EQ(counters().trash_index, TrashIndex::kBuilding);
+  remove_many(quiet, 1);
+  EXPECT_THAT(paths(quiet), UnorderedElementsAre("sub/0", "0"));
+  index();
+  EXPECT_EQ(entries_read_for(quiet), 2u);
+  EXPECT_THAT(paths(quiet), UnorderedElementsAre("sub/0", "0"));
+  EXPECT_EQ(paths(d).size(), 1102u);
+  EXPECT_EQ(encode(machine().counters()).front(), 4);
+}
+
+TEST_F(IndexedTrash, FollowsMovedAndLostDirectories) {
+  index();
+  const InodeId from = directory(d, "from"), to = directory(d, "to"), a = directory(from, "a"), b = directory(a, "b");
+  remove_many(b, 1);
+  ASSERT_TRUE(rmdir(a, "b") && rename(from, "a", to, "new"));
+  EXPECT_EQ(entries_read_for(from), 0u);
+  EXPECT_THAT(paths(to), UnorderedElementsAre("new/b/0", "new/b"));
+  ASSERT_TRUE(mutate(PurgeTrashOp{d, {b}, kOwner}));
+  EXPECT_THAT(paths(to), ElementsAre());
+  EXPECT_THAT(paths(d), ElementsAre("lost-" + to_string(b) + "/0"));
+  leader.pass(kTrashMs);
+  tend();
+  for (keys::Kind kind : {keys::Kind::kTrashPlace, keys::Kind::kTrashAge})
+    EXPECT_FALSE(*read([&](auto& records) -> Result<bool> { return records.has_prefix(keys::prefix(kind)); }));
+}
+
+TEST_F(IndexedTrash, ListsEachEntryOfAVeryDeepTreeOnce) {
+  index();
+  std::vector<InodeId> levels{d};
+  while (levels.size() < 150)
+    levels.push_back(directory(levels.back(), "x"));
+  for (InodeId level : levels)
+    remove_many(level, 2);
+  const std::vector<std::string> found = paths(d);
+  EXPECT_EQ(found.size(), 300u);
+  EXPECT_EQ(std::set(found.begin(), found.end()).size(), 300u);
+}
+
+TEST_F(IndexedTrash, GivesUpWhatWasRemovedFirstWhateverItsTime) {
+  const InodeId greedy = directory(d, "greedy");
+  set_trash(greedy, 100 * kTrashMs);
+  for (const auto& [parent, name] : {std::pair{greedy, "old"}, {greedy, "middle"}, {d, "new"}}) {
+    written(parent, name);
+    ASSERT_TRUE(unlink(parent, name));
+    index();
+  }
+  ASSERT_TRUE(leader.tell(TendTrees{.trash_bytes = 3 * 4096}));
+  EXPECT_THAT(paths(d), UnorderedElementsAre("greedy/middle", "new"));
+  ASSERT_TRUE(leader.tell(TendTrees{.trash_bytes = 3 * 4096}));
+  EXPECT_THAT(paths(d), ElementsAre("new"));
+}
+
+TEST_F(IndexedTrash, CountsAnOpenFileWithItsPresentSize) {
+  set_quota(d);
+  const InodeId log = written(d, "log");
+  ASSERT_TRUE(unlink(d, "log", {session}) && resize(log, 10'000));
+  index();
+  EXPECT_EQ(account(d).trash_bytes, 10'000u);
+  ASSERT_TRUE(resize(log, 0));
+  EXPECT_EQ(account(d).trash_bytes, 0u);
+  EXPECT_EQ(counters().trash_stored_bytes, 0u);
 }
 
 }  // namespace
