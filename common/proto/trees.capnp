@@ -34,7 +34,7 @@ struct Schedule {
 }
 
 struct SetTreeOp {
-  # Changes the settings that have a value. Subdirectories inherit `trashMs` and `ownerSnapshots`.
+  # Changes the settings that have a value. Subdirectories inherit `trashMs`, `trashLimitMs` and `ownerSnapshots`.
 
   directory @0 :UInt64 $as("InodeId");
   hasTrashMs @1 :Bool;
@@ -43,6 +43,8 @@ struct SetTreeOp {
   ownerSnapshots @4 :Bool;        # owners may snapshot and clone their directories
   schedule @5 :Schedule $optional;  # null: unchanged
   user @6 :User;
+  hasTrashLimitMs @7 :Bool;
+  trashLimitMs @8 :UInt64;        # the longest trash time; 0: remove the directory's own limit
 }
 
 # ---------------------------------------------------------------- snapshots and clones
@@ -80,12 +82,14 @@ struct TreeInfoRequest {
 }
 
 struct TreeInfoReply {
-  trashMs @0 :UInt64;             # own or inherited
+  trashMs @0 :UInt64;             # own or inherited, and within the limit
   ownerSnapshots @1 :Bool;
   schedule @2 :Schedule;
   snapshots @3 :List(SnapshotInfo);  # oldest first
   more @4 :Bool;
   unfilled @5 :UInt64;            # directories of clones in the cluster whose entries are still to be copied
+  hasTrashLimitMs @6 :Bool;       # false: the mount or the master has an earlier version
+  trashLimitMs @7 :UInt64;        # own or inherited; 0: none
 }
 
 # ---------------------------------------------------------------- trash

@@ -1,4 +1,4 @@
-// cairn trash set|get|list|restore|empty: removed files that the masters keep for a while (docs/trash.md).
+// cairn trash set|limit|get|list|restore|empty: removed files that the masters keep for a while (docs/trash.md).
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
@@ -36,9 +36,33 @@ void print_trash_time(const std::string& directory, uint64_t time_ms) {
   print_line("{}: removed files are kept for {}", directory, duration_text(time_ms));
 }
 
+void print_trash_limit(const std::string& directory, uint64_t limit_ms) {
+  if (limit_ms == 0) return print_line("{}: the trash time has no limit", directory);
+  print_line("{}: the trash time is limited to {}", directory, duration_text(limit_ms));
+}
+
+Result<void> limit_trash_time(const TrashArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
+  if (!directory) return directory.error();
+  if (Result<void> done = directory->apply(SetTreeOp{.trash_limit_ms = arguments.time_ms}); !done) return done;
+  Result<TreeInfoReply> settings = directory->settings();
+  if (!settings) return settings.error();
+  if (!settings->trash_limit_ms)
+    return Error(ErrorCode::kNotSupported, "this mount or the leading master runs an older version: upgrade both");
+  print_trash_limit(arguments.filter.directory, *settings->trash_limit_ms);
+  return {};
+}
+
 Result<void> set_trash_time(const TrashArguments& arguments) {
   Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
   if (!directory) return directory.error();
+  Result<TreeInfoReply> settings = directory->settings();
+  if (!settings) return settings.error();
+  // The masters apply the limit to each removal. This check only avoids a false promise.
+  if (const uint64_t limit_ms = settings->trash_limit_ms.value_or(0); limit_ms != 0 && arguments.time_ms > limit_ms) {
+    return Error(ErrorCode::kPermission, "the trash time is limited to " + duration_text(limit_ms) +
+                                             " here; an administrator can change that with 'cairn trash limit'");
+  }
   Result<void> done = directory->apply(SetTreeOp{.trash_ms = arguments.time_ms});
   if (done) print_trash_time(arguments.filter.directory, arguments.time_ms);
   return done;
@@ -49,8 +73,14 @@ Result<void> get_trash_time(const TrashArguments& arguments) {
   if (!directory) return directory.error();
   Result<TreeInfoReply> settings = directory->settings();
   if (!settings) return settings.error();
-  if (arguments.json) print_json({{"path", arguments.filter.directory}, {"trash_ms", settings->trash_ms}});
-  if (!arguments.json) print_trash_time(arguments.filter.directory, settings->trash_ms);
+  const std::string& path = arguments.filter.directory;
+  const uint64_t limit_ms = settings->trash_limit_ms.value_or(0);
+  if (arguments.json) {
+    print_json({{"path", path}, {"trash_ms", settings->trash_ms}, {"trash_limit_ms", limit_ms}});
+  } else {
+    print_trash_time(path, settings->trash_ms);
+    if (limit_ms != 0) print_trash_limit(path, limit_ms);
+  }
   return {};
 }
 
@@ -202,6 +232,12 @@ void add_trash_commands(CLI::App& app, Action& action) {
                    "Such as 12h, 7d or 2w; 0 turns the trash off")
       ->required();
   set->footer("Examples:\n  cairn trash set /mnt/cairn/home 7d");
+
+  CLI::App* limit = add("limit", "Set the longest trash time below a directory", limit_trash_time);
+  add_typed_option(*limit, "time", arguments->time_ms, parse_typed_duration_ms, "DURATION",
+                   "Such as 30d; 'off' removes the directory's own limit")
+      ->required();
+  limit->footer("Examples:\n  cairn trash limit /mnt/cairn/home 30d");
 
   add("get", "Show how long files removed below a directory are kept", get_trash_time)
       ->add_flag("--json", arguments->json, "Print JSON");

@@ -93,6 +93,7 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
   const TrashTime time = trash_time(tx, directory ? a.inode : removal.place.directory);
   if (time.ms == 0) return;
   const auto [bytes, stored_bytes] = trash_sizes(inode);
+  const TreeRecord settings = tree_of(tx, a.inode);
   const TrashRecord entry{.name = std::string(removal.name),
                           .root = time.root,
                           .removed_by = removal.by.value_or(kUnknownUser),
@@ -101,9 +102,10 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
                           .bytes = bytes,
                           .stored_bytes = stored_bytes,
                           .trees = directory ? std::vector<InodeId>() : trees_above(tx, removal.place.directory),
-                          .trash_ms = time.root == a.inode ? std::optional(time.ms) : std::nullopt,
+                          .trash_ms = settings.trash_ms,
                           .removal = removal.number,
-                          .under_lock = removal.under_lock};
+                          .under_lock = removal.under_lock,
+                          .trash_limit_ms = settings.trash_limit_ms};
   // A directory must outlast the files that were in it, also if they were removed in the same millisecond.
   inode.trash_due_ms = tx.counters().log_time_ms + time.ms + (directory ? 1 : 0);
   TreeCounters& counters = tx.counters().trees;

@@ -112,6 +112,7 @@ Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfo
   if (Result<InodeRecord> directory = find_directory(records, request.directory); !directory) return directory.error();
   TreeInfoReply reply;
   reply.trash_ms = trash_time(records, request.directory).ms;
+  reply.trash_limit_ms = trash_limit_ms(records, request.directory);
   reply.owner_snapshots = owners_may_snapshot(records, request.directory);
   reply.unfilled = records.counters().trees.unfilled;
   const TreeRecord* tree = records.trees.find(request.directory);

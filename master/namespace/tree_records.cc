@@ -25,6 +25,7 @@ static void visit(auto& io, KeepRule& v) {
 }
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
+  if (io.has_more(v.trash_limit_ms.has_value())) io(v.trash_limit_ms);
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);
@@ -49,7 +50,8 @@ static void visit(auto& io, AccountRecord& v) {
 static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
      v.restored);
-  if (io.has_more(v.knows_removal())) io(v.removal, v.under_lock);
+  if (io.has_more(v.knows_removal() || v.trash_limit_ms)) io(v.removal, v.under_lock);
+  if (io.has_more(v.trash_limit_ms.has_value())) io(v.trash_limit_ms);
 }
 static void visit(auto& io, TrashPlace& v) {
   io(v.removed, v.children);
@@ -74,6 +76,7 @@ static Result<void> decode_fields(std::string_view bytes, Record& record, const 
   if (!bytes.starts_with(static_cast<char>(record_codec::kFormat)))
     return Error(ErrorCode::kCorrupt, std::string(what) + ": unknown format");
   FieldDecoder decoder(bytes.substr(1));
+  record = {};  // fields at the end may be omitted
   decoder(record);
   return decoder.finish(what);
 }

@@ -83,6 +83,7 @@ struct TreeRecord {
   std::vector<uint64_t> epochs;  // of its snapshots, ascending, except those that are being deleted
   uint32_t named = 0;            // how many of them have a name
   uint64_t change = 0;           // Attributes::change of its `.snapshots`
+  std::optional<uint64_t> trash_limit_ms;
   bool operator==(const TreeRecord&) const = default;
 };
 
@@ -140,6 +141,7 @@ struct TrashRecord {
   bool restored = false;             // a directory that only remains for the paths of other entries
   uint64_t removal = 0;              // this and the next: as in UnlinkOp
   bool under_lock = false;
+  std::optional<uint64_t> trash_limit_ms;  // like `trash_ms`
 
   bool knows_removal() const { return removal != 0 || under_lock; }
 };

@@ -1,5 +1,6 @@
 #include "master/namespace/tree_settings.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -36,7 +37,12 @@ std::optional<std::string> own_name(const RecordReader& records, const InodeReco
 TrashTime trash_time(const RecordReader& records, InodeId directory) {
   if (records.counters().trees.trash_trees == 0) return {};
   const auto [ms, root] = inherited(records, directory, &TreeRecord::trash_ms);
-  return {ms, root};
+  const uint64_t limit_ms = ms == 0 ? 0 : trash_limit_ms(records, directory);
+  return {limit_ms == 0 ? ms : std::min(ms, limit_ms), root};
+}
+
+uint64_t trash_limit_ms(const RecordReader& records, InodeId directory) {
+  return inherited(records, directory, &TreeRecord::trash_limit_ms).first;
 }
 
 bool owners_may_snapshot(const RecordReader& records, InodeId directory) {
@@ -53,7 +59,8 @@ void put_tree(Transaction& tx, InodeId directory, TreeRecord tree) {
   TreeCounters& counters = tx.counters().trees;
   if (before && before->trash_ms.value_or(0) > 0) --counters.trash_trees;
   if (tree.trash_ms.value_or(0) > 0) ++counters.trash_trees;
-  if (tree.trash_ms || tree.owner_snapshots || tree.schedule.every_ms != 0 || !tree.epochs.empty()) {
+  if (tree.trash_ms || tree.trash_limit_ms || tree.owner_snapshots || tree.schedule.every_ms != 0 ||
+      !tree.epochs.empty()) {
     tx.trees.put(directory, std::move(tree));
   } else {
     tx.trees.erase(directory);

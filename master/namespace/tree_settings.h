@@ -14,7 +14,8 @@ struct TrashTime {
   uint64_t ms = 0;
   InodeId root;  // the directory that sets it
 };
-TrashTime trash_time(const RecordReader& records, InodeId directory);
+TrashTime trash_time(const RecordReader& records, InodeId directory);     // within the limit
+uint64_t trash_limit_ms(const RecordReader& records, InodeId directory);  // 0: none
 bool owners_may_snapshot(const RecordReader& records, InodeId directory);
 
 // Writes the record, or erases it if it has neither settings nor snapshots.

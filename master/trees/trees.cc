@@ -91,6 +91,10 @@ Task<Result<void>> Trees::check_user(const MetaOp& op) {
 Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
   Result<void> done = co_await begin_using();
   if (!done) co_return done;
+  const auto* settings = std::get_if<SetTreeOp>(&op);
+  if (settings && settings->trash_limit_ms && !core_.all_since(kFifthRelease) &&
+      !core_.machine().counters().trees.has_removals)
+    co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
     escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;

@@ -228,7 +228,27 @@ def an_open_file_counts_with_its_present_size(cluster):
     assert_consistent(cluster)
 
 
+def administrators_limit_the_time(cluster):
+    (mount,) = start(cluster)
+    home = make_directory(f"{mount}/alice", ALICE)
+    cairn("trash", "set", home, "1y", uid=ALICE)
+    assert "limited to 2d" in cairn("trash", "limit", mount, "2d")
+    refused("only root", "trash", "limit", home, "1y", uid=ALICE)
+    refused("limited to 2d", "trash", "set", home, "3d", uid=ALICE)
+    write(f"{home}/file")
+    os.unlink(f"{home}/file")
+    (entry,) = cairn_json("trash", "list", home)["entries"]
+    assert entry["left_ms"] <= cairn_json("trash", "get", home)["trash_limit_ms"] == 2 * 86_400_000
+    cairn("trash", "limit", home, "5d")
+    os.rmdir(home)
+    cairn("trash", "restore", home)
+    assert "kept for 5d" in cairn("trash", "get", home)
+    assert "limited to 2d" in cairn("trash", "limit", home, "off")
+    assert "no limit" in cairn("trash", "limit", mount, "off")
+    assert cairn_json("trash", "get", home)["trash_ms"] > 300 * 86_400_000
+
+
 if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
-          entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size])
+          entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time])

@@ -34,6 +34,7 @@ InodeRecord recreate_directory(Transaction& tx, Trashed& old) {
   InodeRecord directory = empty_copy(tx, old.inode);
   TreeRecord tree;
   tree.trash_ms = old.entry.trash_ms;
+  tree.trash_limit_ms = old.entry.trash_limit_ms;
   if (tree.trash_ms) ++tx.counters().trees.rules_version;
   put_tree(tx, directory.attributes.inode, std::move(tree));
   return directory;

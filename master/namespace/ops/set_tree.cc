@@ -1,4 +1,4 @@
-// The settings of a directory: trash time, schedule, and whether owners may make snapshots.
+// The settings of a directory: trash time and its limit, schedule, and whether owners may make snapshots.
 #include <algorithm>
 
 #include "master/namespace/ops/ops.h"
@@ -15,11 +15,13 @@ bool is_valid(const Schedule& schedule) {
 }
 
 Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const InodeRecord& directory) {
-  if (set.trash_ms.value_or(0) > kTreeTimeMaxMs || (set.schedule && !is_valid(*set.schedule)))
+  if (std::max(set.trash_ms, set.trash_limit_ms).value_or(0) > kTreeTimeMaxMs ||
+      (set.schedule && !is_valid(*set.schedule)))
     return Error(ErrorCode::kInvalid, "use times from 1 s to 100 years, and at most 16 rules for keeping");
   if (!tx.trees.find(set.directory) && tx.trees.size() >= kTreesMax)
     return Error(ErrorCode::kNoSpace, "100,000 directories have settings or snapshots, the maximum");
-  if (set.owner_snapshots && !set.user.admin) return Error(ErrorCode::kPermission, "only root may do this");
+  if ((set.owner_snapshots || set.trash_limit_ms) && !set.user.admin)
+    return Error(ErrorCode::kPermission, "only root may do this");
   if (set.schedule) return may_snapshot(tx, set.user, directory);
   if (set.user.admin || set.user.uid == directory.attributes.uid) return {};
   return Error(ErrorCode::kPermission, "only the directory's owner or root may do this");
@@ -36,6 +38,10 @@ Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set) {
   if (set.trash_ms) {
     tree.trash_ms = set.trash_ms;
     ++op.tx.counters().trees.rules_version;
+  }
+  if (set.trash_limit_ms) {
+    tree.trash_limit_ms = *set.trash_limit_ms == 0 ? std::nullopt : set.trash_limit_ms;
+    op.tx.counters().trees.has_removals = true;
   }
   if (set.owner_snapshots) tree.owner_snapshots = set.owner_snapshots;
   if (set.schedule) {

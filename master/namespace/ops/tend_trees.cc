@@ -39,8 +39,8 @@ void drop_clone_links(Transaction& tx) {
 }  // namespace
 
 bool needs_tending(const TreeCounters& trees, uint64_t log_time_ms) {
-  return trees.name_index == NameIndex::kBuilding || trees.counting > 0 || trees.deleting > 0 || trees.indexes_trash() ||
-         (trees.trash_entries > 0 && trees.trash_from_ms <= log_time_ms) ||
+  return trees.name_index == NameIndex::kBuilding || trees.counting > 0 || trees.deleting > 0 ||
+         trees.indexes_trash() || (trees.trash_entries > 0 && trees.trash_from_ms <= log_time_ms) ||
          (trees.clone_links > 0 && trees.unfilled == 0);
 }
 

@@ -129,9 +129,10 @@ TEST_F(DamagedTrees, IndexOfTheTrashIsBuiltAgain) {
   ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
   TrashRecord entry;
   ASSERT_TRUE(decode(leader.store().get(trash_key()).value(), entry));
-  const std::function<void()> damages[] = {
-      [&] { damage(keys::trash_place(d, gone)); }, [&] { damage(keys::trash_place(kRootInode, d)); },
-      [&] { damage(keys::trash_place(d, gone), "?"); }, [&] { damage(keys::trash_age(entry.removed_index, false, gone)); }};
+  const std::function<void()> damages[] = {[&] { damage(keys::trash_place(d, gone)); },
+                                           [&] { damage(keys::trash_place(kRootInode, d)); },
+                                           [&] { damage(keys::trash_place(d, gone), "?"); },
+                                           [&] { damage(keys::trash_age(entry.removed_index, false, gone)); }};
   for (const auto& cause_damage : damages) {
     cause_damage();
     EXPECT_THAT(findings(), ElementsAre("totals"));
