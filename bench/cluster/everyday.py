@@ -1,0 +1,159 @@
+#!/usr/bin/env python3
+"""Measure everyday jobs with many small files: rsync, files that another mount has seen, a busy directory, the trash.
+
+  everyday.py [OTHER_CAIRN] [--only NAME,...] [--rounds N] [--requests]
+
+Each round starts a local cluster with two mounts, for this build and then for the other. Prints the median time per
+file, and the ratio of the builds. Needs root and rsync.
+"""
+
+import argparse
+import contextlib
+import functools
+import os
+import shutil
+import statistics
+import subprocess
+import sys
+import time
+from typing import Callable, ContextManager, Iterator
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tests", "system"))
+
+from local_cluster import CAIRN, Cluster, run  # noqa: E402
+
+FILES = 2000
+LISTED_FILES = 30_000
+CREATE = "import os, sys\nfor i in range(int(sys.argv[2])): os.close(os.open(f'{sys.argv[1]}{i}', os.O_CREAT))"
+
+
+class Mounts:
+    def __init__(self, cluster: Cluster, program: str) -> None:
+        self.program = program
+        self.local, self.one, self.two = (os.path.join(cluster.folder, name) for name in ("local", "one", "two"))
+        run([program, "local", "up", "--dir", cluster.dir])
+        for path in (self.one, self.two):
+            os.mkdir(path)
+            cluster.mounts.append(path)
+            run([program, "mount", cluster.masters(), path])
+
+
+# Prepares a job, and yields its number of files and the function to measure.
+Job = tuple[int, Callable[[], object]]
+
+
+def create_files(directory: str, count: int, size: int = 0) -> None:
+    os.makedirs(directory)
+    for number in range(count):
+        with open(f"{directory}/{number}", "wb", buffering=0) as f:
+            f.write(bytes(size))
+
+
+@contextlib.contextmanager
+def rsync(options: list[str], mounts: Mounts) -> Iterator[Job]:
+    for directory in range(20):
+        create_files(f"{mounts.local}/{directory}", FILES // 20, 3000)
+    yield FILES, lambda: run(["rsync", "-a", *options, mounts.local, mounts.one])
+
+
+@contextlib.contextmanager
+def change_seen(change: Callable[[str], None], mounts: Mounts) -> Iterator[Job]:
+    create_files(f"{mounts.one}/d", FILES, 100)
+    run([mounts.program, "sync", mounts.one])
+    run(["ls", "-l", f"{mounts.two}/d"])
+
+    def change_all() -> None:
+        for number in range(FILES):
+            change(f"{mounts.one}/d/{number}")
+
+    yield FILES, change_all
+
+
+@contextlib.contextmanager
+def remove_watched(mounts: Mounts) -> Iterator[Job]:
+    """The other mount looks at each file just before its removal."""
+    create_files(f"{mounts.one}/d", FILES, 100)
+    run([mounts.program, "sync", mounts.one])
+
+    def remove_all() -> None:
+        for number in range(FILES):
+            os.stat(f"{mounts.two}/d/{number}")
+            os.unlink(f"{mounts.one}/d/{number}")
+
+    yield FILES, remove_all
+
+
+@contextlib.contextmanager
+def list_busy(mounts: Mounts) -> Iterator[Job]:
+    create_files(f"{mounts.one}/d", LISTED_FILES)
+    with contextlib.ExitStack() as cleanup:
+        for number, mount in enumerate([mounts.one, mounts.two] * 2):
+            command = [sys.executable, "-c", CREATE, f"{mount}/d/{number}-", str(LISTED_FILES)]
+            cleanup.callback(cleanup.enter_context(subprocess.Popen(command)).kill)
+        time.sleep(0.3)
+        yield LISTED_FILES, lambda: run(["ls", "-l", f"{mounts.two}/d"])
+
+
+@contextlib.contextmanager
+def list_trash(mounts: Mounts) -> Iterator[Job]:
+    run([mounts.program, "trash", "set", mounts.one, "1d"])
+    for name, count in [("own/d", 1), *((f"others/{number}", 1000) for number in range(200))]:
+        create_files(f"{mounts.one}/{name}", count)
+        shutil.rmtree(f"{mounts.one}/{name}")
+    run([mounts.program, "sync", mounts.one])
+    yield 1, lambda: run([mounts.program, "trash", "list", f"{mounts.one}/own"])
+
+
+WORKLOADS: dict[str, Callable[[Mounts], ContextManager[Job]]] = {
+    "rsync": functools.partial(rsync, []),
+    "rsync-inplace": functools.partial(rsync, ["--inplace"]),
+    "rsync-append": functools.partial(rsync, ["--append"]),
+    "link-seen": functools.partial(change_seen, lambda path: os.link(path, path + ".link")),
+    "remove-seen": functools.partial(change_seen, os.unlink),
+    "remove-watched": remove_watched,
+    "list-busy": list_busy,
+    "list-trash": list_trash,
+}
+
+
+def seconds_per_file(program: str, workload: str, show_requests: bool) -> float:
+    cluster = Cluster()
+    try:
+        mounts = Mounts(cluster, program)
+        with WORKLOADS[workload](mounts) as (files, job):
+            before = {mount: cluster.metrics(mount) for mount in cluster.mounts if show_requests}
+            begin = time.monotonic()
+            job()
+            seconds = time.monotonic() - begin
+            for mount, earlier in before.items():
+                for name, value in cluster.metrics(mount).items():
+                    per_file = (value - earlier.get(name, 0)) / files
+                    if per_file >= 0.005 and ("_count" in name or "_total" in name):
+                        print(f"  {os.path.basename(mount)} {per_file:8.2f} {name}")
+        return seconds / files
+    finally:
+        cluster.clean()
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("other", metavar="OTHER_CAIRN", nargs="?", help="the program cairn of the other build")
+    parser.add_argument("--only", default=",".join(WORKLOADS), help="default: %(default)s")
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--requests", action="store_true", help="also print the mounts' counters per file")
+    arguments = parser.parse_args()
+    workloads = arguments.only.split(",")
+    if unknown := set(workloads) - set(WORKLOADS):
+        parser.error(f"unknown workload: {', '.join(sorted(unknown))}")
+    programs = [CAIRN, *filter(None, [arguments.other])]
+    print("| workload | this build, ms | other build, ms | ratio |\n|---|---:|---:|---:|")
+    for workload in workloads:
+        rounds = [[seconds_per_file(program, workload, arguments.requests) for program in programs]
+                  for _ in range(arguments.rounds)]
+        this, *other = (statistics.median(times) * 1000 for times in zip(*rounds))
+        compared = f"{other[0]:.3f} | {this / other[0]:.2f}" if other else "|"
+        print(f"| {workload} | {this:.3f} | {compared} |", flush=True)
+
+
+if __name__ == "__main__":
+    main()
