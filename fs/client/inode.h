@@ -85,8 +85,9 @@ struct LocalFile {
 enum class Counted : uint8_t {
   kNo,
   kOpen,
-  kParked,  // deferred close: not open here, but can be opened again without a request
-  kClosed,  // not open here, which must still be reported
+  kParked,   // deferred close: not open here, but can be opened again without a request
+  kWritten,  // like kParked, but only until the next report of closed files
+  kClosed,   // not open here, which must still be reported
 };
 
 struct Inode {

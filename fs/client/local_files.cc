@@ -65,9 +65,9 @@ void LocalFiles::set_counted(Inode& inode, Counted counted) {
   Counted before = std::exchange(inode.counted, counted);
   if (before == counted) return;
   if (before == Counted::kParked) std::erase(parked_, inode.id());
-  if (before == Counted::kClosed) closed_.erase(inode.id());
+  if (before == Counted::kWritten || before == Counted::kClosed) closed_.erase(inode.id());
   if (counted == Counted::kParked) parked_.push_back(inode.id());
-  if (counted == Counted::kClosed) closed_.insert(inode.id());
+  if (counted == Counted::kWritten || counted == Counted::kClosed) closed_.insert(inode.id());
   if (counted == Counted::kNo) inodes_.let_go(inode);
   inodes_.keep(inode);
 }
@@ -82,7 +82,7 @@ void LocalFiles::park(Inode& inode) {
 }
 
 void LocalFiles::unpark(Inode& inode) {
-  if (inode.counted == Counted::kParked) set_counted(inode, Counted::kClosed);
+  if (inode.counted == Counted::kParked || inode.counted == Counted::kWritten) set_counted(inode, Counted::kClosed);
 }
 
 void LocalFiles::not_opened(Inode& inode) {
@@ -169,8 +169,10 @@ void LocalFiles::closed(Inode& inode, bool write) {
   if (in_use(inode)) return;
   // If its attributes were recalled, another mount may have deleted the file.
   bool named = inode.edition != 0 && inode.attributes.nlink > 0;
-  bool again = !write && named && !file.forgotten && leases_.shared(inode);
-  if (again && inode.counted == Counted::kOpen) {
+  bool again = named && !file.forgotten && leases_.shared(inode) && inode.counted == Counted::kOpen;
+  if (again && write) {
+    set_counted(inode, Counted::kWritten);  // rsync, for example, opens the file again to set its mode
+  } else if (again) {
     park(inode);
   } else if (inode.counted != Counted::kNo || inode.attributes.nlink == 0) {
     set_counted(inode, Counted::kClosed);

@@ -52,7 +52,7 @@ class LocalFiles {
   // The masters now count the inode as open on this mount.
   void counted(Inode& inode);
   bool counted_open(const Inode& inode) const {
-    return inode.counted == Counted::kOpen || inode.counted == Counted::kParked;
+    return inode.counted != Counted::kNo && inode.counted != Counted::kClosed;
   }
   void opened(Inode& inode, bool write);  // adds a handle
   // In use, but not reported to the masters. This is safe under the exclusive lease, which is recalled before another
@@ -112,7 +112,7 @@ class LocalFiles {
   WriterShared& writers_;
   ReaderShared& readers_;
   TaskGroup& tasks_;
-  std::set<InodeId> closed_;    // Counted::kClosed
+  std::set<InodeId> closed_;    // Counted::kWritten and kClosed
   std::deque<InodeId> parked_;  // Counted::kParked, the oldest first
   // Removed::kKept, with the time when the kernel is next asked to drop them.
   std::deque<std::pair<TimePoint, InodeId>> kept_;

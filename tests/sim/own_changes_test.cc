@@ -49,6 +49,61 @@ TEST(OwnChanges, ACommitDoesNotHideWhatTheMastersChange) {
   }
 }
 
+class FewRequests : public ::testing::Test {
+ protected:
+  static constexpr size_t kFiles = 200;
+  static SimClusterOptions options() {
+    SimClusterOptions options{.mounts = 2};
+    options.client.names_local = true;
+    return options;
+  }
+  void SetUp() override {
+    ASSERT_TRUE(cluster_.start());
+    cluster_.simulator().run_for(1s);
+  }
+  InodeId make(size_t number) {
+    return cluster_.run<Result<InodeId>>(0, [&](FS& fs) { return make_and_close(fs, std::to_string(number)); })
+        ->value();
+  }
+  double requests() {
+    return cluster_.mount_node(0).metrics().counter("cairn_client_master_requests_total", "").value();
+  }
+
+  SimCluster cluster_{3, options()};
+};
+
+// As rsync does, to set the mode.
+TEST_F(FewRequests, OpenAFileAgainThatWasJustWritten) {
+  double asked = 0;
+  for (size_t i = 0; i < kFiles; ++i) {
+    const InodeId file = make(i);
+    const double before = requests();
+    ASSERT_TRUE(*cluster_.run<Result<FS::Opened>>(0, [&](FS& fs) { return fs.open(file, {.read = true}); }));
+    asked += requests() - before;
+  }
+  EXPECT_LT(asked, kFiles / 4);
+}
+
+TEST_F(FewRequests, LinkFilesThatAnotherMountHasListed) {
+  std::vector<InodeId> files;
+  for (size_t i = 0; i < kFiles; ++i)
+    files.push_back(make(i));
+  for (int round = 0; round < 2; ++round) {
+    cluster_.simulator().run_for(2s);
+    ASSERT_TRUE(
+        *cluster_.run<Result<FS::Listing>>(1, [](FS& fs) { return fs.read_directory(kRootInode, 0, 999, true); }));
+  }
+  const double before = requests();
+  for (InodeId file : files) {
+    const std::string name = "link" + to_string(file);
+    ASSERT_TRUE(*cluster_.run<Result<Entry>>(0, [&](FS& fs) { return fs.lookup(kRootInode, name); }));
+    ASSERT_TRUE(*cluster_.run<Result<Entry>>(0, [&](FS& fs) { return fs.link(file, kRootInode, name); }));
+  }
+  EXPECT_LT(requests() - before, kFiles / 2);
+  const auto seen = cluster_.run<Result<AttributesView>>(1, [&](FS& fs) { return fs.get_attributes(files.back()); });
+  EXPECT_EQ(seen->value().attributes.nlink, 2u);
+}
+
 struct Labelled {
   InodeId file;
   Duration took = Duration::zero();

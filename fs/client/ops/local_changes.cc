@@ -213,7 +213,8 @@ class LocalChange {
   }
   // A file that loses its last name in a journal is kept for the session only if the journal names it as a holder.
   void keep_if_open(const Inode& inode, std::vector<SessionId>& holders) const {
-    if (client_.files.in_use(inode)) holders = {client_.master.session()};
+    const bool may_reopen = client_.files.counted_open(inode) && inode.attributes.nlink > 1;
+    if (client_.files.in_use(inode) || may_reopen) holders = {client_.master.session()};
   }
 
   Client& client_;

@@ -85,20 +85,26 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   co_return std::move(done->reply);
 }
 
-// Another mount has looked at the directory, so this one holds the directory exclusively again, but not the files in
-// it. If it goes on changing them, takes their leases. Returns whether to try again without the masters.
-Task<bool> take_files(Client& client, const std::vector<NameChange>& names) {
+// Takes the leases of all unused files in a directory, if changes without them have cost as much so far.
+Task<bool> take_files_in(Client& client, InodeId parent, InodeId changed) {
+  const Inode *directory = client.inodes.find(parent), *file = client.inodes.find(changed);
+  if (!directory || !holds_exclusively(client, *directory) || !file || client.leases.exclusive(*file)) co_return false;
+  if (!client.names.worth_taking(parent, directory->attributes.size, client.leases.tenure(*directory))) co_return false;
+  co_await list_all(client, parent, true);
+  co_return true;
+}
+
+// After another mount has looked at a directory, this one may hold the directory exclusively again, but not its files.
+// `linked`: a file that gets a further name. Returns whether to try the change again without the masters.
+Task<bool> take_files(Client& client, const std::vector<NameChange>& names, InodeId linked) {
   if (!client.journal.usable()) co_return false;
+  bool taken = false;
+  if (const Inode* file = client.inodes.find(linked)) taken = co_await take_files_in(client, file->parent, linked);
   for (const NameChange& change : names) {
-    const Inode* directory = client.inodes.find(change.directory);
-    const Inode* file = client.inodes.find(client.names.find(change.directory, change.name).value_or(InodeId()));
-    if (!directory || !holds_exclusively(client, *directory) || !file || client.leases.exclusive(*file)) continue;
-    const uint64_t entries = directory->attributes.size;
-    if (!client.names.worth_taking(change.directory, entries, client.leases.tenure(*directory))) continue;
-    co_await list_all(client, change.directory, true);
-    co_return true;
+    const InodeId file = client.names.find(change.directory, change.name).value_or(InodeId());
+    if (file && !taken) taken = co_await take_files_in(client, change.directory, file);
   }
-  co_return false;
+  co_return taken;
 }
 
 // An inode that no longer exists gets attributes without links.
@@ -138,7 +144,7 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   }
   std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
   bool taken = false;
-  if (!local) taken = co_await take_files(client, names);
+  if (!local) taken = co_await take_files(client, names, inode);
   if (taken) local = co_await try_locally(client, op, request);
   if (local && *local && (*local)->attributes.nlink > 0) {
     for (const NameChange& change : names) {
