@@ -8,7 +8,7 @@
 namespace cairn {
 
 namespace {
-constexpr size_t kSearchedMax = 1024;  // entries of a listing, for each file that is read
+constexpr size_t kSearchedMax = 1024;  // entries of a listing, for each file that is read or removed
 // Number of entries that a listing returns, with their attributes, in the time of one lookup.
 constexpr uint64_t kEntriesOfOneQuestion = 20;
 constexpr uint64_t kNamesOfOneQuestion = 200;  // without attributes
@@ -83,7 +83,7 @@ void Names::removed(const Attributes& attributes, const std::string& name) {
   directory.used = ++clock_;
   bool certain = attributes.change >= directory.change && !directory.lent;
   directory.change = std::max(directory.change, attributes.change);
-  if (directory.listed && certain) {
+  if (directory.listed && certain && directory.listing.size() <= kSearchedMax) {
     names_ -= std::erase_if(directory.listing, [&](const Listed& entry) { return entry.name == name; });
   } else {
     drop_listing(directory);
@@ -169,6 +169,8 @@ void Names::changed_since(const Attributes& attributes, const std::vector<std::s
 
 void Names::listed(uint64_t cookie, const ReadDirectoryReply& page) {
   Directory& directory = directory_of(page.directory.inode);
+  // Another program may be reading the directory. Its pages must not spoil a listing, or the names from the last turn.
+  if (cookie != 0 && (directory.listing.empty() || directory.listing.back().cookie != cookie)) return;
   if (directory.lent) drop_names(directory);
   if (page.directory.change < directory.change || directory.listed) return;
   directory.change = page.directory.change;
@@ -177,8 +179,7 @@ void Names::listed(uint64_t cookie, const ReadDirectoryReply& page) {
     directory.listing_goes_on = true;
     directory.listing_change = page.directory.change;
   }
-  uint64_t last = directory.listing.empty() ? 0 : directory.listing.back().cookie;
-  bool follows = directory.listing_goes_on && last == cookie && page.directory.change == directory.listing_change;
+  bool follows = directory.listing_goes_on && page.directory.change == directory.listing_change;
   // In the end, each entry is stored twice: in `listing` and in `names`. placed() has already stored many names.
   size_t unnamed = directory.listing.size() - std::min(directory.listing.size(), directory.names.size());
   bool fits = names_ + 2 * page.entries.size() + unnamed < entries_max_;
@@ -194,6 +195,7 @@ void Names::listed(uint64_t cookie, const ReadDirectoryReply& page) {
   directory.listed = directory.complete = true;
   names_ -= directory.names.size();
   const std::unordered_map<std::string, Name> before = std::exchange(directory.names, {});
+  directory.names.reserve(directory.listing.size());
   for (const Listed& entry : directory.listing) {
     auto known = before.find(entry.name);
     bool same = known != before.end() && known->second.inode == entry.inode;

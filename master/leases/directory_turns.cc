@@ -8,6 +8,9 @@ namespace {
 constexpr uint32_t kCollisionsMin = 32;  // a short burst is not worth the names that all mounts must drop for a turn
 constexpr uint64_t kTurnMs = 10;
 constexpr size_t kNamesMin = 8;  // per turn; with fewer, asking for each name is faster
+// A few poor turns do not end them all, because each mount would have to list the directory for the next ones.
+constexpr size_t kSurplusMax = 8 * kNamesMin;
+constexpr size_t kListedPerChange = 200;  // names, in the time of one change that the masters must log
 constexpr uint64_t kDelayMs = 50;
 constexpr uint64_t kTurnMaxMs = 500;  // with all delays; enough to list 100,000 names
 constexpr uint64_t kIdleMs = 1'000;
@@ -40,9 +43,9 @@ void DirectoryTurns::began(InodeId directory, uint64_t now_ms) {
     known_.erase(directory);
     return;
   }
+  known->names = known->began_ms == 0 ? 0 : std::min(known->names - kNamesMin, kSurplusMax);
   known->began_ms = now_ms;
   known->ends_ms = now_ms + kTurnMs;
-  known->names = 0;
 }
 
 void DirectoryTurns::used(InodeId directory, size_t names, uint64_t now_ms) {
@@ -55,6 +58,11 @@ void DirectoryTurns::used(InodeId directory, size_t names, uint64_t now_ms) {
 void DirectoryTurns::delay(InodeId directory, uint64_t now_ms) {
   Known* known = find(directory);
   if (known) known->ends_ms = std::min(now_ms + kDelayMs, known->began_ms + kTurnMaxMs);
+}
+
+void DirectoryTurns::listed(InodeId directory, size_t names, uint64_t now_ms) {
+  if (Known* known = find(directory)) known->names += names / kListedPerChange;
+  delay(directory, now_ms);
 }
 
 uint64_t DirectoryTurns::ends_ms(InodeId directory) const {

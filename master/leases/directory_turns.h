@@ -1,7 +1,8 @@
 // DirectoryTurns: lets sessions whose changes of names in one directory keep colliding hold its exclusive lease in
 // turns (docs/decisions/009-journals.md). Turns begin after 32 collisions (see works()), last at least 10 ms each, and
-// end with the first turn in which fewer than 8 names change. The sessions also wait for their turn before they read
-// the directory. Other sessions can cut a turn short with a recall. The caller queues sessions and grants the lease.
+// end when the recent turns have changed fewer than 8 names each. The sessions also wait for their turn before they
+// read the directory. Other sessions can cut a turn short with a recall. The caller queues sessions and grants the
+// lease.
 //
 // Pure: time (milliseconds of the leader's boot clock) is an argument. Loop thread only. Bounded: it tracks at most
 // `directories_max` directories; others have no turns.
@@ -25,7 +26,7 @@ class DirectoryTurns {
   // Whether the session should get the exclusive lease when the current turn is over. Only the first 32 sessions since
   // the first collision get turns.
   bool due(SessionId session, InodeId directory) const;
-  // Call this once per turn, when the previous holder has reported all its changes. If the previous turn changed too
+  // Call this once per turn, when the previous holder has reported all its changes. If the recent turns changed too
   // few names, forgets the directory and its collisions.
   void began(InodeId directory, uint64_t now_ms);
   // Adds to the number of names changed in the current turn.
@@ -33,6 +34,8 @@ class DirectoryTurns {
   // Delays the next turn, so that it does not overtake a waiting request or interrupt a listing. The current turn
   // then ends in 50 ms, but at most 500 ms after it began. The first turn is not delayed.
   void delay(InodeId directory, uint64_t now_ms);
+  // The holder has listed so many names, which it needs to use its turns. Also delays the next turn.
+  void listed(InodeId directory, size_t names, uint64_t now_ms);
   // When the next turn may begin. Without a current turn, this time is in the past.
   uint64_t ends_ms(InodeId directory) const;
 
@@ -47,7 +50,7 @@ class DirectoryTurns {
     uint64_t changed_ms = 0;
     uint64_t began_ms = 0;  // of the current turn; 0 before the first one
     uint64_t ends_ms = 0;
-    size_t names = 0;  // changed in the current turn
+    size_t names = 0;  // changed in the current turn, plus a limited surplus of earlier turns
   };
   Known* find(InodeId directory);
 

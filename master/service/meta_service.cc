@@ -321,7 +321,7 @@ Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryReques
   }
   bool may_hold = sessions_.may_hold(request.session);
   bool exclusive = table_.exclusive_holder(request.directory) == request.session;
-  if (exclusive && !request.plus) turns_.delay(request.directory);  // the holder needs all names to use its turns
+  if (exclusive && !request.plus) turns_.listed(request.directory, reply->entries.size());
   for (DirectoryEntry& entry : reply->entries) {
     if (!entry.attributes) continue;
     Lease lease = leases_.share(request.session, *entry.attributes, mark, may_hold);

@@ -27,6 +27,7 @@ class NameTurns {
   bool due(SessionId session, InodeId directory) const { return turns_.due(session, directory); }
   void began(InodeId directory);
   void delay(InodeId directory) { turns_.delay(directory, now_ms()); }
+  void listed(InodeId directory, size_t names) { turns_.listed(directory, names, now_ms()); }
   // Waits until the next turn may begin.
   Task<void> wait_over(InodeId directory, TimePoint deadline);
 

@@ -164,6 +164,16 @@ TEST_F(NamesTest, PagesOfDifferentStatesAreNoListing) {
   EXPECT_FALSE(names_.page(kFolder, 0, 10));
 }
 
+TEST_F(NamesTest, PagesOfAnotherReaderSpoilNeitherAListingNorTheNamesOfATurn) {
+  names_.listed(0, page(1, {{"a", 3}}, false));
+  names_.listed(4, page(1, {{"c", 5}}, true));
+  names_.listed(3, page(1, {{"b", 4}, {"c", 5}}, true));
+  EXPECT_THAT(names_of(names_.page(kFolder, 0, 10)), testing::ElementsAre("a", "b", "c"));
+  names_.lent(kFolder);
+  names_.listed(4, page(2, {{"c", 5}, {"d", 6}}, true));
+  EXPECT_EQ(names_.known_at(kFolder), 1u);
+}
+
 TEST_F(NamesTest, OwnChangesKeepAListingOrEndIt) {
   names_.listed(0, page(1, {{"a", 3}, {"b", 4}}, true));
   names_.removed(folder(2), "a");

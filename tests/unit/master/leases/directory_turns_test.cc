@@ -60,9 +60,20 @@ TEST_F(Turns, EndAfterOneWithFewChanges) {
   EXPECT_EQ(turns_.ends_ms(kDirectory), 0u);
 }
 
+TEST_F(Turns, OutlastAFewWithoutChangesAfterABusyOne) {
+  collide();
+  turns_.began(kDirectory, now_ += 10);
+  turns_.used(kDirectory, 10'000, now_);
+  int idle = -1;
+  for (; idle < 100 && turns_.due(kAnna, kDirectory); ++idle)
+    turns_.began(kDirectory, now_ += 10);
+  EXPECT_EQ(idle, 9);
+}
+
 TEST_F(Turns, EndAfterASecondWithoutChanges) {
   collide();
   turns_.used(kDirectory, 1, now_ + 500);
+  turns_.listed(kDirectory, 5000, now_ + 1000);
   turns_.expire(now_ + 1500);
   EXPECT_TRUE(turns_.due(kAnna, kDirectory));
   turns_.expire(now_ + 1501);
