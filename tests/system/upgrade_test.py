@@ -14,12 +14,14 @@ import time
 import local_cluster
 from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
-from tree_tools import MIB, assert_consistent, assert_tree, assert_usage, cairn, describe, fails, make_varied_tree, read, refused, write
+from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, cairn, describe, fails, make_varied_tree, read, refused,
+                        trash_paths, write)
 from upkeep_test import HEAVY, Load
 
 # Whether a downgrade is possible when all masters are new: the first release does not support the formats that are used
 # then.
-RELEASES = {"5ff77f7": False, "ec43ad4": True}
+RELEASES = {"5ff77f7": False, "ec43ad4": True, "20834fd0": True}
+WITH_TREES = {"20834fd0"}  # these have a trash, snapshots and quotas
 BUILD = os.path.abspath(os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release"))
 NEW = local_cluster.BIN
 PROGRAMS = ["cairn", "cairn-master", "cairn-chunkserver"]
@@ -155,13 +157,60 @@ def new_features_cover_old_files(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
+def old_trees_survive(cluster, old, old_mount):
+    """The earlier release creates a trash, a snapshot and a quota. Both releases then use them, with any leader."""
+    old_cairn, tree = os.path.join(old, "cairn"), f"{old_mount}/tree"
+    cluster.restart_all(old)
+    before = describe(tree)
+    for words in (["trash", "set", tree, "1d"], ["quota", "set", tree, "--bytes", "100M"], ["snapshot", "create", tree, "old"]):
+        run([old_cairn, *words])
+    removed = describe(f"{tree}/with space", directory_times=False)
+    run(["rm", "-r", f"{tree}/with space"])
+    cluster.use(NEW)
+    new_tree = cluster.mount("features") + "/tree"
+
+    def use_trees(name):
+        for program, top in ((old_cairn, tree), (os.path.join(NEW, "cairn"), new_tree), (old_cairn, new_tree)):
+            write(f"{top}/file", name.encode())
+            os.unlink(f"{top}/file")
+            run([program, "trash", "restore", top, "file"])
+            run([program, "snapshot", "create", top, name])
+            assert read(f"{top}/.snapshots/{name}/file") == name.encode()
+            run([program, "snapshot", "delete", top, name])
+        assert len(trash_paths(new_tree)) == len(removed)
+        assert_consistent(cluster)
+
+    *first, last = cluster.masters_in_order()
+    cluster.restart(first, NEW)
+    use_trees("old leader")
+    cluster.kill(last)
+    wait_for("a leader of this release", lambda: cluster.leader() in first)
+    cluster.use(old)
+    cluster.start(last)
+    use_trees("new leader")
+    refused("older version", "trash", "limit", new_tree, "1h")
+    cluster.restart(first, old)
+    use_trees("downgraded")
+    cluster.restart_all(NEW)
+    use_trees("upgraded")
+
+    refused("older version", "trash", "limit", tree, "1h")
+    cairn("trash", "limit", new_tree, "1h")
+    cairn("trash", "restore", f"{new_tree}/with space", "--all")
+    assert_tree(f"{tree}/with space", removed, directory_times=False)
+    assert_tree(f"{new_tree}/.snapshots/old", before)
+    assert "quota exceeded" in run(["fallocate", "--keep-size", "-l", "200M", f"{new_tree}/file"], check=False).stdout
+    assert_usage(new_tree)
+    assert_consistent(cluster)
+
+
 def main():
     for commit in sys.argv[1:] or RELEASES:
         old = build(commit)
         cluster = Mixed(chunkservers=4, masters=3)
         try:
             old_mount = there_and_back(cluster, old, RELEASES.get(commit, True))
-            new_features_cover_old_files(cluster, old, old_mount)
+            (old_trees_survive if commit in WITH_TREES else new_features_cover_old_files)(cluster, old, old_mount)
             cluster.check_logs()
             print(f"ok      from {commit}{', and back' if RELEASES.get(commit, True) else ''}", flush=True)
         except BaseException:
