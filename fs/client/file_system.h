@@ -84,6 +84,7 @@ struct Remover {  // the process that removes a name, for the trash: see UnlinkO
   std::optional<uint32_t> user;
   uint64_t removal = 0;
   bool under_lock = false;
+  bool writes_files = false;  // unlike `rm`, it has also created, renamed or synced a file
 };
 
 // KernelCaches invalidates what the kernel has cached. A mount does this through FUSE notifications; commands need

@@ -52,6 +52,7 @@ Remover Removers::removes(const Caller& caller, InodeId directory) {
   if (own.process == 0) return remover;
   remover.removal = uint64_t{find(own.process).removals} << 32 | own.process;
   remover.under_lock = own.locked_in == directory;
+  remover.writes_files = own.changed != 0;
   return remover;
 }
 

@@ -143,6 +143,20 @@ def journals_stay_in_the_trash_of_an_existing_directory(cluster):
         assert_rows(f"{mount}/{mode}.db")
 
 
+def git_works_after_its_clean_is_undone(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    commit = ["git", "-C", mount, "-c", "user.name=a", "-c", "user.email=a@example.com", "commit", "--allow-empty", "-m", "text"]
+    run(["git", "init", mount])
+    run(commit)
+    write(f"{mount}/work")
+    write(f"{mount}/empty", b"")
+    run(["git", "-C", mount, "clean", "-f"])
+    refused("exists", "trash", "restore", mount)  # earlier versions of git's own files
+    assert sorted(os.listdir(mount)) == [".git", "empty", "work"]
+    run(commit)
+
+
 def a_closed_directory_stays_closed(cluster):
     (mount,) = start(cluster)
     team = make_directory(f"{mount}/team", mode=0o777)
@@ -251,4 +265,5 @@ def administrators_limit_the_time(cluster):
 if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
-          entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time])
+          entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
+          git_works_after_its_clean_is_undone])

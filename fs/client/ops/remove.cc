@@ -5,9 +5,25 @@
 
 namespace cairn::ops {
 
+namespace {
+constexpr std::chrono::nanoseconds kLockFileAgeMax = std::chrono::minutes(1);
+
+// Such as git's HEAD.lock. If this guess is wrong, a restore leaves out only an empty file.
+bool may_be_lock_file(Client& client, InodeId parent, const std::string& name) {
+  std::optional<InodeId> id = client.names.find(parent, name);
+  if (!id) id = client.names.placed(parent, name);
+  const Attributes* known = id ? client.view.known(*id) : nullptr;
+  if (!known) return false;
+  const Attributes file = client.view.seen(*known);
+  return file.type == FileType::kRegular && file.size == 0 &&
+         file.mtime > client.master.now() - kLockFileAgeMax.count();
+}
+}  // namespace
+
 Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remover by, RequestId request) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   if (client.escrow.rules().trash) co_await complete_for_trash(client, parent, name);
+  if (by.writes_files && may_be_lock_file(client, parent, name)) by.under_lock = true;
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
