@@ -11,6 +11,7 @@
 #include <mutex>
 #include <sys/stat.h>
 #include <thread>
+#include <unistd.h>
 
 #include "fs/cli/clones.h"
 #include "fs/cli/inode_number.h"
@@ -67,18 +68,33 @@ std::string restored_name(const std::string& name, int attempt) {
 
 // A directory that receives entries. Its jobs share it.
 struct RestoreTarget {
+  ~RestoreTarget() {
+    if (opened_up) set_mode(attributes.st_mode);
+  }
+  // Lets the owner of a read-only directory fill it, until its last job has ended.
+  void open_up() {
+    constexpr mode_t kNeeded = S_IWUSR | S_IXUSR;
+    if (attributes.st_uid == ::geteuid() && (attributes.st_mode & kNeeded) != kNeeded)
+      opened_up = set_mode(attributes.st_mode | kNeeded);
+  }
+  bool set_mode(mode_t mode) const {  // fchmod(2) refuses O_PATH
+    return ::chmod(fmt::format("/proc/self/fd/{}", descriptor.fd()).c_str(), mode & ALLPERMS) == 0;
+  }
+
   OwnedFile descriptor;
   std::filesystem::path path;
   struct stat attributes = {};
+  bool opened_up = false;
 };
-using RestoreTargetPtr = std::shared_ptr<const RestoreTarget>;
+using RestoreTargetPtr = std::shared_ptr<RestoreTarget>;
 
 Result<RestoreTargetPtr> open_target(int parent, const std::string& name, std::filesystem::path path, int flags) {
-  RestoreTarget target{OwnedFile(::openat(parent, name.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC | flags)),
-                       std::move(path)};
-  if (!target.descriptor || ::fstat(target.descriptor.fd(), &target.attributes) != 0)
-    return errno_error(target.path.string());
-  return std::make_shared<const RestoreTarget>(std::move(target));
+  auto target = std::make_shared<RestoreTarget>();
+  target->path = std::move(path);
+  target->descriptor = OwnedFile(::openat(parent, name.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC | flags));
+  if (!target->descriptor || ::fstat(target->descriptor.fd(), &target->attributes) != 0)
+    return errno_error(target->path.string());
+  return target;
 }
 
 class TrashRestore {
@@ -181,6 +197,7 @@ class TrashRestore {
     if (!target) return target.error();
     if ((*target)->attributes.st_dev != parent.attributes.st_dev)
       return Error(ErrorCode::kCrossDevice, path.string() + " is on another mount");
+    if (node.directory && !node.children.empty()) (*target)->open_up();
     add_children(*target, node);
     return {};
   }

@@ -180,6 +180,17 @@ def a_closed_directory_stays_closed(cluster):
     assert os.stat(f"{team}/lost-{directory}").st_mode & 0o777 == 0o700
 
 
+def an_owner_restores_read_only_directories(cluster):
+    (mount,) = start(cluster)
+    home = make_directory(f"{mount}/alice", ALICE)
+    cairn("trash", "set", home, "1d")
+    as_user(ALICE, "sh", "-c", "mkdir -p modules/a/b && echo text > modules/a/b/file && chmod -R a-w modules", cwd=home)
+    before = describe(f"{home}/modules", directory_times=False)
+    run(["rm", "-r", f"{home}/modules"])
+    cairn("trash", "restore", f"{home}/modules", uid=ALICE)
+    assert_tree(f"{home}/modules", before, directory_times=False)
+
+
 def owners_see_only_their_files(cluster):
     (mount,) = start(cluster)
     shared = make_directory(f"{mount}/shared", mode=0o777)
@@ -266,4 +277,4 @@ if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
-          git_works_after_its_clean_is_undone])
+          git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories])
