@@ -126,6 +126,8 @@ std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter&
     return "the trash has nothing from that time";
   Result<TreeInfoReply> settings = selection.base.settings();
   if (settings && settings->trash_ms == 0) return "the trash is empty, and turned off; 'cairn trash set' turns it on";
+  if (std::error_code ignored; std::filesystem::is_regular_file(filter.directory, ignored))
+    return "the trash has no version of this file: it keeps removed and replaced files, but not overwritten data";
   return "the trash is empty";
 }
 

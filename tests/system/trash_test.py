@@ -153,6 +153,7 @@ def git_works_after_its_clean_is_undone(cluster):
     write(f"{mount}/empty", b"")
     run(["git", "-C", mount, "clean", "-f"])
     refused("exists", "trash", "restore", mount)  # earlier versions of git's own files
+    refused("no version of this file", "trash", "restore", f"{mount}/work")
     assert sorted(os.listdir(mount)) == [".git", "empty", "work"]
     run(commit)
 
