@@ -152,7 +152,7 @@ Result<uint64_t> parse_typed_count(std::string_view text) {
 }
 
 Result<uint64_t> parse_typed_duration_ms(std::string_view text) {
-  if (text == "0" || text == "off") return 0;
+  if (text == "0" || text == "off" || text == "none") return 0;
   constexpr std::string_view kAdvice = "is not a valid duration: use a number and s, min, h, d, w or y, as in 7d";
   uint64_t total_ms = 0, factor = 0;
   std::string_view rest = text;

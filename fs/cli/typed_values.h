@@ -16,7 +16,7 @@ namespace cairn {
 Result<uint64_t> parse_typed_bytes(std::string_view text);
 // "5000", "5k" or "1.5M", in powers of 1000. "none" is 0.
 Result<uint64_t> parse_typed_count(std::string_view text);
-// "90s", "15min", "7d", "1w", "1d12h" or "2 weeks", up to kTreeTimeMaxMs. "off" is 0.
+// "90s", "15min", "7d", "1w", "1d12h" or "2 weeks", up to kTreeTimeMaxMs. "off" and "none" are 0.
 Result<uint64_t> parse_typed_duration_ms(std::string_view text);
 // An age such as "2h", or "2026-12-25", "2026-12-25 18:00[:00]" in local time, or the same with "T" and "Z" in UTC.
 // Returns nanoseconds since 1970.

@@ -56,6 +56,7 @@ TEST(TypedDuration, AcceptsShortAndLongUnits) {
     EXPECT_EQ(parse_typed_duration_ms(text).value(), 7 * kDayMs) << text;
   EXPECT_EQ(parse_typed_duration_ms("1.5h").value(), 90 * 60'000u);
   EXPECT_EQ(parse_typed_duration_ms("0").value(), 0u);
+  EXPECT_EQ(parse_typed_duration_ms("none").value(), 0u);
   EXPECT_EQ(parse_typed_duration_ms("off").value(), 0u);
 }
 
