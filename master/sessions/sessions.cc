@@ -249,7 +249,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   Result<OpenSessionReply> reply = co_await core_.propose_for<OpenSessionReply>(std::move(command));
   if (!reply) co_return reply;
   if (request.lends_directories) lending_.insert(reply->session);
-  if (request.takes_orders) ordered_.insert(reply->session);
+  ordered_[reply->session] = request.takes_orders;
   reply->term = core_.term();
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
   reply->now = core_.world().clock().wall().ns;
@@ -288,7 +288,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   known = check(request.session);  // it may have been ended in the meantime
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
-  if (request.takes_orders) ordered_.insert(request.session);
+  ordered_[request.session] |= request.takes_orders;
   restarts_.hear(request.session, std::move(request.restarts));
   bool unclaimed = unclaimed_.contains(request.session);
   if (unclaimed && claims) {

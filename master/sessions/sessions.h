@@ -91,8 +91,10 @@ class Sessions {
   void knows_its_name(SessionId session) { unaware_.erase(session); }
   // False for mounts of 5ff77f7, which do not support turns in directories: they would keep outdated names.
   bool lends_directories(SessionId session) const { return lending_.contains(session); }
-  // False for mounts up to 76cd37c, which neither freeze nor use escrow.
-  bool takes_orders(SessionId session) const { return ordered_.contains(session); }
+  // Whether this leader has answered the session's opening or a renewal. The state has a new session a moment earlier.
+  bool knows_version(SessionId session) const { return ordered_.contains(session); }
+  // False for mounts up to 76cd37c, which neither freeze nor use escrow, and until knows_version().
+  bool takes_orders(SessionId session) const { return knows_version(session) && ordered_.at(session); }
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;
   // Like all_reclaimed(), but only for sessions that keep a journal, which may have changed names without asking.
@@ -122,9 +124,9 @@ class Sessions {
   Kept& kept_;
   uint64_t leadership_ = 0;      // incremented when leadership begins or ends, which ends earlier loops
   std::set<SessionId> lending_;  // lends_directories()
-  std::set<SessionId> ordered_;  // takes_orders()
   std::set<SessionId> unaware_;  // has_other_name()
   std::set<SessionId> unclaimed_, unclaimed_journals_;
+  std::unordered_map<SessionId, bool> ordered_;      // takes_orders()
   std::set<std::pair<SessionId, InodeId>> writing_;  // HeldLease::writing; handled when all sessions have reported
   Condition reclaimed_;
   struct Renewal {

@@ -21,10 +21,14 @@ Freezer::Freezer(MasterCore& core, Sessions& sessions, Chunks& chunks, Orders& o
                                                latency_bounds_seconds())),
       never_(core.world().executor()) {}
 
+// A mount's version is unknown while its session is being opened, or if another master has taken over and opened it.
+// Such a mount must be neither refused nor left out, so the attempt fails, and freeze() repeats it.
 Result<std::vector<SessionId>> Freezer::mounts(bool all) const {
   std::vector<SessionId> found;
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (entry.session.ended || entry.session.mountpoint.empty()) continue;
+    if (!sessions_.knows_version(entry.id))
+      return Error(ErrorCode::kOverload, "the mount " + orders_.name_of(entry.id) + " is still starting");
     if (sessions_.takes_orders(entry.id)) {
       found.push_back(entry.id);
     } else if (all) {
@@ -102,7 +106,11 @@ void Freezer::thaw() {
 
 Task<void> Freezer::announce() {
   orders_.give(OrderKind::kRun);
-  (void)co_await orders_.wait_done(*mounts(false), core_.world().clock().now() + kAnnounceWait);
+  std::vector<SessionId> sessions;
+  for (const SessionEntry& entry : core_.machine().sessions()) {
+    if (sessions_.may_hold(entry.id) && sessions_.takes_orders(entry.id)) sessions.push_back(entry.id);
+  }
+  (void)co_await orders_.wait_done(std::move(sessions), core_.world().clock().now() + kAnnounceWait);
 }
 
 }  // namespace cairn

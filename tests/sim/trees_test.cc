@@ -143,6 +143,22 @@ TEST_F(Trees, TheLeaderMayDieAtAnyMomentOfASnapshot) {
   }
 }
 
+// The state has a new session a moment before the leader learns its version. Found by `--trees --seed 770856688`.
+TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
+  cluster_ = std::make_unique<SimCluster>(
+      1, SimClusterOptions{.mounts = 2, .simulator = {.pool_min = 50ms, .pool_max = 50ms}});
+  ASSERT_TRUE(cluster_->start());
+  top_ = kRootInode;
+  change(SnapshotOp{.name = "first"});
+  cluster_->mount_node(1).crash(Crash::kProcess);
+  simulator().run_for(15s);
+  const Machine& machine = cluster_->master_server()->machine();
+  const SessionId next{machine.counters().next_session};
+  cluster_->start_mount(1);
+  ASSERT_TRUE(simulator().run_until([&] { return machine.session(next).has_value(); }, 5s));
+  change(SnapshotOp{.name = "second"});
+}
+
 TEST_F(Trees, ANewLeaderContinuesASchedule) {
   start(3);
   change(SetTreeOp{.schedule = Schedule{.every_ms = 10'000, .keep = {{.for_ms = 45'000, .every_ms = 10'000}}}});
