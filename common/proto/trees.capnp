@@ -31,6 +31,7 @@ struct KeepRule {
 struct Schedule {
   everyMs @0 :UInt64;             # 0: no schedule
   keep @1 :List(KeepRule);        # empty: keep all
+  byAdmin @2 :Bool;               # owners may neither change it nor delete its snapshots; ignored if an owner sets it
 }
 
 struct SetTreeOp {
@@ -55,6 +56,7 @@ struct SnapshotOp {
   remove @2 :Bool;
   user @3 :User;
   sessionsBelow @4 :UInt64;       # set by the leader: it has frozen all mounts with lower session numbers
+  extended @5 :Bool;              # set by the leader: all masters know the fields of SnapshotRecord that 20834fd0 lacks
 }
 
 struct CloneTreeOp {

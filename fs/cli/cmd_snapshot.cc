@@ -218,6 +218,7 @@ Result<void> schedule_snapshots(const SnapshotArguments& arguments) {
   Schedule schedule = arguments.off ? Schedule{} : settings->schedule;
   schedule.every_ms = arguments.every_ms.value_or(schedule.every_ms);
   schedule.keep = arguments.keep.value_or(schedule.keep);
+  schedule.by_admin = true;  // the masters clear it for other users
   if (arguments.keep && schedule.every_ms == 0)
     return Error(ErrorCode::kInvalid, "it has no schedule yet: add --every");
   if (arguments.off || arguments.every_ms || arguments.keep) {

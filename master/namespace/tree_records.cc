@@ -25,10 +25,11 @@ static void visit(auto& io, KeepRule& v) {
 }
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
-  if (io.has_more(v.trash_limit_ms.has_value())) io(v.trash_limit_ms);
+  if (io.has_more(v.trash_limit_ms || v.schedule.by_admin)) io(v.trash_limit_ms, v.schedule.by_admin);
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);
+  if (io.has_more(v.by_admin)) io(v.by_admin);
 }
 static void visit(auto& io, VersionRecord& v) {
   io(v.since, v.spans, v.value);

@@ -98,6 +98,7 @@ struct SnapshotRecord {
   uint64_t unfilled = 0;    // FillRecords that refer to it
   bool deleting = false;
   std::string deleted_to;  // deleting: the key of the version with which this continues
+  bool by_admin = false;   // the directory's owner may not delete it
 };
 
 // An old record that snapshots show. Key: the live key, with the cluster's last epoch at the time of the change.

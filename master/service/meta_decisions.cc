@@ -15,6 +15,7 @@ constexpr uint64_t kRoomPart = 16;
 }  // namespace
 
 Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
+  if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = true;
   clear_fields_unknown_to_group(core_, op);
   Result<void> done;
   if (auto* numbers = std::get_if<GrantInodesOp>(&op)) {

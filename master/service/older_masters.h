@@ -12,6 +12,8 @@ namespace cairn {
 // with removals, so after the first one every master knows them, even if it is down.
 inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
   if (core.all_since(kFifthRelease) || core.machine().counters().trees.has_removals) return;
+  if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = false;
+  if (auto* set = std::get_if<SetTreeOp>(&op); set && set->schedule) set->schedule->by_admin = false;
   if (auto* rmdir = std::get_if<RmdirOp>(&op)) rmdir->removal = 0;
   if (auto* unlink = std::get_if<UnlinkOp>(&op)) {
     unlink->removal = 0;

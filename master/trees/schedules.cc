@@ -28,6 +28,7 @@ Schedules::Due Schedules::find_due(const RecordReader& records) const {
     for (uint64_t epoch : tree.epochs) {
       const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
       if (!snapshot || !snapshot->scheduled) continue;
+      if (snapshot->by_admin && !tree.schedule.by_admin) continue;  // an owner's rules must not delete it
       created.push_back(snapshot->created);
       scheduled.push_back(snapshot);
     }

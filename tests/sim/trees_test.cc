@@ -170,6 +170,16 @@ TEST_F(Trees, ANewLeaderContinuesASchedule) {
   EXPECT_LE(snapshots(), 6u);
 }
 
+TEST_F(Trees, AnOwnersScheduleDoesNotThinTheSnapshotsOfAnAdministrator) {
+  start();
+  change(SetTreeOp{.schedule = Schedule{.every_ms = 1000, .by_admin = true}});
+  simulator().run_for(5s);
+  change(SetTreeOp{.schedule = Schedule{}});
+  change(SetTreeOp{.schedule = Schedule{.every_ms = 1000, .keep = {{.for_ms = 1000, .every_ms = 1000}}}});
+  simulator().run_for(5s);
+  EXPECT_GE(snapshots(), 5u);
+}
+
 TEST_F(Trees, ARemovedFileIsFreedWithItsLastSnapshot) {
   start();
   ASSERT_TRUE(write(0, "a", "content"));

@@ -287,6 +287,10 @@ def owners_and_exports_limit_access(cluster):
     refused("owner", "snapshot", "create", home, uid=BOB)
     refused("owner", "snapshot", "delete", f"{home}/work", "mine", uid=BOB)
     refused("secret", "clone", "-r", secret, f"{home}/taken", uid=ALICE)
+    cairn("snapshot", "create", home, "of root")
+    cairn("snapshot", "schedule", home, "--every", "1d")
+    refused("only root may delete", "snapshot", "delete", home, "of root", uid=ALICE)
+    refused("only root may change", "snapshot", "schedule", home, "--keep", "1s", uid=ALICE)
     cairn("snapshot", "deny", home)
     refused("only root", "snapshot", "create", home, uid=ALICE)
 

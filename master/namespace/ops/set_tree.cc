@@ -22,6 +22,8 @@ Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const I
     return Error(ErrorCode::kNoSpace, "100,000 directories have settings or snapshots, the maximum");
   if ((set.owner_snapshots || set.trash_limit_ms) && !set.user.admin)
     return Error(ErrorCode::kPermission, "only root may do this");
+  if (set.schedule && !set.user.admin && tree_of(tx, set.directory).schedule.by_admin)
+    return Error(ErrorCode::kPermission, "root has set this schedule, so only root may change it");
   if (set.schedule) return may_snapshot(tx, set.user, directory);
   if (set.user.admin || set.user.uid == directory.attributes.uid) return {};
   return Error(ErrorCode::kPermission, "only the directory's owner or root may do this");
@@ -45,7 +47,10 @@ Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set) {
   }
   if (set.owner_snapshots) tree.owner_snapshots = set.owner_snapshots;
   if (set.schedule) {
+    const bool by_admin = tree.schedule.by_admin || set.schedule->by_admin;  // commands of 20834fd0 lack the flag
     tree.schedule = *set.schedule;
+    tree.schedule.by_admin = by_admin && set.user.admin && tree.schedule.every_ms != 0;
+    if (tree.schedule.by_admin) op.tx.counters().trees.has_removals = true;
     tree.scheduled = op.now;
   }
   put_tree(op.tx, set.directory, std::move(tree));

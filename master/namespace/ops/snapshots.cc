@@ -36,6 +36,7 @@ Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string n
   tree.named += name.empty() ? 0 : 1;
   tree.change = std::max(tree.change + 1, tx.context().index);
   if (scheduled) tree.scheduled = tx.context().wall_ns;
+  const bool by_admin = scheduled && tree.schedule.by_admin;
   put_tree(tx, directory, std::move(tree));
   SnapshotRecord& snapshot = tx.snapshots.edit(epoch % kSnapshotSlots);
   snapshot.epoch = epoch;
@@ -43,6 +44,7 @@ Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string n
   snapshot.name = std::move(name);
   snapshot.created = tx.context().wall_ns;
   snapshot.scheduled = scheduled;
+  snapshot.by_admin = by_admin;
   tx.known_spans.clear();
   return epoch;
 }
@@ -70,6 +72,8 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
   if (done && snapshot.remove) {
     const SnapshotRecord* found = find_snapshot(op.tx, snapshot.directory, snapshot.name);
     if (!found) return Error(ErrorCode::kNotFound, "there is no snapshot with this name: see 'cairn snapshot list'");
+    if (found->by_admin && !snapshot.user.admin)
+      return Error(ErrorCode::kPermission, "root has taken or scheduled this snapshot, so only root may delete it");
     done = delete_snapshot(op.tx, found->epoch);
     return done ? Result<MutationReply>(MutationReply{}) : done.error();
   }
@@ -78,7 +82,13 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
   if (done) done = check_frozen(op.tx, snapshot.sessions_below);
   if (!done) return done.error();
   Result<uint64_t> made = make_snapshot(op.tx, snapshot.directory, snapshot.name, false);
-  return made ? Result<MutationReply>(MutationReply{}) : made.error();
+  if (!made) return made.error();
+  SnapshotRecord& record = op.tx.snapshots.edit(*made % kSnapshotSlots);
+  if (snapshot.extended) {
+    op.tx.counters().trees.has_removals = true;
+    record.by_admin = snapshot.user.admin;
+  }
+  return MutationReply{};
 }
 
 // A directory that fails stops no other one. The reply has its position and the reason.

@@ -181,6 +181,30 @@ TEST_F(Snapshots, ShowInodesFromAfterARecovery) {
   EXPECT_EQ(count_records(machine(), "N"), 2u);
 }
 
+TEST_F(Snapshots, OfAnAdministratorCannotBeDeletedByTheOwner) {
+  ASSERT_TRUE(mutate(SetTreeOp{.directory = d, .owner_snapshots = true, .user = kAdmin}));
+  const auto schedule = [&](const User& user, uint64_t every_ms) {
+    return mutate(
+        SetTreeOp{.directory = d, .schedule = Schedule{.every_ms = every_ms, .by_admin = true}, .user = user});
+  };
+  const auto remove = [&](const char* name) {
+    return mutate(SnapshotOp{.directory = d, .name = name, .remove = true, .user = kOwner});
+  };
+  snapshot(d, "as in 20834fd0");
+  EXPECT_FALSE(counters().has_removals);
+  for (const User& user : {kOwner, kAdmin}) {
+    const std::string name = user.admin ? "root" : "owner";
+    ASSERT_TRUE(mutate(SnapshotOp{.directory = d, .name = name, .user = user, .extended = true}));
+    ASSERT_TRUE(schedule(user, 1000) && leader.ask<MutationReply>(MakeSnapshots{{d}, "auto-" + name}));
+  }
+  ASSERT_TRUE(mutate(SetTreeOp{.directory = d, .schedule = Schedule{2000}, .user = kAdmin}));  // an older command
+  leader.restart();
+  EXPECT_TRUE(remove("as in 20834fd0") && remove("owner") && remove("auto-owner"));
+  for (const Result<MutationReply>& reply : {remove("root"), remove("auto-root"), schedule(kOwner, 0)})
+    EXPECT_TRUE(reply.failed_with(ErrorCode::kPermission));
+  EXPECT_TRUE(delete_snapshot(d, "root") && schedule(kAdmin, 0) && schedule(kOwner, 1000));
+}
+
 TEST_F(Snapshots, OfAScheduleFailOneByOne) {
   const InodeId other = directory(kRootInode, "other"), unscheduled = directory(kRootInode, "unscheduled");
   for (InodeId top : {d, other})
