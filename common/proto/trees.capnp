@@ -80,7 +80,9 @@ struct SnapshotInfo {
 struct TreeInfoRequest {
   session @0 :UInt64 $as("SessionId");
   directory @1 :UInt64 $as("InodeId");
-  after @2 :UInt64;               # list snapshots with higher epochs
+  after @2 :UInt64;               # list snapshots with higher epochs; with `subtrees`: `next` of the previous page
+  subtrees @3 :Bool;              # instead, list the directories below that have settings, an account or snapshots
+  user @4 :User;                  # with `subtrees`: must have the right to snapshot the directory
 }
 
 struct TreeInfoReply {
@@ -92,6 +94,10 @@ struct TreeInfoReply {
   unfilled @5 :UInt64;            # directories of clones in the cluster whose entries are still to be copied
   hasTrashLimitMs @6 :Bool;       # false: the mount or the master has an earlier version
   trashLimitMs @7 :UInt64;        # own or inherited; 0: none
+  subtrees @8 :List(Subtree);     # this and the rest: if the request has `subtrees`; may be empty although more follow
+  next @9 :UInt64;                # 0: this is the last page
+  listsSubtrees @10 :Bool;        # false: the master or the mount is of 20834fd0, and has ignored `subtrees`
+  admin @11 :Bool;                # the user is an administrator
 }
 
 # ---------------------------------------------------------------- trash
@@ -171,6 +177,15 @@ struct Limits $also("bool any() const { return hard != Amount{} || soft != Amoun
   hard @0 :Amount;                # 0: no limit
   soft @1 :Amount;
   graceMs @2 :UInt64;             # for how long a soft limit may be exceeded
+}
+
+struct Subtree {
+  # What a directory has of its own, without what it inherits.
+
+  path @0 :Data;                  # relative to the directory of the request
+  settings @1 :SetTreeOp;         # gives another directory the same ones
+  limits @2 :Limits $optional;    # null: it has no account
+  snapshots @3 :UInt32;
 }
 
 struct Usage {

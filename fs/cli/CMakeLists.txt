@@ -7,6 +7,7 @@ cairn_library(tree_listings SOURCES snapshot_diff.cc trash_selection.cc DEPS cai
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn
   SOURCES
+    carried_settings.cc
     clones.cc
     cluster_files.cc
     cluster_place.cc

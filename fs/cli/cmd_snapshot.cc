@@ -207,6 +207,8 @@ Result<void> restore_from_snapshot(const SnapshotArguments& arguments) {
   if (!restored) return restored.error();
   print_line("restored {}", restored->path.string());
   if (!restored->previous.empty()) print_line("its previous content is in {}", restored->previous.string());
+  for (const std::string& line : restored->stayed)
+    print_line("  with {}", line);
   return {};
 }
 

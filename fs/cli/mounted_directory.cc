@@ -47,6 +47,17 @@ Result<MountedDirectory> MountedDirectory::open(const std::string& path) {
   return MountedDirectory(std::move(descriptor));
 }
 
+Result<MountedDirectory> MountedDirectory::below(const std::filesystem::path& path) const {
+  OwnedFile found;
+  for (const std::filesystem::path& name : "." / path) {
+    OwnedFile next(
+        ::openat(found ? found.fd() : descriptor(), name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (!next) return errno_error(path.string());
+    found = std::move(next);
+  }
+  return MountedDirectory(std::move(found));
+}
+
 Result<std::string> MountedDirectory::call(uint16_t method, const std::string& message) const {
   ProgressLine progress;
   for (std::chrono::milliseconds pause = kRepeatPauseMin;; pause = std::min(2 * pause, kRepeatPauseMax)) {
@@ -81,6 +92,17 @@ Result<TreeInfoReply> MountedDirectory::settings_and_snapshots() const {
     if (!page) return page;
     std::ranges::move(page->snapshots, std::back_inserter(all->snapshots));
     all->more = page->more;
+  }
+  return all;
+}
+
+Result<TreeInfoReply> MountedDirectory::subtrees() const {
+  Result<TreeInfoReply> all = ask(TreeInfoRequest{.subtrees = true});
+  while (all && all->next != 0) {
+    Result<TreeInfoReply> page = ask(TreeInfoRequest{.after = all->next, .subtrees = true});
+    if (!page || !page->lists_subtrees) return page;
+    std::ranges::move(page->subtrees, std::back_inserter(all->subtrees));
+    all->next = page->next;
   }
   return all;
 }

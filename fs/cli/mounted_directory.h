@@ -19,6 +19,8 @@ class MountedDirectory {
  public:
   // Follows symbolic links.
   static Result<MountedDirectory> open(const std::string& path);
+  // Opens a relative path without following symbolic links: they fail with kNotDirectory.
+  Result<MountedDirectory> below(const std::filesystem::path& path) const;
 
   int descriptor() const { return descriptor_.fd(); }
 
@@ -29,6 +31,8 @@ class MountedDirectory {
   Result<TreeInfoReply> settings() const;
   // The settings and all snapshots.
   Result<TreeInfoReply> settings_and_snapshots() const;
+  // All directories below this one that have settings, an account or snapshots.
+  Result<TreeInfoReply> subtrees() const;
   // All pages in one.
   Result<ListTrashReply> trash() const;
   // Empty if no such account exists.

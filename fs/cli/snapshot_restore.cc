@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/cli/carried_settings.h"
 #include "fs/cli/clones.h"
 #include "fs/cli/inode_number.h"
 #include "fs/cli/mount_tools.h"
@@ -87,6 +88,26 @@ Result<void> move_entry(int from, int to, const std::string& name) {
   return moved ? Result<void>() : refused;
 }
 
+// Fails if move_entry() would be refused for an entry of the directory, or of its clone. This must be known before the
+// clone exists: a user who cannot move a directory cannot delete its content either.
+Result<void> check_movable(int directory, const std::filesystem::path& path) {
+  Result<std::vector<std::string>> names = names_in(directory, path);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    struct statx st{};
+    if (::statx(directory, name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_UID, &st) != 0) continue;
+    if (st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+      return Error(ErrorCode::kBusy, (path / name).string() + " is a mountpoint: unmount it first");
+    if (S_ISDIR(st.stx_mode) && st.stx_uid != ::geteuid() &&
+        ::faccessat(directory, name.c_str(), W_OK, AT_EACCESS) != 0 && errno == EACCES) {
+      return Error(ErrorCode::kAccess,
+                   (path / name).string() +
+                       " belongs to another user, and you may not move it: ask root, or restore single entries");
+    }
+  }
+  return {};
+}
+
 // Moves all of the names, or tries to leave all of them.
 Result<void> move_entries(int from, int to, const std::vector<std::string>& names) {
   for (size_t i = 0; i < names.size(); ++i) {
@@ -152,12 +173,21 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   if (!from) return from.error();
   if (!directory) return directory.error();
   const int fd = directory->descriptor();
-  const std::string clone = unused_name(".restoring-" + snapshot, {live, source});
+  const std::string clone_stem = (".restoring-" + snapshot).substr(0, kStemBytesMax);
+  const std::string clone = unused_name(clone_stem, {live, source});
   const std::string previous = unused_name(".before-" + snapshot, {live, source});
-  if (Result<void> cloned = clone_tree(source, live / clone); !cloned) return cloned.error();
+  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, clone_stem);
+  if (!settings) return settings.error();
+  Result<void> done = check_movable(fd, live);
+  if (done) done = check_movable(from->descriptor(), source);
+  if (done) done = clone_tree(source, live / clone);
+  if (!done) return done.error();
 
-  Result<bool> set_aside = set_entries_aside(fd, clone, previous);
-  Result<void> done = set_aside ? move_clone_up(*directory, clone) : Result<void>(set_aside.error());
+  // The settings come first, so that no directory is ever in its place without them.
+  Result<MountedDirectory> cloned = directory->below(clone);
+  done = cloned ? settings->apply_to(*cloned) : Result<void>(cloned.error());
+  Result<bool> set_aside = done ? set_entries_aside(fd, clone, previous) : Result<bool>(done.error());
+  done = set_aside ? move_clone_up(*directory, clone) : Result<void>(set_aside.error());
   if (!done) {
     const std::string rest =
         name_is_taken(live / previous) ? ", and previous entries in " + (live / previous).string() : "";
@@ -167,6 +197,7 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
 
   SnapshotRestored restored{.path = live};
   if (*set_aside) {
+    if (Result<MountedDirectory> aside = directory->below(previous)) restored.stayed = settings->leave(*aside);
     // This fails at the root of a mount or of an account, or without permission. The entries then stay inside.
     const std::filesystem::path sibling = sibling_for_previous(live, snapshot);
     const bool moved = ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;

@@ -4,6 +4,7 @@
 
 #include <filesystem>
 #include <string>
+#include <vector>
 
 #include "common/base/result.h"
 
@@ -21,9 +22,11 @@ Result<SnapshotPath> find_snapshot_path(const std::string& path);
 struct SnapshotRestored {
   std::filesystem::path path;
   std::filesystem::path previous = {};  // where the former content of `path` is; empty: it had none
+  std::vector<std::string> stayed = {};  // describes the settings and snapshots that only `previous` has
 };
 // Creates `to`, which must not exist. If `to` is empty, restores `source` in its original place. A directory there
-// keeps its inode, because exports, mountpoints, quotas and snapshots refer to it.
+// keeps its inode, because exports, mountpoints, quotas and snapshots refer to it. Its subdirectories keep their
+// settings (carried_settings.h).
 Result<SnapshotRestored> restore_snapshot(const std::string& source, const std::string& to);
 
 }  // namespace cairn

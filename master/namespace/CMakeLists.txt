@@ -50,6 +50,7 @@ cairn_library(master_namespace
     reply_codec.cc
     reserved_ranges.cc
     snapshot_view.cc
+    subtrees.cc
     transaction.cc
     trash.cc
     trash_index.cc

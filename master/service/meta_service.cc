@@ -6,6 +6,7 @@
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/core/command_limits.h"
+#include "master/namespace/subtrees.h"
 #include "master/namespace/tree_reads.h"
 
 namespace cairn {
@@ -391,8 +392,12 @@ Task<Result<TermsReply>> MetaService::terms(TermsRequest request, RpcRequest) {
   return read_records(core_, [request](const RecordReader& records) { return read_terms(records, request.inode); });
 }
 
-Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcRequest) {
-  return read_records(core_, [request](const RecordReader& records) { return read_tree_info(records, request); });
+Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcRequest rpc) {
+  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
+    ClientRights::limit(*client, request.user);
+  return read_records(core_, [request](const RecordReader& records) {
+    return request.subtrees ? read_subtrees(records, request) : read_tree_info(records, request);
+  });
 }
 
 Task<Result<ListTrashReply>> MetaService::list_trash(ListTrashRequest request, RpcRequest rpc) {

@@ -169,6 +169,66 @@ def an_interrupted_restore_loses_nothing(cluster):
     assert sum(name.startswith("new") for _, _, names in os.walk(mount) for name in names) == 600
 
 
+def a_rollback_keeps_the_settings_below(cluster):
+    (mount,) = start(cluster)
+    home, outside = f"{mount}/home", make_directory(f"{mount}/outside")
+    alice = make_directory(f"{home}/staff/alice", ALICE)
+    others = [make_directory(f"{home}/{i}") for i in range(25)]  # more than one page of the masters' list
+    write(f"{alice}/file", bytes(700))
+    os.symlink(outside, f"{home}/later")
+    cairn("snapshot", "create", home, "s")
+    os.unlink(f"{home}/later")
+    for directory in (alice, make_directory(f"{home}/later"), *others):
+        cairn("trash", "set", directory, "7d")
+    cairn("quota", "set", alice, "--bytes", "1000")
+    cairn("snapshot", "allow", alice)
+    cairn("snapshot", "schedule", alice, "--every", "50y", uid=ALICE)
+    cairn("snapshot", "create", alice, "own")
+
+    def roll_back():
+        output = cairn("snapshot", "restore", f"{home}/.snapshots/s")
+        assert "7d" in cairn("trash", "get", alice).replace(mount, "")
+        assert cairn_json("snapshot", "schedule", alice, "--keep", "all", uid=ALICE)["schedule"]
+        assert cairn_json("du", alice)["bytes"] == 700
+        with fails(errno.EDQUOT):
+            write(f"{alice}/more", bytes(301))
+        return output
+
+    output = roll_back()
+    assert "snapshots of staff/alice" in output and "settings of later" in output, output
+    assert [path for path in (outside, *others) if "7d" in cairn("trash", "get", path).replace(mount, "")] == others
+    assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s/staff/alice")
+    os.renames(f"{home}/staff", f"{home}/.restoring-s/staff")  # as after an interruption
+    roll_back()
+    assert "no schedule" in cairn("snapshot", "schedule", f"{home}.before-s-2/.restoring-s/staff/alice")
+    assert_consistent(cluster)
+
+
+def a_refused_rollback_leaves_nothing(cluster):
+    (mount,) = start(cluster)
+    home = make_directory(f"{mount}/alice", ALICE)
+    make_directory(f"{home}/own", ALICE)
+    cairn("snapshot", "allow", home)
+    cairn("snapshot", "create", home, "without")
+    write(make_directory(f"{home}/of root") + "/file")
+    cairn("snapshot", "create", home, "with")
+
+    def assert_refused(text, name):
+        before = describe(home)
+        output = refused(text, "snapshot", "restore", f"{home}/.snapshots/{name}", uid=ALICE)
+        assert_tree(home, before)
+        assert "ask root" in output, output
+
+    assert_refused("of root", "without")
+    run(["rm", "-r", f"{home}/of root"])
+    assert_refused("of root", "with")
+    cairn("trash", "set", f"{home}/own", "1d", uid=ALICE)
+    cairn("usage", "on", f"{home}/own")
+    assert "tracked usage of own" in cairn("snapshot", "restore", f"{home}/.snapshots/without", uid=ALICE)
+    cairn("quota", "set", f"{home}/own", "--files", "5")
+    assert_refused("settings of own", "without")
+
+
 def a_snapshot_is_one_instant(cluster):
     """A writer alternates between three mounts, without fsync. Each snapshot must have a prefix of its steps."""
     mounts = start(cluster, 3)
@@ -307,5 +367,6 @@ def owners_and_exports_limit_access(cluster):
 
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
+          a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing,
           a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
          only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

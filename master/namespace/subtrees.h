@@ -1,0 +1,13 @@
+// Lists the directories below one that have settings, an account or snapshots. A rollback needs them, because it
+// replaces these directories by clones. Call this through Machine::read().
+#pragma once
+
+#include "common/proto/messages.h"
+#include "master/namespace/record_reader.h"
+
+namespace cairn {
+
+// Answers a request with `subtrees`. A page fits into the ioctl of a command (fs/fuse/tree_ioctl.h).
+Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoRequest& request);
+
+}  // namespace cairn
