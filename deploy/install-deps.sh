@@ -13,7 +13,7 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
   --check   for contributors: GoogleTest, sanitizers, formatters and linters
   --test    tools that the system tests use (fio, rsync, sqlite3, podman, ...)
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
-  --long    what `tests/run.sh --long` needs beyond that: QEMU, for Debian's own kernel
+  --long    what `tests/run.sh --long` needs beyond that: QEMU, for Debian's own kernel, and Samba
   --bench   Google Benchmark, and MooseFS for the comparison in bench/
   --list    print the chosen packages and stop
 
@@ -63,12 +63,12 @@ database_packages=(mariadb-server-core mariadb-client-core redis-tools python3 p
 test_packages=(
   "${database_packages[@]}" "${package_packages[@]}"
   python3 git make curl ca-certificates xz-utils
-  fio rsync sqlite3 "$postgresql" attr acl
+  fio rsync sqlite3 "$postgresql" attr acl borgbackup restic
   iproute2 procps psmisc strace
   nodejs podman podman-compose "$container_names" runc busybox-static
   mmdebstrap  # a fresh Debian 12, to install Cairn on
 )
-long_packages=(liburing-dev qemu-system-x86 busybox-static cpio kmod)
+long_packages=(liburing-dev qemu-system-x86 busybox-static cpio kmod samba samba-vfs-modules smbclient)
 bench_packages=(libbenchmark-dev moosefs-master moosefs-chunkserver moosefs-client moosefs-cli)
 
 # Debian 12's own libraft (0.15) loses acknowledged entries, so this library alone comes from bookworm-backports. Only
@@ -222,6 +222,10 @@ install_packages() {
   fi
   as_root "${apt[@]}" install -y --no-install-recommends "$@" || status=$?
   as_root rm -f "$no_server"
+  # Samba has no such setting.
+  if [[ " $* " == *" samba "* && -d /run/systemd/system ]]; then
+    as_root systemctl disable --now smbd nmbd || status=$?
+  fi
   return "$status"
 }
 

@@ -39,10 +39,14 @@ inline constexpr char kInodeXattr[] = "system.cairn.inode";
 // The st_ino and d_ino of an inode: below 2^53, and unique within a snapshot. The slot and the upper bits of the file
 // must share 16 bits. These upper bits are 0 until the metadata is recovered or 2^36 inodes were created. After that,
 // two files in different snapshots can have the same number.
-constexpr uint64_t shown_number(InodeId inode) {
+//
+// `shown_slot` (Attributes::shown_slot) replaces the slot unless it is 0. It is the same for a snapshot that is taken
+// again under the same name, so that backup programs recognize its files.
+constexpr uint64_t shown_number(InodeId inode, uint16_t shown_slot) {
   if (!in_snapshot(inode)) return inode.value;
   constexpr uint64_t kSpread = 40'503;  // odd, so upper bits stay distinct; large, so that neighboring slots differ
-  const uint64_t window = (snapshot_slot(inode) + (snapshot_file(inode) >> kLiveInodeBits) * kSpread) % kSnapshotSlots;
+  const uint64_t slot = shown_slot != 0 ? shown_slot : snapshot_slot(inode);
+  const uint64_t window = (slot + (snapshot_file(inode) >> kLiveInodeBits) * kSpread) % kSnapshotSlots;
   return kFirstShownInSnapshot | window << kLiveInodeBits | inode.value % (uint64_t{1} << kLiveInodeBits);
 }
 

@@ -73,6 +73,7 @@ struct Attributes {
   noXattrs @17 :Bool;             # true: no extended attributes, and therefore no ACL; false: unknown
   writerAhead @18 :Bool;          # the writer may have more data on disk than is reported here (CommitOp.staysAhead)
   hasSnapshots @19 :Bool;         # a directory that cannot be removed for this reason
+  shownSlot @20 :UInt16;          # in a snapshot: replaces the slot in st_ino (snapshot_inodes.h); 0: the slot stays
 }
 
 struct Lease {

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <unordered_map>
@@ -44,6 +45,8 @@ struct DirectoryPage {
   uint64_t last_cookie = 0;  // the directory's last one at that time; later entries have higher ones; 0: unknown
   InodeId parent;
   TimePoint valid_until{};  // for names and attributes: later answers have no timeouts
+  // Attributes::shown_slot of the snapshots that the directory and its entries are in, by slot.
+  std::map<uint64_t, uint16_t> shown_slots = {};
 
   // The position of the entry after `cookie`, entries.size() if `cookie` is the last one. None if it is not in this
   // part.

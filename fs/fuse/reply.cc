@@ -62,7 +62,7 @@ uint32_t file_type_bits(FileType type) {
 
 struct stat to_stat(const Attributes& attributes) {
   struct stat out{};
-  out.st_ino = shown_number(attributes.inode);
+  out.st_ino = shown_number(attributes.inode, attributes.shown_slot);
   out.st_mode = file_type_bits(attributes.type) | (attributes.mode & 07777);
   out.st_nlink = attributes.nlink;
   out.st_uid = own_users().inside(attributes.uid);

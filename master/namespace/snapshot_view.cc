@@ -207,6 +207,7 @@ std::optional<InodeRecord> inode(const RecordReader& records, InodeId id) {
   if (!inode || inode->attributes.nlink == 0) return std::nullopt;
   inode->attributes.inode = id;
   inode->attributes.writer_ahead = false;
+  inode->attributes.shown_slot = shown.snapshot->shown_slot;
   inode->parent = shown.live == shown.snapshot->root ? inode_in_slot(records, 0, shown.live)
                                                      : inode_in_slot(records, shown.slot, inode->parent);
   return inode;

@@ -107,6 +107,7 @@ InodeRecord empty_copy(Transaction& tx, const InodeRecord& source) {
   a.nlink = a.type == FileType::kDirectory ? 2 : 1;
   a.size = a.allocated_bytes = 0;
   a.writer_ahead = a.has_snapshots = false;
+  a.shown_slot = 0;
   copy.symlink_target = source.symlink_target;
   copy.xattr_count = source.xattr_count;
   copy.xattr_bytes = source.xattr_bytes;

@@ -29,7 +29,7 @@ static void visit(auto& io, TreeRecord& v) {
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);
-  if (io.has_more(v.by_admin)) io(v.by_admin);
+  if (io.has_more(v.by_admin || v.shown_slot != 0)) io(v.by_admin, v.shown_slot);
 }
 static void visit(auto& io, VersionRecord& v) {
   io(v.since, v.spans, v.value);

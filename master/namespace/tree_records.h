@@ -99,6 +99,7 @@ struct SnapshotRecord {
   bool deleting = false;
   std::string deleted_to;  // deleting: the key of the version with which this continues
   bool by_admin = false;   // the directory's owner may not delete it
+  uint16_t shown_slot = 0;  // as in Attributes
 };
 
 // An old record that snapshots show. Key: the live key, with the cluster's last epoch at the time of the change.

@@ -142,6 +142,9 @@ cairn_system_test(trash_system_test trash_test.py)
 cairn_system_test(snapshot_system_test snapshot_test.py)
 cairn_system_test(snapshot_long_test snapshot_test.py LABELS long
   ARGS a_stopped_mount_delays_a_snapshot_until_its_session_ends)
+cairn_system_test(snapshot_backup_test snapshot_backup_test.py READS docs)
+cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
+  ARGS samba_shows_previous_versions READS docs)
 cairn_system_test(snapshot_programs_test snapshot_programs_test.py)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
   ARGS postgresql_starts_from_a_snapshot)

@@ -17,7 +17,8 @@ namespace {
 // Builds the answer to a READDIR or READDIRPLUS.
 class Listing {
  public:
-  Listing(const Reply& reply, size_t size, bool plus) : request_(reply.request()), bytes_(size, '\0'), plus_(plus) {}
+  Listing(const Reply& reply, const DirectoryPage& page, size_t size, bool plus)
+      : request_(reply.request()), page_(page), bytes_(size, '\0'), plus_(plus) {}
 
   // Returns false if the entry does not fit.
   bool add(const std::string& name, const fuse_entry_param& param, uint64_t cookie) {
@@ -33,7 +34,8 @@ class Listing {
   // Adds only the entry's number and type. The kernel does not get a reference to the inode.
   bool add_bare(const std::string& name, InodeId inode, FileType type, uint64_t cookie) {
     fuse_entry_param param{};
-    param.attr.st_ino = shown_number(inode);
+    const auto shown = page_.shown_slots.find(snapshot_slot(inode));
+    param.attr.st_ino = shown_number(inode, shown == page_.shown_slots.end() ? 0 : shown->second);
     param.attr.st_mode = file_type_bits(type);
     return add(name, param, cookie);
   }
@@ -41,6 +43,7 @@ class Listing {
 
  private:
   fuse_req* request_;
+  const DirectoryPage& page_;
   std::string bytes_;
   size_t used_ = 0;
   bool plus_;
@@ -55,7 +58,20 @@ OpenPtr asked(Mount& mount, uint64_t handle) {
   return open;
 }
 
+// Entries without attributes need these for d_ino. Only in `.snapshots` do they differ from the directory's own.
+Task<void> find_shown_slots(Mount& mount, InodeId directory, DirectoryPage* page) {
+  std::vector<InodeId> inodes{directory};
+  for (const DirectoryEntry& entry : page->entries) {
+    if (snapshot_slot(entry.inode) != snapshot_slot(directory)) inodes.push_back(entry.inode);
+  }
+  for (InodeId inode : inodes) {
+    Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
+    if (view) page->shown_slots[snapshot_slot(inode)] = view->attributes.shown_slot;
+  }
+}
+
 Task<Result<DirectoryPage>> fetch(Mount& mount, InodeId directory, uint64_t after, bool plus) {
+  if (in_snapshot(directory) && snapshot_slot(directory) == 0) plus = true;  // saves a request for each snapshot
   DirectoryPage page{.after = after, .plus = plus, .asked = mount.clock.now(), .moment = mount.inodes.moment()};
   Result<FileSystem::Listing> listing =
       co_await mount.file_system.read_directory(directory, after, mount.listing_entries_max, plus);
@@ -65,6 +81,7 @@ Task<Result<DirectoryPage>> fetch(Mount& mount, InodeId directory, uint64_t afte
   page.parent = listing->parent;
   page.last_cookie = listing->last_cookie;
   page.valid_until = mount.clock.now() + listing->valid_for;
+  if (in_snapshot(directory)) co_await find_shown_slots(mount, directory, &page);
   co_return page;
 }
 
@@ -83,7 +100,7 @@ void give(Mount& mount, Reply reply, OpenDirectory& open, const DirectoryPage& p
   const bool names_changed = open.names_changed(page);
   Duration name_time =
       names_changed ? Duration::zero() : std::min(page.valid_until - now, mount.file_system.lease_left(directory.id()));
-  Listing listing(reply, size, plus);
+  Listing listing(reply, page, size, plus);
   bool fits = true;
   if (offset < kDotCookie) fits = listing.add_bare(".", directory.id(), FileType::kDirectory, kDotCookie);
   if (fits && offset < kDotDotCookie) {

@@ -1,7 +1,9 @@
 // Makes and deletes snapshots. Both take one record, whatever the size of the tree: history.h does the rest.
 #include <algorithm>
+#include <bitset>
 #include <utility>
 
+#include "common/base/crc32c.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/snapshot_view.h"
 #include "master/namespace/tree.h"
@@ -18,6 +20,31 @@ Result<void> check_snapshot_name(const Transaction& tx, InodeId directory, std::
     return Error(ErrorCode::kExists, "the directory has an entry named '.snapshots': rename it first");
   return {};
 }
+
+// The slots that programs see in inode numbers (shown_number()). No two visible snapshots may have the same one.
+class ShownSlots {
+ public:
+  explicit ShownSlots(const Transaction& tx) {
+    taken_.set(0);
+    tx.snapshots.each([this](uint64_t slot, const SnapshotRecord& snapshot) {
+      if (!snapshot.deleting && !snapshot.name.empty())
+        taken_.set(snapshot.shown_slot != 0 ? snapshot.shown_slot : slot);
+    });
+  }
+
+  // Gives a new snapshot the slot `wanted`, or else a free one. There is one, because the snapshot has got a real slot.
+  void assign(SnapshotRecord& snapshot, uint64_t wanted) {
+    constexpr uint64_t kStep = 12'347;  // odd, so it reaches all slots; large, so it leaves a run of taken ones
+    uint64_t slot = wanted % kSnapshotSlots;
+    while (taken_[slot])
+      slot = (slot + kStep) % kSnapshotSlots;
+    taken_.set(slot);
+    if (slot != snapshot.epoch % kSnapshotSlots) snapshot.shown_slot = static_cast<uint16_t>(slot);
+  }
+
+ private:
+  std::bitset<kSnapshotSlots> taken_;
+};
 
 }  // namespace
 
@@ -81,6 +108,7 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
   if (done) done = check_name_index(op.tx);
   if (done) done = check_frozen(op.tx, snapshot.sessions_below);
   if (!done) return done.error();
+  ShownSlots shown(op.tx);
   Result<uint64_t> made = make_snapshot(op.tx, snapshot.directory, snapshot.name, false);
   if (!made) return made.error();
   SnapshotRecord& record = op.tx.snapshots.edit(*made % kSnapshotSlots);
@@ -88,6 +116,7 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
     op.tx.counters().trees.has_removals = true;
     record.by_admin = snapshot.user.admin;
   }
+  shown.assign(record, snapshot.extended ? crc32c(to_string(snapshot.directory) + '/' + snapshot.name) : *made);
   return MutationReply{};
 }
 
@@ -95,13 +124,17 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
 Reply apply_command(Transaction& tx, const MakeSnapshots& make) {
   if (Result<void> frozen = check_frozen(tx, make.sessions_below); !frozen) return frozen.error();
   MutationReply reply;
+  ShownSlots shown(tx);
   for (uint32_t i = 0; i < make.directories.size(); ++i) {
     const TreeRecord* tree = tx.trees.find(make.directories[i]);
     if (!tree || tree->schedule.every_ms == 0) continue;
     tx.savepoint();
     Result<void> named = check_snapshot_name(tx, make.directories[i], make.name);
     Result<uint64_t> made = named ? make_snapshot(tx, make.directories[i], make.name, true) : named.error();
-    if (made) continue;
+    if (made) {
+      shown.assign(tx.snapshots.edit(*made % kSnapshotSlots), *made);
+      continue;
+    }
     tx.rollback();
     reply.refusals.push_back({i, static_cast<uint16_t>(made.code()), made.error().context});
   }

@@ -1,4 +1,5 @@
 // The single rules of snapshots. random_trees_test.cc compares their contents.
+#include "common/base/crc32c.h"
 #include "tests/unit/master/namespace/trees_fixture.h"
 
 namespace cairn {
@@ -203,6 +204,29 @@ TEST_F(Snapshots, OfAnAdministratorCannotBeDeletedByTheOwner) {
   for (const Result<MutationReply>& reply : {remove("root"), remove("auto-root"), schedule(kOwner, 0)})
     EXPECT_TRUE(reply.failed_with(ErrorCode::kPermission));
   EXPECT_TRUE(delete_snapshot(d, "root") && schedule(kAdmin, 0) && schedule(kOwner, 1000));
+}
+
+TEST_F(Snapshots, ShowTheSameNumbersUnderTheSameNameButNeverThoseOfAnother) {
+  const auto number = [&](const std::string& name) {
+    const Attributes top = attributes(find(find(d, kSnapshotsName), name));
+    return shown_number(top.inode, top.shown_slot);
+  };
+  const auto take = [&](const std::string& name) {
+    EXPECT_TRUE(mutate(SnapshotOp{.directory = d, .name = name, .user = kAdmin, .extended = true}));
+    return number(name);
+  };
+  std::vector<std::string> names;  // both want the slot of the third snapshot
+  for (int i = 0; names.size() < 2; ++i) {
+    if (crc32c(to_string(d) + '/' + std::to_string(i)) % kSnapshotSlots == 3) names.push_back(std::to_string(i));
+  }
+  const uint64_t first = take(names[0]), second = take(names[1]);
+  ASSERT_TRUE(mutate(SetTreeOp{.directory = d, .schedule = Schedule{1000}, .user = kAdmin}));
+  ASSERT_TRUE(leader.ask<MutationReply>(MakeSnapshots{{d}, "third"}));
+  EXPECT_EQ((std::set{d.value, first, second, number("third")}).size(), 4u);
+  leader.restart();
+  ASSERT_TRUE(delete_snapshot(d, names[0]));
+  EXPECT_EQ(number(names[1]), second);
+  EXPECT_EQ(take(names[0]), first);
 }
 
 TEST_F(Snapshots, OfAScheduleFailOneByOne) {
