@@ -88,7 +88,7 @@ class StateMachine {
 //      SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport, KnowParents
 //   8: MoveReplicas
 //   9: trash, snapshots and quotas
-//   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal
+//   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees
 inline constexpr uint8_t kApplyLevel = 10;  // at most 15: messages have 4 bits for it
 
 class Peers;

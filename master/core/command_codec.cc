@@ -160,6 +160,7 @@ static void visit(auto& io, DeleteSnapshots& v) {
 static void visit(auto& io, FillDirectory& v) {
   io(v.directory, v.recalled);
 }
+static void visit(auto&, UpgradeTrees&) {}
 
 namespace {
 

@@ -359,6 +359,8 @@ struct FillDirectory {
   InodeId directory;
   InodeId recalled;
 };
+// Switches to the rules for clones and accounts that masters up to 20834fd0 do not know (TreeCounters::upgraded).
+struct UpgradeTrees {};
 
 // An unused command number.
 template <int kNumber>
@@ -371,7 +373,7 @@ using CommandVariant =
                  AcceptRestore, AttachFound, BeginKeptDump, GrantKeptDumpChunk, FinishKeptDump, BreakLocks,
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
-                 FillDirectory>;
+                 FillDirectory, UpgradeTrees>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

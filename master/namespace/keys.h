@@ -44,7 +44,7 @@ enum class Kind : char {
   kVersionList = 'k',    // epoch of a snapshot, the key of a version
   kBlock = 'N',          // number
   kFill = 'f',           // directory
-  kCloneLink = 'j',      // top directory of a clone, a file with hard links in its source
+  kCloneLink = 'j',      // top directory of a clone, a file with hard links or a directory in its source
   kTrash = 'b',          // due time, inode
   kTrashAge = 'T',       // index of the log entry, 1 for a directory or 0, inode
   kTrashPlace = 'U',     // directory, inode

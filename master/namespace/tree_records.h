@@ -68,6 +68,7 @@ struct TreeCounters {
   TrashIndex trash_index = TrashIndex::kOff;
   std::string trash_index_next;   // kClearing, kBuilding: the key with which the task continues
   uint64_t trash_from_index = 0;  // no entry has a lower TrashRecord::removed_index
+  bool upgraded = false;            // UpgradeTrees was applied
 
   bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
@@ -155,12 +156,19 @@ struct TrashPlace {
   bool operator==(const TrashPlace&) const = default;
 };
 
-// Key: a directory of a clone whose entries are still to be copied.
+// Key: a directory of a clone that mounts cannot use yet (ops/clone_tree.cc).
 struct FillRecord {
   InodeId source;       // in a snapshot
   uint64_t cookie = 0;  // of the next entry
   InodeId clone;        // the top directory
   uint64_t stamp = 0;   // the cluster's last epoch when the clone was made
+  enum class Step : uint8_t {
+    kCopyOnly = 0,  // a clone from before UpgradeTrees: the directory is usable as soon as it has its entries
+    kCopy = 1,
+    kLink = 2,  // it has all entries, but files with hard links may still lack names in other directories
+  };
+  Step step = Step::kCopyOnly;
+  uint64_t link_cookie = 0;  // of the first entry that may lack names; 0: none
 };
 
 // Key: a number from 1 on. Lets inode numbers from after a recovery fit into those of snapshots (snapshot_view.h).

@@ -25,7 +25,7 @@ Task<Result<void>> CloneFiller::wait_filled(InodeId directory, TimePoint deadlin
 
 Task<Result<void>> CloneFiller::step(InodeId directory, TimePoint deadline) {
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(FillDirectory{directory, {}});
-  // Files with hard links: each further name changes attributes that mounts may have cached.
+  // In clones from before UpgradeTrees, each further name of a file changes attributes that mounts may have cached.
   while (reply && reply->attributes.inode && core_.world().clock().now() < deadline) {
     const InodeId file = reply->attributes.inode;
     const uint64_t term = core_.term();

@@ -69,6 +69,14 @@ Task<Result<void>> Trees::begin_using() {
   co_return begun ? Result<void>() : begun.error();
 }
 
+// Does nothing while a master may still run 20834fd0.
+Task<Result<void>> Trees::upgrade() {
+  const TreeCounters trees = core_.machine().counters().trees;
+  if (trees.upgraded || !(trees.has_removals || core_.all_since(kFifthRelease))) co_return Result<void>();
+  Result<ReplyBody> done = co_await core_.propose(UpgradeTrees{});
+  co_return done ? Result<void>() : done.error();
+}
+
 // The state machine checks this, too. But users without the right must not be able to freeze all mounts.
 Task<Result<void>> Trees::check_user(const MetaOp& op) {
   const auto* snapshot = std::get_if<SnapshotOp>(&op);
@@ -90,6 +98,8 @@ Task<Result<void>> Trees::check_user(const MetaOp& op) {
 
 Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
   Result<void> done = co_await begin_using();
+  if (done && (std::holds_alternative<CloneTreeOp>(op) || std::holds_alternative<SetQuotaOp>(op)))
+    done = co_await upgrade();
   if (!done) co_return done;
   const auto* settings = std::get_if<SetTreeOp>(&op);
   if (settings && settings->trash_limit_ms && !core_.all_since(kFifthRelease) &&

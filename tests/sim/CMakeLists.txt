@@ -1,6 +1,7 @@
 # The simulated cluster.
 cairn_library(random_workload
   SOURCES
+    clone_user.cc
     file_model.cc
     kernel_history.cc
     kernel_locks.cc

@@ -5,6 +5,7 @@
 #include <fmt/core.h>
 #include <utility>
 
+#include "tests/sim/clone_user.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/tree_writer.h"
 #include "tests/support/check_machine.h"
@@ -28,6 +29,7 @@ class TreeRun {
   TreeRun(uint64_t seed, const WorkloadOptions& options)
       : options_(options), random_(make_seeded_random(seed)), cluster_(seed, cluster_options(seed, options)) {
     result_.masters = cluster_.masters();
+    uses_clones_ = seed % 2 == 1;
   }
 
   RunResult run() {
@@ -143,6 +145,11 @@ class TreeRun {
   }
 
   Task<void> make_copies() {
+    if (uses_clones_) {
+      CloneUser user(observer(), random_->next_u64());
+      Result<void> used = co_await user.run();
+      if (!used) fail("a fresh clone: " + used.error().message());
+    }
     for (int i = 0; !ending_ && ok(); ++i) {
       co_await sleep(kObserver, milliseconds(random_->below(300)));
       const std::string name = fmt::format("s{}", i);
@@ -326,7 +333,7 @@ class TreeRun {
   InodeId top_;
   std::deque<Program> programs_;
   std::vector<Copy> copies_;
-  bool ending_ = false, copier_done_ = false;
+  bool ending_ = false, copier_done_ = false, uses_clones_ = false;
   SimCluster cluster_;  // last: its tasks use the other members
 };
 

@@ -3,6 +3,11 @@
 //
 // The copies count as if they had existed from the start: they get the stamp of the clone, so that snapshots that were
 // made meanwhile show them, and filling a directory does not change its attributes.
+//
+// A directory is filled in two steps. The first copies its entries. The second makes the first step in all directories
+// in which its files have further names. So no mount sees a file before it has all its hard links.
+#include <algorithm>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -20,12 +25,31 @@ namespace {
 
 constexpr uint32_t kFilledAtOnce = 1024;  // entries and chunks of one command
 constexpr uint32_t kDirectoryCost = 16;   // of its scans, counted as entries
+constexpr uint32_t kReadsPerEntry = 4;    // reading so many directories takes as long as copying one entry
+constexpr size_t kLinksAtOnce = 256;      // the first of them may already have to wait for another directory
+
+using FillStep = FillRecord::Step;
+
+// The key under which a directory in the step kCopy is found by its source. It has the live number, so it comes before
+// the keys of the clone's files.
+std::string uncopied_key(const Transaction& tx, InodeId clone, InodeId source) {
+  return keys::clone_link(clone, live_inode(tx, source));
+}
+
+void erase_clone_link(Transaction& tx, std::string key) {
+  if (!tx.exists(key)) return;  // damaged
+  tx.erase(std::move(key));
+  --tx.counters().trees.clone_links;
+}
 
 void add_unfilled(Transaction& tx, InodeId directory, const FillRecord& fill) {
   TreeCounters& counters = tx.counters().trees;
   if (counters.unfilled++ == 0) counters.fill_from = directory;  // later ones have higher numbers
   ++tx.snapshots.edit(snapshot_slot(fill.source)).unfilled;
   tx.put(keys::fill(directory), encode(fill));
+  if (fill.step != FillStep::kCopy) return;
+  tx.put(uncopied_key(tx, fill.clone, fill.source), encode(DentryRecord{directory, FileType::kDirectory}));
+  ++counters.clone_links;
 }
 
 void finish_fill(Transaction& tx, InodeId directory, const FillRecord& fill) {
@@ -63,7 +87,7 @@ InodeRecord copy_inode(Transaction& tx, const InodeRecord& source, NamePlace pla
     a.nlink = source.attributes.nlink;
     copy.next_cookie = source.next_cookie;
     if (a.size > 0)
-      add_unfilled(tx, a.inode, {source.attributes.inode, 0, fill.clone ? fill.clone : a.inode, fill.stamp});
+      add_unfilled(tx, a.inode, {source.attributes.inode, 0, fill.clone ? fill.clone : a.inode, fill.stamp, fill.step});
   }
   gain_name(tx, copy, place);
   copy_refs(tx, source, copy);
@@ -91,39 +115,123 @@ class Filler {
   bool goes_on() const { return used_ < kFilledAtOnce && !to_recall_ && !tx_.failed(); }
   InodeId to_recall() const { return to_recall_; }
 
+  // Makes some progress, even if the budget runs out on the way.
   void fill(InodeId directory) {
-    std::optional<FillRecord> fill = tx_.find<FillRecord>(keys::fill(directory));
-    // In the clone of a clone, the source may be unfilled, too. It is older, so this ends.
-    while (fill) {
-      const InodeId source = live_inode(tx_, fill->source);
-      std::optional<FillRecord> first = source < directory ? tx_.find<FillRecord>(keys::fill(source)) : std::nullopt;
-      if (!first) return copy_entries(directory, *fill);
-      directory = source;
-      fill = first;
+    for (bool waited = true; waited && goes_on();) {
+      InodeId first = advance(directory);
+      waited = first && tx_.counters().trees.upgraded;
+      while (first)
+        first = advance(first);
     }
   }
 
  private:
-  void copy_entries(InodeId directory, FillRecord fill) {
-    const size_t most = kFilledAtOnce - used_;
+  using Entries = std::vector<std::pair<uint64_t, CookieRecord>>;
+
+  // Works on the directory, or returns another one that must advance first. That one belongs to an older clone, or is
+  // in an earlier step, so the chain ends.
+  InodeId advance(InodeId directory) {
+    std::optional<FillRecord> fill = tx_.find<FillRecord>(keys::fill(directory));
+    if (!fill) return {};
+    if (fill->step == FillStep::kLink) return complete_links(directory, *fill);
+    const InodeId source = live_inode(tx_, fill->source);
+    if (source < directory && tx_.exists(keys::fill(source))) return source;  // the clone of an unfilled clone
+    copy_entries(directory, *fill);
+    return {};
+  }
+
+  size_t left() const { return kFilledAtOnce - std::min(used_, kFilledAtOnce - 1); }
+
+  Entries read_entries(InodeId source, uint64_t first_cookie, size_t most) {
     used_ += kDirectoryCost;
-    std::vector<std::pair<uint64_t, CookieRecord>> entries;
-    tx_.each_entry(fill.source, fill.cookie, [&](uint64_t cookie, CookieRecord entry) {
+    Entries entries;
+    tx_.each_entry(source, first_cookie, [&](uint64_t cookie, CookieRecord entry) {
       entries.emplace_back(cookie, std::move(entry));
       return entries.size() < most;
     });
+    return entries;
+  }
+
+  void copy_entries(InodeId directory, FillRecord fill) {
+    const size_t most = left();
+    Entries entries = read_entries(fill.source, fill.cookie, most);
     size_t copied = 0;
     for (auto& [cookie, entry] : entries) {
       if ((copied > 0 && !goes_on()) || !copy_entry({directory, cookie}, std::move(entry), fill)) break;
       fill.cookie = cookie + 1;
       ++copied;
     }
-    if (copied == entries.size() && copied < most) return finish_fill(tx_, directory, fill);
+    if (copied == entries.size() && copied < most) {
+      if (fill.step == FillStep::kCopy) erase_clone_link(tx_, uncopied_key(tx_, fill.clone, fill.source));
+      if (fill.link_cookie == 0) return finish_fill(tx_, directory, fill);
+      fill.step = FillStep::kLink;
+    }
     tx_.put(keys::fill(directory), encode(fill));
   }
 
-  // False if the leader must first recall a file, because its link count changes.
-  bool copy_entry(NamePlace place, CookieRecord entry, const FillRecord& fill) {
+  // Returns a directory whose entries must be copied before this can continue, or 0.
+  InodeId complete_links(InodeId directory, FillRecord fill) {
+    const size_t most = std::min(left(), kLinksAtOnce);
+    const Entries entries = read_entries(fill.source, fill.link_cookie, most);
+    InodeId first;
+    size_t complete = 0;
+    for (const auto& [cookie, entry] : entries) {
+      if (complete > 0 && !goes_on()) break;
+      ++used_;
+      const std::optional<DentryRecord> link = tx_.find<DentryRecord>(keys::clone_link(fill.clone, entry.inode));
+      if (link && awaits_names(tx_, link->inode)) {
+        first = next_directory_for(fill.clone, entry.inode, link->inode);
+        if (first) break;
+        erase_clone_link(tx_, linked_copy_key(link->inode));
+      }
+      fill.link_cookie = cookie + 1;
+      ++complete;
+    }
+    if (complete == entries.size() && complete < most) {
+      finish_fill(tx_, directory, fill);
+    } else {
+      tx_.put(keys::fill(directory), encode(fill));
+    }
+    return first;
+  }
+
+  // A directory in the step kCopy in or below which the copy of a file may get another name. 0: it has all its names.
+  InodeId next_directory_for(InodeId clone, InodeId source_id, InodeId copy_id) {
+    const std::optional<InodeRecord> source = tx_.inode(source_id), copy = tx_.inode(copy_id);
+    if (!source || !copy) return {};  // damaged
+    if (awaits_names(tx_, live_inode(tx_, source_id))) return any_uncopied(clone);
+    if (copy->attributes.nlink == source->attributes.nlink) return {};
+    if (source->names.size() < source->attributes.nlink) return any_uncopied(clone);
+    InodeId found;
+    std::unordered_set<InodeId> seen;
+    const uint64_t slot = snapshot_slot(source_id);
+    for (auto name = source->names.begin(); name != source->names.end() && !found; ++name) {
+      tx_.each_above(inode_in_slot(tx_, slot, name->directory), [&](InodeId above) {
+        if (snapshot_slot(above) != slot || !seen.insert(above).second) return false;
+        found = uncopied_at(uncopied_key(tx_, clone, above));
+        return !found;
+      });
+    }
+    used_ += static_cast<uint32_t>(seen.size() / kReadsPerEntry);
+    return found;
+  }
+
+  InodeId any_uncopied(InodeId clone) {
+    used_ += kDirectoryCost;
+    const std::string prefix = keys::prefix(keys::Kind::kCloneLink, clone.value);
+    const std::vector<std::string> first = tx_.keys_from(prefix, prefix, 1);
+    return first.empty() ? InodeId() : uncopied_at(first.front());
+  }
+
+  InodeId uncopied_at(const std::string& key) const {
+    const std::optional<DentryRecord> link = tx_.find<DentryRecord>(key);
+    const std::optional<FillRecord> fill = link ? tx_.find<FillRecord>(keys::fill(link->inode)) : std::nullopt;
+    return fill && fill->step == FillStep::kCopy ? link->inode : InodeId();
+  }
+
+  // False if the leader must first recall a file, because its link count changes. Mounts can know such a file only
+  // with kCopyOnly.
+  bool copy_entry(NamePlace place, CookieRecord entry, FillRecord& fill) {
     const std::optional<InodeRecord> source = tx_.inode(entry.inode);
     if (!source) return true;  // damaged
     // In an unfilled clone, the link count of the source may still be too low.
@@ -133,7 +241,8 @@ class Filler {
     const std::optional<DentryRecord> link = linked ? tx_.find<DentryRecord>(link_key) : std::nullopt;
     std::optional<InodeRecord> copy = link && awaits_names(tx_, link->inode) ? tx_.inode(link->inode) : std::nullopt;
     if (copy && copy->attributes.nlink > 0 && copy->attributes.nlink < kMaxLinks) {
-      if (link->inode != recalled_ && link->inode.value < first_new_) to_recall_ = link->inode;
+      const bool cached = fill.step == FillStep::kCopyOnly && link->inode.value < first_new_;
+      if (cached && link->inode != recalled_) to_recall_ = link->inode;
       if (to_recall_) return false;
       link_copy(tx_, *copy, place, fill.stamp);
     } else {
@@ -146,6 +255,7 @@ class Filler {
       used_ += copy->chunk_count + copy->xattr_count;
     }
     ++used_;
+    if (linked && fill.step == FillStep::kCopy && fill.link_cookie == 0) fill.link_cookie = place.cookie;
     put_entry(tx_, place.directory, entry.name, {copy->attributes.inode, entry.type, place.cookie, fill.stamp});
     return true;
   }
@@ -191,8 +301,9 @@ Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone) {
     source = find_directory(tx, inode_in_slot(tx, *epoch % kSnapshotSlots, clone.source));
     if (!source) return source.error();
   }
+  const FillStep step = tx.counters().trees.upgraded ? FillStep::kCopy : FillStep::kCopyOnly;
   const InodeRecord copy = copy_inode(tx, *source, {clone.directory, parent->next_cookie},
-                                      {.source = {}, .clone = {}, .stamp = current_stamp(tx)});
+                                      {.source = {}, .clone = {}, .stamp = current_stamp(tx), .step = step});
   add_entry(tx, *parent, clone.name, copy.attributes.inode, FileType::kDirectory);
   add_name(parent->attributes, FileType::kDirectory, op.now);
   tx.put_inode(*parent);

@@ -96,6 +96,7 @@ Reply apply_command(Transaction& tx, const TendTrees& tend);
 Reply apply_command(Transaction& tx, const MakeSnapshots& make);
 Reply apply_command(Transaction& tx, const DeleteSnapshots& remove);
 Reply apply_command(Transaction& tx, const FillDirectory& fill);
+Reply apply_command(Transaction& tx, const UpgradeTrees& upgrade);
 template <int kNumber>
 Reply apply_command(Transaction&, const ReservedCommand<kNumber>&) {
   return ErrorCode::kNotSupported;

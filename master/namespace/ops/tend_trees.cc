@@ -61,4 +61,11 @@ Reply apply_command(Transaction& tx, const TendTrees& tend) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction& tx, const UpgradeTrees&) {
+  TreeCounters& trees = tx.counters().trees;
+  trees.upgraded = true;
+  trees.has_removals = true;  // selects the format of the counters that older masters refuse
+  return ReplyBody{EmptyReply{}};
+}
+
 }  // namespace cairn

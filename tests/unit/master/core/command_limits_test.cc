@@ -45,7 +45,8 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
       {TendTrees{3}, {1, 40, 3}},
       {MakeSnapshots{{InodeId{3}, InodeId{4}}, "n", 5}, {1, 41, 2, 3, 4, 1, 'n', 5}},
       {DeleteSnapshots{{3, 4}}, {1, 42, 2, 3, 4}},
-      {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}}};
+      {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}},
+      {UpgradeTrees{}, {1, 44}}};
   for (const auto& [command, bytes] : cases) {
     const std::string text(bytes.begin(), bytes.end());
     EXPECT_EQ(encode_command(command), text);

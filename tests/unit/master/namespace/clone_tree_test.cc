@@ -1,4 +1,5 @@
 // Clones of trees, and how they are filled.
+#include "master/namespace/name_places.h"
 #include "tests/unit/master/namespace/trees_fixture.h"
 
 namespace cairn {
@@ -6,7 +7,7 @@ namespace {
 
 using TreeClones = TreesTest;
 
-// The source has one file with the names a/x and b/y. In the clone, only `a` is filled.
+// The source has one file with the names a/x and b/y. In the clone, only `a` is filled, by the rules of 20834fd0.
 class LinksInClones : public TreesTest {
  protected:
   void SetUp() override {
@@ -111,6 +112,55 @@ TEST_F(LinksInClones, StayLinksInTheCloneOfAnUnfilledClone) {
   fill(find(second, "a"));
   fill();
   EXPECT_EQ(find(find(second, "a"), "x"), find(find(second, "b"), "y"));
+}
+
+TEST_F(LinksInClones, StayLinksIfTheMastersAreUpgradedMeanwhile) {
+  upgrade();
+  leader.restart();
+  const InodeId second = clone(top, "second");
+  fill(second);
+  fill(find(second, "a"));
+  EXPECT_EQ(attributes(find(find(second, "a"), "x")).nlink, 2u);
+  fill();
+  EXPECT_EQ(find(b, "y"), x);
+}
+
+TEST_F(TreeClones, ShowAFileOnlyWithAllItsLinks) {
+  upgrade();
+  const InodeId original = written(directory(d, "a"), "x");
+  file(directory(d, "unrelated"), "f");
+  InodeId deep = d;
+  for (int i = 0; i < 40; ++i)
+    deep = directory(deep, "deep");
+  ASSERT_TRUE(link(original, deep, "y") && link(original, kRootInode, "outside"));
+  const InodeId top = clone(d, "clone");
+  fill(top);
+  ASSERT_TRUE(rename(top, "deep", kRootInode, "deep"));
+  const InodeId a = find(top, "a");
+  fill(a);
+  const InodeId x = find(a, "x");
+  EXPECT_EQ(attributes(x).nlink, 2u);
+  EXPECT_FALSE(find(find(top, "unrelated"), "f")) << "other directories can wait";
+  ASSERT_TRUE(resize(x, 7) && unlink(a, "x"));
+  EXPECT_EQ(errors(), "");
+  fill();
+  deep = kRootInode;
+  for (int i = 0; i < 40; ++i)
+    deep = find(deep, "deep");
+  EXPECT_EQ(attributes(find(deep, "y")).size, 7u);
+  tend();
+  EXPECT_EQ(count_records(machine(), "fj"), 0u);
+}
+
+TEST_F(TreeClones, FindTheLinksThatAFileDoesNotList) {
+  upgrade();
+  const InodeId original = file(directory(d, "a"), "x");
+  mutate_many(kNamePlacesMax, [&](size_t i) { return LinkOp{original, kRootInode, std::to_string(i)}; });
+  ASSERT_TRUE(link(original, directory(directory(d, "b"), "c"), "y"));
+  const InodeId top = clone(d, "clone");
+  fill(top);
+  fill(find(top, "a"));
+  EXPECT_EQ(attributes(find(find(top, "a"), "x")).nlink, 2u);
 }
 
 }  // namespace

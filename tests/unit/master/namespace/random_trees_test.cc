@@ -71,6 +71,7 @@ class RandomTrees {
     leader_.make_old_cluster();
     for (uint64_t server : {1, 2, 3})
       CHECK(leader_.tell(Leader::registration(server, "boot " + std::to_string(server))));
+    if (seed % 4 != 0) CHECK(leader_.tell(UpgradeTrees{}));
     open_sessions();
     look();
   }
@@ -437,7 +438,8 @@ class RandomTrees {
     files_ = unnamed_;
     for (const auto& [path, inode] : live_) {
       if (!inode.live) continue;
-      (inode.attributes.type == FileType::kDirectory ? directories_ : files_).push_back(inode.live);
+      const bool hidden = counters().upgraded && leader_.store().get(linked_copy_key(inode.live)).has_value();
+      if (!hidden) (inode.attributes.type == FileType::kDirectory ? directories_ : files_).push_back(inode.live);
       const size_t slash = path.rfind('/');
       if (!path.empty()) entries_.emplace_back(live_.at(path.substr(0, slash)).live, path.substr(slash + 1));
     }

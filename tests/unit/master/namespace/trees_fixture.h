@@ -20,6 +20,7 @@ class TreesTest : public ChunkTest {
   void TearDown() override { EXPECT_EQ(errors(), ""); }
   std::string errors() { return testing::errors_of(testing::check_machine(machine())); }
 
+  void upgrade() { ASSERT_TRUE(leader.tell(UpgradeTrees{})); }
   // Returns the snapshot's top directory.
   InodeId snapshot(InodeId top, const std::string& name) {
     EXPECT_TRUE(mutate(SnapshotOp{.directory = top, .name = name, .user = kAdmin}));
