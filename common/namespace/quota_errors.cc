@@ -6,6 +6,7 @@ namespace cairn {
 
 namespace {
 constexpr std::string_view kInTheWay = "mounts have reserved the rest of the quota of ";
+constexpr std::string_view kWithHeld = "with reserved space and removed files that are still open, ";
 
 std::string_view word_for(AccountKind kind) {
   return kind == AccountKind::kTree ? "the tree with inode " : kind == AccountKind::kUser ? "user " : "group ";
@@ -19,6 +20,14 @@ std::string to_string(AccountId account) {
 Error quota_reached(AccountId account, bool of_bytes, uint64_t limit) {
   return {ErrorCode::kQuota, "this would exceed the quota of " + to_string(account) + ", " + std::to_string(limit) +
                                  (of_bytes ? " bytes" : " files") + ": see 'cairn quota get'"};
+}
+
+Error quota_held(AccountId account, uint64_t limit_bytes) {
+  return {ErrorCode::kQuota, std::string(kWithHeld) + quota_reached(account, true, limit_bytes).context};
+}
+
+bool is_quota_held(const Error& error) {
+  return error.code == ErrorCode::kQuota && error.context.starts_with(kWithHeld);
 }
 
 Error escrow_in_the_way(AccountId account) {

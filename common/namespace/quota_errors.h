@@ -16,6 +16,9 @@ inline constexpr std::array<uint64_t Amount::*, 2> kAmountParts{&Amount::bytes, 
 // "user 1000"
 std::string to_string(AccountId account);
 Error quota_reached(AccountId account, bool of_bytes, uint64_t limit);
+// Like quota_reached(), if the change would fit without reservations and removed files that are still open.
+Error quota_held(AccountId account, uint64_t limit_bytes);
+bool is_quota_held(const Error& error);
 Error escrow_in_the_way(AccountId account);
 // The account that escrow_in_the_way() has named; none for other errors.
 std::optional<AccountId> account_in_the_way(const Error& error);

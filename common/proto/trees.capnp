@@ -220,6 +220,7 @@ struct AccountInfo {
   snapshotBytes @10 :UInt64;      # trees: SnapshotInfo.keptBytes of all snapshots in it
   trashFiles @11 :UInt64;
   trashBytes @12 :UInt64;
+  heldBytes @13 :UInt64;          # count against the limits beside `usage`: reservations, and growth of removed files
 }
 
 enum AccountChoice {
@@ -264,6 +265,7 @@ struct TermsRequest {
 struct TermsReply {
   limited @0 :List(UInt64) $as("InodeId");  # the trees with limits that contain the inode, ascending
   trash @1 :Bool;                 # directories: removed files are kept
+  reservedTo @2 :UInt64;          # files: the accounts already count growth up to this size in bytes; 0: none
 }
 
 struct TreeRules {

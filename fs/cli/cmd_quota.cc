@@ -81,6 +81,7 @@ boost::json::object account_json(const AccountInfo& info) {
                           {"directories", info.usage.directories},
                           {"bytes", info.usage.bytes},
                           {"stored_bytes", info.usage.stored_bytes},
+                          {"held_bytes", info.held_bytes},
                           {"hard_bytes", info.limits.hard.bytes},
                           {"soft_bytes", info.limits.soft.bytes},
                           {"hard_files", info.limits.hard.files},
@@ -98,7 +99,7 @@ boost::json::object account_json(const AccountInfo& info) {
 Text account_state(const AccountInfo& info) {
   if (!info.counted) return fmt::format("counting: {} %", info.counted_percent);
   const Amount& hard = info.limits.hard;
-  if ((hard.bytes != 0 && info.usage.bytes >= hard.bytes) ||
+  if ((hard.bytes != 0 && info.usage.bytes + info.held_bytes >= hard.bytes) ||
       (hard.files != 0 && info.usage.files + info.usage.directories >= hard.files))
     return in_colour("full", Colour::kBad);
   if (!info.bytes_grace_ms && !info.files_grace_ms) return "ok";
@@ -126,6 +127,12 @@ void print_accounts(const std::vector<AccountInfo>& accounts, bool json) {
          limits.soft == Amount{} ? "-" : duration_text(limits.grace_ms), account_state(info)});
   }
   table.print();
+  for (const AccountInfo& info : accounts) {
+    if (info.held_bytes == 0) continue;
+    print_line(
+        "{} {}: reserved space and removed files that are still open hold another {}", kind_name(info.account.kind),
+        info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account), human_bytes(info.held_bytes));
+  }
 }
 
 Result<Limits> changed_limits(const Limits& old, const QuotaArguments& arguments) {

@@ -69,12 +69,18 @@ void AccountCheck::count_inode(std::string_view key, std::string_view value) {
     const std::vector<AccountId>& trees = trees_above(directory);
     accounts.insert(accounts.end(), trees.begin(), trees.end());
   }
+  for (InodeId tree : inode.nameless ? inode.nameless->trees : std::vector<InodeId>()) {
+    auto account = objects_.tables.accounts.find({AccountKind::kTree, tree.value});
+    if (account != objects_.tables.accounts.end() && inode.nameless->counts_for(account->second))
+      accounts.push_back(account->first);
+  }
   std::ranges::sort(accounts);
   accounts.erase(std::ranges::unique(accounts).begin(), accounts.end());
   for (AccountId id : accounts) {
     auto account = objects_.tables.accounts.find(id);
-    if (account != objects_.tables.accounts.end() && a.inode.value < account->second.counted_below)
-      add_usage(counted_[id].usage, usage_of(inode), 1);
+    if (account == objects_.tables.accounts.end()) continue;
+    if (a.inode.value < account->second.counted_below) add_usage(counted_[id].usage, usage_of(inode), 1);
+    if (a.inode.value < account->second.held_below.value_or(0)) counted_[id].held_bytes += held_bytes_of(inode);
   }
 }
 
@@ -92,6 +98,7 @@ void AccountCheck::judge(AccountId id, const AccountRecord& account) {
   compare(text, "directories", account.usage.directories, counted.usage.directories);
   compare(text, "bytes", account.usage.bytes, counted.usage.bytes);
   compare(text, "bytes with copies", account.usage.stored_bytes, counted.usage.stored_bytes);
+  compare(text, "held bytes", account.held_bytes, counted.held_bytes);
   compare(text, "files in the trash", account.trash_files, counted.trash_files);
   compare(text, "bytes in the trash", account.trash_bytes, counted.trash_bytes);
   if (text.empty()) return;
@@ -103,7 +110,7 @@ void AccountCheck::judge(AccountId id, const AccountRecord& account) {
 
 void AccountCheck::finish() {
   for (const auto& [id, account] : objects_.tables.accounts) {
-    totals_.counting += account.counted_below != kAllCounted;
+    totals_.counting += account.is_counting();
     if (account.limits.any()) ++(id.kind == AccountKind::kTree ? totals_.limited_trees : totals_.limited_owners);
     judge(id, account);
   }

@@ -27,7 +27,7 @@ class AccountCheck {
  private:
   struct Counted {
     Usage usage;
-    uint64_t trash_files = 0, trash_bytes = 0;
+    uint64_t trash_files = 0, trash_bytes = 0, held_bytes = 0;
   };
 
   const std::vector<AccountId>& trees_above(InodeId directory);

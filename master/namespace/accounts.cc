@@ -5,13 +5,50 @@
 
 #include "common/namespace/quota_errors.h"
 #include "master/namespace/name_places.h"
+#include "master/namespace/tree.h"
 
 namespace cairn {
 namespace {
 
 bool counts_alike(const InodeRecord& a, const InodeRecord& b) {
   return usage_of(a) == usage_of(b) && a.attributes.uid == b.attributes.uid && a.attributes.gid == b.attributes.gid &&
-         a.parent == b.parent && a.names == b.names;
+         a.parent == b.parent && a.names == b.names && held_bytes_of(a) == held_bytes_of(b) && a.nameless == b.nameless;
+}
+
+// Changes of an account's sums, modulo 2^64.
+struct AccountChange {
+  Usage usage;
+  uint64_t held_bytes = 0;
+};
+using AccountChanges = std::map<AccountId, AccountChange>;
+
+// `sign`: 1 or -1. Leaves out the sums whose count has not reached the inode.
+void add_inode(const Transaction& tx, AccountChanges& changes, const InodeRecord& inode, int sign) {
+  const uint64_t number = inode.attributes.inode.value;
+  for (AccountId id : accounts_of(tx, inode)) {
+    const AccountRecord& account = *tx.accounts.find(id);
+    if (number < account.counted_below) add_usage(changes[id].usage, usage_of(inode), sign);
+    if (number < account.held_below.value_or(0))
+      changes[id].held_bytes += static_cast<uint64_t>(sign) * held_bytes_of(inode);
+  }
+}
+
+AccountRecord& change_account(Transaction& tx, AccountId id, const AccountChange& change) {
+  AccountRecord& account = tx.accounts.edit(id);
+  add_usage(account.usage, change.usage, 1);
+  account.held_bytes += change.held_bytes;
+  watch_soft_limits(tx, account);
+  return account;
+}
+
+// Also notes the growth that the operation must pay for.
+void change_accounts(Transaction& tx, const AccountChanges& changes) {
+  for (const auto& [id, change] : changes) {
+    if (change.usage == Usage{} && change.held_bytes == 0) continue;
+    if (!change_account(tx, id, change).limits.any()) continue;
+    add_usage(tx.growth[id], change.usage, 1);
+    tx.growth[id].bytes += change.held_bytes;
+  }
 }
 
 // A difference modulo 2^64, or 0 if it is negative.
@@ -34,7 +71,9 @@ Result<void> check_used(const Transaction& tx, AccountId id, Amount used, Amount
   for (uint64_t Amount::* part : kAmountParts) {
     const uint64_t limit = present_limit(tx, account, part);
     if (limit == 0 || more.*part == 0) continue;
-    if (used.*part > limit) return quota_reached(id, part == &Amount::bytes, limit);
+    const bool of_bytes = part == &Amount::bytes;
+    if (of_bytes && used.bytes > limit && used.bytes - limit <= account.held_bytes) return quota_held(id, limit);
+    if (used.*part > limit) return quota_reached(id, of_bytes, limit);
     if (escrow.*part > limit - used.*part) result = escrow_in_the_way(id);
   }
   return result;
@@ -66,13 +105,17 @@ std::vector<InodeId> trees_above(const RecordReader& records, InodeId directory)
 
 std::vector<AccountId> accounts_of(const RecordReader& records, const InodeRecord& inode) {
   const Attributes& a = inode.attributes;
-  if (records.accounts.empty() || usage_of(inode) == Usage{}) return {};
+  if (records.accounts.empty() || (usage_of(inode) == Usage{} && !inode.nameless)) return {};
   std::vector<AccountId> accounts{
       {AccountKind::kTree, a.inode.value}, {AccountKind::kUser, a.uid}, {AccountKind::kGroup, a.gid}};
   std::erase_if(accounts, [&](AccountId id) { return !records.accounts.find(id); });
   for (InodeId directory : parents_of(inode).directories) {
     for (InodeId tree : trees_above(records, directory))
       accounts.push_back({AccountKind::kTree, tree.value});
+  }
+  for (InodeId tree : inode.nameless ? inode.nameless->trees : std::vector<InodeId>()) {
+    const AccountRecord* account = records.accounts.find({AccountKind::kTree, tree.value});
+    if (account && inode.nameless->counts_for(*account)) accounts.push_back({AccountKind::kTree, tree.value});
   }
   std::ranges::sort(accounts);
   accounts.erase(std::ranges::unique(accounts).begin(), accounts.end());
@@ -86,6 +129,17 @@ Usage usage_of(const InodeRecord& inode) {
   return {.files = 1,
           .bytes = a.type == FileType::kRegular ? a.size : 0,
           .stored_bytes = a.allocated_bytes * copies_of(a.goal)};
+}
+
+uint64_t reserved_to(const InodeRecord& inode) {
+  return inode.reserved.end() > whole_blocks(inode.attributes.size) ? inode.reserved.end() : 0;
+}
+
+uint64_t held_bytes_of(const InodeRecord& inode) {
+  const Attributes& a = inode.attributes;
+  const uint64_t end = std::max(a.size, reserved_to(inode));
+  if (a.nlink > 0) return end - a.size;
+  return inode.nameless ? end - std::min(end, inode.nameless->start_bytes) : 0;
 }
 
 void add_usage(Usage& sum, const Usage& usage, int sign) {
@@ -105,33 +159,50 @@ Amount amount_of(const Usage& usage) {
   return {.bytes = usage.bytes, .files = usage.files + usage.directories};
 }
 
+Amount taken_of(const AccountRecord& account) {
+  Amount taken = amount_of(account.usage);
+  taken.bytes += account.held_bytes;
+  return taken;
+}
+
 void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after) {
   if (tx.accounts.empty() || (before && after && counts_alike(*before, *after))) return;
-  std::map<AccountId, Usage> changes;
-  for (const auto& [inode, sign] : {std::pair{before, -1}, std::pair{after, 1}}) {
-    if (!inode) continue;
-    for (AccountId id : accounts_of(tx, *inode)) {
-      if (inode->attributes.inode.value < tx.accounts.find(id)->counted_below)
-        add_usage(changes[id], usage_of(*inode), sign);
-    }
-  }
-  for (const auto& [id, change] : changes) {
-    if (change == Usage{}) continue;
+  AccountChanges changes;
+  if (before) add_inode(tx, changes, *before, -1);
+  if (after) add_inode(tx, changes, *after, 1);
+  change_accounts(tx, changes);
+}
+
+// The trees are stored, because the file's last directory may be removed, too.
+void limit_nameless(const Transaction& tx, InodeRecord& inode) {
+  const TreeCounters& counters = tx.counters().trees;
+  const bool limits = counters.limited_trees > 0 || counters.limited_owners > 0;
+  if (!counters.upgraded || !limits || inode.attributes.type != FileType::kRegular) return;
+  inode.nameless = Nameless{.start_bytes = std::max(inode.attributes.size, reserved_to(inode)),
+                            .trees = trees_above(tx, inode.parent),
+                            .index = tx.context().index};
+}
+
+void begin_counting_held(Transaction& tx) {
+  std::vector<AccountId> old;
+  tx.accounts.each([&](AccountId id, const AccountRecord& account) {
+    if (!account.held_below) old.push_back(id);
+  });
+  for (AccountId id : old) {
     AccountRecord& account = tx.accounts.edit(id);
-    add_usage(account.usage, change, 1);
-    watch_soft_limits(tx, account);
-    if (account.limits.any()) add_usage(tx.growth[id], change, 1);
+    if (!account.is_counting()) ++tx.counters().trees.counting;
+    account.held_below = 0;
   }
 }
 
 // Goes through all inodes by number, once for all accounts that are being counted. No directory can move into or out of
 // a tree meanwhile, so an inode changes its accounts only with its own record.
 void count_accounts(Transaction& tx, uint32_t budget) {
-  std::map<AccountId, Usage> found;
+  AccountChanges found;
   uint64_t from = kAllCounted;
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
-    if (account.counted_below != kAllCounted) found[id] = {};
-    from = std::min(from, account.counted_below);
+    if (account.is_counting()) found[id] = {};
+    from = std::min(from, account.count_from());
   });
   uint64_t next = kAllCounted;
   uint32_t seen = 0;
@@ -143,22 +214,25 @@ void count_accounts(Transaction& tx, uint32_t budget) {
             if (!inode) return false;
             inode->attributes.inode = id;
             for (AccountId account : accounts_of(tx, *inode)) {
-              if (id.value >= tx.accounts.find(account)->counted_below) add_usage(found[account], usage_of(*inode), 1);
+              const auto sums = found.find(account);
+              if (sums == found.end()) continue;
+              const AccountRecord& record = *tx.accounts.find(account);
+              if (id.value >= record.counted_below) add_usage(sums->second.usage, usage_of(*inode), 1);
+              if (id.value >= record.held_below.value_or(kAllCounted)) sums->second.held_bytes += held_bytes_of(*inode);
             }
             return true;
           });
-  for (const auto& [id, usage] : found) {
-    AccountRecord& account = tx.accounts.edit(id);
-    add_usage(account.usage, usage, 1);
+  for (const auto& [id, sums] : found) {
+    AccountRecord& account = change_account(tx, id, sums);
     if (account.counted_below < next) account.inodes_seen += seen;
     account.counted_below = std::max(account.counted_below, next);
-    watch_soft_limits(tx, account);
+    if (account.held_below) account.held_below = std::max(*account.held_below, next);
   }
   if (next == kAllCounted) tx.counters().trees.counting = 0;
 }
 
 void watch_soft_limits(const Transaction& tx, AccountRecord& account) {
-  const Amount used = amount_of(account.usage);
+  const Amount used = taken_of(account);
   for (uint64_t Amount::* part : kAmountParts) {
     uint64_t& over_ms = account.over_soft_ms.*part;
     if (account.limits.soft.*part == 0 || used.*part <= account.limits.soft.*part) {
@@ -174,7 +248,7 @@ void erase_account(Transaction& tx, AccountId id) {
   if (!account) return;
   TreeCounters& counters = tx.counters().trees;
   if (account->limits.any()) --(id.kind == AccountKind::kTree ? counters.limited_trees : counters.limited_owners);
-  if (account->counted_below != kAllCounted) --counters.counting;
+  if (account->is_counting()) --counters.counting;
   tx.accounts.erase(id);
   tx.growth.erase(id);
   tx.known_trees.clear();
@@ -191,7 +265,7 @@ Amount escrow_of(const Transaction& tx, const AccountRecord& account) {
 }
 
 Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow) {
-  const Amount used = amount_of(tx.accounts.find(id)->usage);
+  const Amount used = taken_of(*tx.accounts.find(id));
   return check_used(tx, id, {used.bytes + more.bytes, used.files + more.files}, more, beside_escrow);
 }
 
@@ -204,7 +278,7 @@ Result<void> pay(Transaction& tx, SessionId session, Payment payment) {
       take_escrow(tx, id, session, more);
       continue;
     }
-    Result<void> fits = check_used(tx, id, amount_of(tx.accounts.find(id)->usage), more, payment == Payment::kFree);
+    Result<void> fits = check_used(tx, id, taken_of(*tx.accounts.find(id)), more, payment == Payment::kFree);
     if (!fits && !account_in_the_way(fits.error())) return fits;
     if (!fits) result = fits;
   }

@@ -3,7 +3,10 @@
 // An inode with a name counts once for its owner, its group, and each tree that has one of its names. A tree includes
 // its top directory. Transaction::put_inode() keeps the sums up to date, so the operations need not know about them.
 //
-// Mounts make changes without asking, within their escrow. Usage and escrow together stay within the limit.
+// Held bytes count against the limits, but are not usage: reservations past the end of a file, and the growth of an
+// open file since it lost its last name.
+//
+// Mounts make changes without asking, within their escrow. Usage, held bytes and escrow together stay within the limit.
 #pragma once
 
 #include <vector>
@@ -18,7 +21,12 @@ std::vector<InodeId> trees_above(const RecordReader& records, InodeId directory)
 // The existing accounts for which the inode counts, ascending.
 std::vector<AccountId> accounts_of(const RecordReader& records, const InodeRecord& inode);
 Usage usage_of(const InodeRecord& inode);
+uint64_t held_bytes_of(const InodeRecord& inode);
+// The end of the file's reservations if that is past its last block, otherwise 0.
+uint64_t reserved_to(const InodeRecord& inode);
 Amount amount_of(const Usage& usage);
+// The amount that counts against the limits: usage and held bytes.
+Amount taken_of(const AccountRecord& account);
 // `sign`: 1 or -1. Sums are modulo 2^64.
 void add_usage(Usage& sum, const Usage& usage, int sign);
 // Whether AccountRecord::trash_files of one of TrashRecord::trees includes the entry.
@@ -26,6 +34,10 @@ bool has_counted(const AccountRecord& account, const TrashRecord& entry);
 
 // Call this when an inode is created (no `before`), changed, or erased (no `after`).
 void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after);
+// Call this before an open file without a name is written for the first time. Sets InodeRecord::nameless.
+void limit_nameless(const Transaction& tx, InodeRecord& inode);
+// Starts to count the held bytes of accounts from before UpgradeTrees. Their limits stay in force meanwhile.
+void begin_counting_held(Transaction& tx);
 // Continues to count new accounts, with up to `budget` inodes.
 void count_accounts(Transaction& tx, uint32_t budget);
 // Starts or ends the grace times, according to usage and limits.

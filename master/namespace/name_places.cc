@@ -32,6 +32,7 @@ void list_place(InodeRecord& inode, NamePlace old, NamePlace place) {
 }  // namespace
 
 void gain_name(const Transaction& tx, InodeRecord& inode, NamePlace place) {
+  inode.nameless.reset();
   const bool directory = inode.attributes.type == FileType::kDirectory;
   if (has_name_index(tx) && directory) {
     inode.names = {place};

@@ -69,7 +69,7 @@ static void visit_reserved(FieldDecoder& io, ReservedRanges& reserved) {
 }
 
 static void visit_extras(FieldEncoder& io, const InodeRecord& v) {
-  io.nested(InodeExtras{v.stamps, v.names, v.trash_due_ms});
+  io.nested(InodeExtras{v.stamps, v.names, v.trash_due_ms, v.nameless});
 }
 static void visit_extras(FieldDecoder& io, InodeRecord& v) {
   InodeExtras extras;
@@ -77,6 +77,7 @@ static void visit_extras(FieldDecoder& io, InodeRecord& v) {
   v.stamps = std::move(extras.stamps);
   v.names = std::move(extras.names);
   v.trash_due_ms = extras.trash_due_ms;
+  v.nameless = std::move(extras.nameless);
 }
 
 static void visit(auto& io, InodeRecord& v, uint8_t format) {
@@ -96,7 +97,7 @@ static void visit(auto& io, InodeRecord& v, uint8_t format) {
 std::string encode(const InodeRecord& r) {
   const size_t ranges = r.reserved.all().size();
   uint8_t format = r.attributes.writer_ahead ? kWriterAheadFormat : ranges == 0 ? kFormat : kReservedFormat;
-  if (r.stamps != Stamps() || !r.names.empty() || r.trash_due_ms != 0) format = kExtrasFormat;
+  if (r.stamps != Stamps() || !r.names.empty() || r.trash_due_ms != 0 || r.nameless) format = kExtrasFormat;
   return encode_record(r, format, 128 + r.symlink_target.size() + 8 * ranges);
 }
 Result<void> decode(std::string_view bytes, InodeRecord& r) {

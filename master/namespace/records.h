@@ -49,6 +49,7 @@ struct InodeRecord {
   uint64_t reserved_bytes = 0;
   Stamps stamps;
   uint64_t trash_due_ms = 0;  // log time; not 0: it is in the trash
+  std::optional<Nameless> nameless;
 
   bool operator==(const InodeRecord&) const = default;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/units.h"
+#include "master/namespace/accounts.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/history.h"
 #include "master/namespace/name_places.h"
@@ -188,12 +189,13 @@ void keep_or_remove(Transaction& tx, InodeRecord& inode, const Removal& removal)
   tx.put_inode(inode);
 }
 
-void put_orphan(Transaction& tx, const InodeRecord& inode, const OrphanRecord& orphan) {
+void put_orphan(Transaction& tx, InodeRecord inode, const OrphanRecord& orphan) {
   const InodeId id = inode.attributes.inode;
   for (SessionId holder : orphan.holders)
     tx.put(keys::session_orphan(holder, id), {});
   tx.put(keys::orphan(id), encode(orphan));
   ++tx.counters().orphans;
+  limit_nameless(tx, inode);
   tx.put_inode(inode);
 }
 
@@ -223,7 +225,11 @@ void release_orphan(Transaction& tx, SessionId session, InodeId id) {
   }
   tx.erase(keys::orphan(id));
   --tx.counters().orphans;
-  if (std::optional<InodeRecord> inode = tx.inode(id); inode && inode->trash_due_ms == 0) remove_inode(tx, *inode);
+  std::optional<InodeRecord> inode = tx.inode(id);
+  if (inode && inode->trash_due_ms == 0) return remove_inode(tx, *inode);
+  if (!inode || !inode->nameless) return;
+  inode->nameless.reset();  // closed files in the trash do not count against quotas
+  tx.put_inode(*inode);
 }
 
 // Removes the refs from `first` on, or makes them invisible and leaves the removal to Tick.

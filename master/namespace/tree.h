@@ -72,7 +72,7 @@ struct Removal {
 // the trash, or as an orphan if one of the holders is alive; otherwise it is removed. Writes or erases the inode.
 void keep_or_remove(Transaction& tx, InodeRecord& inode, const Removal& removal);
 // Writes an inode without a name, and which sessions hold it.
-void put_orphan(Transaction& tx, const InodeRecord& inode, const OrphanRecord& orphan);
+void put_orphan(Transaction& tx, InodeRecord inode, const OrphanRecord& orphan);
 // Call this before the inode gets its first name. False if it had a name before: it cannot get a new one.
 bool take_from_orphans(Transaction& tx, InodeId inode);
 // The inode is no longer an orphan, if it was one.

@@ -69,7 +69,8 @@ AccountInfo info_of(const RecordReader& records, AccountId id, uint64_t log_time
           .bytes_grace_ms = grace_left(account.over_soft_ms.bytes),
           .files_grace_ms = grace_left(account.over_soft_ms.files),
           .trash_files = account.trash_files,
-          .trash_bytes = account.trash_bytes};
+          .trash_bytes = account.trash_bytes,
+          .held_bytes = account.held_bytes};
 }
 
 // Some of them may not exist.
@@ -105,7 +106,9 @@ Result<TermsReply> read_terms(const RecordReader& records, InodeId id) {
   if (!inode) return inode.error();
   if (in_snapshot(id)) return TermsReply{};
   const bool directory = inode->attributes.type == FileType::kDirectory;
-  return TermsReply{.limited = limited_trees(records, *inode), .trash = directory && trash_time(records, id).ms > 0};
+  return TermsReply{.limited = limited_trees(records, *inode),
+                    .trash = directory && trash_time(records, id).ms > 0,
+                    .reserved_to = records.counters().trees.upgraded ? reserved_to(*inode) : 0};
 }
 
 Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request) {
@@ -182,7 +185,7 @@ Result<StatFsReply> limit_space(const RecordReader& records, const StatFsRequest
   uint64_t least_bytes = UINT64_MAX, least_files = UINT64_MAX;
   for (InodeId tree : limited_trees(records, *inode)) {
     const AccountRecord& account = *records.accounts.find({AccountKind::kTree, tree.value});
-    const Amount used = amount_of(account.usage), &hard = account.limits.hard, &soft = account.limits.soft;
+    const Amount used = taken_of(account), &hard = account.limits.hard, &soft = account.limits.soft;
     const Amount limit{hard.bytes != 0 ? hard.bytes : soft.bytes, hard.files != 0 ? hard.files : soft.files};
     const Amount left{limit.bytes - std::min(limit.bytes, used.bytes), limit.files - std::min(limit.files, used.files)};
     if (limit.bytes != 0 && left.bytes < least_bytes) {

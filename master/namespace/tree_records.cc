@@ -11,8 +11,12 @@ static void visit(auto& io, Span& v) {
 static void visit(auto& io, NamePlace& v) {
   io(v.directory, v.cookie);
 }
+static void visit(auto& io, Nameless& v) {
+  io(v.start_bytes, v.trees, v.index);
+}
 static void visit(auto& io, InodeExtras& v) {
   io(v.stamps.since, v.stamps.xattrs_since, v.stamps.placed, v.stamps.was_in, v.names, v.trash_due_ms);
+  if (io.has_more(v.nameless.has_value())) io(v.nameless);
 }
 static void visit(auto& io, TreeCounters& v) {
   io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,
@@ -48,6 +52,7 @@ static void visit(auto& io, AccountRecord& v) {
   io(v.usage.files, v.usage.directories, v.usage.bytes, v.usage.stored_bytes, v.limits.hard, v.limits.soft,
      v.limits.grace_ms, v.counted_below, v.inodes_seen, v.over_soft_ms, v.escrow, v.created_index, v.trash_files,
      v.trash_bytes);
+  if (io.has_more(v.held_below.has_value())) io(v.held_bytes, v.held_below);
 }
 static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,

@@ -2,6 +2,7 @@
 // trees"). Plain values; no thread or lifetime rules.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -129,6 +130,23 @@ struct AccountRecord {
   std::vector<Escrow> escrow;
   uint64_t created_index = 0;  // of the log entry
   uint64_t trash_files = 0, trash_bytes = 0;
+  uint64_t held_bytes = 0;             // count against the limits beside `usage` (accounts.h)
+  std::optional<uint64_t> held_below;  // like `counted_below`, for `held_bytes`; no value before UpgradeTrees
+
+  // The inode with which the count continues.
+  uint64_t count_from() const { return std::min(counted_below, held_below.value_or(kAllCounted)); }
+  bool is_counting() const { return count_from() != kAllCounted; }
+};
+
+// Lets quotas limit the growth of an open file without a name.
+struct Nameless {
+  uint64_t start_bytes = 0;    // its size when it lost its name, with reservations
+  std::vector<InodeId> trees;  // those with an account that contained it then
+  uint64_t index = 0;          // of that log entry
+
+  // False for a later account of one of the trees.
+  bool counts_for(const AccountRecord& tree) const { return tree.created_index < index; }
+  bool operator==(const Nameless&) const = default;
 };
 
 // Key: (InodeRecord::trash_due_ms, inode). The directory is InodeRecord::parent.
@@ -189,6 +207,7 @@ struct InodeExtras {
   Stamps stamps;
   std::vector<NamePlace> names;
   uint64_t trash_due_ms = 0;
+  std::optional<Nameless> nameless;
 };
 
 // decode() returns kCorrupt if the bytes cannot be decoded.

@@ -197,6 +197,8 @@ Task<void> Trees::tend(uint64_t leadership) {
   for (bool busy = false;;) {
     const bool leads = co_await rest(busy ? kStepPause : kTreesIdle, leadership);
     if (!leads) co_return;
+    auto has_accounts = [](const RecordReader& records) -> Result<bool> { return !records.accounts.empty(); };
+    if (*core_.machine().read(ReadMode::kMemoryOnly, has_accounts)) (void)co_await upgrade();  // or in the next round
     busy = co_await tending_.step();
   }
 }

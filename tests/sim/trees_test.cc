@@ -213,6 +213,18 @@ TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
   EXPECT_TRUE(write(1, "c", "x").failed_with(ErrorCode::kQuota));
 }
 
+TEST_F(Trees, ClosingARemovedFileFreesItsPartOfAQuotaForTheNextCall) {
+  start();
+  change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
+  simulator().run_for(2s);
+  const Result<HandleId> open = write_unsynced(1, "a", "x");
+  ASSERT_TRUE(open && remove("a"));
+  ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.write(*open, 1, Buffer::copy_of(std::string(1000, 'x'))); }));
+  EXPECT_TRUE(write(2, "b", "x").failed_with(ErrorCode::kQuota));
+  cluster_->mount_node(1).spawn(cluster_->file_system(1)->release(*open));
+  EXPECT_TRUE(write(2, "c", std::string(1000, 'x')));
+}
+
 TEST_F(Trees, ADeadMountsPartOfAQuotaIsFreed) {
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});

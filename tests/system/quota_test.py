@@ -8,10 +8,12 @@ import os
 import time
 
 from local_cluster import main, run, wait_for
+from system_calls import fallocate
 from tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails, make_directory,
                         make_varied_tree, refused, repeating, start, write)
 
 WRITERS = 10
+KEEP_SIZE, PUNCH_HOLE = 1, 2
 
 
 def until_refused(step):
@@ -87,6 +89,57 @@ def every_call_that_adds_is_limited(cluster):
     cairn("quota", "remove", tree)
     cairn("trash", "restore", tree)
     assert assert_usage(inner)["bytes"] == 6 * MIB
+
+
+def blocks_that_fit(fd):
+    """Writes blocks of 64 KiB until EDQUOT."""
+    def step(done):
+        assert done < 100, "the limit does not hold"
+        os.write(fd, bytes(64 * KIB))
+    return until_refused(step)
+
+
+def reservations_are_limited(cluster):
+    one, two = start(cluster, 2)
+    tree = make_directory(f"{one}/tree")
+    for account in ([tree], [one, "--user", "0"]):
+        cairn("quota", "set", *account, "--bytes", "1M")
+        with open(f"{tree}/reserved", "wb", buffering=0) as f, open(f"{two}/tree/other", "wb", buffering=0) as other:
+            with fails(errno.EDQUOT):
+                fallocate(f.fileno(), KEEP_SIZE, 0, MIB + 1)
+            for _ in range(2):  # the same range counts once
+                fallocate(f.fileno(), KEEP_SIZE, 0, 768 * KIB)
+            assert [(a["bytes"], a["held_bytes"]) for a in cairn_json("quota", "list", two)["accounts"]] == [(0, 768 * KIB)]
+            assert blocks_that_fit(other.fileno()) == 4
+            assert f.write(bytes(256 * KIB)) == 256 * KIB  # although the quota is full
+            if account == [tree]:
+                f.truncate(256 * KIB)
+            else:
+                fallocate(f.fileno(), KEEP_SIZE | PUNCH_HOLE, 256 * KIB, MIB)
+            assert (blocks_that_fit(other.fileno()), blocks_that_fit(f.fileno())) == (8, 0)
+        cairn("quota", "remove", *account)
+    assert_consistent(cluster)
+
+
+def files_without_a_name_are_limited(cluster):
+    one, two = start(cluster, 2)
+    tree = make_directory(f"{one}/tree")
+    cairn("quota", "set", tree, "--bytes", "1M")
+    for remover, trash in ((one, False), (two, True)):
+        if trash:
+            cairn("trash", "set", tree, "1d")
+        with open(make_directory(f"{tree}/sub") + "/file", "wb") as f:
+            run(["rm", "-r", f"{remover}/tree/sub"])
+            assert blocks_that_fit(f.fileno()) == 16
+            assert assert_usage(tree)["bytes"] == 0
+            assert os.statvfs(tree).f_bavail == 0
+            assert "still open hold another 1" in cairn("quota", "get", tree)
+        wait_for("the close to free the quota", lambda: cairn_json("du", tree)["held_bytes"] == 0)
+    with open(os.open(tree, os.O_TMPFILE | os.O_WRONLY), "wb") as f:
+        assert blocks_that_fit(f.fileno()) == 16
+        run(["ln", "-L", f"/proc/{os.getpid()}/fd/{f.fileno()}", f"{tree}/named"])
+    assert assert_usage(tree)["bytes"] == MIB
+    assert_consistent(cluster)
 
 
 def users_groups_and_soft_limits(cluster):
@@ -185,4 +238,5 @@ def du_equals_a_count(cluster):
 
 
 if __name__ == "__main__":
-    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, users_groups_and_soft_limits, du_equals_a_count])
+    main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, reservations_are_limited, files_without_a_name_are_limited,
+          users_groups_and_soft_limits, du_equals_a_count])

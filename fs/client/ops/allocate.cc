@@ -23,6 +23,12 @@ Task<Result<void>> room_for(Client& client, const Inode& inode, uint64_t offset,
   co_return Result<void>();
 }
 
+// The size that quotas count for a file with a reservation up to `end`. The rest of its last block is free.
+uint64_t size_with_reservation(uint64_t size, uint64_t end) {
+  const auto blocks = [](uint64_t bytes) { return (bytes + kBlockSizeBytes - 1) / kBlockSizeBytes; };
+  return blocks(end) > blocks(size) ? blocks(end) * kBlockSizeBytes : size;
+}
+
 Task<Result<uint64_t>> without_offset(Task<Result<void>> change) {
   Result<void> done = co_await std::move(change);
   co_return done ? Result<uint64_t>(0) : done.error();
@@ -50,13 +56,16 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     done = co_await change_content(client, inode, [](uint64_t size) { return size; }, wanted, zero);
   }
   if (done && change != FileSystem::RangeChange::kPunch) {
-    auto end = [&](uint64_t size) { return keep_size ? size : offset + length; };
+    auto end = [&](uint64_t size) {
+      return keep_size ? size_with_reservation(size, offset + length) : offset + length;
+    };
     auto allocate = [&](const StillWanted& paid) {
       return without_offset(writer.allocate(offset, length, keep_size, paid));
     };
     done = co_await change_content(client, inode, end, wanted, allocate);
   }
   if (!done && !done.failed_with(ErrorCode::kInterrupted)) client.handles.error_told(id);  // unless no caller gets it
+  if (offset + length > client.view.seen(inode.attributes).size) co_await report_reservation(client, inode);
   co_return done ? Result<void>() : done.error();
 }
 

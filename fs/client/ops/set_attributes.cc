@@ -72,6 +72,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
   const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;
   Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id, request);
+  if (changes.size && client.escrow.reserved_to(inode.attributes) != 0u)
+    client.escrow.forget_terms(id);     // truncating frees reservations
   FileWriter* writer = inode.writer();  // it may have been created meanwhile
   if (written && writer) writer->time_is(reply ? reply->attributes.mtime : *written, reply.has_value());
   if (!reply && writer && changes.size) writer->size_in_doubt();

@@ -43,10 +43,13 @@ class Pricer {
     const Inode* inode = client_.inodes.find(op.inode);
     if (!inode || !ops::holds_exclusively(client_, *inode)) return std::nullopt;
     const Attributes now = client_.view.seen(inode->attributes);
-    const Amount amount{.bytes = now.type == FileType::kRegular ? now.size : 0, .files = 1};
-    return Charge{
-        escrow_.accounts({}, op.uid == now.uid ? std::nullopt : op.uid, op.gid == now.gid ? std::nullopt : op.gid),
-        amount};
+    std::vector<AccountId> accounts =
+        escrow_.accounts({}, op.uid == now.uid ? std::nullopt : op.uid, op.gid == now.gid ? std::nullopt : op.gid);
+    if (accounts.empty() || now.type != FileType::kRegular) return Charge{std::move(accounts), {.files = 1}};
+    if (const std::optional<uint64_t> reserved_to = escrow_.reserved_to(inode->attributes))
+      return Charge{std::move(accounts), {.bytes = std::max(now.size, *reserved_to), .files = 1}};
+    unknown = op.inode;
+    return std::nullopt;
   }
   std::optional<Charge> operator()(const auto&) { return Charge{}; }
 
@@ -69,11 +72,14 @@ class Pricer {
 struct Growth {
   bool take(Client& client, const Inode& inode, const std::function<uint64_t(uint64_t)>& end) {
     const Attributes now = client.view.seen(inode.attributes);
-    if (now.nlink == 0 || end(now.size) <= now.size) return true;
+    if (end(now.size) <= now.size) return true;
     const std::vector<InodeId>* trees = client.escrow.trees_of(now, has_terms);
-    lacks_terms = !trees;
-    if (!trees) return false;
-    Charge charge{client.escrow.accounts(*trees, now.uid, now.gid), {.bytes = end(now.size) - now.size}};
+    const std::optional<uint64_t> reserved_to = client.escrow.reserved_to(inode.attributes, has_terms);
+    lacks_terms = !trees || !reserved_to;
+    if (lacks_terms) return false;
+    const uint64_t paid_to = std::max(now.size, *reserved_to);
+    if (end(now.size) <= paid_to) return true;
+    Charge charge{client.escrow.accounts(*trees, now.uid, now.gid), {.bytes = end(now.size) - paid_to}};
     if (!client.escrow.covers(charge)) lacks = std::move(charge);
     if (!lacks) client.escrow.take(charge);
     return !lacks;
@@ -136,6 +142,13 @@ Task<Result<uint64_t>> change_content(Client& client, Inode& inode, std::functio
 
 Task<void> report_size(Client& client, InodeId inode) {
   if (client.escrow.any_limits()) co_await sync_if_uncommitted(client.inodes.find(inode));
+}
+
+Task<void> report_reservation(Client& client, Inode& inode) {
+  const std::vector<InodeId>* trees = client.escrow.trees_of(inode.attributes);
+  if (trees && trees->empty() && !client.escrow.rules().owner_limits) co_return;
+  co_await sync_if_uncommitted(&inode);
+  client.escrow.forget_terms(inode.id());
 }
 
 Task<void> complete_for_trash(Client& client, InodeId directory, const std::string& name) {

@@ -14,13 +14,16 @@ Task<Result<std::optional<Escrow::Charge>>> prepare_local_change(Client& client,
 
 // Makes a change of a file's content inside the gate. `change` calls its argument when it has the exclusive lease and
 // the Sender's lock, and returns kInterrupted without an effect if that returns false; it is then called again with
-// more escrow. `end`: where the file will at least end, given its size.
+// more escrow. `end`: where the file or its reservations will at least end, given its size.
 using ContentChange = std::function<Task<Result<uint64_t>>(const FileSystem::StillWanted&)>;
 Task<Result<uint64_t>> change_content(Client& client, Inode& inode, std::function<uint64_t(uint64_t)> end,
                                       const FileSystem::StillWanted& wanted, ContentChange change);
 
 // Call this before the masters give a file another owner or directory. They must know its size to check the limits.
 Task<void> report_size(Client& client, InodeId inode);
+// Call this after fallocate has reserved or freed space past the end of a file. The price of later writes depends on
+// it.
+Task<void> report_reservation(Client& client, Inode& inode);
 // Call this before a name is removed or replaced. If the file goes to the trash, its data must be complete there.
 Task<void> complete_for_trash(Client& client, InodeId directory, const std::string& name);
 

@@ -30,12 +30,22 @@ void Escrow::start_session(const TreeRules& rules) {
 const std::vector<InodeId>* Escrow::trees_of(const Attributes& inode, bool fresh) const {
   static const std::vector<InodeId> kNone;
   if (!rules_.tree_limits) return &kNone;
+  const TermsReply* terms = terms_of(inode, fresh);
+  return terms ? &terms->limited : nullptr;
+}
+
+std::optional<uint64_t> Escrow::reserved_to(const Attributes& file, bool fresh) const {
+  if (const TermsReply* terms = terms_of(file, fresh)) return terms->reserved_to;
+  return file.allocated_bytes == 0 ? std::optional<uint64_t>(0) : std::nullopt;
+}
+
+const TermsReply* Escrow::terms_of(const Attributes& inode, bool fresh) const {
   auto known = terms_.find(inode.inode);
   if (known == terms_.end()) return nullptr;
   const uint64_t tenure = known->second.tenure;
   const bool valid =
       fresh || inode.type == FileType::kDirectory || (tenure != 0 && tenure == leases_.tenure(inode.inode));
-  return valid ? &known->second.reply.limited : nullptr;
+  return valid ? &known->second.reply : nullptr;
 }
 
 void Escrow::remember(InodeId inode, Terms terms) {

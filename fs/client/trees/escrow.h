@@ -33,6 +33,8 @@ class Escrow {
   // The limited trees that contain the inode. Null: call ask_terms() first. `fresh`: it was just called for this file,
   // so the answer counts even if the lease has changed hands since.
   const std::vector<InodeId>* trees_of(const Attributes& inode, bool fresh = false) const;
+  // TermsReply::reserved_to. No value: call ask_terms() first. `file`: without uncommitted changes.
+  std::optional<uint64_t> reserved_to(const Attributes& file, bool fresh = false) const;
   Task<Result<void>> ask_terms(InodeId inode, TimePoint deadline);
   // For an inode that this mount has just created without asking.
   void inherit(InodeId directory, InodeId made);
@@ -62,6 +64,7 @@ class Escrow {
     uint64_t tenure = 0;  // of the inode's exclusive lease
     TimePoint asked{};
   };
+  const TermsReply* terms_of(const Attributes& inode, bool fresh) const;
   Amount lacking(AccountId account, Amount amount) const;
   Task<Result<void>> ask_for(AccountId account, Amount amount, TimePoint deadline);
   void remember(InodeId inode, Terms terms);

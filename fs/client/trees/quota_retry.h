@@ -16,6 +16,7 @@ class QuotaRetry {
   std::optional<Duration> pause_after(const Error& error) {
     // The leader is reclaiming the escrow of all mounts.
     if (account_in_the_way(error)) return std::exchange(pause_, std::min(2 * pause_, kPauseMax));
+    if (is_quota_held(error) && waits_for_closes_++ < kWaitsForCloses) return kPauseMax;
     if (error.code == ErrorCode::kQuota && !std::exchange(waited_for_removals_, true)) return kRemovalsReported;
     return std::nullopt;
   }
@@ -24,9 +25,12 @@ class QuotaRetry {
   static constexpr Duration kPauseMax = std::chrono::milliseconds(50);
   // Another mount may just have removed files, and reports that within 20 ms (kJournalGather).
   static constexpr Duration kRemovalsReported = std::chrono::milliseconds(40);
+  // A removed file may be closed already. Mounts report that every 200 ms (kClosedPeriod).
+  static constexpr int kWaitsForCloses = 8;
 
   Duration pause_ = std::chrono::milliseconds(3);
   bool waited_for_removals_ = false;
+  int waits_for_closes_ = 0;
 };
 
 }  // namespace cairn

@@ -40,6 +40,7 @@ void open_account(Transaction& tx, AccountId id, const InodeRecord& directory) {
   } else {
     ++tx.counters().trees.counting;
   }
+  if (tx.counters().trees.upgraded) account.held_below = account.counted_below;
   tx.known_trees.clear();
 }
 
@@ -96,7 +97,7 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
   if (Result<void> fits = check_limits(tx, escrow.account, escrow.amount, true); !fits) return fits.error();
   AccountRecord& account = tx.accounts.edit(escrow.account);
   std::erase_if(account.escrow, [&](const AccountRecord::Escrow& one) { return !tx.is_alive(one.session); });
-  const Amount used = amount_of(account.usage), promised = escrow_of(tx, account);
+  const Amount used = taken_of(account), promised = escrow_of(tx, account);
   auto own = std::ranges::find(account.escrow, op.session, &AccountRecord::Escrow::session);
   if (own == account.escrow.end()) own = account.escrow.insert(own, {op.session, {}});
   for (uint64_t Amount::* part : kAmountParts) {

@@ -65,6 +65,7 @@ Reply apply_command(Transaction& tx, const UpgradeTrees&) {
   TreeCounters& trees = tx.counters().trees;
   trees.upgraded = true;
   trees.has_removals = true;  // selects the format of the counters that older masters refuse
+  begin_counting_held(tx);
   return ReplyBody{EmptyReply{}};
 }
 

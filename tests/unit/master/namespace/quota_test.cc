@@ -112,5 +112,48 @@ TEST_F(Quotas, CountTheTrashAndSnapshotsSeparately) {
   EXPECT_EQ(read([&](auto& records) { return limit_space(records, {.inode = d}, all); })->free_bytes, 5000u - 4096);
 }
 
+TEST_F(Quotas, HoldReservationsFromBeforeAnUpgrade) {
+  set_quota(d, {.hard = {.bytes = 10'000}});
+  const InodeId f = file(d, "f"), g = file(d, "g");
+  ASSERT_TRUE(mutate(CommitOp{.inode = f, .reservations = {{0, 8192}}}));
+  EXPECT_EQ(account(d).held_bytes, 0u);
+  leader.restart();
+  upgrade();
+  EXPECT_ERROR(resize(g, 10'001), ErrorCode::kQuota);
+  EXPECT_EQ(errors(), "");
+  tend();
+  EXPECT_EQ(account(d).held_bytes, 8192u);
+  EXPECT_EQ(account(d).usage.bytes, 0u);
+  EXPECT_ERROR(resize(g, 1809), ErrorCode::kQuota);
+  EXPECT_TRUE(resize(g, 1808) && resize(f, 8192));
+  EXPECT_EQ(account(d).held_bytes, 0u);
+}
+
+TEST_F(Quotas, HoldTheGrowthOfARemovedFileUntilItIsClosed) {
+  upgrade();
+  set_quota(d, {.hard = {.bytes = 1000}});
+  for (uint64_t trash_ms : {0u, 1000u}) {
+    set_trash(d, trash_ms);
+    const InodeId sub = directory(d, "sub"), f = file(sub, "f");
+    ASSERT_TRUE(resize(f, 300) && mutate(UnlinkOp{sub, "f", {session}}) && rmdir(d, "sub"));
+    EXPECT_ERROR(resize(f, 1301), ErrorCode::kQuota);
+    EXPECT_TRUE(resize(f, 1300));
+    EXPECT_EQ(account(d).usage.bytes, 0u);
+    EXPECT_EQ(errors(), "");
+    ASSERT_TRUE(mutate(ReleaseOrphansOp{{f}}));
+    EXPECT_EQ(account(d).held_bytes, 0u);
+  }
+}
+
+TEST_F(Quotas, DoNotInheritTheRemovedFilesOfAnEarlierQuota) {
+  upgrade();
+  set_quota(d, {.hard = {.bytes = 1000}});
+  const InodeId f = mutate(CreateOp{.parent = d, .open = true, .unnamed = true}).value().attributes.inode;
+  ASSERT_TRUE(resize(f, 1000) && mutate(SetQuotaOp{.directory = d, .remove = true, .user = kAdmin}));
+  set_quota(d, {.hard = {.bytes = 1000}});
+  ASSERT_TRUE(mutate(ReleaseOrphansOp{{f}}));
+  EXPECT_EQ(account(d).held_bytes, 0u);
+}
+
 }  // namespace
 }  // namespace cairn

@@ -484,7 +484,7 @@ class RandomTrees {
     std::map<AccountId, Amount> sums;
     const TreeTables tables = tables_of(leader_).trees;
     for (const auto& [id, account] : tables.accounts) {
-      Amount& sum = sums[id] = amount_of(account.usage);
+      Amount& sum = sums[id] = taken_of(account);
       for (const AccountRecord::Escrow& escrow : account.escrow) {
         if (machine().session(escrow.session)) sum = {sum.bytes + escrow.amount.bytes, sum.files + escrow.amount.files};
       }
