@@ -59,4 +59,5 @@ cairn_library(master_namespace
     tree_reads.cc
     tree_records.cc
     tree_settings.cc
+    tree_walk.cc
   DEPS cairn::locks cairn::namespace_rules cairn::base)

@@ -1,14 +1,18 @@
 #include "master/namespace/accounts.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "common/namespace/quota_errors.h"
 #include "master/namespace/name_places.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/tree_walk.h"
 
 namespace cairn {
 namespace {
+
+constexpr uint64_t kMovedAtOnce = 8192;  // entries that a rename counts itself, in some milliseconds
 
 bool counts_alike(const InodeRecord& a, const InodeRecord& b) {
   return usage_of(a) == usage_of(b) && a.attributes.uid == b.attributes.uid && a.attributes.gid == b.attributes.gid &&
@@ -77,6 +81,20 @@ Result<void> check_used(const Transaction& tx, AccountId id, Amount used, Amount
     if (escrow.*part > limit - used.*part) result = escrow_in_the_way(id);
   }
   return result;
+}
+
+// The trees with an account that contain only one of the two directories.
+std::vector<InodeId> trees_between(const Transaction& tx, InodeId from, InodeId to) {
+  std::vector<InodeId> trees;
+  std::ranges::set_symmetric_difference(trees_above(tx, from), trees_above(tx, to), std::back_inserter(trees));
+  return trees;
+}
+
+void count_again(Transaction& tx, InodeId tree) {
+  AccountRecord& account = tx.accounts.edit({AccountKind::kTree, tree.value});
+  if (!account.is_counting()) ++tx.counters().trees.counting;
+  account.usage = {};
+  account.held_below = account.counted_below = account.held_bytes = account.inodes_seen = 0;
 }
 
 void take_escrow(Transaction& tx, AccountId id, SessionId session, Amount amount) {
@@ -173,6 +191,32 @@ void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord*
   change_accounts(tx, changes);
 }
 
+bool may_move_directory(const Transaction& tx, InodeId from, InodeId to) {
+  return std::ranges::all_of(trees_between(tx, from, to), [&](InodeId tree) {
+    return tx.counters().trees.upgraded && !tx.accounts.find({AccountKind::kTree, tree.value})->limits.any();
+  });
+}
+
+void put_moved_inode(Transaction& tx, const InodeRecord& inode, InodeId from) {
+  if (inode.attributes.type != FileType::kDirectory) return tx.put_inode(inode);
+  const std::vector<InodeId> trees = trees_between(tx, from, inode.parent);
+  if (trees.empty()) return tx.put_inode(inode);
+  AccountChanges changes;
+  std::vector<InodeRecord> below;
+  TreeWalk walk(inode.attributes.inode);
+  walk.run(tx, kMovedAtOnce, [&](const InodeRecord& one) { add_inode(tx, changes, below.emplace_back(one), -1); });
+  tx.put_inode(inode);
+  tx.known_trees.clear();
+  if (!walk.done()) {
+    for (InodeId tree : trees)
+      count_again(tx, tree);
+    return;
+  }
+  for (const InodeRecord& one : below)
+    add_inode(tx, changes, one, 1);
+  change_accounts(tx, changes);
+}
+
 // The trees are stored, because the file's last directory may be removed, too.
 void limit_nameless(const Transaction& tx, InodeRecord& inode) {
   const TreeCounters& counters = tx.counters().trees;
@@ -195,15 +239,17 @@ void begin_counting_held(Transaction& tx) {
   }
 }
 
-// Goes through all inodes by number, once for all accounts that are being counted. No directory can move into or out of
-// a tree meanwhile, so an inode changes its accounts only with its own record.
+// Goes through all inodes by number, once for all accounts that are being counted. Those with limits come first,
+// because renames can restart the count of the others again and again.
 void count_accounts(Transaction& tx, uint32_t budget) {
-  AccountChanges found;
-  uint64_t from = kAllCounted;
+  AccountChanges found, later;
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
-    if (account.is_counting()) found[id] = {};
-    from = std::min(from, account.count_from());
+    if (account.is_counting()) (account.limits.any() || !tx.counters().trees.upgraded ? found : later)[id] = {};
   });
+  if (found.empty()) found.swap(later);
+  uint64_t from = kAllCounted;
+  for (const auto& [id, sums] : found)
+    from = std::min(from, tx.accounts.find(id)->count_from());
   uint64_t next = kAllCounted;
   uint32_t seen = 0;
   tx.scan(keys::prefix(keys::Kind::kInode), keys::inode(InodeId{from}),
@@ -228,7 +274,7 @@ void count_accounts(Transaction& tx, uint32_t budget) {
     account.counted_below = std::max(account.counted_below, next);
     if (account.held_below) account.held_below = std::max(*account.held_below, next);
   }
-  if (next == kAllCounted) tx.counters().trees.counting = 0;
+  if (next == kAllCounted) tx.counters().trees.counting = later.size();
 }
 
 void watch_soft_limits(const Transaction& tx, AccountRecord& account) {

@@ -34,6 +34,10 @@ bool has_counted(const AccountRecord& account, const TrashRecord& entry);
 
 // Call this when an inode is created (no `before`), changed, or erased (no `after`).
 void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after);
+// Whether a directory may move from one directory to the other: it must not enter or leave a tree with limits.
+bool may_move_directory(const Transaction& tx, InodeId from, InodeId to);
+// Like Transaction::put_inode(), for an inode that has moved out of `from`. Also moves the usage below a directory.
+void put_moved_inode(Transaction& tx, const InodeRecord& inode, InodeId from);
 // Call this before an open file without a name is written for the first time. Sets InodeRecord::nameless.
 void limit_nameless(const Transaction& tx, InodeRecord& inode);
 // Starts to count the held bytes of accounts from before UpgradeTrees. Their limits stay in force meanwhile.

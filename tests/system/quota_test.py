@@ -209,12 +209,13 @@ def du_equals_a_count(cluster):
         cairn("usage", "on", f"{tree}/a")
     for change in (lambda: None, lambda: write(f"{two}/tree/a/unsynced", b"u" * 12345), lambda: os.link(f"{tree}/sparse", f"{one}/outside"),
                    lambda: os.truncate(f"{two}/outside", 1000), lambda: os.unlink(f"{tree}/large"),
-                   lambda: run(["mv", f"{tree}/a/deep", f"{one}/deep"]), lambda: run(["mv", f"{two}/deep", f"{two}/tree/back"]),
+                   lambda: os.rename(f"{tree}/a/deep", f"{one}/deep"), lambda: os.rename(f"{two}/deep", f"{two}/tree/back"),
                    lambda: os.rename(f"{tree}/back", f"{tree}/empty/back")):
         change()
         cairn("sync", two)  # `cairn du` waits only for its own mount
         assert_usage(tree)
         assert_usage(f"{two}/tree/a")
+    cairn("quota", "set", f"{tree}/a", "--bytes", "1T")
     with fails(errno.EXDEV):
         os.rename(f"{tree}/empty", f"{tree}/a/empty")
     cairn("clone", "-r", f"{tree}/empty", f"{tree}/a/clone")

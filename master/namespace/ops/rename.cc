@@ -68,9 +68,9 @@ Result<void> check(OpContext& op, const RenameOp& rename, Rename& r) {
     if (r.target_is_directory() && r.target->attributes.size > 0) return ErrorCode::kNotEmpty;
     if (r.target->attributes.has_snapshots) return Error(ErrorCode::kBusy, "the directory has snapshots");
   }
-  // The usage below the directory is unknown. `mv` copies it then.
+  // The usage below the directory is unknown, so no limit can be checked. `mv` copies it then.
   const bool moves_directory = r.other && (r.source_is_directory() || (rename.exchange && r.target_is_directory()));
-  if (moves_directory && trees_above(op.tx, rename.parent) != trees_above(op.tx, rename.new_parent))
+  if (moves_directory && !may_move_directory(op.tx, rename.parent, rename.new_parent))
     return Error(ErrorCode::kCrossDevice, "the directories count for different quotas");
   return {};
 }
@@ -81,8 +81,8 @@ void exchange(OpContext& op, const RenameOp& rename, Rename& r) {
   const NamePlace from{rename.parent, r.source_entry.cookie}, to{rename.new_parent, r.target_entry->cookie};
   move_name(op.tx, r.source, from, to);
   move_name(op.tx, *r.target, to, from);
-  op.tx.put_inode(r.source);
-  op.tx.put_inode(*r.target);
+  put_moved_inode(op.tx, r.source, rename.parent);
+  put_moved_inode(op.tx, *r.target, rename.new_parent);
 }
 
 // What an overlay filesystem leaves in place of a name that a lower layer still has: a character device 0:0, owned by
@@ -117,7 +117,7 @@ void move(OpContext& op, const RenameOp& rename, Rename& r) {
     add_entry(op.tx, r.new_directory(), rename.new_name, r.source_entry.inode, r.source_entry.type);
   }
   move_name(op.tx, r.source, {rename.parent, r.source_entry.cookie}, to);
-  op.tx.put_inode(r.source);
+  put_moved_inode(op.tx, r.source, rename.parent);
   if (!r.target) return;
   keep_or_remove(op.tx, *r.target,
                  {to, rename.new_name, rename.by, r.target_is_directory() ? std::vector<SessionId>() : rename.holders});

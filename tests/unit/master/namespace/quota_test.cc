@@ -57,16 +57,45 @@ TEST_F(Quotas, SoftLimitsHoldAfterTheGraceTime) {
   EXPECT_TRUE(resize(f, 200)) << "the grace time begins again";
 }
 
-TEST_F(Quotas, KeepDirectoriesFromMovingBetweenAccounts) {
+TEST_F(Quotas, KeepDirectoriesFromMovingBetweenLimits) {
   const InodeId sub = directory(d, "sub");
   directory(d, "other");
   file(kRootInode, "f");
   set_quota(d);
+  EXPECT_ERROR(rename(d, "sub", kRootInode, "sub"), ErrorCode::kCrossDevice);  // as in the logs of 20834fd0
+  upgrade();
+  set_quota(d, {.hard = {.files = 100}});
   EXPECT_ERROR(rename(d, "sub", kRootInode, "sub"), ErrorCode::kCrossDevice);
   EXPECT_ERROR(mutate(RenameOp{kRootInode, "f", d, "sub", false, true}), ErrorCode::kCrossDevice);
   EXPECT_TRUE(rename(d, "other", sub, "other"));
   EXPECT_TRUE(rename(kRootInode, "f", d, "f"));
   EXPECT_TRUE(rename(kRootInode, "d", directory(kRootInode, "new"), "d")) << "the account moves with its tree";
+}
+
+TEST_F(Quotas, WithoutLimitsFollowADirectoryThatMoves) {
+  upgrade();
+  const InodeId sub = directory(kRootInode, "sub"), linked = written(d, "linked");
+  ASSERT_TRUE(link(linked, sub, "again") && resize(file(directory(sub, "deep"), "f"), 5));
+  set_quota(d);
+  ASSERT_TRUE(rename(kRootInode, "sub", d, "sub"));
+  EXPECT_EQ(account(d).usage.bytes, 4096u + 5);
+  ASSERT_TRUE(rename(d, "sub", kRootInode, "sub"));
+  EXPECT_EQ(account(d).usage.bytes, 4096u);
+  ASSERT_TRUE(mutate(RenameOp{d, "linked", kRootInode, "sub", false, true}));
+  EXPECT_EQ(account(d).usage.bytes, 4096u + 5);
+}
+
+TEST_F(Quotas, WithoutLimitsAreCountedAgainAfterALargeMove) {
+  constexpr size_t kFiles = 8300;
+  upgrade();
+  set_quota(d);
+  create_many(directory(kRootInode, "many"), kFiles);
+  ASSERT_TRUE(mutate(SetQuotaOp{.directory = kRootInode, .limits = Limits{.hard = {.bytes = 1}}, .user = kAdmin}));
+  ASSERT_TRUE(leader.tell(TendTrees{}) && rename(kRootInode, "many", d, "many") && leader.tell(TendTrees{}));
+  EXPECT_TRUE(account(kRootInode).counted) << "a new limit does not wait for it";
+  EXPECT_FALSE(account(d).counted);
+  tend();
+  EXPECT_TRUE(account(d).usage == (Usage{.files = kFiles, .directories = 2}));
 }
 
 TEST_F(Quotas, LeaveRoomForTheEscrowOfOtherSessions) {

@@ -310,7 +310,7 @@ class RandomTrees {
         const Amount hard{.bytes = below(3) * 3 * kFarIndex * kChunkSizeBytes, .files = below(3) * 12};
         const Limits limits{.hard = hard, .soft = {.files = below(2) * 10}, .grace_ms = 2000};
         (void)leader_.tell(mutation(SetQuotaOp{id.kind == AccountKind::kTree ? InodeId{id.number} : kRootInode, id,
-                                               limits, one_in(4), kAdmin}));
+                                               one_in(2) ? limits : Limits(), one_in(4), kAdmin}));
         return;
       }
       case 3:
