@@ -61,19 +61,28 @@ uint64_t increase(uint64_t difference) {
 }
 
 // The hard limit, or the soft one after its grace time. 0: none.
-uint64_t present_limit(const Transaction& tx, const AccountRecord& account, uint64_t Amount::* part) {
+uint64_t present_limit(const RecordReader& records, const AccountRecord& account, uint64_t Amount::* part) {
   const uint64_t over_ms = account.over_soft_ms.*part;
-  const bool expired = over_ms != 0 && over_ms + account.limits.grace_ms <= tx.counters().log_time_ms;
+  const bool expired = over_ms != 0 && over_ms + account.limits.grace_ms <= records.counters().log_time_ms;
   return expired ? account.limits.soft.*part : account.limits.hard.*part;
 }
 
+Amount sum_escrow(const AccountRecord& account, const std::function<bool(SessionId)>& is_alive) {
+  Amount sum;
+  for (const AccountRecord::Escrow& escrow : account.escrow) {
+    if (!is_alive(escrow.session)) continue;
+    sum.bytes += escrow.amount.bytes;
+    sum.files += escrow.amount.files;
+  }
+  return sum;
+}
+
 // `used` includes `more`.
-Result<void> check_used(const Transaction& tx, AccountId id, Amount used, Amount more, bool beside_escrow) {
-  const AccountRecord& account = *tx.accounts.find(id);
-  const Amount escrow = beside_escrow ? escrow_of(tx, account) : Amount{};
+Result<void> check_used(const RecordReader& records, AccountId id, Amount used, Amount more, Amount escrow) {
+  const AccountRecord& account = *records.accounts.find(id);
   Result<void> result;
   for (uint64_t Amount::* part : kAmountParts) {
-    const uint64_t limit = present_limit(tx, account, part);
+    const uint64_t limit = present_limit(records, account, part);
     if (limit == 0 || more.*part == 0) continue;
     const bool of_bytes = part == &Amount::bytes;
     if (of_bytes && used.bytes > limit && used.bytes - limit <= account.held_bytes) return quota_held(id, limit);
@@ -301,18 +310,24 @@ void erase_account(Transaction& tx, AccountId id) {
 }
 
 Amount escrow_of(const Transaction& tx, const AccountRecord& account) {
-  Amount sum;
-  for (const AccountRecord::Escrow& escrow : account.escrow) {
-    if (!tx.is_alive(escrow.session)) continue;
-    sum.bytes += escrow.amount.bytes;
-    sum.files += escrow.amount.files;
-  }
-  return sum;
+  return sum_escrow(account, [&](SessionId session) { return tx.is_alive(session); });
 }
 
 Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow) {
-  const Amount used = taken_of(*tx.accounts.find(id));
-  return check_used(tx, id, {used.bytes + more.bytes, used.files + more.files}, more, beside_escrow);
+  const AccountRecord& account = *tx.accounts.find(id);
+  const Amount used = taken_of(account), escrow = beside_escrow ? escrow_of(tx, account) : Amount{};
+  return check_used(tx, id, {used.bytes + more.bytes, used.files + more.files}, more, escrow);
+}
+
+Result<void> check_stored_limits(const RecordReader& records, AccountId id, Amount more) {
+  const AccountRecord* account = records.accounts.find(id);
+  if (!account) return {};
+  const Amount used = taken_of(*account);
+  const Amount escrow = sum_escrow(*account, [&](SessionId session) {
+    const std::optional<SessionRecord> record = records.find<SessionRecord>(keys::session(session));
+    return record && !record->ended;
+  });
+  return check_used(records, id, {used.bytes + more.bytes, used.files + more.files}, more, escrow);
 }
 
 Result<void> pay(Transaction& tx, SessionId session, Payment payment) {
@@ -324,7 +339,9 @@ Result<void> pay(Transaction& tx, SessionId session, Payment payment) {
       take_escrow(tx, id, session, more);
       continue;
     }
-    Result<void> fits = check_used(tx, id, taken_of(*tx.accounts.find(id)), more, payment == Payment::kFree);
+    const AccountRecord& account = *tx.accounts.find(id);
+    const Amount escrow = payment == Payment::kFree ? escrow_of(tx, account) : Amount{};
+    Result<void> fits = check_used(tx, id, taken_of(account), more, escrow);
     if (!fits && !account_in_the_way(fits.error())) return fits;
     if (!fits) result = fits;
   }

@@ -58,6 +58,8 @@ enum class Payment : uint8_t {
 Result<void> pay(Transaction& tx, SessionId session, Payment payment);
 // Likewise for an amount that is about to be added to one account.
 Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow);
+// Likewise beside all escrow, but outside of a transaction. The account may not exist.
+Result<void> check_stored_limits(const RecordReader& records, AccountId id, Amount more);
 // The escrow of all sessions that have not ended.
 Amount escrow_of(const Transaction& tx, const AccountRecord& account);
 

@@ -2,6 +2,7 @@
 cairn_library(master_trees
   SOURCES
     clone_filler.cc
+    clone_limits.cc
     freezer.cc
     orders.cc
     retention.cc

@@ -7,6 +7,7 @@
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/tree_reads.h"
+#include "master/trees/clone_limits.h"
 #include "master/trees/tree_warnings.h"
 
 namespace cairn {
@@ -110,12 +111,17 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
     escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;
   }
   const auto* snapshot = std::get_if<SnapshotOp>(&op);
+  const auto* clone = std::get_if<CloneTreeOp>(&op);
   const bool freezes = describe(op).freezes;
   const bool indexed = core_.machine().counters().trees.name_index == NameIndex::kComplete;
-  if (!freezes && !snapshot) co_return done;
+  if (!freezes && !snapshot && (!clone || clone->user.admin)) co_return done;
   if (!indexed) co_return name_index_incomplete(core_.machine().counters());
   done = co_await check_user(op);
   if (!done) co_return done;
+  if (clone) {
+    Result<bool> possible = co_await clone_needs_count(core_, *clone);  // do not freeze the mounts in vain
+    if (!possible) co_return possible.error();
+  }
   using Freeze = SnapshotGate::Freeze;
   const Freeze freeze = !freezes                                 ? Freeze::kNo
                         : std::holds_alternative<SetQuotaOp>(op) ? Freeze::kNewMounts
@@ -123,6 +129,7 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   std::vector<InodeId> directories;
   if (snapshot) directories.push_back(snapshot->directory);
   done = co_await gate_.enter(pass, std::move(directories), freeze, deadline - kAnswerMargin);
+  if (done && clone) done = co_await check_clone_limits(core_, *clone, deadline - kAnswerMargin);
   auto set_sessions = [&pass](auto& one) {
     if constexpr (requires { one.sessions_below; }) one.sessions_below = pass.sessions_below();
   };

@@ -142,6 +142,26 @@ def files_without_a_name_are_limited(cluster):
     assert_consistent(cluster)
 
 
+def clones_fit_the_quotas_of_all_owners(cluster):
+    one, two = start(cluster, 2)
+    home = make_directory(f"{one}/home", ALICE)
+    cairn("snapshot", "allow", home)
+    for kind, number, owners in (("user", BOB, (BOB, BOB)), ("group", STAFF, (ALICE, STAFF))):
+        cairn("quota", "set", one, f"--{kind}", str(number), "--bytes", "200K")
+        source = make_directory(f"{home}/{kind}", ALICE)
+        with open(make_directory(f"{two}/home/{kind}/deep") + "/file", "wb", buffering=0) as f:
+            os.fchown(f.fileno(), *owners)
+            os.link(f.name, f"{f.name} again")
+            for _ in range(10):  # leaves unsynced data and escrow on the other mount
+                f.write(bytes(10 * KIB))
+            cairn("clone", "-r", source, f"{source}-fits", uid=ALICE)
+        cairn("snapshot", "create", source, "s", uid=ALICE)
+        for original in (source, f"{source}/.snapshots/s"):
+            refused(f"quota of {kind} {number}", "clone", "-r", original, f"{source}-too-much", uid=ALICE)
+        assert not os.path.exists(f"{source}-too-much")
+    assert [account["bytes"] for account in cairn_json("quota", "list", one)["accounts"]] == [200 * KIB] * 2
+
+
 def users_groups_and_soft_limits(cluster):
     one, two = start(cluster, 2)
     shared = make_directory(f"{one}/shared", mode=0o777)
@@ -240,4 +260,4 @@ def du_equals_a_count(cluster):
 
 if __name__ == "__main__":
     main([ten_writers_meet_one_limit_exactly, every_call_that_adds_is_limited, reservations_are_limited, files_without_a_name_are_limited,
-          users_groups_and_soft_limits, du_equals_a_count])
+          clones_fit_the_quotas_of_all_owners, users_groups_and_soft_limits, du_equals_a_count])

@@ -267,20 +267,19 @@ class Filler {
   uint32_t used_ = 0;
 };
 
-// The size of a clone is known only when it is filled, so no limit can be checked.
-Result<void> check_no_limits(const Transaction& tx, const CloneTreeOp& clone) {
+}  // namespace
+
+Result<void> check_no_limits(const RecordReader& records, const CloneTreeOp& clone) {
   std::vector<AccountId> accounts{{AccountKind::kUser, clone.user.uid}, {AccountKind::kGroup, clone.user.gid}};
-  for (InodeId tree : trees_above(tx, clone.directory))
+  for (InodeId tree : trees_above(records, clone.directory))
     accounts.push_back({AccountKind::kTree, tree.value});
   for (AccountId id : accounts) {
-    const AccountRecord* account = tx.accounts.find(id);
+    const AccountRecord* account = records.accounts.find(id);
     if (account && account->limits.any() && !clone.user.admin)
       return Error(ErrorCode::kPermission, "only root may clone a tree where a quota applies: use 'cp -a'");
   }
   return {};
 }
-
-}  // namespace
 
 Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone) {
   Transaction& tx = op.tx;

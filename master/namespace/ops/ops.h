@@ -151,4 +151,8 @@ Result<void> repair_totals(Transaction& tx, const RepairMetadata& repair);
 // The error for a repair whose records have changed since the check.
 Error changed_meanwhile();
 
+// ---------------------------------------------------------------- clone_tree.cc
+// Only administrators may clone into a tree with limits, or if their own user or group has limits.
+Result<void> check_no_limits(const RecordReader& records, const CloneTreeOp& clone);
+
 }  // namespace cairn
