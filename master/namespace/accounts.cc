@@ -19,11 +19,6 @@ bool counts_alike(const InodeRecord& a, const InodeRecord& b) {
          a.parent == b.parent && a.names == b.names && held_bytes_of(a) == held_bytes_of(b) && a.nameless == b.nameless;
 }
 
-// Changes of an account's sums, modulo 2^64.
-struct AccountChange {
-  Usage usage;
-  uint64_t held_bytes = 0;
-};
 using AccountChanges = std::map<AccountId, AccountChange>;
 
 // `sign`: 1 or -1. Leaves out the sums whose count has not reached the inode.
@@ -50,8 +45,8 @@ void change_accounts(Transaction& tx, const AccountChanges& changes) {
   for (const auto& [id, change] : changes) {
     if (change.usage == Usage{} && change.held_bytes == 0) continue;
     if (!change_account(tx, id, change).limits.any()) continue;
-    add_usage(tx.growth[id], change.usage, 1);
-    tx.growth[id].bytes += change.held_bytes;
+    add_usage(tx.growth[id].usage, change.usage, 1);
+    tx.growth[id].held_bytes += change.held_bytes;
   }
 }
 
@@ -333,15 +328,17 @@ Result<void> check_stored_limits(const RecordReader& records, AccountId id, Amou
 Result<void> pay(Transaction& tx, SessionId session, Payment payment) {
   Result<void> result;
   for (const auto& [id, change] : std::exchange(tx.growth, {})) {
-    const Amount more{increase(amount_of(change).bytes), increase(amount_of(change).files)};
+    const Amount added = amount_of(change.usage);
+    const Amount more{increase(added.bytes + (payment == Payment::kOldMount ? 0 : change.held_bytes)),
+                      increase(added.files)};
     if (more == Amount{}) continue;
     if (payment == Payment::kEscrow) {
       take_escrow(tx, id, session, more);
       continue;
     }
     const AccountRecord& account = *tx.accounts.find(id);
-    const Amount escrow = payment == Payment::kFree ? escrow_of(tx, account) : Amount{};
-    Result<void> fits = check_used(tx, id, taken_of(account), more, escrow);
+    Result<void> fits = payment == Payment::kFree ? check_used(tx, id, taken_of(account), more, escrow_of(tx, account))
+                                                  : check_used(tx, id, amount_of(account.usage), more, {});
     if (!fits && !account_in_the_way(fits.error())) return fits;
     if (!fits) result = fits;
   }

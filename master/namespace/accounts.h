@@ -52,7 +52,7 @@ void erase_account(Transaction& tx, AccountId id);
 enum class Payment : uint8_t {
   kEscrow,    // the mount has already answered its program: takes the session's escrow, and never fails
   kFree,      // must fit beside all escrow
-  kOldMount,  // must fit; escrow is ignored, because a refusal loses written data
+  kOldMount,  // must fit; escrow and held bytes are ignored, because a refusal loses written data
 };
 // kQuota if a limit is exceeded, or escrow_in_the_way() if it would not be without escrow.
 Result<void> pay(Transaction& tx, SessionId session, Payment payment);

@@ -23,6 +23,12 @@ namespace cairn {
 // commit that removes 1,024 chunks changes about 11,000 records, which takes tens of milliseconds.
 inline constexpr uint32_t kInlineRemovalsPerEntry = 1024;
 
+// Changes of an account's sums, modulo 2^64.
+struct AccountChange {
+  Usage usage;
+  uint64_t held_bytes = 0;
+};
+
 class Transaction final : public RecordReader {
  public:
   // What Machine keeps decoded, as it was before the entry. Outlives the transaction.
@@ -86,7 +92,7 @@ class Transaction final : public RecordReader {
   Changes& changes() { return changes_; }
 
   // What was added to accounts with limits since the last savepoint(), modulo 2^64 (pay() in accounts.h).
-  std::map<AccountId, Usage> growth;
+  std::map<AccountId, AccountChange> growth;
 
  protected:
   Result<std::optional<std::string>> load(std::string_view key) const override;

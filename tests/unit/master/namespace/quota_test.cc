@@ -174,6 +174,14 @@ TEST_F(Quotas, HoldTheGrowthOfARemovedFileUntilItIsClosed) {
   }
 }
 
+TEST_F(Quotas, CheckOnlyTheUsageForMountsWithoutEscrow) {
+  upgrade();
+  set_quota(d, {.hard = {.bytes = 1000}});
+  const InodeId f = file(d, "f");
+  EXPECT_TRUE(mutate(CommitOp{.inode = f, .size_at_least = 1000, .reservations = {{0, 8192}}, .without_escrow = true}));
+  EXPECT_ERROR(mutate(CommitOp{.inode = f, .size_at_least = 1001, .without_escrow = true}), ErrorCode::kQuota);
+}
+
 TEST_F(Quotas, DoNotInheritTheRemovedFilesOfAnEarlierQuota) {
   upgrade();
   set_quota(d, {.hard = {.bytes = 1000}});
