@@ -243,14 +243,19 @@ void begin_counting_held(Transaction& tx) {
   }
 }
 
-// Goes through all inodes by number, once for all accounts that are being counted. Those with limits come first,
-// because renames can restart the count of the others again and again.
+// Goes through all inodes by number, for several accounts together. Those with limits come first, then the most
+// advanced of the others: renames can restart their counts again and again.
 void count_accounts(Transaction& tx, uint32_t budget) {
-  AccountChanges found, later;
+  AccountChanges found;
+  uint64_t counting = 0, best_rank = 0;
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
-    if (account.is_counting()) (account.limits.any() || !tx.counters().trees.upgraded ? found : later)[id] = {};
+    if (!account.is_counting()) return;
+    ++counting;
+    const uint64_t rank = account.limits.any() || !tx.counters().trees.upgraded ? kAllCounted : account.count_from();
+    if (rank > best_rank) found.clear();
+    best_rank = std::max(best_rank, rank);
+    if (rank == best_rank) found[id] = {};
   });
-  if (found.empty()) found.swap(later);
   uint64_t from = kAllCounted;
   for (const auto& [id, sums] : found)
     from = std::min(from, tx.accounts.find(id)->count_from());
@@ -278,7 +283,7 @@ void count_accounts(Transaction& tx, uint32_t budget) {
     account.counted_below = std::max(account.counted_below, next);
     if (account.held_below) account.held_below = std::max(*account.held_below, next);
   }
-  if (next == kAllCounted) tx.counters().trees.counting = later.size();
+  if (next == kAllCounted) tx.counters().trees.counting = counting - found.size();
 }
 
 void watch_soft_limits(const Transaction& tx, AccountRecord& account) {

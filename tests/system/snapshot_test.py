@@ -140,8 +140,8 @@ def clones_and_restores_equal_the_original(cluster):
     os.utime(tree, ns=(0, before[""]["mtime"]))
     assert_tree(f"{two}/tree", before)
 
-    # The previous content cannot leave a tree with an account, or the mount.
-    cairn("usage", "on", tree)
+    # The previous content cannot leave a tree with a quota, or the mount.
+    cairn("quota", "set", tree, "--bytes", "1T")
     assert f"{tree}/.before-good" in cairn("snapshot", "restore", kept)
     cairn("snapshot", "create", one, "all")
     write(f"{one}/late")

@@ -90,9 +90,9 @@ TEST_F(Quotas, WithoutLimitsAreCountedAgainAfterALargeMove) {
   upgrade();
   set_quota(d);
   create_many(directory(kRootInode, "many"), kFiles);
-  ASSERT_TRUE(mutate(SetQuotaOp{.directory = kRootInode, .limits = Limits{.hard = {.bytes = 1}}, .user = kAdmin}));
+  ASSERT_TRUE(mutate(SetQuotaOp{.directory = kRootInode, .user = kAdmin}));
   ASSERT_TRUE(leader.tell(TendTrees{}) && rename(kRootInode, "many", d, "many") && leader.tell(TendTrees{}));
-  EXPECT_TRUE(account(kRootInode).counted) << "a new limit does not wait for it";
+  EXPECT_TRUE(account(kRootInode).counted) << "another count does not wait for it";
   EXPECT_FALSE(account(d).counted);
   tend();
   EXPECT_TRUE(account(d).usage == (Usage{.files = kFiles, .directories = 2}));
