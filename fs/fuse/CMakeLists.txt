@@ -51,6 +51,7 @@ cairn_library(fuse
     run_files.cc
     run_mount.cc
     session.cc
+    size_notices.cc
     user_mount.cc
   DEPS cairn::client cairn::http cairn::tls cairn::runtime cairn::base
   PRIVATE_DEPS fuse3::static)

@@ -213,6 +213,15 @@ std::string message_of(const Notification& what) {
         ids.append(reinterpret_cast<const char*>(&inode.value), sizeof inode.value);
       return notification(kNotifyPrune, NotifyPruneOut{.count = static_cast<uint32_t>(what.inodes.size())}, ids);
     }
+    case Notification::Kind::kSize: {
+      // Storing the last byte extends the file. The byte itself is left out, because it could overwrite a newer one:
+      // the kernel sets the size, and then fails with EFAULT.
+      std::string message =
+          notification(FUSE_NOTIFY_STORE,
+                       fuse_notify_store_out{.nodeid = what.inode.value, .offset = what.size - 1, .size = 1}, "?");
+      message.pop_back();
+      return message;
+    }
     case Notification::Kind::kEntry:
       break;
   }

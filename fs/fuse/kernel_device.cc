@@ -1,6 +1,7 @@
 #include "fs/fuse/kernel_device.h"
 
 #include <cerrno>
+#include <cstring>
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
@@ -50,8 +51,11 @@ ssize_t DeviceFile::send(const iovec* pieces, int count) {
 
 Task<int> DeviceFile::notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) {
   Result<int> told = co_await pool_->run([fd = fd_, message = std::move(message), begun]() -> Result<int> {
+    fuse_out_header head{};
+    std::memcpy(&head, message.data(), sizeof head);
+    const iovec pieces[] = {{const_cast<char*>(message.data()), message.size()}, {nullptr, head.len - message.size()}};
     *begun = true;
-    return ::write(fd, message.data(), message.size()) < 0 ? -errno : 0;
+    return ::writev(fd, pieces, 2) < 0 ? -errno : 0;
   });
   co_return told ? *told : -ENODEV;
 }

@@ -36,7 +36,8 @@ class KernelDevice {
   // a signal, the kernel sends its INTERRUPT again.
   bool awaits(uint64_t request);
   // Sends a notification that may block behind unanswered requests. Returns 0 or -errno when the kernel's call returns.
-  // `*begun` becomes true when the call starts, which may be later than now.
+  // `*begun` becomes true when the call starts, which may be later than now. If the message is shorter than its
+  // header states, the kernel gets an invalid address for the rest.
   virtual Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) = 0;
   // Reads /proc/THREAD/`file` of a thread that waits for an answer; thread 0 is this process. Empty if the file does
   // not exist.

@@ -24,6 +24,7 @@ Duration KernelInode::attribute_time(Duration allowed) const {
 void KernelInode::told(const Attributes& attributes, Duration time) {
   if (lookups_ == 0) return;  // the kernel has forgotten it since it asked
   size_ = attributes.size;
+  size_min_ = std::min(size_min_, attributes.size);
   owner_told({.uid = attributes.uid, .gid = attributes.gid});
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
   if (time > Duration::zero()) {
@@ -46,15 +47,17 @@ std::optional<Attributes> KernelInode::removed_directory() const {
 }
 
 void KernelInode::size_told(uint64_t size) {
-  size_ = size;
+  size_ = size_min_ = size;
   keep();
 }
 
 void KernelInode::size_written(uint64_t end) {
+  size_min_ = std::max(size_min_, end);
   if (size_ && end > *size_) size_told(end);
 }
 
-void KernelInode::size_unknown() {
+void KernelInode::read_ended(uint64_t end) {
+  size_min_ = std::min(size_min_, end);
   size_.reset();
   keep();
 }
@@ -263,6 +266,7 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   if ((kept.flags & KeptKernelInode::kPages) != 0) pages_ = ++all_.moment_;
   drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
   mapping_handles_ = kept.mapping_handles;
+  size_min_ = 0;
   if (!tail.empty()) size_ = take_from_record<uint64_t>(tail);
   if (!is_directory()) return;
   directory().told = {.inode = id_, .type = type_, .mode = kept.mode, .uid = kept.uid, .gid = kept.gid};
@@ -358,6 +362,7 @@ void KernelInode::forgotten() {
   drop_inherited_ = false;
   attributes_until_ = {};
   size_.reset();
+  size_min_ = UINT64_MAX;
   owners_ = {};
   pages_ = 0;
   mapping_handles_ = 0;

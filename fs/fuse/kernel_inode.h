@@ -72,9 +72,17 @@ class KernelInode {
   // The size that the kernel uses, as far as known: the last one that it received, or the end of a later write. None if
   // a READ that returned less than requested may have changed it.
   std::optional<uint64_t> size() const { return size_; }
+  // The kernel gets this size in a way that it never ignores.
   void size_told(uint64_t size);
   void size_written(uint64_t end);
-  void size_unknown();
+  // A READ has returned less than requested, up to `end`.
+  void read_ended(uint64_t end);
+  // Whether the kernel's size may be smaller, because it may have ignored answers.
+  bool may_end_before(uint64_t size) const { return extending_ || size_min_ < size; }
+  uint64_t size_min() const { return size_min_; }
+  // A notice of SizeNotices is under way.
+  bool extending() const { return extending_; }
+  void set_extending(bool extending) { extending_ = extending; }
   // An answer to a LINK in `directory` was sent. The kernel applies the size in it even if it has received a newer one
   // since, and then fills the rest of the last page with zeros. So it must not receive another size until it has
   // applied that answer.
@@ -227,12 +235,14 @@ class KernelInode {
   FileType type_ = FileType::kRegular;
   bool several_names_ = false;
   bool drop_inherited_ = false;
+  bool extending_ = false;
   uint32_t drops_ = 0;
   Owners owners_;
   TimePoint old_owner_until_{};  // answers with an old owner may be applied until then
   TimePoint attributes_until_{};
   Link link_;  // the latest one
   std::optional<uint64_t> size_;
+  uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer
   Moment pages_ = 0;
   uint32_t mapping_handles_ = 0;
   InodeId parent_;

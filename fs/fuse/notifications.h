@@ -23,11 +23,11 @@
 namespace cairn {
 
 struct Notification {
-  enum class Kind { kAttributes, kPages, kEntry, kInodes };
+  enum class Kind { kAttributes, kPages, kEntry, kInodes, kSize };
   Kind kind = Kind::kAttributes;
   InodeId inode;        // for a name: its directory
   uint64_t offset = 0;  // for pages; their attributes are dropped, too
-  uint64_t size = 0;    // 0: to the end
+  uint64_t size = 0;    // 0: to the end. For kSize: the file is at least this long
   std::string name;
   bool expire = false;          // for a name: look it up again, but keep the entries below it
   std::vector<InodeId> inodes;  // for kInodes: drop those that no program uses

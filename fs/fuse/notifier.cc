@@ -40,6 +40,7 @@ Notifier::Notifier(World& world, KernelNotifications& kernel, KernelInodes& inod
       waiting_(world.metrics().gauge("cairn_fuse_notifications_waiting", "recalls that are waiting for the kernel")),
       idle_(world.executor()),
       pages_(world, notifications_),
+      sizes_(world, notifications_, pages_),
       names_(world, kernel, notifications_, inodes, directories),
       notifications_(world, kernel, std::move(give_up), options) {}
 
@@ -130,6 +131,10 @@ Task<void> Notifier::drop_known(std::shared_ptr<std::vector<InodeId>> inodes) {
 }
 
 Task<void> Notifier::drop_pages_and_attributes(InodeRef inode) {
+  if (inode->extending()) {  // the recall may be for a truncation
+    const KernelInode::Dropping dropping(*inode);
+    co_await sizes_.wait(inode);
+  }
   for (;;) {
     bool known = co_await pages_.drop_all(inode);
     if (known) inode->attributes_forgotten();

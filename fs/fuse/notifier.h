@@ -18,6 +18,7 @@
 #include "fs/fuse/notifications.h"
 #include "fs/fuse/open_directory.h"
 #include "fs/fuse/page_recalls.h"
+#include "fs/fuse/size_notices.h"
 
 namespace cairn {
 
@@ -59,6 +60,8 @@ class Notifier final : public KernelCaches {
   // Waits until the kernel has applied the answer to that LINK.
   Task<void> wait_for_link(InodeRef inode, KernelInode::Link link);
 
+  SizeNotices& sizes() { return sizes_; }
+
   size_t under_way() const { return under_way_; }
   // Waits until no recall is under way. The connection must still be served, or have been aborted.
   Task<void> stop();
@@ -76,6 +79,7 @@ class Notifier final : public KernelCaches {
   size_t under_way_ = 0;
   Condition idle_;
   PageRecalls pages_;
+  SizeNotices sizes_;
   NameRecalls names_;
   Notifications notifications_;  // last: its tasks use the others
 };

@@ -100,6 +100,10 @@ std::vector<ByteRange> PageTraffic::partial_pages(ByteRange range, TimePoint beg
   return pages;
 }
 
+bool PageTraffic::written_directly() const {
+  return std::ranges::any_of(writes_, [](const Write& write) { return write.way_ == WriteWay::kDirect; });
+}
+
 bool PageTraffic::read_or_written_back(ByteRange range) const {
   auto holds = [&](const Write& write) {
     // The kernel sends only the dirty pages of a folio, but holds all of it.

@@ -80,6 +80,8 @@ class PageTraffic {
 
   // The kernel may hold a part of `range` for a READ, or because it writes back pages of a mapping.
   bool read_or_written_back(ByteRange range) const;
+  // A change that bypasses the pages is under way.
+  bool written_directly() const;
 
   // Starts a pass, which drops the file's pages; there is one at a time. `hold_reads`: new READs must wait for its end.
   void begin_pass(bool hold_reads);

@@ -284,9 +284,9 @@ void Requests::handle_directories(fuse_lowlevel_ops& ops) {
 }
 
 void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
-  ops.getattr = [](fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
+  ops.getattr = [](fuse_req_t request, fuse_ino_t inode, fuse_file_info* file) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::get_attributes(own.mount_, own.reply_to(request), InodeId(inode)));
+    own.start(fuse_ops::get_attributes(own.mount_, own.reply_to(request), InodeId(inode), file != nullptr));
   };
   ops.setattr = [](fuse_req_t request, fuse_ino_t inode, struct stat* attributes, int to_set, fuse_file_info*) {
     Requests& own = requests_of(request);

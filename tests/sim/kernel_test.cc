@@ -1,4 +1,5 @@
 // Tests the real fs/fuse with the simulated kernel: what applications on two mounts see.
+#include <algorithm>
 #include <array>
 #include <fcntl.h>
 #include <functional>
@@ -245,6 +246,24 @@ TEST_F(Kernels, ALateAnswerToALinkClearsNothing) {
     (void)read(0, ours);  // the kernel may use the old end if it processes the reply to the LINK at this moment
     ASSERT_TRUE(cluster_->simulator().run_until([&] { return linked->has_value(); }, 2s));
     EXPECT_TRUE(after == read(0, ours)) << i;
+  }
+}
+
+// The recall for the second write makes the kernel ignore the size that it has requested for the read.
+TEST_F(Kernels, AReadSeesAnAppendWhileTheNextOneBegins) {
+  SimKernelSettings late = settings();
+  late.late_max = 150ms;
+  late.late_one_in = 1;
+  start({late, settings()});
+  SimKernel::FilePtr theirs = open(1, "/x"), ours = open(0, "/x", O_RDONLY);
+  for (uint64_t size = 0; size < 20'000; size += 2000) {
+    write(1, theirs, size, std::string(1000, 'a'));
+    const uint64_t answers = kernel(0).answers();
+    auto data = begin(0, kernel(0).read(ours, size, 1000));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return kernel(0).answers() > answers; }, 2s));
+    write(1, theirs, size + 1000, std::string(1000, 'b'));
+    ASSERT_TRUE(cluster_->simulator().run_until([&] { return data->has_value(); }, 2s));
+    EXPECT_EQ(1000, std::ranges::count((*data)->value, 'a')) << size;
   }
 }
 

@@ -73,6 +73,7 @@ std::string notification_text(const std::string& message) {
     std::memcpy(&what, body, sizeof what);
     return fmt::format("invalidation of {} {}+{}", what.ino, what.off, what.len);
   }
+  if (head.error == FUSE_NOTIFY_STORE) return "notice of a size";
   if (head.error == kPrune) return "pruning";
   fuse_notify_inval_entry_out what{};
   std::memcpy(&what, body, sizeof what);
@@ -305,6 +306,11 @@ Task<void> SimKernel::run_notification(std::string message, std::shared_ptr<std:
     std::memcpy(&what, body, sizeof what);
     CHECK(what.flags == 0);  // EXPIRE_ONLY does not guarantee coherence
     answer = co_await invalidate_entry(what.parent, std::string(body + sizeof what, what.namelen));
+  } else if (head.error == FUSE_NOTIFY_STORE) {
+    fuse_notify_store_out what{};
+    CHECK(message.size() == sizeof head + sizeof what);
+    std::memcpy(&what, body, sizeof what);
+    answer = co_await store_nothing(what.nodeid, what.offset + what.size);
   } else if (head.error == kPrune && settings_.epoch) {
     for (size_t at = sizeof head + kPruneHeadBytes; at < message.size(); at += sizeof(uint64_t)) {
       uint64_t inode = 0;
@@ -327,6 +333,23 @@ Task<int> SimKernel::invalidate_inode(uint64_t number, int64_t offset, int64_t s
   uint64_t last = size <= 0 ? UINT64_MAX : static_cast<uint64_t>(offset + size - 1) / kSimPageBytes;
   co_await drop_pages(inode, first, last);
   co_return 0;
+}
+
+// fuse_notify_store() with data at an invalid address.
+Task<int> SimKernel::store_nothing(uint64_t number, uint64_t end) {
+  InodePtr inode = find(number);
+  if (!inode) co_return -ENOENT;
+  if (end > inode->size) {
+    inode->version = ++version_;
+    inode->size = end;
+    invalidate_attributes(*inode);
+  }
+  if (auto found = inode->pages.find((end - 1) / kSimPageBytes); found != inode->pages.end()) {
+    PagePtr page = found->second;
+    co_await lock_page(inode, page);
+    unlock_page(*inode, *page);
+  }
+  co_return -EFAULT;
 }
 
 Task<int> SimKernel::invalidate_entry(uint64_t parent, std::string name) {

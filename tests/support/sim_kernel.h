@@ -189,6 +189,7 @@ class SimKernel final : public KernelDevice {
   Task<void> run_notification(std::string message, std::shared_ptr<std::atomic<bool>> begun,
                               std::shared_ptr<Promise<int>> done);
   Task<int> invalidate_inode(uint64_t inode, int64_t offset, int64_t size);
+  Task<int> store_nothing(uint64_t inode, uint64_t end);
   Task<int> invalidate_entry(uint64_t parent, std::string name);
   TimePoint until(uint64_t seconds, uint32_t nanoseconds) const;
 
@@ -219,7 +220,7 @@ class SimKernel final : public KernelDevice {
   Task<int> may_search(InodePtr directory);
   Task<Sys<InodePtr>> walk(std::string path, uint32_t look);
   Task<Walk> walk_to_parent(std::string path, uint32_t look);
-  Task<Sys<Stat>> get_attributes(InodePtr inode);
+  Task<Sys<Stat>> get_attributes(InodePtr inode, uint32_t flags = 0);
   Task<Sys<Stat>> stat_once(std::string path, uint32_t look);
   Task<Sys<FilePtr>> open_once(std::string path, int flags, uint32_t mode, uint32_t look);
   Task<Sys<FilePtr>> open_inode(InodePtr inode, int flags);

@@ -69,12 +69,12 @@ Task<SimKernel::InodePtr> SimKernel::get_inode(fuse_attr attributes, uint64_t nu
   co_return inode;
 }
 
-Task<Sys<SimKernel::Stat>> SimKernel::get_attributes(InodePtr inode) {
+Task<Sys<SimKernel::Stat>> SimKernel::get_attributes(InodePtr inode, uint32_t flags) {
   fuse_attr attributes = inode->attributes;
   attributes.size = inode->size;
   if (world_.clock().now() >= inode->attributes_until) {
     uint64_t version = version_;
-    Answer answer = co_await ask(FUSE_GETATTR, inode->number, bytes_of(fuse_getattr_in{}));
+    Answer answer = co_await ask(FUSE_GETATTR, inode->number, bytes_of(fuse_getattr_in{.getattr_flags = flags}));
     if (answer.error != 0) co_return Sys<Stat>{.error = answer.error};
     auto out = answer.as<fuse_attr_out>();
     attributes = out.attr;

@@ -178,7 +178,7 @@ Task<Sys<std::string>> SimKernel::read(FilePtr file, uint64_t offset, uint64_t s
     co_return data;
   }
   if (offset + size > file->inode->size) {
-    Sys<Stat> known = co_await get_attributes(file->inode);
+    Sys<Stat> known = co_await get_attributes(file->inode, FUSE_GETATTR_FH);
     if (!known) co_return Sys<std::string>{.error = known.error};
   }
   Sys<std::string> data = co_await copy_pages(file, offset, size);

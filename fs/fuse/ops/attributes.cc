@@ -37,14 +37,22 @@ Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error
 
 // ---------------------------------------------------------------- attributes
 
-Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode) {
+Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_end) {
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
   Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
+  uint64_t end = needs_end ? kFileEnd : 0;  // the size that the kernel must have; later growth does not count
   while (view) {
     InodeRef known = mount.inodes.get(inode);
-    std::optional<KernelInode::Link> link = known->link_before(view->attributes.size);
-    if (!link) break;
-    co_await mount.notifier.wait_for_link(known, *link);
+    const uint64_t size = view->attributes.size;
+    end = std::min(end, size);
+    if (std::optional<KernelInode::Link> link = known->link_before(size)) {
+      co_await mount.notifier.wait_for_link(known, *link);
+    } else if (end > 0 && known->may_end_before(end)) {
+      const bool extended = co_await mount.notifier.sizes().extend(known, size);
+      if (extended) end = 0;
+    } else {
+      break;
+    }
     view = co_await mount.file_system.get_attributes(inode);
   }
   if (!view) view = last_ones(mount, inode, view.error());
@@ -77,6 +85,11 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
     reply.error(view.error());
     co_return;
   }
+  if (inode->extending()) {
+    co_await mount.notifier.sizes().wait(inode);
+    view->valid_for = {};  // a recall may have passed
+  }
+  if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
   if (!mount.inodes.has_epoch()) view->valid_for = {};
   if (mount.answers.attributes(reply, *view)) inode->owner_applied();

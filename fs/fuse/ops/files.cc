@@ -69,6 +69,7 @@ Task<Result<FileSystem::Opened>> open_file(Mount& mount, InodeRef inode, int fla
   Result<FileSystem::Opened> opened = co_await mount.file_system.open(inode->id(), how, caller.request);
   if (opened && how.truncate) {
     inode->attributes_change();
+    co_await mount.notifier.sizes().wait(inode);
     inode->size_told(0);
   }
   co_return opened;
@@ -220,7 +221,7 @@ Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t
   Result<Payload> data = co_await mount.file_system.read(handle, offset, size);
   while (read.is_old())
     data = co_await mount.file_system.read(handle, offset, size);
-  if (data && payload_size(*data) < size) inode->size_unknown();
+  if (data && payload_size(*data) < size) inode->read_ended(offset + payload_size(*data));
   reply.data(data);
 }
 

@@ -71,7 +71,8 @@ Task<void> fsync_directory(Mount& mount, Reply reply, InodeId directory);
 
 // ---------------------------------------------------------------- attributes.cc
 
-Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode);
+// `needs_end`: the kernel asks for a read or a seek.
+Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_end);
 Task<void> set_attributes(Mount& mount, Reply reply, InodeId inode, FileSystem::Changes changes, Caller caller);
 Task<void> get_xattr(Mount& mount, Reply reply, InodeId inode, std::string name, size_t size);
 // Answers a request for kInodeXattr.

@@ -14,6 +14,7 @@ cairn_test(fuse_test
     page_traffic_test.cc
     removers_test.cc
     reply_test.cc
+    size_notices_test.cc
     stale_callers_test.cc
     succession_test.cc
     user_mount_test.cc

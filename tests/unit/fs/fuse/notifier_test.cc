@@ -66,6 +66,7 @@ class TwinKernel : public KernelNotifications {
         return "pages " + to_string(what.inode) + " " + std::to_string(what.offset) + ".." + end;
       case Notification::Kind::kEntry:
         return (what.expire ? "expire " : "entry ") + to_string(what.inode) + " " + what.name;
+      case Notification::Kind::kSize:
       case Notification::Kind::kInodes:
         return "inodes " + std::to_string(what.inodes.size());
     }
