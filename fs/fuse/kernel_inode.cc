@@ -74,13 +74,20 @@ std::optional<KernelInode::Link> KernelInode::link_before(uint64_t size) const {
 // ---------------------------------------------------------------- its owner
 
 void KernelInode::owner_told(Ownership owner) {
-  if (owners_.possible > 0 && owners_.last == owner) return;
-  owners_.before = std::exchange(owners_.last, owner);
-  owners_.possible = std::min<uint8_t>(owners_.possible + 1, 3);
+  const std::optional<Ownership> previous = std::exchange(owners_.last, owner);
+  if (!previous || previous == owner) return;
+  std::erase(owners_.earlier, owner);
+  if (owners_.earlier.size() == Owners::kEarlierMax) {
+    owners_.incomplete = true;
+  } else {
+    owners_.earlier.push_back(*previous);
+  }
 }
 
 void KernelInode::owner_applied() {
-  if (all_.clock_.now() >= old_owner_until_) owners_.possible = 1;
+  if (owners_.known() || all_.clock_.now() < old_owner_until_) return;
+  owners_ = {.last = owners_.last};
+  keep();
 }
 
 void KernelInode::owner_applied_late() {
@@ -241,12 +248,13 @@ InodeRecall::InodeRecall(const InodeRef& inode, What what)
 void KernelInode::keep() {
   if (!all_.memory_ || !all_.memory_->enabled()) return;
   if (lookups_ == 0) return record_.erase();
+  const Ownership owner = owners_.last.value_or(Ownership{});
   KeptKernelInode kept{.inode = id_.value,
                        .lookups = lookups_,
                        .attributes_until = tenths_until(attributes_until_),
                        .names_until = tenths_until(names_until()),
-                       .uid = owners_.last.uid,
-                       .gid = owners_.last.gid,
+                       .uid = owner.uid,
+                       .gid = owner.gid,
                        .mapping_handles = mapping_handles_,
                        .mode = static_cast<uint16_t>(directory_ ? directory_->told.mode : 0),
                        .type = static_cast<uint8_t>(type_)};
@@ -261,8 +269,8 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   type_ = static_cast<FileType>(kept.type);
   several_names_ = true;  // as far as this process knows
   attributes_until_ = TimePoint(Tenths(kept.attributes_until));
-  owners_ = {.last = {.uid = kept.uid, .gid = kept.gid}, .before = {}, .possible = 3};
-  if ((kept.flags & KeptKernelInode::kOwnerKnown) != 0) owners_.possible = 1;
+  owners_ = {.last = Ownership{.uid = kept.uid, .gid = kept.gid},
+             .incomplete = (kept.flags & KeptKernelInode::kOwnerKnown) == 0};
   if ((kept.flags & KeptKernelInode::kPages) != 0) pages_ = ++all_.moment_;
   drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
   mapping_handles_ = kept.mapping_handles;

@@ -101,11 +101,11 @@ class KernelInode {
   // The kernel checks permissions against its own copy of the owner. It ignores an answer that a change has overtaken,
   // so after an answer with a new owner it may still have the previous one.
   struct Owners {
-    Ownership last;    // in the newest answer
-    Ownership before;  // the previous one, which the kernel may still have
-    // 0: there was no answer; 1: the kernel has `last`; 2: `last` or `before`; 3: any owner that the inode has had.
-    uint8_t possible = 0;
-    bool known() const { return possible == 1; }
+    static constexpr size_t kEarlierMax = 64;
+    std::optional<Ownership> last;   // in the newest answer
+    bool incomplete = false;         // the kernel may also have an owner that `earlier` lacks
+    std::vector<Ownership> earlier;  // the others that the kernel may still have
+    bool known() const { return last && earlier.empty() && !incomplete; }
   };
   const Owners& owners() const { return owners_; }
   // The newest answer was to a SETATTR. The kernel never ignores these.

@@ -335,6 +335,11 @@ def users_of_an_idmapped_mount(s):
             assert as_user(100_005, place, os.chmod, "f", 0o600) == 0
             assert as_user(100_005, place, os.utime, "f", (1, 2)) == 0
             assert os.stat(f"{place}/f").st_uid == 100_005 and stat.S_IMODE(os.stat(f"{s.w}/f").st_mode) == 0o600
+            for owner in (6, 7, 8):
+                os.chown(f"{s.w}/f", owner, owner)
+                assert os.stat(f"{place}/f").st_uid == 100_000 + owner
+            assert as_user(100_007, place, os.chmod, "f", 0o640) == errno.EPERM
+            assert as_user(100_008, place, os.chmod, "f", 0o640) == 0
     finally:
         os.close(namespace)
 

@@ -102,7 +102,7 @@ Task<Result<bool>> Privileges::loses_set_gid(InodeId inode, Caller caller) {
 std::optional<Ownership> Privileges::checked_by_kernel(InodeId inode) const {
   const KernelInode* known = inodes_.find(inode);
   const bool certain = known && known->owners().known() && kernel_tells_owners_apart();
-  return certain ? std::optional(known->owners().last) : std::nullopt;
+  return certain ? known->owners().last : std::nullopt;
 }
 
 // The same rules as in the kernel's setattr_prepare().
@@ -136,9 +136,9 @@ Task<Result<Privileges::Decision>> Privileges::check_owner(InodeId inode, FileSy
   // has seen what /proc does not show: the caller's ids on an idmapped mount, or a caller in another PID namespace.
   const KernelInode* known = inodes_.find(inode);
   const KernelInode::Owners owners = known ? known->owners() : KernelInode::Owners{};
-  const bool present = owners.possible > 0 && owners.last == owner_of(now) && kernel_tells_owners_apart();
-  const bool by_earlier =
-      who && !owners.known() && (owners.possible > 2 || permits(*who, caller, changes, now, owners.before));
+  const bool present = owners.last == owner_of(now) && kernel_tells_owners_apart();
+  auto permitted_by = [&](Ownership owner) { return permits(*who, caller, changes, now, owner); };
+  const bool by_earlier = who && (owners.incomplete || std::ranges::any_of(owners.earlier, permitted_by));
   if (present && !by_earlier) co_return Decision{.now = now, .by_kernel = true};
   co_return Error(ErrorCode::kPermission, "the file has a new owner");
 }

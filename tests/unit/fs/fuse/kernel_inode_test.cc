@@ -131,8 +131,8 @@ TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   EXPECT_TRUE(inode->owners().known());
   inode->told(owned(2), 0s);  // the kernel may ignore this answer
   EXPECT_FALSE(inode->owners().known());
-  EXPECT_EQ(2u, inode->owners().last.uid);
-  EXPECT_EQ(1u, inode->owners().before.uid);
+  EXPECT_EQ(2u, inode->owners().last->uid);
+  EXPECT_EQ(1u, inode->owners().earlier.at(0).uid);
   inode->owner_applied();
   EXPECT_TRUE(inode->owners().known());
   // The kernel may apply an answer to LINK or CREATE after a later answer.
@@ -145,6 +145,21 @@ TEST_F(KernelInodeTest, KnowsWhichOwnerTheKernelHas) {
   EXPECT_TRUE(inode->owners().known());
   inodes_.forget(kD, 1);
   EXPECT_FALSE(inode->owners().known());
+}
+
+TEST_F(KernelInodeTest, RemembersALimitedNumberOfEarlierOwners) {
+  Attributes attributes = file(kD);
+  InodeRef inode = tell(attributes);
+  for (uint32_t i = 0; i < 200; ++i) {
+    attributes.uid = i % 3;
+    inode->told(attributes, 0s);
+  }
+  EXPECT_EQ(2u, inode->owners().earlier.size());
+  EXPECT_FALSE(inode->owners().incomplete);
+  for (attributes.uid = 0; attributes.uid < 200; ++attributes.uid)
+    inode->told(attributes, 0s);
+  EXPECT_EQ(KernelInode::Owners::kEarlierMax, inode->owners().earlier.size());
+  EXPECT_TRUE(inode->owners().incomplete);
 }
 
 TEST_F(KernelInodeTest, KnowsWhatWasAskedBeforeAChange) {
