@@ -6,15 +6,19 @@
 #include <cstring>
 #include <dirent.h>
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <memory>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <thread>
+#include <unistd.h>
 
+#include "common/base/random.h"
 #include "common/proto/codec.h"
 #include "common/proto/methods.h"
 #include "fs/cli/mount_tools.h"
 #include "fs/cli/output.h"
-#include "fs/fuse/tree_ioctl.h"
+#include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
 
@@ -22,11 +26,14 @@ namespace {
 
 constexpr std::chrono::milliseconds kRepeatPauseMin(10), kRepeatPauseMax(500);
 
-Result<std::string> call_mount(int directory, uint16_t method, const std::string& message) {
+Result<std::string> call_mount(int directory, uint16_t method, const std::string& message, ProofTicket ticket) {
   TreeIoctl exchange{.method = method, .length = static_cast<uint32_t>(message.size())};
-  if (message.size() > exchange.bytes.size()) return Error(ErrorCode::kNameTooLong, "the name is too long");
+  if (message.size() + sizeof ticket > exchange.bytes.size())
+    return Error(ErrorCode::kNameTooLong, "the name is too long");
   std::ranges::copy(message, exchange.bytes.begin());
+  std::memcpy(exchange.bytes.data() + message.size(), &ticket, sizeof ticket);
   if (::ioctl(directory, kTreeIoctl, &exchange) != 0) {
+    if (errno == kProofsLost) return Error(ErrorCode::kAgain, "the mount is restarting or busy");
     if (errno != ENOTTY) return errno_error("the mount");
     return Error(ErrorCode::kNotSupported, "the mount runs an older version of Cairn: upgrade it, and mount again");
   }
@@ -47,6 +54,41 @@ Result<MountedDirectory> MountedDirectory::open(const std::string& path) {
   return MountedDirectory(std::move(descriptor));
 }
 
+MountedDirectory::MountedDirectory(OwnedFile descriptor) : descriptor_(std::move(descriptor)) {
+  if (::fgetxattr(descriptor_.fd(), kUnknownCallerXattr, nullptr, 0) == 0) {
+    proves_user_ = true;
+  } else if (errno == ENODATA) {  // mounts of release 20834fd0 return EOPNOTSUPP, and accept no proofs
+    const std::optional<KernelMount> mount = mount_of_descriptor(descriptor_.fd());
+    proves_user_ = mount && mount->idmapped;
+  }
+}
+
+Result<ProofTicket> MountedDirectory::give_proofs(uint16_t method, int target) const {
+  ProofTicket ticket{.number = make_system_random()->next_id()};
+  const auto name = [&ticket](std::string_view proof) { return fmt::format("{}{}", proof, ticket.number); };
+  const auto accepted = [](ssize_t result) { return result < 0 && errno == kProofAccepted ? 1U : 0U; };
+  const bool changes = method == Method<MutateRequest>::kId;
+  for (int directory : {descriptor(), target}) {
+    if (!changes || directory < 0) continue;
+    const std::string path = fmt::format("/proc/self/fd/{}", directory);  // fsetxattr(2) refuses O_PATH
+    const int result = ::setxattr(path.c_str(), name(kWritableProof).c_str(), "", 0, 0);
+    if (result < 0 && errno == EROFS) return Error(ErrorCode::kReadOnly, "the mount is read-only");
+    ticket.proofs += accepted(result);
+  }
+  const uint64_t before = ticket.proofs;
+  if (proves_user_ || ::geteuid() == 0)
+    ticket.proofs += accepted(::fgetxattr(descriptor(), name(kAdminProof).c_str(), nullptr, 0));
+  if (!proves_user_) return ticket;
+  std::string socket = name(kUserProof);
+  socket.resize(kUserProofBytes, '.');
+  ticket.proofs += accepted(::mknodat(descriptor(), socket.c_str(), S_IFSOCK, 0));
+  const bool needs_user = changes || method == Method<ListTrashRequest>::kId;
+  if (!needs_user || ticket.proofs > before) return ticket;
+  return Error(ErrorCode::kPermission,
+               "the mount is idmapped or runs in another container, so it cannot tell which user you are: use a "
+               "directory that you may write to");
+}
+
 Result<MountedDirectory> MountedDirectory::below(const std::filesystem::path& path) const {
   OwnedFile found;
   for (const std::filesystem::path& name : "." / path) {
@@ -58,10 +100,12 @@ Result<MountedDirectory> MountedDirectory::below(const std::filesystem::path& pa
   return MountedDirectory(std::move(found));
 }
 
-Result<std::string> MountedDirectory::call(uint16_t method, const std::string& message) const {
+Result<std::string> MountedDirectory::call(uint16_t method, const std::string& message, int target) const {
   ProgressLine progress;
   for (std::chrono::milliseconds pause = kRepeatPauseMin;; pause = std::min(2 * pause, kRepeatPauseMax)) {
-    Result<std::string> answer = call_mount(descriptor(), method, message);
+    Result<ProofTicket> ticket = give_proofs(method, target);
+    if (!ticket) return ticket.error();
+    Result<std::string> answer = call_mount(descriptor(), method, message, *ticket);
     if (!answer.failed_with(ErrorCode::kAgain)) return answer;
     progress.show("waiting: " + answer.error().context);
     std::this_thread::sleep_for(pause);
@@ -75,8 +119,8 @@ auto MountedDirectory::ask(const Request& request) const {
   return answer ? decode<Body>(*answer) : Result<Body>(answer.error());
 }
 
-Result<void> MountedDirectory::apply(const MetaOp& op) const {
-  Result<std::string> answer = call(Method<MutateRequest>::kId, encode(op));
+Result<void> MountedDirectory::apply(const MetaOp& op, int target) const {
+  Result<std::string> answer = call(Method<MutateRequest>::kId, encode(op), target);
   if (!answer) return answer.error();
   return {};
 }

@@ -12,6 +12,7 @@
 #include "common/base/result.h"
 #include "common/proto/messages.h"
 #include "common/runtime/owned_file.h"
+#include "fs/fuse/tree_ioctl.h"
 
 namespace cairn {
 
@@ -25,7 +26,8 @@ class MountedDirectory {
   int descriptor() const { return descriptor_.fd(); }
 
   // `op` is one of the operations in common/proto/trees.capnp. The mount fills in `directory` and `user`.
-  Result<void> apply(const MetaOp& op) const;
+  // `target`: a descriptor of the other directory that it changes, if any.
+  Result<void> apply(const MetaOp& op, int target = -1) const;
 
   // The settings, without the complete list of snapshots.
   Result<TreeInfoReply> settings() const;
@@ -39,13 +41,15 @@ class MountedDirectory {
   Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
 
  private:
-  explicit MountedDirectory(OwnedFile descriptor) : descriptor_(std::move(descriptor)) {}
+  explicit MountedDirectory(OwnedFile descriptor);
 
   template <class Request>
   auto ask(const Request& request) const;
-  Result<std::string> call(uint16_t method, const std::string& message) const;
+  Result<std::string> call(uint16_t method, const std::string& message, int target = -1) const;
+  Result<ProofTicket> give_proofs(uint16_t method, int target) const;
 
   OwnedFile descriptor_;
+  bool proves_user_ = false;  // otherwise the mount identifies this process without proofs
 };
 
 // "a/b//" becomes "a/b"; "/" stays.

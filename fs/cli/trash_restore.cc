@@ -172,7 +172,8 @@ class TrashRestore {
 
   Result<void> restore_entry(const TrashEntry& entry, const RestoreTarget& parent, const std::string& name) {
     const InodeId directory = inode_number(parent.path, parent.attributes.st_ino, Symlink::kFollow);
-    Result<void> done = base_.apply(RestoreTrashOp{.inode = entry.inode, .new_parent = directory, .new_name = name});
+    Result<void> done = base_.apply(RestoreTrashOp{.inode = entry.inode, .new_parent = directory, .new_name = name},
+                                    parent.descriptor.fd());
     if (!done) return done.error().in((parent.path / name).string());
     const std::lock_guard lock(mutex_);
     ++(entry.directory ? report_.directories : report_.files);

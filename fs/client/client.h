@@ -161,6 +161,7 @@ class Client final : public FileSystem {
   void set_kernel_caches(KernelCaches* caches) override { view.set_kernel(caches); }
   void kernel_is_served() override;
   bool has_lease(InodeId inode) const override;
+  bool began_earlier(RequestId request) const override { return effects.has_earlier(request); }
   bool answering(RequestId request) override { return effects.forget(request) || !memory.enabled(); }
   Duration lease_left(InodeId inode) const override { return view.left(inode); }
   void forget(InodeId inode) override { files.forgotten(inode); }

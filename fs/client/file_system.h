@@ -152,6 +152,8 @@ class FileSystem {
   virtual void kernel_is_served() {}
   // Whether a recall precedes changes of the inode by others. If not, the kernel's pages may be outdated.
   virtual bool has_lease(InodeId) const { return true; }
+  // Whether a previous process has made the request's change, or may have made it.
+  virtual bool began_earlier(RequestId) const { return false; }
   // Call it just before the answer to a request. Returns whether a change was recorded for the request.
   virtual bool answering(RequestId) { return true; }
 

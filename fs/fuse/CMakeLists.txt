@@ -4,6 +4,7 @@ cairn_library(fuse
     answers.cc
     caller_state.cc
     caller_watch.cc
+    command_proofs.cc
     directory_moves.cc
     fuse_server.cc
     guardian.cc

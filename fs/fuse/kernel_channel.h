@@ -99,6 +99,8 @@ class KernelChannel final : public KernelNotifications {
 
   // See KernelDevice::about().
   std::string about(int thread, const char* file) const { return device_->about(thread, file); }
+  // See KernelDevice::has_writable().
+  Task<Result<bool>> has_writable(int thread, uint64_t inode) const { return device_->has_writable(thread, inode); }
 
  private:
   static ssize_t read_hook(int fd, void* buffer, size_t size, void* userdata);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "fs/fuse/kernel_mount.h"
 #include "fs/fuse/proc_file.h"
 
 namespace cairn {
@@ -26,8 +27,16 @@ bool KernelDevice::awaits(uint64_t request) {
   return sent >= 0 || sent == -EINVAL;
 }
 
+Task<Result<bool>> KernelDevice::has_writable(int, uint64_t) {
+  co_return Error(ErrorCode::kNotSupported);
+}
+
 DeviceFile::DeviceFile(World& world, int fd, LoopWatch& watch)
-    : clock_(world.clock()), fd_(fd), watch_(watch), pool_(world.make_pool("fuse-notify", kNotificationsAtOnce)) {}
+    : world_(world),
+      clock_(world.clock()),
+      fd_(fd),
+      watch_(watch),
+      pool_(world.make_pool("fuse-notify", kNotificationsAtOnce)) {}
 
 Result<void> DeviceFile::prepare() {
   int flags = ::fcntl(fd_, F_GETFL);
@@ -62,6 +71,11 @@ Task<int> DeviceFile::notify(std::string message, std::shared_ptr<std::atomic<bo
 
 std::string DeviceFile::about(int thread, const char* file) {
   return read_proc(thread, file);
+}
+
+Task<Result<bool>> DeviceFile::has_writable(int thread, uint64_t inode) {
+  if (!proc_pool_) proc_pool_ = world_.make_pool("fuse-proc", 1);
+  return proc_pool_->run([thread, device = minor_, inode] { return is_open_on_writable_mount(thread, device, inode); });
 }
 
 }  // namespace cairn

@@ -47,6 +47,8 @@ class KernelDevice {
   // (Linux 6.1 to 7.0 with the stable releases of July 2026, until those of September), and "cmdline", "environ" and
   // "maps" wait for a page fault.
   virtual std::string about(int thread, const char* file) = 0;
+  // See is_open_on_writable_mount().
+  virtual Task<Result<bool>> has_writable(int thread, uint64_t inode);
 };
 
 // The device file. Notifications run on its own thread pool.
@@ -57,17 +59,23 @@ class DeviceFile final : public KernelDevice {
   DeviceFile(World& world, int fd, LoopWatch& watch);
   // Makes reads non-blocking.
   Result<void> prepare();
+  // The mount's device number. Set it before the first request.
+  void set_minor(uint32_t number) { minor_ = number; }
 
   ssize_t receive(iovec* pieces, int count) override;
   ssize_t send(const iovec* pieces, int count) override;
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override;
+  Task<Result<bool>> has_writable(int thread, uint64_t inode) override;
 
  private:
+  World& world_;
   const Clock& clock_;
   int fd_;
+  uint32_t minor_ = 0;
   LoopWatch& watch_;
   std::unique_ptr<BlockingPool> pool_;
+  std::unique_ptr<BlockingPool> proc_pool_;  // for has_writable(); created on first use
 };
 
 }  // namespace cairn

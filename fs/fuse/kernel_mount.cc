@@ -5,8 +5,8 @@
 #include <charconv>
 #include <csignal>
 #include <fcntl.h>
+#include <filesystem>
 #include <fmt/format.h>
-#include <fstream>
 #include <poll.h>
 #include <ranges>
 #include <spawn.h>
@@ -58,15 +58,19 @@ uint32_t user_of(std::string_view options) {
   return at == options.npos ? 0 : leading_number<uint32_t>(options.substr(at + kUser.size()));
 }
 
-// fdinfo has a line "mnt_id:\t30".
-int mount_id_of(int fd) {
-  std::ifstream file("/proc/self/fdinfo/" + std::to_string(fd));
-  std::string word;
-  int id = 0;
-  while (file >> word) {
-    if (word == "mnt_id:") file >> id;
-  }
-  return id;
+struct DescriptorInfo {
+  int mount = 0;
+  uint64_t inode = 0;
+};
+
+// fdinfo has lines like "mnt_id:\t30". Missing ones count as 0.
+DescriptorInfo descriptor_info(int thread, const std::string& fd) {
+  const std::string text = read_proc(thread, ("fdinfo/" + fd).c_str());
+  auto number = [&text](std::string_view name) {
+    const size_t at = text.find(name);
+    return at == text.npos ? 0 : leading_number<uint64_t>(std::string_view(text).substr(at + name.size()));
+  };
+  return {.mount = static_cast<int>(number("\nmnt_id:\t")), .inode = number("\nino:\t")};
 }
 
 }  // namespace
@@ -84,6 +88,7 @@ std::vector<KernelMount> parse_mountinfo(std::string_view text) {
     mount.mountpoint = unescaped(next_field(line));
     std::string_view flags = next_field(line);
     mount.read_only = flags == "ro" || flags.starts_with("ro,");
+    mount.idmapped = flags.contains(",idmapped");
     size_t separator = line.find("- ");
     if (separator == line.npos) continue;
     line.remove_prefix(separator + 2);
@@ -104,6 +109,27 @@ std::vector<KernelMount> kernel_mounts() {
 
 std::string masters_of_source(std::string_view source) {
   return source.starts_with(kSourcePrefix) ? std::string(source.substr(kSourcePrefix.size())) : std::string();
+}
+
+std::optional<KernelMount> mount_of_descriptor(int fd) {
+  const std::vector<KernelMount> mounts = kernel_mounts();
+  const auto found = std::ranges::find(mounts, descriptor_info(0, std::to_string(fd)).mount, &KernelMount::id);
+  return found == mounts.end() ? std::nullopt : std::optional(*found);
+}
+
+Result<bool> is_open_on_writable_mount(int thread, uint32_t device_minor, uint64_t inode) {
+  const std::vector<KernelMount> mounts = parse_mountinfo(read_proc(thread, "mountinfo"));
+  Result<bool> writable = Error(ErrorCode::kNotFound);
+  std::error_code failed;
+  for (std::filesystem::directory_iterator fd(fmt::format("/proc/{}/fdinfo", thread), failed), end;
+       !failed && fd != end; fd.increment(failed)) {
+    const DescriptorInfo file = descriptor_info(thread, fd->path().filename());
+    const auto mount = std::ranges::find(mounts, file.mount, &KernelMount::id);
+    if (file.inode != inode || mount == mounts.end() || mount->device_minor != device_minor) continue;
+    if (mount->read_only) writable = false;
+    if (!mount->read_only && !mount->idmapped) return true;
+  }
+  return writable;
 }
 
 std::string request_timeout_warning(std::string_view max, std::string_view by_default) {
@@ -159,9 +185,8 @@ bool is_dead_mount(const std::string& mountpoint) {
 PinnedMount::PinnedMount(std::string mountpoint)
     : mountpoint_(std::move(mountpoint)), file_(::open(mountpoint_.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)) {
   if (!file_) return;
-  std::vector<KernelMount> mounts = kernel_mounts();
-  auto own = std::ranges::find(mounts, mount_id_of(file_.fd()), &KernelMount::id);
-  if (own != mounts.end() && own->mountpoint == mountpoint_) device_minor_ = own->device_minor;
+  const std::optional<KernelMount> own = mount_of_descriptor(file_.fd());
+  if (own && own->mountpoint == mountpoint_) device_minor_ = own->device_minor;
 }
 
 void PinnedMount::detach() {

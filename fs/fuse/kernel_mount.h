@@ -20,12 +20,20 @@ struct KernelMount {
   uint32_t device_minor = 0;  // N of /sys/fs/fuse/connections/N
   uint32_t user = 0;          // id of the user who mounted it
   bool read_only = false;
+  bool idmapped = false;
 };
 // Cairn's mounts only, in the order of mounting.
 std::vector<KernelMount> kernel_mounts();
 std::vector<KernelMount> parse_mountinfo(std::string_view text);
 // "cairn#a,b" -> "a,b"; empty if the source is not Cairn's.
 std::string masters_of_source(std::string_view source);
+
+// The mount through which this process has opened `fd`; none if it is not in the list.
+std::optional<KernelMount> mount_of_descriptor(int fd);
+// Whether a thread has the file with this st_ino open on a writable mount of the device (true), or only on read-only
+// ones (false). Fails if /proc shows neither. A writable idmapped mount does not count: the thread is another user
+// there. May block as long as that thread does.
+Result<bool> is_open_on_writable_mount(int thread, uint32_t device_minor, uint64_t inode);
 
 // Returns a warning for the user who mounts if this machine limits how long a FUSE request may take; otherwise nothing.
 // Administrators can set such a limit since Linux 6.15, and the kernel ends a mount that exceeds it. The arguments are

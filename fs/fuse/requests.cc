@@ -35,7 +35,7 @@ Requests& requests_of(fuse_req_t request) {
 // (Privileges).
 Caller caller_of(fuse_req_t request) {
   const fuse_ctx* context = fuse_req_ctx(request);
-  return {.uid = own_users().outside(context->uid),
+  return {.uid = context->uid == kUnknownUser ? kUnknownUser : own_users().outside(context->uid),
           .gid = own_groups().outside(context->gid),
           .pid = static_cast<uint32_t>(context->pid),
           .umask = context->umask,
@@ -136,6 +136,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       removers_(world.clock(), callers_),
       mount_{.clock = world.clock(),
              .file_system = file_system,
+             .channel = channel,
              .inodes = inodes,
              .directories = directories,
              .notifier = notifier,
@@ -299,6 +300,10 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
     Reply reply = own.reply_to(request);
     if (std::string_view(name) == kInodeXattr) {
       fuse_ops::get_inode_number(std::move(reply), InodeId(inode), size);
+    } else if (std::string_view(name) == kUnknownCallerXattr) {
+      fuse_ops::get_unknown_caller(own.mount_, std::move(reply), caller_of(request), size);
+    } else if (own.mount_.proofs.accept_admin(name, caller_of(request))) {
+      reply.error(kProofAccepted);
     } else if (int refused = refused_xattr(name, own.channel_.keeps_acls()); refused != 0) {
       reply.error(refused);
     } else {
@@ -312,6 +317,10 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
   ops.setxattr = [](fuse_req_t request, fuse_ino_t inode, const char* name, const char* value, size_t size, int flags) {
     Requests& own = requests_of(request);
     Reply reply = own.reply_to(request);
+    if (own.mount_.proofs.accept_writable(name, caller_of(request), InodeId(inode))) {
+      reply.error(kProofAccepted);
+      return;
+    }
     if (int refused = refused_xattr(name, own.channel_.keeps_acls()); refused != 0) {
       reply.error(refused);
       return;

@@ -78,6 +78,7 @@ Result<void> FuseSession::mount() {
   if (own == mounts.rend()) return Error(ErrorCode::kIo, options_.mountpoint + " was unmounted immediately");
   connection_ = KernelConnection(own->device_minor, options_.mountpoint);
   device_ = std::make_unique<DeviceFile>(world_, device(), loop_);
+  device_->set_minor(own->device_minor);
   Result<void> attached = device_->prepare();
   if (attached) attached = server_.attach(*device_, device());
   if (!attached) return attached;
@@ -89,6 +90,7 @@ Result<void> FuseSession::take_over(const Succession& succession, std::unique_pt
   const MountFiles& files = succession.files;
   connection_ = KernelConnection(files.device_minor, options_.mountpoint, files.control);
   device_ = std::move(device);
+  device_->set_minor(files.device_minor);
   KeptRequests::Blame blame = KeptRequests::Blame::kNone;
   if (succession.own_fault)
     blame = options_.client.starts_new_session ? KeptRequests::Blame::kAll : KeptRequests::Blame::kRequests;

@@ -138,6 +138,7 @@ cairn_system_test(databases_long_test databases_test.py LABELS long
   ARGS power_fails_under_mariadb_and_redis another_machine_takes_mariadb_over postgresql_survives READS deploy/examples)
 
 # Trash, snapshots and quotas (tree_tools.py).
+cairn_system_test(command_callers_test command_callers_test.py)
 cairn_system_test(trash_system_test trash_test.py)
 cairn_system_test(snapshot_system_test snapshot_test.py)
 cairn_system_test(snapshot_long_test snapshot_test.py LABELS long

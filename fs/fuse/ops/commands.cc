@@ -6,6 +6,8 @@
 #include <unistd.h>
 #include <utility>
 
+#include "common/proto/codec.h"
+#include "common/proto/methods.h"
 #include "fs/fuse/ops/ops.h"
 #include "fs/fuse/own_users.h"
 #include "fs/fuse/tree_ioctl.h"
@@ -15,25 +17,96 @@ namespace {
 
 // The ordinary user who runs this mount could send the masters anything, so that user counts as an administrator. The
 // mount's exports limit them all.
-User user_of(Mount& mount, const Caller& caller) {
+User user_of(Mount& mount, const Caller& caller, const CommandProofs::Proven& proven) {
   const auto thread = static_cast<int>(caller.pid);
-  const std::optional<CallerInfo::Identity> who = mount.callers.identity(thread);
-  if (!who) return {.uid = caller.uid, .gid = caller.gid, .admin = caller.uid == own_users().outside(::geteuid())};
-  User user{.uid = own_users().outside(who->uid), .gid = own_groups().outside(who->gid)};
-  for (uint32_t group : who->groups)
-    user.groups.push_back(own_groups().outside(group));
-  user.admin = mount.callers.has_capability(thread, CAP_SYS_ADMIN) || (who->uid != 0 && who->uid == ::geteuid());
+  User user{.uid = caller.uid, .gid = caller.gid};
+  if (const std::optional<CallerInfo::Identity> who = mount.callers.identity(thread)) {
+    user = {.uid = own_users().outside(who->uid), .gid = own_groups().outside(who->gid)};
+    for (uint32_t group : who->groups)
+      user.groups.push_back(own_groups().outside(group));
+    user.admin = mount.callers.has_capability(thread, CAP_SYS_ADMIN) || (who->uid != 0 && who->uid == ::geteuid());
+  } else if (proven.admin) {
+    user = {.uid = 0, .gid = 0, .admin = true};
+  } else {
+    const uint32_t uid = proven.user ? proven.user->uid : caller.uid;
+    user.admin = uid != 0 && uid == own_users().outside(::geteuid());
+  }
+  // An idmapped mount also maps the other groups, but the kernel does not report them.
+  if (proven.user && *proven.user != Ownership{.uid = user.uid, .gid = user.gid})
+    return {.uid = proven.user->uid, .gid = proven.user->gid, .admin = user.admin};
   return user;
+}
+
+Error lacks_proof(const std::string& question) {
+  return Error(ErrorCode::kPermission,
+               "the mount cannot tell " + question + ": use a cairn command of the mount's version");
+}
+
+// The directories that a request changes.
+std::vector<InodeId> changed_directories(InodeId directory, uint16_t method, const std::string& message) {
+  if (method != Method<MutateRequest>::kId) return {};
+  const Result<MetaOp> op = decode<MetaOp>(message);
+  const auto* restore = op ? std::get_if<RestoreTrashOp>(&*op) : nullptr;
+  if (restore) return {directory, restore->new_parent};
+  return {directory};
+}
+
+// Commands of release 20834fd0 give no proofs, but have these directories open.
+Task<Result<void>> check_descriptors(Mount& mount, int thread, std::vector<InodeId> directories) {
+  for (InodeId directory : directories) {
+    Result<bool> writable = co_await mount.channel.has_writable(thread, to_stat({.inode = directory}).st_ino);
+    if (writable && !*writable) co_return Error(ErrorCode::kReadOnly, "the mount is read-only");
+    // With this capability, the caller could make any mount writable.
+    if (!writable && !mount.callers.has_capability(thread, CAP_SYS_ADMIN))
+      co_return lacks_proof("whether you may change this directory");
+  }
+  co_return Result<void>();
+}
+
+Task<Result<std::string>> run_command(Mount& mount, InodeId directory, Caller caller, CommandProofs::Proven proven,
+                                      uint16_t method, std::string message) {
+  User user = user_of(mount, caller, proven);
+  if (!mount.file_system.began_earlier(caller.request)) {
+    std::vector<InodeId> changed = changed_directories(directory, method, message);
+    const bool needs_user = !changed.empty() || method == Method<ListTrashRequest>::kId;
+    if (needs_user && user.uid == kUnknownUser) co_return lacks_proof("which user you are");
+    for (InodeId writable : proven.writable)
+      std::erase(changed, writable);
+    Result<void> allowed = co_await check_descriptors(mount, static_cast<int>(caller.pid), std::move(changed));
+    if (!allowed) co_return allowed.error();
+  }
+  Result<std::string> answer =
+      co_await mount.file_system.command(directory, std::move(user), method, std::move(message), caller.request);
+  co_return answer;
 }
 
 }  // namespace
 
+void get_unknown_caller(Mount& mount, Reply reply, const Caller& caller, size_t size) {
+  if (caller.uid != kUnknownUser || mount.callers.identity(static_cast<int>(caller.pid))) {
+    reply.error(ENODATA);
+  } else if (size == 0) {
+    reply.xattr_size(0);
+  } else {
+    reply.bytes({});
+  }
+}
+
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument) {
   auto io = std::make_unique<TreeIoctl>();
   std::memcpy(io.get(), argument.data(), std::min(argument.size(), sizeof(TreeIoctl)));
-  std::string message(io->bytes.data(), std::min<size_t>(io->length, io->bytes.size()));
-  Result<std::string> answer = co_await mount.file_system.command(directory, user_of(mount, caller), io->method,
-                                                                  std::move(message), reply.number());
+  ProofTicket ticket;
+  std::string message(io->bytes.data(), std::min<size_t>(io->length, io->bytes.size() - sizeof ticket));
+  std::memcpy(&ticket, io->bytes.data() + message.size(), sizeof ticket);
+  // Without proofs, only /proc can tell whether root is an administrator.
+  if (ticket.number == 0 && caller.uid == 0) caller.uid = kUnknownUser;
+  const std::optional<CommandProofs::Proven> proven = mount.proofs.take(ticket, caller);
+  if (!proven && !mount.file_system.began_earlier(caller.request)) {
+    reply.error(kProofsLost);
+    co_return;
+  }
+  Result<std::string> answer = co_await run_command(mount, directory, caller, proven.value_or(CommandProofs::Proven()),
+                                                    io->method, std::move(message));
   if (answer && answer->size() > io->bytes.size()) answer = Error(ErrorCode::kTooBig, "the answer is too long");
   const std::string& bytes = answer ? *answer : answer.error().context;
   io->error = answer ? 0 : static_cast<uint16_t>(answer.code());

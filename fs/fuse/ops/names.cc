@@ -63,6 +63,10 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
     co_await lookup_parent(mount, std::move(reply), parent);
     co_return;
   }
+  if (CommandProofs::is_user_proof(name)) {
+    reply.error(ENOENT);
+    co_return;
+  }
   InodeRef directory = mount.inodes.get(parent);
   directory->name_looked_up();
   if (mount.moves.must_wait(reply.caller(), parent)) co_await mount.moves.wait_for_move(reply.caller());
@@ -89,6 +93,10 @@ Task<void> read_link(Mount& mount, Reply reply, InodeId inode) {
 
 Task<void> make_node(Mount& mount, Reply reply, InodeId parent, std::string name, uint32_t mode, uint32_t rdev,
                      Caller caller) {
+  if (S_ISSOCK(mode) && mount.proofs.accept_user(name, caller)) {
+    reply.error(kProofAccepted);
+    co_return;
+  }
   Result<FileType> type = node_type(mode);
   if (!type) {
     reply.error(type.error());

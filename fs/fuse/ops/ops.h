@@ -15,6 +15,7 @@
 #include "fs/fuse/answers.h"
 #include "fs/fuse/busy_openers.h"
 #include "fs/fuse/caller_state.h"
+#include "fs/fuse/command_proofs.h"
 #include "fs/fuse/directory_moves.h"
 #include "fs/fuse/kernel_inode.h"
 #include "fs/fuse/notifier.h"
@@ -29,6 +30,7 @@ namespace cairn::fuse_ops {
 struct Mount {
   const Clock& clock;
   FileSystem& file_system;
+  const KernelChannel& channel;
   KernelInodes& inodes;
   OpenDirectories& directories;
   Notifier& notifier;
@@ -42,6 +44,7 @@ struct Mount {
 
   Condition listed_ahead;  // a part of a listing was read ahead
   BusyOpeners openers;
+  CommandProofs proofs;
   uint32_t lock_waits = 0;  // requests that wait for a lock
 };
 
@@ -137,5 +140,7 @@ Task<void> test_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock);
 
 // Passes the request of a command to the file system, with the user who calls. `argument`: the bytes of a TreeIoctl.
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument);
+// Answers a request for kUnknownCallerXattr.
+void get_unknown_caller(Mount& mount, Reply reply, const Caller& caller, size_t size);
 
 }  // namespace cairn::fuse_ops

@@ -2,6 +2,7 @@ cairn_test(fuse_test
   SOURCES
     busy_openers_test.cc
     caller_state_test.cc
+    command_proofs_test.cc
     directory_moves_test.cc
     kept_requests_test.cc
     kernel_channel_test.cc
