@@ -116,6 +116,8 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
   } else if (option == "kernel=6.1") {
     // These features need Linux 6.16, 6.18 and 6.6.
     mount.kernel.epoch = mount.kernel.prune = mount.kernel.direct_mmap = false;
+    // These need 6.2 and 6.12. O_TMPFILE came with 6.1.
+    mount.kernel.expire_only = mount.kernel.idmap = false;
   } else if (option == "tls=auto" || option == "tls=on" || option == "tls=off") {
     mount.tls.mode = option.substr(4);
   } else if (option.starts_with("tls_dir=")) {

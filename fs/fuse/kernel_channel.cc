@@ -121,6 +121,8 @@ void KernelChannel::mask_init_request() {
   if (!repeats_init_) init->flags &= ~off;
   constexpr size_t kWithFlags2 = sizeof(fuse_in_header) + offsetof(fuse_init_in, flags2) + sizeof(uint32_t);
   const bool extended = (init->flags & FUSE_INIT_EXT) != 0 && message_bytes_ >= kWithFlags2;
+  if (extended && !features_.idmap) init->flags2 &= ~kAllowIdmap2;
+  if (extended && !features_.expire_only) init->flags2 &= ~kHasExpireOnly2;
   const uint32_t flags2 = extended ? init->flags2 : 0;
   accepted2_ = flags2 & (kAllowIdmap2 | (features_.direct_mmap ? kDirectIoAllowMmap2 : 0));
   expires_names_ = (flags2 & kHasExpireOnly2) != 0;
@@ -236,6 +238,7 @@ std::string message_of(const Notification& what) {
 
 Task<int> KernelChannel::notify(Notification what, std::shared_ptr<std::atomic<bool>> begun) {
   if (what.kind == Notification::Kind::kInodes && !features_.prune) co_return -EINVAL;
+  if (!features_.expire_only) what.expire = false;
   if (what.inode == root_) {
     what.inode = InodeId(FUSE_ROOT_ID);
   } else if (what.inode.value == FUSE_ROOT_ID) {

@@ -27,6 +27,8 @@ struct KernelFeatures {
   bool epoch = true;        // FUSE_NOTIFY_INC_EPOCH: invalidates all names
   bool prune = true;        // FUSE_NOTIFY_PRUNE: drops inodes that no program uses
   bool direct_mmap = true;  // FUSE_DIRECT_IO_ALLOW_MMAP
+  bool expire_only = true;  // FUSE_EXPIRE_ONLY: invalidates a name, but not the entries below it
+  bool idmap = true;        // FUSE_ALLOW_IDMAP
   bool acls = true;         // FUSE_POSIX_ACL; off with `-o noacl`: only modes count
 };
 

@@ -562,6 +562,8 @@ def each_kind(cluster, options):
     one, two, three = (cluster.mount(name, options=options) for name in ("one", "two", "three"))
     failed = []
     for kind in KINDS:
+        if kind is users_of_an_idmapped_mount and options == "kernel=6.1":
+            continue
         for w, r in ((one, two), (two, one)):
             for m, whose in ((w, "the writer's"), (r, "the reader's"), (three, "a third's")):
                 name = f"{kind.__name__}-{os.path.basename(w)}-{os.path.basename(m)}"

@@ -13,7 +13,7 @@ import time
 
 from file_calls_test import PAGE, in_c
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
-from system_calls import LIBC, checked
+from system_calls import LIBC, checked, idmapped, user_namespace
 
 
 def refused(number, call, *args, **named):
@@ -315,6 +315,18 @@ def jobs_are_stopped_and_go_on(cluster):
     cluster.umount(two)
 
 
+def linux_6_1_has_unnamed_files_but_no_idmapped_mounts(cluster):
+    cluster.up()
+    mount = cluster.mount(options="kernel=6.1")
+    os.close(os.open(mount, os.O_TMPFILE | os.O_RDWR))
+
+    def map_ids():
+        with open(user_namespace(0, 100_000, 65_536)) as namespace, idmapped(mount, mount, namespace.fileno()):
+            pass
+    refused(errno.EINVAL, map_ids)
+
+
 main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
-      umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters])
+      umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
+      linux_6_1_has_unnamed_files_but_no_idmapped_mounts])
