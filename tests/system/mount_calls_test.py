@@ -326,7 +326,16 @@ def linux_6_1_has_unnamed_files_but_no_idmapped_mounts(cluster):
     refused(errno.EINVAL, map_ids)
 
 
+def the_source_of_a_mount_separates_its_masters(cluster):
+    """Also after an address that ends like the source's prefix."""
+    cluster.up()
+    masters, mount = f"unix:{cluster.folder}/absent#,{cluster.masters()}", f"{cluster.folder}/mnt"
+    cluster.mounts.append(mount)
+    run([CAIRN, "mount", "--mkdir", masters, mount])
+    assert run(["findmnt", "-n", "-o", "SOURCE", mount]).stdout.strip() == f"cairn#{masters}"
+
+
 main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
-      linux_6_1_has_unnamed_files_but_no_idmapped_mounts])
+      linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters])
