@@ -9,11 +9,13 @@ import signal
 import socket
 import struct
 import subprocess
+import threading
 import time
 
 from file_calls_test import PAGE, in_c
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from system_calls import LIBC, checked, idmapped, user_namespace
+from tree_tools import repeating
 
 
 def refused(number, call, *args, **named):
@@ -335,7 +337,28 @@ def the_source_of_a_mount_separates_its_masters(cluster):
     assert run(["findmnt", "-n", "-o", "SOURCE", mount]).stdout.strip() == f"cairn#{masters}"
 
 
+def a_read_has_all_appends_while_more_follow(cluster):
+    """Each append invalidates the reader's attributes, also while its kernel asks for the size."""
+    cluster.up()
+    one, two = cluster.mount("one"), cluster.mount("two")
+    with open(f"{one}/log", "ab", buffering=0) as writer, open(f"{two}/log", "rb", buffering=0) as reader:
+        appended, grown = 0, threading.Event()
+
+        def append():
+            nonlocal appended
+            appended += writer.write(b"y" * 66)
+            grown.set()
+
+        with repeating(append, lambda: os.pread(reader.fileno(), PAGE, appended)):
+            for _ in range(100):
+                assert grown.wait(PATIENCE)
+                grown.clear()
+                end = appended
+                assert os.pread(reader.fileno(), 66, end - 66) == b"y" * 66, end
+
+
 main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_elsewhere, file_handles_work_on_every_mount,
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
-      linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters])
+      linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,
+      a_read_has_all_appends_while_more_follow])
