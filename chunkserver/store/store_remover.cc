@@ -6,6 +6,14 @@
 #include "chunkserver/store/owned_task.h"
 
 namespace cairn {
+namespace {
+
+Error too_new_to_remove(const Chunk& copy, uint64_t up_to_version) {
+  return {ErrorCode::kConflict,
+          fmt::format("chunk {} is at version {}, above {}", copy.id, copy.lowest_version, up_to_version)};
+}
+
+}  // namespace
 
 void StoreRemover::discard(const ChunkPtr& copy) {
   copy->removed = true;
@@ -32,6 +40,8 @@ Task<Result<void>> StoreRemover::remove(ChunkId id, uint64_t up_to_version) {
 }
 
 Task<Result<void>> StoreRemover::remove_now(ChunkId id, uint64_t up_to_version) {
+  if (const ChunkPtr copy = chunks_.incoming(id); copy && copy->lowest_version > up_to_version)
+    co_return too_new_to_remove(*copy, up_to_version);
   Result<void> dropped = co_await remove_incoming(id);
   if (!dropped) co_return dropped;
   Result<ChunkPtr> found = co_await chunks_.find(id);
@@ -41,10 +51,7 @@ Task<Result<void>> StoreRemover::remove_now(ChunkId id, uint64_t up_to_version) 
   ChunkPtr chunk = std::move(*found);
   Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
   if (chunk->removed) co_return Result<void>{};
-  if (chunk->lowest_version > up_to_version) {
-    co_return Error(ErrorCode::kConflict,
-                    fmt::format("chunk {} is at version {}, above {}", id, chunk->version, up_to_version));
-  }
+  if (chunk->lowest_version > up_to_version) co_return too_new_to_remove(*chunk, up_to_version);
   if (chunk->in_kv) {
     Result<void> written = co_await batches_.commit([this, &chunk](BatchWriter& writer) {
       writer.erase(store_keys::chunk(chunk->id));

@@ -224,13 +224,16 @@ Task<Result<ReplicaStatus>> StoreSet::seal(ChunkId chunk, uint64_t version, uint
 // From every directory, because one that was missing for a while may have an old copy.
 Task<Result<void>> StoreSet::remove(ChunkId chunk, uint64_t up_to_version) {
   const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
-  for (uint32_t number = 0; number < disks_.size(); ++number) {
+  removing_.insert(chunk);
+  Result<void> all;
+  for (uint32_t number = 0; all && number < disks_.size(); ++number) {
     if (!disks_.in_use(number)) continue;
     Result<void> done = co_await disks_.ask(number, disks_.store(number).remove(chunk, up_to_version));
-    if (!done && disks_.in_use(number)) co_return done;
+    if (disks_.in_use(number)) all = done;
   }
-  places_.erase(chunk);
-  co_return Result<void>{};
+  const bool no_new_copy = removing_.erase(chunk) > 0;
+  if (all && no_new_copy) places_.erase(chunk);
+  co_return all;
 }
 
 Task<Result<ReplicaStatus>> StoreSet::clone(ChunkId source, uint64_t source_version, ChunkId target,
@@ -260,7 +263,13 @@ Task<Result<void>> StoreSet::begin_install(ChunkId chunk, uint64_t version, uint
   if (!number) co_return number.error();
   Result<void> done =
       co_await disks_.ask(*number, disks_.store(*number).begin_install(chunk, version, sequence, owner));
-  if (!done) places_.forget(chunk);
+  if (!done) {
+    places_.forget(chunk);
+    co_return done;
+  }
+  // A concurrent removal of the old copy must not erase the place of this one.
+  removing_.erase(chunk);
+  places_.put(chunk, *number);
   co_return done;
 }
 

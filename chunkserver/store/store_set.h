@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <type_traits>
 #include <vector>
@@ -93,6 +94,7 @@ class StoreSet final : public ChunkStore {
   std::function<void(ChunkId, const Error&)> bad_chunk_;
   DataDisks disks_;
   ChunkPlaces places_;
+  std::set<ChunkId> removing_;  // remove() is under way, and no new copy has begun since
   Condition placed_;  // a new chunk got a directory: wakes writes that arrived before its first one
   MoveGate gate_;
   DiskLeveller leveller_;

@@ -4,7 +4,7 @@
 #include <map>
 
 #include "common/base/log.h"
-#include "tests/unit/chunkserver/store/store_fixture.h"
+#include "tests/unit/chunkserver/store/parts_fixture.h"
 
 namespace cairn {
 namespace {
@@ -148,6 +148,31 @@ TEST_F(StoreSetTest, ChunksSpreadOverDirectoriesAndAreFoundAgain) {
   }
   ASSERT_EQ(listed.size(), 60u);
   EXPECT_TRUE(std::is_sorted(listed.begin(), listed.end()));
+}
+
+TEST_F(StoreSetTest, ALateRemovalKeepsANewerCopyThatIsBeingFilled) {
+  ASSERT_TRUE(open());
+  ASSERT_TRUE(write(kA, 1, filled(5000, 'a')));
+  ASSERT_TRUE(world.wait(set->begin_install(kA, 2, 0, {})));
+  EXPECT_TRUE(world.wait(set->remove(kA, 1)).failed_with(ErrorCode::kConflict));
+  EXPECT_TRUE(world.wait(set->finish_install(kA, 2, 0, Installed::kSealed)));
+  EXPECT_EQ(set->space().chunks, 1u);
+}
+
+TEST_F(StoreSetTest, ACopyThatBeginsDuringTheRemovalOfTheOldOneIsKept) {
+  ASSERT_TRUE(open());
+  ASSERT_TRUE(world.wait(set->list({}, 10)));  // from now on, the set asks no directory for unknown chunks
+  ASSERT_TRUE(write(kA, 1, filled(5000, 'a')));
+  ASSERT_TRUE(world.wait(set->seal(kA, 1, 1)));
+  world.hold_pool("store-commit");
+  Pending removed(world, set->remove(kA, 1));
+  world.wait_idle();
+  ASSERT_TRUE(world.wait(set->begin_install(kA, 2, 0, {})));
+  world.hold_pool("");
+  world.release();
+  world.wait_idle();
+  ASSERT_TRUE(removed.done() && *removed);
+  EXPECT_TRUE(world.wait(set->finish_install(kA, 2, 0, Installed::kSealed)));
 }
 
 TEST_F(StoreSetTest, ADirectoryThatFailsIsTakenOutAndItsChunksAreReported) {
