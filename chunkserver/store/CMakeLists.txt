@@ -18,6 +18,7 @@ cairn_library(chunk_store
     kv_chunk_store.cc
     log_runs.cc
     move_gate.cc
+    orphaned_data.cc
     scrub_position.cc
     scrubber.cc
     segment_cleaner.cc

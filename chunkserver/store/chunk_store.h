@@ -202,8 +202,7 @@ class ChunkStore {
   // were accepted, kConflict if more. Can be repeated; a sealed chunk answers any other `sequence` with kConflict.
   virtual Task<Result<ReplicaStatus>> seal(ChunkId chunk, uint64_t version, uint64_t sequence) = 0;
   // Removes a copy that is being filled, then the chunk. Stops with kConflict at the first one whose version is above
-  // `up_to_version`. Succeeds if neither exists.
-  // kCorrupt if its record is damaged: the chunk then stays until a copy replaces it.
+  // `up_to_version`. Succeeds if neither exists. A chunk with a damaged record is removed, whatever its version.
   virtual Task<Result<void>> remove(ChunkId chunk, uint64_t up_to_version) = 0;
   // Creates the sealed chunk `target`, which shares the data of `source`. kConflict if `source` is not sealed. kExists
   // if `target` exists with another version, or in another directory than `source`.

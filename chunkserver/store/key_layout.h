@@ -71,6 +71,8 @@ Result<uint32_t> parse_segment_key(std::string_view key);
 namespace cairn {
 
 using BodyId = store_keys::BodyId;
+// Stands for the body of a chunk whose record is damaged. If it is doomed, StorePurger searches for the real one.
+inline constexpr BodyId kUnknownBody{};
 
 struct StoreRecord {
   uint64_t next_body = 1;

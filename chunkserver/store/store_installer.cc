@@ -213,7 +213,9 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
         bool replaces = old && old->in_kv;
         if (replaces) {
           writer.put(store_keys::doomed(old->body), {});
-        } else if (!has_record) {
+        } else if (has_record) {
+          writer.put(store_keys::doomed(kUnknownBody), {});
+        } else {
           numbers_.chunk_added();
         }
       });
@@ -224,6 +226,7 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
   if (as == Installed::kSealed) chunk->state = ChunkState::kSealed;
   chunks_.promote(chunk);
   if (old) remover_.discard(old);
+  if (has_record) remover_.discard_damaged();
   co_return chunks_.status_of(*chunk);
 }
 

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
+
+#include "chunkserver/store/orphaned_data.h"
 
 namespace cairn {
 namespace {
@@ -18,9 +21,15 @@ struct Doomed {
   uint64_t inline_bytes = 0;
 };
 
+struct DoomedBatch {
+  std::vector<Doomed> bodies;
+  std::vector<OrphanedBlocks> orphaned;  // by their damaged extents
+};
+
 // Reads the first bodies, as many as fit into one batch.
-Result<std::vector<Doomed>> read_doomed(const KvStore& kv, const std::vector<BodyId>& bodies) {
+Result<DoomedBatch> read_doomed(const KvStore& kv, const std::vector<BodyId>& bodies) {
   std::vector<Doomed> found;
+  std::set<std::string> damaged;
   size_t keys = 0;
   std::unique_ptr<KvIterator> it = kv.iterate();
   for (BodyId body : bodies) {
@@ -31,7 +40,13 @@ Result<std::vector<Doomed>> read_doomed(const KvStore& kv, const std::vector<Bod
       doomed.keys.emplace_back(it->key());
       Result<store_keys::BodyKey> key = store_keys::parse_body_key(it->key());
       Result<ExtentGroup> group = ExtentGroup::decode(it->value());
-      if (!key || !group) continue;  // its blocks cannot be found; only erase the key
+      if (!key) continue;
+      if (!group) {
+        damaged.emplace(it->key());
+        for (uint32_t i = 0; i < kBlocksPerGroup; ++i)  // any of them may exist
+          doomed.keys.push_back(store_keys::inline_block(body, key->number * kBlocksPerGroup + i));
+        continue;
+      }
       for (uint32_t i = 0; i < kBlocksPerGroup; ++i) {
         const BlockEntry& entry = group->at(i);
         if (entry.kind == BlockKind::kLog) doomed.places.push_back(entry.place);
@@ -49,7 +64,10 @@ Result<std::vector<Doomed>> read_doomed(const KvStore& kv, const std::vector<Bod
     found.push_back(std::move(doomed));
     if (keys >= kPurgeKeysMax) break;
   }
-  return found;
+  if (damaged.empty()) return DoomedBatch{std::move(found), {}};
+  Result<std::vector<OrphanedBlocks>> orphaned = find_orphaned_blocks(*it, damaged);
+  if (!orphaned) return orphaned.error();
+  return DoomedBatch{std::move(found), std::move(*orphaned)};
 }
 
 }  // namespace
@@ -65,14 +83,23 @@ StorePurger::StorePurger(ValueLog& log, KvReader& reader, SegmentRecords& segmen
       tasks_(tasks) {}
 
 void StorePurger::purge(BodyId body) {
-  doomed_.push_back(body);
+  if (body == kUnknownBody) {
+    has_orphans_ = true;
+  } else {
+    doomed_.push_back(body);
+  }
   if (running_ || health_.closing()) return;
   running_ = true;
   tasks_.spawn(run());
 }
 
 Task<void> StorePurger::run() {
-  while (!doomed_.empty() && !health_.failed() && !tasks_.stop_requested()) {
+  while ((has_orphans_ || !doomed_.empty()) && !health_.failed() && !tasks_.stop_requested()) {
+    if (std::exchange(has_orphans_, false)) {
+      Result<void> marked = co_await doom_orphans();
+      if (!marked) health_.fail_if_disk(marked.error());  // repeated with the next damaged record, or the next start
+      continue;
+    }
     size_t count = std::min(doomed_.size(), kPurgeBodiesMax);
     std::vector<BodyId> bodies(doomed_.begin(), doomed_.begin() + static_cast<std::ptrdiff_t>(count));
     Result<size_t> done = co_await purge_some(std::move(bodies));
@@ -82,27 +109,53 @@ Task<void> StorePurger::run() {
   running_ = false;
 }
 
+Task<Result<void>> StorePurger::doom_orphans() {
+  Result<std::vector<BodyId>> orphans =
+      co_await reader_.run([](const KvStore& kv) { return find_orphaned_bodies(*kv.iterate()); });
+  if (!orphans) co_return orphans.error();
+  Result<void> written = co_await batches_.commit([&orphans](BatchWriter& writer) {
+    writer.erase(store_keys::doomed(kUnknownBody));
+    for (BodyId body : *orphans)
+      writer.put(store_keys::doomed(body), {});
+  });
+  if (!written) co_return written;
+  for (BodyId body : *orphans)
+    purge(body);
+  co_return written;
+}
+
 Task<Result<size_t>> StorePurger::purge_some(std::vector<BodyId> bodies) {
-  Result<std::vector<Doomed>> found =
+  Result<DoomedBatch> found =
       co_await reader_.run([bodies = std::move(bodies)](const KvStore& kv) { return read_doomed(kv, bodies); });
   if (!found) co_return found.error();
   std::vector<LogPlace> places;
-  for (const Doomed& doomed : *found)
+  for (const Doomed& doomed : found->bodies)
     places.insert(places.end(), doomed.places.begin(), doomed.places.end());
+  for (const OrphanedBlocks& blocks : found->orphaned)
+    places.insert(places.end(), blocks.shared.begin(), blocks.shared.end());
   Result<void> shared = co_await segments_.load_shared(places);
   if (!shared) co_return shared.error();
   Result<void> written = co_await batches_.commit([this, &found](BatchWriter& writer) {
-    for (const Doomed& doomed : *found) {
+    for (const Doomed& doomed : found->bodies) {
       for (const std::string& key : doomed.keys)
         writer.erase(key);
       writer.erase(store_keys::doomed(doomed.body));
       writer.add_freed(log_.drop_references(doomed.places));
     }
+    for (const OrphanedBlocks& blocks : found->orphaned) {
+      for (const std::string& key : blocks.user_keys)
+        writer.erase(key);
+      for (LogPlace place : blocks.shared)  // one at a time, because a place may be listed twice
+        writer.add_freed(log_.drop_references({place}));
+      log_.drop_unknown(blocks.segment, blocks.unshared_blocks);
+    }
   });
   if (!written) co_return written.error();
-  for (const Doomed& doomed : *found)
+  for (const OrphanedBlocks& blocks : found->orphaned)
+    log_.free_unknown(blocks.segment, blocks.unshared_blocks);
+  for (const Doomed& doomed : found->bodies)
     merger_.erased(doomed.body, doomed.inline_bytes);
-  co_return found->size();
+  co_return found->bodies.size();
 }
 
 }  // namespace cairn

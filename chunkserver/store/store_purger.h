@@ -22,11 +22,13 @@ class StorePurger {
   StorePurger(ValueLog& log, KvReader& reader, SegmentRecords& segments, BatchQueue& batches, TableMerger& merger,
               StoreHealth& health, TaskGroup& tasks);
 
-  // Deletes a body that is marked as doomed.
+  // Deletes a body that is marked as doomed. It may be kUnknownBody.
   void purge(BodyId body);
 
  private:
   Task<void> run();
+  // Replaces the mark of kUnknownBody with marks of the bodies that it stands for, and queues these.
+  Task<Result<void>> doom_orphans();
   // Deletes the first bodies, as many as fit into one batch. Returns their number.
   Task<Result<size_t>> purge_some(std::vector<BodyId> bodies);
 
@@ -39,6 +41,7 @@ class StorePurger {
   TaskGroup& tasks_;
 
   std::vector<BodyId> doomed_;
+  bool has_orphans_ = false;
   bool running_ = false;
 };
 

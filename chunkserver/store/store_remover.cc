@@ -46,7 +46,10 @@ Task<Result<void>> StoreRemover::remove_now(ChunkId id, uint64_t up_to_version) 
   if (!dropped) co_return dropped;
   Result<ChunkPtr> found = co_await chunks_.find(id);
   if (found.failed_with(ErrorCode::kNotFound)) co_return Result<void>{};
-  // Without a readable record, the chunk's data cannot be found and deleted: an operator has to decide.
+  if (found.failed_with(ErrorCode::kCorrupt)) {
+    Result<void> removed = co_await remove_damaged(id);
+    co_return removed;
+  }
   if (!found) co_return found.error();
   ChunkPtr chunk = std::move(*found);
   Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
@@ -63,6 +66,30 @@ Task<Result<void>> StoreRemover::remove_now(ChunkId id, uint64_t up_to_version) 
   discard(chunk);
   chunks_.remove(chunk);
   co_return Result<void>{};
+}
+
+// The version is unknown, but does not matter: nothing can read this copy.
+Task<Result<void>> StoreRemover::remove_damaged(ChunkId id) {
+  // The reservation delays new copies, whose record this batch would erase.
+  const ChunkPtr reserved = chunks_.incoming(id) ? nullptr : chunks_.reserve(id, kAnyVersion, {});
+  if (!reserved) co_return Error(ErrorCode::kBusy, fmt::format("chunk {} is in use", id));
+  // If the key-value store itself cannot be read here, the record may not exist at all.
+  Result<std::string> record = co_await chunks_.raw_record(id);
+  Result<void> done;
+  if (!record) {
+    done = record.error();
+  } else if (!StoredChunkRecord::decode(*record).failed_with(ErrorCode::kCorrupt)) {
+    done = Error(ErrorCode::kAgain, fmt::format("the record of chunk {} can be read again", id));
+  } else {
+    done = co_await batches_.commit([this, id](BatchWriter& writer) {
+      writer.erase(store_keys::chunk(id));
+      writer.put(store_keys::doomed(kUnknownBody), {});
+      numbers_.chunk_removed();
+    });
+  }
+  chunks_.cancel(reserved);
+  if (done) discard_damaged();
+  co_return done;
 }
 
 }  // namespace cairn

@@ -35,9 +35,12 @@ class StoreRemover {
   // Drops a copy's data. The caller holds its commit_mutex. If the copy is in the key-value store, its body must
   // already be marked as doomed.
   void discard(const ChunkPtr& copy);
+  // Drops the data of a chunk whose damaged record was replaced or erased. kUnknownBody must be marked as doomed.
+  void discard_damaged() { purger_.purge(kUnknownBody); }
 
  private:
   Task<Result<void>> remove_now(ChunkId id, uint64_t up_to_version);
+  Task<Result<void>> remove_damaged(ChunkId id);
 
   ChunkTable& chunks_;
   ValueLog& log_;

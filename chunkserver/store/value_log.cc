@@ -211,6 +211,15 @@ std::vector<LogRange> ValueLog::drop_references(const std::vector<LogPlace>& pla
   return gone;
 }
 
+void ValueLog::drop_unknown(uint32_t number, uint32_t blocks) {
+  SegmentPtr segment = find(number);
+  if (!segment) return;
+  CHECK(segment->record.live_blocks >= blocks);
+  segment->record.live_blocks -= blocks;
+  segment->record.dead_blocks += blocks;
+  changed(segment);
+}
+
 void ValueLog::share(const std::vector<LogPlace>& places) {
   for (const LogRange& range : ranges_of(places)) {
     SegmentPtr segment = find(range.place.segment);
@@ -262,6 +271,16 @@ void ValueLog::free(const std::vector<LogRange>& ranges) {
   }
   ++epoch_;
   ++batches_;
+}
+
+void ValueLog::free_unknown(uint32_t number, uint32_t blocks) {
+  SegmentPtr segment = find(number);
+  if (!segment) return;
+  segment->live_blocks -= blocks;
+  segment->freed_in = epoch_++;
+  segment->dead_blocks += blocks;
+  dead_blocks_ += blocks;
+  waiting_.insert(number);
 }
 
 void ValueLog::free_uncommitted(const std::vector<LogPlace>& places) {

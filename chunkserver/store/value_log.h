@@ -116,6 +116,8 @@ class ValueLog {
   // The batch that is being built removes a reference to each of these blocks. Returns those without any left: pass
   // them to free() when the batch is durable. The shared ranges of their segments must be loaded.
   std::vector<LogRange> drop_references(const std::vector<LogPlace>& places);
+  // The same for unshared blocks whose places are unknown. Call free_unknown() when the batch is durable.
+  void drop_unknown(uint32_t segment, uint32_t blocks);
   // Adds a reference to blocks that already have one.
   void share(const std::vector<LogPlace>& places);
   // Returns those of the places' segments whose shared ranges must be loaded first.
@@ -129,6 +131,8 @@ class ValueLog {
   // Call it once for every batch when that is durable, even without ranges: it also counts the batches. `ranges`: the
   // blocks whose last references the batch has removed.
   void free(const std::vector<LogRange>& ranges);
+  // The blocks count as dead, like short ranges.
+  void free_unknown(uint32_t segment, uint32_t blocks);
   // Frees allocated blocks that were never committed.
   void free_uncommitted(const std::vector<LogPlace>& places);
   // One pass: punches holes, cuts off unused ends, removes segments. Returns the removed segments, whose records can be

@@ -6,6 +6,7 @@ cairn_test(chunk_store_test
     disk_watch_test.cc
     erased_test.cc
     extent_map_test.cc
+    orphaned_data_test.cc
     store_crash_test.cc
     store_durability_test.cc
     store_fault_test.cc
