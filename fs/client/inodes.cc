@@ -157,8 +157,9 @@ void Inodes::keep(Inode& inode) {
     if (held.tenure != 0) kept.flags |= KeptInode::kExclusive;
     if (held.claimed) kept.flags |= KeptInode::kClaimed;
   }
-  if (inode.counted != Counted::kNo || inode.close_on_its_way) kept.flags |= KeptInode::kCounted;
-  if (inode.opening > 0) kept.flags |= KeptInode::kOpening;
+  const bool maybe = inode.counted == Counted::kMaybe;
+  if ((inode.counted != Counted::kNo && !maybe) || inode.close_on_its_way) kept.flags |= KeptInode::kCounted;
+  if (inode.opening > 0 || maybe) kept.flags |= KeptInode::kOpening;
   if (inode.file && inode.file->removed == LocalFile::Removed::kKept) kept.flags |= KeptInode::kRemoved;
   if (inode.changes_lost) kept.flags |= KeptInode::kChangesLost;
   if (inode.synced) kept.flags |= KeptInode::kSynced;

@@ -86,7 +86,16 @@ void LocalFiles::unpark(Inode& inode) {
 }
 
 void LocalFiles::not_opened(Inode& inode) {
-  if (!inode.has_handles()) set_counted(inode, Counted::kClosed);
+  if (!inode.has_handles()) {
+    set_counted(inode, Counted::kClosed);
+  } else if (inode.counted == Counted::kNo) {
+    set_counted(inode, Counted::kMaybe);
+  }
+}
+
+void LocalFiles::report_failed(InodeId id) {
+  Inode& inode = inodes_.get(id);
+  if (!counted_open(inode)) not_opened(inode);
 }
 
 Task<void> LocalFiles::wait_closed(Inode& inode) {
@@ -151,7 +160,7 @@ void LocalFiles::opened(Inode& inode, bool write) {
     file.removed = LocalFile::Removed::kNo;
     inodes_.keep(inode);
   }
-  if (inode.counted != Counted::kNo) counted(inode);
+  if (inode.counted != Counted::kNo && inode.counted != Counted::kMaybe) counted(inode);
   if (write) writer(inode).opened();
 }
 
@@ -221,7 +230,7 @@ void LocalFiles::restore(Inode& inode, const KeptInode& kept) {
     kept_.emplace_back(world_.clock().now() + kKeptByKernel, inode.id());
   }
   if ((kept.flags & KeptInode::kCounted) != 0) set_counted(inode, in_use(inode) ? Counted::kOpen : Counted::kClosed);
-  if ((kept.flags & KeptInode::kOpening) != 0 && !in_use(inode)) not_opened(inode);
+  if ((kept.flags & KeptInode::kOpening) != 0 && (inode.has_handles() || !in_use(inode))) not_opened(inode);
 }
 
 void LocalFiles::forgotten(InodeId id) {
@@ -320,8 +329,11 @@ Task<void> LocalFiles::open_again() {
   std::ranges::sort(open);
   for (InodeId id : open) {
     auto reply = co_await master_.ask(OpenRequest{.inode = id});
+    if (!reply) {
+      report_failed(id);
+      continue;
+    }
     Inode* inode = inodes_.find(id);
-    if (!reply) continue;
     if (!inode || !inode->file) {  // it was closed meanwhile
       not_opened(inodes_.get(id));
       continue;

@@ -52,15 +52,17 @@ class LocalFiles {
   // The masters now count the inode as open on this mount.
   void counted(Inode& inode);
   bool counted_open(const Inode& inode) const {
-    return inode.counted != Counted::kNo && inode.counted != Counted::kClosed;
+    return inode.counted == Counted::kOpen || inode.counted == Counted::kParked || inode.counted == Counted::kWritten;
   }
   void opened(Inode& inode, bool write);  // adds a handle
   // In use, but not reported to the masters. This is safe under the exclusive lease, which is recalled before another
   // mount can remove the last name.
   bool untold(const Inode& inode) const { return in_use(inode) && !counted_open(inode); }
   void closed(Inode& inode, bool write);
-  // An open has failed, but the masters may count it, so a close must be reported.
+  // An open has failed, but the masters may count it, so a close must be reported: now, or after the last handle.
   void not_opened(Inode& inode);
+  // The same for a request that reports an existing open. Does nothing if another request has succeeded.
+  void report_failed(InodeId inode);
   // All inodes that may be open here, for the report to a new leader.
   std::vector<InodeId> open_inodes();
 

@@ -58,6 +58,31 @@ Task<Result<FS::HandleId>> make_and_keep_open(FS& fs) {
   co_return file->handle;
 }
 
+TEST(OpenInANewSession, IsClosedAlthoughItsRequestGotNoAnswer) {
+  SimClusterOptions options{.mounts = 2};
+  options.client.request_timeout = 1s;
+  SimCluster cluster(2, options);
+  ASSERT_TRUE(cluster.start());
+  const InodeId file = cluster.run<Result<InodeId>>(1, [](FS& fs) { return make_closed_file(fs, "file"); })->value();
+  auto opened = cluster.run<Result<FS::Opened>>(0, [&](FS& fs) { return fs.open(file, {.read = true}); });
+  ASSERT_TRUE(opened && *opened);
+  cluster.mount_node(0).pause();
+  cluster.simulator().run_for(15s);  // its session ends
+
+  // The master counts the new open, but cannot answer before the stopped writer does.
+  ASSERT_TRUE(cluster.run<Result<void>>(1, [&](FS& fs) { return overwrite(fs, file, "new"); }).value());
+  cluster.mount_node(1).pause();
+  cluster.mount_node(0).resume();
+  cluster.simulator().run_for(5s);
+  cluster.mount_node(1).resume();
+
+  cluster.mount_node(0).spawn(cluster.file_system(0)->release((*opened)->handle));
+  cluster.simulator().run_for(5s);
+  ASSERT_TRUE(cluster.run<Result<void>>(1, [](FS& fs) { return fs.unlink(kRootInode, "file"); }).value());
+  cluster.simulator().run_for(5s);
+  EXPECT_TRUE(cluster.master_server()->machine().orphan_holders(file, ReadMode::kMayBlock)->empty());
+}
+
 TEST(OpenForReading, BringsTheLayoutSoThatTheFirstReadNeedsNoMaster) {
   SimCluster cluster(1, {.mounts = 2});
   ASSERT_TRUE(cluster.start());

@@ -113,6 +113,7 @@ Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType 
   Result<AttributesReply> reply(ErrorCode::kStale);
   if (opens) {
     reply = co_await client.master.ask(OpenRequest{.session = {}, .inode = inode});
+    if (!reply) client.files.report_failed(inode);
   } else {
     reply = co_await client.master.ask(GetAttributesRequest{.session = {}, .inode = inode});
   }

@@ -110,7 +110,8 @@ Task<void> open_early(Client& client, Inode& inode) {
 Task<void> tell_open(Client& client, Inode& inode) {
   Using use(inode);
   auto reply = co_await client.master.ask(OpenRequest{.inode = inode.id()});
-  if (!reply || client.files.counted_open(inode)) co_return;  // without a reply, the lease ends with the session
+  if (!reply) co_return client.files.report_failed(inode.id());  // the lease then ends with the session
+  if (client.files.counted_open(inode)) co_return;
   client.files.counted(inode);
   if (!client.files.in_use(inode)) client.files.not_opened(inode);  // it was closed meanwhile
 }
