@@ -203,5 +203,23 @@ TEST_F(Exports, AClientWithoutAnyGetsAnErrorAtOnceAlsoAfterItsSessionHasEnded) {
   EXPECT_EQ(look(), std::nullopt);
 }
 
+TEST_F(Exports, ASessionThatEndedUnderAnotherLeaderIsNotAffected) {
+  SimCluster cluster(3, {.masters = 3, .mounts = 2});
+  ASSERT_TRUE(cluster.start());
+  const auto transfer_to = [&](size_t master) {
+    cluster.administrator().spawn(cluster.transfer_leadership(cluster.master_server(master)->log().status().master));
+    cluster.simulator().run_for(5s);  // the mounts renew their sessions there
+    return cluster.leading_master() == master;
+  };
+  ASSERT_TRUE(transfer_to(0));
+  ASSERT_TRUE(transfer_to(1));
+  cluster.mount_node(1).crash(Crash::kPower);
+  cluster.simulator().run_for(15s);
+  ASSERT_TRUE(transfer_to(0));
+  SetExportRequest request{.rule = {.path = "/", .client = "*", .groups = {}}};
+  request.rule.read_only = true;
+  EXPECT_EQ(ask(cluster, "master:9400", request).sessions, 1u);
+}
+
 }  // namespace
 }  // namespace cairn
