@@ -96,6 +96,7 @@ SpaceReport ServerAgent::space() const {
   // free space, which is not divided.
   report.total_bytes = space.total_bytes / options_.disk_shared_by;
   report.free_bytes = space.free_bytes / options_.disk_shared_by;
+  report.freeing_bytes = space.freeing_bytes / options_.disk_shared_by;
   report.chunks = space.chunks;
   report.stores = space.stores;
   report.stores_failed = space.stores_failed;

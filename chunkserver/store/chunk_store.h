@@ -125,6 +125,9 @@ struct StoreSpace {
   // For writers: without the reserve, and without accepted data that is not on disk yet. Includes space that is still
   // to be reclaimed, so a write may get kNoSpace although this is not 0.
   uint64_t free_bytes = 0;
+  // Deleted data that the store is about to free; an estimate. After remove(), it is not 0 until free_bytes shows the
+  // result.
+  uint64_t freeing_bytes = 0;
   uint64_t chunks = 0;
   uint32_t stores = 1;
   uint32_t stores_failed = 0;

@@ -184,7 +184,10 @@ StoreSpace DataDisks::space() {
     }
     StoreSpace one = members_[number]->store->space();
     sum.total_bytes += one.total_bytes;
-    if (!members_[number]->draining) sum.free_bytes += one.free_bytes;
+    if (!members_[number]->draining) {
+      sum.free_bytes += one.free_bytes;
+      sum.freeing_bytes += one.freeing_bytes;
+    }
     sum.chunks += one.chunks;
     ++sum.stores;
   }

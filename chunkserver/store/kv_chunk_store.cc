@@ -63,6 +63,7 @@ StoreSpace KvChunkStore::space() {
   if (failed()) return out;
   // Dead data counts as free, because it is reclaimed when space is needed.
   out.free_bytes = parts_.space.free_bytes() + parts_.log.dead_bytes() + parts_.merger.reclaimable_bytes();
+  out.freeing_bytes = parts_.purger.queued_bytes() + parts_.reclaimer.freeing_bytes();
   if (parts_.space.outdated()) parts_.reclaimer.kick();
   return out;
 }

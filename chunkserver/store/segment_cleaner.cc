@@ -64,11 +64,15 @@ SegmentCleaner::SegmentCleaner(uint64_t bytes_per_second, ChunkTable& chunks, Va
       health_(health),
       tasks_(tasks) {}
 
+uint64_t SegmentCleaner::due_bytes() const {
+  return log_.dead_bytes() > space_.free_bytes() / kDeadPart ? log_.dead_bytes() : 0;
+}
+
 Task<Result<bool>> SegmentCleaner::clean_one() {
   const TimePoint now = tasks_.clock().now();
   const uint64_t segment_bytes = uint64_t{log_.segment_blocks()} * kBlockSizeBytes;
   bool may_move = bytes_per_second_ > 0 && now >= move_again_at_;
-  bool crowded = log_.dead_bytes() > space_.free_bytes() / kDeadPart;
+  bool crowded = due_bytes() > 0;
   uint32_t segment = may_move ? log_.mostly_holes() : 0;
   if (!crowded && (segment == 0 || now < clean_again_at_)) co_return segment != 0;
   if (segment == 0) {

@@ -31,6 +31,8 @@ class SegmentCleaner {
 
   // Cleans a segment if one is worth it. Returns true if there may be more to do.
   Task<Result<bool>> clean_one();
+  // The dead data, if there is so much that clean_one() frees it without a pause; otherwise 0.
+  uint64_t due_bytes() const;
 
  private:
   struct User;

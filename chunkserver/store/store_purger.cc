@@ -82,11 +82,12 @@ StorePurger::StorePurger(ValueLog& log, KvReader& reader, SegmentRecords& segmen
       health_(health),
       tasks_(tasks) {}
 
-void StorePurger::purge(BodyId body) {
+void StorePurger::purge(BodyId body, uint32_t blocks) {
   if (body == kUnknownBody) {
     has_orphans_ = true;
   } else {
-    doomed_.push_back(body);
+    doomed_.push_back({body, blocks});
+    queued_blocks_ += blocks;
   }
   if (running_ || health_.closing()) return;
   running_ = true;
@@ -101,10 +102,15 @@ Task<void> StorePurger::run() {
       continue;
     }
     size_t count = std::min(doomed_.size(), kPurgeBodiesMax);
-    std::vector<BodyId> bodies(doomed_.begin(), doomed_.begin() + static_cast<std::ptrdiff_t>(count));
+    std::vector<BodyId> bodies;
+    for (size_t i = 0; i < count; ++i)
+      bodies.push_back(doomed_[i].body);
     Result<size_t> done = co_await purge_some(std::move(bodies));
     if (!done) health_.fail_if_disk(done.error());  // the next start finds the others again
-    doomed_.erase(doomed_.begin(), doomed_.begin() + static_cast<std::ptrdiff_t>(done ? *done : count));
+    for (size_t left = done ? *done : count; left > 0; --left) {
+      queued_blocks_ -= doomed_.front().blocks;
+      doomed_.pop_front();
+    }
   }
   running_ = false;
 }

@@ -4,6 +4,7 @@
 // Event-loop thread only. Its task belongs to the given group.
 #pragma once
 
+#include <deque>
 #include <vector>
 
 #include "chunkserver/store/batch_queue.h"
@@ -22,10 +23,16 @@ class StorePurger {
   StorePurger(ValueLog& log, KvReader& reader, SegmentRecords& segments, BatchQueue& batches, TableMerger& merger,
               StoreHealth& health, TaskGroup& tasks);
 
-  // Deletes a body that is marked as doomed. It may be kUnknownBody.
-  void purge(BodyId body);
+  // Deletes a body that is marked as doomed. It may be kUnknownBody. `blocks`: its size, if that is known.
+  void purge(BodyId body, uint32_t blocks = 1);
+  // The size of the bodies that are not deleted yet, including blocks that they share.
+  uint64_t queued_bytes() const { return queued_blocks_ * kBlockSizeBytes; }
 
  private:
+  struct Queued {
+    BodyId body;
+    uint32_t blocks = 0;
+  };
   Task<void> run();
   // Replaces the mark of kUnknownBody with marks of the bodies that it stands for, and queues these.
   Task<Result<void>> doom_orphans();
@@ -40,7 +47,8 @@ class StorePurger {
   StoreHealth& health_;
   TaskGroup& tasks_;
 
-  std::vector<BodyId> doomed_;
+  std::deque<Queued> doomed_;
+  uint64_t queued_blocks_ = 0;
   bool has_orphans_ = false;
   bool running_ = false;
 };

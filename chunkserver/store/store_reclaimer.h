@@ -3,6 +3,9 @@
 // Event-loop thread only. Its task belongs to the given group, and runs while there is work.
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
+
 #include "chunkserver/store/segment_cleaner.h"
 #include "chunkserver/store/segment_records.h"
 #include "chunkserver/store/space_guard.h"
@@ -27,9 +30,12 @@ class StoreReclaimer {
 
   // Call it when there may be work.
   void kick();
+  // Space that is about to be freed, or that SpaceGuard does not show as free yet.
+  uint64_t freeing_bytes() const { return std::max(due_bytes(), step_bytes_); }
 
  private:
   Task<void> run();
+  uint64_t due_bytes() const;
 
   const ValueLog& log_;
   SegmentRecords& segments_;
@@ -39,6 +45,8 @@ class StoreReclaimer {
   StoreHealth& health_;
   TaskGroup& tasks_;
   bool running_ = false;
+  bool cleaning_ = false;    // the cleaner may be able to free more
+  uint64_t step_bytes_ = 0;  // the parts stop counting data before they have freed it
 };
 
 }  // namespace cairn

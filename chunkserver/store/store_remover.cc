@@ -20,7 +20,7 @@ void StoreRemover::discard(const ChunkPtr& copy) {
   flusher_.mark_clean(*copy);
   log_.free_uncommitted(copy->map.drop_overlay());
   flusher_.recount(*copy);
-  if (copy->in_kv) purger_.purge(copy->body);
+  if (copy->in_kv) purger_.purge(copy->body, copy->allocated_blocks);
   copy->may_write.notify_all();
 }
 

@@ -39,6 +39,11 @@ bool TableMerger::much_is_erased() const {
   return erased_.bytes() > space_.free_bytes() / kErasedPart || (is_short && erased_.has_unknown());
 }
 
+uint64_t TableMerger::due_bytes() const {
+  const bool has_failed = merge_again_at_ > clock_.now() + kReaderPause;
+  return much_is_erased() && !has_failed ? erased_.bytes() : 0;
+}
+
 Task<bool> TableMerger::merge() {
   if (!much_is_erased() || health_.closing() || clock_.now() < merge_again_at_) co_return false;
   const ErasedBodies::Range range = erased_.bytes() > 0 ? erased_.take_most() : erased_.take_unknown();

@@ -30,6 +30,8 @@ class TableMerger {
   Task<bool> merge();
   // Erased data that merges can free now.
   uint64_t reclaimable_bytes() const { return can_merge() ? erased_.bytes() : 0; }
+  // The erased data, if merge() is about to free it; otherwise 0.
+  uint64_t due_bytes() const;
 
  private:
   bool can_merge() const { return space_.disk_free_bytes() >= merge_bytes_; }

@@ -294,6 +294,15 @@ void ValueLog::free_uncommitted(const std::vector<LogPlace>& places) {
   }
 }
 
+uint64_t ValueLog::unpunched_bytes() const {
+  uint64_t blocks = 0;
+  for (const auto& [segment, holes] : to_punch_) {
+    for (const Hole& hole : holes)
+      blocks += hole.range.blocks;
+  }
+  return blocks * kBlockSizeBytes;
+}
+
 uint32_t ValueLog::take_dead(Segment& segment) {
   dead_blocks_ -= segment.dead_blocks;
   return std::exchange(segment.dead_blocks, 0);

@@ -139,6 +139,8 @@ class ValueLog {
   // erased.
   Task<Result<std::vector<uint32_t>>> reclaim();
   bool has_work() const { return !waiting_.empty(); }
+  // Dead data in long ranges, which waits for reclaim().
+  uint64_t unpunched_bytes() const;
   // Dead data in short ranges, which still takes disk space.
   uint64_t dead_bytes() const { return dead_blocks_ * kBlockSizeBytes; }
   // A closed segment that consists mostly of holes and is not shared, for the cleaner. 0: none.

@@ -30,6 +30,7 @@ struct SpaceReport {
   storesFailed @4 :UInt32;        # data directories that failed
   failures @5 :List(Text);        # one per failed directory: "DIRECTORY: reason"
   disks @6 :List(DiskReport) $omitDefault;  # omitted in StatusReply, where they might not fit
+  freeingBytes @7 :UInt64;        # deleted data that is about to be freed; an estimate. freeBytes may include a part
 }
 
 struct CapabilityKey {

@@ -116,7 +116,7 @@ uint64_t Balancer::capacity_bytes() const {
 bool Balancer::moves_some() const {
   if (running_ > 0 || !leaving_.empty() || rests_since_ == TimePoint::min()) return true;
   // Ignore small growth: the reported size of a ZFS dataset changes all the time.
-  return room_.need.freed_just_now(room_.now()) || capacity_bytes() > capacity_seen_bytes_ + kChunkSizeBytes;
+  return room_.servers.expects_space() || capacity_bytes() > capacity_seen_bytes_ + kChunkSizeBytes;
 }
 
 bool Balancer::frees_room() const {

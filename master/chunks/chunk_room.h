@@ -21,6 +21,7 @@
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_log.h"
+#include "master/chunks/full_replicas.h"
 #include "master/chunks/retry_times.h"
 #include "master/chunks/room_need.h"
 #include "master/chunks/server_table.h"
@@ -118,6 +119,7 @@ struct ChunkRoom {
   Condition marked_some;
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries
   RoomNeed need;
+  FullReplicas full;
 
  private:
   std::map<ChunkId, std::unique_ptr<Mutex>> locks_;

@@ -50,7 +50,7 @@ struct Chunks::Parts {
         repair(room, raises, steps),
         balancer(room, steps, repair, garbage),
         new_chunks(room, balancer, garbage),
-        failed_replicas(room, raises, new_chunks, garbage),
+        failed_replicas(room, raises, new_chunks),
         idle(room, raises, unheld),
         restored(room),
         refused(room),

@@ -25,6 +25,7 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace(ReplicaFailedRequest reques
       if (!again || room_.now() >= patience) co_return reply;
       co_await new_chunks_.pause();
     } else if (room_.now() < patience) {
+      if (full) note_failures(request, full);  // now, so that space that is freed during the wait counts
       (void)co_await room_.work.wait_until(room_.clock(), std::min(patience, next));
     } else {
       co_return Error(ErrorCode::kOverload, "chunk " + to_string(request.chunk) +

@@ -7,7 +7,6 @@
 #include "common/proto/messages.h"
 #include "common/runtime/task.h"
 #include "master/chunks/chunk_room.h"
-#include "master/chunks/garbage.h"
 #include "master/chunks/new_chunks.h"
 #include "master/chunks/raises.h"
 
@@ -15,10 +14,8 @@ namespace cairn {
 
 class FailedReplicas {
  public:
-  FailedReplicas(ChunkRoom& room, Raises& raises, NewChunks& new_chunks, Garbage& garbage)
-      : room_(room), raises_(raises), new_chunks_(new_chunks) {
-    garbage.on_deleted([this](ServerId server, std::span<const ChunkId>) { raises_.freed_space(server); });
-  }
+  FailedReplicas(ChunkRoom& room, Raises& raises, NewChunks& new_chunks)
+      : room_(room), raises_(raises), new_chunks_(new_chunks) {}
   // See Chunks::replica_failed().
   Task<Result<OpenChunkReply>> replace(ReplicaFailedRequest request);
 

@@ -25,12 +25,12 @@ class FullReplicas {
     entry.next = now + kFirst * (1u << std::min(entry.times, kDoubledMax));
     ++entry.times;
   }
-  // The server has deleted chunks, so its pauses start again with the shortest one.
+  // The server has freed space: it is tried again immediately, and its pauses start again with the shortest one.
   void freed(ServerId server, TimePoint now) {
     for (auto& [key, entry] : entries_) {
       if (key.second != server) continue;
       entry.times = 0;
-      entry.next = std::min(entry.next, now + kFirst);
+      entry.next = std::min(entry.next, now);
     }
   }
   bool has_refused(ChunkId chunk, ServerId server) const { return entries_.contains({chunk, server}); }
@@ -44,7 +44,7 @@ class FullReplicas {
   }
 
  private:
-  static constexpr Duration kFirst = std::chrono::seconds(2);  // ends while RoomNeed::freed_just_now() holds
+  static constexpr Duration kFirst = std::chrono::seconds(2);
   static constexpr uint32_t kDoubledMax = 4;  // 32 s
   static constexpr Duration kForgottenAfter = std::chrono::minutes(1);
   struct Entry {

@@ -114,6 +114,7 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
       co_return answered && ++state.failures < kFailuresMax;
     }
     room_.need.freed(room_.now());
+    if (LiveServer* live = room_.servers.find(server)) live->freed.deleted();
     for (const Deleted& callback : deleted_)
       callback(server, done.chunks);
     Result<ReplyBody> removed = co_await room_.core.propose(std::move(done), true);

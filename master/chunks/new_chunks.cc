@@ -48,7 +48,7 @@ bool NewChunks::room_comes() {
   room_.need.asked(now);
   if (room_.need.in_vain(now)) return false;
   const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which is now purged
-  return has_trash || room_.need.freed_just_now(now) || balancer_.frees_room() || garbage_.frees_room();
+  return has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
 }
 
 Task<void> NewChunks::pause() {

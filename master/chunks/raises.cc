@@ -198,14 +198,14 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
 }
 
 bool Raises::is_full(ChunkId chunk, ServerId server) const {
-  if (!full_.has_refused(chunk, server)) return false;
+  if (!room_.full.has_refused(chunk, server)) return false;
   const LiveServer* live = room_.servers.find(server);
-  return full_.waits(chunk, server, room_.now()) || !live || live->space.free_bytes < kLeastRoomBytes;
+  return room_.full.waits(chunk, server, room_.now()) || !live || live->space.free_bytes < kLeastRoomBytes;
 }
 
 void Raises::forget_old() {
   pace_.forget_old(room_.now());
-  full_.forget_old(room_.now());
+  room_.full.forget_old(room_.now());
 }
 
 // The survivors need not be equal: the writer still has everything after the last durable point, and sends it again

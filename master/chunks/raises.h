@@ -14,7 +14,6 @@
 
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_room.h"
-#include "master/chunks/full_replicas.h"
 #include "master/chunks/raise_pace.h"
 
 namespace cairn {
@@ -45,9 +44,8 @@ class Raises {
                              std::vector<ServerId> joiners = {});
   // The server had no space for what was written to the chunk under this version.
   void found_full(ChunkId chunk, ServerId server, uint64_t version) {
-    full_.refused(chunk, server, version, room_.now());
+    room_.full.refused(chunk, server, version, room_.now());
   }
-  void freed_space(ServerId server) { full_.freed(server, room_.now()); }
   // Recovers and seals the chunk. `left_only`: unless a live session has it open.
   Task<Result<void>> recover(ChunkId chunk, bool left_only = false);
   // The writer is alive, and gives up what it has not made durable. The caller holds the chunk's lock.
@@ -84,7 +82,6 @@ class Raises {
 
   ChunkRoom& room_;
   RaisePace pace_;
-  FullReplicas full_;
   std::set<std::pair<ChunkId, ServerId>> doubted_;
   TaskGroup tasks_;
 };

@@ -108,6 +108,10 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
   server->heard = room_.now();
   if (was_silent) came_();
   server->space = request.space;
+  if (server->freed.reported(request.space)) {
+    room_.need.freed(room_.now());
+    room_.full.freed(request.server, room_.now());
+  }
   server->copy_bytes_per_second = request.copy_bytes_per_second;
   server->promised_bytes = 0;
   if (!request.bad_chunks.empty()) {

@@ -17,20 +17,17 @@ class RoomNeed {
     if (!somebody_waits(now)) began_ = now;
     asked_ = now;
   }
-  // A chunkserver deleted chunks, or one of its chunks was moved to another.
+  // A chunkserver deleted chunks or freed their space, or one of its chunks was moved to another.
   void freed(TimePoint now) { freed_ = now; }
 
   bool somebody_waits(TimePoint now) const { return now < asked_ + kAsksAgain; }
   TimePoint last_asked() const { return asked_; }
   TimePoint began() const { return began_; }  // of this wait
-  // Heartbeats may not show that space yet.
-  bool freed_just_now(TimePoint now) const { return now < freed_ + kCounted; }
   // Waiting is pointless: nothing has been freed for too long.
   bool in_vain(TimePoint now) const { return now >= std::max(began_, freed_) + kPatience; }
 
  private:
   static constexpr Duration kAsksAgain = std::chrono::seconds(10);
-  static constexpr Duration kCounted = std::chrono::seconds(3);
   static constexpr Duration kPatience = std::chrono::seconds(30);
 
   TimePoint asked_ = TimePoint::min(), began_ = TimePoint::min(), freed_ = TimePoint::min();

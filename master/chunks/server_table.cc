@@ -52,6 +52,7 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.program = request.program;
   server.incarnation = request.incarnation;
   server.space = request.space;
+  server.freed.reported(request.space);
   server.heard = world_.clock().now();
   server.slow_until = {};
   server.since = server.heard;
@@ -216,6 +217,12 @@ size_t ServerTable::alive_count() const {
   for (const auto& [id, server] : servers_)
     count += health(server) == ServerHealth::kAlive;
   return count;
+}
+
+bool ServerTable::expects_space() const {
+  return std::ranges::any_of(servers_, [this](const auto& entry) {
+    return entry.second.freed.expected() && health(entry.second) == ServerHealth::kAlive;
+  });
 }
 
 Task<void> ServerTable::stop() {

@@ -17,6 +17,7 @@
 #include "common/rpc/rpc.h"
 #include "common/runtime/clock.h"
 #include "common/runtime/world.h"
+#include "master/chunks/freed_space.h"
 #include "master/namespace/records.h"
 #include "master/placement/cluster_view.h"
 #include "master/placement/server_lottery.h"
@@ -30,6 +31,7 @@ struct LiveServer {
   Domain place;
   uint64_t incarnation = 0;
   SpaceReport space;
+  FreedSpace freed;
   TimePoint heard{};                   // when its last heartbeat arrived
   uint64_t promised_bytes = 0;         // granted since it last reported its free space
   uint32_t copies_running = 0;         // repairs that it is the source or target of
@@ -93,6 +95,8 @@ class ServerTable {
   // choose_servers() among the known servers.
   Result<std::vector<ServerId>> choose(const ChooseRequest& request, uint64_t seed);
   size_t alive_count() const;
+  // True if a live server is about to report more free space.
+  bool expects_space() const;
 
   Task<void> stop();
 

@@ -331,6 +331,24 @@ Task<Result<void>> write_and_report(FS& fs, size_t bytes, std::optional<Result<v
   co_return Result<void>();
 }
 
+TEST_F(FullCluster, AWriterWaitsForDisksThatFreeSpaceSlowly) {
+  SimClusterOptions options = small_disks(3, kGiB);
+  options.server.store.segment_size_bytes = 128 * kKiB;  // so that there are many to remove
+  SimCluster cluster(11, options);
+  ASSERT_TRUE(cluster.start());
+  ASSERT_EQ(try_to_write(cluster, "old", 12 * kMiB), ErrorCode{});
+  cluster.simulator().run_for(5s);
+  for (size_t i = 0; i < 3; ++i) {
+    leave(cluster, i, 0);
+    cluster.server(i).memory_disk().set_speed({.operation = 100ms});
+  }
+  cluster.simulator().run_for(5s);
+  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "old"); })), ErrorCode{});
+  const TimePoint began = cluster.simulator().now();
+  EXPECT_EQ(try_to_write(cluster, "new", 256 * kKiB), ErrorCode{});
+  EXPECT_GT((cluster.simulator().now() - began) / 1s, 12) << "the disks were not slow";
+}
+
 // Each time a server refuses the chunk again, the masters avoid it for twice as long.
 TEST_F(FullCluster, AWriterUsesFreedSpaceAlsoAfterSeveralRefusals) {
   std::optional<Result<void>> written;

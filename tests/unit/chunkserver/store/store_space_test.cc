@@ -86,5 +86,31 @@ TEST_F(StoreReclaimerTest, FreedSpaceIsCountedImmediately) {
   EXPECT_GT(parts->space.free_bytes(), free + 8 * kMiB);
 }
 
+// The parameter is the size of a chunk. The space of small ones is freed only by the cleaner.
+class FreeingSpace : public StorePartsTest, public testing::WithParamInterface<size_t> {};
+
+TEST_P(FreeingSpace, IsReportedUntilWritersCanUseIt) {
+  const uint64_t chunks = 4 * kMiB / GetParam();
+  for (uint64_t id = 1; id <= chunks; ++id)
+    write_and_sync(ChunkId(id), std::string(GetParam(), 'd'));
+  disk.set_capacity(disk.space("/")->total_bytes - disk.space("/")->free_bytes + 100 * kKiB);
+  ASSERT_TRUE(world->wait(parts->space.sample()));
+  for (uint64_t id = 1; id <= chunks; id += 2)
+    ASSERT_TRUE(world->wait(parts->remover.remove(ChunkId(id), 1)));
+  const auto freeing = [&] { return parts->purger.queued_bytes() + parts->reclaimer.freeing_bytes(); };
+  EXPECT_GT(freeing(), kMiB);
+  world->hold_pool("store-log");
+  world->run_for(20s);
+  EXPECT_GT(freeing(), kMiB);
+  world->hold_pool("");
+  world->release();
+  for (int i = 0; i < 1000 && freeing() > 0; ++i)
+    world->run_for(10ms);
+  EXPECT_EQ(freeing(), 0u);
+  EXPECT_GT(parts->space.free_bytes(), 1400 * kKiB);  // the rest can wait until space is short again
+}
+
+INSTANTIATE_TEST_SUITE_P(Chunks, FreeingSpace, testing::Values<size_t>(32 * kKiB, 512 * kKiB));
+
 }  // namespace
 }  // namespace cairn

@@ -6,6 +6,7 @@ cairn_test(master_chunks_test
     chunk_log_test.cc
     down_copies_test.cc
     fill_forecast_test.cc
+    freed_space_test.cc
     garbage_test.cc
     handovers_test.cc
     idle_chunks_test.cc

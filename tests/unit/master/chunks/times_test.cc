@@ -62,7 +62,7 @@ TEST(FullReplicas, AreRetriedAfterGrowingPauses) {
   EXPECT_FALSE(full.has_refused(chunk, server));
 }
 
-TEST(FullReplicas, AreRetriedSoonAfterTheirServerHasFreedSpace) {
+TEST(FullReplicas, AreRetriedAsSoonAsTheirServerHasFreedSpace) {
   FullReplicas full;
   const ChunkId chunk(1);
   const ServerId server(2), other(3);
@@ -71,8 +71,7 @@ TEST(FullReplicas, AreRetriedSoonAfterTheirServerHasFreedSpace) {
     full.refused(chunk, other, version, kBegin);
   }
   full.freed(server, kBegin);
-  EXPECT_TRUE(full.waits(chunk, server, kBegin + 1s));
-  EXPECT_FALSE(full.waits(chunk, server, kBegin + 2s));
+  EXPECT_FALSE(full.waits(chunk, server, kBegin));
   EXPECT_TRUE(full.waits(chunk, other, kBegin + 2s));
   full.refused(chunk, server, 6, kBegin + 2s);
   EXPECT_FALSE(full.waits(chunk, server, kBegin + 4s));
@@ -89,7 +88,6 @@ TEST(RoomNeed, WaitingIsInVainIfNothingIsFreed) {
   need.asked(now);
   EXPECT_TRUE(need.in_vain(now));
   need.freed(now);
-  EXPECT_TRUE(need.freed_just_now(now));
   EXPECT_FALSE(need.in_vain(now + 29s));
   EXPECT_TRUE(need.in_vain(now + 30s));
   need.asked(now + 60s);  // a new wait after a pause
