@@ -335,9 +335,15 @@ Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
   }
 }
 
-// A chunk that belongs to no file is never read, and is removed with its session.
+// A chunk that belongs to no file is never read, and is removed with its session. But a commit may be under way that
+// adds it to a file. A version that the writer does not learn makes that commit fail, unless it comes first.
 Task<Result<void>> Raises::recover_given_up(ChunkId chunk) {
   Result<ChunkRecord> found = co_await room_.record(chunk);
+  if (found && found->refs == 0) {
+    Result<Raised> bumped = co_await raise(chunk, found->session);
+    if (!bumped && !bumped.failed_with(ErrorCode::kTooFewReplicas)) co_return bumped.error();
+    found = co_await room_.record(chunk);
+  }
   if (!found) co_return found.error();
   if (found->refs == 0) co_return Result<void>();
   Result<Raised> raised = co_await raise(chunk, SessionId{}, {}, true);

@@ -72,5 +72,19 @@ TEST_F(FreedSpaceTest, OlderServersGetThreeHeartbeatsAfterADeletion) {
   EXPECT_NEAR(seconds_of_waiting(), 2.7, 0.7);
 }
 
+TEST_F(FreedSpaceTest, ALateCommitCannotAddAChunkThatWasGivenUp) {
+  const InodeId file = servers_.client.make("new");
+  auto granted = servers_.client.mutate(GrantChunksOp{.goal = 3, .placements = std::vector<std::vector<ServerId>>(1)});
+  ASSERT_TRUE(granted);
+  const ChunkId chunk = granted->grants.front().chunk;
+  for (uint32_t id = 1; id <= 3; ++id)
+    servers_[id].hold(chunk, 1, id * 4096, id);  // the replicas differ
+  report(0, 0);
+  ASSERT_TRUE(refused(chunk).failed_with(ErrorCode::kNoSpace));
+  CommitOp commit{.inode = file, .size_at_least = 4096, .mtime = {}, .chunks = {}};
+  commit.chunks.push_back({.index = 0, .chunk = chunk, .version = 1, .allocated_bytes = 4096, .length = 4096});
+  EXPECT_TRUE(servers_.client.mutate(std::move(commit)).failed_with(ErrorCode::kOldVersion));
+}
+
 }  // namespace
 }  // namespace cairn
