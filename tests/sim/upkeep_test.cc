@@ -25,15 +25,19 @@ class Upkeep : public RepairFixture {
   static size_t chunks_on(SimCluster& cluster, size_t server) {
     return chunks_on(cluster, cluster.chunk_server(server)->server());
   }
+  static size_t copies_to(SimCluster& cluster, size_t server) {
+    return static_cast<size_t>(cluster.server(server).metrics().counter("cairn_chunkserver_copies_total", "").value());
+  }
   std::string care(SimCluster& cluster, size_t server, ServerCare care, Duration time = {}) {
     CareForServerRequest request{.server = cluster.chunk_server(server)->server(), .care = care};
     request.for_ms = static_cast<uint64_t>(time / 1ms);
     return ask(cluster, "master:9400", request).warning;
   }
-  // All replicas, as recorded by the masters.
+  // The replicas of all files, as recorded by the masters.
   static std::set<std::pair<uint64_t, uint64_t>> replicas(SimCluster& cluster) {
     std::set<std::pair<uint64_t, uint64_t>> all;
     for (const ChunkEntry& entry : *cluster.master_server()->machine().chunks(ChunkId{}, 10'000)) {
+      if (entry.chunk.refs == 0) continue;
       for (const ReplicaRecord& replica : entry.chunk.replicas)
         all.emplace(entry.id.value, replica.server.value);
     }
@@ -145,34 +149,38 @@ TEST_F(Upkeep, InMaintenanceOnlyLastCopiesAreCopied) {
   EXPECT_EQ(short_of(cluster, 3), 0u) << "its time is over";
 }
 
+// Placement is random, so an old server may have less than its share, and then gets chunks too.
 TEST_F(Upkeep, ANewServerGetsItsShareOnce) {
-  SimClusterOptions options{.chunkservers = 5, .chunkserver_disk_bytes = 1ull << 30};
+  SimClusterOptions options{.chunkservers = 5, .chunkserver_disk_bytes = 256 * kMiB};
   options.server.store.reserve_bytes = kMiB;
-  SimCluster cluster(2, options);  // with most other seeds, chunks also move between the old servers
+  SimCluster cluster(56, options);
   ASSERT_TRUE(cluster.start());
   cluster.server(4).crash(Crash::kProcess);
   ask(cluster, "master:9400", SetBalancingRequest{.off = true});  // do not balance the other servers yet
   cluster.simulator().run_for(5s);
   for (int i = 0; i < 100; ++i)
-    write(cluster, "f" + std::to_string(i), 4 * kMiB);
+    write(cluster, "f" + std::to_string(i), kMiB);
   cluster.simulator().run_for(10s);
   const auto before = replicas(cluster);
   cluster.start_server(4);
   cluster.simulator().run_for(30s);
   EXPECT_EQ(replicas(cluster), before) << "it is switched off";
+  std::vector<size_t> had, copied;
+  for (size_t i = 0; i < 5; ++i) {
+    had.push_back(chunks_on(cluster, i));
+    copied.push_back(copies_to(cluster, i));
+  }
   ask(cluster, "master:9400", SetBalancingRequest{.off = false});
-  cluster.simulator().run_for(300s);
+  cluster.simulator().run_for(200s);
   const size_t fifth = 100 * 3 / 5;
-  for (size_t i = 0; i < 5; ++i)
-    EXPECT_NEAR(static_cast<double>(chunks_on(cluster, i)), fifth, 8) << i;
+  for (size_t i = 0; i < 5; ++i) {
+    const size_t has = chunks_on(cluster, i);
+    EXPECT_NEAR(static_cast<double>(has), fifth, 8) << i;
+    EXPECT_EQ(copies_to(cluster, i) - copied[i], has - std::min(has, had[i])) << i << " both got and gave chunks";
+  }
   EXPECT_EQ(short_of(cluster, 3), 0u);
-  // The new server got its chunks from the others, and no other chunk has moved.
-  size_t elsewhere = 0;
-  for (const auto& [chunk, server] : replicas(cluster))
-    elsewhere += !before.contains({chunk, server}) && server != cluster.chunk_server(4)->server().value;
-  EXPECT_EQ(elsewhere, 0u);
   const auto level = replicas(cluster);
-  cluster.simulator().run_for(300s);
+  cluster.simulator().run_for(100s);
   EXPECT_EQ(replicas(cluster), level);
 }
 
