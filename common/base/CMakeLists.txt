@@ -19,6 +19,10 @@ add_library(cairn::json ALIAS cairn_json)
 add_library(cairn_fmt STATIC fmt_impl.cc)
 add_library(cairn::fmt ALIAS cairn_fmt)
 
+# std::string, built once with optimization.
+add_library(cairn_string STATIC string_impl.cc)
+add_library(cairn::string ALIAS cairn_string)
+
 # jemalloc and its settings, for programs. glibc's malloc takes a fifth of a master's CPU time, and returns memory to
 # the system so early that many writes cause page faults (bench/results.md). Sanitizers bring their own allocator.
 add_library(cairn_allocator INTERFACE)
@@ -47,6 +51,6 @@ cairn_library(base
     printable.cc
     quantity.cc
     random.cc
-  DEPS cairn::fmt
+  DEPS cairn::fmt cairn::string
   PRIVATE_DEPS Boost::headers OpenSSL::Crypto PkgConfig::ISAL prometheus-cpp::core Threads::Threads)
 target_compile_definitions(cairn_base PRIVATE TOML_HEADER_ONLY=1)

@@ -4,3 +4,7 @@ foreach(check IN ITEMS includes build coroutines seams)
   cairn_script_test(NAME layering_${check} SCRIPT check.py LABELS layering READS bench chunkserver common deploy fs master tests
     ARGS ${check} --root "${PROJECT_SOURCE_DIR}" --build "${PROJECT_BINARY_DIR}")
 endforeach()
+if(cairn_optimized AND NOT CAIRN_SANITIZE)
+  cairn_script_test(NAME optimized_string_test SCRIPT optimized_string_test.sh LABELS layering NEEDS cairn-master
+    ARGS "${CMAKE_OBJDUMP}" $<TARGET_FILE:cairn-master>)
+endif()
