@@ -36,33 +36,34 @@ void Balancer::start() {
   tasks_.spawn(run(room_.leadership));
 }
 
-uint64_t Balancer::used_then(ServerId server, uint64_t used_bytes) const {
+ServerFill Balancer::fill_then(ServerId server, uint64_t total_bytes, uint64_t free_bytes) const {
+  ServerFill fill{.server = server, .total_bytes = total_bytes};
+  fill.used_bytes = total_bytes - std::min(total_bytes, free_bytes);
   auto known = loads_.find(server);
-  if (known == loads_.end()) return used_bytes;
-  uint64_t came = known->second.coming;
-  uint64_t went = known->second.going + known->second.leaving;
+  if (known == loads_.end()) return fill;
+  const Load& load = known->second;
+  uint64_t came = load.coming;
+  uint64_t deleted = 0;
   const LiveServer* live = room_.servers.find(server);
-  for (const Recent& recent : known->second.came)
+  for (const Recent& recent : load.came)
     came += live && recent.at + kCounting <= live->heard ? 0 : recent.bytes;
-  for (const Recent& recent : known->second.deleted)
-    went += live && recent.at + kFreeing <= live->heard ? 0 : recent.bytes;
-  return used_bytes - std::min(used_bytes, went) + came;
+  for (const Recent& recent : load.deleted)
+    deleted += live && recent.at + kFreeing <= live->heard ? 0 : recent.bytes;
+  fill.used_bytes = fill.used_bytes - std::min(fill.used_bytes, load.going + load.leaving + deleted) + came;
+  fill.takes = load.gave + kOneWay <= room_.now();
+  fill.gives = load.got + kOneWay <= room_.now();
+  if (!somebody_waits()) {  // otherwise speed matters more than a few unnecessary moves
+    fill.too_high_bytes = came;
+    fill.too_low_bytes = deleted;
+  }
+  return fill;
 }
 
 std::vector<ServerFill> Balancer::fills(const ClusterView& view) const {
-  const TimePoint now = room_.now();
   std::vector<ServerFill> fills;
   for (const ServerView& server : view.servers()) {
     if (!server.takes_chunks() || server.total_bytes == 0) continue;
-    ServerFill fill{.server = server.server,
-                    .total_bytes = server.total_bytes,
-                    .used_bytes = server.total_bytes - std::min(server.total_bytes, server.room_bytes())};
-    fill.used_bytes = used_then(server.server, fill.used_bytes);
-    if (auto known = loads_.find(server.server); known != loads_.end()) {
-      fill.takes = known->second.gave + kOneWay <= now;
-      fill.gives = known->second.got + kOneWay <= now;
-    }
-    fills.push_back(fill);
+    fills.push_back(fill_then(server.server, server.total_bytes, server.room_bytes()));
   }
   return fills;
 }
@@ -134,7 +135,7 @@ uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, uin
     if (!room_.servers.alive(id) || server->draining) continue;
     const SpaceReport& space = server->space;
     if (space.total_bytes < 2 * kChunkSizeBytes) continue;  // too small to accept chunks
-    const uint64_t used = used_then(id, space.total_bytes - std::min(space.total_bytes, space.free_bytes));
+    const uint64_t used = fill_then(id, space.total_bytes, space.free_bytes).used_bytes;
     const uint64_t chunks = space.chunks * bytes_of_chunk;
     counted.push_back({.total_bytes = space.total_bytes,
                        .free_bytes = space.total_bytes - std::min(space.total_bytes, used),
@@ -177,14 +178,18 @@ Task<bool> Balancer::begin_some(uint64_t leadership) {
   if (left_.size() >= kLeavingMax) co_return false;
   const ClusterView view = room_.servers.view();
   bool begun = false;
-  for (const BalanceMove& move : plan_.next(fills(view), kPairsMax, kChunkSizeBytes)) {
+  const std::vector<ServerFill> servers = fills(view);
+  const bool exact = std::ranges::all_of(
+      servers, [](const ServerFill& fill) { return fill.too_high_bytes + fill.too_low_bytes == 0; });
+  for (const BalanceMove& move : plan_.next(servers, kPairsMax, kChunkSizeBytes)) {
     const std::pair pair(move.from, move.to);
     const size_t most = std::min(free_moves(*view.find(move.from)), free_moves(*view.find(move.to)));
     if (most == 0 || vain_.contains(pair)) continue;
     std::vector<RepairStep> steps = co_await find_chunks(move, most);
     if (!room_.current(leadership)) co_return false;
     std::erase_if(steps, [this](const RepairStep& step) { return room_.running.contains(step.chunk); });
-    if (steps.empty()) vain_[pair] = room_.now() + kInVain;
+    const bool may_grow = !exact && move.bytes_max < kChunkSizeBytes;  // with the next heartbeats
+    if (steps.empty()) vain_[pair] = room_.now() + (may_grow ? kBalancePeriod : kInVain);
     for (const RepairStep& step : steps)
       begin(step, leadership);
     begun = begun || !steps.empty();

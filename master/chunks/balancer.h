@@ -56,8 +56,8 @@ class Balancer {
   Task<bool> begin_some(uint64_t leadership);
   void begin(const RepairStep& step, uint64_t leadership);
   std::vector<ServerFill> fills(const ClusterView& view) const;
-  // The space that the server will use when all moves and deletions under way have ended, if it uses `used_bytes` now.
-  uint64_t used_then(ServerId server, uint64_t used_bytes) const;
+  // How full the server will be when all moves and deletions under way have ended, if it reports this space now.
+  ServerFill fill_then(ServerId server, uint64_t total_bytes, uint64_t free_bytes) const;
   static void note(std::deque<Recent>& list, TimePoint now, uint64_t bytes);
   void deleted(ServerId server, std::span<const ChunkId> chunks);
   void forget_old();

@@ -23,9 +23,13 @@ constexpr double kEndPart = BalancePlan::kEndPercent / BalancePlan::kBeginPercen
 std::vector<BalanceMove> BalancePlan::next(const std::vector<ServerFill>& servers, size_t moves_max, uint64_t bytes) {
   double total = 0;
   double used = 0;
+  double too_high = 0;
+  double too_low = 0;
   for (const ServerFill& server : servers) {
     total += static_cast<double>(server.total_bytes);
     used += static_cast<double>(server.used_bytes);
+    too_high += static_cast<double>(server.too_high_bytes);
+    too_low += static_cast<double>(server.too_low_bytes);
   }
   if (total == 0) return {};
   const double room = 1 - used / total;  // the share that should be free on each server
@@ -38,7 +42,10 @@ std::vector<BalanceMove> BalancePlan::next(const std::vector<ServerFill>& server
     if (off > 0 ? !server.gives : !server.takes) continue;
     const double little = std::max(size * room * kBeginOfRoom, kChunksWorthIt * static_cast<double>(bytes));
     const double begin_at = std::min(size * kBeginPercent / 100, little);
-    (off > 0 ? over : under).push_back({.server = server.server, .bytes = std::abs(off), .begin_at = begin_at});
+    // The average has these errors too, and the server must not cross the true one.
+    const double certain = std::abs(off) - (off > 0 ? too_low : too_high) / total * size;
+    if (certain > 0)
+      (off > 0 ? over : under).push_back({.server = server.server, .bytes = certain, .begin_at = begin_at});
     most = std::max(most, std::abs(off) / begin_at);
   }
   active_ = most > (active_ ? kEndPart : 1);

@@ -17,6 +17,8 @@ struct ServerFill {
   uint64_t total_bytes = 0;
   uint64_t used_bytes = 0;  // when all moves and deletions under way have ended
   bool gives = true, takes = true;
+  // The possible errors of used_bytes: the server's report may already include recent moves and deletions.
+  uint64_t too_high_bytes = 0, too_low_bytes = 0;
 };
 
 struct BalanceMove {

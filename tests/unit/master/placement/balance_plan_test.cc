@@ -71,6 +71,16 @@ TEST(BalancePlan, ServersOfAllSizesComeToTheSameShare) {
   EXPECT_LT(spread(servers), 2.1);
 }
 
+TEST(BalancePlan, MovesThatAreCountedTwiceDoNotFillABalancedServer) {
+  // The third server really uses 400 GiB, so the average is 500 GiB.
+  std::vector<ServerFill> servers = {{ServerId{1}, 1000 * kGiB, 600 * kGiB},
+                                     {ServerId{2}, 1000 * kGiB, 500 * kGiB},
+                                     {ServerId{3}, 1000 * kGiB, 520 * kGiB}};
+  EXPECT_FALSE(BalancePlan().next(servers, 10, kChunk).empty());
+  servers[2].too_high_bytes = 120 * kGiB;
+  EXPECT_TRUE(BalancePlan().next(servers, 10, kChunk).empty());
+}
+
 TEST(BalancePlan, LittleIsNotWorthIt) {
   std::vector<ServerFill> servers = {{ServerId{1}, 1000 * kGiB, 500 * kGiB}, {ServerId{2}, 1000 * kGiB, 580 * kGiB}};
   BalancePlan plan;
