@@ -299,7 +299,9 @@ Task<void> MasterLink::replace_session() {
     Result<void> opened = co_await try_open_session(world_.clock().now() + attempt);
     if (opened) break;
     log_warning("client.no_session", "error={}", quoted(opened.error().message()));
-    shut_out_ = opened.failed_with(ErrorCode::kAccess) ? std::optional(opened.error()) : std::nullopt;
+    const bool refused = opened.failed_with(ErrorCode::kAccess) || opened.failed_with(ErrorCode::kUnauthorized) ||
+                         opened.failed_with(ErrorCode::kWrongCluster);
+    shut_out_ = refused ? std::optional(opened.error()) : std::nullopt;
     replaced_.notify_all();
     valid_.notify_all();
     Result<void> slept = co_await tasks_.sleep_for(std::chrono::seconds(1));

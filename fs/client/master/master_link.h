@@ -93,6 +93,8 @@ class MasterLink {
 
   // ---- the session of the mount's previous process
   // Everything in it is committed before a request is sent.
+  // For an operation that begins now.
+  TimePoint request_deadline() const { return world_.clock().now() + options_.request_timeout; }
   StateMemory& memory() { return *options_.memory; }
   bool has_previous_session() const { return bool{session_record_}; }
   // Instead of open_session(). The session is suspended until its first renewal.
@@ -106,7 +108,7 @@ class MasterLink {
   // For reads and other requests that may be executed twice. Fills in the session's id.
   template <class Request>
   Task<Result<typename Method<Request>::Reply>> ask(Request request) {
-    return ask_until(std::move(request), world_.clock().now() + options_.request_timeout);
+    return ask_until(std::move(request), request_deadline());
   }
   // `only`: if set, the request is sent only in this session; kIo if it was replaced.
   template <class Request>
@@ -176,7 +178,8 @@ class MasterLink {
   Task<void> renewed(TimePoint asked, uint32_t duration_ms);
   bool keeps_journal() const { return options_.names_local && !options_.mountpoint.empty(); }
   Task<void> replace_session();
-  // Waits while a session that has ended is being replaced. kUnavailable at the deadline; kAccess: see `shut_out_`.
+  // Waits while a session that has ended is being replaced. kUnavailable at the deadline; other errors: see
+  // `shut_out_`.
   Task<Result<void>> wait_replaced(TimePoint deadline);
   // Call after a failed attempt. False: give up.
   Task<bool> may_retry(Error error, TimePoint deadline, SessionId used);
@@ -205,7 +208,7 @@ class MasterLink {
   bool leases_inherited_ = false;                                 // and their term is not confirmed yet
   const TimePoint started_;
   bool replacing_ = false;
-  // Set while `replacing_` if the masters refuse a new session because nothing is exported to this client.
+  // Set while `replacing_` if the masters refuse a new session, because of its certificate or the exports.
   std::optional<Error> shut_out_;
   Condition replaced_;
   bool renew_now_ = false;  // do not wait for the next period: a new leader must learn what is held here

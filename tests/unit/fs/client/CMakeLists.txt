@@ -7,6 +7,7 @@ cairn_test(client_test
     master/leader_finder_test.cc
     master/lease_keeper_test.cc
     master/master_clock_test.cc
+    master/master_link_test.cc
     master/past_recalls_test.cc
     names_test.cc
     ops/copy_plan_test.cc

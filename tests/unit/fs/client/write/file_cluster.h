@@ -30,6 +30,7 @@ struct FileScript {
   bool too_few_servers = false;   // for new chunks
   bool loses_chunks = false;      // the chunkserver refuses writes, and the master gives up the chunk
   ErrorCode commit_error{};       // 0: commits succeed
+  ErrorCode session_error{};      // unless 0, the session has ended, and new ones are refused
   ReleasedChunk released;         // from the last OpenChunkRequest
   std::vector<std::string> seen;  // requests, in the order of their arrival
 };
@@ -68,6 +69,7 @@ class Master {
     co_return reply;
   }
   Task<Result<OpenSessionReply>> open_session(OpenSessionRequest, RpcRequest) {
+    if (script_.session_error != ErrorCode{}) co_return Error(script_.session_error);
     OpenSessionReply reply;
     reply.session = SessionId(1);
     reply.term = 1;
@@ -75,6 +77,7 @@ class Master {
     co_return reply;
   }
   Task<Result<RenewSessionReply>> renew(RenewSessionRequest, RpcRequest) {
+    if (script_.session_error != ErrorCode{}) co_return Error(ErrorCode::kSessionEnded);
     RenewSessionReply reply;
     reply.term = 1;
     reply.duration_ms = 10'000;
