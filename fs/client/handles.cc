@@ -1,6 +1,7 @@
 #include "fs/client/handles.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <utility>
 
 #include "fs/client/write/file_writer.h"
@@ -36,13 +37,16 @@ bool Handles::take_locks_lost(Handle& handle) {
 }
 
 Result<void> Handles::unseen_error(Handle& handle) {
-  if (take_locks_lost(handle)) return Error(ErrorCode::kIo, "locks of this handle were lost");
-  if (!handle.earlier_error && !has_unseen_write_error(handle)) return {};
-  Error error = handle.earlier_error ? Error(*handle.earlier_error, "written data was lost")
-                                     : handle.inode.writer()->last_error();
-  handle.earlier_error.reset();
-  error_told(handle.id);
-  return error;
+  Result<void> unseen;
+  if (handle.locks_lost) {
+    unseen = Error(ErrorCode::kIo, "locks of this handle were lost");
+  } else if (handle.earlier_error) {
+    unseen = Error(*std::exchange(handle.earlier_error, std::nullopt), "written data was lost");
+  } else if (has_unseen_write_error(handle)) {
+    unseen = handle.inode.writer()->last_error();
+  }
+  if (!unseen) error_told(handle.id, unseen.error());
+  return unseen;
 }
 
 Result<void> Handles::unseen_error(Id id) {
@@ -50,11 +54,21 @@ Result<void> Handles::unseen_error(Id id) {
   return handle ? unseen_error(*handle) : Result<void>();
 }
 
-void Handles::error_told(Id id) {
+void Handles::error_told(Id id, const Error& error) {
   Handle* handle = find(id);
   if (!handle) return;
   if (handle->inode.writer()) handle->errors_seen = handle->inode.writer()->error_count();
+  if (error.as_errno() == EIO) {
+    handle->locks_lost = false;
+    handle->earlier_error.reset();
+    handle->knows_changes_lost = handle->inode.changes_lost;
+  }
   keep(*handle);
+}
+
+void Handles::session_lost() {
+  for (auto& [id, handle] : handles_)
+    handle.knows_changes_lost = false;
 }
 
 void Handles::locks_lost(const std::set<Id>& handles) {

@@ -1,5 +1,5 @@
-// Handles: the open handles of this mount, and the errors that each must still return. Each handle returns a write
-// error, or the loss of its locks, once.
+// Handles: the open handles of this mount, and the errors that each must still return. One EIO from write, fsync or
+// close reports everything that the handle has lost until then: data, locks, and changes of the file in the journal.
 //
 // Event-loop thread only.
 #pragma once
@@ -23,6 +23,7 @@ class Handles {
     uint64_t errors_seen = 0;
     bool locks_lost = false;  // and not reported yet
     std::optional<ErrorCode> earlier_error;  // from a previous process, and not reported yet
+    bool knows_changes_lost = false;         // it has returned EIO since Inode::changes_lost was set
     Id id = 0;
     Record record;
   };
@@ -36,10 +37,13 @@ class Handles {
   // The error that this handle must still return, which then counts as returned.
   Result<void> unseen_error(Handle& handle);
   Result<void> unseen_error(Id id);
-  // The caller returns the newest error itself, so the handle must not return it again.
-  void error_told(Id id);
+  // The caller returns `error` in place of the newest write error, so the handle must not return that again.
+  void error_told(Id id, const Error& error);
+  // Call when a session has ended. Earlier errors do not cover its losses.
+  void session_lost();
   void locks_lost(const std::set<Id>& handles);
-  // Returns whether the handle must report lost locks, which then counts as reported.
+  // Returns whether the handle must report lost locks, which then counts as reported. Lost data does not: a program
+  // that only takes its lock again must not get a successful fsync.
   bool take_locks_lost(Handle& handle);
 
   // ---- for the mount's next process

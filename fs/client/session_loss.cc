@@ -20,6 +20,7 @@ Task<void> SessionLoss::run() {
   client_.takeover.lost();
   client_.leases.lost();
   client_.orders.lost();
+  client_.handles.session_lost();
   client_.handles.locks_lost(client_.locks.lost());
   client_.inodes.forget_all();
   client_.names.clear();

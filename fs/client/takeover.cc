@@ -10,6 +10,7 @@ namespace cairn {
 
 namespace {
 constexpr size_t kFilesAtOnce = 1024;  // per request for attributes
+constexpr Duration kNewSessionWait = std::chrono::seconds(2);
 }  // namespace
 
 Takeover::Takeover(Client& client) : client_(client), kernel_served_(client.world.executor()) {}
@@ -73,6 +74,8 @@ Task<void> Takeover::resume() {
     log_warning("client.not_resumed", "session={} error={}", session, quoted(done.error().message()));
     lost();
     co_await master.give_up_session(session);
+    // Locks and journal are dropped when the new session begins. A program that ran before would get a second error.
+    (void)co_await master.wait_valid(client_.world.clock().now() + kNewSessionWait);
   }
   written_.clear();
   client_.journal.start();

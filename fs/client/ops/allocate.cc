@@ -64,7 +64,8 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     };
     done = co_await change_content(client, inode, end, wanted, allocate);
   }
-  if (!done && !done.failed_with(ErrorCode::kInterrupted)) client.handles.error_told(id);  // unless no caller gets it
+  if (!done && !done.failed_with(ErrorCode::kInterrupted))
+    client.handles.error_told(id, done.error());  // unless no caller gets it
   if (offset + length > client.view.seen(inode.attributes).size) co_await report_reservation(client, inode);
   co_return done ? Result<void>() : done.error();
 }

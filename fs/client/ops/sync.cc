@@ -54,6 +54,7 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only) {
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
   Using use(inode);
+  if (std::exchange(handle->knows_changes_lost, false)) inode.changes_lost = false;
   Result<void> synced;
   if (inode.writer()) {
     synced = co_await inode.writer()->fsync(data_only);

@@ -38,7 +38,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
     at = co_await change_content(client, inode, end, wanted, write);
   }
   bool heard = !wanted || wanted();
-  if (!at && heard) client.handles.error_told(id);
+  if (!at && heard) client.handles.error_told(id, at.error());
   if (!at || inode.attributes.no_xattrs) co_return at;
   Result<void> synced = co_await sync_if_wanted(client, id, inode.id());
   if (!synced) co_return synced.error();
@@ -48,7 +48,11 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
 // For a request of which a previous process has already written a part, or everything.
 Task<Result<uint64_t>> write_rest(Client& client, HandleId id, std::optional<uint64_t> offset, Buffer data,
                                   StillWanted wanted, KeptEffect earlier) {
-  if (earlier.lost != 0) co_return session_ended(ErrorCode::kIo);
+  if (earlier.lost != 0) {
+    const Error lost = session_ended(ErrorCode::kIo);
+    if (!wanted || wanted()) client.handles.error_told(id, lost);
+    co_return lost;
+  }
   Result<void> done;
   if (earlier.bytes < data.size()) {
     if (offset) *offset += earlier.bytes;
@@ -79,7 +83,7 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id) {
   Using use(inode);
   Result<void> leased = co_await client.files.writer(inode).take_lease();
   if (leased) co_return inode.attributes;
-  client.handles.error_told(id);
+  client.handles.error_told(id, leased.error());
   co_return leased.error();
 }
 
