@@ -30,6 +30,14 @@ constexpr Duration kGiveUpMax = std::chrono::seconds(19);
 constexpr Duration kResendMax = std::chrono::milliseconds(300);
 constexpr Duration kKnockAgain = std::chrono::seconds(1);
 
+// Queues a segment. Returns how long it takes until it has passed the link.
+Duration pass_link(SimLink& link, uint64_t bytes, TimePoint now) {
+  link.carried_bytes += bytes;
+  if (link.bytes_per_second == 0) return Duration::zero();
+  link.busy_until = std::max(link.busy_until, now) + Duration(bytes * 1'000'000'000 / link.bytes_per_second);
+  return link.busy_until - now;
+}
+
 }  // namespace
 
 // Data that has arrived, but was not read yet.
@@ -262,6 +270,10 @@ void SimNetwork::transmit(const ConnectionPtr& connection, int from_side, Segmen
   Duration takes = latency(*from.node, *to.node);
   uint64_t rate = simulator_.options().bytes_per_second;
   if (rate > 0) takes += Duration(static_cast<int64_t>(segment.data.size() * 1'000'000'000 / rate));
+  if (from.node != to.node) {
+    takes += std::max(pass_link(from.node->uplink(), segment.data.size(), simulator_.now_),
+                      pass_link(to.node->downlink(), segment.data.size(), simulator_.now_));
+  }
   TimePoint arrival = std::max(simulator_.now_ + takes, from.last_arrival);
   from.last_arrival = arrival;
   size_t size = segment.data.size();

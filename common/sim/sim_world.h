@@ -38,7 +38,7 @@ struct SimOptions {
   // One way. 1 in 64 messages takes ten times as long.
   Duration latency_min = std::chrono::microseconds(50);
   Duration latency_max = std::chrono::microseconds(500);
-  uint64_t bytes_per_second = 0;  // per connection and direction; zero: unlimited
+  uint64_t bytes_per_second = 0;  // delays each segment by its size; zero: not at all. See also SimLink
   // The delay that a pool adds to the cost of the disk operations (DiskSpeed).
   Duration pool_min = std::chrono::microseconds(10);
   Duration pool_max = std::chrono::microseconds(200);
@@ -54,6 +54,13 @@ struct SimNodeOptions {
   // The clock gains this many microseconds per second. Its start time is random.
   int64_t drift_ppm = 0;
   Duration wall_error = Duration::zero();
+};
+
+// One direction of a node's network link. All of the node's connections share it, in one FIFO queue that drops nothing.
+struct SimLink {
+  uint64_t bytes_per_second = 0;  // zero: unlimited
+  uint64_t carried_bytes = 0;
+  TimePoint busy_until{};
 };
 
 enum class Crash {
@@ -155,6 +162,8 @@ class SimNode final : public World {
   const std::string& name() const { return name_; }
   MemoryDisk& memory_disk() { return disk_; }
   Simulator& simulator() { return simulator_; }
+  SimLink& uplink() { return uplink_; }
+  SimLink& downlink() { return downlink_; }
 
   // Starts the process; the factory runs as its first event. Without an argument, the factory of the last start is
   // used. If there was none, the process runs only spawned tasks.
@@ -214,6 +223,8 @@ class SimNode final : public World {
   std::unique_ptr<Random> random_;          // for the program; a new one for each start
   std::unique_ptr<Random> machine_random_;  // for lost disk data, the clock's start time, and pool delays
   MemoryDisk disk_;
+  SimLink uplink_;
+  SimLink downlink_;
   std::unique_ptr<Metrics> metrics_;
   std::unique_ptr<Loop> loop_;
   std::unique_ptr<Transport> transport_;
