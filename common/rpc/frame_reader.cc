@@ -35,6 +35,11 @@ Result<std::string> FrameReader::take_message(const FrameHeader& header) {
   return message;
 }
 
+void FrameReader::count_received(size_t bytes) {
+  received_bytes_ += bytes;
+  if (on_received_) on_received_();
+}
+
 Task<Result<void>> FrameReader::receive_more() {
   Result<size_t> count = co_await stream_.read_some(buffer_.space());
   if (!count) {
@@ -43,7 +48,7 @@ Task<Result<void>> FrameReader::receive_more() {
     co_return count.error();
   }
   buffer_.filled(*count);
-  received_bytes_ += *count;
+  count_received(*count);
   co_return Result<void>();
 }
 
@@ -82,7 +87,7 @@ Task<Result<void>> FrameReader::receive_all(std::span<std::byte> out) {
   while (!out.empty()) {
     Result<size_t> count = co_await stream_.read_some(out);
     if (!count) co_return count.error();
-    received_bytes_ += *count;
+    count_received(*count);
     out = out.subspan(*count);
   }
   co_return Result<void>();
@@ -91,7 +96,7 @@ Task<Result<void>> FrameReader::receive_all(std::span<std::byte> out) {
 Task<Result<size_t>> FrameReader::receive_some(std::span<std::byte> out) {
   if (buffer_.size() != 0) co_return buffer_.take(out);
   Result<size_t> count = co_await stream_.read_some(out);
-  if (count) received_bytes_ += *count;
+  if (count) count_received(*count);
   co_return count;
 }
 

@@ -4,6 +4,7 @@
 // Loop thread only. The Stream must outlive it. Only one task at a time may wait here.
 #pragma once
 
+#include <functional>
 #include <span>
 #include <string>
 
@@ -44,8 +45,11 @@ class FrameReader {
   Task<void> wait_for_next_pass();
   // Also counts incomplete frames: as long as it grows, the other side is alive.
   uint64_t received_bytes() const { return received_bytes_; }
+  // Called after each read from the stream.
+  void on_received(std::function<void()> callback) { on_received_ = std::move(callback); }
 
  private:
+  void count_received(size_t bytes);
   Task<Result<void>> receive_all(std::span<std::byte> out);
 
   World& world_;
@@ -54,6 +58,7 @@ class FrameReader {
   uint32_t frames_this_pass_ = 0;
   uint64_t bytes_this_pass_ = 0;
   uint64_t received_bytes_ = 0;
+  std::function<void()> on_received_;
 };
 
 }  // namespace cairn

@@ -10,6 +10,8 @@ namespace cairn {
 namespace {
 // Memory of a request in addition to its bytes: coroutine frames and its entry in the task group.
 constexpr uint64_t kRequestOverheadBytes = 1024;
+// Less data delays no ping noticeably.
+constexpr uint64_t kSilentBytesMax = 16 * 1024;
 
 std::optional<PeerIdentity> identity_of(const Stream& stream) {
   if (stream.identity() == nullptr) return std::nullopt;
@@ -28,6 +30,7 @@ ServerConnection::ServerConnection(World& world, uint64_t id, std::unique_ptr<St
       room_(world.executor()),
       writer_ended_(world.executor()) {
   out_.on_written([this] { room_.notify_all(); });
+  in_.on_received([this] { note_received(); });
   stream_->on_revoked([this](const Error& why) { revoked(why); });
 }
 
@@ -61,9 +64,20 @@ bool ServerConnection::has_room_for(uint64_t charge, const RpcServerOptions& opt
 Task<void> ServerConnection::wait_for_room() {
   TimePoint soon = world_.clock().now() + kSignOfLife;
   Result<void> changed = co_await room_.wait_until(world_.clock(), soon);
-  // The server reads no pings in the meantime. An answer with request id 0 shows the client that it is alive. A client
-  // that does not read gets only one.
-  if (!changed && open_ && out_.queued_bytes() == 0) out_.push(FrameHeader{.kind = FrameKind::kAnswer}, std::string());
+  if (!changed) show_life();  // the server reads no pings in the meantime
+}
+
+// An answer with request id 0 shows the client that the server is alive. A client that does not read gets only one.
+void ServerConnection::show_life() {
+  if (open_ && out_.queued_bytes() == 0) push(FrameHeader{.kind = FrameKind::kAnswer}, std::string());
+}
+
+// On a slow link, the client's pings wait behind its large requests.
+void ServerConnection::note_received() {
+  const TimePoint now = world_.clock().now();
+  if (!silence_) silence_ = Silence{.since = now, .received_bytes = in_.received_bytes()};
+  const bool much = in_.received_bytes() > silence_->received_bytes + kSilentBytesMax;
+  if (much && now >= silence_->since + kSignOfLife) show_life();
 }
 
 void ServerConnection::charge(uint64_t bytes) {
@@ -79,6 +93,7 @@ void ServerConnection::release(uint64_t bytes) {
 }
 
 void ServerConnection::push(FrameHeader header, std::string message, Payload payload) {
+  silence_.reset();
   out_.push(header, std::move(message), std::move(payload));
 }
 

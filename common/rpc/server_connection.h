@@ -67,6 +67,9 @@ class ServerConnection final : public RpcConnection {
   static constexpr Duration kSignOfLife =
       std::chrono::milliseconds(100);  // far less than a client's keep_alive timeout
 
+  void show_life();
+  void note_received();
+
   World& world_;
   uint64_t id_;
   std::string peer_;
@@ -84,6 +87,12 @@ class ServerConnection final : public RpcConnection {
   std::optional<ScopedTimer> linger_timer_;
   uint64_t charged_bytes_ = 0;
   uint32_t requests_ = 0;
+  // The first read from the stream since the last frame was sent.
+  struct Silence {
+    TimePoint since;
+    uint64_t received_bytes;
+  };
+  std::optional<Silence> silence_;
 };
 
 }  // namespace cairn
