@@ -10,4 +10,5 @@ cairn_library(rpc
     rpc_metrics.cc
     server.cc
     server_connection.cc
+    transfer_window.cc
   DEPS cairn::base cairn::runtime)

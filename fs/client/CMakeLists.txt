@@ -1,6 +1,7 @@
 cairn_library(client
   SOURCES
     access_times.cc
+    chain_trial.cc
     client.cc
     file_locks.cc
     file_system.cc

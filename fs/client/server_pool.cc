@@ -1,6 +1,7 @@
 #include "fs/client/server_pool.h"
 
 #include <algorithm>
+#include <bit>
 #include <deque>
 #include <utility>
 
@@ -29,9 +30,12 @@ constexpr uint64_t kGatheredBytesMax = kMiB;
 constexpr Duration kSaidAgain = std::chrono::seconds(10);
 constexpr Duration kWatchPeriod = std::chrono::milliseconds(300);
 constexpr Duration kDoubtLasts = std::chrono::seconds(10);
-// After this time without an answer, a chain is replaced by direct requests. That only costs some of this machine's
-// bandwidth.
+// After this time without an answer, a chain is replaced by direct requests. The time on the link does not count.
 constexpr Duration kRowHangs = std::chrono::milliseconds(500);
+constexpr uint64_t kWriteMessageBytesMin = 2 * kSmallTransferBytes;
+constexpr uint64_t kWriteMessageBytesMax = kMiB;
+constexpr uint64_t kMessagesPerWindow = 4;  // one on each link of a chain, and one that waits
+constexpr Duration kClosedSentWithin = std::chrono::milliseconds(50);  // more than kCloseBeat
 constexpr size_t kSyncItemsMax = 256;  // about 200 bytes each, well below the limit for a message
 
 void log_slow(const ReplicaAddress& replica, const char* delays) {
@@ -78,7 +82,7 @@ struct ServerPool::Server {
 };
 
 ServerPool::ServerPool(World& world, Hello hello)
-    : world_(world), hello_(std::move(hello)), tasks_(world.executor(), world.clock()) {}
+    : world_(world), hello_(std::move(hello)), writes_(world), reads_(world), tasks_(world.executor(), world.clock()) {}
 
 ServerPool::~ServerPool() = default;
 
@@ -98,6 +102,23 @@ ServerPool::Server& ServerPool::server(const std::string& address) {
 
 RpcClient& ServerPool::client(const std::string& address) {
   return *server(address).client;
+}
+
+uint64_t ServerPool::message_bytes() const {
+  if (trial_.running(world_.clock().now())) return kWriteMessageBytesMin;
+  const uint64_t share = std::bit_floor(writes_.limit_bytes() / kMessagesPerWindow);
+  return std::clamp(share, kWriteMessageBytesMin, kWriteMessageBytesMax);
+}
+
+bool ServerPool::reserve_for_closed(uint64_t bytes) {
+  const TimePoint now = world_.clock().now();
+  if (now >= closed_since_ + kClosedSentWithin) {
+    closed_since_ = now;
+    closed_bytes_ = 0;
+  }
+  if (writes_.crowded() || closed_bytes_ + bytes > writes_.limit_bytes()) return false;
+  closed_bytes_ += bytes;
+  return true;
 }
 
 Future<ReplicaAck> ServerPool::sync(const ReplicaAddress& replica, ChunkSyncRequest::Item item) {
@@ -197,7 +218,13 @@ Task<void> ServerPool::write_one(Server& server, PendingWrite write) {
 void ServerPool::note_answer(const ReplicaAddress& replica, TimePoint asked, bool well, bool alone) {
   const TimePoint now = world_.clock().now();
   slow_.answered(replica.address, asked, now, well, alone);
-  if (!alone && slow_.in_doubt(now)) doubt_until_ = now + kDoubtLasts;
+  if (!alone && well) {
+    if (slow_.in_doubt(now)) trial_.begin(now);
+    std::erase_if(rows_, [](const Row& row) { return row.done->is_set(); });
+    for (Row& row : rows_) {
+      if (row.asked >= asked) row.moved = now;
+    }
+  }
   if (well) return note_success(replica);
   note_failure(replica, asked);
 }
@@ -205,23 +232,29 @@ void ServerPool::note_answer(const ReplicaAddress& replica, TimePoint asked, boo
 TimePoint ServerPool::asks(const ReplicaAddress& replica) {
   const TimePoint now = world_.clock().now();
   server(replica.address).replica.server = replica.server;
-  slow_.asked(replica.address, now);
+  slow_.asked(replica.address, now, own_delay());
   begin_to_watch();
   return now;
 }
 
 TimePoint ServerPool::asks_row(const ReplicaAddress& first, std::shared_ptr<Promise<ChunkWriteReply>> done) {
   const TimePoint now = world_.clock().now();
-  server(first.address).replica.server = first.server;
-  rows_.push_back({.asked = now, .done = std::move(done)});
+  Server& head = server(first.address);
+  head.replica.server = first.server;
+  rows_.push_back({.first = &head, .asked = now, .moved = now, .done = std::move(done)});
   begin_to_watch();
   return now;
 }
 
+// Later messages to the same server are given up too, so that the writes of a chunk are sent again in order.
 void ServerPool::give_up_rows(TimePoint now) {
   std::erase_if(rows_, [](const Row& row) { return row.done->is_set(); });
+  const uint64_t in_flight = writes_.in_flight_bytes() + reads_.in_flight_bytes();
+  const Duration patience = kRowHangs + time_on_slowest_link(std::min(in_flight, kWriteMessageBytesMax));
+  std::set<const Server*> hanging;
   for (Row& row : rows_) {
-    if (row.asked + kRowHangs > now) continue;
+    if (now >= row.moved + patience) hanging.insert(row.first);
+    if (!hanging.contains(row.first)) continue;
     doubt_until_ = now + kDoubtLasts;
     row.done->set(ChunkWriteReply());
   }
@@ -233,8 +266,6 @@ void ServerPool::begin_to_watch() {
   tasks_.spawn(watch());
 }
 
-// Disconnects servers that delay all others. Their requests then fail, and chunks continue without these replicas, as
-// after any failure.
 Task<void> ServerPool::watch() {
   while (slow_.waits() || !rows_.empty()) {
     Result<void> slept = co_await tasks_.sleep_for(kWatchPeriod);
@@ -242,15 +273,28 @@ Task<void> ServerPool::watch() {
     const TimePoint now = world_.clock().now();
     give_up_rows(now);
     const std::vector<std::string> laggards = slow_.laggards(now);
-    if (laggards.empty() && slow_.in_doubt(now)) doubt_until_ = now + kDoubtLasts;
-    for (const std::string& address : laggards) {
-      Server& laggard = server(address);
-      if (!slow_.slow(address, now)) log_slow(laggard.replica, "writes");
-      slow_.mark(address, now);
-      laggard.client->drop("it responds much more slowly than the others");
-    }
+    if (laggards.empty() && slow_.in_doubt(now)) trial_.begin(now);
+    for (const std::string& address : laggards)
+      drop_laggard(address);
   }
   watching_ = false;
+}
+
+// Disconnects a server that delays all others. Its requests then fail, and chunks continue without its replicas, as
+// after any failure.
+void ServerPool::drop_laggard(const std::string& address) {
+  Server& laggard = server(address);
+  if (!slow(address)) log_slow(laggard.replica, "writes");
+  slow_.mark(address, world_.clock().now());
+  laggard.client->drop("it responds much more slowly than the others");
+}
+
+bool ServerPool::wants_trial(uint64_t bytes) const {
+  return bytes > kSmallTransferBytes && bytes < 2 * kWriteMessageBytesMin && trial_.running(world_.clock().now());
+}
+
+void ServerPool::note_trial(const ChainTrial::Times& times) {
+  if (const std::optional<std::string> laggard = trial_.answered(times)) drop_laggard(*laggard);
 }
 
 bool ServerPool::in_doubt() const {

@@ -12,8 +12,10 @@
 
 #include "common/proto/messages.h"
 #include "common/rpc/rpc.h"
+#include "common/rpc/transfer_window.h"
 #include "common/runtime/future.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/chain_trial.h"
 #include "fs/client/slow_servers.h"
 
 namespace cairn {
@@ -23,12 +25,23 @@ inline constexpr Duration kChunkWriteDeadline = std::chrono::seconds(10);
 inline constexpr Duration kChunkSyncDeadline = std::chrono::seconds(20);
 inline constexpr Duration kChunkReadDeadline = std::chrono::seconds(5);
 
+// Up to this size, the delay of a read or write matters more than its share of the link.
+inline constexpr uint64_t kSmallTransferBytes = 64 * kKiB;
+
 class ServerPool {
  public:
   ServerPool(World& world, Hello hello);
   ~ServerPool();
 
   RpcClient& client(const std::string& address);
+
+  // The two directions of this machine's link.
+  TransferWindow& writes() { return writes_; }
+  TransferWindow& reads() { return reads_; }
+  // The size for messages of large writes, so that several fit into the window: 128 KiB to 1 MiB.
+  uint64_t message_bytes() const;
+  // Whether the link has room for `bytes` of a closed file, which are sent a moment later. If so, it counts them.
+  bool reserve_for_closed(uint64_t bytes);
 
   // Makes a chunk durable on one replica. Concurrent requests to the same server are combined, so that a burst of small
   // files needs few requests and few disk syncs. An error of the result is one of the RPC; a refusal by the replica is
@@ -48,15 +61,20 @@ class ServerPool {
   // `well`: it succeeded. `alone`: the server did not have to wait for others in a chain.
   void note_answer(const ReplicaAddress& replica, TimePoint asked, bool well, bool alone = true);
   // How long to wait for a read before asking another replica.
-  Duration patience(uint64_t bytes) const { return slow_.patience(bytes); }
+  Duration patience(uint64_t bytes) const { return slow_.patience(bytes) + own_delay(); }
   void note_read(const std::string& address, TimePoint asked, uint64_t bytes);
   // A read has stopped waiting for this server. Reads ask it last for a while.
   void note_late_read(const ReplicaAddress& replica);
   // Whether the server answers writes much more slowly than the others.
   bool slow(const std::string& address) const;
-  // A server in a chain is slow, and it is unknown which one. Until this is known, large writes go directly to each
-  // replica.
+  // A server in a chain hangs, and it is unknown which one. For a while, large writes go directly to each replica.
   bool in_doubt() const;
+  // A chain that was given up has accepted its write after all.
+  void end_doubt() { doubt_until_ = {}; }
+  // Whether a message of this size should serve for a ChainTrial. If so, pass its times to note_trial().
+  bool wants_trial(uint64_t bytes) const;
+  void note_trial(const ChainTrial::Times& times);
+  void cancel_trial() { trial_.cancel(); }
 
   // The result of a request that was sent at `asked`. After a failure the server is asked last for a while. If the
   // failure took long, the server counts as silent: it gets no more requests until it answers a ping in the background.
@@ -86,13 +104,22 @@ class ServerPool {
   void begin_to_watch();
   Task<void> probe(Server& server);
   Task<void> watch();
+  void drop_laggard(const std::string& address);
+  Duration own_delay() const { return writes_.delay() + reads_.delay(); }
 
   World& world_;
   Hello hello_;
   std::map<std::string, std::unique_ptr<Server>> servers_;
   SlowServers slow_;
+  ChainTrial trial_;
+  TransferWindow writes_;
+  TransferWindow reads_;
+  uint64_t closed_bytes_ = 0;  // reserved since `closed_since_`
+  TimePoint closed_since_{};
   struct Row {
+    const Server* first;
     TimePoint asked;
+    TimePoint moved;  // when an earlier one was last answered: until then, this one may have been queued
     std::shared_ptr<Promise<ChunkWriteReply>> done;
   };
   void give_up_rows(TimePoint now);

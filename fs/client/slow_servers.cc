@@ -16,6 +16,7 @@ constexpr Duration kOwedMax = std::chrono::milliseconds(1200);
 constexpr int kTimesLater = 5;
 constexpr uint32_t kAnswersNeeded = 3;
 constexpr Duration kAnswerMax = std::chrono::milliseconds(80);  // an average up to this delays no program noticeably
+constexpr Duration kAskedTogether = std::chrono::milliseconds(20);  // the replicas of one write
 // How long a slow server is avoided. Long enough that testing it again costs little.
 constexpr Duration kSlowForMin = std::chrono::seconds(30);
 constexpr Duration kSlowForMax = std::chrono::minutes(5);
@@ -38,29 +39,39 @@ Duration SlowServers::patience(uint64_t bytes) const {
   return std::clamp<Duration>(patience, kPatienceMin, kPatienceMax);
 }
 
-void SlowServers::asked(const std::string& address, TimePoint at) {
-  servers_[address].owed.insert(at);
+void SlowServers::asked(const std::string& address, TimePoint at, Duration queued) {
+  servers_[address].owed.emplace(at, queued);
 }
 
-bool SlowServers::much_longer(Duration took) const {
-  return took > kAnswerMax && std::ranges::any_of(servers_, [took](const auto& entry) {
-           return entry.second.answers == kAnswersNeeded && took > entry.second.usual_answer * kTimesSlower;
+bool SlowServers::much_longer(Duration took, Duration other) {
+  return took > std::max(kAnswerMax, other * kTimesSlower);
+}
+
+// Older times of other servers do not count, because the link may have been idle then.
+bool SlowServers::drags(const Server& server) const {
+  return server.answers == kAnswersNeeded && std::ranges::any_of(servers_, [&server](const auto& entry) {
+           const Server& other = entry.second;
+           return other.answers == kAnswersNeeded && other.newest_answered + kAskedTogether >= server.newest_answered &&
+                  much_longer(server.usual_answer, std::max(other.usual_answer, other.newest_took));
          });
 }
 
 void SlowServers::answered(const std::string& address, TimePoint asked, TimePoint now, bool well, bool alone) {
   Server& server = servers_[address];
-  auto found = server.owed.find(asked);
+  auto found = alone ? server.owed.find(asked) : server.owed.end();
+  const bool queued = found != server.owed.end() && found->second > kAnswerMax;
   if (found != server.owed.end()) server.owed.erase(found);
   if (!well) return;
   const Duration took = now - asked;
   if (!alone) {
-    if (quickest_row_ != Duration() && took > std::max(kAnswerMax, quickest_row_ * kTimesSlower)) doubted_at_ = now;
+    if (quickest_row_ != Duration() && much_longer(took, quickest_row_)) doubted_at_ = now;
     quickest_row_ = quickest_row_ == Duration() ? took : std::min(took, quickest_row_ * 21 / 20);
     return;
   }
-  server.usual_answer = server.answers == 0 ? took : (server.usual_answer * 3 + took) / 4;
-  server.answers = std::min(server.answers + 1, kAnswersNeeded);
+  if (!queued) {
+    server.usual_answer = server.answers == 0 ? took : (server.usual_answer * 3 + took) / 4;
+    server.answers = std::min(server.answers + 1, kAnswersNeeded);
+  }
   if (asked < server.newest_answered) return;
   server.newest_answered = asked;
   server.newest_took = took;
@@ -71,18 +82,20 @@ bool SlowServers::waits() const {
 }
 
 bool SlowServers::overdue(const Server& server, TimePoint now) {
-  return !server.owed.empty() && *server.owed.begin() + kOwedMax <= now;
+  if (server.owed.empty()) return false;
+  const auto& [asked, queued] = *server.owed.begin();
+  return asked + queued + kOwedMax <= now;
 }
 
 std::vector<std::string> SlowServers::laggards(TimePoint now) const {
   std::vector<std::string> found;
   for (const auto& [address, server] : servers_) {
-    const bool drags = server.answers == kAnswersNeeded && much_longer(server.usual_answer);
-    if (drags) found.push_back(address);
-    if (drags || !overdue(server, now)) continue;
-    const TimePoint since = *server.owed.begin();
+    const bool dragging = drags(server);
+    if (dragging) found.push_back(address);
+    if (dragging || !overdue(server, now)) continue;
+    const TimePoint since = server.owed.begin()->first;
     const bool others_answer = std::ranges::any_of(servers_, [&, name = &address](const auto& other) {
-      const bool answers = other.second.newest_answered >= since && !overdue(other.second, now);
+      const bool answers = other.second.newest_answered + kAskedTogether >= since && !overdue(other.second, now);
       return &other.first != name && answers && now - since > other.second.newest_took * kTimesLater;
     });
     if (others_answer) found.push_back(address);

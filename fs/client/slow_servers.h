@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -17,13 +16,17 @@ namespace cairn {
 
 class SlowServers {
  public:
+  // Whether an answer took noticeably long, and many times as long as another.
+  static bool much_longer(Duration took, Duration other);
+
   // ---- Reads: another replica can be asked.
   void read(const std::string& address, Duration took, uint64_t bytes);
   // How long to wait for an answer before asking another replica.
   Duration patience(uint64_t bytes) const;
 
   // ---- Writes and syncs: every replica must answer.
-  void asked(const std::string& address, TimePoint at);
+  // `queued`: how long the mount's own data in flight may delay the request. The server is not to blame for that.
+  void asked(const std::string& address, TimePoint at, Duration queued = {});
   // `well`: it succeeded. `alone`: the server did not have to wait for others in a chain.
   void answered(const std::string& address, TimePoint asked, TimePoint now, bool well, bool alone = true);
   bool waits() const;  // whether any server still has to answer
@@ -53,7 +56,7 @@ class SlowServers {
   struct Server {
     Duration usual{};  // average time of a read
     uint32_t reads = 0;
-    std::multiset<TimePoint> owed;  // start times of requests without an answer
+    std::multimap<TimePoint, Duration> owed;  // requests without an answer: `at` and `queued` of asked()
     TimePoint newest_answered{};    // start time of the newest request that was answered
     Duration newest_took{};         // how long that one took
     Duration usual_answer{};        // average time of recent writes and syncs
@@ -63,7 +66,8 @@ class SlowServers {
   };
   static bool overdue(const Server& server, TimePoint now);
 
-  bool much_longer(Duration took) const;  // than the fastest server needs
+  // Whether it usually takes much longer than another server that was asked as recently.
+  bool drags(const Server& server) const;
 
   std::map<std::string, Server> servers_;
   // Chains: the shortest recent time, and when one last took many times as long.

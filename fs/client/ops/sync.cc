@@ -26,13 +26,13 @@ Task<void> ask_free_space(Client& client, InodeId inode) {
 }
 
 // Whether close() need not wait until the servers have accepted a small file. Its data is then sent together with that
-// of others. There must certainly be enough free space, and no server may be silent.
+// of others. There must certainly be enough free space and room on the link, and no server may be silent.
 bool may_be_left(Client& client, const Inode& inode) {
   const uint64_t bytes = inode.writer()->unsynced_bytes();
   if (!client.journal.usable() || bytes > kLeftBytesMax || !client.servers.silent_servers().empty()) return false;
   const TimePoint now = client.world.clock().now();
   if (client.free_space.ask(now)) client.tasks.spawn(ask_free_space(client, inode.id()));
-  return client.free_space.take(bytes, now);
+  return client.servers.reserve_for_closed(bytes) && client.free_space.take(bytes, now);
 }
 }  // namespace
 

@@ -61,7 +61,7 @@ Task<Result<ChunkFinder::Place>> ChunkFinder::find(uint64_t index) {
     // Own writes are read only after all replicas have accepted them. The read includes their sequence, because a
     // replica that has restarted since may have lost what was not on disk.
     place.sequence = open->last_sequence();
-    Result<void> accepted = co_await open->wait_accepted(shared_.world.clock().now() + kChunkWriteDeadline);
+    Result<void> accepted = co_await open->wait_accepted(shared_.master.request_deadline());
     if (!accepted) co_return accepted.error();
     co_await open->renew_capability();
     place.chunk = open->grant().chunk;
@@ -119,7 +119,8 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     FileWriter* writer = inode_.writer();
     if (writer && last.code == ErrorCode::kOldVersion && writer->superseded(index)) continue;
     std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
-    if (last.code == ErrorCode::kOldVersion && open) co_await open->refused_as_old(place->version, give_up);
+    if (last.code == ErrorCode::kOldVersion && open)
+      co_await open->refused_as_old(place->version, shared_.master.request_deadline());
     moved = says_moved(last.code);
     if (last.code == ErrorCode::kMissingWrites && open) {  // sync() sends them again
       Result<void> synced = co_await open->sync(give_up);

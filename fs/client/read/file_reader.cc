@@ -88,12 +88,15 @@ Task<Result<void>> FileReader::read_replica(ReplicaAddress replica, ChunkFinder:
   request.length = size;
   request.sequence = place.sequence;
   ServerPool& servers = shared_.servers;
+  TransferWindow::Ticket ticket;
+  if (size > kSmallTransferBytes) ticket = co_await servers.reads().enter(size);
   TimePoint asked = shared_.world.clock().now();
   // If there are other replicas, do not wait long for this one. But if it was slow before, all of them may be: then it
   // gets the full time.
   const bool hurries = place.replicas.size() > 1 && !servers.avoid(replica.address);
   RpcClient::CallOptions options{.deadline = asked + (hurries ? servers.patience(size) : kChunkReadDeadline)};
   auto answer = co_await typed_call(servers.client(replica.address), std::move(request), options);
+  ticket.end(answer.has_value());
   if (!answer) {
     ErrorCode code = answer.code();
     if (hurries && code == ErrorCode::kTimeout) {

@@ -15,7 +15,6 @@ namespace cairn {
 
 namespace {
 constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid for an hour
-constexpr uint32_t kSmallWriteBytes = 64 * 1024;
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
 }  // namespace
@@ -56,34 +55,45 @@ void ChunkWriter::take(Write write) {
   writes_.add(std::move(write));
 }
 
+void ChunkWriter::take_data(UnsentWrites::Range range, Delivery delivery) {
+  Write write;
+  write.offset = static_cast<uint32_t>(range.offset % kChunkSizeBytes);
+  write.length = static_cast<uint32_t>(range.size);
+  write.checksums = range.checksums.empty() ? piece_checksums(write.offset, range.data) : std::move(range.checksums);
+  write.data = std::move(range.data);
+  write.memory = std::move(range.memory);
+  write.delivery = delivery;
+  length_ = std::max(length_, write.offset + write.length);
+  take(std::move(write));
+}
+
+// Long ranges are cut at multiples of 64 KiB, so that a page of a database stays in one message.
 void ChunkWriter::write(std::vector<UnsentWrites::Range> ranges, Delivery delivery) {
-  if (broken_ || ranges.empty()) return;
-  const uint64_t first = writes_.last() + 1;
-  for (UnsentWrites::Range& range : ranges) {
-    Write write;
-    write.offset = static_cast<uint32_t>(range.offset % kChunkSizeBytes);
-    write.length = static_cast<uint32_t>(range.size);
-    write.checksums = range.checksums.empty() ? piece_checksums(write.offset, range.data) : std::move(range.checksums);
-    write.data = std::move(range.data);
-    write.memory = std::move(range.memory);
-    if (&range == &ranges.back()) write.delivery = delivery;
-    length_ = std::max(length_, write.offset + write.length);
-    take(std::move(write));
+  const uint64_t message_bytes = servers_.message_bytes();
+  for (auto range = ranges.begin(); range != ranges.end() && !broken_;) {
+    const uint64_t first = writes_.last() + 1;
+    for (uint64_t bytes = 0; range != ranges.end() && bytes < message_bytes;) {
+      const uint64_t end = range->offset + message_bytes - bytes + kSmallTransferBytes - 1;
+      const uint64_t room = end - end % kSmallTransferBytes - range->offset;
+      UnsentWrites::Range part = range->size > room ? range->take_front(room) : std::move(*range++);
+      bytes += part.size;
+      take_data(std::move(part), range == ranges.end() ? delivery : Delivery::kAccepted);
+    }
+    send({.first = first, .last = writes_.last()});
   }
-  tasks_.spawn(send({.first = first, .last = writes_.last()}));
 }
 
 void ChunkWriter::cut(uint32_t offset) {
   if (broken_) return;
   length_ = std::min(length_, offset);
   take(Write{.kind = WriteKind::kTruncate, .offset = offset});
-  tasks_.spawn(send({.first = writes_.last(), .last = writes_.last()}));
+  send({.first = writes_.last(), .last = writes_.last()});
 }
 
 void ChunkWriter::zero(uint32_t offset, uint32_t length) {
   if (broken_) return;
   take(Write{.kind = WriteKind::kZero, .offset = offset, .length = length});
-  tasks_.spawn(send({.first = writes_.last(), .last = writes_.last()}));
+  send({.first = writes_.last(), .last = writes_.last()});
 }
 
 ChunkWriteRequest ChunkWriter::request_for(uint64_t sequence, const Write& write) const {
@@ -110,7 +120,7 @@ ChunkWriter::Message ChunkWriter::message_for(RetainedWrites::Range writes) cons
   Message message{.common = request_for(sequence, head), .ranges = {}, .data = head.data};
   kept.advance(1);
   if (kept.empty()) {
-    message.with_others = head.delivery == Delivery::kWithOthers && payload_size(message.data) <= kSmallWriteBytes;
+    message.with_others = head.delivery == Delivery::kWithOthers && payload_size(message.data) <= kSmallTransferBytes;
     return message;
   }
   ChunkWriteRequest& common = message.common;
@@ -124,42 +134,79 @@ ChunkWriter::Message ChunkWriter::message_for(RetainedWrites::Range writes) cons
   return message;
 }
 
-Task<void> ChunkWriter::send(RetainedWrites::Range writes) {
-  ++sending_;
-  co_await send_until_accepted(writes);
-  --sending_;
-  changed_.notify_all();
+void ChunkWriter::send(RetainedWrites::Range writes) {
+  queued_.emplace(writes.first, writes);
+  if (!std::exchange(dequeuing_, true)) tasks_.spawn(send_queued());
 }
 
-Task<void> ChunkWriter::send_until_accepted(RetainedWrites::Range writes) {
-  while (!broken_ && !tasks_.stop_requested()) {
+// A small synced write bypasses the window: its program waits for it, and so cannot fill the link.
+Task<void> ChunkWriter::send_queued() {
+  while (!queued_.empty() && !tasks_.stop_requested()) {
+    co_await renew_capability();
     while (repairing_ && !tasks_.stop_requested())
       co_await changed_.wait();
-    if (broken_ || !writes_.must_send(writes)) co_return;
-    co_await renew_capability();
-    if (broken_ || repairing_ || !writes_.must_send(writes)) continue;
-    const Chain chain = this->chain();
-    Answers answers = co_await deliver(message_for(writes));
-    if (chain != this->chain()) continue;  // the chain has changed meanwhile: send to the new one
+    const RetainedWrites::Range writes = queued_.begin()->second;
+    const uint64_t bytes = writes_.bytes_of(writes);
+    TransferWindow::Ticket ticket;
+    if (bytes > kSmallTransferBytes || (bytes > 0 && writes_.find(writes.last)->delivery != Delivery::kSynced)) {
+      auto for_trial = [this, bytes] { return route_for(bytes) == Route::kTrial; };
+      const uint64_t copies = route_for(bytes) == Route::kChain ? 1 : grant_.replicas.size();
+      ticket = co_await servers_.writes().enter(bytes * copies, for_trial);
+    }
+    if (repairing_ || queued_.begin()->second != writes) continue;  // an earlier message has failed meanwhile
+    queued_.erase(queued_.begin());
+    if (writes_.must_send(writes)) {
+      tasks_.spawn(attempt(writes, std::move(ticket)));
+    } else {
+      changed_.notify_all();
+    }
+  }
+  dequeuing_ = false;
+}
+
+// A large message goes down the chain, so that it crosses this machine's link only once. A small one goes directly to
+// each replica, which takes one network latency, unless it would overtake large ones.
+ChunkWriter::Route ChunkWriter::route_for(uint64_t bytes) const {
+  const bool incomplete = std::ranges::any_of(grant_.replicas, [this](const auto& one) { return leaves_out(one); });
+  if (grant_.replicas.size() == 1 || incomplete) return Route::kDirect;
+  if (servers_.wants_trial(bytes)) return Route::kTrial;
+  return (bytes > kSmallTransferBytes || chained_ > 0) && !servers_.in_doubt() ? Route::kChain : Route::kDirect;
+}
+
+Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ticket ticket) {
+  const Chain chain = this->chain();
+  const uint64_t bytes = writes_.bytes_of(writes);
+  const Route route = route_for(bytes);
+  const uint64_t chained = route == Route::kChain && bytes > kSmallTransferBytes ? 1 : 0;
+  if (route == Route::kTrial && !ticket.began_alone()) servers_.cancel_trial();
+  ++sending_;
+  chained_ += chained;
+  Answers answers = co_await deliver(message_for(writes), route);
+  chained_ -= chained;
+  ticket.end(!answers.acks.empty());
+  const bool hangs = route == Route::kChain && answers.acks.empty() && answers.failed.empty() && servers_.in_doubt();
+  if (chain == this->chain() && !hangs) {
     note_acks(answers.acks);
     if (all_accepted(chain, answers)) {
       lacks_room_ = false;
       writes_.accepted(writes);
+      --sending_;
       changed_.notify_all();
       co_return;
     }
     const bool needs_repair = co_await catch_up_all(chain, &answers);
-    if (needs_repair) co_await repair(chain, std::move(answers.failed), std::move(answers.reason));
+    if (needs_repair) tasks_.spawn(repair(chain, std::move(answers.failed), std::move(answers.reason)));
   }
+  --sending_;
+  send(writes);
 }
 
-// Sends one message to all replicas: a small one directly to each, which takes one network latency; a large one down
-// the chain, so that it crosses this machine's link only once.
-Task<ChunkWriter::Answers> ChunkWriter::deliver(Message message) {
+Task<ChunkWriter::Answers> ChunkWriter::deliver(Message message, Route route) {
   std::vector<ReplicaAddress> heads = grant_.replicas;
-  const bool row = heads.size() > 1 && payload_size(message.data) > kSmallWriteBytes && !servers_.in_doubt();
-  if (row) {
+  if (route == Route::kTrial) message.times = std::make_shared<ChainTrial::Times>();
+  if (route == Route::kChain) {
     heads.resize(1);
+    message.with_others = false;
     message.common.chain.assign(grant_.replicas.begin() + 1, grant_.replicas.end());
   }
   std::vector<Future<ChunkWriteReply>> waiting;
@@ -178,10 +225,7 @@ Task<ChunkWriter::Answers> ChunkWriter::deliver(Message message) {
       answers.add_failure(heads[i].server, reply.error());
     }
   }
-  if (row && answers.acks.empty() && answers.failed.empty() && servers_.in_doubt()) {
-    message.common.chain.clear();  // one of them hangs: ask each directly
-    answers = co_await deliver(std::move(message));
-  }
+  if (message.times) servers_.note_trial(*message.times);
   co_return answers;
 }
 
@@ -212,6 +256,9 @@ Task<void> ChunkWriter::ask_to_write(ReplicaAddress replica, Message message, Pr
   auto answered = std::make_shared<Promise<ChunkWriteReply>>(std::move(done));
   TimePoint asked = behind.empty() ? servers_.asks(replica) : servers_.asks_row(replica, answered);
   RpcClient::CallOptions options{.deadline = asked + kChunkWriteDeadline};
+  // The link may just have become slow. A chain that really hangs is given up much earlier.
+  if (!behind.empty())
+    options.deadline += time_on_slowest_link(std::min(servers_.writes().in_flight_bytes(), kChunkSizeBytes));
   RpcClient& server = servers_.client(replica.address);
   Result<Answer<ChunkWriteReply>> answer = Error(ErrorCode::kUnavailable);
   if (message.ranges.empty()) {
@@ -225,6 +272,9 @@ Task<void> ChunkWriter::ask_to_write(ReplicaAddress replica, Message message, Pr
     answered->set(answer.error());
     co_return;
   }
+  if (message.times) (*message.times)[replica.address] = world_.clock().now() - asked;
+  const bool given_up = answered->is_set();
+  if (given_up && std::ranges::none_of(answer->reply.acks, &ReplicaAck::error)) servers_.end_doubt();
   for (const ReplicaAck& ack : answer->reply.acks) {  // servers that the one before them in the chain could not reach
     ErrorCode code = error_code_from_wire(ack.error);
     if (ack.error == 0 || (code != ErrorCode::kUnavailable && code != ErrorCode::kTimeout)) continue;
@@ -290,7 +340,7 @@ Task<Result<void>> ChunkWriter::catch_up(ServerId server, uint64_t from, Chain c
   if (replica == grant_.replicas.end()) co_return Error(ErrorCode::kInvalid, "not in the chain");
   if (from < writes_.synced()) co_return Error(ErrorCode::kMissingWrites, "the replica lost what it had on disk");
   std::string address = replica->address;
-  uint64_t last = writes_.last();
+  const uint64_t last = queued_.empty() ? writes_.last() : queued_.begin()->first - 1;
   for (uint64_t sequence = from + 1; sequence <= last; ++sequence) {
     const Write* write = writes_.find(sequence);
     if (broken_ || chain != this->chain()) co_return Result<void>();
@@ -356,8 +406,8 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::s
     break;
   }
   if (!broken_ && !tasks_.stop_requested()) {
-    for (RetainedWrites::Range again : writes_.take_accepted())
-      tasks_.spawn(send(again));  // waits for the end of the repair
+    for (RetainedWrites::Range again : writes_.take_accepted(servers_.message_bytes()))
+      send(again);  // waits for the end of the repair
   }
   repairing_ = false;
   changed_.notify_all();
@@ -384,11 +434,16 @@ Task<bool> ChunkWriter::take_another() {
 }
 
 Task<void> ChunkWriter::refused_as_old(uint64_t version, TimePoint deadline) {
-  while (repairing_ && grant_.version == version) {
-    Result<void> waited = co_await wait_until(deadline);
-    if (!waited) co_return;
+  // A repair that is already running may have asked before the version changed.
+  for (bool asked = false; grant_.version == version && (repairing_ || !asked);) {
+    if (repairing_) {
+      Result<void> waited = co_await wait_until(deadline);
+      if (!waited) co_return;
+    } else {
+      tasks_.spawn(repair(chain(), {}, "a read used an old version"));
+      asked = true;
+    }
   }
-  co_await repair({.chunk = grant_.chunk, .version = version}, {}, "a read used an old version");
 }
 
 void ChunkWriter::note_synced(uint64_t sequence) {
@@ -436,7 +491,8 @@ Task<Result<void>> ChunkWriter::wait_until(TimePoint deadline) {
 }
 
 Task<Result<void>> ChunkWriter::wait_for_room(TimePoint deadline) {
-  while (!broken_ && (sending_ >= kMessagesInFlightMax || writes_.unaccepted() >= kWritesInFlightMax)) {
+  while (!broken_ &&
+         (sending_ + queued_.size() >= kMessagesInFlightMax || writes_.unaccepted() >= kWritesInFlightMax)) {
     Result<void> waited = co_await wait_until(deadline);
     if (!waited) co_return waited;
   }
@@ -445,7 +501,11 @@ Task<Result<void>> ChunkWriter::wait_for_room(TimePoint deadline) {
 }
 
 Task<Result<void>> ChunkWriter::wait_accepted(TimePoint deadline) {
-  while (!broken_ && writes_.unaccepted() > 0) {
+  return wait_accepted_up_to(writes_.last(), deadline);
+}
+
+Task<Result<void>> ChunkWriter::wait_accepted_up_to(uint64_t sequence, TimePoint deadline) {
+  while (!broken_ && !writes_.accepted_up_to(sequence)) {
     Result<void> waited = co_await wait_until(deadline);
     if (!waited) co_return waited;
   }
@@ -458,12 +518,12 @@ Task<Result<void>> ChunkWriter::sync(TimePoint deadline) {
   bool ask = !allocated_;  // also if nothing was written since it was opened
   while (writes_.synced() < target || ask) {
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);  // nothing repairs the chain any more
-    Result<void> all = co_await wait_accepted(deadline);
+    Result<void> all = co_await wait_accepted_up_to(target, deadline);
     if (!all) co_return all;
     ask = ask && !allocated_;  // an answer to a write may have included it
     if (writes_.synced() >= target && !ask) break;
     const Chain chain = this->chain();
-    uint64_t asked = writes_.last();
+    const uint64_t asked = writes_.unaccepted() == 0 ? writes_.last() : target;
     std::vector<ReplicaAddress> replicas = grant_.replicas;
     std::vector<Future<ReplicaAck>> waiting;
     waiting.reserve(replicas.size());

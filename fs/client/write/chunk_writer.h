@@ -2,7 +2,8 @@
 // them until every replica has them on disk, and sends them again after a replica has failed
 // (docs/internals/protocol.md, "Versions" 1, 2 and 5). The replicas form a chain: a message of more than 64 KiB goes to
 // the first, and each forwards it to the next. Smaller messages go to each replica directly, as do all messages while
-// it is unknown which server of a chain is slow (ServerPool::in_doubt).
+// it is unknown which server of a chain hangs (ServerPool::in_doubt). Messages leave in order, as the mount's
+// TransferWindow permits.
 //
 // Event-loop thread only. Await stop() before destroying it. Calls that still wait then return kCancelled, and must
 // keep the object alive until they do.
@@ -48,25 +49,24 @@ class ChunkWriter {
   // Reports changes to `news` from now on; null: to no one.
   void report_to(ChunkNews* news);
 
-  // Takes ranges of the file within this chunk, and sends them immediately in one message, after all earlier writes.
-  // Delivery::kSynced also syncs those. The ranges' memory is released when they are durable or lost. A broken chunk
-  // drops them.
+  // Takes ranges of the file within this chunk, and sends them in as few messages as the link permits, after all
+  // earlier writes. Delivery::kSynced also syncs those. The ranges' memory is released when they are durable or lost. A
+  // broken chunk drops them.
   void write(std::vector<UnsentWrites::Range> ranges, Delivery delivery);
   // Truncates the chunk: everything from `offset` on reads as zeros.
   void cut(uint32_t offset);
   void zero(uint32_t offset, uint32_t length);
   // Waits while kMessagesInFlightMax or kWritesInFlightMax is reached.
   Task<Result<void>> wait_for_room(TimePoint deadline);
-  // Waits until all replicas have accepted every write, including those taken meanwhile.
+  // Waits until all replicas have accepted every write that was taken so far.
   Task<Result<void>> wait_accepted(TimePoint deadline);
-  // Waits until every write that was taken so far is on disk on all replicas. Later writes can delay it.
+  // Waits until every write that was taken so far is on disk on all replicas.
   Task<Result<void>> sync(TimePoint deadline);
 
   // Replaces an old capability; they expire after an hour. Call before using grant().
   Task<void> renew_capability();
   // A replica has refused a read because `version` is too old: the master has bumped it, for example for a replica that
-  // has returned. Returns when the new chain is known, or cannot be obtained. Waits for a repair that is already
-  // running only until `deadline`.
+  // has returned. Returns when the new chain is known, or cannot be obtained, or at the deadline.
   Task<void> refused_as_old(uint64_t version, TimePoint deadline);
 
   ChunkId chunk() const { return grant_.chunk; }
@@ -95,12 +95,18 @@ class ChunkWriter {
     uint64_t version = 0;
     bool operator==(const Chain&) const = default;
   };
+  enum class Route : uint8_t {
+    kDirect,  // to each replica
+    kChain,
+    kTrial,  // to each replica, to compare their times (ChainTrial)
+  };
   // One message: a single write of any kind, or several of data.
   struct Message {
     ChunkWriteRequest common;
     std::vector<ChunkWriteManyRequest::Range> ranges;  // empty: a single write
     Payload data;
     bool with_others = false;
+    std::shared_ptr<ChainTrial::Times> times = nullptr;  // for a trial; shared by the requests to all replicas
   };
   // The replicas' answers to one message or sync.
   struct Answers {
@@ -117,12 +123,16 @@ class ChunkWriter {
 
   Chain chain() const { return {.chunk = grant_.chunk, .version = grant_.version}; }
   void take(Write write);
+  void take_data(UnsentWrites::Range range, Delivery delivery);
   void report_change();
   // Sends some writes in one message, until all replicas have accepted them.
-  Task<void> send(RetainedWrites::Range writes);
-  Task<void> send_until_accepted(RetainedWrites::Range writes);
-  // Sends a message once. Servers that did not answer count as failed.
-  Task<Answers> deliver(Message message);
+  void send(RetainedWrites::Range writes);
+  Task<void> send_queued();
+  Route route_for(uint64_t bytes) const;
+  Task<void> attempt(RetainedWrites::Range writes, TransferWindow::Ticket ticket);
+  // Sends a message once. Servers that did not answer count as failed. A chain that hangs gives no answers at all.
+  Task<Answers> deliver(Message message, Route route);
+  Task<Result<void>> wait_accepted_up_to(uint64_t sequence, TimePoint deadline);
   // Whether to continue without this replica: it does not respond, or is slow, and enough others are not.
   bool leaves_out(const ReplicaAddress& replica) const;
   Task<void> ask_to_write(ReplicaAddress replica, Message message, Promise<ChunkWriteReply> done);
@@ -158,7 +168,10 @@ class ChunkWriter {
   uint32_t length_;
   bool trimmed_ = false;
   std::optional<uint32_t> allocated_;
+  std::map<uint64_t, RetainedWrites::Range> queued_;  // messages to send, by their first write
+  bool dequeuing_ = false;                            // send_queued() is running
   uint64_t sending_ = 0;  // messages in flight
+  uint64_t chained_ = 0;  // the large ones among them that go down the chain
   std::map<ServerId, uint64_t> incarnations_;
   std::map<ServerId, uint64_t> synced_by_;  // with the current version
   TimePoint granted_at_{};
@@ -169,8 +182,8 @@ class ChunkWriter {
   TaskGroup tasks_;
 };
 
-// Thresholds of wait_for_room() for one chunk: messages of up to 1 MiB each, and the writes in them. The last message
-// can exceed kWritesInFlightMax, and a repair ignores both.
+// Thresholds of wait_for_room() for one chunk: messages of up to 1 MiB each, and the writes in them. The last write()
+// can exceed them, and a repair ignores both.
 inline constexpr uint64_t kMessagesInFlightMax = 16;
 inline constexpr uint64_t kWritesInFlightMax = 1024;
 

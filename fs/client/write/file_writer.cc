@@ -81,6 +81,16 @@ TimePoint FileWriter::slowed_until(uint64_t bytes) {
   return slowed_until_;
 }
 
+// A recall must write back the file's data within the session's time, so take no more than the link can soon send.
+// Files with little dirty data do not wait, but no write overtakes another.
+Task<void> FileWriter::wait_for_link(uint64_t bytes) {
+  TransferWindow& window = shared_.servers.writes();
+  if (waiting_for_link_ == 0 && (!window.crowded() || unsynced_bytes() + bytes <= kSmallTransferBytes)) co_return;
+  ++waiting_for_link_;
+  co_await window.wait_uncrowded(shared_.deadline());
+  --waiting_for_link_;
+}
+
 Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoint until) {
   Clock& clock = shared_.world.clock();
   if (shared_.draining) (void)co_await tasks_.sleep_until(slowed_until(bytes));
@@ -100,6 +110,8 @@ Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoi
 Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer data, const StillWanted& wanted,
                                          RequestId request) {
   if (offset.value_or(0) + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
+  const WriteErrors::Moment began = errors_.now();
+  co_await wait_for_link(data.size());
   TimePoint until = shared_.deadline();
   // Wait for memory first. So a writer with the lease and the lock waits only for servers, and a recall never waits for
   // the data of other files.
@@ -108,6 +120,7 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   Result<Semaphore::Permit> lock = co_await lock_to_write(until);
   if (!lock) co_return lock.error();
   if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
+  if (errors_.any_since(began)) co_return errors_.last();  // after a loss, `offset` may be past the new end
   ExclusiveLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);

@@ -177,6 +177,7 @@ class FileWriter {
     Semaphore::Permit until_committed;  // empty if the StateMemory is disabled
   };
   TimePoint slowed_until(uint64_t bytes);
+  Task<void> wait_for_link(uint64_t bytes);
   Task<Result<Room>> wait_for_room(uint64_t bytes, TimePoint until);
   Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until);
   struct ReplayedWrite {
@@ -207,6 +208,7 @@ class FileWriter {
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones
   bool replaying_ = false;      // data of the previous process is not all collected yet
   TimePoint slowed_until_{};
+  uint32_t waiting_for_link_ = 0;
   TimePoint written_at_;        // time of the last change
 
   ChunkOpener opener_;

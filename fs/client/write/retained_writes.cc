@@ -2,13 +2,10 @@
 
 #include <utility>
 
-#include "common/base/units.h"
-
 namespace cairn {
 
 namespace {
-constexpr uint64_t kResentBytesMax = kMiB;  // of one message
-constexpr uint64_t kResentWritesMax = 256;
+constexpr uint64_t kResentWritesMax = 256;  // of one message
 }  // namespace
 
 void RetainedWrites::add(Write write) {
@@ -27,6 +24,21 @@ const RetainedWrites::Write* RetainedWrites::find(uint64_t sequence) const {
 bool RetainedWrites::must_send(Range message) const {
   auto kept = among(message);
   return !kept.empty() && !kept.front().second.accepted;
+}
+
+uint64_t RetainedWrites::bytes_of(Range message) const {
+  uint64_t bytes = 0;
+  for (const auto& [sequence, write] : among(message))
+    bytes += payload_size(write.data);
+  return bytes;
+}
+
+// Searches from the end, where the writes in flight are.
+bool RetainedWrites::accepted_up_to(uint64_t sequence) const {
+  uint64_t left = unaccepted_;
+  for (auto it = writes_.rbegin(); left > 0 && it->first > sequence; ++it)
+    left -= it->second.accepted ? 0 : 1;
+  return left == 0;
 }
 
 void RetainedWrites::accepted(Range message) {
@@ -52,7 +64,7 @@ void RetainedWrites::lose_all() {
   bytes_ = unaccepted_ = 0;
 }
 
-std::vector<RetainedWrites::Range> RetainedWrites::take_accepted() {
+std::vector<RetainedWrites::Range> RetainedWrites::take_accepted(uint64_t message_bytes) {
   std::vector<Range> messages;
   uint64_t bytes = 0;
   bool full = true;
@@ -62,7 +74,7 @@ std::vector<RetainedWrites::Range> RetainedWrites::take_accepted() {
     ++unaccepted_;
     const uint64_t size = payload_size(write.data);
     const bool data = write.kind == WriteKind::kData;
-    const bool joins = !full && data && sequence == messages.back().last + 1 && bytes + size <= kResentBytesMax &&
+    const bool joins = !full && data && sequence == messages.back().last + 1 && bytes + size <= message_bytes &&
                        sequence - messages.back().first < kResentWritesMax;
     if (!joins) messages.push_back({.first = sequence, .last = sequence});
     bytes = joins ? bytes + size : size;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/base/buffer.h"
+#include "common/base/units.h"
 #include "common/proto/messages.h"
 #include "fs/client/write/unsent_writes.h"
 
@@ -51,13 +52,15 @@ class RetainedWrites {
   const Write* find(uint64_t sequence) const;
   // Whether these writes, which form one message, must still be sent.
   bool must_send(Range message) const;
+  uint64_t bytes_of(Range message) const;
+  // Whether all replicas have accepted all writes up to this one.
+  bool accepted_up_to(uint64_t sequence) const;
 
   void accepted(Range message);
   void synced(uint64_t sequence);  // all writes up to this one are on disk on all replicas
   void lose_all();                 // nothing can be sent any more
-  // A new chain may lack writes that were accepted. Returns the messages to send again, as large as those of new
-  // writes.
-  std::vector<Range> take_accepted();
+  // A new chain may lack writes that were accepted. Returns the messages to send again, joined up to `message_bytes`.
+  std::vector<Range> take_accepted(uint64_t message_bytes = kMiB);
 
   uint64_t last() const { return last_; }  // the number of the last write
   uint64_t synced() const { return synced_; }

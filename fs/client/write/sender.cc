@@ -10,7 +10,7 @@
 namespace cairn {
 
 namespace {
-constexpr uint64_t kUnsentBytesMax = kMiB;  // of one file, sent as one message
+constexpr uint64_t kUnsentBytesMax = kMiB;  // of one file, sent together
 constexpr size_t kUnsentPiecesMax = 256;    // likewise; well below kWriteRangesMax
 constexpr size_t kUnopenedChunksMax = 8;    // chunks with unsent data
 constexpr size_t kTornPagesMax = 16;        // per file; programs that write many small pieces rarely read them back
@@ -53,7 +53,8 @@ Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit
     if (!sent) co_return sent;
     put(offset, piece, std::exchange(room, {}), collected);
     offset += size;
-    bool send_now = unsent_.bytes() >= kUnsentBytesMax || offset % kChunkSizeBytes == 0;
+    const uint64_t enough = std::min(kUnsentBytesMax, shared_.servers.writes().limit_bytes());
+    bool send_now = unsent_.bytes() >= enough || offset % kChunkSizeBytes == 0;
     if (send_now) sent = co_await send_all(Delivery::kAccepted, until);
     if (!sent) co_return sent;
   }

@@ -30,8 +30,8 @@ class Sender {
   Task<Result<Semaphore::Permit>> lock(TimePoint until);
   bool writer_waits() const { return mutex_.waiting() > 0; }
 
-  // Collects data. Sends everything at 1 MiB, at the end of a chunk, and if must_send_before(). `room`: the permit for
-  // its memory. `collected` gets each piece with its offset and checksums, before it is sent.
+  // Collects data. Sends everything at 1 MiB (less on a slow link), at the end of a chunk, and if must_send_before().
+  // `room`: the permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
   using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
   Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
                            const Collected& collected = {});
@@ -42,7 +42,7 @@ class Sender {
   // Zeros the next chunk that has data in [begin, end). Indexes without a chunk are holes already. Returns the offset
   // up to which the range is done.
   Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, TimePoint until);
-  // Sends everything that was collected, in one message per chunk. Data that cannot be sent yet is kept for another
+  // Sends everything that was collected, chunk by chunk. Data that cannot be sent yet is kept for another
   // attempt. If a chunk cannot be opened and the error is not is_temporary(), its data is dropped (failed()).
   Task<Result<void>> send_all(Delivery delivery, TimePoint until);
   // Takes the lock, sends everything, and waits until all replicas have accepted it. If this last wait times out, the

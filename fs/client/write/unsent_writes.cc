@@ -122,6 +122,26 @@ std::vector<UnsentWrites::Range> UnsentWrites::take_chunk(uint64_t index) {
   return ranges;
 }
 
+UnsentWrites::Range UnsentWrites::Range::take_front(uint64_t bytes) {
+  CHECK(bytes < size && (offset + bytes) % kBlockSizeBytes == 0);
+  Range front{.offset = offset, .size = bytes, .data = {}, .memory = memory, .checksums = {}};
+  uint64_t missing = bytes;
+  for (const Buffer& buffer : std::exchange(data, {})) {
+    const size_t taken = std::min<size_t>(missing, buffer.size());
+    if (taken > 0) front.data.push_back(buffer.slice(0, taken));
+    if (taken < buffer.size()) data.push_back(buffer.slice(taken, buffer.size() - taken));
+    missing -= taken;
+  }
+  if (!checksums.empty()) {
+    const auto end = checksums.begin() + static_cast<ptrdiff_t>((bytes + kBlockSizeBytes - 1) / kBlockSizeBytes);
+    front.checksums.assign(checksums.begin(), end);
+    checksums.erase(checksums.begin(), end);
+  }
+  offset += bytes;
+  size -= bytes;
+  return front;
+}
+
 void UnsentWrites::clear() {
   pieces_.clear();
   bytes_ = 0;

@@ -27,6 +27,9 @@ class UnsentWrites {
     Payload data;
     WriteMemory memory;
     PieceChecksums checksums;  // empty if they must be computed again
+
+    // Removes and returns the first `bytes`, which must end at a multiple of 4 KiB within the range.
+    Range take_front(uint64_t bytes);
   };
 
   // [offset, offset + data.size()) must lie within one chunk. `memory` is released when all of these bytes, and those

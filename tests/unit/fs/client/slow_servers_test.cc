@@ -89,5 +89,25 @@ TEST(SlowServers, OneThatStaysSlowIsLeftAloneForLonger) {
   EXPECT_FALSE(servers.slow("a", kBegin + 1h + 31s)) << "the pause must be short again";
 }
 
+TEST(SlowServers, TheMountsOwnQueueMakesNoLaggard) {
+  SlowServers servers;
+  for (TimePoint now = kBegin; now < kBegin + 10s; now += 2s) {
+    servers.asked("first of a chain", now, 1s);
+    servers.asked("other", now, 1s);
+    servers.answered("other", now, now + 1ms, true);
+    EXPECT_THAT(servers.laggards(now + 1300ms), IsEmpty());
+    servers.answered("first of a chain", now, now + 1300ms, true);
+  }
+}
+
+TEST(SlowServers, OldTimesOfAnIdleServerMakeNoLaggard) {
+  SlowServers servers;
+  for (int i = 0; i < 5; ++i) {
+    servers.answered("idle", kBegin, kBegin + 1ms, true);
+    servers.answered("used", kBegin + 1s, kBegin + 1200ms, true);
+  }
+  EXPECT_THAT(servers.laggards(kBegin + 2s), IsEmpty());
+}
+
 }  // namespace
 }  // namespace cairn

@@ -32,7 +32,9 @@ TEST_F(SenderTest, AMebibyteIsSentWithoutWaitingForMore) {
   EXPECT_TRUE(parts_.write(0, kMiB / 2));
   EXPECT_TRUE(parts_.write(kMiB / 2, kMiB / 2));
   cluster_.simulator.run_for(10ms);
-  EXPECT_THAT(cluster_.seen(), ElementsAre("write 0+1048576"));
+  EXPECT_THAT(cluster_.seen(),
+              ElementsAre("write 0+262144", "write 262144+262144", "write 524288+262144", "write 786432+262144"))
+      << "messages are short until the link is known to be fast";
 }
 
 TEST_F(SenderTest, AWriteAcrossTwoChunksIsSplit) {

@@ -180,5 +180,16 @@ TEST_F(UnsentWritesTest, AnyWritesGiveWhatAFileWouldHave) {
   }
 }
 
+TEST(UnsentRange, BothPartsOfACutRangeHaveTheirDataAndChecksums) {
+  const Payload data{Buffer::copy_of(std::string(5000, 'a')), Buffer::copy_of(std::string(9000, 'b'))};
+  UnsentWrites::Range rest{.offset = 100, .size = 14'000, .data = data, .checksums = piece_checksums(100, data)};
+  const UnsentWrites::Range front = rest.take_front(8092);
+  EXPECT_EQ(flatten(front.data).view(), flatten(data).view().substr(0, 8092));
+  EXPECT_EQ(flatten(rest.data).view(), flatten(data).view().substr(8092));
+  EXPECT_EQ(front.checksums, piece_checksums(100, front.data));
+  EXPECT_EQ(rest.checksums, piece_checksums(8192, rest.data));
+  EXPECT_EQ(rest.offset + rest.size, 14'100u);
+}
+
 }  // namespace
 }  // namespace cairn
