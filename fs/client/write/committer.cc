@@ -178,11 +178,12 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     // opens them again.
     bool seal = seals(kind);
     Result<Semaphore::Permit> nobody_writes = Semaphore::Permit();
-    if (done && seal) nobody_writes = co_await sender_.lock(kNever);
+    if (done && seal) nobody_writes = co_await sender_.lock(until);
     // The current state belongs to the next session, so the results so far do not apply to it.
     if (errors_.session_ended_since(written.began)) co_return what_was_lost(written);
     // After a cut, the size in `written` may cover new data that is not on disk.
     if (written.attributes.cuts != pending_.cuts()) co_return what_was_lost(written);
+    if (!nobody_writes) co_return nobody_writes.error();
     seal = seal && seals(kind) && written.attributes.generation == pending_.generation();
     size_t open = chunks_.size();
     bool leased = has_lease();
@@ -203,8 +204,12 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     taken = taken && !errors_.any_since(written.began);  // otherwise it was lost with the session
     bool again = taken && (chunks_.retire_committed() || chunks_.size() < open);
     if (taken && seal && !needed) co_return Result<void>();
-    if (!again && done.failed_with(ErrorCode::kOldVersion) && shared_.world.clock().now() < until)
-      again = co_await ask_versions(std::move(versions), written.began);
+    if (!again && done.failed_with(ErrorCode::kOldVersion)) {
+      again = co_await ask_versions(std::move(versions), written.began, until);
+      // This keeps the data, which the new version can still take.
+      if (shared_.world.clock().now() >= until)
+        co_return Error(ErrorCode::kIo, "the masters did not name the new version of a chunk in time");
+    }
     if (!again) co_return done;
   }
 }
@@ -222,13 +227,13 @@ Task<bool> Committer::cut_answered(TimePoint until) {
 // The master may have bumped the version of a chunk before the commit arrived, for example for a replica that has
 // returned. Returns true if so: then the new version is known, writes that a replica may lack are sent again, and the
 // commit can be repeated. A reader may have noticed this earlier, and dropped committed chunks.
-Task<bool> Committer::ask_versions(Versions refused, WriteErrors::Moment began) {
+Task<bool> Committer::ask_versions(Versions refused, WriteErrors::Moment began, TimePoint until) {
   bool moved = false;
   for (const auto& [index, version] : refused) {
     const WrittenChunk* chunk = chunks_.find(index);
     if (chunk) {
       std::shared_ptr<ChunkWriter> writer = chunk->writer;
-      co_await writer->refused_as_old(version, shared_.deadline());
+      co_await writer->refused_as_old(version, until);
       moved = moved || (!writer->broken() && writer->version() > version);
     } else {
       moved = true;

@@ -43,8 +43,8 @@ class Committer {
   Committer(WriterShared& shared, const Inode& inode, WrittenChunks& chunks, PendingAttributes& pending, Sender& sender,
             WriteErrors& errors, TaskGroup& tasks, std::function<bool()> open);
 
-  // Makes everything that was written so far durable, and reports it to the masters. Most waits end after one request
-  // timeout. Those for a running write before sealing, and for a chunk's new version, can take longer.
+  // Makes everything that was written so far durable, and reports it to the masters. All waits together end after
+  // one request timeout, except for requests to chunkservers that are in flight then.
   // The handles get errors too, unless a background sync keeps the data (Outcome), or the wait for an earlier sync
   // times out. Lost data of a removed file that no handle can write is not an error.
   Task<Result<void>> sync(Kind kind);
@@ -89,7 +89,7 @@ class Committer {
   // Waits for the answer to a truncation in flight. False: none came in time.
   Task<bool> cut_answered(TimePoint until);
   // True if the master has bumped a version in `refused`, so that the commit can be repeated.
-  Task<bool> ask_versions(Versions refused, WriteErrors::Moment began);
+  Task<bool> ask_versions(Versions refused, WriteErrors::Moment began, TimePoint until);
   // The result of a sync whose session has ended: an error only if the handles got one since it began.
   Result<void> what_was_lost(const Written& written) const;
   // Whether the file has no name any more. If it is not open either, its unwritten data does not matter.

@@ -113,5 +113,24 @@ TEST_F(CommitterTest, WhileCommitsArePausedNoneBegins) {
   EXPECT_TRUE(*synced);
 }
 
+TEST_F(CommitterTest, TheWaitForAWriteBeforeSealingEndsAtTheDeadline) {
+  EXPECT_TRUE(parts_.write(0, 5));
+  auto synced = FileCluster::begin(parts_.tasks, committer_.sync(CommitKind::kSeal));
+  Result<Semaphore::Permit> writing = parts_.run(parts_.sender.lock(kNever));
+  cluster_.simulator.run_for(61s);
+  EXPECT_TRUE(*synced && (*synced)->failed_with(ErrorCode::kIo));
+  writing = Semaphore::Permit();
+  EXPECT_TRUE(parts_.run(committer_.sync(CommitKind::kSeal)));
+  EXPECT_EQ(cluster_.script.file.size, 5u);
+}
+
+TEST_F(CommitterTest, TheWaitForANewVersionEndsAtTheDeadlineAndKeepsTheData) {
+  cluster_.script.commit_error = ErrorCode::kOldVersion;
+  EXPECT_TRUE(write_and_sync(0, 5, CommitKind::kFsync).failed_with(ErrorCode::kIo));
+  cluster_.script.commit_error = {};
+  EXPECT_TRUE(parts_.run(committer_.sync(CommitKind::kFsync)));
+  EXPECT_EQ(cluster_.script.file.size, 5u);
+}
+
 }  // namespace
 }  // namespace cairn
