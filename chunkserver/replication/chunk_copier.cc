@@ -49,9 +49,11 @@ ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, Ch
       copies_(world.metrics().counter("cairn_chunkserver_copies_total", "Chunks copied from another replica")),
       failures_(world.metrics().counter("cairn_chunkserver_copy_failures_total", "Copies of chunks that failed")),
       memory_(world.executor(), kCopyMemoryBytes),
+      window_(world),
       tasks_(world.executor(), world.clock()) {}
 
 Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id) {
+  deadline -= (deadline - world_.clock().now()) / 10;  // so that the answer arrives in time
   for (;;) {
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled, "the chunkserver is shutting down");
     auto found = runs_.find(order.chunk);
@@ -65,10 +67,12 @@ Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint 
     } else if (order.version > running->order.version && !running->error) {
       running->error = Error(ErrorCode::kOldVersion, "replaced by the copy of a newer version");
     }
+    const uint64_t read_before = running->pieces_read;
     while (!running->result) {
       Result<void> waited = co_await running->changed.wait_until(world_.clock(), deadline);
-      if (!waited)
-        co_return Error(ErrorCode::kTimeout, "the copy of chunk " + to_string(order.chunk) + " is still in progress");
+      if (waited) continue;
+      co_return Error(running->pieces_read > read_before ? ErrorCode::kWait : ErrorCode::kTimeout,
+                      "the copy of chunk " + to_string(order.chunk) + " is still in progress");
     }
     if (ours) co_return *running->result;
   }
@@ -241,10 +245,13 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
   Result<ChunkPeers::Client> client = peers_.client(order.source.address);
   if (!client) co_return client.error();
   ChunkReadRequest request{order.capability, order.chunk, order.version, piece.offset, piece.length};
+  TransferWindow::Ticket ticket = co_await window_.enter(piece.length);
   RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
   options.answer_bytes_hint = piece.length;
   auto answer = co_await typed_call(**client, std::move(request), options);
+  ticket.end(answer.has_value());
   if (!answer) co_return answer.error();
+  ++run->pieces_read;
   ChunkReadReply& reply = answer->reply;
   bool sound =
       reply.offset == piece.offset && reply.length <= piece.length && reply.length == payload_size(answer->payload);

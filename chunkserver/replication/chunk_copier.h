@@ -20,6 +20,7 @@
 #include "chunkserver/store/chunk_store.h"
 #include "common/base/units.h"
 #include "common/proto/messages.h"
+#include "common/rpc/transfer_window.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 
@@ -37,8 +38,9 @@ class ChunkCopier {
  public:
   ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers);
 
-  // kOldVersion if the existing replica is newer; kCorrupt if the source's data is damaged; kTimeout if the copy is not
-  // finished by the deadline (it continues); the source's errors, with its address.
+  // kOldVersion if the existing replica is newer; kCorrupt if the source's data is damaged; the source's errors, with
+  // its address. A copy that is not finished shortly before the deadline continues: kWait if it has advanced, otherwise
+  // kTimeout.
   Task<Result<ReplicaStatus>> copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id);
 
   size_t running() const { return runs_.size(); }
@@ -59,6 +61,7 @@ class ChunkCopier {
     TimePoint next_at{};  // start of the next piece, at the ordered pace
     size_t workers = 0;
     uint64_t copied_bytes = 0;
+    uint64_t pieces_read = 0;
     std::optional<Error> error;  // the first one; stops the workers
     std::optional<Result<ReplicaStatus>> result;
     Condition changed;
@@ -97,6 +100,7 @@ class ChunkCopier {
   Counter& failures_;
   std::map<ChunkId, RunPtr> runs_;
   Semaphore memory_;
+  TransferWindow window_;
   TaskGroup tasks_;
 };
 

@@ -13,6 +13,7 @@ struct Raises::Round {
   explicit Round(Executor& executor) : changed(executor) {}
   std::vector<ServerId> waiting;  // have not answered yet
   std::vector<Answer> answers;
+  bool patient = false;
   Condition changed;
 };
 
@@ -72,9 +73,12 @@ Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std
   const ChunkId chunk = request.chunk;
   const uint64_t version = request.version;
   const ServerId source = request.source.server;
-  TimePoint deadline = room_.order_deadline() + std::chrono::milliseconds(room_.options.order_deadline_ms) * 2;
-  if (request.bytes_per_second > 0) deadline += std::chrono::seconds(kChunkSizeBytes / request.bytes_per_second);
-  auto reply = co_await room_.order(target, std::move(request), deadline);
+  Duration patience = std::chrono::milliseconds(room_.options.order_deadline_ms) * 3;
+  if (request.bytes_per_second > 0) patience += std::chrono::seconds(kChunkSizeBytes / request.bytes_per_second);
+  const uint64_t leadership = room_.leadership;
+  auto reply = co_await room_.order(target, request, room_.now() + patience);
+  while (round->patient && reply.failed_with(ErrorCode::kWait) && room_.current(leadership))
+    reply = co_await room_.order(target, request, room_.now() + patience);
   if (reply) {
     doubted_.erase({chunk, target});  // the new copy replaces the doubtful one
     round->answers.push_back({.server = target, .incarnation = reply->incarnation, .status = reply->status});
@@ -109,9 +113,11 @@ Task<void> Raises::mark_doubted(ChunkId chunk, uint64_t version, const ChunkReco
 }
 
 Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t version, ServerId source,
-                                                       std::vector<ServerId> targets, bool seal, uint64_t pace) {
+                                                       std::vector<ServerId> targets, bool seal, uint64_t pace,
+                                                       bool patient) {
   auto round = std::make_shared<Round>(room_.core.world().executor());
   round->waiting = targets;
+  round->patient = patient;
   const CopyChunkRequest request{
       .chunk = chunk,
       .version = version,

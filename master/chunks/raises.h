@@ -53,8 +53,10 @@ class Raises {
   Task<Result<OpenChunkReply>> open_reply(ChunkId chunk, SessionId session, Raised raised);
   // Makes each of `targets` equal to the source at that version, and returns those that succeeded. `pace`: bytes per
   // second; 0: no limit.
+  // `patient`: wait for as long as a copy advances. Not in a version bump, for which clients wait.
   Task<std::vector<Answer>> order_copies(ChunkId chunk, uint64_t version, ServerId source,
-                                         std::vector<ServerId> targets, bool seal, uint64_t pace = 0);
+                                         std::vector<ServerId> targets, bool seal, uint64_t pace = 0,
+                                         bool patient = false);
   // When writers may ask for another version bump.
   RaisePace& pace() { return pace_; }
   void forget_old();

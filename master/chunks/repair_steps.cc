@@ -119,7 +119,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   Result<bool> replaces_garbage = co_await garbage_.hold(step.target, step.chunk, step.version);
   if (!replaces_garbage) co_return replaces_garbage.error();
   std::vector<Raises::Answer> copied =
-      co_await raises_.order_copies(step.chunk, step.version, step.source, {step.target}, true, pace_of(step));
+      co_await raises_.order_copies(step.chunk, step.version, step.source, {step.target}, true, pace_of(step), true);
   if (copied.empty()) co_return Error(ErrorCode::kUnavailable, "copying to chunkserver " + to_string(step.target));
   Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
