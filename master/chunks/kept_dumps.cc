@@ -15,6 +15,7 @@ namespace cairn {
 namespace {
 constexpr Duration kFirstDump = std::chrono::seconds(60);  // so that a new cluster soon has one
 constexpr Duration kRetryDump = std::chrono::seconds(60);
+constexpr size_t kDumpPieceBytes = 256 * kKiB;  // on a slow link, the leader's heartbeats wait behind a piece
 constexpr Duration kPieceDeadline = std::chrono::seconds(20);
 }  // namespace
 
@@ -109,7 +110,7 @@ Task<Result<uint64_t>> KeptDumps::keep(uint64_t leadership) {
   uint64_t written = 0;
   uint32_t chunks = 0;
   while (!maker->ended() || !waiting.empty()) {
-    while (!maker->ended() && waiting.size() < kDumpPageBytes) {
+    while (!maker->ended() && waiting.size() < kDumpPieceBytes) {
       Result<std::string> part = co_await pool->run([made = maker.get()] { return made->next(); });
       if (!part) co_return part.error();
       waiting += *part;
@@ -120,8 +121,8 @@ Task<Result<uint64_t>> KeptDumps::keep(uint64_t leadership) {
       if (!next) co_return next.error();
       chunk = std::move(*next);
     }
-    // Pieces are whole MiBs except for the last one, so they are aligned to blocks, and fill chunks exactly.
-    const size_t piece = std::min<size_t>(waiting.size(), kDumpPageBytes);
+    // Pieces have the full size except for the last one, so they are aligned to blocks, and fill chunks exactly.
+    const size_t piece = std::min<size_t>(waiting.size(), kDumpPieceBytes);
     const bool all = maker->ended() && piece == waiting.size();
     const bool full = chunk->length + piece == kChunkSizeBytes;
     Result<void> stored =

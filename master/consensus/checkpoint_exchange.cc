@@ -10,7 +10,7 @@
 namespace cairn {
 
 namespace {
-constexpr uint32_t kPartBytes = kMiB;
+constexpr uint32_t kPartBytes = 256 * kKiB;  // on a slow link, the leader's heartbeats wait behind a part
 constexpr Duration kAskTimeout = std::chrono::seconds(10);
 constexpr Duration kPinned = std::chrono::seconds(60);  // how long a checkpoint stays after the last request
 constexpr Duration kFetchAgain = 1s;

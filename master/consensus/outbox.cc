@@ -1,5 +1,6 @@
 #include "master/consensus/outbox.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -10,8 +11,12 @@
 namespace cairn {
 
 namespace {
-constexpr uint64_t kPieceBytes = 512 * kKiB;  // of entries in one message
-}
+constexpr uint64_t kPieceBytes = 128 * kKiB;  // of entries in one message: a tenth of a second on a slow link
+constexpr uint64_t kStoredBatchBytes = 512 * kKiB;
+constexpr uint64_t kLargeBatchBytes = 64 * kKiB;
+constexpr Duration kSlowLinkPerByte = std::chrono::microseconds(1);
+constexpr Duration kUnderWayMax = std::chrono::seconds(1);  // delays entries that were really lost
+}  // namespace
 
 Outbox::Outbox(Clock& clock, MasterIdentity self, Peers* peers, const RaftSteps& steps, const LogWriter& writer,
                const LogStore& store, BlockingPool& files, const RecentEntries& recent,
@@ -65,12 +70,35 @@ void Outbox::send(MasterId to, const std::string& address, RaftMessage message) 
   peers_->send(to, address, encode_raft_message(message));
 }
 
+// Until a follower answers, libraft repeats its entries with each heartbeat. On a slow link, these copies would queue
+// up faster than they leave.
+size_t Outbox::count_under_way(LogIndex after, MasterId to, std::span<const RaftEntryPtr> entries) {
+  const TimePoint now = tasks_.clock().now();
+  UnderWay& sent = under_way_[to];
+  const bool continues = sent.term == steps_.term() && now < sent.until && sent.after <= after && after <= sent.last;
+  if (!continues) sent = {.term = steps_.term(), .after = after, .last = after, .until = now};
+  const size_t count = std::min<size_t>(sent.last - after, entries.size());
+  uint64_t bytes = 0;
+  for (const RaftEntryPtr& entry : entries.subspan(count))
+    bytes += entry->payload.size();
+  if (continues || bytes >= kLargeBatchBytes) {
+    sent.last += entries.size() - count;
+    sent.until = std::min(sent.until + kSlowLinkPerByte * static_cast<int64_t>(bytes), now + kUnderWayMax);
+  }
+  return count;
+}
+
 // Sends entries in messages of limited size. A change of the group always begins a message: otherwise libraft gives it
 // a wrong index (design.md 3.5, M2).
 void Outbox::send_entries(const CairnRaftMessage& core, MasterId to, const std::string& address,
                           std::span<const RaftEntryPtr> entries) {
   RaftMessage message;
   message.core = core;
+  if (const size_t skipped = count_under_way(core.index, to, entries); skipped > 0) {
+    message.core.index += skipped;
+    message.core.log_term = entries[skipped - 1]->term;
+    entries = entries.subspan(skipped);  // if none are left, the message is a heartbeat
+  }
   uint64_t bytes = 0;
   for (const RaftEntryPtr& entry : entries) {
     bool full = bytes + entry->payload.size() > kPieceBytes || entry->type == CAIRN_RAFT_CHANGE;
@@ -92,7 +120,7 @@ void Outbox::send_entries(const CairnRaftMessage& core, MasterId to, const std::
 Task<void> Outbox::send_stored_entries(CairnRaftMessage core, MasterId to, std::string address) {
   const Term sent_in = steps_.term();
   Result<std::vector<StoredEntry>> stored =
-      co_await files_.run([&store = store_, from = core.index + 1]() { return store.read(from, kPieceBytes); });
+      co_await files_.run([&store = store_, from = core.index + 1]() { return store.read(from, kStoredBatchBytes); });
   // After a change of leader, these may be entries of a later term, which the old message must not contain.
   if (steps_.stopped() || !steps_.leading() || steps_.term() != sent_in) co_return;
   if (!stored) {

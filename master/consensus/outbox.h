@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <span>
 #include <string>
 
@@ -49,6 +50,15 @@ class Outbox {
     MasterId to;
     std::string address;
   };
+  // Entries that were sent to a master, beginning with a large batch.
+  struct UnderWay {
+    Term term = 0;
+    LogIndex after = 0;
+    LogIndex last = 0;
+    TimePoint until{};  // when they have passed a slow link
+  };
+  // Returns how many of the first entries may still be on their way. The others count as sent now.
+  size_t count_under_way(LogIndex after, MasterId to, std::span<const RaftEntryPtr> entries);
   void send_entries(const CairnRaftMessage& core, MasterId to, const std::string& address,
                     std::span<const RaftEntryPtr> entries);
   Task<void> send_stored_entries(CairnRaftMessage core, MasterId to, std::string address);
@@ -63,6 +73,7 @@ class Outbox {
   const std::function<void(const Error&)> failed_;
   uint64_t vote_number_ = 0;
   std::deque<Waiting> waiting_;
+  std::map<MasterId, UnderWay> under_way_;
   TaskGroup tasks_;
 };
 
