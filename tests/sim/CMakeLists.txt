@@ -52,6 +52,7 @@ cairn_test(sim_test
     sharing_test.cc
     sim_coherence_test.cc
     sleep_test.cc
+    slow_link_test.cc
     times_test.cc
     trees_test.cc
     truncation_test.cc
