@@ -170,6 +170,10 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
     }
     Result<std::vector<ServerId>> chosen =
         choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+    if (!chosen && full && copies < record.min_copies) {  // the write would fail, and most chunks stay short
+      choose.room_bytes = kLeastRoomBytes;
+      chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+    }
     if (chosen) {
       joiners = std::move(*chosen);
     } else if (copies >= record.min_copies) {
