@@ -53,7 +53,7 @@ struct UnlinkOp {
   hasBy @4 :Bool;
   by @5 :UInt32;                  # the calling user, for the trash
   removal @6 :UInt64;             # for the trash: equal for all names that one `rm -r` removes; 0: unknown
-  underLock @7 :Bool;             # for the trash: the caller holds an exclusive lock on a file in `parent`
+  underLock @7 :Bool;             # for the trash: a lock file, or the caller has locked another file in `parent`
 }
 
 struct RmdirOp {

@@ -1,6 +1,6 @@
 // TransferWindow limits the file data that a program has in flight in one direction, to what its link carries in a
 // round trip and kQueueTime. Further transfers wait here, before their deadlines begin. So the network's queues stay
-// short, and a timeout means the same on a slow link as on a fast one (docs/decisions/025-slow-links.md).
+// short, and a timeout means the same on a slow link as on a fast one (docs/decisions/027-slow-links.md).
 //
 // Loop thread only. Must outlive its tickets, and the coroutines that wait here.
 #pragma once

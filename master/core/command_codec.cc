@@ -149,7 +149,6 @@ static void visit(auto& io, AttachFound& v) {
 
 static void visit(auto& io, TendTrees& v) {
   io(v.trash_bytes);
-  if (io.has_more(v.index_trash)) io(v.index_trash);
 }
 static void visit(auto& io, MakeSnapshots& v) {
   io(v.directories, v.name, v.sessions_below);

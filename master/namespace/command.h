@@ -342,7 +342,6 @@ struct MoveReplicas {
 // of files, which older masters cannot keep up.
 struct TendTrees {
   uint64_t trash_bytes = 0;  // purge so much of the trash early, counted with all copies
-  bool index_trash = false;  // begin to index the trash; masters up to 20834fd0 cannot read this
 };
 // Makes the scheduled snapshots of these directories. -> MutationReply: refusals
 struct MakeSnapshots {
@@ -359,7 +358,8 @@ struct FillDirectory {
   InodeId directory;
   InodeId recalled;
 };
-// Switches to the rules for clones and accounts that masters up to 20834fd0 do not know (TreeCounters::upgraded).
+// Switches to the rules for clones, accounts and the trash that masters up to 20834fd0 do not know
+// (TreeCounters::upgraded).
 struct UpgradeTrees {};
 
 // An unused command number.

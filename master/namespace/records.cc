@@ -26,8 +26,8 @@ constexpr uint8_t kWriterAheadFormat = 3;
 constexpr uint8_t kExtrasFormat = 4;
 // Counters with the fields of version 2 and TreeCounters. Masters that do not know it must refuse the whole state.
 constexpr uint8_t kTreeCountersFormat = 3;
-// The same fields, in a state with TreeCounters::has_removals. Masters that do not know it cannot read the trash.
-constexpr uint8_t kRemovalsFormat = 4;
+// The same fields, in a state with TreeCounters::needs_level_10. Older masters must refuse that state too.
+constexpr uint8_t kLevel10Format = 4;
 // Names and refs with a stamp, and work items with spans, after the fields of version 1.
 constexpr uint8_t kStampedFormat = 2;
 
@@ -246,10 +246,10 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
      v.under_goal, v.one_copy, v.lost, v.over_goal, v.open, v.granted, v.garbage);
   if (format >= kReservedFormat) io(v.reserved_bytes);
   if (format >= kTreeCountersFormat) io.nested(v.trees);
-  io.implied(v.trees.has_removals, format == kRemovalsFormat);
+  io.implied(v.trees.needs_level_10, format == kLevel10Format);
 }
 static uint8_t format_of(const CounterRecord& r) {
-  if (r.trees.has_removals) return kRemovalsFormat;
+  if (r.trees.needs_level_10) return kLevel10Format;
   if (r.trees != TreeCounters()) return kTreeCountersFormat;
   return r.reserved_bytes != 0 ? kReservedFormat : kFormat;
 }
@@ -257,7 +257,7 @@ std::string encode(const CounterRecord& r) {
   return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kRemovalsFormat);
+  return decode_record(bytes, r, "counter record", kLevel10Format);
 }
 
 }  // namespace cairn

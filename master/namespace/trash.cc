@@ -109,7 +109,7 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
   // A directory must outlast the files that were in it, also if they were removed in the same millisecond.
   inode.trash_due_ms = tx.counters().log_time_ms + time.ms + (directory ? 1 : 0);
   TreeCounters& counters = tx.counters().trees;
-  if (entry.knows_removal()) counters.has_removals = true;
+  if (entry.knows_removal()) counters.needs_level_10 = true;
   if (counters.trash_entries == 0 || inode.trash_due_ms < counters.trash_from_ms)
     counters.trash_from_ms = inode.trash_due_ms;
   tx.put(keys::trash(inode.trash_due_ms, a.inode), encode(entry));
@@ -142,7 +142,7 @@ void purge_trash(Transaction& tx, uint64_t stored_bytes, uint32_t budget) {
 
 void follow_in_trash(Transaction& tx, const InodeRecord& inode) {
   const TreeCounters& counters = tx.counters().trees;
-  if (!counters.has_removals || counters.trash_entries == 0) return;
+  if (!counters.needs_level_10 || counters.trash_entries == 0) return;
   if (inode.trash_due_ms == 0 && inode.attributes.type != FileType::kDirectory) return;
   const std::optional<InodeRecord> stored = tx.inode(inode.attributes.inode);
   if (!stored) return;

@@ -4,7 +4,7 @@
 // - by place, for lists. This is the part of the directory tree that leads to entries. A directory that no longer
 //   exists is below kLostDirectories.
 //
-// The changing functions do nothing before TendTrees has begun to build the indexes.
+// The changing functions do nothing before UpgradeTrees has begun to build the indexes.
 #pragma once
 
 #include <cstdint>

@@ -22,8 +22,7 @@ static void visit(auto& io, TreeCounters& v) {
   io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,
      v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
      v.clone_links);
-  if (io.has_more(v.upgraded || v.trash_index != TrashIndex::kOff))
-    io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
+  if (io.has_more(v.upgraded)) io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
 }
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);

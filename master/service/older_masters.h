@@ -8,10 +8,9 @@
 
 namespace cairn {
 
-// Masters up to 20834fd0 do not record which removal an entry of the trash belongs to. They refuse a state
-// with removals, so after the first one every master knows them, even if it is down.
+// Masters up to 20834fd0 do not know these fields.
 inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
-  if (core.all_since(kFifthRelease) || core.machine().counters().trees.has_removals) return;
+  if (core.all_know_level_10()) return;
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = false;
   if (auto* set = std::get_if<SetTreeOp>(&op); set && set->schedule) set->schedule->by_admin = false;
   if (auto* rmdir = std::get_if<RmdirOp>(&op)) rmdir->removal = 0;

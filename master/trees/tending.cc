@@ -41,10 +41,8 @@ Task<bool> Tending::step() {
   if (recall_deleted_ && sessions_.all_reclaimed() && now >= recalled_at_ + kRecallDeletedPause)
     co_await recall_deleted();
   const uint64_t trash_bytes = trash_to_purge(trees);
-  const bool index_trash = trees.trash_index == TrashIndex::kOff && trees.trash_entries > 0 &&
-                           (trees.has_removals || core_.all_since(kFifthRelease));
-  if (trash_bytes == 0 && !index_trash && !needs_tending(trees, core_.log_time_ms())) co_return false;
-  Result<ReplyBody> done = co_await core_.propose(TendTrees{trash_bytes, index_trash}, true);
+  if (trash_bytes == 0 && !needs_tending(trees, core_.log_time_ms())) co_return false;
+  Result<ReplyBody> done = co_await core_.propose(TendTrees{trash_bytes}, true);
   if (trash_bytes > 0 && core_.machine().counters().trees.trash_entries == trees.trash_entries)
     trash_goal_bytes_ = UINT64_MAX;  // nothing can be purged
   co_return done.has_value();

@@ -43,14 +43,14 @@ Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set) {
   }
   if (set.trash_limit_ms) {
     tree.trash_limit_ms = *set.trash_limit_ms == 0 ? std::nullopt : set.trash_limit_ms;
-    op.tx.counters().trees.has_removals = true;
+    op.tx.counters().trees.needs_level_10 = true;
   }
   if (set.owner_snapshots) tree.owner_snapshots = set.owner_snapshots;
   if (set.schedule) {
     const bool by_admin = tree.schedule.by_admin || set.schedule->by_admin;  // commands of 20834fd0 lack the flag
     tree.schedule = *set.schedule;
     tree.schedule.by_admin = by_admin && set.user.admin && tree.schedule.every_ms != 0;
-    if (tree.schedule.by_admin) op.tx.counters().trees.has_removals = true;
+    if (tree.schedule.by_admin) op.tx.counters().trees.needs_level_10 = true;
     tree.scheduled = op.now;
   }
   put_tree(op.tx, set.directory, std::move(tree));

@@ -113,7 +113,7 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
   if (!made) return made.error();
   SnapshotRecord& record = op.tx.snapshots.edit(*made % kSnapshotSlots);
   if (snapshot.extended) {
-    op.tx.counters().trees.has_removals = true;
+    op.tx.counters().trees.needs_level_10 = true;
     record.by_admin = snapshot.user.admin;
   }
   shown.assign(record, snapshot.extended ? crc32c(to_string(snapshot.directory) + '/' + snapshot.name) : *made);

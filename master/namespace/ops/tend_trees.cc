@@ -46,11 +46,7 @@ bool needs_tending(const TreeCounters& trees, uint64_t log_time_ms) {
 
 Reply apply_command(Transaction& tx, const TendTrees& tend) {
   if (!tx.cluster()) return ErrorCode::kUnavailable;
-  TreeCounters& trees = tx.counters().trees;
-  if (tend.index_trash && trees.trash_index == TrashIndex::kOff) {
-    trees.trash_index = TrashIndex::kClearing;
-    trees.has_removals = true;
-  }
+  const TreeCounters& trees = tx.counters().trees;
   if (trees.indexes_trash()) index_trash(tx, kIndexedAtOnce);
   if (trees.name_index != NameIndex::kComplete) index_names(tx, kIndexedAtOnce);
   if (trees.counting > 0) count_accounts(tx, kCountedAtOnce);
@@ -64,8 +60,10 @@ Reply apply_command(Transaction& tx, const TendTrees& tend) {
 Reply apply_command(Transaction& tx, const UpgradeTrees&) {
   TreeCounters& trees = tx.counters().trees;
   trees.upgraded = true;
-  trees.has_removals = true;  // selects the format of the counters that older masters refuse
+  trees.needs_level_10 = true;
   begin_counting_held(tx);
+  if (trees.trash_index == TrashIndex::kOff) trees.trash_index = TrashIndex::kClearing;
+  if (trees.indexes_trash()) index_trash(tx, kIndexedAtOnce);
   return ReplyBody{EmptyReply{}};
 }
 

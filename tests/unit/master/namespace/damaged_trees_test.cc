@@ -126,7 +126,7 @@ TEST_F(DamagedTrees, FileWithoutItsTrashEntryGetsAName) {
 }
 
 TEST_F(DamagedTrees, IndexOfTheTrashIsBuiltAgain) {
-  ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
+  ASSERT_TRUE(leader.tell(UpgradeTrees{}));
   TrashRecord entry;
   ASSERT_TRUE(decode(leader.store().get(trash_key()).value(), entry));
   const std::function<void()> damages[] = {[&] { damage(keys::trash_place(d, gone)); },

@@ -287,7 +287,7 @@ class RandomTrees {
       case 8:
         return FillDirectory{one_in(5) ? InodeId() : any_directory(), to_recall_};
       case 9:
-        return TendTrees{one_in(4) ? 20'000u : 0, one_in(3)};
+        return TendTrees{one_in(4) ? 20'000u : 0};
       case 10:
         return mutation(SetTreeOp{.directory = any_directory(), .trash_ms = below(4) * 2000, .user = kAdmin});
       default: {

@@ -192,7 +192,7 @@ TEST_F(Snapshots, OfAnAdministratorCannotBeDeletedByTheOwner) {
     return mutate(SnapshotOp{.directory = d, .name = name, .remove = true, .user = kOwner});
   };
   snapshot(d, "as in 20834fd0");
-  EXPECT_FALSE(counters().has_removals);
+  EXPECT_FALSE(counters().needs_level_10);
   for (const User& user : {kOwner, kAdmin}) {
     const std::string name = user.admin ? "root" : "owner";
     ASSERT_TRUE(mutate(SnapshotOp{.directory = d, .name = name, .user = user, .extended = true}));

@@ -171,7 +171,7 @@ TEST_F(Trash, IsNotSubtractedFromAnAccountThatNeverCountedIt) {
 class IndexedTrash : public Trash {
  protected:
   void index() {
-    ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
+    ASSERT_TRUE(leader.tell(UpgradeTrees{}));
     tend();
     ASSERT_EQ(counters().trash_index, TrashIndex::kComplete);
   }
@@ -193,7 +193,7 @@ TEST_F(IndexedTrash, ReadsOnlyTheEntriesBelowADirectoryAfterAnUpgrade) {
   remove_many(busy, 1100);
   remove_many(directory(quiet, "sub"), 1);
   EXPECT_EQ(entries_read_for(quiet), 1101u);
-  ASSERT_TRUE(leader.tell(TendTrees{.index_trash = true}));
+  ASSERT_TRUE(leader.tell(UpgradeTrees{}));
   ASSERT_EQ(counters().trash_index, TrashIndex::kBuilding);
   remove_many(quiet, 1);
   EXPECT_THAT(paths(quiet), UnorderedElementsAre("sub/0", "0"));
