@@ -32,7 +32,9 @@ std::set<InodeId> trees_after(const RecordReader& records, uint64_t after) {
 Subtree subtree_of(const RecordReader& records, InodeId directory, std::string path) {
   const TreeRecord tree = tree_of(records, directory);
   Subtree subtree{.path = std::move(path),
-                  .settings = {.trash_ms = tree.trash_ms, .owner_snapshots = tree.owner_snapshots, .trash_limit_ms = tree.trash_limit_ms},
+                  .settings = {.trash_ms = tree.trash_ms,
+                               .owner_snapshots = tree.owner_snapshots,
+                               .trash_limit_ms = tree.trash_limit_ms},
                   .snapshots = tree.named};
   if (tree.schedule.every_ms != 0) subtree.settings.schedule = tree.schedule;
   if (const AccountRecord* account = records.accounts.find({AccountKind::kTree, directory.value}))

@@ -69,7 +69,7 @@ struct TreeCounters {
   TrashIndex trash_index = TrashIndex::kOff;
   std::string trash_index_next;   // kClearing, kBuilding: the key with which the task continues
   uint64_t trash_from_index = 0;  // no entry has a lower TrashRecord::removed_index
-  bool upgraded = false;            // UpgradeTrees was applied
+  bool upgraded = false;          // UpgradeTrees was applied
 
   bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }

@@ -225,6 +225,11 @@ def a_refused_rollback_leaves_nothing(cluster):
     cairn("trash", "set", f"{home}/own", "1d", uid=ALICE)
     cairn("usage", "on", f"{home}/own")
     assert "tracked usage of own" in cairn("snapshot", "restore", f"{home}/.snapshots/without", uid=ALICE)
+    cairn("trash", "limit", f"{home}/own", "2d")
+    assert_refused("settings of own", "without")
+    cairn("snapshot", "restore", f"{home}/.snapshots/without")
+    assert "limited to 2d" in cairn("trash", "get", f"{home}/own")
+    cairn("trash", "limit", f"{home}/own", "off")
     cairn("quota", "set", f"{home}/own", "--files", "5")
     assert_refused("settings of own", "without")
 
