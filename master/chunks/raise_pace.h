@@ -22,6 +22,11 @@ class RaisePace {
     auto found = chunks_.find(chunk);
     return found == chunks_.end() ? TimePoint{} : found->second.next;
   }
+  // Whether several bumps in a row have brought no progress.
+  bool stuck(ChunkId chunk) const {
+    auto found = chunks_.find(chunk);
+    return found != chunks_.end() && found->second.in_vain >= kAtOnceMax;
+  }
   void begun(ChunkId chunk, TimePoint now) {
     Entry& entry = chunks_[chunk];
     entry.next = now;
