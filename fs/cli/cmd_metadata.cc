@@ -32,7 +32,8 @@ constexpr uint32_t kPage = 4096;
 const char* kind_name(char kind) {
   static const std::map<char, const char*> kNames = {{'A', "cluster"},         {'B', "counters"},
                                                      {'K', "old_versions"},    {'N', "inode_number_blocks"},
-                                                     {'S', "snapshots"},       {'a', "chunks_needing_attention"},
+                                                     {'S', "snapshots"},       {'T', "trash_by_age"},
+                                                     {'U', "trash_by_place"},  {'a', "chunks_needing_attention"},
                                                      {'b', "trash"},           {'c', "chunks"},
                                                      {'d', "names"},           {'e', "listing"},
                                                      {'f', "unfilled_clones"}, {'g', "garbage"},
