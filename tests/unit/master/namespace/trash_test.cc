@@ -1,4 +1,6 @@
 // The trash: what it keeps, for how long, under which path, and for whom.
+#include <random>
+
 #include "master/namespace/trash_walk.h"
 #include "tests/unit/master/namespace/trees_fixture.h"
 
@@ -230,6 +232,24 @@ TEST_F(IndexedTrash, ListsEachEntryOfAVeryDeepTreeOnce) {
   const std::vector<std::string> found = paths(d);
   EXPECT_EQ(found.size(), 300u);
   EXPECT_EQ(std::set(found.begin(), found.end()).size(), 300u);
+}
+
+TEST_F(IndexedTrash, ADamagedPositionListsNothingFromElsewhere) {
+  index();
+  set_trash(kRootInode, kTrashMs);
+  remove_many(directory(kRootInode, "outside"), 3);
+  remove_many(directory(d, "sub"), 130);
+  const std::string position = first_page(kAdmin).next;
+  ASSERT_FALSE(position.empty());
+  std::mt19937 random(1);
+  for (int round = 0; round < 100; ++round) {
+    ListTrashRequest request{.directory = d, .user = kAdmin, .from = position};
+    request.from[random() % position.size()] = static_cast<char>(random() % 8);
+    if (round % 2 == 0) request.from.resize(random() % (round % 4 == 0 ? 30 : 1000));
+    const ListTrashReply page = read([&](auto& records) { return read_trash(records, request, 0); }).value();
+    for (const TrashEntry& entry : page.entries)
+      ASSERT_TRUE(entry.path.starts_with("sub/")) << entry.path;
+  }
 }
 
 TEST_F(IndexedTrash, GivesUpWhatWasRemovedFirstWhateverItsTime) {
