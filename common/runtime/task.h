@@ -26,7 +26,9 @@ namespace task_detail {
 
 // Not inlined. A compiler that sees the whole life of a frame puts it inside the caller's frame. Each call would then
 // allocate the frames of all its rare paths: up to 29 KiB, which is too large for the allocator's thread cache.
-[[gnu::noinline]] inline void destroy_frame(std::coroutine_handle<> frame) noexcept { frame.destroy(); }
+[[gnu::noinline]] inline void destroy_frame(std::coroutine_handle<> frame) noexcept {
+  frame.destroy();
+}
 
 struct FinalAwaiter {
   bool await_ready() const noexcept { return false; }

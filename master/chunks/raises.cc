@@ -170,7 +170,7 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
     }
     Result<std::vector<ServerId>> chosen =
         choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
-    // The write would fail, and most chunks stay short. A long one must not try nearly full servers for ever.
+    // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever.
     if (!chosen && full && copies < record.min_copies && !pace_.stuck(chunk)) {
       choose.room_bytes = kLeastRoomBytes;
       chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
