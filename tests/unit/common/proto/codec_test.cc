@@ -174,10 +174,9 @@ TEST(BytesStayAsTheyAre, HeartbeatRequest) {
                            .space = {.total_bytes = 1000, .free_bytes = 900, .chunks = 2, .stores = 1},
                            .bad_chunks = {ChunkId(0xABCD)}};
   EXPECT_EQ(to_hex(encode(request)),
-            "000000000e000000 0000000004000200 ff00000000000000 0600000000000000 0000000000000000 0000000000000000 "
-            "0400000004000200 190000000d000000 e803000000000000 8403000000000000 0200000000000000 0100000000000000 "
-            "0500000006000000 "
-            "0000000000000000 cdab000000000000");
+            "000000000f000000 0000000004000200 ff00000000000000 0600000000000000 0000000000000000 0000000000000000 "
+            "0400000005000200 1d0000000d000000 e803000000000000 8403000000000000 0200000000000000 0100000000000000 "
+            "0000000000000000 0500000006000000 0000000000000000 cdab000000000000");
 }
 
 // ---- compatibility and sizes
@@ -215,6 +214,17 @@ TEST(Codec, HeartbeatsOfOlderChunkserversAreRead) {
   EXPECT_EQ(beat->bad_chunks, std::vector{ChunkId(0xABCD)});
   EXPECT_EQ(beat->copy_bytes_per_second, 0u);
   EXPECT_TRUE(beat->space.disks.empty());
+}
+
+TEST(Codec, HeartbeatsWithoutSpaceBeingFreedAreRead) {
+  Result<HeartbeatRequest> beat = decode<HeartbeatRequest>(
+      from_hex("000000000e000000 0000000004000200 ff00000000000000 0600000000000000 0000000000000000 0000000000000000 "
+               "0400000004000200 190000000d000000 e803000000000000 8403000000000000 0200000000000000 0100000000000000 "
+               "0500000006000000 0000000000000000 cdab000000000000"));
+  ASSERT_TRUE(beat.has_value()) << beat.error().message();
+  EXPECT_EQ(beat->space.free_bytes, 900u);
+  EXPECT_EQ(beat->space.freeing_bytes, 0u);
+  EXPECT_EQ(beat->bad_chunks, std::vector{ChunkId(0xABCD)});
 }
 
 TEST(Codec, FieldsOfANewerSenderAreSkipped) {

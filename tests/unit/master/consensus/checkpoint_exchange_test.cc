@@ -42,7 +42,7 @@ class CheckpointExchangeTest : public testing::Test {
           freeze(1);
           Result<void> folder = node.disk().make_folder(target);
           if (!folder) return folder;
-          return write_file(node.disk(), target + "/large", std::string(5 * kMiB / 2, 'x'));
+          return write_file(node.disk(), target + "/large", std::string(640 * kKiB, 'x'));
         },
         [&](uint64_t) { return CheckpointMeta{.index = index, .term = 1}; }, "boot");
     ASSERT_TRUE(made) << made.error().message();
