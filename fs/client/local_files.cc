@@ -197,11 +197,12 @@ bool LocalFiles::in_use(const Inode& inode) const {
   return file.opens > 0 || (file.removed == LocalFile::Removed::kKept && !file.forgotten);
 }
 
-void LocalFiles::removed(const Attributes& attributes) {
+void LocalFiles::removed(const Attributes& attributes, bool may_be_in_trash) {
   if (attributes.nlink > 0 || attributes.type == FileType::kDirectory) return;
   Inode* known = inodes_.find(attributes.inode);
   if (!view_.kernel() && (!known || !known->file)) return;
   Inode& inode = inodes_.open_file(attributes);
+  if (may_be_in_trash) not_here_only(inode);
   (void)view_.learn(attributes, true);
   if (view_.kernel()) {
     inode.file->removed = LocalFile::Removed::kKept;

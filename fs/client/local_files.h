@@ -68,7 +68,8 @@ class LocalFiles {
 
   // ---- deleted files, and inodes in the kernel
   // This mount has removed a name. If it was the file's last one, the masters keep the file and count it as open here.
-  void removed(const Attributes& attributes);
+  // `may_be_in_trash`: its unwritten data is still needed.
+  void removed(const Attributes& attributes, bool may_be_in_trash);
   // The file is deleted, and no program can reach it. False again when it has returned from the trash.
   bool gone(const Inode& inode) const {
     return inode.file && inode.file->removed == LocalFile::Removed::kGone && inode.attributes.nlink == 0;

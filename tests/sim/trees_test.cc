@@ -35,6 +35,12 @@ Task<Result<void>> write_file_in(FS& fs, InodeId directory, std::string name, st
   co_return synced;
 }
 
+Task<Result<void>> write_and_close(FS& fs, HandleId handle, std::string content) {
+  Result<void> written = co_await fs.write(handle, 0, Buffer::copy_of(content));
+  co_await fs.release(handle);
+  co_return written;
+}
+
 Task<Result<TreeState>> read_path(FS& fs, std::string path) {
   Result<InodeId> top = co_await find_path(fs, kRootInode, path);
   if (!top) co_return top.error();
@@ -202,6 +208,19 @@ TEST_F(Trees, TheTrashFreesAFileWhenItsTimeIsOver) {
   ASSERT_TRUE(remove("a"));
   EXPECT_EQ(chunks_after(590s), with_file);
   EXPECT_EQ(chunks_after(300s), with_file - 1);
+}
+
+TEST_F(Trees, AFileInTheTrashGetsItsLastWritesAlthoughItsNameWasNotCached) {
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  const HandleId handle = *write_unsynced(0, "a", "first");
+  ASSERT_TRUE(write(1, "b", "recalls the names of the directory"));
+  ASSERT_TRUE(remove("a"));
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle, "first and last"); }));
+  simulator().run_for(30s);
+  auto trash = on<ListTrashReply>(0, [&](FS& fs) { return ask_about_trees(fs, top_, ListTrashRequest{}); });
+  ASSERT_TRUE(trash && trash->entries.size() == 1);
+  EXPECT_EQ(trash->entries[0].size, 14u);
 }
 
 TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {

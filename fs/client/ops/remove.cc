@@ -22,14 +22,15 @@ bool may_be_lock_file(Client& client, InodeId parent, const std::string& name) {
 
 Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remover by, RequestId request) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
-  if (client.escrow.rules().trash) co_await complete_for_trash(client, parent, name);
+  bool trash = client.escrow.rules().trash;
+  if (trash) trash = co_await complete_for_trash(client, parent, name);
   if (by.writes_files && may_be_lock_file(client, parent, name)) by.under_lock = true;
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);
   if (!reply) co_return reply.error();
   client.escrow.forget_terms(reply->attributes.inode);
-  client.files.removed(reply->attributes);
+  client.files.removed(reply->attributes, trash);
   co_return Result<void>();
 }
 

@@ -34,7 +34,8 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
     co_return Error(ErrorCode::kInvalid, "unsupported rename flags");
   Result<void> written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
   if (!written) co_return written;
-  if (client.escrow.rules().trash) co_await complete_for_trash(client, new_parent, new_name);
+  bool trash = client.escrow.rules().trash;
+  if (trash) trash = co_await complete_for_trash(client, new_parent, new_name);
   const bool exchange = (flags & kRenameExchange) != 0;
   RenameOp op{.parent = parent,
               .name = std::move(name),
@@ -58,7 +59,7 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   }
   client.names.forget_listing(reply->attributes.inode);  // ".." may have changed
   client.names.forget_listing(reply->replaced.inode);
-  if (reply->replaced.inode && !exchange) client.files.removed(reply->replaced);
+  if (reply->replaced.inode && !exchange) client.files.removed(reply->replaced, trash);
   co_return Result<void>();
 }
 

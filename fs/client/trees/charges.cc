@@ -151,15 +151,16 @@ Task<void> report_reservation(Client& client, Inode& inode) {
   client.escrow.forget_terms(inode.id());
 }
 
-Task<void> complete_for_trash(Client& client, InodeId directory, const std::string& name) {
+Task<bool> complete_for_trash(Client& client, InodeId directory, const std::string& name) {
   std::optional<InodeId> file = client.names.find(directory, name);
   if (!file) file = client.names.placed(directory, name);
   const Inode* inode = file ? client.inodes.find(*file) : nullptr;
-  if (!inode || !inode->writer() || !(inode->writer()->uncommitted() || inode->writer()->open())) co_return;
+  if (!inode || !inode->writer() || !(inode->writer()->uncommitted() || inode->writer()->open())) co_return true;
   const bool trash = co_await client.escrow.has_trash(directory, client.for_writers.deadline());
   Inode* kept = trash ? client.inodes.find(*file) : nullptr;
   if (kept) client.files.not_here_only(*kept);  // otherwise its last close would discard later writes
   co_await sync_if_uncommitted(kept);
+  co_return trash;
 }
 
 }  // namespace cairn

@@ -25,6 +25,7 @@ Task<void> report_size(Client& client, InodeId inode);
 // it.
 Task<void> report_reservation(Client& client, Inode& inode);
 // Call this before a name is removed or replaced. If the file goes to the trash, its data must be complete there.
-Task<void> complete_for_trash(Client& client, InodeId directory, const std::string& name);
+// Returns false if the file certainly does not go there.
+Task<bool> complete_for_trash(Client& client, InodeId directory, const std::string& name);
 
 }  // namespace cairn

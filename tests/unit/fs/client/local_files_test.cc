@@ -82,7 +82,7 @@ TEST_F(LocalFilesTest, WhatIsBeingOpenedIsInUse) {
 
 TEST_F(LocalFilesTest, AFileWithoutANameStaysUntilTheKernelHasForgottenIt) {
   client_->set_kernel_caches(&kernel_);
-  files_.removed(file(0));
+  files_.removed(file(0), false);
   Inode& inode = *client_->inodes.find(kLocalFile);
   EXPECT_TRUE(files_.in_use(inode));
   EXPECT_THAT(files_.open_inodes(), ElementsAre(kLocalFile));
@@ -92,10 +92,10 @@ TEST_F(LocalFilesTest, AFileWithoutANameStaysUntilTheKernelHasForgottenIt) {
 }
 
 TEST_F(LocalFilesTest, WithoutAKernelItGoesWithItsLastHandle) {
-  files_.removed(file(0));
+  files_.removed(file(0), false);
   EXPECT_EQ(client_->inodes.find(kLocalFile), nullptr) << "it was never open here";
   Inode& inode = open(false);
-  files_.removed(file(0));
+  files_.removed(file(0), false);
   EXPECT_FALSE(files_.gone(inode));
   files_.closed(inode, false);
   EXPECT_FALSE(files_.in_use(inode));
