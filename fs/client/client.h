@@ -121,6 +121,9 @@ class Client final : public FileSystem {
     return ops::seek(*this, handle, offset, data);
   }
   Task<Result<Attributes>> prepare_write(HandleId handle) override { return ops::prepare_write(*this, handle); }
+  void write_may_continue(HandleId handle, bool may_continue) override {
+    handles.write_may_continue(handle, may_continue);
+  }
   Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
                            RequestId request = 0) override {
     return ops::write(*this, handle, offset, std::move(data), std::move(wanted), request);

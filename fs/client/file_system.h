@@ -245,6 +245,10 @@ class FileSystem {
   using StillWanted = std::function<bool()>;
   virtual Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
                                    RequestId request = 0) = 0;
+  // Call after a successful write() or append(). The kernel splits some calls into several writes. If a later one
+  // fails, the program gets only a short count. So if the next write may continue this call, the handle repeats its
+  // error.
+  virtual void write_may_continue(HandleId /*handle*/, bool /*may_continue*/) {}
   // Writes dirty pages of a mapping at `offset`, whatever the handle's flags are. Must work while KernelCaches
   // invalidates the inode's pages, which waits for these writes.
   virtual Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) = 0;

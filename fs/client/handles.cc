@@ -13,6 +13,13 @@ bool has_unseen_write_error(const Handles::Handle& handle) {
   const FileWriter* writer = handle.inode.writer();
   return writer && handle.flags.write && handle.errors_seen != writer->error_count();
 }
+
+Result<void> first_unseen_error(const Handles::Handle& handle) {
+  if (handle.locks_lost) return Error(ErrorCode::kIo, "locks of this handle were lost");
+  if (handle.earlier_error) return Error(*handle.earlier_error, "written data was lost");
+  if (has_unseen_write_error(handle)) return handle.inode.writer()->last_error();
+  return {};
+}
 }  // namespace
 
 Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags) {
@@ -37,15 +44,10 @@ bool Handles::take_locks_lost(Handle& handle) {
 }
 
 Result<void> Handles::unseen_error(Handle& handle) {
-  Result<void> unseen;
-  if (handle.locks_lost) {
-    unseen = Error(ErrorCode::kIo, "locks of this handle were lost");
-  } else if (handle.earlier_error) {
-    unseen = Error(*std::exchange(handle.earlier_error, std::nullopt), "written data was lost");
-  } else if (has_unseen_write_error(handle)) {
-    unseen = handle.inode.writer()->last_error();
-  }
-  if (!unseen) error_told(handle.id, unseen.error());
+  Result<void> unseen = first_unseen_error(handle);
+  if (unseen) return unseen;
+  handle.earlier_error.reset();
+  error_told(handle.id, unseen.error());
   return unseen;
 }
 
@@ -64,6 +66,27 @@ void Handles::error_told(Id id, const Error& error) {
     handle->knows_changes_lost = handle->inode.changes_lost;
   }
   keep(*handle);
+}
+
+Result<void> Handles::unseen_error_of_write(Handle& handle) {
+  Result<void> unseen = first_unseen_error(handle);
+  return unseen || end_call(handle) ? unseen : unseen_error(handle);
+}
+
+void Handles::write_error_told(Id id, const Error& error) {
+  Handle* handle = find(id);
+  if (handle && !end_call(*handle)) error_told(id, error);
+}
+
+void Handles::write_may_continue(Id id, bool may_continue) {
+  Handle* handle = find(id);
+  if (handle && std::exchange(handle->may_be_in_call, may_continue) != may_continue) keep(*handle);
+}
+
+bool Handles::end_call(Handle& handle) {
+  if (!std::exchange(handle.may_be_in_call, false)) return false;
+  keep(handle);
+  return true;
 }
 
 void Handles::session_lost() {
@@ -89,6 +112,7 @@ void Handles::keep(Handle& handle) {
   if (handle.flags.append) kept.flags |= KeptHandle::kAppend;
   if (handle.flags.no_atime) kept.flags |= KeptHandle::kNoAtime;
   if (handle.locks_lost) kept.flags |= KeptHandle::kLocksLost;
+  if (handle.may_be_in_call) kept.flags |= KeptHandle::kMayBeInCall;
   if (has_unseen_write_error(handle)) kept.error = static_cast<uint32_t>(handle.inode.writer()->last_error().code);
   if (handle.earlier_error) kept.error = static_cast<uint32_t>(*handle.earlier_error);
   memory_.put(handle.record, kept);
@@ -108,6 +132,7 @@ void Handles::restore(Inode& inode, const KeptHandle& kept, Record record) {
                           .append = has(KeptHandle::kAppend),
                           .no_atime = has(KeptHandle::kNoAtime)},
                 .locks_lost = has(KeptHandle::kLocksLost),
+                .may_be_in_call = has(KeptHandle::kMayBeInCall),
                 .id = kept.handle,
                 .record = std::move(record)};
   if (kept.error != 0) handle.earlier_error = error_code_from_wire(static_cast<uint16_t>(kept.error));

@@ -24,6 +24,7 @@ class Handles {
     bool locks_lost = false;  // and not reported yet
     std::optional<ErrorCode> earlier_error;  // from a previous process, and not reported yet
     bool knows_changes_lost = false;         // it has returned EIO since Inode::changes_lost was set
+    bool may_be_in_call = false;             // see FileSystem::write_may_continue()
     Id id = 0;
     Record record;
   };
@@ -39,6 +40,10 @@ class Handles {
   Result<void> unseen_error(Id id);
   // The caller returns `error` in place of the newest write error, so the handle must not return that again.
   void error_told(Id id, const Error& error);
+  // The same two for a write. If it may continue a call, the error does not count as returned.
+  Result<void> unseen_error_of_write(Handle& handle);
+  void write_error_told(Id id, const Error& error);
+  void write_may_continue(Id id, bool may_continue);
   // Call when a session has ended. Earlier errors do not cover its losses.
   void session_lost();
   void locks_lost(const std::set<Id>& handles);
@@ -54,6 +59,8 @@ class Handles {
   void writes_lost(const Inode& inode);
 
  private:
+  // Returns whether the handle's call had parts before. The next write then begins a new call.
+  bool end_call(Handle& handle);
   void keep(Handle& handle);
 
   StateMemory& memory_;

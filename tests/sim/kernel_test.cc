@@ -337,6 +337,29 @@ TEST_F(Kernels, LocksHoldOnBothMounts) {
   }
 }
 
+// The kernel reports only a short count if a later part of a call fails.
+TEST_F(Kernels, ALossInTheMiddleOfALargeWriteIsReported) {
+  start(settings());
+  SimKernel::FilePtr file = open(0, "/x");
+  const std::string data(8 * kMiB, 'a');
+  auto call = begin(0, kernel(0).write(file, 0, data));
+  const auto has_second_part = [&] {
+    const std::vector<FileSystem::Unsynced> files = cluster_->file_system(0)->unsynced();
+    return !files.empty() && files.front().bytes > kMiB;
+  };
+  ASSERT_TRUE(cluster_->simulator().run_until(has_second_part, 10s));
+  cluster_->mount_node(0).pause();
+  cluster_->simulator().run_for(30s);
+  cluster_->mount_node(0).resume();
+  ASSERT_TRUE(cluster_->simulator().run_until([&] { return call->has_value(); }, 120s));
+  ASSERT_EQ(0, (*call)->error);
+  const uint64_t count = (*call)->value;
+  ASSERT_LT(count, data.size());
+  EXPECT_EQ(EIO, run(0, kernel(0).write(file, count, data.substr(count))).error);
+  write(0, file, 0, "again");
+  EXPECT_EQ(0, run(0, kernel(0).fsync(file)));
+}
+
 // Closing any of a process's descriptors of a file releases its POSIX locks. Other locks end with their own descriptor.
 TEST_F(Kernels, ACloseTakesLocksAlong) {
   start(settings());

@@ -21,7 +21,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
                                  StillWanted wanted, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  Result<void> unseen = client.handles.unseen_error(*handle);
+  Result<void> unseen = client.handles.unseen_error_of_write(*handle);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   Using use(inode);
@@ -38,7 +38,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
     at = co_await change_content(client, inode, end, wanted, write);
   }
   bool heard = !wanted || wanted();
-  if (!at && heard) client.handles.error_told(id, at.error());
+  if (!at && heard) client.handles.write_error_told(id, at.error());
   if (!at || inode.attributes.no_xattrs) co_return at;
   Result<void> synced = co_await sync_if_wanted(client, id, inode.id());
   if (!synced) co_return synced.error();
@@ -50,7 +50,7 @@ Task<Result<uint64_t>> write_rest(Client& client, HandleId id, std::optional<uin
                                   StillWanted wanted, KeptEffect earlier) {
   if (earlier.lost != 0) {
     const Error lost = session_ended(ErrorCode::kIo);
-    if (!wanted || wanted()) client.handles.error_told(id, lost);
+    if (!wanted || wanted()) client.handles.write_error_told(id, lost);
     co_return lost;
   }
   Result<void> done;
@@ -76,14 +76,14 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
 Task<Result<Attributes>> prepare_write(Client& client, HandleId id) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  Result<void> unseen = client.handles.unseen_error(*handle);
+  Result<void> unseen = client.handles.unseen_error_of_write(*handle);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   if (const Attributes* attributes = client.view.known(inode.id())) co_return *attributes;
   Using use(inode);
   Result<void> leased = co_await client.files.writer(inode).take_lease();
   if (leased) co_return inode.attributes;
-  client.handles.error_told(id, leased.error());
+  client.handles.write_error_told(id, leased.error());
   co_return leased.error();
 }
 

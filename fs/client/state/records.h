@@ -99,7 +99,7 @@ struct KeptInode {
 
 struct KeptHandle {
   static constexpr RecordKind kKind = RecordKind::kHandle;
-  enum Flag : uint32_t { kRead = 1, kWrite = 2, kAppend = 4, kNoAtime = 8, kLocksLost = 16 };
+  enum Flag : uint32_t { kRead = 1, kWrite = 2, kAppend = 4, kNoAtime = 8, kLocksLost = 16, kMayBeInCall = 32 };
   uint64_t handle = 0;
   uint64_t inode = 0;
   uint32_t flags = 0;

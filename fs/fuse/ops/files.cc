@@ -19,6 +19,14 @@ using WriteWay = PageTraffic::WriteWay;
 // again.
 constexpr int kNameAttemptsMax = 50;
 
+// Whether the kernel may have split a write(2) after this WRITE. It does so when a request is full, and after a first
+// page that it has only in part. The pages of a request may be partly used, and their number can be limited.
+bool may_be_split_after(ByteRange written, const KernelPages& pages) {
+  constexpr uint64_t kFullRequestBytesMin = 128 * kKiB;
+  return written.end - written.begin >= kFullRequestBytesMin ||
+         (written.begin % pages.page_bytes != 0 && written.end % pages.page_bytes == 0);
+}
+
 // Without O_APPEND: each WRITE contains that flag, because fcntl() may change it, and dirty pages of mappings have
 // fixed positions.
 OpenFlagsFs open_flags(int flags) {
@@ -273,6 +281,9 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   if (direct && inode->may_have_pages()) co_await mount.notifier.drop_range(inode, {at, at + size});
   if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);
   if (written) inode->size_written(offset + size);
+  if (written && how.way != WriteWay::kMapped)
+    mount.file_system.write_may_continue(handle,
+                                         may_be_split_after({offset, offset + size}, inode->traffic().kernel()));
   const bool elsewhere = at != offset && !direct;
   if (!written || elsewhere) dropping.emplace(*inode);
   bool known = written ? reply.written(size) : reply.error(written.error());
