@@ -120,7 +120,9 @@ class Client final : public FileSystem {
   Task<Result<uint64_t>> seek(HandleId handle, uint64_t offset, bool data) override {
     return ops::seek(*this, handle, offset, data);
   }
-  Task<Result<Attributes>> prepare_write(HandleId handle) override { return ops::prepare_write(*this, handle); }
+  Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted) override {
+    return ops::prepare_write(*this, handle, std::move(wanted));
+  }
   void write_may_continue(HandleId handle, bool may_continue) override {
     handles.write_may_continue(handle, may_continue);
   }

@@ -29,7 +29,7 @@ Task<Result<void>> FileSystem::set_acl(InodeId, AclKind, std::string, bool, std:
   co_return Error(ErrorCode::kNotSupported);
 }
 
-Task<Result<Attributes>> FileSystem::prepare_write(HandleId) {
+Task<Result<Attributes>> FileSystem::prepare_write(HandleId, StillWanted) {
   co_return Attributes{.no_xattrs = true};
 }
 

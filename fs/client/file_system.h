@@ -237,12 +237,12 @@ class FileSystem {
                                             OpenFlagsFs flags) = 0;  // the handle for a file just made by create()
   // Up to `size` bytes; fewer only at the end of the file.
   virtual Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) = 0;
-  // Call before a write. Returns the current attributes, so that set-id bits and capabilities can be removed first. If
-  // they are not cached, takes the lease that the write needs anyway.
-  virtual Task<Result<Attributes>> prepare_write(HandleId handle);
   // Called when a change of content has had to wait, and before each step of a long one. False: the caller has stopped
   // waiting, and others may have written there since. Nothing more is changed then (kInterrupted). Empty: always true.
   using StillWanted = std::function<bool()>;
+  // Call before a write. Returns the current attributes, so that set-id bits and capabilities can be removed first. If
+  // they are not cached, takes the lease that the write needs anyway.
+  virtual Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted);
   virtual Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
                                    RequestId request = 0) = 0;
   // Call after a successful write() or append(). The kernel splits some calls into several writes. If a later one

@@ -86,6 +86,12 @@ TEST_P(LostSession, AnFsyncReportsAllLosses) {
   EXPECT_EQ(fsync(), 0);
 }
 
+TEST_P(LostSession, AKilledWriterLeavesTheErrorToOthers) {
+  auto killed = [] { return false; };
+  EXPECT_NE(errno_of([&](FS& fs) { return fs.write(file_.handle, 0, Buffer::copy_of("data"), killed); }), 0);
+  EXPECT_EQ(fsync(), EIO);
+}
+
 TEST_P(LostSession, TheErrorOfALockDoesNotHideLostData) {
   EXPECT_EQ(lock(), EIO);
   EXPECT_EQ(lock(), 0);

@@ -102,7 +102,7 @@ Task<Result<Payload>> MemoryFileSystem::read(HandleId id, uint64_t offset, uint3
   co_return payload;
 }
 
-Task<Result<Attributes>> MemoryFileSystem::prepare_write(HandleId id) {
+Task<Result<Attributes>> MemoryFileSystem::prepare_write(HandleId id, StillWanted) {
   Result<Inode*> inode = writable(id);
   if (!inode) co_return inode.error();
   Attributes now = (*inode)->attributes;

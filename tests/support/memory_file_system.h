@@ -78,7 +78,7 @@ class MemoryFileSystem final : public FileSystem {
   Task<Result<Opened>> open(InodeId inode, OpenFlagsFs flags, RequestId request = 0) override;
   Result<HandleId> opened_by_create(InodeId inode, OpenFlagsFs flags) override;
   Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) override;
-  Task<Result<Attributes>> prepare_write(HandleId handle) override;
+  Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted) override;
   Task<Result<void>> write(HandleId handle, uint64_t offset, Buffer data, StillWanted wanted = {},
                            RequestId request = 0) override;
   Task<Result<void>> write_pages(HandleId handle, uint64_t offset, Buffer data) override {

@@ -72,7 +72,7 @@ Task<void> release(Client& client, HandleId handle);
 Task<Result<Payload>> read(Client& client, HandleId handle, uint64_t offset, uint32_t size);
 Task<Result<uint64_t>> seek(Client& client, HandleId handle, uint64_t offset, bool data);
 // write.cc
-Task<Result<Attributes>> prepare_write(Client& client, HandleId handle);
+Task<Result<Attributes>> prepare_write(Client& client, HandleId handle, StillWanted wanted);
 Task<Result<void>> write(Client& client, HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,
                          RequestId request = 0);
 Task<Result<void>> write_pages(Client& client, HandleId handle, uint64_t offset, Buffer data);

@@ -21,6 +21,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
                                  StillWanted wanted, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
+  if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
   Result<void> unseen = client.handles.unseen_error_of_write(*handle);
   if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
@@ -73,7 +74,7 @@ Task<Result<uint64_t>> write_at(Client& client, HandleId id, std::optional<uint6
 }
 }  // namespace
 
-Task<Result<Attributes>> prepare_write(Client& client, HandleId id) {
+Task<Result<Attributes>> prepare_write(Client& client, HandleId id, StillWanted wanted) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Result<void> unseen = client.handles.unseen_error_of_write(*handle);
@@ -83,7 +84,7 @@ Task<Result<Attributes>> prepare_write(Client& client, HandleId id) {
   Using use(inode);
   Result<void> leased = co_await client.files.writer(inode).take_lease();
   if (leased) co_return inode.attributes;
-  client.handles.write_error_told(id, leased.error());
+  if (!wanted || wanted()) client.handles.write_error_told(id, leased.error());
   co_return leased.error();
 }
 

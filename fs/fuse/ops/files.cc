@@ -252,9 +252,10 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   const uint64_t size = data.size();
   if (!direct) inode->pages_given();
   PageTraffic::Write write(inode->traffic(), {offset, offset + size}, mount.clock.now(), how.way);
+  auto wanted = [&reply] { return reply.wanted(); };
   Result<void> dropped;
   if (how.way != WriteWay::kMapped)
-    dropped = co_await mount.privileges.drop_before_write(inode, handle, how.caller, how.kill_set_id);
+    dropped = co_await mount.privileges.drop_before_write(inode, handle, how.caller, how.kill_set_id, wanted);
   std::optional<KernelInode::Dropping> dropping;  // begins before the answer, which commits it
   if (!dropped) {
     dropping.emplace(*inode);
@@ -265,7 +266,6 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   }
   uint64_t at = offset;
   Result<void> written;
-  auto wanted = [&reply] { return reply.wanted(); };
   if (how.append) {
     Result<uint64_t> appended = co_await mount.file_system.append(handle, std::move(data), wanted, reply.number());
     if (appended) at = *appended;
@@ -304,7 +304,8 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
     co_return;
   }
   InodeRef inode = mount.inodes.get(id);
-  Result<void> dropped = co_await mount.privileges.drop_before_write(inode, handle, caller, std::nullopt);
+  auto wanted = [&reply] { return reply.wanted(); };
+  Result<void> dropped = co_await mount.privileges.drop_before_write(inode, handle, caller, std::nullopt, wanted);
   if (!dropped) {
     reply.error(dropped.error());
     co_return;
@@ -314,8 +315,7 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
   // Treated like a WRITE of whole pages, because a concurrent READ may return older data. The kernel itself drops the
   // pages after the answer.
   PageTraffic::Write write(inode->traffic(), {offset, offset + length}, mount.clock.now(), WriteWay::kDirect);
-  Result<void> done = co_await mount.file_system.change_range(handle, change, offset, length, keep_size,
-                                                              [&reply] { return reply.wanted(); });
+  Result<void> done = co_await mount.file_system.change_range(handle, change, offset, length, keep_size, wanted);
   inode->attributes_change();
   if (zero && write.was_read()) co_await drop_pages_behind(mount, inode, &write);
   if (done && !keep_size) inode->size_written(offset + length);
@@ -333,15 +333,16 @@ Task<void> change_range(Mount& mount, Reply reply, InodeId id, uint64_t handle, 
 // of the range after the answer.
 Task<void> copy_range(Mount& mount, Reply reply, Copy copy, Caller caller) {
   InodeRef inode = mount.inodes.get(copy.to);
-  Result<void> dropped = co_await mount.privileges.drop_before_write(inode, copy.to_handle, caller, std::nullopt);
+  auto wanted = [&reply] { return reply.wanted(); };
+  Result<void> dropped =
+      co_await mount.privileges.drop_before_write(inode, copy.to_handle, caller, std::nullopt, wanted);
   if (!dropped) {
     reply.error(dropped.error());
     co_return;
   }
   PageTraffic::Write write(inode->traffic(), copy.range, mount.clock.now(), WriteWay::kDirect);
-  Result<uint64_t> copied =
-      co_await mount.file_system.copy_range(copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin,
-                                            copy.range.end - copy.range.begin, [&reply] { return reply.wanted(); });
+  Result<uint64_t> copied = co_await mount.file_system.copy_range(
+      copy.from_handle, copy.from_offset, copy.to_handle, copy.range.begin, copy.range.end - copy.range.begin, wanted);
   if (copied) {
     inode->attributes_change();
     if (write.was_read()) co_await drop_pages_behind(mount, inode, &write);

@@ -73,8 +73,8 @@ Task<Result<void>> Privileges::drop(InodeRef inode, Attributes now, Caller calle
 }
 
 Task<Result<void>> Privileges::drop_before_write(InodeRef inode, uint64_t handle, Caller caller,
-                                                 std::optional<bool> clear_set_id) {
-  Result<Attributes> now = co_await file_system_.prepare_write(handle);
+                                                 std::optional<bool> clear_set_id, FileSystem::StillWanted wanted) {
+  Result<Attributes> now = co_await file_system_.prepare_write(handle, std::move(wanted));
   if (!now) co_return now.error();
   bool has_bits = (now->mode & (S_ISUID | S_ISGID)) != 0;
   if (!has_bits && now->no_xattrs) co_return Result<void>();

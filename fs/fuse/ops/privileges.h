@@ -29,8 +29,8 @@ class Privileges {
       : file_system_(file_system), channel_(channel), inodes_(inodes), notifier_(notifier), callers_(callers) {}
 
   // Before a write through that handle. `clear_set_id` is none if it is unknown whether the caller has CAP_FSETID.
-  Task<Result<void>> drop_before_write(InodeRef inode, uint64_t handle, Caller caller,
-                                       std::optional<bool> clear_set_id);
+  Task<Result<void>> drop_before_write(InodeRef inode, uint64_t handle, Caller caller, std::optional<bool> clear_set_id,
+                                       FileSystem::StillWanted wanted);
   // Before an open that truncates, by a caller without CAP_FSETID.
   Task<Result<void>> drop_before_cut(InodeRef inode, Caller caller);
 
