@@ -71,8 +71,6 @@ class MasterCore {
   Error not_leader() const;
   // Whether all masters of the group run this release or a later one. False while one has not been heard yet.
   bool all_since(uint8_t release) const { return log_.apply_level() >= release; }
-  // Older masters refuse a state that has used this level. So from then on it holds even while a master is down.
-  bool all_know_level_10() { return all_since(kFifthRelease) || machine().counters().trees.needs_level_10; }
   // kNotSupported unless all_since(kSecondRelease).
   Result<void> need_second_release() const;
   uint64_t term() const { return log_.term(); }

@@ -4,7 +4,6 @@
 #include <string>
 
 #include "common/base/units.h"
-#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -16,7 +15,6 @@ constexpr uint64_t kRoomPart = 16;
 
 Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = true;
-  clear_fields_unknown_to_group(core_, op);
   Result<void> done;
   if (auto* numbers = std::get_if<GrantInodesOp>(&op)) {
     done = offer_numbers(session, *numbers);

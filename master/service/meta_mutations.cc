@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "master/service/older_masters.h"
+
 namespace cairn {
 
 namespace {
@@ -37,6 +39,7 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
   able = co_await prepare(request, what, prepared, deadline);
   if (able && what.about_trees) able = co_await trees_.prepare(request.op, prepared.pass, deadline);
   if (!able) co_return able.error();
+  clear_fields_unknown_to_group(core_, request.op);
   if (kept_.leases.term() != term)
     co_return core_.not_leader();  // leading again, but recalls were sent in another term
 

@@ -8,9 +8,10 @@
 
 namespace cairn {
 
-// Masters up to 20834fd0 do not know these fields.
+// Masters up to 20834fd0 do not know these fields. They stop at UpgradeTrees, even if they are downgraded while they
+// are behind in the log.
 inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
-  if (core.all_know_level_10()) return;
+  if (core.machine().counters().trees.upgraded) return;
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = false;
   if (auto* set = std::get_if<SetTreeOp>(&op); set && set->schedule) set->schedule->by_admin = false;
   if (auto* rmdir = std::get_if<RmdirOp>(&op)) rmdir->removal = 0;

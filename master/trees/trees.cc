@@ -73,7 +73,7 @@ Task<Result<void>> Trees::begin_using() {
 // Does nothing while a master may still run 20834fd0.
 Task<Result<void>> Trees::upgrade() {
   const TreeCounters trees = core_.machine().counters().trees;
-  if (trees.upgraded || !core_.all_know_level_10()) co_return Result<void>();
+  if (trees.upgraded || !(trees.needs_level_10 || core_.all_since(kFifthRelease))) co_return Result<void>();
   Result<ReplyBody> done = co_await core_.propose(UpgradeTrees{});
   co_return done ? Result<void>() : done.error();
 }
@@ -99,11 +99,10 @@ Task<Result<void>> Trees::check_user(const MetaOp& op) {
 
 Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
   Result<void> done = co_await begin_using();
-  if (done && (std::holds_alternative<CloneTreeOp>(op) || std::holds_alternative<SetQuotaOp>(op)))
-    done = co_await upgrade();
+  if (done) done = co_await upgrade();
   if (!done) co_return done;
   const auto* settings = std::get_if<SetTreeOp>(&op);
-  if (settings && settings->trash_limit_ms && !core_.all_know_level_10())
+  if (settings && settings->trash_limit_ms && !core_.machine().counters().trees.upgraded)
     co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
@@ -204,7 +203,8 @@ Task<void> Trees::tend(uint64_t leadership) {
     const bool leads = co_await rest(busy ? kStepPause : kTreesIdle, leadership);
     if (!leads) co_return;
     auto needs_upgrade = [](const RecordReader& records) -> Result<bool> {
-      return !records.accounts.empty() || records.counters().trees.trash_entries > 0;
+      const TreeCounters& trees = records.counters().trees;
+      return !records.accounts.empty() || trees.trash_trees > 0 || trees.trash_entries > 0;
     };
     if (*core_.machine().read(ReadMode::kMemoryOnly, needs_upgrade)) (void)co_await upgrade();  // or in the next round
     busy = co_await tending_.step();

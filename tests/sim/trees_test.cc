@@ -165,6 +165,14 @@ TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
   change(SnapshotOp{.name = "second"});
 }
 
+// A master of 20834fd0 would ignore the new fields of the snapshot, but stops at UpgradeTrees.
+TEST_F(Trees, AreUpgradedBeforeTheirFirstSnapshot) {
+  start();
+  EXPECT_FALSE(cluster_->master_server()->machine().counters().trees.upgraded);
+  change(SnapshotOp{.name = "s"});
+  EXPECT_TRUE(cluster_->master_server()->machine().counters().trees.upgraded);
+}
+
 TEST_F(Trees, ANewLeaderContinuesASchedule) {
   start(3);
   change(SetTreeOp{.schedule = Schedule{.every_ms = 10'000, .keep = {{.for_ms = 45'000, .every_ms = 10'000}}}});
