@@ -67,11 +67,11 @@ Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint 
     } else if (order.version > running->order.version && !running->error) {
       running->error = Error(ErrorCode::kOldVersion, "replaced by the copy of a newer version");
     }
-    const uint64_t read_before = running->pieces_read;
+    const uint64_t read_before = pieces_read_;
     while (!running->result) {
       Result<void> waited = co_await running->changed.wait_until(world_.clock(), deadline);
       if (waited) continue;
-      co_return Error(running->pieces_read > read_before ? ErrorCode::kWait : ErrorCode::kTimeout,
+      co_return Error(pieces_read_ > read_before ? ErrorCode::kWait : ErrorCode::kTimeout,
                       "the copy of chunk " + to_string(order.chunk) + " is still in progress");
     }
     if (ours) co_return *running->result;
@@ -251,7 +251,7 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
   auto answer = co_await typed_call(**client, std::move(request), options);
   ticket.end(answer.has_value());
   if (!answer) co_return answer.error();
-  ++run->pieces_read;
+  ++pieces_read_;
   ChunkReadReply& reply = answer->reply;
   bool sound =
       reply.offset == piece.offset && reply.length <= piece.length && reply.length == payload_size(answer->payload);

@@ -39,8 +39,8 @@ class ChunkCopier {
   ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers);
 
   // kOldVersion if the existing replica is newer; kCorrupt if the source's data is damaged; the source's errors, with
-  // its address. A copy that is not finished shortly before the deadline continues: kWait if it has advanced, otherwise
-  // kTimeout.
+  // its address. A copy that is not finished shortly before the deadline continues. The result is then kWait
+  // if any copy has advanced, because they share the link, and otherwise kTimeout.
   Task<Result<ReplicaStatus>> copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id);
 
   size_t running() const { return runs_.size(); }
@@ -61,7 +61,6 @@ class ChunkCopier {
     TimePoint next_at{};  // start of the next piece, at the ordered pace
     size_t workers = 0;
     uint64_t copied_bytes = 0;
-    uint64_t pieces_read = 0;
     std::optional<Error> error;  // the first one; stops the workers
     std::optional<Result<ReplicaStatus>> result;
     Condition changed;
@@ -99,6 +98,7 @@ class ChunkCopier {
   Counter& copies_;
   Counter& failures_;
   std::map<ChunkId, RunPtr> runs_;
+  uint64_t pieces_read_ = 0;  // by all copies
   Semaphore memory_;
   TransferWindow window_;
   TaskGroup tasks_;

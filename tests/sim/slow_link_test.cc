@@ -199,15 +199,15 @@ TEST_F(SlowLink, CarriesEachRepairedByteOnce) {
   start({.chunkservers = 3});
   cluster_->server(2).crash(Crash::kProcess);
   sim().run_for(20s);
-  begin_writers(4, 12 * kMiB);
+  begin_writers(20, 4 * kMiB);
   finish();
   sim().run_for(5s);
   limit(cluster_->server(2), 10);
   cluster_->start_server(2);
-  ASSERT_EQ(short_of(*cluster_, 3), 4u);
-  sim().run_for(50s);  // the data takes 40 s, which is longer than the deadline of an order
+  ASSERT_EQ(short_of(*cluster_, 3), 20u);
+  sim().run_for(78s);  // the data takes 67 s, so most copies wait for longer than the deadline of an order
   EXPECT_EQ(short_of(*cluster_, 3), 0u);
-  EXPECT_LE(cluster_->server(2).downlink().carried_bytes, 50 * kMiB);
+  EXPECT_LE(cluster_->server(2).downlink().carried_bytes, 83 * kMiB);
 }
 
 TEST_F(SlowLink, OfTheLeaderCarriesADumpWithoutAnElection) {
