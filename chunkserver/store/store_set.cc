@@ -178,6 +178,11 @@ Task<Result<WriteResult>> StoreSet::write(ChunkWrite write, TimePoint deadline) 
     if (!waited) co_return not_here(chunk);
   }
   Result<WriteResult> done = co_await disks_.ask(*number, disks_.store(*number).write(std::move(write), deadline));
+  // A concurrent removal of an old version must not erase the place of this one.
+  if (first && done) {
+    removing_.erase(chunk);
+    places_.put(chunk, *number);
+  }
   if (first && done.failed_with(ErrorCode::kNoSpace)) places_.forget(chunk);  // a retry may choose another directory
   co_return done;
 }

@@ -100,8 +100,8 @@ class StoreSetTest : public testing::Test {
     set->on_bad_chunk([this](ChunkId chunk, const Error&) { bad.push_back(chunk); });
     return {};
   }
-  Result<WriteResult> write(ChunkId chunk, uint64_t sequence, Buffer data) {
-    ChunkWrite write{.chunk = chunk, .version = 1, .sequence = sequence};
+  Result<WriteResult> write(ChunkId chunk, uint64_t sequence, Buffer data, uint64_t version = 1) {
+    ChunkWrite write{.chunk = chunk, .version = version, .sequence = sequence};
     write.length = static_cast<uint32_t>(data.size());
     write.checksums = piece_checksums(0, data.span());
     write.data = std::move(data);
@@ -173,6 +173,33 @@ TEST_F(StoreSetTest, ACopyThatBeginsDuringTheRemovalOfTheOldOneIsKept) {
   world.wait_idle();
   ASSERT_TRUE(removed.done() && *removed);
   EXPECT_TRUE(world.wait(set->finish_install(kA, 2, 0, Installed::kSealed)));
+}
+
+TEST_F(StoreSetTest, AChunkThatIsWrittenDuringTheRemovalOfItsOldVersionIsKept) {
+  // After a restart, each directory must read its records to learn that it lacks a lower id.
+  ASSERT_TRUE(open());
+  for (uint64_t id = 100; id < 130; ++id)
+    ASSERT_TRUE(write(ChunkId(id), 1, filled(5000, 'a')) && world.wait(set->seal(ChunkId(id), 1, 1)));
+  world.wait(set->close());
+  set.reset();
+  ASSERT_TRUE(open({}));
+  ASSERT_TRUE(world.wait(set->list({}, 100)));
+  for (uint64_t id = 1; id <= 12; ++id) {  // some go to a directory that the removal has passed
+    const Buffer data = filled(kBlockSizeBytes, 'b');
+    ChunkWrite first{.chunk = ChunkId(id), .version = 2, .sequence = 1};
+    first.length = kBlockSizeBytes;
+    first.checksums = piece_checksums(0, data.span());
+    first.data = data;
+    world.hold_pool("store-read");
+    Pending removed(world, set->remove(ChunkId(id), 1));
+    Pending written(world, set->write(std::move(first), world.now() + 1s));
+    world.wait_idle();
+    world.hold_pool("");
+    world.release();
+    world.wait_idle();
+    ASSERT_TRUE(removed.done() && written.done() && *written);
+    EXPECT_TRUE(world.wait(set->seal(ChunkId(id), 2, 1))) << id;
+  }
 }
 
 TEST_F(StoreSetTest, ADirectoryThatFailsIsTakenOutAndItsChunksAreReported) {
