@@ -149,7 +149,7 @@ struct ListTrashReply {
   next @1 :Data;                  # empty: this is the last page
   parents @2 :List(TrashEntry);
   # The other removed directories: those of other users, and those that were restored. Entries may have been in them.
-  # They have only `inode`, `directory`, `parent`, `removed` and `removal`.
+  # They have only `inode`, `directory`, `parent`, `removed`, `removal`, and the `path` "." if `parent` replaces them.
 }
 
 # ---------------------------------------------------------------- usage and quotas

@@ -77,8 +77,13 @@ class OlderEntries {
         if (at->second != &directory && at->second->removed <= directory.removed) found.push_back(at->second);
       }
     };
-    add(by_path_.lower_bound(directory.path), by_path_.upper_bound(directory.path));
-    add(by_path_.lower_bound(directory.path + '/'), by_path_.lower_bound(directory.path + static_cast<char>('/' + 1)));
+    const std::string& path = directory.path;
+    if (path.empty()) {
+      add(by_path_.begin(), by_path_.end());
+    } else {
+      add(by_path_.lower_bound(path), by_path_.upper_bound(path));
+      add(by_path_.lower_bound(path + '/'), by_path_.lower_bound(path + static_cast<char>('/' + 1)));
+    }
     std::ranges::sort(found, std::greater<>(), &TrashEntry::removed);
     return found;
   }
@@ -109,20 +114,23 @@ class OlderEntries {
 
 }  // namespace
 
-std::vector<TrashEntry> name_parents(const std::vector<TrashEntry>& entries, std::vector<TrashEntry> parents) {
-  std::map<InodeId, TrashEntry*> unnamed;
-  for (TrashEntry& parent : parents)
+std::vector<TrashEntry> name_parents(const std::vector<TrashEntry>& entries, const std::vector<TrashEntry>& parents) {
+  std::map<InodeId, const TrashEntry*> unnamed;
+  for (const TrashEntry& parent : parents)
     unnamed.emplace(parent.inode, &parent);
+  std::vector<TrashEntry> named;
   for (const TrashEntry& entry : entries) {
-    for (const TrashEntry* child = &entry; child->path.contains('/');) {
-      const auto parent = unnamed.extract(child->parent);
-      if (!parent) break;
-      parent.mapped()->path = child->path.substr(0, child->path.rfind('/'));
-      child = parent.mapped();
+    std::string path = entry.path;
+    for (auto found = unnamed.find(entry.parent); found != unnamed.end(); found = unnamed.find(named.back().parent)) {
+      const bool is_in_successor = found->second->path == ".";
+      if (!path.contains('/') && !is_in_successor) break;
+      path.resize(path.contains('/') ? path.rfind('/') : 0);
+      named.emplace_back(*found->second).path = path;
+      unnamed.erase(found);
+      if (is_in_successor) path += "/.";  // the next directory has the same path
     }
   }
-  std::erase_if(parents, [](const TrashEntry& parent) { return parent.path.empty(); });
-  return parents;
+  return named;
 }
 
 void erase_older_entries(std::vector<TrashEntry>& entries, const std::vector<TrashEntry>& parents,

@@ -10,8 +10,9 @@
 
 namespace cairn {
 
-// Returns those of ListTrashReply::parents that have one of the `entries` below them, with their paths.
-std::vector<TrashEntry> name_parents(const std::vector<TrashEntry>& entries, std::vector<TrashEntry> parents);
+// Returns those of ListTrashReply::parents that have one of the `entries` below them, with their paths. An earlier
+// version of the listed directory has the empty path.
+std::vector<TrashEntry> name_parents(const std::vector<TrashEntry>& entries, const std::vector<TrashEntry>& parents);
 
 // Erases from `entries`, and keeps their order:
 // - what was removed below a directory before the removal of that directory began

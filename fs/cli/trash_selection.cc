@@ -101,7 +101,7 @@ Result<TrashSelection> select_trash(const TrashFilter& filter) {
   if (!paths) return paths.error();
 
   TrashSelection selection{.base = std::move(*directory), .base_path = base};
-  std::vector<TrashEntry> parents = name_parents(entries, std::move(trash->parents));
+  std::vector<TrashEntry> parents = name_parents(entries, trash->parents);
   selection.other_directories = parents;
   const auto is_asked_for = [&](const TrashEntry& entry) {
     return entry.removed >= filter.since_ns && entry.removed < filter.before_ns && is_at_or_below(entry.path, *paths);

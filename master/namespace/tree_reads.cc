@@ -152,6 +152,8 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
       item.size = a.size;
       item.removed_by = entry.removed_by;
       item.left_ms = inode.trash_due_ms - std::min(inode.trash_due_ms, log_time_ms);
+    } else if (entry.name == ".") {
+      item.path = entry.name;
     }
     bytes += kTrashItemBytes + item.path.size();
   };

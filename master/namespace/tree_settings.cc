@@ -83,7 +83,7 @@ std::optional<std::string> path_below(const RecordReader& records, InodeId direc
     reached = above == top;
     const std::optional<InodeRecord> inode = reached ? std::nullopt : records.inode(above);
     std::optional<std::string> name = inode ? own_name(records, *inode) : std::nullopt;
-    if (name) names.push_back(std::move(*name));
+    if (name && *name != ".") names.push_back(std::move(*name));  // see retire_directory()
     return name.has_value();
   });
   if (!reached) return std::nullopt;

@@ -43,6 +43,26 @@ def a_removed_tree_comes_back(cluster):
     assert_consistent(cluster)
 
 
+def a_restore_continues_in_the_restored_directory(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    top = make_directory(f"{mount}/top")
+    make_directory(f"{top}/sub")
+    for name in ("old", "a", "b", "sub/c", "sub/d"):
+        write(f"{top}/{name}")
+    os.unlink(f"{top}/old")
+    for _ in range(2):
+        run(["rm", "-r", top])
+        for name in ("a", "b", "sub/c"):
+            cairn("trash", "restore", f"{top}/{name}")
+        assert trash_paths(top) == ["old", "sub/d"]
+        assert "1 older entry stays" in cairn("trash", "restore", top)
+        assert sorted(os.listdir(top)) == ["a", "b", "sub"] and sorted(os.listdir(f"{top}/sub")) == ["c", "d"]
+    cairn("trash", "restore", top, "--all")
+    assert os.path.exists(f"{top}/old")
+    assert_consistent(cluster)
+
+
 def versions_of_one_path(cluster):
     one, two = start(cluster, 2)
     home = make_directory(f"{one}/home")
@@ -278,4 +298,5 @@ if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
-          git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories])
+          git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories,
+          a_restore_continues_in_the_restored_directory])

@@ -26,11 +26,8 @@ Result<Trashed> find_trashed(const Transaction& tx, const User& user, InodeId to
   return Trashed{std::move(*inode), std::move(*entry)};
 }
 
-// The old inode cannot return, because kernels that still know it treat it as dead. It stays in the trash for the paths
-// of other entries.
-InodeRecord recreate_directory(Transaction& tx, Trashed& old) {
-  old.entry.restored = true;
-  tx.put(keys::trash(old.inode.trash_due_ms, old.inode.attributes.inode), encode(old.entry));
+// The old inode cannot return, because kernels that still know the inode treat it as dead.
+InodeRecord recreate_directory(Transaction& tx, const Trashed& old) {
   InodeRecord directory = empty_copy(tx, old.inode);
   TreeRecord tree;
   tree.trash_ms = old.entry.trash_ms;
@@ -38,6 +35,23 @@ InodeRecord recreate_directory(Transaction& tx, Trashed& old) {
   if (tree.trash_ms) ++tx.counters().trees.rules_version;
   put_tree(tx, directory.attributes.inode, std::move(tree));
   return directory;
+}
+
+bool returns_to_its_path(const Transaction& tx, const Trashed& old, const RestoreTrashOp& restore) {
+  return restore.new_name == old.entry.name &&
+         trash_path(tx, old.inode, old.entry, kRootInode) == path_below(tx, restore.new_parent, kRootInode);
+}
+
+// A restored directory stays in the trash for the paths of other entries. If the new directory has the same path, the
+// old one moves into it under the name ".". The remaining entries are then in the trash of the new directory.
+void retire_directory(Transaction& tx, Trashed old, const RestoreTrashOp& restore, InodeId successor) {
+  old.entry.restored = true;
+  if (tx.counters().trees.upgraded && returns_to_its_path(tx, old, restore)) {
+    old.entry.name = ".";
+    old.inode.parent = successor;
+    tx.put_inode(old.inode);
+  }
+  tx.put(keys::trash(old.inode.trash_due_ms, old.inode.attributes.inode), encode(old.entry));
 }
 
 // Snapshots from the file's time in the trash cannot show it. So names that a clone still lacks get another copy.
@@ -69,6 +83,7 @@ Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
   add_name(parent->attributes, a.type, op.now);
   tx.put_inode(inode);
   tx.put_inode(*parent);
+  if (a.type == FileType::kDirectory) retire_directory(tx, std::move(*found), restore, a.inode);
   return MutationReply{.attributes = a, .parent = parent->attributes};
 }
 

@@ -87,8 +87,21 @@ TEST(TrashRemovals, ParentsGetTheirPathsFromTheEntriesBelowThem) {
                                                                {.inode = InodeId(3), .parent = InodeId(2)},
                                                                {.inode = InodeId(4), .parent = InodeId(2)}});
   ASSERT_EQ(parents.size(), 2u);
-  EXPECT_EQ(parents[0].path, "a");
-  EXPECT_EQ(parents[1].path, "a/b");
+  EXPECT_EQ(parents[0].path, "a/b");
+  EXPECT_EQ(parents[1].path, "a");
+}
+
+TEST(TrashRemovals, EarlierVersionsOfADirectoryHaveItsPath) {
+  const std::vector<TrashEntry> parents =
+      name_parents({{.path = "a/f", .parent = InodeId(5)}}, {{.inode = InodeId(5), .path = ".", .parent = InodeId(4)},
+                                                             {.inode = InodeId(4), .parent = InodeId(3)},
+                                                             {.inode = InodeId(3), .path = ".", .parent = InodeId(2)},
+                                                             {.inode = InodeId(2), .path = ".", .parent = InodeId(1)}});
+  std::vector<std::string> paths;
+  std::ranges::transform(parents, std::back_inserter(paths), &TrashEntry::path);
+  EXPECT_THAT(paths, ElementsAre("a", "a", "", ""));
+  EXPECT_THAT(restored({gone("old", 1, 7), gone("rest", 2, 8), gone("new", 4, 9)}, {gone("/", 3, 8)}),
+              ElementsAre("rest", "new"));
 }
 
 }  // namespace

@@ -293,9 +293,13 @@ class RandomTrees {
       default: {
         const ListTrashReply trash = list_trash();
         if (trash.entries.empty()) return std::nullopt;
-        const InodeId inode = any_of(trash.entries).inode;
-        if (one_in(4)) return mutation(PurgeTrashOp{kRootInode, {inode}, kAdmin});
-        return mutation(RestoreTrashOp{kRootInode, inode, any_directory(), any_name(), kAdmin});
+        const TrashEntry entry = any_of(trash.entries);
+        if (one_in(4)) return mutation(PurgeTrashOp{kRootInode, {entry.inode}, kAdmin});
+        if (entry.directory) {  // in its old place, if that exists
+          const std::string name = entry.path.substr(entry.path.rfind('/') + 1);
+          if (one_in(2)) return mutation(RestoreTrashOp{kRootInode, entry.inode, entry.parent, name, kAdmin});
+        }
+        return mutation(RestoreTrashOp{kRootInode, entry.inode, any_directory(), any_name(), kAdmin});
       }
     }
   }

@@ -116,6 +116,25 @@ TEST_F(Trash, RestoresADirectoryAsANewOneWithItsSetting) {
   EXPECT_THAT(paths(again.inode), ElementsAre("f"));
 }
 
+TEST_F(Trash, OfADirectoryReturnsWithItToItsPath) {
+  ASSERT_TRUE(leader.tell(UpgradeTrees{}));
+  const InodeId back = directory(d, "back"), away = directory(d, "away");
+  for (const InodeId parent : {back, away}) {
+    file(parent, "f");
+    ASSERT_TRUE(unlink(parent, "f"));
+  }
+  ASSERT_TRUE(rmdir(d, "back") && rmdir(d, "away") && rmdir(kRootInode, "d"));
+  const auto restore = [&](InodeId old, InodeId parent, const char* name) {
+    return mutate(RestoreTrashOp{kRootInode, old, parent, name, kAdmin}).value().attributes.inode;
+  };
+  const InodeId top = restore(d, kRootInode, "d");
+  EXPECT_THAT(paths(top), UnorderedElementsAre("back", "back/f", "away", "away/f"));
+  EXPECT_THAT(paths(restore(back, top, "back")), ElementsAre("f"));
+  EXPECT_THAT(paths(restore(away, kRootInode, "away")), ElementsAre());
+  EXPECT_THAT(paths(kRootInode), UnorderedElementsAre("d/back/f", "d/away/f"));
+  EXPECT_EQ(errors(), "");
+}
+
 TEST_F(Trash, ShowsAndGivesUsersOnlyTheirOwnFiles) {
   const InodeId f = file(d, "f");
   ASSERT_TRUE(unlink(d, "f"));
