@@ -145,7 +145,7 @@ Result<void> list_trash(const TrashArguments& arguments) {
 }
 
 std::string about_older_entries(size_t count) {
-  return fmt::format("{} in the trash, such as journals and lock files; --all restores these too",
+  return fmt::format("{} in the trash: earlier removals, journals and lock files; --all restores these too",
                      counted(count, "older entry stays", "older entries stay"));
 }
 

@@ -20,6 +20,8 @@ constexpr int64_t kPauseMaxNs = 120 * kNsInSecond;
 constexpr int64_t kUnknownPauseMaxNs = kNsInSecond;
 // `rm DIRECTORY/*` and a following `rmdir DIRECTORY` count as one removal within this time.
 constexpr int64_t kEmptiedWithinNs = 10 * kNsInSecond;
+// The processes of `find -exec rm` or of a loop follow each other within this time.
+constexpr int64_t kNextProcessWithinNs = kNsInSecond;
 
 using EntryList = std::vector<const TrashEntry*>;
 
@@ -99,12 +101,23 @@ class OlderEntries {
       is_older_[entry] = entry->removed < began || (entry->under_lock && entry->removal != directory.removal);
   }
 
-  // When the removal of the last file began, if that was shortly before `began`; otherwise `began`.
+  // When the removal of the files began, if the last one went shortly before `began`; otherwise `began`. A series of
+  // processes counts as one removal, back to a program that removed something under a lock.
   static int64_t emptied_at(const EntryList& earlier, int64_t began) {
     const auto file = std::ranges::find_if(earlier, [](const TrashEntry* one) { return !one->directory; });
     if (file == earlier.end() || began - (*file)->removed > kEmptiedWithinNs) return began;
     bool has_files = false;
-    return std::min(began, removal_began(**file, std::span(file + 1, earlier.end()), has_files));
+    began = std::min(began, removal_began(**file, std::span(file + 1, earlier.end()), has_files));
+    std::unordered_set<uint64_t> lockers;
+    for (const TrashEntry* entry : earlier) {
+      if (entry->under_lock) lockers.insert(entry->removal);
+    }
+    for (const TrashEntry* entry : earlier) {
+      if (entry->removed >= began) continue;
+      if (began - entry->removed > kNextProcessWithinNs || lockers.contains(entry->removal)) break;
+      began = entry->removed;
+    }
+    return began;
   }
 
   std::multimap<std::string_view, const TrashEntry*, std::less<>> by_path_;

@@ -54,9 +54,15 @@ TEST(TrashRemovals, OfUnknownProcessesEndWithAShortPause) {
 }
 
 TEST(TrashRemovals, IncludeTheFilesOfADirectoryThatWasJustEmptied) {
-  EXPECT_THAT(restored({gone("p/old", 1, 6), gone("p/a", 2, 7), gone("p/b", 3, 7), gone("p/", 4, 8)}),
+  EXPECT_THAT(restored({gone("p/old", 0.5, 6), gone("p/a", 2, 7), gone("p/b", 3, 7), gone("p/", 4, 8)}),
               ElementsAre("p/a", "p/b", "p"));
   EXPECT_THAT(restored({gone("p/a", 2, 7), gone("p/", 40, 8)}), ElementsAre("p"));
+}
+
+TEST(TrashRemovals, IncludeASeriesOfProcessesBackToAProgramWithLocks) {
+  EXPECT_THAT(restored({gone("p/journal", 1, 3, true), gone("p/temporary", 1.1, 3), gone("p/a", 1.2, 4),
+                        gone("p/sub/", 1.3, 5), gone("p/b", 1.4, 6), gone("p/", 1.5, 7)}),
+              ElementsAre("p/a", "p/sub", "p/b", "p"));
 }
 
 TEST(TrashRemovals, DoNotMixTwoDirectoriesWithOnePath) {
