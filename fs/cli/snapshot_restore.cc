@@ -55,12 +55,32 @@ std::filesystem::path sibling_for_previous(const std::filesystem::path& live, co
   return live.parent_path() / unused_name(stem, {live.parent_path()});
 }
 
-Result<void> clone_symlink(const std::filesystem::path& source, const struct stat& st,
+// Copies the extended attributes that the caller may set, without opening either path.
+Result<void> clone_xattrs_by_path(const std::filesystem::path& source, const std::filesystem::path& to) {
+  std::vector<char> names(XATTR_LIST_MAX), value(XATTR_SIZE_MAX);
+  const ssize_t bytes = ::llistxattr(source.c_str(), names.data(), names.size());
+  for (ssize_t at = 0; at < bytes; at += static_cast<ssize_t>(std::string_view(names.data() + at).size()) + 1) {
+    const char* name = names.data() + at;
+    const ssize_t size = ::lgetxattr(source.c_str(), name, value.data(), value.size());
+    if (size < 0 || ::lsetxattr(to.c_str(), name, value.data(), static_cast<size_t>(size), 0) == 0) continue;
+    if (errno != EPERM && errno != EOPNOTSUPP) return errno_error(fmt::format("attribute {} of {}", name, to.string()));
+  }
+  return {};
+}
+
+// Copies a symbolic link, FIFO, socket or device.
+Result<void> clone_special(const std::filesystem::path& source, const struct stat& st,
                            const std::filesystem::path& to) {
+  const bool is_link = S_ISLNK(st.st_mode);
   std::error_code failed;
-  std::filesystem::copy_symlink(source, to, failed);
+  if (is_link) std::filesystem::copy_symlink(source, to, failed);
   if (failed) return errno_error(to.string(), failed);
+  if (!is_link && ::mknod(to.c_str(), st.st_mode & S_IFMT, st.st_rdev) != 0) return errno_error(to.string());
   if (::lchown(to.c_str(), st.st_uid, st.st_gid) != 0 && errno != EPERM) return errno_error(to.string());
+  ::lremovexattr(to.c_str(), "system.posix_acl_access");  // if the directory has a default ACL
+  if (Result<void> copied = clone_xattrs_by_path(source, to); !copied) return copied;
+  if (!is_link && ::fchmodat(AT_FDCWD, to.c_str(), st.st_mode & ACCESSPERMS, AT_SYMLINK_NOFOLLOW) != 0)
+    return errno_error(to.string());
   const timespec times[2] = {st.st_atim, st.st_mtim};
   if (::utimensat(AT_FDCWD, to.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0) return errno_error(to.string());
   return {};
@@ -71,7 +91,7 @@ Result<void> clone_anything(const std::filesystem::path& source, const std::file
   if (::lstat(source.c_str(), &st) != 0) return errno_error(source.string());
   if (name_is_taken(to)) return Error(ErrorCode::kExists, to.string() + " exists already: choose a new name");
   if (S_ISDIR(st.st_mode)) return clone_tree(source, to);
-  if (S_ISLNK(st.st_mode)) return clone_symlink(source, st, to);
+  if (!S_ISREG(st.st_mode)) return clone_special(source, st, to);
   return clone_file({.file = source, .to = to, .keep_times = true});
 }
 

@@ -109,6 +109,7 @@ def clones_and_restores_equal_the_original(cluster):
     one, two = start(cluster, 2)
     tree, kept = f"{one}/tree", f"{one}/tree/.snapshots/good"
     make_varied_tree(tree)
+    os.setxattr(f"{tree}/link", "trusted.label", b"kept", follow_symlinks=False)
     cairn("trash", "set", tree, "1d")
     before, inode = describe(tree), os.stat(tree).st_ino
     cairn("clone", "-r", tree, f"{one}/clone/")
@@ -130,11 +131,12 @@ def clones_and_restores_equal_the_original(cluster):
     assert found == after
     assert os.stat(tree).st_ino == inode and snapshot_names(tree) == ["good"] and len(trash_paths(tree)) <= len(trash)
 
-    # Parts: a file that has changed, and a link and a directory that are missing.
+    # Parts: a file that has changed, and a link, a FIFO and a directory that are missing.
     write(f"{tree}/sparse", b"newer")
-    run(["rm", "-r", f"{tree}/link", f"{tree}/with space"])
-    for name in ("sparse", "link", "with space"):
+    run(["rm", "-rf", f"{tree}/link", f"{tree}/fifo", f"{tree}/with space"])
+    for name in ("sparse", "link", "fifo", "with space"):
         cairn("snapshot", "restore", f".snapshots/good/{name}", cwd=tree)
+    assert os.getxattr(f"{tree}/link", "trusted.label", follow_symlinks=False) == b"kept"
     assert read(f"{tree}/sparse.before-good") == b"newer"
     os.unlink(f"{tree}/sparse.before-good")
     os.utime(tree, ns=(0, before[""]["mtime"]))
