@@ -182,6 +182,7 @@ Task<Result<WriteResult>> StoreSet::write(ChunkWrite write, TimePoint deadline) 
   if (first && done) {
     removing_.erase(chunk);
     places_.put(chunk, *number);
+    placed_.notify_all();
   }
   if (first && done.failed_with(ErrorCode::kNoSpace)) places_.forget(chunk);  // a retry may choose another directory
   co_return done;
