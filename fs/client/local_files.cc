@@ -114,6 +114,13 @@ std::vector<InodeId> LocalFiles::open_inodes() {
   return open;
 }
 
+// The masters accept no commit for a file in the trash once no mount has the file open. Without current attributes,
+// another mount may have removed the file.
+static bool may_report_close(const Inode& inode) {
+  const bool may_be_removed = inode.edition == 0 || inode.attributes.nlink == 0;
+  return inode.opening == 0 && !(may_be_removed && inode.writer() && inode.writer()->uncommitted());
+}
+
 Task<void> LocalFiles::tell_closed() {
   bool more = false;
   for (;;) {
@@ -124,7 +131,7 @@ Task<void> LocalFiles::tell_closed() {
     for (InodeId id : closed_) {
       more = request.inodes.size() == kClosedAtOnce;
       if (more) break;
-      if (inodes_.find(id)->opening == 0) request.inodes.push_back(id);
+      if (may_report_close(*inodes_.find(id))) request.inodes.push_back(id);
     }
     if (request.inodes.empty()) {
       if (!slept) co_return;

@@ -231,6 +231,23 @@ TEST_F(Trees, AFileInTheTrashGetsItsLastWritesAlthoughItsNameWasNotCached) {
   EXPECT_EQ(trash->entries[0].size, 14u);
 }
 
+TEST_F(Trees, AFileInTheTrashGetsItsLastWritesFromSlowChunkservers) {
+  start();
+  change(SetTreeOp{.trash_ms = 600'000});
+  const HandleId handle = *write_unsynced(0, "a", "first");
+  ASSERT_TRUE(remove("a"));
+  for (size_t i = 0; i < 3; ++i)
+    cluster_->server(i).pause();
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle, "first and last"); }));
+  simulator().run_for(1s);
+  for (size_t i = 0; i < 3; ++i)
+    cluster_->server(i).resume();
+  simulator().run_for(30s);
+  auto trash = on<ListTrashReply>(0, [&](FS& fs) { return ask_about_trees(fs, top_, ListTrashRequest{}); });
+  ASSERT_TRUE(trash && trash->entries.size() == 1);
+  EXPECT_EQ(trash->entries[0].size, 14u);
+}
+
 TEST_F(Trees, AnIdleMountReturnsItsPartOfAQuota) {
   start();
   change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
