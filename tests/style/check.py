@@ -39,10 +39,10 @@ def beginning() -> str:
 
 
 def new_lines(since: str) -> dict[str, set[int]]:
-    """The numbers of the new lines, by file. Ignores deleted files."""
+    """The numbers of the new lines, by file. Ignores deleted files, and the old lines of moved ones."""
     lines: dict[str, set[int]] = collections.defaultdict(set)
     path = ""
-    for line in run("git", "diff", "-U0", "--no-renames", since, "--", ".", ":!tests/fuzz/corpus").split("\n"):
+    for line in run("git", "diff", "-U0", "--find-renames", since, "--", ".", ":!tests/fuzz/corpus").split("\n"):
         if line.startswith("+++ "):
             path = line[6:]
         elif hunk := HUNK.match(line):
