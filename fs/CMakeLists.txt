@@ -1,3 +1,4 @@
 add_subdirectory(client)
 add_subdirectory(fuse)
+add_subdirectory(mount)
 add_subdirectory(cli)

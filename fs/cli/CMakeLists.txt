@@ -50,4 +50,4 @@ cairn_executable(cairn
     snapshot_restore.cc
     trash_restore.cc
     usage.cc
-  DEPS cairn::typed_values cairn::tree_listings cairn::master_check cairn::master_commands cairn::fuse cairn::http cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::typed_values cairn::tree_listings cairn::master_check cairn::master_commands cairn::mount cairn::http cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -16,7 +16,7 @@
 #include "common/tls/credentials.h"
 #include "common/tls/tls_settings.h"
 #include "fs/cli/masters.h"
-#include "fs/fuse/mount_registry.h"
+#include "fs/mount/mount_registry.h"
 
 namespace cairn {
 

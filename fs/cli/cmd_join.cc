@@ -28,7 +28,7 @@
 #include "fs/cli/masters.h"
 #include "fs/cli/mounted_directory.h"
 #include "fs/cli/output.h"
-#include "fs/fuse/exec_arguments.h"
+#include "fs/mount/exec_arguments.h"
 
 namespace cairn {
 

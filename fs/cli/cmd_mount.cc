@@ -29,8 +29,8 @@
 #include "fs/cli/mount_words.h"
 #include "fs/cli/output.h"
 #include "fs/fuse/kernel_mount.h"
-#include "fs/fuse/mount_registry.h"
-#include "fs/fuse/run_mount.h"
+#include "fs/mount/mount_registry.h"
+#include "fs/mount/run_mount.h"
 
 namespace cairn {
 

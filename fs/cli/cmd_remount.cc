@@ -15,9 +15,9 @@
 #include "fs/cli/exit_status.h"
 #include "fs/cli/mount_tools.h"
 #include "fs/cli/output.h"
-#include "fs/fuse/mount_registry.h"
-#include "fs/fuse/restart/holder.h"
-#include "fs/fuse/restart/remounts.h"
+#include "fs/mount/mount_registry.h"
+#include "fs/mount/restart/holder.h"
+#include "fs/mount/restart/remounts.h"
 
 namespace cairn {
 

@@ -29,7 +29,7 @@
 #include "fs/cli/master_group.h"
 #include "fs/cli/masters.h"
 #include "fs/cli/output.h"
-#include "fs/fuse/exec_arguments.h"
+#include "fs/mount/exec_arguments.h"
 
 extern char** environ;
 

@@ -15,7 +15,7 @@
 #include "common/base/result.h"
 #include "fs/cli/cluster_place.h"
 #include "fs/fuse/kernel_mount.h"
-#include "fs/fuse/process_id.h"
+#include "fs/mount/process_id.h"
 
 namespace cairn {
 

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/runtime/posix_disk.h"
-#include "fs/fuse/mount_registry.h"
+#include "fs/mount/mount_registry.h"
 
 namespace cairn {
 

@@ -71,7 +71,7 @@ Result<std::string> unwritten_at_end(Disk& disk, const MountRecord& record) {
   if (record.log_file.empty()) return std::string();
   Result<std::string> log = read_file(disk, record.log_file);
   if (!log) return log.error();
-  // fs/fuse/mount_process.cc logs what was left, then how it ended. The next mount at the same place may already write
+  // fs/mount/mount_process.cc logs what was left, then how it ended. The next mount at the same place may already write
   // to the same log.
   std::optional<std::string_view> ended = last_line_of(*log, " mount.ended ", record.process.pid);
   if (!ended) return Error(ErrorCode::kIo, "the mount's process has died; see " + record.log_file);

@@ -7,7 +7,7 @@
 
 #include "common/runtime/disk.h"
 #include "fs/fuse/kernel_mount.h"
-#include "fs/fuse/mount_registry.h"
+#include "fs/mount/mount_registry.h"
 
 namespace cairn {
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "common/base/result.h"
-#include "fs/fuse/run_mount.h"
+#include "fs/mount/run_mount.h"
 
 namespace cairn {
 

@@ -1,4 +1,4 @@
-# The FUSE filesystem. No other library uses libfuse.
+# The conversation with the kernel. No other library uses libfuse.
 cairn_library(fuse
   SOURCES
     answers.cc
@@ -7,20 +7,14 @@ cairn_library(fuse
     command_proofs.cc
     directory_moves.cc
     fuse_server.cc
-    guardian.cc
-    guardian_link.cc
-    hang_watch.cc
     inode_limit.cc
     kept_requests.cc
     kernel_channel.cc
-    kernel_connection.cc
     kernel_device.cc
     kernel_inode.cc
     kernel_mount.cc
     kernel_pages.cc
     loop_watch.cc
-    mount_process.cc
-    mount_registry.cc
     name_recalls.cc
     notifications.cc
     notifier.cc
@@ -37,22 +31,9 @@ cairn_library(fuse
     page_recalls.cc
     page_traffic.cc
     proc_file.cc
-    process_id.cc
     removers.cc
     reply.cc
     requests.cc
-    restart/holder.cc
-    restart/kept_credentials.cc
-    restart/mount_keeper.cc
-    restart/process_lock.cc
-    restart/remounts.cc
-    restart/socket_messages.cc
-    restart/succession.cc
-    restart/successor.cc
-    run_files.cc
-    run_mount.cc
-    session.cc
     size_notices.cc
-    user_mount.cc
-  DEPS cairn::client cairn::http cairn::tls cairn::runtime cairn::base
+  DEPS cairn::client cairn::runtime cairn::base
   PRIVATE_DEPS fuse3::static)

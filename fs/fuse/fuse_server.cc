@@ -76,6 +76,16 @@ Result<void> FuseServer::open(std::vector<std::string> arguments) {
   return {};
 }
 
+Result<void> FuseServer::mount(const std::string& mountpoint) {
+  if (fuse_session_mount(session_.get(), mountpoint.c_str()) != 0)
+    return Error(ErrorCode::kIo, "mounting on " + mountpoint + " failed");
+  return {};
+}
+
+int FuseServer::device() const {
+  return fuse_session_fd(session_.get());
+}
+
 Result<void> FuseServer::attach(KernelDevice& device, int fd) {
   device_ = &device;
   return channel_.attach(session_.get(), fd, device);

@@ -12,10 +12,10 @@
 #include "common/runtime/world.h"
 #include "fs/client/file_system.h"
 #include "fs/fuse/kernel_channel.h"
+#include "fs/fuse/kernel_features.h"
 #include "fs/fuse/kernel_inode.h"
 #include "fs/fuse/notifier.h"
 #include "fs/fuse/open_directory.h"
-#include "fs/fuse/run_mount.h"
 
 struct fuse_session;
 
@@ -43,7 +43,10 @@ class FuseServer {
 
   // Creates libfuse's session from command-line arguments.
   Result<void> open(std::vector<std::string> arguments);
-  fuse_session* session() { return session_.get(); }
+  // Mounts the open session in the kernel.
+  Result<void> mount(const std::string& mountpoint);
+  // The descriptor of /dev/fuse, after mount() or attach().
+  int device() const;
   // Requests come from this device from now on. It must outlive the server. `fd` is the descriptor for libfuse.
   Result<void> attach(KernelDevice& device, int fd);
 

@@ -18,8 +18,8 @@
 #include "common/base/result.h"
 #include "fs/fuse/kept_requests.h"
 #include "fs/fuse/kernel_device.h"
+#include "fs/fuse/kernel_features.h"
 #include "fs/fuse/notifications.h"
-#include "fs/fuse/run_mount.h"
 
 struct fuse_conn_info;
 struct fuse_session;

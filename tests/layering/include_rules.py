@@ -48,8 +48,9 @@ MAY_INCLUDE = {
     "fs/client": ["common/base", "common/locks", "common/namespace", "common/runtime", "common/proto",
                   "common/rpc"],
     "fs/fuse": ["common/*", "fs/client"],
+    "fs/mount": ["common/*", "fs/client", "fs/fuse"],
     # `cairn mount` belongs to the command line, and `cairn fsck` checks the records itself.
-    "fs/cli": ["common/*", "fs/client", "fs/fuse", "master/check", "master/core/command_codec.h"],
+    "fs/cli": ["common/*", "fs/client", "fs/fuse", "fs/mount", "master/check", "master/core/command_codec.h"],
     "fs": ["common/*", "fs/*"],
     "tests": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/*"],
     "bench": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/support",
@@ -82,7 +83,7 @@ LIBRARY_HOMES = {
     "openssl/*": ["common/base", "common/tls"],
     "liburing*": ["common/runtime"],
     "boost/beast*": ["common/http"],
-    "boost/asio*": ["common/runtime", "common/rpc", "common/http", "fs/fuse"],
+    "boost/asio*": ["common/runtime", "common/rpc", "common/http"],
     "fuse*": ["fs/fuse"],
     "raft*": ["master/consensus"],
 }

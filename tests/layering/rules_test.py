@@ -258,17 +258,17 @@ class Seams(unittest.TestCase):
     def test_the_loop_of_a_mount_waits_for_nothing_that_its_callers_hold(self):
         for text in self.HELD_UP:
             with self.subTest(text):
-                self.assertEqual(1, len(seam_rules.check_text("fs/fuse/session.cc", text)))
+                self.assertEqual(1, len(seam_rules.check_text("fs/mount/session.cc", text)))
                 self.assertEqual(1, len(seam_rules.check_text("fs/client/mount.cc", text)))
                 self.assertEqual([], seam_rules.check_text("fs/cli/cmd_mount.cc", text))
-                self.assertEqual([], seam_rules.check_text("fs/fuse/run_mount.cc", text))
+                self.assertEqual([], seam_rules.check_text("fs/mount/run_mount.cc", text))
 
     def test_what_the_loop_calls_by_the_same_names_is_fine(self):
         for text in ("co_await file_system_.open(inode, flags);", "Task<void> FuseOps::open(Reply reply);",
                      "reply.stat(found);", "::write(fd, text, size);", "::fcntl(fd, F_GETFL);",
                      "log_warning(event, fields);", "[&disk = world_.disk(), record] { return f(disk, record); }"):
             with self.subTest(text):
-                self.assertEqual([], [str(f) for f in seam_rules.check_text("fs/fuse/session.cc", text)])
+                self.assertEqual([], [str(f) for f in seam_rules.check_text("fs/mount/session.cc", text)])
 
     def test_what_looks_alike_is_fine(self):
         for text in self.GOOD:

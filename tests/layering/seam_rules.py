@@ -34,7 +34,7 @@ RAW_SEAMS = [
 # The event loop of a mount must not wait for anything that a program using this mount can block. Any path may lead into
 # the mount. Reading much of /proc waits for locks of the process that it describes. The reader of standard error may
 # first have to write to the mount.
-MOUNT_FOLDERS = ["fs/fuse/*", "fs/client/*"]
+MOUNT_FOLDERS = ["fs/mount/*", "fs/fuse/*", "fs/client/*"]
 HELD_UP_BY_CALLERS = re.compile(
     r"\b(?:std\s*::\s*)?(?:[io]?fstream|filebuf)\b(?!\s*>)|\bf(?:re)?open\s*\("
     r"|(?<![\w>])::\s*(?:open|openat|creat|stat|lstat|fstatat|statx|access|faccessat|readlink|unlink|rename|mkdir|opendir"
@@ -47,17 +47,17 @@ HELD_UP_BY_CALLERS = re.compile(
 # Files that may do so, and why this is safe.
 OFF_THE_LOOP = {
     "fs/fuse/proc_file.cc": "the one place that looks at callers: files of /proc that take no lock which they may hold",
-    "fs/fuse/kernel_connection.cc": "files of /sys, and what a PinnedMount does",
+    "fs/mount/kernel_connection.cc": "files of /sys, and what a PinnedMount does",
     "fs/fuse/kernel_mount.cc": "the kernel's list of mounts; what may wait runs on a pool",
-    "fs/fuse/process_id.cc": "of this process and its parent; else for commands",
-    "fs/fuse/mount_registry.cc": "for commands, and on the thread of RunFiles",
-    "fs/fuse/run_mount.cc": "before there is a mount, or when its loop has ended",
-    "fs/fuse/user_mount.cc": "before there is a mount",
-    "fs/fuse/guardian.cc": "another process",
-    "fs/fuse/restart/holder.cc": "another process",
-    "fs/fuse/restart/remounts.cc": "in the watchdog, and for a command",
-    "fs/fuse/restart/socket_messages.cc": "only the watchdog and commands use paths",
-    "fs/fuse/restart/successor.cc": "before the loop exists",
+    "fs/mount/process_id.cc": "of this process and its parent; else for commands",
+    "fs/mount/mount_registry.cc": "for commands, and on the thread of RunFiles",
+    "fs/mount/run_mount.cc": "before there is a mount, or when its loop has ended",
+    "fs/mount/user_mount.cc": "before there is a mount",
+    "fs/mount/guardian.cc": "another process",
+    "fs/mount/restart/holder.cc": "another process",
+    "fs/mount/restart/remounts.cc": "in the watchdog, and for a command",
+    "fs/mount/restart/socket_messages.cc": "only the watchdog and commands use paths",
+    "fs/mount/restart/successor.cc": "before the loop exists",
 }
 
 UNFINISHED = re.compile(r"\b(?:TODO|FIXME|XXX|HACK)\b")

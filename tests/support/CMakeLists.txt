@@ -27,7 +27,7 @@ cairn_library(sim_kernel
     sim_kernel_names.cc
     sim_kernel_pages.cc
     sim_watchdog.cc
-  DEPS cairn::fuse cairn::runtime cairn::sim_cluster)
+  DEPS cairn::mount cairn::runtime cairn::sim_cluster)
 
 # main() of the GoogleTest programs.
 add_library(cairn_test_main STATIC test_main.cc)

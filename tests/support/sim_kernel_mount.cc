@@ -3,6 +3,7 @@
 #include <fcntl.h>
 
 #include "common/base/check.h"
+#include "fs/mount/run_mount.h"
 
 namespace cairn {
 

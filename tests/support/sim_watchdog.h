@@ -1,4 +1,4 @@
-// SimWatchdog replaces the process of a simulated mount, like the real watchdog (fs/fuse/guardian.h). It keeps the
+// SimWatchdog replaces the process of a simulated mount, like the real watchdog (fs/mount/guardian.h). It keeps the
 // StateMemory, and it is the process's KernelDevice, so that the process can die before and after every message: to and
 // from its kernel, the masters and the chunkservers.
 //
@@ -14,7 +14,7 @@
 #include <memory>
 #include <optional>
 
-#include "fs/fuse/restart/socket_messages.h"
+#include "fs/mount/restart/socket_messages.h"
 #include "tests/support/sim_cluster.h"
 #include "tests/support/sim_kernel.h"
 

@@ -6,7 +6,7 @@ function(cairn_system_test NAME SCRIPT)
 endfunction()
 
 # A test program, not installed: an in-memory file system with the real FUSE side.
-cairn_test_program(memory_mount SOURCES memory_mount.cc DEPS cairn::fuse cairn::memory_file_system)
+cairn_test_program(memory_mount SOURCES memory_mount.cc DEPS cairn::mount cairn::memory_file_system)
 
 # Also a test program: damages a metadata dump.
 cairn_test_program(damage_dump SOURCES damage_dump.cc DEPS cairn::master_namespace cairn::dump)
@@ -19,7 +19,7 @@ cairn_test(fuse_memory_test
     fuse_memory_test.cc
     fuse_recall_test.cc
     mount_fixture.cc
-  DEPS cairn::fuse
+  DEPS cairn::mount
   LABELS system asan
   NEEDS memory_mount)
 cairn_long_test(fuse_memory_long_test PROGRAM fuse_memory_test SOURCE fuse_recall_test.cc LABELS system NEEDS memory_mount)

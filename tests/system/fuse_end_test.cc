@@ -16,8 +16,8 @@
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/real_world.h"
-#include "fs/fuse/kernel_connection.h"
 #include "fs/fuse/kernel_mount.h"
+#include "fs/mount/kernel_connection.h"
 #include "tests/system/mount_fixture.h"
 
 namespace cairn {

@@ -8,7 +8,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#include "fs/fuse/kernel_connection.h"
+#include "fs/mount/kernel_connection.h"
 #include "tests/system/mount_fixture.h"
 
 namespace cairn {

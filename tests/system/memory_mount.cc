@@ -10,7 +10,7 @@
 #include <unistd.h>
 #include <utility>
 
-#include "fs/fuse/run_mount.h"
+#include "fs/mount/run_mount.h"
 #include "tests/support/memory_file_system.h"
 
 namespace {

@@ -19,7 +19,7 @@
 
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
-#include "fs/fuse/kernel_connection.h"
+#include "fs/mount/kernel_connection.h"
 
 extern char** environ;
 

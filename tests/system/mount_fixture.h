@@ -14,7 +14,7 @@
 #include <sys/stat.h>
 #include <vector>
 
-#include "fs/fuse/mount_registry.h"
+#include "fs/mount/mount_registry.h"
 #include "tests/support/patience.h"
 
 namespace cairn {

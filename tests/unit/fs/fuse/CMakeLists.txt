@@ -8,7 +8,6 @@ cairn_test(fuse_test
     kernel_channel_test.cc
     kernel_inode_test.cc
     kernel_mount_test.cc
-    mount_registry_test.cc
     notifier_test.cc
     open_directory_test.cc
     own_users_test.cc
@@ -17,6 +16,4 @@ cairn_test(fuse_test
     reply_test.cc
     size_notices_test.cc
     stale_callers_test.cc
-    succession_test.cc
-    user_mount_test.cc
   DEPS cairn::fuse fuse3::static)

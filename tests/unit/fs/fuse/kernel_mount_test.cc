@@ -3,8 +3,6 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "fs/fuse/process_id.h"
-
 namespace cairn {
 namespace {
 
@@ -45,16 +43,6 @@ TEST(KernelMounts, ASourceNamesItsMasters) {
   EXPECT_EQ("a:1,b:2", masters_of_source("cairn#a:1,b:2"));
   EXPECT_EQ("", masters_of_source("a:1"));
   EXPECT_EQ("", masters_of_source(""));
-}
-
-TEST(ProcessId, AnIdThatWasUsedAgainIsAnotherProcess) {
-  std::optional<ProcessId> self = find_process(::getpid());
-  ASSERT_TRUE(self);
-  EXPECT_TRUE(is_alive(*self));
-  EXPECT_FALSE(is_alive({.pid = self->pid, .start_time = self->start_time + 1}));
-  EXPECT_FALSE(is_alive({}));
-  EXPECT_FALSE(find_process(1 << 30));
-  EXPECT_FALSE(is_zombie(::getpid()));
 }
 
 }  // namespace

@@ -1,0 +1,398 @@
+#include "fs/mount/mount_process.h"
+
+#include <algorithm>
+#include <csignal>
+#include <cstdlib>
+#include <sys/prctl.h>
+#include <unistd.h>
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/base/log_thread.h"
+#include "common/runtime/notify_ready.h"
+
+namespace cairn {
+
+namespace {
+
+// How long after SIGTERM programs can still use open files. Then they get ENOTCONN.
+constexpr Duration kDetachGrace = std::chrono::seconds(3);
+
+// One request to end may arrive as several signals: a service manager signals each process, and the watchdog passes its
+// signal on. If the watchdog is killed, one signal comes for each of its threads.
+constexpr Duration kOneRequest = std::chrono::seconds(1);
+constexpr size_t kUnsyncedLogged = 20;
+constexpr Duration kFlushForSuccessor = std::chrono::seconds(4);
+constexpr std::chrono::milliseconds kLogWaitAtHandOver(20);
+
+Task<Result<std::unique_ptr<FileSystem>>> connect_file_system(World& world, const MountOptions& options) {
+  return options.connect ? options.connect(world, options.client) : FileSystem::connect(world, options.client);
+}
+
+// Finds the directory at this path of the cluster. Does not follow symlinks, which may lead anywhere.
+Task<Result<InodeId>> find_root(FileSystem* file_system, std::string path) {
+  InodeId found = kRootInode;
+  for (size_t begin = 0; begin < path.size();) {
+    size_t end = std::min(path.find('/', begin), path.size());
+    std::string name = path.substr(begin, end - begin);
+    begin = end + 1;
+    if (name.empty() || name == ".") continue;
+    if (name == "..") co_return Error(ErrorCode::kInvalid, "subdir " + path + ": the path must not contain '..'");
+    Result<Entry> entry = co_await file_system->lookup(found, name);
+    if (!entry) co_return entry.error().in("subdir " + path);
+    std::string upto = path.substr(0, end);
+    if (!entry->attributes.inode) co_return Error(ErrorCode::kNotFound, "subdir " + upto + " does not exist");
+    if (entry->attributes.type != FileType::kDirectory)
+      co_return Error(ErrorCode::kNotDirectory, "subdir " + upto + " is not a directory");
+    found = entry->attributes.inode;
+  }
+  co_return found;
+}
+
+// How often the run file is compared with the current masters.
+constexpr Duration kNoteMastersInterval = std::chrono::seconds(1);
+
+std::string text_of(const std::vector<Address>& masters) {
+  std::string text;
+  for (const Address& master : masters) {
+    if (!text.empty()) text += ',';
+    text += to_string(master);
+  }
+  return text;
+}
+
+}  // namespace
+
+void Readiness::tell(const std::string& text) {
+  if (!pipe_) return;
+  [[maybe_unused]] ssize_t written = ::write(pipe_.fd(), text.data(), text.size());  // the reader may be gone
+  pipe_ = {};
+}
+
+void Readiness::ready() {
+  if (!pipe_) notify_ready();  // a foreground mount may be a systemd service
+  tell("ready\n");
+}
+
+void Readiness::failed(const std::string& why) {
+  if (!pipe_) untold_ = why;
+  tell(why + "\n");
+}
+
+MountProcess::MountProcess(RealWorld& world, MountOptions options, std::shared_ptr<const Credentials> credentials,
+                           GuardianLink& guardian, Readiness& readiness)
+    : world_(world),
+      options_(std::move(options)),
+      credentials_(std::move(credentials)),
+      guardian_(guardian),
+      readiness_(readiness),
+      record_(new_mount_record(options_.mountpoint, text_of(options_.client.masters))),
+      pool_(world.make_pool("mount", 2)),
+      run_files_(world),
+      control_(world.executor(), world.clock(), world.transport(),
+               {.keep_alive = false, .accept_failed_event = "control.accept_failed"}),
+      changed_(world.executor()),
+      tasks_(world.executor(), world.clock()),
+      endless_tasks_(world.executor(), world.clock()) {
+  record_.log_file = options_.log_file;
+  options_.client.mountpoint = options_.mountpoint;
+}
+
+Task<int> MountProcess::run() {
+  guardian_.loop().begin();
+  endless_tasks_.spawn(count_passes());
+  endless_tasks_.spawn(watch_signals());
+  Result<void> started = co_await start();
+  if (!started) {
+    readiness_.failed(started.error().context.empty() ? started.error().message() : started.error().context);
+    log_error("mount.failed", "mountpoint={} error={}", quoted(options_.mountpoint), quoted(started.error().message()));
+    if (options_.succession) {  // the mount and its session must stay for the next attempt
+      flush_log(std::chrono::seconds(1));
+      std::_Exit(1);
+    }
+  } else {
+    readiness_.ready();
+    log_info("mount.ready", "mountpoint={} masters={} device=0:{}", quoted(options_.mountpoint),
+             text_of(options_.client.masters), session_->connection().device_minor());
+    while (!over_ && signals_ == 0)
+      co_await changed_.wait();
+  }
+  co_await detach();
+  int status = co_await finish();
+  co_return started ? status : 1;
+}
+
+Task<Result<void>> MountProcess::start() {
+  // While the kernel writes back pages of our own mount, memory allocations here must not wait for it.
+  ::prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);  // ignores a missing permission: the flag is optional
+  Result<void> done = open_memory();
+  if (!done) co_return done;
+  Result<std::unique_ptr<FileSystem>> connected = co_await connect_file_system(world_, options_);
+  if (!connected) co_return connected.error();
+  file_system_ = std::move(*connected);
+  if (options_.succession) {
+    done = take_over();
+  } else {
+    done = co_await mount_new();
+  }
+  if (!done) co_return done;
+  record_.cluster = file_system_->cluster();
+  record_.device_minor = session_->connection().device_minor();
+  if (guardian_.memory() >= 0) record_.watchdog_socket = watchdog_socket(record_.guardian.pid);
+  done = co_await run_files_.write(record_);
+  // Programs depend on a mount that exists already, so it continues even if the run directory is full.
+  record_outdated_ = !done;
+  recorded_ = done || options_.succession;
+  if (!done && recorded_) log_warning("mount.run_file", "error={}", quoted(done.error().message()));
+  // The previous process still has its socket open if the kernel holds it up while it exits.
+  const MountRecord socket{.socket = record_.socket};
+  if (options_.succession) co_await run_files_.remove(socket);
+  if (recorded_) done = serve_control_socket();
+  if (!done && !options_.succession) co_return done;
+  if (!done) log_warning("mount.run_file", "error={}", quoted(done.error().message()));
+  tasks_.spawn(note_masters());
+  orders_ = world_.watch_readable(guardian_.socket(), [this] { hear_watchdog(); });
+  guardian_.ready();
+  co_return Result<void>();
+}
+
+Task<Result<void>> MountProcess::mount_new() {
+  if (signals_ > 0) co_return Error(ErrorCode::kCancelled, "stopped by a signal");
+  Result<InodeId> root = co_await find_root(file_system_.get(), options_.subdir);
+  if (!root) co_return root.error();
+  kept_.root = root->value;
+  keep_mount();
+  session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, *root, guardian_.loop());
+  Result<void> mounted = session_->mount();
+  if (!mounted) co_return mounted;
+  guardian_.mounted(session_->connection(), session_->device());
+  tell_session();
+  tasks_.spawn(watch_session());
+  Result<void> initialised = co_await session_->initialised();
+  co_return initialised;
+}
+
+// ---------------------------------------------------------------- the previous process, and the next one
+
+Result<void> MountProcess::open_memory() {
+  ClientOptions& client = options_.client;
+  client.memory = std::make_shared<StateMemory>();
+  Counter& restarts = world_.metrics().counter("cairn_mount_restarts_total", "times that the process was replaced");
+  if (guardian_.memory() < 0) return {};
+  if (options_.succession)
+    inherited_device_ = std::make_unique<DeviceFile>(world_, options_.succession->files.device, guardian_.loop());
+  Result<std::shared_ptr<StateMemory>> opened =
+      StateMemory::open(guardian_.memory(), [this](uint64_t request) { return inherited_device_->awaits(request); });
+  if (!opened) return opened.error();
+  client.memory = std::move(*opened);
+  if (!options_.succession) return {};
+  std::vector<StateMemory::Found<KeptMount>> found = client.memory->take<KeptMount>();
+  if (found.empty()) return Error(ErrorCode::kCorrupt, "the state of the previous process is damaged");
+  kept_ = found.front().value;
+  kept_record_ = std::move(found.front().record);
+  record_.masters = found.front().tail;
+  add_masters(client.masters, record_.masters);
+  restarts.add(static_cast<double>(++kept_.restarts));
+  keep_mount();
+  client.starts_new_session = options_.succession->failed_starts >= Succession::kFailedStartsTrusted;
+  client.restarts = {.count = static_cast<uint32_t>(kept_.restarts),
+                     .reason = options_.succession->reason,
+                     .planned = options_.succession->planned,
+                     .ago_ms = 0,
+                     .program = client.program};
+  return {};
+}
+
+void MountProcess::keep_mount() {
+  options_.client.memory->put(kept_record_, kept_, record_.masters);
+}
+
+Result<void> MountProcess::take_over() {
+  session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, InodeId(kept_.root), guardian_.loop());
+  Result<void> taken = session_->take_over(*options_.succession, std::move(inherited_device_));
+  if (!taken) return taken;
+  tell_session();
+  tasks_.spawn(watch_session());
+  return {};
+}
+
+void MountProcess::hear_watchdog() {
+  const GuardianLink::Order order = guardian_.hear();
+  if (order == GuardianLink::Order::kHandOver) tasks_.spawn(hand_over());
+  if (order != GuardianLink::Order::kNone) orders_.reset();
+}
+
+// Ends like a crash, so that both need only one path. Requests are served until then.
+Task<void> MountProcess::hand_over() {
+  log_info("mount.handing_over", "mountpoint={} pid={}", quoted(options_.mountpoint), ::getpid());
+  const TimePoint deadline = world_.clock().now() + kFlushForSuccessor;
+  tasks_.spawn(flush_for_successor(deadline));
+  for (Result<void> in_time; !flushed_ && in_time;)
+    in_time = co_await changed_.wait_until(world_.clock(), deadline);
+  if (over_ || signals_ > 0) co_return;
+  flush_log(kLogWaitAtHandOver);
+  options_.client.memory->commit();
+  guardian_.handed_over();
+  std::_Exit(0);
+}
+
+Task<void> MountProcess::flush_for_successor(TimePoint deadline) {
+  (void)co_await file_system_->drain(deadline);  // the successor does the rest
+  flushed_ = true;
+  changed_.notify_all();
+}
+
+// ---------------------------------------------------------------- while mounted
+
+void MountProcess::tell_session() {
+  if (file_system_->session() == session_told_) return;
+  session_told_ = file_system_->session();
+  guardian_.session(session_told_);
+}
+
+Task<void> MountProcess::count_passes() {
+  for (;;) {
+    Result<void> slept = co_await endless_tasks_.sleep_for(LoopWatch::kCountEvery);
+    if (!slept) co_return;
+    guardian_.loop().count_pass();
+  }
+}
+
+// The mountpoint is free, but writing back the remaining data may take minutes. The files of this mount get other
+// names, so that the next mount there can use the usual ones immediately.
+Task<void> MountProcess::leave_mountpoint() {
+  if (!recorded_) co_return;
+  MountRecord before = std::exchange(record_, left_mount_record(record_));
+  Result<void> recorded = co_await run_files_.write(record_);
+  if (recorded) recorded = serve_control_socket();
+  if (!recorded) log_warning("mount.run_file", "error={}", quoted(recorded.error().message()));
+  co_await run_files_.remove(before);
+}
+
+// The masters may change while the filesystem is mounted. Commands that find the cluster through this mount need the
+// current ones.
+Task<void> MountProcess::note_masters() {
+  for (;;) {
+    Result<void> slept = co_await tasks_.sleep_for(kNoteMastersInterval);
+    if (!slept) co_return;
+    tell_session();
+    std::string masters = text_of(file_system_->masters());
+    const bool changed = !masters.empty() && masters != record_.masters;
+    if (!changed && !record_outdated_) continue;
+    if (changed) record_.masters = std::move(masters);
+    keep_mount();
+    Result<void> written = co_await run_files_.write(record_);
+    record_outdated_ = !written;
+    if (!written && changed) log_warning("mount.run_file", "error={}", quoted(written.error().message()));
+  }
+}
+
+Task<void> MountProcess::watch_signals() {
+  for (;;) {
+    int signal = co_await world_.next_signal();
+    if (signal == SIGHUP && !options_.foreground) {  // like daemons; a foreground mount ends with its terminal
+      reopen_log();
+      continue;
+    }
+    const TimePoint now = world_.clock().now();
+    if (signals_ > 0 && now < asked_to_end_ + kOneRequest) continue;
+    asked_to_end_ = now;
+    ++signals_;
+    guardian_.ending();
+    log_info("mount.signal", "signal={} count={}", signal, signals_);
+    changed_.notify_all();
+    const bool waits_for_masters = !file_system_ && !options_.succession;  // nothing is mounted yet
+    if (signals_ < 2 && !waits_for_masters) continue;
+    // The second request means immediately. The watchdog unmounts.
+    if (waits_for_masters) readiness_.failed("stopped by a signal");
+    log_unsynced();
+    flush_log(std::chrono::seconds(1));
+    std::_Exit(1);
+  }
+}
+
+Task<void> MountProcess::watch_session() {
+  end_ = co_await session_->ended();
+  over_ = true;
+  changed_.notify_all();
+}
+
+// Unmounts. The session ends when the last file is closed, or after kDetachGrace.
+Task<void> MountProcess::detach() {
+  if (!session_ || over_) co_return;
+  // Unmounting may wait until the kernel has written back dirty pages to this mount, so it must not run on the loop.
+  tasks_.spawn(detach_on_pool());
+  TimePoint end = world_.clock().now() + kDetachGrace;
+  while (!over_ && world_.clock().now() < end) {
+    Result<void> changed = co_await changed_.wait_until(world_.clock(), end);
+    if (!changed) break;
+  }
+  if (!over_) log_info("mount.still_used", "mountpoint={} action=abort", quoted(options_.mountpoint));
+  end_ = SessionEnd::kUnmounted;
+}
+
+Task<void> MountProcess::detach_on_pool() {
+  Result<void> detached = co_await pool_->run([session = session_.get()]() -> Result<void> {
+    session->detach();
+    return {};
+  });
+  if (!detached) log_debug("mount.detach", "error={}", quoted(detached.error().message()));
+}
+
+Task<int> MountProcess::finish() {
+  bool clean = end_ == SessionEnd::kUnmounted;
+  guardian_.ending();
+  orders_.reset();
+  if (session_) {
+    if (!over_ || !clean) session_->abort();
+    co_await detach_on_pool();  // still mounted unless the kernel ended the session
+    guardian_.unmounted();
+    co_await leave_mountpoint();
+    co_await session_->stop();
+  }
+  Result<void> closed;
+  if (file_system_) {
+    size_t unsynced = file_system_->unsynced().size();
+    if (unsynced > 0) log_info("mount.flushing", "files={}", unsynced);
+    closed = co_await file_system_->close(world_.clock().now() + options_.flush_timeout);
+    if (!closed) {
+      log_error("mount.not_flushed", "error={} pid={}", quoted(closed.error().message()), ::getpid());
+      log_unsynced();
+    }
+  }
+  co_await control_.stop();
+  co_await tasks_.stop();
+  if (recorded_) co_await run_files_.remove(record_);
+  guardian_.ended_cleanly();
+  log_info("mount.ended", "mountpoint={} clean={} pid={}", quoted(options_.mountpoint), clean && closed.has_value(),
+           ::getpid());
+  co_return clean&& closed ? 0 : 1;
+}
+
+void MountProcess::log_unsynced() {
+  if (!file_system_) return;
+  std::vector<FileSystem::Unsynced> lost = file_system_->unsynced();
+  for (size_t i = 0; i < lost.size() && i < kUnsyncedLogged; ++i)
+    log_error("mount.not_written", "inode={} bytes={}", lost[i].inode, lost[i].bytes);
+  if (lost.size() > kUnsyncedLogged) log_error("mount.not_written", "further_files={}", lost.size() - kUnsyncedLogged);
+}
+
+Result<void> MountProcess::serve_control_socket() {
+  control_.handle("/metrics", metrics_page(world_.metrics(), [this] {
+                    if (session_) session_->collect();
+                  }));
+  // Without a valid certificate, the mount returns EIO after its next reconnection.
+  control_.handle("/health", health_page([this] {
+                    return credentials_ ? credentials_->still_valid(world_.clock().wall()) : Result<void>();
+                  }));
+  control_.handle_action("/sync", [this] { return answer_sync(); });
+  return control_.listen(control_address(record_));
+}
+
+Task<HttpResponse> MountProcess::answer_sync() {
+  Result<void> synced = co_await file_system_->sync_all(world_.clock().now() + options_.flush_timeout);
+  if (!synced) co_return HttpResponse{.status = 500, .body = synced.error().message() + "\n"};
+  co_return HttpResponse{.body = "ok\n"};
+}
+
+}  // namespace cairn

@@ -1,0 +1,97 @@
+#include "fs/mount/restart/successor.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <poll.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <utility>
+
+#include "common/base/printable.h"
+#include "common/runtime/boot_clock.h"
+#include "common/runtime/posix_disk.h"
+#include "fs/client/state/state_memory.h"
+#include "fs/mount/mount_registry.h"
+#include "fs/mount/restart/process_lock.h"
+
+namespace cairn {
+
+namespace {
+// The previous process is killed with its watchdog, which takes a moment.
+constexpr Duration kPreviousExitWait = std::chrono::seconds(10);
+// Below the time that the watchdog gives a check, so that a failure names the masters.
+constexpr Duration kCheckConnectWait = std::chrono::seconds(25);
+
+Task<int> try_masters(World* world, ClientOptions options, Result<void>* outcome) {
+  Result<std::unique_ptr<FileSystem>> connected = co_await FileSystem::connect(*world, std::move(options));
+  if (connected) (void)co_await (*connected)->close(world->clock().now() + std::chrono::seconds(2));
+  if (!connected) *outcome = connected.error();
+  co_return 0;
+}
+
+// This process must stay without threads.
+bool passes_check(const MountOptions& options, int memory) {
+  const pid_t child = ::fork();
+  if (child == 0) {
+    Result<void> able = check_successor(options, memory);
+    if (!able) std::fprintf(stderr, "cairn: %s\n", printable(able.error().context).c_str());
+    ::_exit(able ? 0 : 1);
+  }
+  int status = 1;
+  return child > 0 && ::waitpid(child, &status, 0) == child && status == 0;
+}
+
+bool previous_process_ends(int memory) {
+  ProcessLock lock(memory);
+  for (const TimePoint until = boot_time_now() + kPreviousExitWait; lock.is_held(); ::poll(nullptr, 0, 2)) {
+    if (boot_time_now() > until) return false;
+  }
+  return true;
+}
+}  // namespace
+
+Result<void> check_successor(const MountOptions& options, int memory) {
+  Result<void> able = StateMemory::check(memory);
+  if (!able) return able;
+  ClientOptions client = options.client;
+  client.mountpoint.clear();  // a session like that of a command
+  client.connect_timeout = std::min(client.connect_timeout, kCheckConnectWait);
+  Result<std::vector<MountRecord>> mounts = list_mounts(*make_posix_disk());
+  for (const MountRecord& record : mounts.value_or(std::vector<MountRecord>())) {
+    if (record.mountpoint == options.mountpoint) add_masters(client.masters, record.masters);
+  }
+  std::unique_ptr<RealWorld> world = RealWorld::make({});
+  Result<std::shared_ptr<Credentials>> secured = use_tls(*world, options.tls, PeerRole::kClient, options.tls_folders);
+  if (!secured) return Error(secured.code(), secured.error().message());
+  world->run(try_masters(world.get(), std::move(client), &able));
+  return able;
+}
+
+Result<std::optional<Succession>> take_held_mount(const MountOptions& options, MountKeeper& keeper) {
+  Result<std::optional<MountKeeper::Offer>> looked = keeper.look();
+  if (!looked) return looked.error();
+  std::optional<MountKeeper::Offer>& offer = *looked;
+  if (!offer) return std::optional<Succession>();
+  MountFiles& files = offer->files;
+  if (files.memory < 0 || !files.connected()) {
+    keeper.release(files);
+    files.close();
+    return std::optional<Succession>();
+  }
+  Result<void> readable = StateMemory::check(files.memory);
+  if (!readable) return readable.error();
+  if (offer->served && !passes_check(options, files.memory))
+    return Error(ErrorCode::kIo, options.mountpoint + " stays with its previous process");
+  Result<bool> handed_over = keeper.claim();
+  if (!handed_over) return handed_over.error();
+  const TimePoint since = boot_time_now();
+  if (!previous_process_ends(files.memory))
+    return Error(ErrorCode::kBusy, "the previous process of " + options.mountpoint + " still exists: kill it");
+  return std::optional(
+      Succession{.files = files,
+                 .reason = *handed_over ? "handed over to a new 'cairn mount'" : "killed: its watchdog",
+                 .planned = *handed_over,
+                 .since = since});
+}
+
+}  // namespace cairn

@@ -1,0 +1,157 @@
+#include "fs/mount/session.h"
+
+#include <algorithm>
+#include <unistd.h>
+#include <utility>
+
+#include "common/base/log.h"
+#include "fs/fuse/kernel_mount.h"
+
+namespace cairn {
+
+namespace {
+
+std::string source_of(const ClientOptions& client) {
+  std::string masters;
+  for (const Address& master : client.masters)
+    masters += (masters.empty() ? "" : ",") + short_address(to_string(master));
+  return "cairn#" + masters;
+}
+
+// libfuse splits options at commas.
+std::string escaped(std::string_view text) {
+  std::string out;
+  for (char c : text) {
+    if (c == ',' || c == '\\') out += '\\';
+    out += c;
+  }
+  return out;
+}
+
+std::vector<std::string> libfuse_arguments(const MountOptions& options) {
+  std::string list = "subtype=cairn,default_permissions,max_read=" + std::to_string(kFuseMaxIoBytes) +
+                     ",fsname=" + escaped(source_of(options.client));
+  if (options.allow_other.value_or(::geteuid() == 0)) list += ",allow_other";
+  if (options.client.read_only) list += ",ro";
+  if (options.no_suid) list += ",nosuid";
+  if (options.no_dev) list += ",nodev";
+  if (options.no_exec) list += ",noexec";
+  if (options.no_atime) list += ",noatime";
+  // By default, libfuse adds nosuid and nodev.
+  if (::geteuid() == 0 && !options.no_suid) list += ",suid";
+  if (::geteuid() == 0 && !options.no_dev) list += ",dev";
+  if (!options.extra_options.empty()) list += "," + options.extra_options;
+  return {"cairn", "-o", list};
+}
+
+}  // namespace
+
+FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountOptions& options, InodeId root,
+                         LoopWatch& watch)
+    : world_(world),
+      options_(options),
+      server_(world, file_system,
+              {.features = options.kernel,
+               .conflict_time = options.conflict_time,
+               .request_timeout = options.client.request_timeout,
+               .max_background = options.max_background,
+               .inodes_max = options.client.cache_entries,
+               .root = root,
+               .pages = kernel_pages(),
+               .memory = options.client.memory},
+              [this] { give_up(); }),
+      loop_(watch),
+      agreed_(world.executor()),
+      end_(world.executor()) {}
+
+Result<void> FuseSession::mount() {
+  Result<void> opened = server_.open(libfuse_arguments(options_));
+  if (opened) opened = server_.mount(options_.mountpoint);
+  if (!opened) return opened;
+  std::vector<KernelMount> mounts = kernel_mounts();
+  auto own = std::ranges::find(mounts.rbegin(), mounts.rend(), options_.mountpoint, &KernelMount::mountpoint);
+  if (own == mounts.rend()) return Error(ErrorCode::kIo, options_.mountpoint + " was unmounted immediately");
+  connection_ = KernelConnection(own->device_minor, options_.mountpoint);
+  device_ = std::make_unique<DeviceFile>(world_, device(), loop_);
+  device_->set_minor(own->device_minor);
+  Result<void> attached = device_->prepare();
+  if (attached) attached = server_.attach(*device_, device());
+  if (!attached) return attached;
+  watch();
+  return {};
+}
+
+Result<void> FuseSession::take_over(const Succession& succession, std::unique_ptr<DeviceFile> device) {
+  const MountFiles& files = succession.files;
+  connection_ = KernelConnection(files.device_minor, options_.mountpoint, files.control);
+  device_ = std::move(device);
+  device_->set_minor(files.device_minor);
+  KeptRequests::Blame blame = KeptRequests::Blame::kNone;
+  if (succession.own_fault)
+    blame = options_.client.starts_new_session ? KeptRequests::Blame::kAll : KeptRequests::Blame::kRequests;
+  Result<void> done = server_.open(libfuse_arguments(options_));
+  if (done) done = server_.attach(*device_, files.device);
+  if (done) done = server_.take_over(blame);
+  if (done) watch();
+  return done;
+}
+
+int FuseSession::device() {
+  return server_.device();
+}
+
+Task<Result<void>> FuseSession::initialised() {
+  Result<void> agreed = co_await agreed_.future();
+  // By default, the kernel reads only 128 KiB ahead, which is too little for a network.
+  if (agreed && !connection_.set_read_ahead(options_.read_ahead_kb))
+    log_info("fuse.read_ahead_unchanged", "reason={}", quoted("/sys/class/bdi is not writable"));
+  co_return agreed;
+}
+
+void FuseSession::watch() {
+  watch_ = world_.watch_readable(device(), [this] { receive_requests(); });
+}
+
+void FuseSession::receive_requests() {
+  if (over_) return;
+  Result<FuseServer::Served> served = server_.serve();
+  if (!served) {
+    log_error("fuse.receive_failed", "error={}", quoted(served.error().message()));
+    end(SessionEnd::kFailed);
+    return;
+  }
+  if (server_.agreed() && !agreed_.is_set()) agreed_.set({});
+  if (*served == FuseServer::Served::kEnded) {
+    end(gave_up_ ? SessionEnd::kFailed : SessionEnd::kUnmounted);
+  } else if (*served == FuseServer::Served::kFull) {
+    watch_.reset();
+    server_.when_open([this] {
+      if (!over_) watch();
+    });
+  }
+}
+
+void FuseSession::end(SessionEnd why) {
+  if (over_) return;
+  over_ = true;
+  watch_.reset();
+  agreed_.set(Error(ErrorCode::kIo, "the mount ended before the kernel and libfuse agreed on a protocol version"));
+  end_.set(why);
+}
+
+Task<SessionEnd> FuseSession::ended() {
+  Result<SessionEnd> why = co_await end_.future();
+  co_return why.value_or(SessionEnd::kFailed);
+}
+
+void FuseSession::give_up() {
+  gave_up_ = true;
+  abort();
+}
+
+Task<void> FuseSession::stop() {
+  end(SessionEnd::kFailed);  // if it has not ended, stop receiving requests
+  co_await server_.stop();
+}
+
+}  // namespace cairn

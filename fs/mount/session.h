@@ -1,0 +1,71 @@
+// FuseSession is one mount in the kernel, served by the event loop. It mounts, and reads requests from /dev/fuse. It
+// ends after umount, or when its owner calls abort().
+//
+// Event-loop thread only. After mount(), await ended() and stop() before destroying it.
+#pragma once
+
+#include <memory>
+
+#include "common/runtime/future.h"
+#include "common/runtime/real_world.h"
+#include "fs/client/file_system.h"
+#include "fs/fuse/fuse_server.h"
+#include "fs/fuse/kernel_device.h"
+#include "fs/fuse/loop_watch.h"
+#include "fs/mount/kernel_connection.h"
+#include "fs/mount/run_mount.h"
+
+namespace cairn {
+
+// How a session ended.
+enum class SessionEnd {
+  kUnmounted,  // or aborted from outside, which looks the same
+  kFailed,     // an unexpected error of /dev/fuse, or a stuck notification; already logged
+};
+
+class FuseSession {
+ public:
+  // Registers with `file_system` to invalidate the kernel's caches.
+  FuseSession(RealWorld& world, FileSystem& file_system, const MountOptions& options, InodeId root, LoopWatch& watch);
+  FuseSession(const FuseSession&) = delete;
+  FuseSession& operator=(const FuseSession&) = delete;
+
+  // Mounts and starts to serve. `options.mountpoint` must be absolute.
+  Result<void> mount();
+  // Instead: continues the mount of a previous process. `device` reads from the descriptor in `succession`.
+  Result<void> take_over(const Succession& succession, std::unique_ptr<DeviceFile> device);
+  // Completes when the kernel and libfuse have agreed on features.
+  Task<Result<void>> initialised();
+  // Valid after mount().
+  const KernelConnection& connection() const { return connection_; }
+  int device();
+  // Updates the gauges.
+  void collect() { server_.collect(); }
+  Task<SessionEnd> ended();
+  // Removes the mount from the namespace. Files that are open are still served.
+  void detach() { connection_.detach(); }
+  // Ends the connection immediately: programs get ENOTCONN.
+  void abort() { connection_.abort(); }
+  // Call it after ended() or abort(). Waits for the operations under way, each of which has a deadline.
+  Task<void> stop();
+
+ private:
+  void watch();
+  void receive_requests();
+  void end(SessionEnd why);
+  void give_up();
+
+  RealWorld& world_;
+  const MountOptions options_;
+  std::unique_ptr<DeviceFile> device_;
+  FuseServer server_;
+  std::unique_ptr<RealWorld::Watch> watch_;
+  LoopWatch& loop_;
+  KernelConnection connection_;
+  bool over_ = false;
+  bool gave_up_ = false;  // a notification was stuck
+  Promise<void> agreed_;
+  Promise<SessionEnd> end_;
+};
+
+}  // namespace cairn

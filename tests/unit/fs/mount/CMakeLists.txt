@@ -1,0 +1,7 @@
+cairn_test(mount_process_test
+  SOURCES
+    mount_registry_test.cc
+    process_id_test.cc
+    succession_test.cc
+    user_mount_test.cc
+  DEPS cairn::mount)
