@@ -28,8 +28,8 @@ namespace cairn {
 using FileTime = int64_t;
 
 // The master seals a file's chunks when no session has held its exclusive lease for kIdleChunkSealMs
-// (master/chunks/idle_chunks.cc). A writer that returns after kWriterKeepsChunksMs without the lease must therefore
-// request the chunks again.
+// (master/chunks/writing/idle_chunks.cc). A writer that returns after kWriterKeepsChunksMs without the lease must
+// therefore request the chunks again.
 inline constexpr uint32_t kWriterKeepsChunksMs = 30'000;
 inline constexpr uint32_t kIdleChunkSealMs = 60'000;
 

@@ -1,34 +1,34 @@
 # The leader's work on chunks: servers, version bumps, recovery, repair, reports, deletion.
 cairn_library(master_chunks
   SOURCES
-    balancer.cc
-    capability_keys.cc
-    check_server.cc
-    check_stop.cc
     chunk_log.cc
     chunk_room.cc
     chunks.cc
-    down_copies.cc
-    failed_replicas.cc
-    families.cc
     garbage.cc
-    handovers.cc
-    held_page.cc
-    idle_chunks.cc
     kept_dumps.cc
-    new_chunks.cc
     overview.cc
-    raises.cc
-    recovery.cc
-    refused_servers.cc
-    recovery_list.cc
-    remove_server.cc
-    repair.cc
-    repair_steps.cc
-    repair_survey.cc
-    reports.cc
-    restored_chunks.cc
-    server_care.cc
-    server_table.cc
-    unsharing.cc
+    repair/balancer.cc
+    repair/families.cc
+    repair/repair.cc
+    repair/repair_steps.cc
+    repair/repair_survey.cc
+    servers/capability_keys.cc
+    servers/check_server.cc
+    servers/check_stop.cc
+    servers/down_copies.cc
+    servers/held_page.cc
+    servers/refused_servers.cc
+    servers/remove_server.cc
+    servers/reports.cc
+    servers/restored_chunks.cc
+    servers/server_care.cc
+    servers/server_table.cc
+    writing/failed_replicas.cc
+    writing/handovers.cc
+    writing/idle_chunks.cc
+    writing/new_chunks.cc
+    writing/raises.cc
+    writing/recovery.cc
+    writing/recovery_list.cc
+    writing/unsharing.cc
   DEPS cairn::master_core cairn::master_leases cairn::master_placement cairn::rpc cairn::proto cairn::runtime cairn::base)

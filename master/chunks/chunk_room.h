@@ -21,10 +21,10 @@
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_log.h"
-#include "master/chunks/full_replicas.h"
 #include "master/chunks/retry_times.h"
-#include "master/chunks/room_need.h"
-#include "master/chunks/server_table.h"
+#include "master/chunks/servers/server_table.h"
+#include "master/chunks/writing/full_replicas.h"
+#include "master/chunks/writing/room_need.h"
 #include "master/core/command_limits.h"
 #include "master/core/core.h"
 

@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "common/proto/messages.h"
-#include "master/chunks/balancer.h"
 #include "master/chunks/chunk_room.h"
-#include "master/chunks/down_copies.h"
-#include "master/chunks/fill_forecast.h"
-#include "master/chunks/refused_servers.h"
-#include "master/chunks/repair.h"
-#include "master/chunks/restored_chunks.h"
+#include "master/chunks/repair/balancer.h"
+#include "master/chunks/repair/repair.h"
+#include "master/chunks/servers/down_copies.h"
+#include "master/chunks/servers/fill_forecast.h"
+#include "master/chunks/servers/refused_servers.h"
+#include "master/chunks/servers/restored_chunks.h"
 
 namespace cairn {
 

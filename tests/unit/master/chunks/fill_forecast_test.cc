@@ -1,4 +1,4 @@
-#include "master/chunks/fill_forecast.h"
+#include "master/chunks/servers/fill_forecast.h"
 
 #include <gtest/gtest.h>
 

@@ -1,12 +1,12 @@
-#include "master/chunks/recovery_list.h"
+#include "master/chunks/writing/recovery_list.h"
 
 #include <chrono>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <vector>
 
-#include "master/chunks/raise_pace.h"
 #include "master/chunks/retry_times.h"
+#include "master/chunks/writing/raise_pace.h"
 
 namespace cairn {
 namespace {

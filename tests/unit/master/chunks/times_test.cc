@@ -2,11 +2,11 @@
 // RaisePace, FullReplicas, RoomNeed, CopyRate.
 #include <gtest/gtest.h>
 
-#include "master/chunks/copy_rate.h"
-#include "master/chunks/full_replicas.h"
-#include "master/chunks/raise_pace.h"
+#include "master/chunks/repair/copy_rate.h"
 #include "master/chunks/retry_times.h"
-#include "master/chunks/room_need.h"
+#include "master/chunks/writing/full_replicas.h"
+#include "master/chunks/writing/raise_pace.h"
+#include "master/chunks/writing/room_need.h"
 
 namespace cairn {
 namespace {

@@ -1,0 +1,173 @@
+#include "master/chunks/repair/repair_steps.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn {
+
+namespace {
+// The number of large copies among which a server's capacity for copying is divided.
+constexpr uint64_t kShares = 4;
+constexpr uint64_t kPaceMin = kMiB;
+}  // namespace
+
+void RepairSteps::begin(RepairStep step, std::function<void(bool)> ended) {
+  room_.running.insert(step.chunk);
+  ++running_;
+  count(step, true);
+  tasks_.spawn(run(std::move(step), std::move(ended)));
+}
+
+void RepairSteps::count(const RepairStep& step, bool begins) {
+  if (step.kind == RepairStep::Kind::kDrop) return;
+  for (ServerId server : {step.source, step.target}) {
+    LiveServer* live = room_.servers.find(server);  // a new entry if the server was removed and has returned
+    if (!live) continue;
+    if (begins) {
+      ++live->copies_running;
+      live->copying_bytes += step.bytes;
+    } else {
+      live->copies_running -= std::min<uint32_t>(live->copies_running, 1);
+      live->copying_bytes -= std::min<uint64_t>(live->copying_bytes, step.bytes);
+    }
+  }
+}
+
+uint64_t RepairSteps::pace_of(const RepairStep& step) const {
+  if (step.need == RepairNeed::kLastCopy) return 0;
+  uint64_t least = 0;
+  for (ServerId server : {step.source, step.target}) {
+    const LiveServer* live = room_.servers.find(server);
+    const uint64_t pace = live ? live->copy_bytes_per_second : 0;
+    if (pace > 0 && (least == 0 || pace < least)) least = pace;
+  }
+  return least == 0 ? 0 : std::max(least / kShares, kPaceMin);
+}
+
+Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
+  const std::vector<ChunkId> relatives = co_await families_.relatives(step);
+  if (!relatives.empty()) {
+    co_await families_.lock(step, relatives);
+    const ServerId target = co_await families_.target(step, relatives);
+    count(step, false);
+    step.target = target;
+    count(step, true);
+  }
+  const bool done = co_await carry_out(step);
+  if (!relatives.empty()) {
+    const bool moved = done && step.kind == RepairStep::Kind::kCopy && step.need == RepairNeed::kMove && step.replaced;
+    if (moved) co_await take_along(step, relatives);
+    families_.unlock(step.chunk);
+  }
+  count(step, false);
+  --running_;
+  if (ended) ended(done);
+  room_.repaired.notify_all();
+}
+
+Task<void> RepairSteps::take_along(RepairStep moved, std::vector<ChunkId> relatives) {
+  const uint64_t leadership = room_.leadership;
+  const bool shares = co_await families_.can_share(moved.target, moved);
+  if (!shares) co_return;
+  for (ChunkId relative : relatives) {
+    std::optional<RepairStep> step = co_await families_.follower(moved, relative);
+    if (!room_.current(leadership) || tasks_.stop_requested() || families_.repair_waits()) co_return;
+    if (!step || !room_.running.insert(relative).second) continue;
+    const bool done = co_await carry_out(*step);
+    if (!done) co_return;
+  }
+}
+
+Task<bool> RepairSteps::carry_out(RepairStep step) {
+  const ChunkId chunk = step.chunk;
+  Result<void> done;
+  switch (step.kind) {
+    case RepairStep::Kind::kCopy:
+      done = co_await copy(step);
+      break;
+    case RepairStep::Kind::kDrop:
+      done = co_await drop(step);
+      break;
+    case RepairStep::Kind::kJoin:
+      done = co_await join(step);
+      break;
+  }
+  if (done) {
+    room_.retry.succeeded(chunk);
+    if (step.kind != RepairStep::Kind::kDrop) rate_.copied(step.bytes, room_.now());
+  } else {
+    room_.chunk_log.failed("master.repair_failed", done.error(), "chunk={}", chunk);
+    room_.retry.failed(chunk, room_.now());
+  }
+  room_.running.erase(chunk);
+  // Another of its copies may be misplaced, too.
+  if (done && step.need == RepairNeed::kMove) room_.look_again(chunk);
+  co_return done.has_value();
+}
+
+Task<Result<void>> RepairSteps::copy(RepairStep step) {
+  {
+    // From now on, no writer gets the chunk under this version, because Handovers::take() looks at `running`. A writer
+    // that got it earlier is noticed here. One that comes later gets a new version, and the copy is discarded.
+    Semaphore::Permit lock = co_await room_.lock(step.chunk);
+    Result<ChunkRecord> found = co_await room_.record(step.chunk);
+    if (!found) co_return found.error();
+    if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();
+    // It has followed a relative since the step was planned.
+    if (step.need == RepairNeed::kMove && step.replaced && !found->replica_on(*step.replaced)) co_return Result<void>();
+  }
+  Result<bool> replaces_garbage = co_await garbage_.hold(step.target, step.chunk, step.version);
+  if (!replaces_garbage) co_return replaces_garbage.error();
+  std::vector<Raises::Answer> copied =
+      co_await raises_.order_copies(step.chunk, step.version, step.source, {step.target}, true, pace_of(step), true);
+  if (copied.empty()) co_return Error(ErrorCode::kUnavailable, "copying to chunkserver " + to_string(step.target));
+  Semaphore::Permit lock = co_await room_.lock(step.chunk);
+  Result<ChunkRecord> found = co_await room_.record(step.chunk);
+  if (!found) co_return found.error();
+  if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();  // outdated
+  if (*replaces_garbage) {
+    Result<ReplyBody> kept =
+        co_await room_.core.propose(RemoveGarbage{.server = step.target, .chunks = {step.chunk}}, true);
+    if (!kept) co_return kept.error();
+  }
+  SetReplicas set{.chunk = step.chunk, .expected_version = step.version, .replicas = {}};
+  for (const ReplicaRecord& replica : found->replicas) {
+    if (replica.server == step.target || replica.server == step.replaced) continue;
+    set.replicas.push_back({.server = replica.server, .state = replica.state});
+  }
+  set.replicas.push_back(copied.front().spec());
+  Result<ReplyBody> done = co_await room_.core.propose(std::move(set));
+  if (!done) co_return done.error();
+  room_.chunk_log.done(ChunkLog::Done::kRepaired, 1, "master.repaired", "chunk={} version={} source={} target={}",
+                       step.chunk, step.version, step.source, step.target);
+  co_return Result<void>();
+}
+
+Task<Result<void>> RepairSteps::drop(RepairStep step) {
+  Semaphore::Permit lock = co_await room_.lock(step.chunk);
+  Result<ChunkRecord> found = co_await room_.record(step.chunk);
+  if (!found) co_return found.error();
+  SetReplicas set{.chunk = step.chunk, .expected_version = step.version, .replicas = {}};
+  for (const ReplicaRecord& replica : found->replicas) {
+    if (replica.server != step.replaced) set.replicas.push_back({.server = replica.server, .state = replica.state});
+  }
+  Result<ReplyBody> done = co_await room_.core.propose(std::move(set), true);
+  if (!done) co_return done.error();
+  co_return Result<void>();
+}
+
+// The version bump interrupts the writer, which then continues with the new replica. It waits at most as long as
+// copying one chunk takes.
+Task<Result<void>> RepairSteps::join(RepairStep step) {
+  Semaphore::Permit lock = co_await room_.lock(step.chunk);
+  Result<ChunkRecord> found = co_await room_.record(step.chunk);
+  if (!found) co_return found.error();
+  if (found->version != step.version || found->state != ChunkState::kOpen || found->pending) co_return Result<void>();
+  std::vector<ServerId> without;
+  if (step.replaced) without.push_back(*step.replaced);
+  Result<Raises::Raised> raised = co_await raises_.raise(step.chunk, found->session, without, false, {step.target});
+  if (!raised) co_return raised.error();
+  co_return Result<void>();
+}
+
+}  // namespace cairn

@@ -1,0 +1,210 @@
+#include "master/chunks/repair/repair_survey.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace cairn {
+
+namespace {
+constexpr Duration kSurveyPeriod = std::chrono::seconds(2);
+constexpr int kPauseAfterPass = 10;  // times the duration of the pass
+// The list of all chunks contains nothing urgent: reading it takes at most a quarter of a thread's time, and is done
+// rarely.
+constexpr int kPauseInAll = 3;
+constexpr Duration kAllPeriod = std::chrono::hours(1);
+constexpr int kPauseAfterAll = 100;
+// A changed goal reaches the chunks of a large file within this time.
+constexpr Duration kGoalsChange = std::chrono::minutes(5);
+}  // namespace
+
+std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry& entry) {
+  const ChunkRecord& chunk = entry.chunk;
+  const bool open = chunk.state == ChunkState::kOpen;
+  if (chunk.refs == 0 || (open && !machine.session(chunk.session))) return std::nullopt;
+  RepairChunk repair{.chunk = entry.id,
+                     .version = chunk.version,
+                     .open = open,
+                     .goal = chunk.goal,
+                     .bytes = chunk.allocated_bytes,
+                     .replicas = {}};
+  for (const ReplicaRecord& replica : chunk.replicas) {
+    const bool current = replica.state == ReplicaState::kCurrent;
+    repair.replicas.push_back({.server = replica.server,
+                               .state = current ? RepairReplica::State::kCurrent : RepairReplica::State::kUnusable});
+  }
+  return repair;
+}
+
+void RepairSurvey::start() {
+  lists_.clear();
+  placement_ = 0;
+  tasks_.spawn(run(room_.leadership));
+}
+
+std::optional<uint64_t> RepairSurvey::chunks_on(ServerId server) const {
+  auto found = lists_.find({.list = Kind::List::kServer, .server = server});
+  return found == lists_.end() ? std::nullopt : found->second.counted;
+}
+
+void RepairSurvey::goals_change() {
+  goals_until_ = room_.now() + kGoalsChange;
+  auto all = lists_.find({.list = Kind::List::kAll, .server = {}});
+  if (all != lists_.end()) all->second.due = std::min(all->second.due, room_.now() + kSurveyPeriod);
+}
+
+bool RepairSurvey::knows_of_more() const {
+  return std::ranges::any_of(lists_, [](const auto& entry) { return entry.second.missed; });
+}
+
+void RepairSurvey::update_lists() {
+  lists_.try_emplace(Kind{});
+  const ClusterView view = room_.servers.view();
+  size_t placement = 0;
+  for (const ServerView& server : view.servers()) {
+    const Kind kind{.list = Kind::List::kServer, .server = server.server};
+    // Chunks that are being written leave a server in maintenance, too.
+    const bool wanted = server.health >= ServerHealth::kGone || !server.accepts_chunks;
+    if (wanted) {
+      lists_.try_emplace(kind);
+    } else {
+      lists_.erase(kind);
+    }
+    placement = placement * 31 + server.server.value + server.domain.machine() + server.labels;
+    for (uint64_t place : server.domain.places())
+      placement = placement * 31 + place;
+  }
+  auto [all, is_new] = lists_.try_emplace(Kind{.list = Kind::List::kAll, .server = {}});
+  if (placement != std::exchange(placement_, placement) || is_new) all->second = {.due = room_.now() + kSurveyPeriod};
+}
+
+// The list that has been due for the longest time. The list of all chunks comes last.
+std::optional<RepairSurvey::Kind> RepairSurvey::next_due() {
+  std::optional<Kind> next;
+  for (const auto& [kind, list] : lists_) {
+    const bool full = list.missed && queue_.is_long(RepairNeed::kCopies);
+    if (list.due > room_.now() || full) continue;
+    if (!next || (kind.list != Kind::List::kAll && list.due < lists_.at(*next).due)) next = kind;
+  }
+  return next;
+}
+
+Task<void> RepairSurvey::run(uint64_t leadership) {
+  while (room_.current(leadership)) {
+    if (!room_.restoring()) {
+      update_lists();
+      co_await read_marked();
+      std::optional<Kind> next = next_due();
+      if (next) {
+        co_await read_page(*next, leadership);
+        continue;
+      }
+    }
+    (void)co_await room_.marked_some.wait_until(room_.clock(), room_.now() + kSurveyPeriod / 4);
+    if (tasks_.stop_requested()) co_return;
+  }
+}
+
+RepairSurvey::Page RepairSurvey::judge(const Machine& machine, const std::vector<ChunkEntry>& entries,
+                                       const ClusterView& view) {
+  const RepairRules rules(view);
+  Page page;
+  for (const ChunkEntry& entry : entries) {
+    if (entry.chunk.pending) {  // a version bump that may have been given up
+      page.found.push_back({.chunk = entry.id, .need = RepairNeed::kLastCopy});
+      continue;
+    }
+    std::optional<RepairChunk> chunk = repair_chunk(machine, entry);
+    std::optional<RepairNeed> need = chunk ? rules.need(*chunk) : std::nullopt;
+    if (need) page.found.push_back({.chunk = entry.id, .need = *need});
+  }
+  // Chunks that are only granted are on no server yet.
+  page.count = static_cast<uint64_t>(
+      std::ranges::count_if(entries, [](const ChunkEntry& entry) { return entry.chunk.refs > 0; }));
+  return page;
+}
+
+Result<RepairSurvey::Page> RepairSurvey::read(const Machine& machine, Kind kind, ChunkId after, uint32_t max,
+                                              const ClusterView& view) {
+  Result<std::vector<ChunkEntry>> entries = std::vector<ChunkEntry>();
+  switch (kind.list) {
+    case Kind::List::kAttention:
+      entries = machine.chunks_to_repair(after, max);
+      break;
+    case Kind::List::kServer:
+      entries = machine.chunks_on(kind.server, after, max);
+      break;
+    case Kind::List::kAll:
+      entries = machine.chunks(after, max);
+      break;
+  }
+  if (!entries) return entries.error();
+  Page page = judge(machine, *entries, view);
+  page.end = entries->size() < max;
+  if (!entries->empty()) page.last = entries->back().id;
+  return page;
+}
+
+void RepairSurvey::queue(const Page& page, List* list) {
+  for (const RepairQueue::Entry& entry : page.found) {
+    if (room_.running.contains(entry.chunk) || room_.retry.waits(entry.chunk, room_.now())) continue;
+    if (!queue_.add(entry) && list) list->missed = true;
+  }
+  if (!page.found.empty()) found_();
+}
+
+Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
+  const TimePoint began = room_.now();
+  auto ask = [kind, after = lists_.at(kind).after, max = room_.options.repair_list,
+              view = room_.servers.view()](Machine& machine) { return read(machine, kind, after, max, view); };
+  Result<Page> page = co_await room_.look(std::move(ask));
+  auto found = lists_.find(kind);
+  if (!room_.current(leadership) || found == lists_.end()) co_return;
+  List& list = found->second;
+  if (!page) {
+    list.due = room_.now() + kSurveyPeriod;
+    co_return;
+  }
+  if (!list.after) list.missed = false;
+  queue(*page, &list);
+  const Duration took = room_.now() - began;
+  const bool all = kind.list == Kind::List::kAll;
+  list.took += took;
+  list.seen += page->count;
+  list.found += page->found.size();
+  if (!page->end) {
+    list.after = page->last;
+    if (all) list.due = room_.now() + took * kPauseInAll;
+    co_return;
+  }
+  const Duration pause = pause_after(kind, list);
+  list = {.due = room_.now() + pause, .counted = list.seen, .pause = pause, .missed = list.missed};
+}
+
+// A long list of chunks that cannot be repaired must not keep a processor busy.
+Duration RepairSurvey::pause_after(const Kind& kind, const List& list) const {
+  if (kind.list != Kind::List::kAll) return std::max<Duration>(kSurveyPeriod, list.took * kPauseAfterPass);
+  const Duration seldom = std::max<Duration>(kAllPeriod, list.took * kPauseAfterAll);
+  const Duration soon = std::max<Duration>(kSurveyPeriod * 10, list.took * kPauseAfterPass);
+  if (room_.now() <= goals_until_) return soon;
+  if (list.found == 0) return seldom;
+  // Only this list contains misplaced chunks. Those that could not be moved this time are found again, after ever
+  // longer pauses.
+  return std::min(seldom, std::max(soon, list.pause * 2));
+}
+
+// Chunks that were just found bad or missing do not wait for the next pass of their list.
+Task<void> RepairSurvey::read_marked() {
+  if (room_.marked.empty()) co_return;
+  auto ask = [chunks = std::exchange(room_.marked, {}), view = room_.servers.view()](Machine& machine) -> Result<Page> {
+    std::vector<ChunkEntry> entries;
+    for (ChunkId chunk : chunks) {
+      Result<ChunkRecord> record = machine.chunk(chunk, ReadMode::kMayBlock);
+      if (record) entries.push_back({.id = chunk, .chunk = std::move(*record)});
+    }
+    return judge(machine, entries, view);
+  };
+  Result<Page> page = co_await room_.look(std::move(ask));
+  if (page) queue(*page, nullptr);
+}
+
+}  // namespace cairn

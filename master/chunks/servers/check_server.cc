@@ -1,0 +1,144 @@
+#include "master/chunks/servers/check_server.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "master/chunks/servers/held_page.h"
+#include "master/namespace/keys.h"
+
+namespace cairn {
+
+namespace {
+
+// After an election, chunkservers need a moment to find the new leader.
+constexpr Duration kReturnWait = std::chrono::seconds(5);
+constexpr Duration kReturnPause = std::chrono::milliseconds(100);
+
+struct Page : HeldPage {
+  bool copying = false;  // the server may have new copies that are not in the records yet
+};
+
+UnknownChunk told(const ReplicaStatus& status) {
+  return {.chunk = status.chunk,
+          .inode = status.inode,
+          .index = status.index,
+          .length = status.length,
+          .version = status.version,
+          .replicas = 1};
+}
+
+UnknownChunk told(const ChunkEntry& entry) {
+  return {.chunk = entry.id,
+          .inode = entry.chunk.owner,
+          .index = entry.chunk.index,
+          .length = entry.chunk.length,
+          .version = entry.chunk.version,
+          .replicas = 1};
+}
+
+// Blocks: call it on a pool thread.
+Result<CheckServerReply> compare_page(const Machine& machine, const Page& page) {
+  CheckServerReply reply;
+  reply.held = page.held.size();
+  const std::unique_ptr<KvIterator> records = machine.records();
+  auto to_be_deleted = [&](ChunkId chunk) {
+    const std::string key = keys::garbage(page.server, chunk);
+    records->seek(key);
+    return records->valid() && records->key() == key;
+  };
+  for (const ReplicaStatus& status : page.held) {
+    Result<ChunkRecord> chunk = machine.chunk(status.chunk, ReadMode::kMayBlock);
+    if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
+    const ReplicaRecord* replica = chunk ? chunk->replica_on(page.server) : nullptr;
+    if (replica) {
+      const bool old = replica->state == ReplicaState::kCurrent && status.version < chunk->version;
+      if (old && !chunk->pending) reply.old.push_back(told(status));
+    } else if (!(chunk && chunk->pending) && status.chunk < page.next_chunk && !page.copying &&
+               !to_be_deleted(status.chunk)) {
+      reply.unknown.push_back(told(status));
+    }
+  }
+  const Result<std::vector<ChunkEntry>> missing = not_held(machine, page);
+  if (!missing) return missing.error();
+  for (const ChunkEntry& entry : *missing)
+    reply.missing.push_back(told(entry));
+  return reply;
+}
+
+// A chunkserver's error must not look like one of this master, or the client would look for another master.
+Error of_server(const Error& error) {
+  return error.code == ErrorCode::kNotLeader ? error : Error(ErrorCode::kIo, error.message());
+}
+
+Task<void> wait_for_first_contact(ChunkRoom& room, ServerId id) {
+  const TimePoint until = room.now() + kReturnWait;
+  const auto expected = [&room, id] {
+    const LiveServer* server = room.servers.find(id);
+    return server && server->incarnation == 0 && !room.servers.gone(id);
+  };
+  while (expected() && room.now() < until && room.core.leading())
+    (void)co_await room.work.wait_until(room.clock(), room.now() + kReturnPause);
+}
+
+// Reads the records again, because files may have been removed, or their chunks moved, since the comparison. Blocks.
+Result<std::vector<UnknownChunk>> still_expected(const Machine& machine, ServerId server,
+                                                 const std::vector<UnknownChunk>& absent) {
+  std::vector<UnknownChunk> missing;
+  for (const UnknownChunk& one : absent) {
+    Result<ChunkRecord> chunk = machine.chunk(one.chunk, ReadMode::kMayBlock);
+    if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
+    if (chunk && must_hold(server, *chunk)) missing.push_back(one);
+  }
+  return missing;
+}
+
+}  // namespace
+
+Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest request) {
+  if (!request.report_again) co_await wait_for_first_contact(room, request.server);
+  LiveServer* server = room.servers.find(request.server);
+  if (!server) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
+  if (room.restoring())
+    co_return Error(ErrorCode::kBusy, "the restored metadata is already being compared with the chunkservers");
+  if (request.report_again) {
+    server->ask_again = true;
+    co_return CheckServerReply{.last = true};
+  }
+  if (!room.servers.alive(request.server)) co_return Error(ErrorCode::kIo, "it has been silent for a while");
+  Page page{{.server = request.server,
+             .after = request.after,
+             .next_chunk = ChunkId{room.core.machine().counters().next_chunk}}};
+  page.copying = server->copies_running > 0;
+  Result<ListChunksReply> list = co_await room.order(request.server, ListChunksRequest{.after = request.after});
+  if (!list) co_return of_server(list.error());
+  const bool last = list->last || list->chunks.empty();
+  page.held = std::move(list->chunks);
+  page.end = last ? ChunkId{UINT64_MAX} : page.held.back().chunk;
+  server = room.servers.find(request.server);
+  page.copying = page.copying || !server || server->copies_running > 0;
+  const ChunkId end = page.end;
+  auto compare = [page = std::move(page)](Machine& machine) { return compare_page(machine, page); };
+  Result<CheckServerReply> reply = co_await room.look(std::move(compare));
+  if (!reply) co_return reply.error();
+  // Ask the server again, because chunks may have arrived after it made its list.
+  std::vector<ChunkId> doubtful;  // ascending
+  for (const UnknownChunk& chunk : reply->missing)
+    doubtful.push_back(chunk.chunk);
+  Result<std::vector<ChunkId>> absent = co_await room.absent_on(request.server, std::move(doubtful));
+  if (!absent) co_return of_server(absent.error());
+  std::erase_if(reply->missing,
+                [&](const UnknownChunk& one) { return !std::ranges::binary_search(*absent, one.chunk); });
+  if (!reply->missing.empty()) {
+    auto recheck = [id = request.server, chunks = reply->missing](Machine& machine) {
+      return still_expected(machine, id, chunks);
+    };
+    Result<std::vector<UnknownChunk>> missing = co_await room.look(std::move(recheck));
+    if (!missing) co_return missing.error();
+    reply->missing = std::move(*missing);
+  }
+  reply->next = end;
+  reply->last = last;
+  co_return reply;
+}
+
+}  // namespace cairn

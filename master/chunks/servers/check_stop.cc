@@ -1,0 +1,99 @@
+#include "master/chunks/servers/check_stop.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "master/chunks/servers/down_copies.h"
+
+namespace cairn {
+
+namespace {
+
+// The maximum time for one answer. The client then requests the next page.
+constexpr Duration kWork = std::chrono::milliseconds(500);
+constexpr size_t kNamedMax = 10;
+
+struct Servers {
+  std::vector<ServerId> stopping;
+  std::vector<ServerId> missing;  // their copies do not count: they are down, or have not reported all chunks yet
+  std::vector<ServerId> takers;   // new copies can go there when the others have stopped
+};
+
+template <class Id>
+void name(std::vector<Id>& named, Id id) {
+  if (named.size() < kNamedMax && std::ranges::find(named, id) == named.end()) named.push_back(id);
+}
+
+Servers servers_without(const ServerTable& table, std::vector<ServerId> stopping) {
+  Servers servers{.stopping = std::move(stopping), .missing = {}, .takers = {}};
+  for (ServerId id : table.ids()) {
+    if (!table.alive(id) || !table.find(id)->reported) {
+      servers.missing.push_back(id);
+    } else if (!contains(servers.stopping, id) && table.takes(id, ChooseRequest{}.room_bytes)) {
+      servers.takers.push_back(id);
+    }
+  }
+  return servers;
+}
+
+// If the goal leaves no copy to spare (goal 2 and min_copies 2), one copy may be missing as long as writers can use
+// another chunkserver instead. Otherwise such files would never let a server stop.
+bool stays_writable(const ChunkRecord& chunk, uint32_t copies, const std::vector<ServerId>& takers) {
+  const uint32_t goal = copies_of(chunk.goal);
+  const uint32_t least = std::min<uint32_t>(chunk.min_copies, std::max(goal, 2u) - 1);
+  const auto others = std::ranges::count_if(takers, [&](ServerId taker) { return chunk.replica_on(taker) == nullptr; });
+  return copies >= least && copies + static_cast<uint64_t>(others) >= chunk.min_copies;
+}
+
+void judge(const ChunkRecord& chunk, const Servers& servers, ServerId of, CheckStopReply& reply) {
+  const ChunkRecord now = without_copies_on(servers.missing, chunk);
+  const auto first = std::ranges::find_if(now.replicas, [&](const ReplicaRecord& replica) {
+    return replica.state == ReplicaState::kCurrent && contains(servers.stopping, replica.server);
+  });
+  if (chunk.refs == 0 || first == now.replicas.end() || first->server != of) return;
+  ++reply.chunks;
+  const uint32_t copies = without_copies_on(servers.stopping, now).current_copies();
+  if (copies > 0 && stays_writable(chunk, copies, servers.takers)) return;
+  ++(copies == 0 ? reply.unreadable : reply.unwritable);
+  name(reply.inodes, chunk.owner);
+  for (const ReplicaRecord& replica : chunk.replicas) {
+    if (replica.state == ReplicaState::kCurrent && contains(servers.missing, replica.server))
+      name(reply.missing, replica.server);
+  }
+}
+
+}  // namespace
+
+Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest request) {
+  for (ServerId server : request.servers) {
+    if (!room.servers.find(server)) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(server));
+  }
+  if (room.restoring())
+    co_return Error(ErrorCode::kBusy, "the restored metadata is being compared with the chunkservers");
+  const Servers servers = servers_without(room.servers, request.servers);
+  const auto takers_now = std::ranges::count_if(
+      room.servers.ids(), [&](ServerId id) { return room.servers.takes(id, ChooseRequest{}.room_bytes); });
+  CheckStopReply reply;
+  reply.takers_left = static_cast<uint32_t>(servers.takers.size());
+  reply.takers_needed = std::min<uint32_t>(room.least_copies(room.core.machine().cluster().default_min_copies),
+                                           static_cast<uint32_t>(takers_now));
+  reply.next = request.after;
+  const TimePoint until = room.now() + kWork;
+  while (!reply.last && room.now() < until) {
+    auto ask = [servers, of = request.server, reply](Machine& machine) mutable -> Result<CheckStopReply> {
+      Result<std::vector<ChunkEntry>> entries = machine.chunks_on(of, reply.next, kListedAtOnce);
+      if (!entries) return entries.error();
+      for (const ChunkEntry& entry : *entries)
+        judge(entry.chunk, servers, of, reply);
+      reply.last = entries->size() < kListedAtOnce;
+      if (!entries->empty()) reply.next = entries->back().id;
+      return reply;
+    };
+    Result<CheckStopReply> page = co_await room.look(std::move(ask));
+    if (!page) co_return page.error();
+    reply = std::move(*page);
+  }
+  co_return reply;
+}
+
+}  // namespace cairn

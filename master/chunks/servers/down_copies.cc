@@ -1,0 +1,129 @@
+#include "master/chunks/servers/down_copies.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "master/namespace/chunk_table.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kLookEvery = std::chrono::milliseconds(500);
+constexpr Duration kCountAgain = std::chrono::seconds(2);
+constexpr int kPauseAfterCount = 10;  // times the duration of the count
+}  // namespace
+
+ChunkRecord without_copies_on(std::span<const ServerId> servers, ChunkRecord chunk) {
+  for (ReplicaRecord& replica : chunk.replicas) {
+    if (replica.state == ReplicaState::kCurrent && contains(servers, replica.server))
+      replica.state = ReplicaState::kMissing;
+  }
+  return chunk;
+}
+
+ChunkHealth health_of(const CounterRecord& counters) {
+  return {.total = counters.chunks,
+          .healthy = counters.healthy,
+          .under_goal = counters.under_goal,
+          .at_risk = counters.one_copy,
+          .lost = counters.lost,
+          .open = counters.open,
+          .over_goal = counters.over_goal,
+          .garbage = counters.garbage};
+}
+
+void DownCopies::start() {
+  servers_.clear();
+  starting_ = true;
+  tasks_.spawn(run(room_.leadership));
+}
+
+ChunkHealth DownCopies::reachable() const {
+  CounterRecord counters = room_.core.machine().counters();
+  for (uint64_t CounterRecord::* total : {&CounterRecord::healthy, &CounterRecord::under_goal, &CounterRecord::one_copy,
+                                          &CounterRecord::lost, &CounterRecord::over_goal}) {
+    uint64_t sum = counters.*total;
+    for (const Server& server : servers_)
+      sum += server.change.*total;
+    // Totals change while lists are read. So the sum may be slightly off, even below zero.
+    counters.*total = static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(sum), 0));
+  }
+  ChunkHealth health = health_of(counters);
+  health.counting = !std::ranges::all_of(servers_, &Server::counted) ||
+                    (starting_ && room_.servers.alive_count() < room_.servers.ids().size());
+  return health;
+}
+
+Task<void> DownCopies::run(uint64_t leadership) {
+  // Chunkservers need a moment to find a new leader.
+  Result<void> slept = co_await tasks_.sleep_for(std::chrono::milliseconds(room_.options.server_dead_ms));
+  while (slept && room_.current(leadership)) {
+    update_servers();
+    const auto next = std::ranges::min_element(servers_, {}, &Server::due);
+    if (next != servers_.end() && next->due <= room_.now()) {
+      co_await count(static_cast<size_t>(next - servers_.begin()), leadership);
+    } else {
+      slept = co_await tasks_.sleep_for(kLookEvery);
+    }
+  }
+}
+
+void DownCopies::update_servers() {
+  starting_ = false;
+  const auto back = std::ranges::find_if(servers_, [this](const Server& server) {
+    return room_.servers.alive(server.server) || !room_.servers.find(server.server);
+  });
+  if (back != servers_.end()) {
+    ++came_back_;
+    servers_.erase(back, servers_.end());
+  }
+  for (ServerId id : room_.servers.ids()) {
+    if (!room_.servers.alive(id) && std::ranges::find(servers_, id, &Server::server) == servers_.end())
+      servers_.push_back({.server = id, .change = {}});
+  }
+}
+
+Task<void> DownCopies::count(size_t index, uint64_t leadership) {
+  const TimePoint began = room_.now();
+  const uint64_t came_back = came_back_;
+  const ServerId server = servers_[index].server;
+  std::vector<ServerId> before;
+  for (size_t i = 0; i < index; ++i)
+    before.push_back(servers_[i].server);
+  struct Page {
+    CounterRecord change;
+    ChunkId last;
+  };
+  Page page;
+  do {
+    auto ask = [server, before, page](Machine& machine) mutable -> Result<Page> {
+      Result<std::vector<ChunkEntry>> entries = machine.chunks_on(server, page.last, kListedAtOnce);
+      if (!entries) return entries.error();
+      for (ChunkEntry& entry : *entries) {
+        const ChunkRecord with = without_copies_on(before, std::move(entry.chunk));
+        count_chunk(page.change, with, -1);
+        count_chunk(page.change, without_copies_on({&server, 1}, with), 1);
+      }
+      page.last = entries->size() < kListedAtOnce ? ChunkId{} : entries->back().id;
+      return page;
+    };
+    Result<Page> read = co_await room_.look(std::move(ask));
+    if (!room_.current(leadership)) co_return;
+    update_servers();
+    if (came_back != came_back_) co_return;
+    if (!read) {
+      servers_[index].due = room_.now() + kCountAgain;
+      co_return;
+    }
+    page = *read;
+    // During the first count, an incomplete result is better than none.
+    if (!servers_[index].counted) servers_[index].change = page.change;
+  } while (page.last);
+  const TimePoint now = room_.now();
+  servers_[index] = {.server = server,
+                     .change = page.change,
+                     .counted = true,
+                     .due = now + std::max<Duration>(kCountAgain, (now - began) * kPauseAfterCount)};
+}
+
+}  // namespace cairn

@@ -1,0 +1,70 @@
+#include "master/chunks/servers/remove_server.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+constexpr size_t kLostFilesNamedMax = 100;
+
+std::string loss_of(const RemoveServerReply& found) {
+  std::string text = std::to_string(found.lost) + " chunks have no other reachable copy (inodes";
+  for (size_t i = 0; i < std::min<size_t>(found.lost_inodes.size(), 5); ++i)
+    text += " " + to_string(found.lost_inodes[i]);
+  return text + (found.lost_inodes.size() > 5 ? " ...)" : ")");
+}
+// Only copies that can be read now count, because other servers may be lost, too.
+bool only_copy(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
+  bool here = false;
+  for (const ReplicaRecord& replica : chunk.replicas) {
+    if (replica.state != ReplicaState::kCurrent) continue;
+    if (replica.server == server) here = true;
+    if (replica.server != server && servers.alive(replica.server)) return false;
+  }
+  return here;
+}
+}  // namespace
+
+Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerRequest request) {
+  Result<ServerRecord> known = room.core.machine().server(request.server);
+  if (!known) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
+  if (!room.servers.gone(request.server)) {
+    co_return Error(ErrorCode::kBusy, "chunkserver " + known->address + " was active within the last " +
+                                          std::to_string(room.options.server_gone_ms / 1000) +
+                                          " s: drain it, stop it, then remove it");
+  }
+  RemoveServerReply found;
+  ChunkId after;
+  for (;;) {
+    auto ask = [server = request.server, after](Machine& machine) {
+      return machine.chunks_on(server, after, kListedAtOnce);
+    };
+    Result<std::vector<ChunkEntry>> page = co_await room.look(ask);
+    if (!page) co_return page.error();
+    if (page->empty()) break;
+    after = page->back().id;
+    for (const ChunkEntry& entry : *page) {
+      if (entry.chunk.refs == 0) continue;  // granted, but not used by a file
+      ++found.chunks;
+      if (!only_copy(room.servers, entry.chunk, request.server)) continue;
+      ++found.lost;
+      bool named = std::ranges::find(found.lost_inodes, entry.chunk.owner) != found.lost_inodes.end();
+      if (!named && found.lost_inodes.size() < kLostFilesNamedMax) found.lost_inodes.push_back(entry.chunk.owner);
+    }
+  }
+  if (found.lost > 0 && !request.force) co_return Error(ErrorCode::kNotEmpty, loss_of(found));
+  // The server may have returned during the search.
+  if (!room.servers.gone(request.server))
+    co_return Error(ErrorCode::kBusy, "chunkserver " + known->address + " is back");
+  Result<ReplyBody> dropped = co_await room.core.propose(DropServer{request.server}, true);
+  if (!dropped) co_return dropped.error();
+  log_warning("master.server_removed", "server={} address={} chunks={} lost={}", request.server, known->address,
+              found.chunks, found.lost);
+  room.servers.forget(request.server);
+  room.work.notify_all();
+  co_return found;
+}
+
+}  // namespace cairn

@@ -1,0 +1,206 @@
+#include "master/chunks/servers/restored_chunks.h"
+
+#include <algorithm>
+#include <fmt/chrono.h>
+#include <iterator>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kCheckPeriod = std::chrono::milliseconds(200);
+constexpr Duration kFinishWait = std::chrono::seconds(5);
+constexpr uint32_t kUnknownPageMax = 8192;
+constexpr size_t kUnknownKeptMax = 1'000'000;  // per server; further ones are only counted
+constexpr uint32_t kLostShownMax = 1024;
+
+std::string when(int64_t wall_ns) {
+  return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", fmt::gmtime(static_cast<std::time_t>(wall_ns / 1'000'000'000)));
+}
+
+Error not_finished() {
+  return Error(ErrorCode::kOverload, "the metadata was restored: some chunkservers have not reported their chunks yet");
+}
+}  // namespace
+
+void RestoredChunks::start() {
+  unknown_.clear();
+  totals_.reset();
+  if (room_.core.machine().restore()) tasks_.spawn(run(room_.leadership));
+}
+
+Task<Result<void>> RestoredChunks::wait_restored() {
+  TimePoint until = room_.now() + kFinishWait;
+  while (room_.restoring()) {
+    Result<void> waited = co_await room_.recovered.wait_until(room_.clock(), until);
+    if (!waited) co_return not_finished();
+  }
+  co_return Result<void>();
+}
+
+std::vector<ServerId> RestoredChunks::not_reported() const {
+  std::vector<ServerId> out;
+  for (const ServerEntry& entry : room_.core.machine().servers()) {
+    const LiveServer* live = room_.servers.find(entry.id);
+    if (!live || !live->reported) out.push_back(entry.id);
+  }
+  return out;
+}
+
+// Copies may be on any server, also on one that was added after the dump was made. So all known servers must report,
+// and others get some time to register. Administrators remove servers that are lost for good.
+Task<void> RestoredChunks::run(uint64_t leadership) {
+  TimePoint earliest = room_.now() + std::chrono::milliseconds(room_.options.restore_wait_ms);
+  while (room_.current(leadership) && room_.restoring()) {
+    if (room_.now() >= earliest && not_reported().empty()) {
+      Result<ReplyBody> finished = co_await room_.core.propose(FinishRestore{});
+      if (finished) log_info("master.restore_settled", "servers={}", room_.core.machine().servers().size());
+      if (!finished)
+        room_.chunk_log.failed("master.restore_not_settled", finished.error(), "servers={}",
+                               room_.core.machine().servers().size());
+    }
+    Result<void> slept = co_await tasks_.sleep_for(kCheckPeriod);
+    if (!slept) co_return;
+  }
+  room_.recovered.notify_all();
+  room_.work.notify_all();
+}
+
+Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
+                                         std::vector<AdoptReplicas::Item> items) {
+  for (std::vector<AdoptReplicas::Item>& batch : in_batches(items)) {
+    AdoptReplicas command{.server = server, .incarnation = incarnation, .chunks = std::move(batch)};
+    Result<ReplyBody> adopted = co_await room_.core.propose(std::move(command));
+    if (!adopted) co_return adopted.error().in("adopting replicas");
+  }
+  log_debug("master.adopted", "server={} chunks={}", server, items.size());
+  co_return Result<void>();
+}
+
+void RestoredChunks::Unknown::add(std::vector<ReplicaStatus>& found, uint64_t stale_too) {
+  const size_t kept = std::min(found.size(), kUnknownKeptMax - chunks.size());
+  std::move(found.begin(), found.begin() + static_cast<ptrdiff_t>(kept), std::back_inserter(chunks));
+  more += found.size() - kept;
+  stale += stale_too;
+}
+
+void RestoredChunks::note_unknown(ServerId server, Unknown found) {
+  unknown_[server] = std::move(found);
+  totals_.reset();
+}
+
+RestoredChunks::UnknownTotals RestoredChunks::unknown_totals() const {
+  if (totals_) return *totals_;
+  UnknownTotals sum;
+  std::map<ChunkId, uint32_t> lengths;
+  for (const auto& [server, held] : unknown_) {
+    sum.chunks += held.more;
+    sum.stale += held.stale;
+    for (const ReplicaStatus& status : held.chunks)
+      lengths[status.chunk] = std::max(lengths[status.chunk], status.length);
+  }
+  sum.chunks += lengths.size();
+  for (const auto& [chunk, length] : lengths)
+    sum.bytes += length;
+  totals_ = sum;
+  return sum;
+}
+
+void RestoredChunks::add_warnings(std::vector<std::string>& warnings) const {
+  std::optional<RestoreRecord> restore = room_.core.machine().restore();
+  if (!restore) return;
+  std::string from = "imported from a metadata dump of ";
+  if (restore->source == RestoreSource::kRescue) from = "rescued from chunkservers, as of ";
+  if (restore->source == RestoreSource::kMaster) from = "recovered from one master of a lost group, as of ";
+  std::string text = "the metadata was " + from + when(restore->taken_ns);
+  if (!restore->finished) {
+    text += "; file data is available when all chunkservers have reported their chunks";
+    for (ServerId server : not_reported()) {
+      text += "; waiting for " + room_.address_of(server).address + " (if it is lost for good: cairn server remove " +
+              to_string(server) + " --force)";
+    }
+  } else {
+    UnknownTotals sum = unknown_totals();
+    text += "; " + std::to_string(sum.chunks) + " chunks (" + std::to_string(sum.bytes) +
+            " bytes) on the chunkservers belong to no file, and are kept: 'cairn metadata check' lists them, 'cairn "
+            "metadata accept' deletes them";
+  }
+  warnings.push_back(std::move(text));
+}
+
+Task<Result<RestoreStatusReply>> RestoredChunks::status(RestoreStatusRequest request) {
+  RestoreStatusReply reply;
+  auto ask = [](Machine& machine) -> Result<std::vector<ChunkEntry>> {
+    std::vector<ChunkEntry> lost;
+    for (ChunkId after{}; lost.size() < kLostShownMax;) {
+      Result<std::vector<ChunkEntry>> page = machine.chunks_to_repair(after, 1024);
+      if (!page) return page;
+      if (page->empty()) break;
+      after = page->back().id;
+      for (ChunkEntry& entry : *page) {
+        bool gone = entry.chunk.refs > 0 && entry.chunk.current_copies() == 0;
+        if (gone && lost.size() < kLostShownMax) lost.push_back(std::move(entry));
+      }
+    }
+    return lost;
+  };
+  if (!request.after) {
+    Result<std::vector<ChunkEntry>> lost = co_await room_.look(ask);
+    if (!lost) co_return lost.error();
+    for (const ChunkEntry& entry : *lost) {
+      reply.lost.push_back({.chunk = entry.id,
+                            .inode = entry.chunk.owner,
+                            .index = entry.chunk.index,
+                            .length = entry.chunk.length,
+                            .version = entry.chunk.version});
+    }
+  }
+  reply.lost_chunks = room_.core.machine().counters().lost;
+  std::optional<RestoreRecord> restore = room_.core.machine().restore();
+  if (!restore) co_return reply;
+  reply.restored = true;
+  reply.from_chunkservers = restore->source == RestoreSource::kRescue;
+  reply.taken_ns = restore->taken_ns;
+  reply.finished = restore->finished;
+  for (ServerId server : not_reported())
+    reply.waiting_for.push_back(room_.address_of(server).address);
+  UnknownTotals sum = unknown_totals();
+  reply.unknown_chunks = sum.chunks;
+  reply.unknown_bytes = sum.bytes;
+  reply.stale_replicas = sum.stale;
+  std::map<ChunkId, UnknownChunk> page;
+  for (const auto& [server, held] : unknown_) {
+    for (const ReplicaStatus& status : held.chunks) {
+      if (status.chunk <= request.after) continue;
+      UnknownChunk& chunk = page[status.chunk];
+      chunk.chunk = status.chunk;
+      chunk.inode = status.inode;
+      chunk.index = status.index;
+      chunk.length = std::max(chunk.length, status.length);
+      chunk.version = std::max(chunk.version, status.version);
+      ++chunk.replicas;
+    }
+  }
+  uint32_t count = std::clamp<uint32_t>(request.count, 1, kUnknownPageMax);
+  for (auto& [id, chunk] : page) {
+    if (reply.chunks.size() == count) break;
+    reply.chunks.push_back(chunk);
+  }
+  co_return reply;
+}
+
+Task<Result<EmptyReply>> RestoredChunks::accept() {
+  Result<ReplyBody> accepted = co_await room_.core.propose(AcceptRestore{}, true);
+  if (!accepted) co_return accepted.error();
+  UnknownTotals sum = unknown_totals();
+  log_warning("master.restore_accepted", "unknown_chunks={} unknown_bytes={}", sum.chunks, sum.bytes);
+  unknown_.clear();
+  totals_.reset();
+  for (ServerId server : room_.servers.ids())
+    room_.servers.find(server)->ask_again = true;
+  co_return EmptyReply{};
+}
+
+}  // namespace cairn

@@ -1,0 +1,106 @@
+#include "master/chunks/servers/server_care.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kLabelBytesMax = 32;
+
+// The reason why the server's chunks cannot all move to other servers; empty if they can.
+std::string what_hinders(const ClusterView& view, ServerId leaving, uint8_t goal) {
+  uint64_t room = 0;
+  size_t others = 0;
+  uint64_t used = 0;
+  for (const ServerView& server : view.servers()) {
+    if (server.server == leaving) {
+      used = server.total_bytes - std::min(server.total_bytes, server.free_bytes);
+    } else if (server.takes_chunks()) {
+      ++others;
+      room += server.room_bytes();
+    }
+  }
+  if (others < goal) {
+    return fmt::format("only {} other chunkservers accept chunks: files with goal {} stay on it until there are more",
+                       others, goal);
+  }
+  if (room < used)
+    return "the other chunkservers have too little free space for its chunks: add chunkservers or disks, or delete "
+           "files";
+  return {};
+}
+
+}  // namespace
+
+Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerRequest request) {
+  Result<ServerRecord> record = room.core.machine().server(request.server);
+  if (!record) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
+  CareForServerReply reply;
+  if (const LiveServer* live = room.servers.find(request.server)) reply.chunks = live->space.chunks;
+  const bool drains = request.care == ServerCare::kDrain;
+  if (!request.folder.empty()) {
+    SetDiskRequest order{.folder = request.folder, .draining = drains};
+    auto done = co_await room.order(request.server, std::move(order));
+    if (!done) co_return done.error().in("chunkserver " + record->address);
+    co_return reply;
+  }
+  Result<void> able = room.core.need_second_release();
+  if (!able) co_return able.error();
+  SetServerCare care{
+      .server = request.server, .draining = record->draining, .maintenance_until_ms = record->maintenance_until_ms};
+  if (request.care == ServerCare::kMaintenance) {
+    care.maintenance_until_ms = request.for_ms == 0 ? 0 : room.core.log_time_ms() + request.for_ms;
+  } else {
+    care.draining = drains;
+  }
+  Result<ReplyBody> done = co_await room.core.propose(SetServerCare(care));
+  if (!done) co_return done.error();
+  record->draining = care.draining;
+  record->maintenance_until_ms = care.maintenance_until_ms;
+  room.servers.care_for(request.server, *record, room.core.log_time_ms());
+  log_info("master.server_care", "server={} draining={} maintenance_ms={}", request.server, care.draining,
+           request.for_ms);
+  if (drains) {
+    const uint8_t goal = copies_of(room.core.machine().cluster().default_goal);
+    reply.warning = what_hinders(room.servers.view(), request.server, goal);
+  }
+  room.marked_some.notify_all();
+  co_return reply;
+}
+
+Task<Result<EmptyReply>> set_balancing(ChunkRoom& room, bool off) {
+  Result<void> able = room.core.need_second_release();
+  if (!able) co_return able.error();
+  Result<ReplyBody> done = co_await room.core.propose(SetBalancing{off});
+  if (!done) co_return done.error();
+  co_return EmptyReply{};
+}
+
+Task<Result<uint8_t>> number_of_label(ChunkRoom& room, std::string label) {
+  for (bool named = false;; named = true) {
+    const std::vector<std::string> labels = room.core.machine().cluster().labels;
+    const auto found = std::ranges::find(labels, label);
+    if (found != labels.end()) {
+      room.servers.set_labels(labels);
+      co_return static_cast<uint8_t>(found - labels.begin() + 1);
+    }
+    if (named) co_return Error(ErrorCode::kConflict, "the label could not be registered");
+    Result<void> able = room.core.need_second_release();
+    if (!able) co_return able.error();
+    if (label.size() > kLabelBytesMax) co_return Error(ErrorCode::kInvalid, "a label has at most 32 bytes");
+    if (!room.servers.knows_label(label))
+      co_return Error(ErrorCode::kNotFound,
+                      "no chunkserver or disk has the label '" + label + "' (chunkserver.labels, store.labels)");
+    Result<ReplyBody> done = co_await room.core.propose(NameLabel{label});
+    if (done.failed_with(ErrorCode::kNoSpace))
+      co_return Error(ErrorCode::kNoSpace, "the cluster already has 15 labels, the maximum");
+    if (!done) co_return done.error();
+  }
+}
+
+}  // namespace cairn

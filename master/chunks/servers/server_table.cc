@@ -1,0 +1,238 @@
+#include "master/chunks/servers/server_table.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/proto/messages.h"
+#include "master/placement/fallen_together.h"
+
+namespace cairn {
+
+namespace {
+// With fewer servers, choose_servers() is fast enough.
+constexpr size_t kManyServers = 32;
+// Heartbeats change the view a thousand times per second. So servers that were drawn are checked again.
+constexpr Duration kLotteryFor = std::chrono::seconds(1);
+constexpr Duration kSlowFor = std::chrono::seconds(60);
+// Servers that went down together get this many times dead_after to return.
+constexpr int kPatienceWithMany = 6;
+// A repair gets at least this rate (bytes per second), which limits how many repairs a server takes part in.
+constexpr uint64_t kLeastOfACopy = 2 * kMiB;
+constexpr uint32_t kCopiesMin = 2;
+constexpr uint32_t kCopiesUnsaid = 4;  // for servers of 5ff77f7, which do not report what they tolerate
+
+uint32_t copies_tolerated(const LiveServer& server) {
+  if (server.copy_bytes_per_second == 0) return kCopiesUnsaid;
+  return static_cast<uint32_t>(
+      std::clamp<uint64_t>(server.copy_bytes_per_second / kLeastOfACopy, kCopiesMin, UINT32_MAX));
+}
+}  // namespace
+
+ServerTable::ServerTable(World& world, Hello hello, Patience patience)
+    : world_(world), hello_(std::move(hello)), patience_(patience) {}
+
+void ServerTable::connect(ServerId id, LiveServer& server) {
+  if (server.client) retired_.push_back(std::move(server.client));
+  Result<Address> address = parse_address(server.address);
+  if (!address) {
+    log_error("master.bad_server_address", "server={} address={}", id, quoted(server.address));
+  }
+  server.client = std::make_unique<RpcClient>(world_, address.value_or(Address{}), RpcClientOptions{.hello = hello_});
+}
+
+void ServerTable::registered(const RegisterServerRequest& request) {
+  LiveServer& server = servers_[request.server];
+  bool moved = server.address != request.address || !server.client;
+  server.address = request.address;
+  server.domain = request.domain;
+  server.place = Domain(request.domain, request.boot_id);
+  server.labels = request.labels;
+  server.formerly = request.formerly;
+  server.program = request.program;
+  server.incarnation = request.incarnation;
+  server.space = request.space;
+  server.freed.reported(request.space);
+  server.heard = world_.clock().now();
+  server.slow_until = {};
+  server.since = server.heard;
+  server.promised_bytes = 0;
+  server.ask_again = false;
+  server.reported = false;
+  if (moved) connect(request.server, server);
+}
+
+void ServerTable::expect(ServerId id, const ServerRecord& record) {
+  LiveServer& server = servers_[id];
+  bool moved = server.address != record.address || !server.client;
+  server.address = record.address;
+  server.domain = record.domain;
+  server.place = Domain(record.domain, record.boot_id);
+  // It is down from the beginning, and dead only after its full time.
+  server.heard = world_.clock().now() - patience_.silent_after;
+  server.incarnation = 0;  // so it must register, and report, again
+  server.reported = false;
+  server.promised_bytes = 0;
+  if (moved) connect(id, server);
+}
+
+void ServerTable::care_for(ServerId id, const ServerRecord& record, uint64_t log_time_ms) {
+  LiveServer* server = find(id);
+  if (!server) return;
+  server->draining = record.draining;
+  const uint64_t left_ms = record.maintenance_until_ms - std::min(record.maintenance_until_ms, log_time_ms);
+  server->back_by = left_ms == 0 ? TimePoint{} : world_.clock().now() + std::chrono::milliseconds(left_ms);
+  lottery_.reset();
+}
+
+void ServerTable::forget(ServerId server) {
+  auto found = servers_.find(server);
+  if (found == servers_.end()) return;
+  retired_.push_back(std::move(found->second.client));
+  servers_.erase(found);
+}
+
+LiveServer* ServerTable::find(ServerId server) {
+  auto found = servers_.find(server);
+  return found == servers_.end() ? nullptr : &found->second;
+}
+
+const LiveServer* ServerTable::find(ServerId server) const {
+  auto found = servers_.find(server);
+  return found == servers_.end() ? nullptr : &found->second;
+}
+
+ServerHealth ServerTable::health(const LiveServer& server) const {
+  const Duration silence = world_.clock().now() - server.heard;
+  if (silence < patience_.silent_after) return ServerHealth::kAlive;
+  if (silence < patience_.gone_after) return ServerHealth::kSilent;
+  if (server.draining) return ServerHealth::kDead;  // do not wait for it
+  return silence < patience_.dead_after || in_maintenance(server) ? ServerHealth::kGone : ServerHealth::kDead;
+}
+
+bool ServerTable::alive(ServerId id) const {
+  const LiveServer* server = find(id);
+  return server && health(*server) == ServerHealth::kAlive;
+}
+
+bool ServerTable::gone(ServerId id) const {
+  const LiveServer* server = find(id);
+  return !server || health(*server) >= ServerHealth::kGone;
+}
+
+void ServerTable::found_slow(ServerId id) {
+  LiveServer* server = find(id);
+  const TimePoint now = world_.clock().now();
+  if (server && server->since + kSlowFor < now) server->slow_until = now + kSlowFor;
+}
+
+bool ServerTable::slow(ServerId id) const {
+  const LiveServer* server = find(id);
+  return server && world_.clock().now() < server->slow_until;
+}
+
+void ServerTable::suspect(ServerId id) {
+  LiveServer* server = find(id);
+  if (server) server->heard = std::min(server->heard, world_.clock().now() - patience_.silent_after);
+}
+
+void ServerTable::suspect_if_overdue(ServerId id, Duration overdue) {
+  const LiveServer* server = find(id);
+  if (server && world_.clock().now() - server->heard >= overdue) suspect(id);
+}
+
+void ServerTable::excuse_silence() {
+  for (auto& [id, server] : servers_)
+    server.heard = std::max(server.heard, world_.clock().now() - patience_.silent_after);
+}
+
+std::vector<ServerId> ServerTable::ids() const {
+  std::vector<ServerId> ids;
+  for (const auto& [id, server] : servers_)
+    ids.push_back(id);
+  return ids;
+}
+
+bool ServerTable::knows_label(const std::string& label) const {
+  return std::ranges::any_of(servers_, [&](const auto& entry) {
+    return std::ranges::find(entry.second.labels, label) != entry.second.labels.end();
+  });
+}
+
+ClusterView ServerTable::view() const {
+  std::vector<ServerView> views;
+  const TimePoint now = world_.clock().now();
+  for (const auto& [id, server] : servers_) {
+    views.push_back({.server = id,
+                     .domain = server.place,
+                     .health = health(server),
+                     .accepts_chunks = !server.draining && !in_maintenance(server),
+                     .draining = server.draining,
+                     .slow = now < server.slow_until,
+                     .expected_back = !server.draining && now < server.heard + patience_.dead_after * kPatienceWithMany,
+                     .labels = label_bits(labels_, server.labels),
+                     .total_bytes = server.space.total_bytes,
+                     .free_bytes = server.space.free_bytes,
+                     .promised_bytes = server.promised_bytes,
+                     .copies_running = server.copies_running,
+                     .copying_bytes = server.copying_bytes,
+                     .copies_max = copies_tolerated(server)});
+  }
+  const size_t fallen = wait_for_fallen(views);
+  return ClusterView(std::move(views), fallen);
+}
+
+bool ServerTable::takes(ServerId id, uint64_t room_bytes) const {
+  const LiveServer* server = find(id);
+  return server && health(*server) == ServerHealth::kAlive && !server->draining && !in_maintenance(*server) &&
+         server->space.free_bytes >= server->promised_bytes + room_bytes;
+}
+
+Result<std::vector<ServerId>> ServerTable::choose(const ChooseRequest& request, uint64_t seed) {
+  if (servers_.size() >= kManyServers) {
+    TimePoint now = world_.clock().now();
+    if (!lottery_ || now >= lottery_until_) {
+      lottery_.emplace(view());
+      lottery_until_ = now + kLotteryFor;
+    }
+    auto fits = [this, &request](ServerId id) { return takes(id, request.room_bytes); };
+    std::optional<std::vector<ServerId>> drawn = lottery_->draw(request, seed, fits);
+    if (drawn) return std::move(*drawn);
+  }
+  Result<std::vector<ServerId>> chosen = choose_servers(view(), request, seed);
+  if (chosen && chosen->size() >= request.count) return chosen;
+  // promised_bytes is an estimate, and far too high for small files: it alone must not make a server full.
+  bool again = false;
+  for (auto& [id, server] : servers_) {
+    const uint64_t free = server.space.free_bytes;
+    if (free < request.room_bytes || free >= request.room_bytes + server.promised_bytes) continue;
+    server.promised_bytes = 0;
+    again = true;
+  }
+  return again ? choose_servers(view(), request, seed) : chosen;
+}
+
+size_t ServerTable::alive_count() const {
+  size_t count = 0;
+  for (const auto& [id, server] : servers_)
+    count += health(server) == ServerHealth::kAlive;
+  return count;
+}
+
+bool ServerTable::expects_space() const {
+  return std::ranges::any_of(servers_, [this](const auto& entry) {
+    return entry.second.freed.expected() && health(entry.second) == ServerHealth::kAlive;
+  });
+}
+
+Task<void> ServerTable::stop() {
+  // Callers whose requests end now may still change the lists.
+  for (ServerId id : ids()) {
+    LiveServer* server = find(id);
+    if (server) co_await server->client->stop();
+  }
+  for (size_t i = 0; i < retired_.size(); ++i)
+    co_await retired_[i]->stop();
+}
+
+}  // namespace cairn

@@ -1,0 +1,116 @@
+// ServerTable: the chunkservers as this leader sees them, with their state, the free space that they report, and a
+// connection to each.
+//
+// Event-loop thread only. The durable properties of a server (address, domain, boots) are in the state machine's
+// records. Each new leader collects the rest again.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/proto/messages.h"
+#include "common/rpc/rpc.h"
+#include "common/runtime/clock.h"
+#include "common/runtime/world.h"
+#include "master/chunks/servers/freed_space.h"
+#include "master/namespace/records.h"
+#include "master/placement/cluster_view.h"
+#include "master/placement/server_lottery.h"
+
+namespace cairn {
+
+struct LiveServer {
+  std::string address, domain, program;
+  std::vector<std::string> labels;
+  std::vector<ServerId> formerly;  // previous owners of its data directories
+  Domain place;
+  uint64_t incarnation = 0;
+  SpaceReport space;
+  FreedSpace freed;
+  TimePoint heard{};                   // when its last heartbeat arrived
+  uint64_t promised_bytes = 0;         // granted since it last reported its free space
+  uint32_t copies_running = 0;         // repairs that it is the source or target of
+  uint64_t copying_bytes = 0;          // their size
+  uint64_t copy_bytes_per_second = 0;  // for repairs, without delaying its clients; 0: unknown
+  bool draining = false;
+  TimePoint back_by{};     // its maintenance ends then
+  TimePoint slow_until{};  // it has delayed clients
+  TimePoint since{};       // when it registered with this leader
+  bool ask_again = false;  // at its next heartbeat it must register, and report, again
+  bool reported = false;   // since it registered here, its complete chunk report was compared with the records
+  std::unique_ptr<RpcClient> client;  // never null in a ServerTable
+};
+
+// How long a server may be silent. A restarted process returns before `gone_after`, most rebooted machines before
+// `dead_after`.
+struct Patience {
+  Duration silent_after{};  // after this, it is not used, and readers try others first
+  Duration gone_after{};    // after this, its chunks are copied if a single other copy is left
+  Duration dead_after{};    // after this, all its chunks are copied
+};
+
+class ServerTable {
+ public:
+  ServerTable(World& world, Hello hello, Patience patience);
+
+  // The server has registered. It is known from now on, and alive.
+  void registered(const RegisterServerRequest& request);
+  // Adds a server from the records when this master becomes the leader. It counts as down until it registers, and gets
+  // its full time to do so.
+  void expect(ServerId server, const ServerRecord& record);
+  // Applies the settings in the server's record: draining and maintenance.
+  void care_for(ServerId server, const ServerRecord& record, uint64_t log_time_ms);
+  // ClusterRecord::labels. Files refer to them by number.
+  void set_labels(std::vector<std::string> labels) { labels_ = std::move(labels); }
+  // True if one of the servers has this label.
+  bool knows_label(const std::string& label) const;
+  // The server was removed: as if it had never been known.
+  void forget(ServerId server);
+  LiveServer* find(ServerId server);
+  const LiveServer* find(ServerId server) const;
+  bool alive(ServerId server) const;
+  // True if the server has been down for longer than a restart takes, or is unknown.
+  bool gone(ServerId server) const;
+  ServerHealth health(const LiveServer& server) const;
+  bool in_maintenance(const LiveServer& server) const { return world_.clock().now() < server.back_by; }
+  // Clients had to wait for this server. For a while, choose_servers() prefers others, and nothing waits for this one
+  // if others suffice. Ignored if it has just started.
+  void found_slow(ServerId server);
+  bool slow(ServerId server) const;
+  // An order could not reach the server: it counts as down until its next heartbeat.
+  void suspect(ServerId server);
+  // A client has waited for the server in vain. It counts as down if its last heartbeat is at least `overdue` old.
+  void suspect_if_overdue(ServerId server, Duration overdue);
+  // No server could be heard for a while: each gets its full time again before it counts as dead.
+  void excuse_silence();
+  std::vector<ServerId> ids() const;  // ascending
+  ClusterView view() const;
+  // True if it is alive, accepts chunks, and has this much free space.
+  bool takes(ServerId server, uint64_t room_bytes) const;
+  // choose_servers() among the known servers.
+  Result<std::vector<ServerId>> choose(const ChooseRequest& request, uint64_t seed);
+  size_t alive_count() const;
+  // True if a live server is about to report more free space.
+  bool expects_space() const;
+
+  Task<void> stop();
+
+ private:
+  void connect(ServerId id, LiveServer& server);
+
+  World& world_;
+  Hello hello_;
+  Patience patience_;
+  std::vector<std::string> labels_;
+  std::map<ServerId, LiveServer> servers_;
+  std::optional<ServerLottery> lottery_;  // if there are many servers; replaced every kLotteryFor
+  TimePoint lottery_until_{};
+  std::vector<std::unique_ptr<RpcClient>> retired_;  // for previous addresses; calls may be under way
+};
+
+}  // namespace cairn

@@ -1,0 +1,34 @@
+// NewChunks chooses the chunkservers of new chunks. If too few have free space, it waits while space is being freed.
+//
+// Event-loop thread only. Destroy it only when no call is waiting.
+#pragma once
+
+#include "common/proto/messages.h"
+#include "common/runtime/task.h"
+#include "master/chunks/chunk_room.h"
+#include "master/chunks/garbage.h"
+#include "master/chunks/repair/balancer.h"
+
+namespace cairn {
+
+class NewChunks {
+ public:
+  NewChunks(ChunkRoom& room, const Balancer& balancer, const Garbage& garbage)
+      : room_(room), balancer_(balancer), garbage_(garbage) {}
+
+  // See Chunks::place().
+  Task<Result<void>> place(GrantChunksOp& op);
+  // Call this when a writer finds no space. True if some is being freed: the writer should try again after pause().
+  bool room_comes();
+  Task<void> pause();
+
+ private:
+  // Uses only servers that have `room_bytes` free.
+  Result<void> place_now(GrantChunksOp& op, uint64_t room_bytes);
+
+  ChunkRoom& room_;
+  const Balancer& balancer_;
+  const Garbage& garbage_;
+};
+
+}  // namespace cairn

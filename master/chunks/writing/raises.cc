@@ -1,0 +1,382 @@
+#include "master/chunks/writing/raises.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "common/base/units.h"
+#include "master/placement/choose.h"
+
+namespace cairn {
+
+struct Raises::Round {
+  explicit Round(Executor& executor) : changed(executor) {}
+  std::vector<ServerId> waiting;  // have not answered yet
+  std::vector<Answer> answers;
+  bool patient = false;
+  Condition changed;
+};
+
+namespace {
+constexpr int kConflictsMax = 5;
+constexpr size_t kDoubtedMax = 10'000;
+// To record a version is one small write. A server that takes longer hangs.
+constexpr Duration kRaiseHangs = std::chrono::milliseconds(1500);
+constexpr Duration kSlowRaiseHangs = std::chrono::milliseconds(200);  // for servers that were slow recently
+}  // namespace
+
+Task<void> Raises::order_raise_one(ChunkId chunk, uint64_t from, uint64_t to, ServerId server,
+                                   std::shared_ptr<Round> round) {
+  RaiseVersionRequest request{.chunk = chunk, .from_version = from, .to_version = to};
+  auto reply = co_await room_.order(server, std::move(request));
+  if (reply) {
+    round->answers.push_back({.server = server, .incarnation = reply->incarnation, .status = reply->status});
+  } else if (reply.failed_with(ErrorCode::kNotFound)) {
+    const LiveServer* live = room_.servers.find(server);
+    round->answers.push_back({.server = server, .incarnation = live ? live->incarnation : 0, .found = false});
+  } else {
+    room_.chunk_log.failed("master.raise_refused", reply.error(), "chunk={} version={} server={}", chunk, to, server);
+  }
+  std::erase(round->waiting, server);
+  round->changed.notify_all();
+}
+
+Task<std::vector<Raises::Answer>> Raises::order_raise(ChunkId chunk, uint64_t from, uint64_t to,
+                                                      std::vector<ServerId> targets, size_t enough) {
+  auto round = std::make_shared<Round>(room_.core.world().executor());
+  round->waiting = targets;
+  for (ServerId server : targets)
+    tasks_.spawn(order_raise_one(chunk, from, to, server, round));
+  const TimePoint begun = room_.now();
+  auto slow = [this](ServerId server) { return room_.servers.slow(server); };
+  bool hang = false;  // the servers that have not answered
+  while (!round->waiting.empty() && !tasks_.stop_requested()) {
+    if (hang && round->answers.size() >= enough) break;
+    if (hang || enough == 0) {
+      co_await round->changed.wait();
+      continue;
+    }
+    const TimePoint until = begun + (std::ranges::all_of(round->waiting, slow) ? kSlowRaiseHangs : kRaiseHangs);
+    Result<void> changed = co_await round->changed.wait_until(room_.clock(), until);
+    if (changed) continue;
+    hang = true;
+    for (ServerId server : round->waiting)
+      room_.servers.found_slow(server);
+  }
+  // The chunk continues without the others, so their answers are ignored.
+  std::vector<Answer> answers = round->answers;
+  std::ranges::sort(answers, {}, &Answer::server);
+  co_return answers;
+}
+
+Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std::shared_ptr<Round> round) {
+  const ChunkId chunk = request.chunk;
+  const uint64_t version = request.version;
+  const ServerId source = request.source.server;
+  Duration patience = std::chrono::milliseconds(room_.options.order_deadline_ms) * 3;
+  if (request.bytes_per_second > 0) patience += std::chrono::seconds(kChunkSizeBytes / request.bytes_per_second);
+  const uint64_t leadership = room_.leadership;
+  auto reply = co_await room_.order(target, request, room_.now() + patience);
+  while (round->patient && reply.failed_with(ErrorCode::kWait) && room_.current(leadership))
+    reply = co_await room_.order(target, request, room_.now() + patience);
+  if (reply) {
+    doubted_.erase({chunk, target});  // the new copy replaces the doubtful one
+    round->answers.push_back({.server = target, .incarnation = reply->incarnation, .status = reply->status});
+  } else {
+    if (reply.failed_with(ErrorCode::kCorrupt)) co_await doubt_source(chunk, source);
+    if (reply.failed_with(ErrorCode::kNoSpace)) found_full(chunk, target, version);
+    room_.chunk_log.failed("master.copy_failed", reply.error(), "chunk={} version={} source={} target={}", chunk,
+                           version, source, target);
+  }
+  std::erase(round->waiting, target);
+  round->changed.notify_all();
+}
+
+// Never marks the last copy: what can be read of it is better than nothing.
+Task<void> Raises::doubt_source(ChunkId chunk, ServerId source) {
+  if (doubted_.size() >= kDoubtedMax) doubted_.clear();
+  doubted_.emplace(chunk, source);
+  Result<ChunkRecord> found = co_await room_.record(chunk);
+  if (!found || found->current_copies() < 2 || !is_current_on(*found, source)) co_return;
+  co_await room_.mark_bad(source, {{.chunk = chunk, .version = found->version}});
+}
+
+// The version bump has recorded all members as good copies, so doubtful ones must be marked again.
+Task<void> Raises::mark_doubted(ChunkId chunk, uint64_t version, const ChunkRecord& record,
+                                std::vector<Answer> members) {
+  size_t left = members.size();
+  for (const Answer& member : members) {
+    if (left <= record.min_copies || doubted_.erase({chunk, member.server}) == 0) continue;
+    --left;
+    co_await room_.mark_bad(member.server, {{.chunk = chunk, .version = version}});
+  }
+}
+
+Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t version, ServerId source,
+                                                       std::vector<ServerId> targets, bool seal, uint64_t pace,
+                                                       bool patient) {
+  auto round = std::make_shared<Round>(room_.core.world().executor());
+  round->waiting = targets;
+  round->patient = patient;
+  const CopyChunkRequest request{
+      .chunk = chunk,
+      .version = version,
+      .source = room_.address_of(source),
+      .capability = room_.sign(chunk, version, SessionId{}, CapabilityRights::kCopy | CapabilityRights::kRead),
+      .seal = seal,
+      .bytes_per_second = pace};
+  for (ServerId target : targets)
+    tasks_.spawn(order_copy_one(request, target, round));
+  while (!round->waiting.empty() && !tasks_.stop_requested())
+    co_await round->changed.wait();
+  std::ranges::sort(round->answers, {}, &Answer::server);
+  co_return std::move(round->answers);
+}
+
+Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std::vector<ServerId> without, bool full,
+                                           std::vector<ServerId> joiners) {
+  Result<ChunkRecord> found = co_await room_.record(chunk);
+  if (!found) co_return found.error();
+  ChunkRecord record = std::move(*found);
+  BeginRaise begin{.chunk = chunk,
+                   .expected_version = record.version,
+                   .expected_state = record.state,
+                   .expected_pending = record.pending ? record.pending->version : 0,
+                   .session = session};
+  std::vector<ServerId> full_ones;  // on which the writer cannot continue
+  for (const ReplicaRecord& replica : record.replicas) {
+    if (replica.state != ReplicaState::kCurrent || contains(without, replica.server) ||
+        !room_.servers.alive(replica.server))
+      continue;
+    const bool leaves = session && full && is_full(chunk, replica.server);
+    (leaves ? full_ones : begin.survivors).push_back(replica.server);
+  }
+  const size_t copies = begin.survivors.size();
+  if (copies == 0 && full_ones.empty())
+    co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
+  // The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
+  // replaced immediately.
+  size_t wanted = full ? copies_of(record.goal) : record.min_copies;
+  if (session && joiners.empty() && copies < wanted) {
+    ChooseRequest choose{
+        .count = static_cast<uint32_t>(wanted - copies),
+        .count_min = static_cast<uint32_t>(record.min_copies > copies ? record.min_copies - copies : 1),
+        .excluded = without,
+        .label = label_of(record.goal)};
+    for (const ReplicaRecord& replica : record.replicas)
+      (contains(full_ones, replica.server) ? choose.excluded : choose.members).push_back(replica.server);
+    for (ServerId server : room_.servers.ids()) {
+      if (is_full(chunk, server)) choose.excluded.push_back(server);
+    }
+    Result<std::vector<ServerId>> chosen =
+        choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+    // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever.
+    if (!chosen && full && copies < record.min_copies && !pace_.stuck(chunk)) {
+      choose.room_bytes = kLeastRoomBytes;
+      chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+    }
+    if (chosen) {
+      joiners = std::move(*chosen);
+    } else if (copies >= record.min_copies) {
+      // As for a new chunk: if only few servers have free space, there are only few copies.
+    } else if (full) {
+      co_return Error(ErrorCode::kNoSpace, "no other chunkserver has free space for chunk " + to_string(chunk));
+    } else {
+      // Not kNoSpace, even if the others are full: servers that are down may return, and the writer still has its data.
+      co_return Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(chunk) + ": " + chosen.error().message());
+    }
+  }
+  // If all replicas are full, the joiners copy from one of them: each has all durable data.
+  const bool all_full = copies == 0;
+  if (all_full) begin.survivors = {full_ones.front()};
+  begin.joiners = joiners;
+  std::vector<ServerId> survivors = begin.survivors;
+  Result<RaiseBegun> begun = co_await room_.core.propose_for<RaiseBegun>(std::move(begin));
+  if (!begun) co_return begun.error();
+  if (session) pace_.begun(chunk, room_.now());
+  // A recovery waits for all replicas, because any of them may have the most data.
+  const size_t enough = session ? std::max<size_t>(record.min_copies, joiners.size() + 1) - joiners.size() : 0;
+  std::vector<Answer> answers = co_await order_raise(chunk, record.version, begun->version, survivors, enough);
+  if (answers.empty())
+    co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
+  if (session) {
+    Result<Raised> raised =
+        co_await finish_for_writer(chunk, begun->version, std::move(record), std::move(answers), joiners, all_full);
+    co_return raised;
+  }
+  Result<Raised> raised = co_await finish_recovery(chunk, begun->version, std::move(record), std::move(answers), full);
+  co_return raised;
+}
+
+bool Raises::is_full(ChunkId chunk, ServerId server) const {
+  if (!room_.full.has_refused(chunk, server)) return false;
+  const LiveServer* live = room_.servers.find(server);
+  return room_.full.waits(chunk, server, room_.now()) || !live || live->space.free_bytes < kLeastRoomBytes;
+}
+
+void Raises::forget_old() {
+  pace_.forget_old(room_.now());
+  room_.full.forget_old(room_.now());
+}
+
+// The survivors need not be equal: the writer still has everything after the last durable point, and sends it again
+// from the lowest sequence number of the new set.
+Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t version, ChunkRecord record,
+                                                       std::vector<Answer> answers, std::vector<ServerId> joiners,
+                                                       bool survivors_leave) {
+  std::vector<Answer> members;
+  std::vector<ServerId> to_fill = std::move(joiners);
+  for (Answer& answer : answers) {
+    if (answer.found) {
+      members.push_back(std::move(answer));
+    } else if (!survivors_leave) {
+      to_fill.push_back(answer.server);
+    }
+  }
+  Raised raised{.version = version};
+  if (members.empty()) {  // nothing was ever written: the first write creates the chunk, under the new version
+    for (ServerId server : to_fill) {
+      members.push_back({.server = server});
+    }
+    to_fill.clear();
+  } else {
+    raised.sequence = UINT64_MAX;
+    auto rank = [&](const Answer& answer) {
+      return std::pair(!doubted_.contains({chunk, answer.server}), answer.status.sequence);
+    };
+    const Answer* source = &*std::ranges::max_element(members, {}, rank);
+    std::vector<Answer> filled;
+    if (!to_fill.empty()) filled = co_await order_copies(chunk, version, source->server, to_fill, false);
+    if (survivors_leave) members.clear();
+    std::ranges::move(filled, std::back_inserter(members));
+    for (const Answer& answer : members) {
+      raised.sequence = std::min(raised.sequence, answer.status.sequence);
+      raised.length = std::max(raised.length, answer.status.length);
+    }
+  }
+  if (members.size() < record.min_copies) {
+    co_return Error(ErrorCode::kTooFewReplicas, std::to_string(members.size()) + " of " +
+                                                    std::to_string(record.min_copies) + " replicas of chunk " +
+                                                    to_string(chunk) + " can take writes");
+  }
+  FinishRaise finish{.chunk = chunk, .version = version};
+  for (const Answer& answer : members) {
+    finish.replicas.push_back(answer.spec());
+    raised.replicas.push_back(answer.server);
+  }
+  Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish));
+  if (!finished) co_return finished.error();
+  pace_.finished(chunk, raised.sequence, room_.now());
+  room_.chunk_log.done(ChunkLog::Done::kRaised, 1, "master.raised", "chunk={} version={} replicas={} sequence={}",
+                       chunk, version, raised.replicas.size(), raised.sequence);
+  co_await mark_doubted(chunk, version, record, std::move(members));
+  room_.work.notify_all();
+  co_return raised;
+}
+
+// Equal sequence numbers mean equal bytes, unless a machine has stopped since (then it is unverified).
+bool Raises::same_bytes(const Answer& a, const Answer& b) {
+  return a.status.verified && b.status.verified && a.status.sequence == b.status.sequence &&
+         a.status.length == b.status.length;
+}
+
+// What the writer intended is unknown. So the replica with the most data is the source, and the others are made equal
+// to it. Verified replicas come first; after a power failure it is the one with the most data on disk.
+Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t version, ChunkRecord record,
+                                                     std::vector<Answer> answers, bool full) {
+  std::erase_if(answers, [](const Answer& answer) { return !answer.found; });
+  if (answers.empty())
+    co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " has any data");
+  auto rank = [](const Answer& answer) { return std::pair(answer.status.verified, answer.status.sequence); };
+  // If space is short, copy as little as possible: the source is the state that most replicas have, and if several are
+  // equally common, the one with the least data. Nothing durable is lost, because all replicas have it, and the writer,
+  // which is alive, gave up the rest.
+  auto alike = [&answers](const Answer& answer) {
+    auto count = std::ranges::count_if(answers, [&](const Answer& other) { return same_bytes(answer, other); });
+    return std::tuple(answer.status.verified, count, UINT64_MAX - answer.status.sequence);
+  };
+  const Answer source =
+      full ? *std::ranges::max_element(answers, {}, alike) : *std::ranges::max_element(answers, {}, rank);
+  FinishRaise finish{.chunk = chunk, .version = version, .replicas = {source.spec()}};
+  std::vector<ServerId> others;
+  for (const Answer& answer : answers) {
+    if (answer.server == source.server) continue;
+    if (same_bytes(answer, source)) {
+      finish.replicas.push_back(answer.spec());
+    } else {
+      others.push_back(answer.server);
+    }
+  }
+  std::vector<Answer> copied = co_await order_copies(chunk, version, source.server, others, true);
+  for (const Answer& answer : copied)
+    finish.replicas.push_back(answer.spec());
+  size_t wanted = std::min<size_t>(record.min_copies, record.current_copies());
+  if (finish.replicas.size() < std::min(wanted, answers.size())) {
+    co_return Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(chunk) + ": its copies could not be synchronized");
+  }
+  Raised raised{.version = version, .sequence = source.status.sequence, .length = source.status.length};
+  // Every replica must be on disk and sealed before the record says so.
+  for (const ReplicaSpec& replica : finish.replicas) {
+    SealChunkRequest seal{.chunk = chunk, .version = version, .sequence = source.status.sequence};
+    auto sealed = co_await room_.order(replica.server, std::move(seal));
+    if (!sealed) co_return sealed.error();
+    raised.replicas.push_back(replica.server);
+  }
+  finish.seal = FinishRaise::Seal{.length = source.status.length, .allocated_bytes = source.status.allocated_bytes};
+  Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish));
+  if (!finished) co_return finished.error();
+  room_.chunk_log.done(ChunkLog::Done::kRecovered, 1, "master.recovered", "chunk={} version={} source={} replicas={}",
+                       chunk, version, source.server, raised.replicas.size());
+  room_.work.notify_all();
+  co_return raised;
+}
+
+Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
+  Semaphore::Permit lock = co_await room_.lock(chunk);
+  for (int attempt = 0;; ++attempt) {
+    Result<ChunkRecord> found = co_await room_.record(chunk);
+    if (!found) co_return found.failed_with(ErrorCode::kNotFound) ? Result<void>() : Result<void>(found.error());
+    if (found->state == ChunkState::kSealed && (left_only || !found->pending)) co_return Result<void>();
+    // The chunk was recovered meanwhile, and another session has opened it.
+    if (left_only && room_.core.machine().session(found->session)) co_return Result<void>();
+    Result<Raised> raised = co_await raise(chunk, SessionId{});
+    if (raised) co_return Result<void>();
+    // The writer's commit may have sealed the chunk since its record was read, because that does not take the lock.
+    if (!raised.failed_with(ErrorCode::kConflict) || attempt == kConflictsMax) co_return raised.error();
+  }
+}
+
+// A chunk that belongs to no file is never read, and is removed with its session. But a commit may be under way that
+// adds it to a file. A version that the writer does not learn makes that commit fail, unless it comes first.
+Task<Result<void>> Raises::recover_given_up(ChunkId chunk) {
+  Result<ChunkRecord> found = co_await room_.record(chunk);
+  if (found && found->refs == 0) {
+    Result<Raised> bumped = co_await raise(chunk, found->session);
+    if (!bumped && !bumped.failed_with(ErrorCode::kTooFewReplicas)) co_return bumped.error();
+    found = co_await room_.record(chunk);
+  }
+  if (!found) co_return found.error();
+  if (found->refs == 0) co_return Result<void>();
+  Result<Raised> raised = co_await raise(chunk, SessionId{}, {}, true);
+  if (raised) co_return Result<void>();
+  room_.chunk_log.failed("master.settling_failed", raised.error(), "chunk={}", chunk);
+  // There is not even enough space to make the replicas equal. The writer gets kNoSpace, and repair completes the
+  // pending version bump when there is space.
+  if (raised.failed_with(ErrorCode::kTooFewReplicas)) co_return Result<void>();
+  co_return raised.error();
+}
+
+Task<Result<OpenChunkReply>> Raises::open_reply(ChunkId chunk, SessionId session, Raised raised) {
+  Result<ChunkRecord> found = co_await room_.record(chunk);
+  if (!found) co_return found.error();
+  OpenChunkReply reply{.grant = {.chunk = chunk, .version = raised.version, .min_copies = found->min_copies},
+                       .length = raised.length,
+                       .sequence = raised.sequence};
+  for (ServerId server : raised.replicas)
+    reply.grant.replicas.push_back(room_.address_of(server));
+  reply.grant.capability =
+      room_.sign(chunk, raised.version, session, CapabilityRights::kRead | CapabilityRights::kWrite);
+  co_return reply;
+}
+
+}  // namespace cairn

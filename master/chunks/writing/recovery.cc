@@ -1,0 +1,89 @@
+#include "master/chunks/writing/recovery.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kRecoveryPeriod = std::chrono::milliseconds(500);
+constexpr Duration kRecoveryGather = std::chrono::milliseconds(10);
+constexpr size_t kRecoveredAtOnce = 32;
+}  // namespace
+
+Task<void> Recovery::run(uint64_t leadership) {
+  while (room_.current(leadership)) {
+    std::vector<SessionId> ended = room_.core.machine().ended_sessions();
+    if (!ended.empty() && !room_.restoring()) {
+      list_.set_ended(ended, room_.now());
+      co_await read_list(leadership);
+      if (!room_.current(leadership)) co_return;
+      begin_recoveries();
+    }
+    Result<void> waited = co_await room_.work.wait_until(room_.clock(), room_.now() + kRecoveryPeriod);
+    if (waited) {  // wait for more events, and handle them together
+      Result<void> slept = co_await tasks_.sleep_for(kRecoveryGather);
+      if (!slept) co_return;
+    }
+    if (tasks_.stop_requested()) co_return;
+  }
+}
+
+// The first chunks are recovered while others are still being read.
+Task<void> Recovery::read_list(uint64_t leadership) {
+  while (std::optional<RecoveryList::Page> page = list_.to_read()) {
+    auto ask = [page = *page](Machine& machine) {
+      return machine.open_chunks(page.session, page.after, kListedAtOnce);
+    };
+    Result<std::vector<ChunkEntry>> found = co_await room_.core.read_blocking(ask);
+    if (!found || !room_.current(leadership)) co_return;
+    list_.add(*page, *found, found->size() < kListedAtOnce, room_.now());
+    begin_recoveries();
+    if (list_.complete()) room_.recovered.notify_all();
+  }
+}
+
+void Recovery::begin_recoveries() {
+  while (recovering_ < kRecoveredAtOnce) {
+    std::optional<ChunkId> chunk = list_.take(room_.now());
+    if (!chunk) return;
+    if (room_.running.insert(*chunk).second) {
+      ++recovering_;
+      tasks_.spawn(recover_one(*chunk));
+    } else {
+      list_.again_at(*chunk, room_.now() + kRecoveryPeriod);
+    }
+  }
+}
+
+Task<void> Recovery::recover_one(ChunkId chunk) {
+  Result<void> done = co_await raises_.recover(chunk, true);
+  if (done) {
+    list_.done(chunk);
+    room_.retry.succeeded(chunk);
+  } else {
+    room_.chunk_log.failed("master.recovery_failed", done.error(), "chunk={}", chunk);
+    list_.failed(chunk, room_.retry.failed(chunk, room_.now()));
+  }
+  --recovering_;
+  room_.running.erase(chunk);
+  room_.recovered.notify_all();
+  room_.work.notify_all();  // the next recovery can begin
+}
+
+Task<Result<void>> Recovery::wait(InodeId inode, TimePoint deadline) {
+  const uint64_t leadership = room_.leadership;
+  for (bool hurried = false;;) {
+    std::vector<SessionId> ended = room_.core.machine().ended_sessions();
+    if (ended.empty()) co_return Result<void>();
+    list_.set_ended(ended, room_.now());
+    if (list_.complete() && !list_.has(inode)) co_return Result<void>();
+    if (!hurried) list_.hurry(inode, room_.now());
+    hurried = list_.has(inode);
+    room_.work.notify_all();
+    Result<void> waited = co_await room_.recovered.wait_until(room_.clock(), deadline);
+    if (!room_.current(leadership)) co_return room_.core.not_leader();
+    if (!waited)
+      co_return Error(ErrorCode::kTimeout, "inode " + to_string(inode) +
+                                               " is waiting for the recovery of chunks whose writer has disconnected");
+  }
+}
+
+}  // namespace cairn

@@ -1,0 +1,173 @@
+#include "master/chunks/writing/unsharing.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/namespace/snapshot_inodes.h"
+#include "master/placement/choose.h"
+
+namespace cairn {
+
+namespace {
+constexpr int kAttemptsMax = 5;  // the chunk of the file was changed meanwhile
+
+std::vector<ServerId> live_holders(const ServerTable& servers, const ChunkRecord& chunk) {
+  std::vector<ServerId> holders;
+  for (const ReplicaRecord& replica : chunk.replicas) {
+    if (replica.state == ReplicaState::kCurrent && servers.alive(replica.server)) holders.push_back(replica.server);
+  }
+  return holders;
+}
+}  // namespace
+
+// The orders for one copy, and their results.
+struct Unsharing::Copy {
+  Copy(Executor& executor, FileChunk part_in, InodeId inode_in, ChunkId copy_in)
+      : part(std::move(part_in)), inode(inode_in), copy(copy_in), changed(executor) {}
+  FileChunk part;
+  InodeId inode;
+  ChunkId copy;
+  size_t waiting = 0;
+  ErrorCode lack = ErrorCode::kTooFewReplicas;  // the error for too few copies; kNoSpace if a server was full
+  std::vector<Raises::Answer> made;
+  std::vector<ServerId> asked;
+  Condition changed;
+};
+
+// Chunkservers are not informed when a commit seals a chunk (docs/decisions/002), and clone only chunks that they know
+// to be sealed.
+Task<Result<void>> Unsharing::seal_at(ServerId server, ChunkId chunk, uint64_t version) {
+  StatChunksRequest ask{.chunks = {chunk}};
+  auto there = co_await room_.order(server, std::move(ask));
+  if (!there) co_return there.error();
+  if (there->chunks.empty()) co_return Error(ErrorCode::kNotFound, "chunk " + to_string(chunk));
+  SealChunkRequest seal{.chunk = chunk, .version = version, .sequence = there->chunks.front().sequence};
+  auto sealed = co_await room_.order(server, std::move(seal));
+  if (!sealed) co_return sealed.error();
+  co_return Result<void>();
+}
+
+Task<void> Unsharing::clone_at(ServerId server, std::shared_ptr<Copy> unsharing) {
+  CloneChunkRequest clone{.source = unsharing->part.id,
+                          .source_version = unsharing->part.chunk.version,
+                          .target = unsharing->copy,
+                          .target_version = 1,
+                          .inode = unsharing->inode,
+                          .index = unsharing->part.index};
+  auto made = co_await room_.order(server, clone);
+  if (made.failed_with(ErrorCode::kConflict)) {
+    Result<void> sealed = co_await seal_at(server, clone.source, clone.source_version);
+    if (sealed) made = co_await room_.order(server, std::move(clone));
+  }
+  if (made) {
+    unsharing->made.push_back({.server = server, .incarnation = made->incarnation, .status = made->status});
+  } else {
+    if (made.failed_with(ErrorCode::kNoSpace)) unsharing->lack = ErrorCode::kNoSpace;
+    room_.chunk_log.failed("master.clone_failed", made.error(), "chunk={} copy={} server={}", unsharing->part.id,
+                           unsharing->copy, server);
+  }
+  --unsharing->waiting;
+  unsharing->changed.notify_all();
+}
+
+Task<void> Unsharing::clone_on(std::vector<ServerId> targets, std::shared_ptr<Copy> unsharing) {
+  unsharing->waiting = targets.size();
+  for (ServerId server : targets) {
+    unsharing->asked.push_back(server);
+    tasks_.spawn(clone_at(server, unsharing));
+  }
+  while (unsharing->waiting > 0 && !tasks_.stop_requested())
+    co_await unsharing->changed.wait();
+}
+
+// If too few servers have the shared chunk, or space for a clone, other servers first get a copy of it, which is
+// deleted again afterwards.
+Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Copy> unsharing) {
+  const FileChunk& part = unsharing->part;
+  ChooseRequest choose;
+  choose.count = choose.count_min = static_cast<uint32_t>(missing);
+  for (const ReplicaRecord& replica : part.chunk.replicas)
+    choose.members.push_back(replica.server);
+  const std::vector<ServerId> sources = live_holders(room_.servers, part.chunk);
+  if (sources.empty())
+    co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(part.id) + " answers");
+  Result<std::vector<ServerId>> chosen =
+      choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+  if (!chosen) {
+    co_return Error(unsharing->lack, "copying chunk " + to_string(part.id) + ": " + chosen.error().message());
+  }
+  std::vector<Raises::Answer> filled =
+      co_await raises_.order_copies(part.id, part.chunk.version, sources.front(), *chosen, true);
+  std::vector<ServerId> targets;
+  for (const Raises::Answer& answer : filled)
+    targets.push_back(answer.server);
+  co_await clone_on(targets, unsharing);
+  for (ServerId server : *chosen)
+    co_await give_up_at(server, part.id, part.chunk.version);
+  co_return Result<void>();
+}
+
+// Queues the server's copy for deletion, unless a record names it.
+Task<void> Unsharing::give_up_at(ServerId server, ChunkId chunk, uint64_t version) {
+  AddGarbage garbage{.server = server, .chunks = {{.chunk = chunk, .version = version}}};
+  Result<ReplyBody> added = co_await room_.core.propose(std::move(garbage), true);
+  // If this fails, the server's next report shows the copy.
+  if (!added) room_.chunk_log.failed("master.garbage_unsaid", added.error(), "chunk={} server={}", chunk, server);
+}
+
+Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
+  UnshareChunk command{.inode = inode, .index = part.index, .chunk = part.id};
+  Result<MutationReply> begun = co_await room_.core.propose_for<MutationReply>(command);
+  if (!begun) co_return begun.error();
+  command.copy = begun->grants.front().chunk;
+  auto unsharing = std::make_shared<Copy>(room_.core.world().executor(), part, inode, command.copy);
+  co_await clone_on(live_holders(room_.servers, part.chunk), unsharing);
+  Result<void> done;
+  size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
+  if (unsharing->made.size() < wanted) done = co_await clone_elsewhere(wanted - unsharing->made.size(), unsharing);
+  if (done && unsharing->made.size() < wanted) {
+    done = Error(unsharing->lack, "chunk " + to_string(part.id) + " cannot be copied for its writer");
+  }
+  if (done) {
+    std::ranges::sort(unsharing->made, {}, &Raises::Answer::server);
+    for (const Raises::Answer& answer : unsharing->made)
+      command.replicas.push_back(answer.spec());
+    command.length = unsharing->made.front().status.length;
+    command.allocated_bytes = unsharing->made.front().status.allocated_bytes;
+    Result<ReplyBody> said = co_await room_.core.propose(command);
+    if (!said) done = said.error();
+  }
+  // Each server that was asked may have a copy, whatever it answered.
+  for (ServerId server : unsharing->asked) {
+    bool made = std::ranges::find(unsharing->made, server, &Raises::Answer::server) != unsharing->made.end();
+    if (!done || !made) co_await give_up_at(server, command.copy, 1);
+  }
+  if (done)
+    room_.chunk_log.done(ChunkLog::Done::kUnshared, 1, "master.unshared",
+                         "inode={} index={} chunk={} copy={} replicas={}", inode, part.index, part.id, command.copy,
+                         command.replicas.size());
+  co_return done;
+}
+
+Task<Result<FileChunk>> Unsharing::own_chunk(InodeId inode, uint64_t index) {
+  auto ask = [inode, index](Machine& machine, ReadMode mode) { return machine.layout(inode, index, 1, mode); };
+  if (in_snapshot(inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
+  for (int attempt = 0;; ++attempt) {
+    Result<std::vector<FileChunk>> layout = co_await room_.core.read(ask);
+    if (!layout) co_return layout.error();
+    if (layout->empty() || layout->front().index != index) co_return Error(ErrorCode::kNotFound, "no chunk there");
+    FileChunk part = std::move(layout->front());
+    if (!part.chunk.shared && !part.frozen) co_return part;
+    // A snapshot may have been made before a chunk without a writer was sealed.
+    if ((part.chunk.state == ChunkState::kOpen || part.chunk.pending) && attempt < kAttemptsMax) {
+      Result<void> sealed = co_await raises_.recover(part.id);
+      if (!sealed) co_return sealed.error();
+      continue;
+    }
+    Semaphore::Permit lock = co_await room_.lock(part.id);
+    Result<void> done = co_await unshare(inode, std::move(part));
+    if (!done && (!done.failed_with(ErrorCode::kConflict) || attempt >= kAttemptsMax)) co_return done.error();
+  }
+}
+
+}  // namespace cairn
