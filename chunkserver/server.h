@@ -15,7 +15,7 @@
 #include "chunkserver/agent/disk_facts.h"
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/data_folders.h"
-#include "chunkserver/store/scrubber.h"
+#include "chunkserver/store/disks/scrubber.h"
 #include "common/base/metrics.h"
 #include "common/base/units.h"
 #include "common/runtime/world.h"

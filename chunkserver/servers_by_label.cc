@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "chunkserver/store/disks/store_set.h"
 #include "chunkserver/store/identity.h"
-#include "chunkserver/store/store_set.h"
 #include "common/base/log.h"
 
 namespace cairn {

@@ -1,47 +1,47 @@
 # The chunk store: records, extents and small data in a key-value store, large data in a value log.
 cairn_library(chunk_store
   SOURCES
-    batch_queue.cc
-    batch_writer.cc
     block_checksum.cc
     chunk.cc
-    chunk_places.cc
-    chunk_table.cc
-    data_disks.cc
     data_folders.cc
-    disk_leveller.cc
-    disk_watch.cc
     extent_map.cc
     family_copy.cc
     identity.cc
     key_layout.cc
     kv_chunk_store.cc
-    log_runs.cc
-    move_gate.cc
-    orphaned_data.cc
-    scrub_position.cc
-    scrubber.cc
-    segment_cleaner.cc
-    segment_content.cc
-    segment_file.cc
-    segment_records.cc
-    shared_ranges.cc
-    space_guard.cc
-    store_cloner.cc
-    store_committer.cc
-    store_flusher.cc
-    store_health.cc
-    store_installer.cc
-    store_parts.cc
-    store_purger.cc
-    store_reader.cc
-    store_reclaimer.cc
-    store_recovery.cc
-    store_relatives.cc
-    store_remover.cc
-    store_set.cc
-    store_writer.cc
-    table_merger.cc
-    value_log.cc
     verified_blocks.cc
+    disks/chunk_places.cc
+    disks/data_disks.cc
+    disks/disk_leveller.cc
+    disks/disk_watch.cc
+    disks/move_gate.cc
+    disks/scrub_position.cc
+    disks/scrubber.cc
+    disks/store_set.cc
+    log/segment_content.cc
+    log/segment_file.cc
+    log/shared_ranges.cc
+    log/value_log.cc
+    parts/batch_queue.cc
+    parts/batch_writer.cc
+    parts/chunk_table.cc
+    parts/log_runs.cc
+    parts/segment_records.cc
+    parts/store_cloner.cc
+    parts/store_committer.cc
+    parts/store_flusher.cc
+    parts/store_health.cc
+    parts/store_installer.cc
+    parts/store_parts.cc
+    parts/store_reader.cc
+    parts/store_recovery.cc
+    parts/store_relatives.cc
+    parts/store_remover.cc
+    parts/store_writer.cc
+    space/orphaned_data.cc
+    space/segment_cleaner.cc
+    space/space_guard.cc
+    space/store_purger.cc
+    space/store_reclaimer.cc
+    space/table_merger.cc
   DEPS cairn::messages cairn::runtime cairn::kv)

@@ -20,7 +20,7 @@
 #include <vector>
 
 #include "chunkserver/store/chunk_store.h"
-#include "chunkserver/store/store_parts.h"
+#include "chunkserver/store/parts/store_parts.h"
 
 namespace cairn {
 

@@ -1,4 +1,4 @@
-#include "chunkserver/store/chunk_places.h"
+#include "chunkserver/store/disks/chunk_places.h"
 
 #include <gtest/gtest.h>
 #include <map>

@@ -1,4 +1,4 @@
-#include "chunkserver/store/chunk_table.h"
+#include "chunkserver/store/parts/chunk_table.h"
 
 #include "tests/unit/chunkserver/store/parts_fixture.h"
 

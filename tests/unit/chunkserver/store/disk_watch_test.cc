@@ -1,4 +1,4 @@
-#include "chunkserver/store/disk_watch.h"
+#include "chunkserver/store/disks/disk_watch.h"
 
 #include <gtest/gtest.h>
 #include <string>

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "chunkserver/store/store_parts.h"
+#include "chunkserver/store/parts/store_parts.h"
 #include "tests/unit/chunkserver/store/store_fixture.h"
 
 namespace cairn {

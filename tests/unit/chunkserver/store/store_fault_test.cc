@@ -1,6 +1,6 @@
 // Faults around a store: wrong directories, restarts of the machine, full and failing disks, damaged data.
+#include "chunkserver/store/disks/scrubber.h"
 #include "chunkserver/store/identity.h"
-#include "chunkserver/store/scrubber.h"
 #include "common/base/log.h"
 #include "tests/unit/chunkserver/store/leak_check.h"
 

@@ -1,15 +1,15 @@
 // The small parts of the store: checksums of blocks, reference counts, keys, records, space, health, and erased data.
 #include <gtest/gtest.h>
 
-#include "chunkserver/store/absent_chunks.h"
-#include "chunkserver/store/batch_writer.h"
 #include "chunkserver/store/block_checksum.h"
-#include "chunkserver/store/erased_bodies.h"
 #include "chunkserver/store/key_layout.h"
-#include "chunkserver/store/shared_ranges.h"
+#include "chunkserver/store/log/shared_ranges.h"
+#include "chunkserver/store/parts/absent_chunks.h"
+#include "chunkserver/store/parts/batch_writer.h"
+#include "chunkserver/store/parts/store_health.h"
+#include "chunkserver/store/parts/store_numbers.h"
+#include "chunkserver/store/space/erased_bodies.h"
 #include "chunkserver/store/space_account.h"
-#include "chunkserver/store/store_health.h"
-#include "chunkserver/store/store_numbers.h"
 #include "common/base/crc32c.h"
 #include "common/base/random.h"
 

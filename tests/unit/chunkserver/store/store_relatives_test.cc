@@ -1,7 +1,7 @@
 // Chunks that share blocks: finding them, copying them without losing the sharing, and scrubbing them.
+#include "chunkserver/store/disks/scrubber.h"
+#include "chunkserver/store/disks/store_set.h"
 #include "chunkserver/store/family_copy.h"
-#include "chunkserver/store/scrubber.h"
-#include "chunkserver/store/store_set.h"
 #include "chunkserver/store/verified_blocks.h"
 #include "common/base/log.h"
 #include "tests/unit/chunkserver/store/leak_check.h"

@@ -1,5 +1,5 @@
 // StoreSet: several data directories that work as one store.
-#include "chunkserver/store/store_set.h"
+#include "chunkserver/store/disks/store_set.h"
 
 #include <map>
 

@@ -1,5 +1,5 @@
 // ValueLog alone: when blocks are durable, and when their space may be reclaimed.
-#include "chunkserver/store/value_log.h"
+#include "chunkserver/store/log/value_log.h"
 
 #include <gtest/gtest.h>
 #include <memory>

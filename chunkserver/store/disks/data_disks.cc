@@ -1,0 +1,237 @@
+#include "chunkserver/store/disks/data_disks.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+namespace {
+
+constexpr const char* kDrainingMark = "/DRAINING";  // an empty file
+
+}  // namespace
+
+bool is_the_configurations(ErrorCode code) {
+  return code == ErrorCode::kWrongCluster || code == ErrorCode::kBusy || code == ErrorCode::kNotSupported ||
+         code == ErrorCode::kNotEmpty || code == ErrorCode::kInvalid || code == ErrorCode::kCancelled;
+}
+
+DataDisks::DataDisks(World& world, std::function<void(uint32_t, bool)> lost)
+    : world_(world),
+      lost_(std::move(lost)),
+      pool_(world.make_pool("disks", 1)),
+      requests_(world.executor(), world.clock()) {}
+
+Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, StoreIdentity identity,
+                                            std::vector<std::string> left_out, bool goes_on_empty) {
+  if (options.empty()) co_return Error(ErrorCode::kInvalid, "no data directory is configured (store.directories)");
+  unusable_ = std::move(left_out);
+  goes_on_empty_ = goes_on_empty;
+  Error last(ErrorCode::kIo);
+  std::vector<ServerId> formerly;
+  for (StoreOptions& one : options) {
+    std::string folder = one.folder;
+    const bool watched = one.watched;
+    Result<std::unique_ptr<ChunkStore>> opened = co_await ChunkStore::open(world_, std::move(one), identity);
+    if (!opened && is_the_configurations(opened.code())) co_return opened.error();
+    if (!opened) {
+      log_error("store_set.unusable", "directory={} error={}", folder, quoted(opened.error().message()));
+      last = opened.error();
+      unusable_.push_back(folder + ": " + opened.error().message());
+      continue;
+    }
+    const StoreIdentity& found = (*opened)->identity();
+    identity.cluster = found.cluster;
+    identity.server = found.server;
+    for (ServerId former : found.formerly) {
+      if (std::ranges::find(formerly, former) == formerly.end()) formerly.push_back(former);
+    }
+    for (const auto& member : members_) {
+      if (member->store->identity().store_id != found.store_id) continue;
+      co_return Error(ErrorCode::kInvalid,
+                      fmt::format("{} is a copy of {}: they have the same store id", folder, member->folder));
+    }
+    const uint32_t number = size();
+    members_.push_back(std::make_unique<Member>(Member{folder, std::move(*opened)}));
+    if (!watched) continue;
+    auto given_up = [this, number](const Error& error) { return give_up(number, error); };
+    members_.back()->watch = std::make_unique<DiskWatch>(world_, folder, std::move(given_up));
+  }
+  if (members_.empty()) co_return last;
+  StoreIdentity common = members_.front()->store->identity();
+  common.cluster = identity.cluster;
+  common.server = identity.server;
+  common.formerly = std::move(formerly);
+  for (const auto& member : members_) {
+    Result<bool> draining = co_await pool_->run(
+        [&disk = world_.disk(), mark = member->folder + kDrainingMark] { return disk.exists(mark); });
+    member->draining = draining && *draining;
+  }
+  for (const auto& member : members_) {
+    if (member->watch) member->watch->start();
+  }
+  co_return common;
+}
+
+Task<void> DataDisks::close() {
+  for (const auto& member : members_) {
+    if (member->watch) co_await member->watch->stop();
+  }
+  for (const auto& member : members_)
+    co_await member->store->close();
+  co_await requests_.stop();
+}
+
+// ---- choosing
+
+bool DataDisks::accepts_chunks(uint32_t number) const {
+  const Member& member = *members_[number];
+  return !member.out && !member.draining && member.store->space().free_bytes >= kChunkSizeBytes;
+}
+
+// Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
+// everything.
+std::optional<uint32_t> DataDisks::choose() {
+  uint64_t total = 0;
+  std::optional<uint32_t> emptiest;
+  uint64_t most = 0;
+  std::vector<uint64_t> free(members_.size(), 0);
+  for (uint32_t number = 0; number < size(); ++number) {
+    const Member& member = *members_[number];
+    if (member.out || member.draining) continue;
+    free[number] = member.store->space().free_bytes / kMiB;
+    total += free[number];
+    if (!emptiest || free[number] > most) {
+      emptiest = number;
+      most = free[number];
+    }
+  }
+  if (total == 0) return emptiest;
+  uint64_t draw = world_.random().below(total);
+  uint32_t number = 0;
+  while (draw >= free[number])
+    draw -= free[number++];
+  return number;
+}
+
+// ---- directories that go out of use
+
+void DataDisks::check(uint32_t number) {
+  if (in_use(number) && members_[number]->store->failed()) take_out(number, {});
+}
+
+void DataDisks::take_out(uint32_t number, std::string why) {
+  Member& member = *members_[number];
+  member.out = true;
+  member.why_out = std::move(why);
+  log_error("store_set.taken_out", "directory={} why={}", member.folder, quoted(member.why_out));
+  for (const auto& fail : member.waiters)
+    fail(Error(ErrorCode::kIo, member.folder + " has failed"));
+  lost_(number, /*hangs=*/!member.why_out.empty());
+}
+
+bool DataDisks::give_up(uint32_t number, const Error& error) {
+  const bool others = std::ranges::any_of(all_in_use(), [number](const InUse& one) { return one.number != number; });
+  const bool goes_on = others || goes_on_empty_;
+  if (goes_on && in_use(number)) take_out(number, error.context);
+  return goes_on;
+}
+
+std::vector<DataDisks::InUse> DataDisks::all_in_use() const {
+  std::vector<InUse> all;
+  for (uint32_t number = 0; number < size(); ++number) {
+    if (in_use(number)) all.push_back({number, members_[number]->draining});
+  }
+  return all;
+}
+
+// ---- draining
+
+Task<Result<void>> DataDisks::drain(std::string folder, bool draining) {
+  auto found = std::ranges::find(members_, folder, [](const auto& member) { return member->folder; });
+  if (found == members_.end() || (*found)->out)
+    co_return Error(ErrorCode::kNotFound, "this chunkserver does not use the data directory " + folder);
+  Member* member = found->get();
+  const bool others = std::ranges::any_of(
+      members_, [member](const auto& other) { return other.get() != member && !other->out && !other->draining; });
+  if (draining && !others)
+    co_return Error(ErrorCode::kInvalid, folder + " is the only data directory left: drain the whole chunkserver");
+  auto keep = [&disk = world_.disk(), mark = folder + kDrainingMark, draining]() -> Result<void> {
+    if (draining) return write_file(disk, mark, "");
+    Result<void> removed = disk.remove(mark);
+    return removed.failed_with(ErrorCode::kNotFound) ? Result<void>() : removed;
+  };
+  Result<void> kept = co_await pool_->run(std::move(keep));
+  if (!kept) co_return kept;
+  member->draining = draining;
+  log_info("store_set.drain", "directory={} draining={}", folder, draining);
+  co_return Result<void>();
+}
+
+// ---- state
+
+StoreSpace DataDisks::space() {
+  StoreSpace sum;
+  sum.stores = 0;
+  sum.stores_failed = static_cast<uint32_t>(unusable_.size());
+  for (uint32_t number = 0; number < size(); ++number) {
+    check(number);
+    if (!in_use(number)) {
+      ++sum.stores_failed;
+      continue;
+    }
+    StoreSpace one = members_[number]->store->space();
+    sum.total_bytes += one.total_bytes;
+    if (!members_[number]->draining) {
+      sum.free_bytes += one.free_bytes;
+      sum.freeing_bytes += one.freeing_bytes;
+    }
+    sum.chunks += one.chunks;
+    ++sum.stores;
+  }
+  return sum;
+}
+
+std::vector<KnownFolder> DataDisks::folders() const {
+  std::vector<KnownFolder> folders;
+  for (const auto& member : members_) {
+    if (!member->out) folders.push_back({member->store->identity().store_id, member->folder});
+  }
+  return folders;
+}
+
+std::vector<std::string> DataDisks::failures() const {
+  std::vector<std::string> failures = unusable_;
+  for (const auto& member : members_) {
+    std::vector<std::string> its = member->store->failures();
+    failures.insert(failures.end(), its.begin(), its.end());
+    if (its.empty() && member->out) failures.push_back(member->folder + ": " + member->why_out);
+  }
+  return failures;
+}
+
+std::vector<DiskReport> DataDisks::reports() {
+  std::vector<DiskReport> reports;
+  for (const auto& member : members_) {
+    for (DiskReport& report : member->store->disk_reports()) {
+      if (member->out) {
+        report.state = "failed";
+        if (report.reason.empty()) report.reason = member->why_out;
+      } else if (member->draining) {
+        report.state = report.chunks == 0 ? "empty" : "draining";
+      }
+      reports.push_back(std::move(report));
+    }
+  }
+  for (const std::string& failure : unusable_) {
+    const size_t end = failure.find(": ");
+    reports.push_back({.folder = failure.substr(0, end),
+                       .state = "failed",
+                       .reason = end == std::string::npos ? "" : failure.substr(end + 2)});
+  }
+  return reports;
+}
+
+}  // namespace cairn

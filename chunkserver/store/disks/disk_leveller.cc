@@ -1,0 +1,233 @@
+#include "chunkserver/store/disks/disk_leveller.h"
+
+#include <algorithm>
+#include <optional>
+#include <tuple>
+#include <utility>
+
+#include "chunkserver/store/family_copy.h"
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kPeriod = std::chrono::seconds(10);
+constexpr size_t kChunksAPart = 32;
+constexpr uint32_t kPieceBytes = kMiB;
+// Rebalancing begins when one disk is this much fuller than another, and ends when the difference is kEndPercent.
+constexpr double kBeginPercent = 10;
+constexpr double kEndPercent = 2;
+
+double percent_used(const StoreSpace& space) {
+  if (space.total_bytes == 0) return 0;
+  return 100 - 100.0 * static_cast<double>(space.free_bytes) / static_cast<double>(space.total_bytes);
+}
+
+}  // namespace
+
+bool is_newer(const ReplicaStatus& a, const ReplicaStatus& b) {
+  auto rank = [](const ReplicaStatus& copy) {
+    return std::tuple(copy.version, copy.complete, copy.sequence, copy.state == ChunkState::kSealed);
+  };
+  return rank(a) > rank(b);
+}
+
+DiskLeveller::DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing)
+    : world_(world),
+      disks_(disks),
+      gate_(gate),
+      routing_(std::move(routing)),
+      wanted_(world.executor()),
+      tasks_(world.executor(), world.clock()) {}
+
+void DiskLeveller::start() {
+  tasks_.on_stop([this] { wanted_.notify_all(); });
+  tasks_.spawn(run());
+}
+
+Task<void> DiskLeveller::stop() {
+  co_await tasks_.stop();
+}
+
+Task<void> DiskLeveller::run() {
+  while (!tasks_.stop_requested()) {
+    bool more = co_await move_some();
+    if (!more) (void)co_await wanted_.wait_until(world_.clock(), world_.clock().now() + kPeriod);
+  }
+}
+
+std::vector<uint32_t> DiskLeveller::others_with_room(uint32_t except) const {
+  std::vector<uint32_t> others;
+  for (uint32_t number = 0; number < disks_.size(); ++number) {
+    if (number != except && disks_.accepts_chunks(number)) others.push_back(number);
+  }
+  std::ranges::sort(others, {}, [this](uint32_t number) { return percent_used(store(number).space()); });
+  return others;
+}
+
+Task<bool> DiskLeveller::move_some() {
+  for (const DataDisks::InUse& disk : disks_.all_in_use()) {
+    if (!disk.draining || store(disk.number).space().chunks == 0) continue;
+    bool moved = co_await move_from(disk.number, kChunksAPart);
+    if (moved) co_return true;
+  }
+  std::optional<uint32_t> fullest;
+  double most = 0, least = 100;
+  for (const DataDisks::InUse& disk : disks_.all_in_use()) {
+    if (disk.draining) continue;
+    const double used = percent_used(store(disk.number).space());
+    least = std::min(least, used);
+    if (!fullest || used > most) {
+      fullest = disk.number;
+      most = used;
+    }
+  }
+  levelling_ = most - least > (levelling_ ? kEndPercent : kBeginPercent);
+  if (!fullest || !levelling_) co_return false;
+  bool moved = co_await move_from(*fullest, 1);
+  co_return moved;
+}
+
+Task<bool> DiskLeveller::move_from(uint32_t from, size_t count) {
+  if (after_.size() <= from) after_.resize(from + 1);
+  const ChunkId after = after_[from];
+  Result<ChunkPage> page = co_await disks_.ask(from, store(from).list(after, std::max<size_t>(count, kChunksAPart)));
+  if (!page) co_return false;
+  bool moved = false;
+  for (const ReplicaStatus& chunk : page->chunks) {
+    if (count == 0 || tasks_.stop_requested()) co_return moved;
+    after_[from] = chunk.chunk;
+    const std::vector<uint32_t> others = others_with_room(from);
+    if (others.empty() || !usable(from) || !usable(others.front())) co_return false;
+    if (!chunk.complete) continue;
+    Result<void> done = co_await move_family(chunk.chunk, from, others.front());
+    if (done) {
+      moved = true;
+      --count;
+    } else if (!done.failed_with(ErrorCode::kNotFound) && !done.failed_with(ErrorCode::kConflict)) {
+      log_warning("disk.chunk_not_moved", "chunk={} error={}", chunk.chunk, quoted(done.error().message()));
+    }
+  }
+  if (page->last) after_[from] = ChunkId{};
+  co_return moved || !page->last;
+}
+
+// Each original stays until the next member is copied, because the old directory must compare the two. The newest
+// member, which may be in use, comes last and does not wait.
+Task<Result<void>> DiskLeveller::move_family(ChunkId chunk, uint32_t from, uint32_t to) {
+  Result<std::vector<ChunkId>> relatives = co_await disks_.ask(from, store(from).relatives(chunk, kAnyVersion));
+  std::vector<ChunkId> family = relatives.value_or(std::vector<ChunkId>());
+  family.push_back(chunk);
+  std::ranges::sort(family);
+  Result<void> result = Error(ErrorCode::kConflict);  // of `chunk`
+  std::optional<ReplicaStatus> previous;
+  for (size_t i = 0; i <= family.size(); ++i) {
+    std::optional<ReplicaStatus> next;
+    if (i < family.size() && !tasks_.stop_requested() && store(to).space().free_bytes >= kChunkSizeBytes) {
+      Result<void> served = co_await check_served(family[i], from);
+      Result<ReplicaStatus> copied = Error(ErrorCode::kNotFound);
+      if (served) copied = co_await copy(family[i], from, to);
+      if (!copied) {
+        if (family[i] == chunk) result = copied.error();
+        continue;
+      }
+      next = *copied;
+    }
+    if (previous) {
+      Result<void> switched = co_await switch_to_copy(*previous, from, to);
+      if (previous->chunk == chunk) result = switched;
+    }
+    previous = next;
+  }
+  co_return result;
+}
+
+Task<Result<void>> DiskLeveller::check_served(ChunkId chunk, uint32_t from) {
+  Result<std::optional<uint32_t>> number = co_await routing_.locate(chunk);
+  if (!number) co_return number.error();
+  if (*number == from) co_return Result<void>();
+  if (!*number || !usable(**number)) co_return ErrorCode::kNotFound;
+  Result<ReplicaStatus> leftover = co_await disks_.ask(from, store(from).status(chunk));
+  Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
+  if (leftover && served && served->complete && !is_newer(*leftover, *served))
+    (void)co_await disks_.ask(from, store(from).remove(chunk, leftover->version));
+  co_return ErrorCode::kNotFound;
+}
+
+Task<Result<void>> DiskLeveller::switch_to_copy(ReplicaStatus copied, uint32_t from, uint32_t to) {
+  const ChunkId chunk = copied.chunk;
+  // If the original's directory is out of use, the copy may already serve requests.
+  if (!usable(from) || !usable(to)) co_return ErrorCode::kConflict;
+  const bool idle = co_await gate_.close(chunk);
+  Result<void> done = Error(ErrorCode::kConflict);
+  if (idle) done = co_await unchanged(copied, to);
+  if (done) done = co_await unchanged(copied, from);
+  if (done && !usable(to)) done = Error(ErrorCode::kConflict);
+  if (done) {
+    done = co_await disks_.ask(from, store(from).remove(chunk, copied.version));
+    if (!usable(from)) done = Result<void>();
+  }
+  if (done) routing_.redirect(chunk, to);
+  gate_.open();
+  if (!done && usable(from)) (void)co_await disks_.ask(to, store(to).remove(chunk, copied.version));
+  co_return done;
+}
+
+Task<Result<void>> DiskLeveller::unchanged(ReplicaStatus copied, uint32_t number) {
+  Result<ReplicaStatus> now = co_await disks_.ask(number, store(number).status(copied.chunk));
+  if (!now) co_return now.error();
+  if (now->version != copied.version || now->sequence != copied.sequence || now->state != copied.state)
+    co_return ErrorCode::kConflict;
+  co_return Result<void>();
+}
+
+Task<std::vector<ChunkMapReply::Range>> DiskLeveller::share(ChunkMap map, uint32_t from, uint32_t to) {
+  const ChunkId chunk = map.status.chunk;
+  const uint64_t version = map.status.version;
+  Result<std::vector<ChunkId>> relatives = co_await disks_.ask(from, store(from).relatives(chunk, version));
+  if (relatives) relatives = co_await disks_.ask(to, as_result(present_relatives(store(to), *relatives)));
+  if (!relatives) co_return std::move(map.data);
+  Result<std::vector<SharedBlocks>> shared =
+      co_await disks_.ask(from, store(from).shared_blocks(chunk, version, std::move(*relatives)));
+  if (!shared) co_return std::move(map.data);
+  Result<std::vector<ChunkMapReply::Range>> lacking =
+      co_await disks_.ask(to, as_result(share_blocks(store(to), chunk, version, std::move(*shared), map.data)));
+  co_return lacking ? std::move(*lacking) : std::move(map.data);
+}
+
+Task<Result<ReplicaStatus>> DiskLeveller::copy(ChunkId chunk, uint32_t from, uint32_t to) {
+  Result<ChunkMap> map = co_await disks_.ask(from, store(from).map(chunk, kAnyVersion));
+  if (!map) co_return map.error();
+  const ReplicaStatus status = map->status;
+  OwnerHint owner{.inode = status.inode, .index = status.index};
+  Result<void> done = co_await disks_.ask(to, store(to).begin_install(chunk, status.version, status.sequence, owner));
+  if (!done) co_return done.error();
+  const std::vector<ChunkMapReply::Range> lacking = co_await share(std::move(*map), from, to);
+  for (const ChunkMapReply::Range& range : lacking) {
+    for (uint32_t at = 0; at < range.length && done; at += kPieceBytes) {
+      const uint32_t length = std::min(kPieceBytes, range.length - at);
+      Result<ReadResult> data =
+          co_await disks_.ask(from, store(from).read(chunk, status.version, range.offset + at, length));
+      if (data) {
+        done = co_await disks_.ask(
+            to, store(to).fill(chunk, status.version, data->offset, std::move(data->data), std::move(data->checksums)));
+      } else {
+        done = data.error();
+      }
+      if (done && tasks_.stop_requested()) done = Error(ErrorCode::kCancelled);
+    }
+  }
+  if (done) {
+    const Installed as = status.state == ChunkState::kSealed ? Installed::kSealed
+                         : status.verified                   ? Installed::kOpen
+                                                             : Installed::kUnverified;
+    Result<ReplicaStatus> finished =
+        co_await disks_.ask(to, store(to).finish_install(chunk, status.version, status.length, as));
+    if (finished) co_return status;
+    done = finished.error();
+  }
+  (void)co_await disks_.ask(to, store(to).abandon_install(chunk, status.version));
+  co_return done.error();
+}
+
+}  // namespace cairn

@@ -1,0 +1,80 @@
+// DiskLeveller moves chunks between the data directories of one server: out of directories that are being drained, and
+// from fuller to emptier ones, for example after a disk was added. All directories remain in use meanwhile.
+// Rebalancing begins when their usage differs by more than 10 percentage points, and ends at 2.
+//
+// It makes a durable copy, and then holds back the chunk's requests (MoveGate) until the original is removed. If the
+// chunk has changed since the copy began, the original stays, and the chunk is tried again later. Open chunks move,
+// too. A crash can leave both. StoreSet::locate() then chooses the one that is newer, and the other is removed
+// when it is chosen for a move.
+//
+// Event-loop thread only. The constructor's arguments must outlive it. Await stop() before destroying it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <vector>
+
+#include "chunkserver/store/chunk_store.h"
+#include "chunkserver/store/disks/data_disks.h"
+#include "chunkserver/store/disks/move_gate.h"
+#include "common/runtime/sync.h"
+#include "common/runtime/task_group.h"
+
+namespace cairn {
+
+// Of two copies of a chunk in different directories: whether `a` is newer than `b`. Compares the version, then
+// whether they are complete, then the sequence number, then whether they are sealed.
+bool is_newer(const ReplicaStatus& a, const ReplicaStatus& b);
+
+class DiskLeveller {
+ public:
+  struct Routing {
+    std::function<Task<Result<std::optional<uint32_t>>>(ChunkId)> locate;  // the directory that serves the chunk
+    std::function<void(ChunkId, uint32_t number)> redirect;
+  };
+  DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing);
+
+  void start();
+  // Call it when a directory is to be drained.
+  void hurry() { wanted_.notify_all(); }
+  Task<void> stop();
+
+ private:
+  // Directories are passed by their numbers. All requests go through DataDisks::ask(), so a disk that hangs stops only
+  // its own moves.
+  Task<void> run();
+  // Does a part of the work. Returns false if there is none, or if it is not possible now.
+  Task<bool> move_some();
+  // Moves up to `count` chunks, continuing after after_. Returns false if there is nothing more to move now.
+  Task<bool> move_from(uint32_t from, size_t count);
+  // The other directories with space for a chunk, the one with the lowest percentage in use first.
+  std::vector<uint32_t> others_with_room(uint32_t except) const;
+  // Moves the chunk and its relatives, which then share their blocks in the new directory.
+  Task<Result<void>> move_family(ChunkId chunk, uint32_t from, uint32_t to);
+  // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`, unless the
+  // leftover is newer.
+  Task<Result<void>> check_served(ChunkId chunk, uint32_t from);
+  // Removes the original and redirects requests to the copy. Fails with kConflict if the original has changed or is
+  // busy, or if the copy's disk has failed. After an error it removes the copy, unless the original's disk has
+  // failed.
+  Task<Result<void>> switch_to_copy(ReplicaStatus copied, uint32_t from, uint32_t to);
+  // Returns the chunk's state at the source when the copy began.
+  Task<Result<ReplicaStatus>> copy(ChunkId chunk, uint32_t from, uint32_t to);
+  // Lets the copy share blocks with its relatives in `to`. Returns the ranges that it still lacks.
+  Task<std::vector<ChunkMapReply::Range>> share(ChunkMap map, uint32_t from, uint32_t to);
+  Task<Result<void>> unchanged(ReplicaStatus copied, uint32_t number);
+  ChunkStore& store(uint32_t number) const { return disks_.store(number); }
+  bool usable(uint32_t number) const { return disks_.in_use(number) && !store(number).failed(); }
+
+  World& world_;
+  DataDisks& disks_;
+  MoveGate& gate_;
+  Routing routing_;
+  bool levelling_ = false;
+  std::vector<ChunkId> after_;  // by directory number: the last chunk that was looked at
+  Condition wanted_;
+  TaskGroup tasks_;
+};
+
+}  // namespace cairn

@@ -1,0 +1,65 @@
+#include "chunkserver/store/disks/disk_watch.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <span>
+#include <string_view>
+#include <utility>
+
+namespace cairn {
+
+DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up)
+    : world_(world),
+      folder_(std::move(folder)),
+      given_up_(std::move(given_up)),
+      pool_(world.make_pool("disk-watch", 1)),
+      tasks_(world.executor(), world.clock()) {}
+
+void DiskWatch::start() {
+  tasks_.spawn(run());
+}
+
+// Only the time matters: the store itself notices errors.
+Task<void> DiskWatch::probe(std::shared_ptr<Probe> probe) {
+  const TimePoint began = world_.clock().now();
+  (void)co_await pool_->run([&disk = world_.disk(), path = folder_ + "/PROBE"]() -> Result<void> {
+    static constexpr std::string_view kText = "is the disk there?\n";
+    Result<std::unique_ptr<File>> file = disk.open(path, {.create = true});
+    if (!file) return file.error();
+    Result<void> done = (*file)->write(0, std::as_bytes(std::span(kText)));
+    return done ? (*file)->sync() : done;
+  });
+  probe->took = world_.clock().now() - began;
+  probe->ended.notify_all();
+}
+
+Task<void> DiskWatch::run() {
+  for (;;) {
+    Result<void> slept = co_await tasks_.sleep_for(kPeriod);
+    if (!slept) co_return;
+    auto current = std::make_shared<Probe>(world_.executor());  // shared by both tasks
+    tasks_.spawn(probe(current));
+    const TimePoint until = world_.clock().now() + kHangs;
+    while (!current->took && world_.clock().now() < until && !tasks_.stop_requested())
+      (void)co_await current->ended.wait_until(world_.clock(), until);
+    if (tasks_.stop_requested()) co_return;
+    if (!current->took) {
+      const Error hangs(ErrorCode::kTimeout, fmt::format("the disk hangs: a write has not finished for {} s",
+                                                         kHangs / std::chrono::seconds(1)));
+      if (given_up_(hangs)) co_return;
+      while (!current->took && !tasks_.stop_requested())
+        (void)co_await current->ended.wait_until(world_.clock(), world_.clock().now() + kHangs);
+      continue;
+    }
+    const Duration took = *current->took;
+    const bool slow = usual_ != Duration() && took > std::max(kSlow, usual_ * kTimesSlower);
+    slow_ones_ = slow ? slow_ones_ + 1 : 0;
+    if (!slow) usual_ = usual_ == Duration() ? took : (usual_ * 7 + took) / 8;
+    if (slow_ones_ < kSlowOnes) continue;
+    const Error error(ErrorCode::kTimeout, fmt::format("the disk is {} times slower than usual", took / usual_));
+    if (given_up_(error)) co_return;
+    slow_ones_ = 0;
+  }
+}
+
+}  // namespace cairn

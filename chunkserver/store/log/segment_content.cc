@@ -1,0 +1,58 @@
+#include "chunkserver/store/log/segment_content.h"
+
+#include "chunkserver/store/key_layout.h"
+#include "chunkserver/store/kv_reader.h"
+
+namespace cairn {
+
+Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, uint32_t blocks) {
+  std::vector<bool> live(blocks, false);
+  std::string prefix = store_keys::segment_prefix(store_keys::kUserLetter, segment);
+  std::unique_ptr<KvIterator> it = kv.iterate();
+  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
+    Result<store_keys::UserKey> key = store_keys::parse_user_key(it->key());
+    if (!key) return key.error();
+    Result<ExtentGroup> extents = read_extents(kv, key->body, key->group);
+    if (!extents) return extents.error();
+    for (uint32_t i = 0; i < kBlocksPerGroup; ++i) {
+      const BlockEntry& entry = extents->at(i);
+      if (entry.kind != BlockKind::kLog || entry.place.segment != segment) continue;
+      if (entry.place.block >= live.size()) live.resize(entry.place.block + 1, false);
+      live[entry.place.block] = true;
+    }
+  }
+  Result<void> ended = it->status();
+  if (!ended) return ended.error();
+  return live;
+}
+
+Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t gap_blocks_min) {
+  while (!live.empty() && !live.back())
+    live.pop_back();
+  Result<uint64_t> size = file.size_bytes();
+  if (!size) return size.error();
+  if (*size > live.size() * kBlockSizeBytes) {
+    Result<void> cut = file.truncate(static_cast<uint32_t>(live.size()));
+    if (!cut) return cut.error();
+  }
+  uint32_t left = 0;
+  uint32_t gap = 0;  // blocks before this one
+  for (uint32_t block = 0; block < live.size(); ++block) {
+    if (!live[block]) {
+      ++gap;
+      continue;
+    }
+    if (gap > 0 && gap >= gap_blocks_min) {
+      Result<void> punched = file.punch(block - gap, gap);
+      if (!punched) return punched.error();
+    } else {
+      left += gap;
+    }
+    gap = 0;
+  }
+  Result<void> synced = file.sync();
+  if (!synced) return synced.error();
+  return left;
+}
+
+}  // namespace cairn

@@ -1,0 +1,22 @@
+// Finds the live blocks of a segment of the value log from the store's records, and turns the others into holes.
+//
+// Blocking: for pools.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "chunkserver/store/log/segment_file.h"
+#include "common/base/result.h"
+#include "common/kv/kv_store.h"
+
+namespace cairn {
+
+// For each block, whether an extent refers to it. Returns at least `blocks` entries.
+Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, uint32_t blocks);
+
+// Cuts off the file after its last live block, and turns gaps of at least `gap_blocks_min` blocks into holes. Durable
+// when it returns. Returns the number of blocks in shorter gaps.
+Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t gap_blocks_min);
+
+}  // namespace cairn

@@ -1,0 +1,96 @@
+#include "chunkserver/store/parts/segment_records.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "chunkserver/store/key_layout.h"
+#include "chunkserver/store/log/segment_content.h"
+
+namespace cairn {
+namespace {
+
+Result<SharedRanges> read_shared(const KvStore& kv, uint32_t segment) {
+  SharedRanges ranges;
+  std::string prefix = store_keys::segment_prefix(store_keys::kSharedLetter, segment);
+  std::unique_ptr<KvIterator> it = kv.iterate();
+  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
+    Result<LogPlace> place = store_keys::parse_place_key(it->key());
+    if (!place) return place.error();
+    Result<SharedRecord> record = SharedRecord::decode(it->value());
+    if (!record) return record.error();
+    ranges.load(place->block, *record);
+  }
+  Result<void> ended = it->status();
+  if (!ended) return ended.error();
+  return ranges;
+}
+
+}  // namespace
+
+Task<Result<void>> SegmentRecords::load_shared(std::vector<LogPlace> places) {
+  for (uint32_t segment : log_.shared_to_load(places)) {
+    Result<SharedRanges> loaded =
+        co_await reader_.run([segment](const KvStore& kv) { return read_shared(kv, segment); });
+    if (!loaded) {
+      health_.fail(loaded.error());
+      co_return loaded.error();
+    }
+    log_.load_shared(segment, std::move(*loaded));
+  }
+  co_return Result<void>{};
+}
+
+void SegmentRecords::add(BatchWriter& writer, const Chunk& chunk, const ExtentMap::Plan& plan) {
+  writer.add(chunk.id, chunk.body, plan);
+  log_.add_references(plan.added);
+  writer.add_freed(log_.drop_references(plan.freed));
+}
+
+void SegmentRecords::finish(BatchWriter& writer) {
+  for (const ValueLog::SegmentPtr& segment : log_.take_changed()) {
+    writer.put(store_keys::segment(segment->number), segment->record.encode());
+    if (!segment->shared) continue;
+    for (const auto& [block, count] : segment->shared->take_changes()) {
+      std::string key = store_keys::shared({segment->number, block});
+      if (count) {
+        writer.put(key, count->encode());
+      } else {
+        writer.erase(key);
+      }
+    }
+  }
+  for (uint32_t segment : std::exchange(removed_, {}))
+    writer.erase(store_keys::segment(segment));
+}
+
+Task<Result<void>> SegmentRecords::reclaim() {
+  Result<std::vector<uint32_t>> removed = co_await log_.reclaim();
+  if (!removed) {
+    health_.fail_if_disk(removed.error());
+    co_return removed.error();
+  }
+  removed_.insert(removed_.end(), removed->begin(), removed->end());
+  co_return Result<void>{};
+}
+
+Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
+  ValueLog::SegmentPtr segment = log_.find(number);
+  if (!segment) co_return Result<void>{};
+  uint32_t dead = log_.take_dead(*segment);
+  Result<std::vector<bool>> live = co_await reader_.run(
+      [number, blocks = log_.segment_blocks()](const KvStore& kv) { return live_blocks_of(kv, number, blocks); });
+  if (!live) co_return live.error();
+  co_await log_.wait_for_readers();
+  if (log_.find(number) != segment) co_return Result<void>{};
+  Result<uint32_t> punched = co_await log_pool_.run(
+      [file = segment->file, live = std::move(*live)]() mutable { return make_holes(*file, std::move(live), 1); });
+  if (!punched && log_.find(number) == segment) {
+    health_.fail_if_disk(punched.error());
+    co_return punched.error();
+  }
+  log_.punched(segment, dead);
+  co_return Result<void>{};
+}
+
+}  // namespace cairn

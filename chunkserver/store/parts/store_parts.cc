@@ -1,0 +1,73 @@
+#include "chunkserver/store/parts/store_parts.h"
+
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+namespace {
+
+constexpr size_t kLogThreads = 3;  // writes and syncs of the value log
+constexpr size_t kReadThreads = 4;
+
+}  // namespace
+
+StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore recovered)
+    : io(std::make_unique<TaskGroup>(world.executor(), world.clock())),
+      tasks(std::make_unique<TaskGroup>(world.executor(), world.clock())),
+      lock(std::move(recovered.lock)),
+      kv(std::move(recovered.kv)),
+      log_pool(world.make_pool("store-log", kLogThreads)),
+      log(world, options.folder + "/log", options.segment_size_bytes, *log_pool),
+      commit_pool(world.make_pool("store-commit", 1)),
+      read_pool(world.make_pool("store-read", kReadThreads)),
+      merge_pool(world.make_pool("store-merge", 1)),
+      health(options.folder),
+      numbers(std::move(recovered.record)),
+      kv_reader(*kv, *read_pool),
+      chunks(world.executor(), world.clock(), options.cache_limit_bytes, kv_reader, numbers, health),
+      flusher(options.unsynced_limit_bytes, health, *tasks,
+              [this](ChunkPtr chunk) { return committer.commit(std::move(chunk)); }),
+      space(world, *read_pool, options.reserve_bytes, flusher, log, health, [this] { reclaimer.kick(); }),
+      runs(options.inline_limit_bytes, log, space, flusher, health, *io, *tasks),
+      segments(log, kv_reader, *log_pool, health),
+      batches(*kv, *commit_pool, log, segments, runs, numbers, health, *io, [this] { reclaimer.kick(); }),
+      committer(chunks, log, runs, segments, batches, flusher, numbers, health, *tasks),
+      reader(chunks, log, kv_reader, health),
+      writer(world.clock(), chunks, reader, log, runs, space, flusher, health),
+      merger(merge_space(options), numbers.next_body(), *kv, *merge_pool, world.clock(), space, health,
+             [this] { reclaimer.kick(); }),
+      purger(log, kv_reader, segments, batches, merger, health, *tasks),
+      remover(chunks, log, batches, flusher, purger, numbers, *tasks),
+      installer(chunks, runs, space, flusher, committer, remover, numbers, health, *tasks),
+      cloner(chunks, log, kv_reader, runs, segments, batches, space, numbers, health, *tasks),
+      relatives(chunks, log, kv_reader, segments, reader, committer, space, *tasks),
+      cleaner(options.clean_bytes_per_second, chunks, log, kv_reader, runs, segments, batches, space, health, *tasks),
+      reclaimer(log, segments, cleaner, merger, space, health, *tasks) {
+  for (const auto& [number, record] : recovered.segments)
+    log.add_recovered(number, record);
+  log.start(recovered.next_segment);
+  for (BodyId body : recovered.doomed)
+    purger.purge(body);
+}
+
+StoreParts::~StoreParts() {
+  tasks.reset();
+  io.reset();
+}
+
+Task<void> StoreParts::close() {
+  health.begin_close();
+  co_await flusher.flush_all(chunks.unsynced());
+  co_await tasks->stop();
+  log.retire_active();
+  Result<void> reclaimed;
+  if (!health.failed()) reclaimed = co_await segments.reclaim();
+  if (!health.failed() && reclaimed) {
+    Result<void> noted = co_await batches.commit([](BatchWriter&) {});
+    if (!noted) log_error("store.close", "directory={} error={}", health.folder(), quoted(noted.error().message()));
+  }
+  co_await io->stop();
+}
+
+}  // namespace cairn

@@ -1,0 +1,267 @@
+#include "chunkserver/store/parts/store_recovery.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+
+#include "chunkserver/store/data_folders.h"
+#include "chunkserver/store/identity.h"
+#include "chunkserver/store/log/segment_content.h"
+#include "chunkserver/store/log/value_log.h"
+#include "common/base/log.h"
+#include "common/kv/leveldb_store.h"
+
+namespace cairn {
+namespace {
+
+Result<void> prepare_folder(Disk& disk, const std::string& folder) {
+  Result<bool> there = disk.exists(folder);
+  if (!there) return there.error();
+  if (*there) return {};
+  Result<void> made = disk.make_folder(folder);
+  if (!made) return made;
+  size_t slash = folder.find_last_of('/');
+  if (slash == std::string::npos || slash == 0) return {};
+  return disk.sync_folder(folder.substr(0, slash));
+}
+
+// Returns the directory's identity, and saves it if it is new or has changed. A directory without an identity must not
+// contain unknown files.
+Result<StoreIdentity> agree_on_identity(Disk& disk, const std::string& folder, StoreIdentity expected,
+                                        uint64_t new_store_id) {
+  Result<std::optional<StoreIdentity>> found = read_identity(disk, folder);
+  if (!found) return found.error();
+  StoreIdentity identity;
+  if (*found) {
+    Result<StoreIdentity> agreed = reconcile_identity(folder, **found, expected);
+    if (!agreed) return agreed.error();
+    if (agreed->cluster == (*found)->cluster && agreed->server == (*found)->server) return agreed;
+    identity = *agreed;
+  } else {
+    Result<void> is_new = check_is_new(disk, folder);
+    if (!is_new) return is_new.error();
+    identity = expected;
+    identity.store_id = new_store_id;
+  }
+  Result<void> written = write_identity(disk, folder, identity);
+  if (!written) return written.error();
+  return identity;
+}
+
+// Recovers a segment that was in use: keeps the blocks that surviving records refer to, turns long ranges of others
+// into holes, and counts short ones as dead. Removes the segment if nothing is left. `stored`: its record so far.
+Result<SegmentRecord> recover_segment(Disk& disk, const KvStore& kv, const std::string& path, uint32_t number,
+                                      SegmentRecord stored, uint32_t segment_blocks) {
+  Result<std::vector<bool>> live = live_blocks_of(kv, number, segment_blocks);
+  if (live.failed_with(ErrorCode::kCorrupt)) {
+    // One damaged record must not cost the whole store. Any block may be live, so keep all, and retry at the next
+    // start.
+    log_error("store.segment_not_recovered", "path={} error={}", path, quoted(live.error().message()));
+    return stored;
+  }
+  if (!live) return live.error();
+  SegmentRecord recovered;
+  recovered.shared_ranges = stored.shared_ranges;
+  recovered.live_blocks = static_cast<uint32_t>(std::ranges::count(*live, true));
+  if (recovered.live_blocks == 0) {
+    Result<void> removed = disk.remove(path);
+    if (!removed && !removed.failed_with(ErrorCode::kNotFound)) return removed.error();
+    return recovered;
+  }
+  SegmentFile file(disk, path);
+  Result<uint32_t> dead = make_holes(file, std::move(*live), kHoleBlocksMin);
+  if (!dead) return dead.error();
+  recovered.dead_blocks = *dead;
+  recovered.closed = true;
+  return recovered;
+}
+
+Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options) {
+  std::string folder = options.folder + "/kv";
+  if (options.open_kv) return options.open_kv(disk, folder);
+  LevelDbOptions tuning;
+  tuning.block_cache_bytes = std::max<uint64_t>(options.cache_limit_bytes / 2, 8 * kMiB);
+  tuning.table_index_bytes = options.table_index_bytes;
+  tuning.write_buffer_bytes = merge_space(options) / 4;
+  tuning.table_bytes = merge_space(options) / 8;
+  Result<std::unique_ptr<LevelDbStore>> opened = LevelDbStore::open(disk, folder, tuning);
+  if (!opened) return opened.error();
+  return std::unique_ptr<KvStore>(std::move(*opened));
+}
+
+// Visits all records with this letter.
+template <class Visit>
+Result<void> for_each(const KvStore& kv, char letter, Visit visit) {
+  std::string prefix = store_keys::prefix(letter);
+  std::unique_ptr<KvIterator> it = kv.iterate();
+  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
+    Result<void> visited = visit(it->key(), it->value());
+    if (!visited) return visited;
+  }
+  return it->status();
+}
+
+Result<StoreRecord> recover_store_record(const KvStore& kv, const std::string& boot_id, WriteBatch& batch) {
+  StoreRecord record;
+  Result<std::string> value = kv.get(store_keys::store());
+  if (value) {
+    Result<StoreRecord> decoded = StoreRecord::decode(*value);
+    if (!decoded) return decoded.error();
+    record = *decoded;
+  } else if (!value.failed_with(ErrorCode::kNotFound)) {
+    return value.error();
+  }
+  if (record.boot_id != boot_id) {
+    // The machine has restarted: open chunks may have lost data that other replicas still have.
+    ++record.boot;
+    record.boot_id = boot_id;
+  }
+  batch.put(store_keys::store(), record.encode());
+  return record;
+}
+
+Result<std::vector<BodyId>> doomed_bodies(const KvStore& kv) {
+  std::vector<BodyId> doomed;
+  Result<void> read =
+      for_each(kv, store_keys::kDoomedLetter, [&](std::string_view key, std::string_view) -> Result<void> {
+        Result<uint64_t> body = store_keys::parse_number_key(key);
+        if (!body) return body.error();
+        doomed.push_back(BodyId(*body));
+        return {};
+      });
+  if (!read) return read.error();
+  return doomed;
+}
+
+// The segments of the value log, first as found on disk, then as recovered.
+struct SegmentsFound {
+  std::string folder;
+  std::map<uint32_t, SegmentRecord> records;
+  std::set<uint32_t> files;
+  std::set<uint32_t> recovered;  // recovered by this start, which has counted their freed ranges
+  uint32_t next = 1;             // above all numbers that were found
+};
+
+// Removes files without a record, which contain no live data.
+Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::string& folder) {
+  SegmentsFound found{.folder = folder};
+  Result<void> read =
+      for_each(kv, store_keys::kSegmentLetter, [&](std::string_view key, std::string_view value) -> Result<void> {
+        Result<uint32_t> number = store_keys::parse_segment_key(key);
+        if (!number) return number.error();
+        Result<SegmentRecord> decoded = SegmentRecord::decode(value);
+        if (!decoded) return decoded.error();
+        found.records[*number] = *decoded;
+        found.next = std::max(found.next, *number + 1);
+        return {};
+      });
+  if (!read) return read.error();
+  Result<std::vector<std::string>> names = disk.list(folder);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    std::optional<uint32_t> number = segment_number(name);
+    if (!number) continue;
+    found.next = std::max(found.next, *number + 1);
+    found.files.insert(*number);
+    if (found.records.contains(*number)) continue;
+    Result<void> removed = disk.remove(segment_path(folder, *number));
+    if (!removed) return removed.error();
+  }
+  return found;
+}
+
+// Closes the segments that were in use. Drops those without a file or without a live block.
+Result<void> recover_segments(Disk& disk, const KvStore& kv, uint32_t segment_blocks, SegmentsFound& found,
+                              WriteBatch& batch) {
+  for (auto it = found.records.begin(); it != found.records.end();) {
+    auto& [number, segment] = *it;
+    const std::string path = segment_path(found.folder, number);
+    bool there = found.files.contains(number);
+    bool holds_something = there;
+    if (!there) {
+      if (segment.live_blocks > 0) log_error("store.segment_missing", "path={}", path);
+      if (segment.live_blocks == 0) batch.erase(store_keys::segment(number));
+      found.recovered.insert(number);
+    } else if (!segment.closed || segment.live_blocks == 0) {
+      Result<SegmentRecord> now = recover_segment(disk, kv, path, number, segment, segment_blocks);
+      if (!now) return now.error().in("recovering " + path);
+      found.recovered.insert(number);
+      holds_something = now->live_blocks > 0;
+      if (holds_something) {
+        segment = *now;
+        batch.put(store_keys::segment(number), segment.encode());
+      } else {
+        batch.erase(store_keys::segment(number));
+      }
+    }
+    it = holds_something ? std::next(it) : found.records.erase(it);
+  }
+  return {};
+}
+
+// Release 5ff77f7 recorded each freed range that was not a hole yet. These now count as dead.
+Result<void> count_freed(const KvStore& kv, SegmentsFound& found, WriteBatch& batch) {
+  return for_each(kv, store_keys::kFreedLetter, [&](std::string_view key, std::string_view value) -> Result<void> {
+    Result<LogPlace> place = store_keys::parse_place_key(key);
+    if (!place) return place.error();
+    ByteReader reader(value);
+    uint32_t blocks = static_cast<uint32_t>(reader.varint());
+    Result<void> finished = reader.finish("a freed range");
+    if (!finished) return finished;
+    batch.erase(key);
+    auto segment = found.records.find(place->segment);
+    if (found.recovered.contains(place->segment) || segment == found.records.end()) return {};
+    segment->second.dead_blocks += blocks;
+    batch.put(store_keys::segment(place->segment), segment->second.encode());
+    return {};
+  });
+}
+
+}  // namespace
+
+Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, StoreIdentity identity,
+                                     std::string boot_id, uint64_t new_store_id) {
+  RecoveredStore out;
+  const std::string& folder = options.folder;
+  const std::string log_folder = folder + "/log";
+  Result<void> prepared = prepare_folder(disk, folder);
+  if (!prepared) return prepared.error();
+  Result<std::unique_ptr<FolderLock>> lock = disk.lock_folder(folder);
+  if (!lock) return lock.error();
+  out.lock = std::move(*lock);
+  Result<StoreIdentity> recovered = agree_on_identity(disk, folder, identity, new_store_id);
+  if (!recovered) return recovered.error();
+  out.identity = *recovered;
+  Result<void> made = disk.make_folder(log_folder);
+  if (!made) return made.error();
+  Result<void> named = disk.sync_folder(folder);
+  if (!named) return named.error();
+  Result<std::unique_ptr<KvStore>> kv = open_kv(disk, options);
+  if (!kv) return kv.error();
+  out.kv = std::move(*kv);
+
+  WriteBatch batch;
+  batch.put(store_keys::fence(), {});
+  Result<StoreRecord> record = recover_store_record(*out.kv, boot_id, batch);
+  if (!record) return record.error();
+  out.record = *record;
+  Result<std::vector<BodyId>> doomed = doomed_bodies(*out.kv);
+  if (!doomed) return doomed.error();
+  out.doomed = std::move(*doomed);
+
+  Result<SegmentsFound> segments = find_segments(disk, *out.kv, log_folder);
+  if (!segments) return segments.error();
+  out.next_segment = segments->next;
+  uint32_t segment_blocks = static_cast<uint32_t>(options.segment_size_bytes / kBlockSizeBytes);
+  Result<void> usable = recover_segments(disk, *out.kv, segment_blocks, *segments, batch);
+  if (!usable) return usable.error();
+  Result<void> counted = count_freed(*out.kv, *segments, batch);
+  if (!counted) return counted.error();
+  out.segments.assign(segments->records.begin(), segments->records.end());
+  Result<void> written = out.kv->write(batch, /*sync=*/true);
+  if (!written) return written.error();
+  return out;
+}
+
+}  // namespace cairn

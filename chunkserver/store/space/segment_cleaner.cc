@@ -1,0 +1,196 @@
+#include "chunkserver/store/space/segment_cleaner.h"
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "chunkserver/store/key_layout.h"
+#include "chunkserver/store/owned_task.h"
+#include "common/base/crc32c.h"
+
+namespace cairn {
+
+// A copy with blocks in a segment.
+struct SegmentCleaner::User {
+  ChunkId chunk;
+  BodyId body;
+  std::vector<uint32_t> groups;  // at most kGroupsMovedMax
+};
+
+namespace {
+
+// Segments are cleaned when they contain more dead data than this fraction of the free space.
+constexpr uint64_t kDeadPart = 8;
+// On ext4, a hole costs as much as moving this many live blocks.
+constexpr uint64_t kMovesAHole = 8;
+constexpr size_t kGroupsMovedMax = 8;  // per chunk: 2 MiB
+constexpr size_t kMovesAtOnce = 16;    // concurrently: they share syncs and batches
+
+// Verifies the data before it is moved, so that damaged blocks are reported and not copied.
+Result<Buffer> read_verified(SegmentFile& file, const std::vector<ExtentMap::Move>& moves,
+                             const std::vector<uint32_t>& checksums, ChunkId chunk) {
+  Buffer all = Buffer::allocate(moves.size() * kBlockSizeBytes);
+  for (size_t i = 0; i < moves.size();) {
+    size_t run = 1;
+    while (i + run < moves.size() && moves[i + run].from == moves[i].from.plus(static_cast<uint32_t>(run)))
+      ++run;
+    Result<void> read =
+        file.read(moves[i].from.block, all.mutable_span().subspan(i * kBlockSizeBytes, run * kBlockSizeBytes));
+    if (!read) return read.error();
+    i += run;
+  }
+  for (size_t i = 0; i < moves.size(); ++i) {
+    if (crc32c(all.span().subspan(i * kBlockSizeBytes, kBlockSizeBytes)) != checksums[i])
+      return damaged_block(chunk, moves[i].block);
+  }
+  return all;
+}
+
+}  // namespace
+
+SegmentCleaner::SegmentCleaner(uint64_t bytes_per_second, ChunkTable& chunks, ValueLog& log, KvReader& reader,
+                               LogRuns& runs, SegmentRecords& segments, BatchQueue& batches, SpaceGuard& space,
+                               StoreHealth& health, TaskGroup& tasks)
+    : bytes_per_second_(bytes_per_second),
+      chunks_(chunks),
+      log_(log),
+      reader_(reader),
+      runs_(runs),
+      segments_(segments),
+      batches_(batches),
+      space_(space),
+      health_(health),
+      tasks_(tasks) {}
+
+uint64_t SegmentCleaner::due_bytes() const {
+  return log_.dead_bytes() > space_.free_bytes() / kDeadPart ? log_.dead_bytes() : 0;
+}
+
+Task<Result<bool>> SegmentCleaner::clean_one() {
+  const TimePoint now = tasks_.clock().now();
+  const uint64_t segment_bytes = uint64_t{log_.segment_blocks()} * kBlockSizeBytes;
+  bool may_move = bytes_per_second_ > 0 && now >= move_again_at_;
+  bool crowded = due_bytes() > 0;
+  uint32_t segment = may_move ? log_.mostly_holes() : 0;
+  if (!crowded && (segment == 0 || now < clean_again_at_)) co_return segment != 0;
+  if (segment == 0) {
+    segment = log_.most_dead();
+    if (segment == 0) {
+      // The dead data is in the active segment. If space is short, do not wait until that is full.
+      if (space_.free_bytes() < segment_bytes) log_.retire_active();
+      co_return log_.has_work();
+    }
+    const ValueLog::Segment& worst = *log_.find(segment);
+    bool pays = worst.record.shared_ranges == 0 && worst.live_blocks < kMovesAHole * worst.dead_blocks;
+    bool has_room = space_.free_bytes() > 2 * segment_bytes;
+    if (!may_move || !pays || !has_room) {
+      Result<void> punched = co_await segments_.punch_dead(segment);
+      if (!punched) co_return punched.error();
+      co_return true;
+    }
+  }
+  Result<void> moved = co_await move_out(segment);
+  if (!moved) co_return moved.error();
+  co_return true;
+}
+
+Task<Result<void>> SegmentCleaner::move_out(uint32_t segment) {
+  // Several groups of a chunk are moved together.
+  auto read_users = [segment](const KvStore& kv) -> Result<std::vector<User>> {
+    std::vector<User> users;
+    std::string prefix = store_keys::segment_prefix(store_keys::kUserLetter, segment);
+    std::unique_ptr<KvIterator> it = kv.iterate();
+    for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
+      Result<store_keys::UserKey> key = store_keys::parse_user_key(it->key());
+      if (!key) return key.error();
+      ByteReader value(it->value());
+      ChunkId chunk(value.u64());
+      Result<void> finished = value.finish("a segment's user");
+      if (!finished) return finished.error();
+      bool same = !users.empty() && users.back().body == key->body && users.back().groups.size() < kGroupsMovedMax;
+      if (!same) users.push_back({chunk, key->body, {}});
+      users.back().groups.push_back(key->group);
+    }
+    Result<void> ended = it->status();
+    if (!ended) return ended.error();
+    return users;
+  };
+  Result<std::vector<User>> users = co_await reader_.run(read_users);
+  if (!users) co_return users.error();
+  uint64_t bytes = 0;
+  for (size_t next = 0; next < users->size();) {
+    std::vector<Future<uint64_t>> moves;
+    for (; next < users->size() && moves.size() < kMovesAtOnce; ++next)
+      moves.push_back(start_owned(tasks_, move_groups(std::move((*users)[next]), segment)));
+    Result<void> all;
+    for (Future<uint64_t>& move : moves) {
+      Result<uint64_t> moved = co_await std::move(move);
+      if (moved) bytes += *moved;
+      if (!moved && all) all = moved.error();
+    }
+    if (tasks_.stop_requested()) co_return Result<void>{};
+    if (!all) {
+      // Pause, or the same segment would be chosen again immediately.
+      move_again_at_ = tasks_.clock().now() + 60s;
+      co_return all;
+    }
+  }
+  // If nothing was moved, all users of the segment are being removed or rewritten: check again later.
+  Duration pause = bytes == 0 ? Duration(10s) : Duration(bytes * 1'000'000'000 / bytes_per_second_);
+  clean_again_at_ = tasks_.clock().now() + pause;
+  co_return Result<void>{};
+}
+
+// Moves these groups' blocks from the segment to the active one. Returns the number of bytes moved.
+Task<Result<uint64_t>> SegmentCleaner::move_groups(User user, uint32_t segment) {
+  Result<ChunkPtr> found = co_await chunks_.find(user.chunk);
+  if (found.failed_with(ErrorCode::kNotFound)) co_return uint64_t{0};
+  if (!found) co_return found.error();
+  ChunkPtr chunk = std::move(*found);
+  if (chunk->body != user.body) co_return uint64_t{0};
+  Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
+  if (chunk->removed) co_return uint64_t{0};
+  Result<void> loaded = co_await chunks_.load_groups(chunk, user.groups);
+  if (!loaded) co_return loaded.error();
+  std::vector<ExtentMap::Move> moves;
+  std::vector<uint32_t> checksums;  // of each
+  for (uint32_t group : user.groups) {
+    const ExtentGroup* extents = chunk->map.committed(group);
+    for (uint32_t i = 0; extents && i < kBlocksPerGroup; ++i) {
+      const BlockEntry& entry = extents->at(i);
+      if (entry.kind != BlockKind::kLog || entry.place.segment != segment) continue;
+      moves.push_back({group * kBlocksPerGroup + i, entry.place, {}});
+      checksums.push_back(entry.checksum);
+    }
+  }
+  if (moves.empty()) co_return uint64_t{0};
+  std::shared_ptr<SegmentFile> file = log_.file(segment);
+  if (!file) co_return uint64_t{0};
+  uint32_t blocks = static_cast<uint32_t>(moves.size());
+  Result<void> space = co_await space_.take(blocks * kBlockSizeBytes);
+  if (!space) co_return space.error();
+  ValueLog::Pin pin = log_.pin();
+  Result<Buffer> bytes = co_await reader_.run([file, moves, checksums, chunk = chunk->id](const KvStore&) {
+    return read_verified(*file, moves, checksums, chunk);
+  });
+  if (!bytes) {
+    health_.report_bad(chunk->id, bytes.error());
+    co_return bytes.error();
+  }
+  const PiecePtr piece = std::make_shared<Piece>(std::move(*bytes), std::move(checksums));
+  Result<std::vector<LogPlace>> places = co_await runs_.store(blocks_of(piece));
+  if (!places) co_return places.error();
+  for (uint32_t i = 0; i < blocks; ++i)
+    moves[i].to = (*places)[i];
+  Result<void> moved = co_await batches_.commit([this, &chunk, &moves](BatchWriter& writer) {
+    std::vector<LogPlace> unused;
+    segments_.add(writer, *chunk, chunk->map.plan_moves(moves, unused));
+    log_.free_uncommitted(unused);
+  });
+  if (!moved) co_return moved.error();
+  co_return uint64_t{blocks} * kBlockSizeBytes;
+}
+
+}  // namespace cairn

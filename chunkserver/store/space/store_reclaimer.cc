@@ -1,0 +1,59 @@
+#include "chunkserver/store/space/store_reclaimer.h"
+
+#include "common/base/log.h"
+
+namespace cairn {
+namespace {
+
+constexpr Duration kBusyPause = 100ms;  // so that neighboring ranges can merge
+constexpr Duration kIdlePause = 1s;
+
+}  // namespace
+
+void StoreReclaimer::kick() {
+  if (running_ || health_.closing() || health_.failed()) return;
+  running_ = true;
+  tasks_.spawn(run());
+}
+
+// Leaves out dead data that the cleaner has failed to free: writers would wait for it in vain.
+uint64_t StoreReclaimer::due_bytes() const {
+  const bool cleans = cleaning_ || log_.has_work();
+  return log_.unpunched_bytes() + (cleans ? cleaner_.due_bytes() : 0) + merger_.due_bytes();
+}
+
+Task<void> StoreReclaimer::run() {
+  Duration pause = kBusyPause;
+  while (!health_.failed()) {
+    Result<void> slept = co_await tasks_.sleep_for(pause);
+    if (!slept) break;
+    if (space_.outdated()) {
+      Result<void> sampled = co_await space_.sample();
+      if (!sampled) break;
+    }
+    const bool frees_space = log_.has_work();
+    step_bytes_ = due_bytes();
+    Result<void> done = co_await segments_.reclaim();
+    if (done && frees_space) done = co_await space_.sample();
+    if (!done) break;
+    cleaning_ = true;
+    step_bytes_ = due_bytes();
+    Result<bool> cleaned = co_await cleaner_.clean_one();
+    cleaning_ = cleaned && *cleaned;
+    if (!cleaned && !health_.closing()) {
+      log_warning("store.clean_failed", "directory={} error={}", health_.folder(), quoted(cleaned.error().message()));
+    }
+    step_bytes_ = freeing_bytes();
+    const bool merged = co_await merger_.merge();
+    const bool busy = merged || cleaning_;
+    if (busy && step_bytes_ > 0) done = co_await space_.sample();
+    if (!done) break;
+    step_bytes_ = 0;
+    if (!log_.has_work() && !busy) break;
+    pause = busy ? kBusyPause : kIdlePause;
+  }
+  step_bytes_ = 0;
+  running_ = false;
+}
+
+}  // namespace cairn
