@@ -1,7 +1,6 @@
 cairn_library(client
   SOURCES
     access_times.cc
-    chain_trial.cc
     client.cc
     file_locks.cc
     file_system.cc
@@ -12,11 +11,15 @@ cairn_library(client
     names.cc
     read_ahead.cc
     recall.cc
-    server_pool.cc
     session_loss.cc
-    slow_servers.cc
     takeover.cc
     view.cc
+    data/chain_trial.cc
+    data/chunk_writer.cc
+    data/piece_checksums.cc
+    data/retained_writes.cc
+    data/server_pool.cc
+    data/slow_servers.cc
     master/end_session.cc
     master/grant_pool.cc
     master/journal.cc
@@ -26,13 +29,13 @@ cairn_library(client
     master/master_link.cc
     master/past_recalls.cc
     ops/allocate.cc
-    ops/local_changes.cc
     ops/clone.cc
     ops/command.cc
     ops/copy_plan.cc
     ops/create.cc
     ops/get_attributes.cc
     ops/link.cc
+    ops/local_changes.cc
     ops/locks.cc
     ops/lookup.cc
     ops/mutation.cc
@@ -58,7 +61,6 @@ cairn_library(client
     trees/escrow.cc
     trees/order_taker.cc
     write/chunk_opener.cc
-    write/chunk_writer.cc
     write/committer.cc
     write/exclusive_lease.cc
     write/file_writer.cc
@@ -67,9 +69,7 @@ cairn_library(client
     write/outcome.cc
     write/outside_changes.cc
     write/pending_attributes.cc
-    write/piece_checksums.cc
     write/recent_writes.cc
-    write/retained_writes.cc
     write/sender.cc
     write/unsent_writes.cc
     write/write_back.cc

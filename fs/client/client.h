@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "fs/client/access_times.h"
+#include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
 #include "fs/client/file_system.h"
 #include "fs/client/free_space.h"
@@ -21,7 +22,6 @@
 #include "fs/client/ops/ops.h"
 #include "fs/client/read/nearby_reads.h"
 #include "fs/client/read_ahead.h"
-#include "fs/client/server_pool.h"
 #include "fs/client/session_loss.h"
 #include "fs/client/state/effects.h"
 #include "fs/client/takeover.h"

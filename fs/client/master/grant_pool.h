@@ -13,8 +13,8 @@
 
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/data/server_pool.h"
 #include "fs/client/master/master_link.h"
-#include "fs/client/server_pool.h"
 
 namespace cairn {
 

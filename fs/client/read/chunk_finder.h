@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "common/runtime/task.h"
+#include "fs/client/data/server_pool.h"
 #include "fs/client/inode.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
 #include "fs/client/read/layout_cache.h"
-#include "fs/client/server_pool.h"
 
 namespace cairn {
 

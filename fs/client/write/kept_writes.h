@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "common/runtime/sync.h"
+#include "fs/client/data/piece_checksums.h"
 #include "fs/client/state/state_memory.h"
 #include "fs/client/write/pending_attributes.h"
-#include "fs/client/write/piece_checksums.h"
 
 namespace cairn {
 

@@ -12,7 +12,7 @@
 
 #include "common/base/buffer.h"
 #include "common/runtime/sync.h"
-#include "fs/client/write/piece_checksums.h"
+#include "fs/client/data/piece_checksums.h"
 
 namespace cairn {
 

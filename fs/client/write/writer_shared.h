@@ -6,11 +6,11 @@
 #include "common/proto/messages.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/world.h"
+#include "fs/client/data/server_pool.h"
 #include "fs/client/master/grant_pool.h"
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
-#include "fs/client/server_pool.h"
 #include "fs/client/state/effects.h"
 #include "fs/client/write/recent_writes.h"
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "fs/client/write/chunk_writer.h"
+#include "fs/client/data/chunk_writer.h"
 
 namespace cairn {
 

@@ -1,5 +1,5 @@
 // Small writes to the same server at the same moment share a message.
-#include "fs/client/server_pool.h"
+#include "fs/client/data/server_pool.h"
 
 #include <gtest/gtest.h>
 #include <string>

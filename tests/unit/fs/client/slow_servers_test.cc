@@ -1,4 +1,4 @@
-#include "fs/client/slow_servers.h"
+#include "fs/client/data/slow_servers.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

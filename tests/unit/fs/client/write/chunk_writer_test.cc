@@ -1,4 +1,4 @@
-#include "fs/client/write/chunk_writer.h"
+#include "fs/client/data/chunk_writer.h"
 
 #include <algorithm>
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "fs/client/write/retained_writes.h"
+#include "fs/client/data/retained_writes.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

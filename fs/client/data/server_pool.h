@@ -15,8 +15,8 @@
 #include "common/rpc/transfer_window.h"
 #include "common/runtime/future.h"
 #include "common/runtime/task_group.h"
-#include "fs/client/chain_trial.h"
-#include "fs/client/slow_servers.h"
+#include "fs/client/data/chain_trial.h"
+#include "fs/client/data/slow_servers.h"
 
 namespace cairn {
 

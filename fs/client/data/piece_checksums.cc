@@ -1,4 +1,4 @@
-#include "fs/client/write/piece_checksums.h"
+#include "fs/client/data/piece_checksums.h"
 
 #include <algorithm>
 #include <span>

@@ -1,4 +1,4 @@
-#include "fs/client/write/chunk_writer.h"
+#include "fs/client/data/chunk_writer.h"
 
 #include <algorithm>
 #include <iterator>
@@ -8,8 +8,8 @@
 #include "common/base/units.h"
 #include "common/rpc/room_hint.h"
 #include "common/rpc/rpc_typed.h"
+#include "fs/client/data/piece_checksums.h"
 #include "fs/client/write/outcome.h"
-#include "fs/client/write/piece_checksums.h"
 
 namespace cairn {
 

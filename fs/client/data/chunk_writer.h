@@ -20,9 +20,9 @@
 #include "common/proto/messages.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/data/retained_writes.h"
+#include "fs/client/data/server_pool.h"
 #include "fs/client/master/master_link.h"
-#include "fs/client/server_pool.h"
-#include "fs/client/write/retained_writes.h"
 #include "fs/client/write/unsent_writes.h"
 
 namespace cairn {

@@ -1,8 +1,8 @@
-#include "fs/client/chain_trial.h"
+#include "fs/client/data/chain_trial.h"
 
 #include <algorithm>
 
-#include "fs/client/slow_servers.h"
+#include "fs/client/data/slow_servers.h"
 
 namespace cairn {
 

@@ -1,4 +1,4 @@
-#include "fs/client/server_pool.h"
+#include "fs/client/data/server_pool.h"
 
 #include <algorithm>
 #include <bit>
