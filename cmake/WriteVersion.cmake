@@ -1,8 +1,8 @@
 # Writes the source file with the version:
-#   cmake -DSOURCE=... -DRELEASE=0.1.0 [-DVERSION=...] -DOUTPUT=... -P WriteVersion.cmake
+#   cmake -DSOURCE=... -DRELEASE=0.4.0 [-DVERSION=...] -DOUTPUT=... -P WriteVersion.cmake
 #
 # VERSION is used unchanged. Without it, the version is RELEASE with the commit and its time, as in
-# 0.1.0+git20240501.120000.1a2b3c4, if SOURCE is a clone. Later commits have later versions, also for dpkg.
+# 0.4.0+git20240501.120000.1a2b3c4, if SOURCE is a clone. Later commits have later versions, also for dpkg.
 if(NOT VERSION)
   set(VERSION "${RELEASE}")
   find_program(GIT git)

@@ -71,7 +71,7 @@ Look look_at(Disk& disk, const std::string& folder) {
   if (!identity || !identity->has_value()) return look;
   look.store_id = (*identity)->store_id;
   Result<std::string> bytes = read_file(disk, list_in(folder));
-  if (bytes.failed_with(ErrorCode::kNotFound)) return look;  // written by release 5ff77f7
+  if (bytes.failed_with(ErrorCode::kNotFound)) return look;  // written by release 0.1.0
   Result<std::vector<KnownFolder>> known = bytes ? decode(*bytes, list_in(folder)) : bytes.error();
   if (known) {
     look.known = std::move(*known);

@@ -36,7 +36,7 @@ std::string store();                                              // -> StoreRec
 std::string chunk(ChunkId chunk);                                 // -> StoredChunkRecord
 std::string doomed(BodyId body);                                  // a removed or unfinished copy: a restart deletes it
 std::string extents(BodyId body, uint32_t group);                 // -> ExtentGroup
-std::string freed(LogPlace place);                                // -> number of blocks: only from 5ff77f7
+std::string freed(LogPlace place);                                // -> number of blocks: only from 0.1.0
 // -> nothing. It always exists, and stops iterators over the keys before it. Without it, LevelDB would search through
 // all small data that was erased for the next key.
 std::string fence();

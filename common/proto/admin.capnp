@@ -14,7 +14,7 @@ $Cxx.namespace("cairn::wire");
 
 struct StatusRequest {
   sessionsAfter @0 :UInt64 $as("SessionId");  # return sessions with higher ids
-  sessionsMax @1 :UInt32;         # at most; 0: from a command of 5ff77f7, which expects all sessions in one answer
+  sessionsMax @1 :UInt32;         # at most; 0: from a command of 0.1.0, which expects all sessions in one answer
 }
 
 struct ServerStatus {
@@ -83,13 +83,13 @@ struct StatusReply {
   servers @8 :List(ServerStatus);
   sessions @9 :List(SessionStatus);
   warnings @10 :List(Text);       # sentences for people
-  sessionsTotal @11 :UInt64;      # 0: a master of 5ff77f7, which lists all of them
+  sessionsTotal @11 :UInt64;      # 0: a master of 0.1.0, which lists all of them
   moreSessions @12 :Bool;         # there are sessions after the last one in `sessions`
   repair @13 :RepairStatus;
   exports @14 :UInt32;            # number of export rules; 0: none has been set
   restricted @15 :Bool;           # false: every client can access everything as root
   reachable @16 :ChunkHealth;     # like `health`, without copies on chunkservers that are down;
-                                  # total 0: a master up to 76cd37c
+                                  # total 0: a master up to 0.2.0
 }
 
 struct InfoRequest {

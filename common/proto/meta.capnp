@@ -170,7 +170,7 @@ struct CommitOp {
   # Until its next commit, the writer may make more data in these chunks durable without reporting it
   # (docs/decisions/012-a-writer-may-be-ahead.md). Allowed only if Attributes.writerAhead is set in the reply.
 
-  withoutEscrow @9 :Bool;         # set by the leader for mounts up to 76cd37c: refuse it if it exceeds a quota
+  withoutEscrow @9 :Bool;         # set by the leader for mounts up to 0.2.0: refuse it if it exceeds a quota
 }
 
 struct SetGoalOp {
@@ -443,7 +443,7 @@ struct ReadDirectoryReply {
   parent @2 :UInt64 $as("InodeId");  # the inode of ".."
   directory @3 :Types.Attributes;
   lease @4 :Types.Lease;          # on the directory
-  lastCookie @5 :UInt64;          # entries created later have higher cookies; 0: unknown (masters of 5ff77f7)
+  lastCookie @5 :UInt64;          # entries created later have higher cookies; 0: unknown (masters of 0.1.0)
 }
 
 struct ReadLinkRequest {

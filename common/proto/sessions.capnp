@@ -33,7 +33,7 @@ struct OpenSessionReply {
   durationMs @2 :UInt32;          # how long the session lives, counted from sending the request
   now @3 :Int64;                  # the master's wall clock
   cluster @4 :UInt64 $as("ClusterId");
-  takesJournals @5 :Bool;         # all masters know JournalOp. False if `actsAs` is set, for clients of ec43ad4
+  takesJournals @5 :Bool;         # all masters know JournalOp. False if `actsAs` is set, for clients of 0.1.1
   actsAs @6 :ActsAs $omitDefault;  # set if the client's users are mapped; the masters then know JournalOp
   rules @7 :Trees.TreeRules $omitDefault;
 }

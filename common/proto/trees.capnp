@@ -56,7 +56,7 @@ struct SnapshotOp {
   remove @2 :Bool;
   user @3 :User;
   sessionsBelow @4 :UInt64;       # set by the leader: it has frozen all mounts with lower session numbers
-  extended @5 :Bool;              # set by the leader: all masters know the fields of SnapshotRecord that 20834fd0 lacks
+  extended @5 :Bool;              # set by the leader: all masters know the fields of SnapshotRecord that 0.3.0 lacks
 }
 
 struct CloneTreeOp {
@@ -96,7 +96,7 @@ struct TreeInfoReply {
   trashLimitMs @7 :UInt64;        # own or inherited; 0: none
   subtrees @8 :List(Subtree);     # this and the rest: if the request has `subtrees`; may be empty although more follow
   next @9 :UInt64;                # 0: this is the last page
-  listsSubtrees @10 :Bool;        # false: the master or the mount is of 20834fd0, and has ignored `subtrees`
+  listsSubtrees @10 :Bool;        # false: the master or the mount is of 0.3.0, and has ignored `subtrees`
   admin @11 :Bool;                # the user is an administrator
 }
 

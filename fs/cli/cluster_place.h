@@ -16,7 +16,7 @@ namespace cairn {
 struct ClusterPlace {
   std::string directory;
   std::string home;  // the directory that the configuration names: another one after `mv` and `cp -a`
-  std::string link;  // empty: made by a release up to 76cd37c, and not started since
+  std::string link;  // empty: made by a release up to 0.2.0, and not started since
 
   bool moved() const { return home != directory; }
 };
@@ -26,7 +26,7 @@ ClusterId local_cluster_id(const std::string& directory);
 // The link of a new cluster: $CAIRN_RUN_DIR/local/ID, else /run/cairn/local/ID for root and ~/.local/state/cairn/ID for
 // others.
 std::string link_for(ClusterId cluster);
-// ClusterPlace::home for a cluster of a release up to 76cd37c, which did not store it. Paths that the user has changed
+// ClusterPlace::home for a cluster of a release up to 0.2.0, which did not store it. Paths that the user has changed
 // do not count.
 std::string find_home(const std::string& directory);
 

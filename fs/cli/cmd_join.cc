@@ -68,7 +68,7 @@ std::string ask_for_token() {
   return line;
 }
 
-// `named`: a file, "-" or nothing for standard input, or the token itself (in scripts for ec43ad4 and 76cd37c).
+// `named`: a file, "-" or nothing for standard input, or the token itself (in scripts for 0.1.1 and 0.2.0).
 Result<JoinToken> read_token(const std::string& named) {
   if (is_token(named)) {
     complain(

@@ -28,7 +28,7 @@ struct StatusArguments {
 constexpr uint32_t kSessionsAPage = 2000;
 constexpr uint32_t kSessionsShown = 50;  // without --json
 
-// Masters up to 76cd37c do not count reachable replicas.
+// Masters up to 0.2.0 do not count reachable replicas.
 const ChunkHealth& reachable_of(const StatusReply& status) {
   return status.reachable.total > 0 ? status.reachable : status.health;
 }

@@ -39,7 +39,7 @@ namespace {
 
 namespace stdfs = std::filesystem;
 constexpr int kVersion = 2;
-constexpr int kVersionWithLink = 3;  // releases up to 76cd37c do not create the link in socket addresses
+constexpr int kVersionWithLink = 3;  // releases up to 0.2.0 do not create the link in socket addresses
 constexpr Duration kStartLimit = 60s;
 constexpr Duration kProgressPeriod = 5s;
 constexpr Duration kLocalLimit = std::chrono::seconds(2);
@@ -382,7 +382,7 @@ Result<void> LocalCluster::claim() {
   Result<void> claimed = claim_place(place_);
   if (!claimed || (linked && !place_.moved())) return claimed;
   if (place_.moved()) {
-    // Releases up to 76cd37c have socket addresses without the link.
+    // Releases up to 0.2.0 have socket addresses without the link.
     const std::string sockets = kUnix + from + "/run/";
     if (masters_.front().starts_with(sockets) && masters_.size() > 1) {
       return Error(ErrorCode::kInvalid, "the masters of " + folder() + " have addresses in " + from +

@@ -14,7 +14,7 @@ namespace cairn {
 
 namespace {
 
-// The fields of the last line with `event` from a process. Release 5ff77f7 does not log the process id.
+// The fields of the last line with `event` from a process. Release 0.1.0 does not log the process id.
 std::optional<std::string_view> last_line_of(std::string_view log, std::string_view event, pid_t process) {
   constexpr std::string_view kProcess = " pid=";
   std::string end = fmt::format("{}{}", kProcess, process);

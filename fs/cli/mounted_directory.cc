@@ -57,7 +57,7 @@ Result<MountedDirectory> MountedDirectory::open(const std::string& path) {
 MountedDirectory::MountedDirectory(OwnedFile descriptor) : descriptor_(std::move(descriptor)) {
   if (::fgetxattr(descriptor_.fd(), kUnknownCallerXattr, nullptr, 0) == 0) {
     proves_user_ = true;
-  } else if (errno == ENODATA) {  // mounts of release 20834fd0 return EOPNOTSUPP, and accept no proofs
+  } else if (errno == ENODATA) {  // mounts of release 0.3.0 return EOPNOTSUPP, and accept no proofs
     const std::optional<KernelMount> mount = mount_of_descriptor(descriptor_.fd());
     proves_user_ = mount && mount->idmapped;
   }

@@ -28,7 +28,7 @@ struct TreeIoctl {
 };
 inline constexpr unsigned kTreeIoctl = _IOWR('C', 0xa1, TreeIoctl);
 
-// Commands of release 20834fd0 send zeros.
+// Commands of release 0.3.0 send zeros.
 struct ProofTicket {
   uint64_t number = 0;  // random
   uint64_t proofs = 0;  // how many the mount has accepted

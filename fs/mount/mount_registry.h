@@ -23,14 +23,14 @@ namespace cairn {
 struct MountRecord {
   std::string mountpoint;  // absolute, without symlinks
   std::string masters;     // "host:port,host:port": the latest that the mount knows
-  ClusterId cluster;       // zero: unknown, as with mounts up to 76cd37c
+  ClusterId cluster;       // zero: unknown, as with mounts up to 0.2.0
   ProcessId process;       // the mount's own process: ends when all data is flushed
   ProcessId guardian;      // the watchdog: returns the exit status, and ends last
   std::string socket;      // control socket: /metrics, /health, /sync
   std::string log_file;    // empty: standard error
   std::string path;        // of the run file itself
   std::string watchdog_socket;  // for `cairn remount`; empty: the process cannot be replaced
-  uint32_t device_minor = 0;    // as in KernelMount; 0: unknown, as with mounts up to 20834fd0
+  uint32_t device_minor = 0;    // as in KernelMount; 0: unknown, as with mounts up to 0.3.0
   bool left = false;       // unmounted, but still writing back data
 };
 

@@ -15,8 +15,8 @@ Error MasterCore::not_leader() const {
                to_string(status.leader) + " " + status.leader_address + " " + std::to_string(status.term));
 }
 
-Result<void> MasterCore::need_second_release() const {
-  if (all_since(kSecondRelease)) return {};
+Result<void> MasterCore::require(Ability ability) const {
+  if (all_have(ability)) return {};
   return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
 }
 

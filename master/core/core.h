@@ -16,13 +16,17 @@
 
 namespace cairn {
 
-// kApplyLevel of the released versions of masters: 0 (5ff77f7), 7 (ec43ad4), 8 (76cd37c), 9 (20834fd0) and 10. A leader
-// checks these before it uses anything newer. docs/internals/formats.md lists the code that exists only for earlier
-// releases.
-inline constexpr uint8_t kSecondRelease = 7;
-inline constexpr uint8_t kThirdRelease = 8;
-inline constexpr uint8_t kFourthRelease = 9;
-inline constexpr uint8_t kFifthRelease = 10;
+// What masters can do, and the kApplyLevel from which they can. A leader uses an ability only if all masters have it.
+// docs/internals/formats.md lists the level of each version, and the code that exists only for earlier ones.
+enum class Ability : uint8_t {
+  kJournals = 7,       // changes that mounts report later; also turns, reservations and renames that keep a place
+  kHandovers = 7,      // passing an open chunk to the next writer
+  kServerCare = 7,     // draining, maintenance and labels
+  kAccessRules = 7,    // exports and revoked certificates
+  kMovedReplicas = 8,  // MoveReplicas
+  kTrees = 9,          // trash, snapshots and quotas
+  kIndexedTrees = 10,  // UpgradeTrees, and the fields that need it
+};
 
 class MasterCore {
  public:
@@ -69,10 +73,10 @@ class MasterCore {
   void set_serving(bool serving) { serving_ = serving; }
   // The error for requests to a master that does not lead. Names the leader if it is known.
   Error not_leader() const;
-  // Whether all masters of the group run this release or a later one. False while one has not been heard yet.
-  bool all_since(uint8_t release) const { return log_.apply_level() >= release; }
-  // kNotSupported unless all_since(kSecondRelease).
-  Result<void> need_second_release() const;
+  // Whether all masters of the group have the ability. False while one has not been heard yet.
+  bool all_have(Ability ability) const { return log_.apply_level() >= std::to_underlying(ability); }
+  // kNotSupported unless all masters have the ability.
+  Result<void> require(Ability ability) const;
   uint64_t term() const { return log_.term(); }
   uint64_t log_time_ms() const { return log_.log_time_ms(); }
   ClusterId cluster() const { return machine_.cluster().cluster; }

@@ -358,7 +358,7 @@ struct FillDirectory {
   InodeId directory;
   InodeId recalled;
 };
-// Switches to the rules for clones, accounts and the trash that masters up to 20834fd0 do not know
+// Switches to the rules for clones, accounts and the trash that masters up to 0.3.0 do not know
 // (TreeCounters::upgraded).
 struct UpgradeTrees {};
 

@@ -134,7 +134,7 @@ void purge_inode(Transaction& tx, InodeRecord inode) {
 void purge_trash(Transaction& tx, uint64_t stored_bytes, uint32_t budget) {
   const TreeCounters& counters = tx.counters().trees;
   const uint64_t left_bytes = counters.trash_stored_bytes - std::min(counters.trash_stored_bytes, stored_bytes);
-  // Masters up to 20834fd0 have no index by age.
+  // Masters up to 0.3.0 have no index by age.
   budget -= purge_by_due_time(tx, counters.trash_index == TrashIndex::kOff ? left_bytes : UINT64_MAX, budget);
   if (counters.trash_index == TrashIndex::kComplete && counters.trash_stored_bytes > left_bytes && budget > 0)
     purge_by_age(tx, left_bytes, budget);

@@ -65,7 +65,7 @@ struct TreeCounters {
   uint64_t unfilled = 0;            // FillRecords
   InodeId fill_from;                // none has a lower number
   uint64_t clone_links = 0;         // records of the kind kCloneLink
-  bool needs_level_10 = false;      // masters up to 20834fd0 cannot use this state; stored as the counters' format
+  bool needs_level_10 = false;      // masters up to 0.3.0 cannot use this state; stored as the counters' format
   TrashIndex trash_index = TrashIndex::kOff;
   std::string trash_index_next;   // kClearing, kBuilding: the key with which the task continues
   uint64_t trash_from_index = 0;  // no entry has a lower TrashRecord::removed_index

@@ -72,7 +72,7 @@ Task<Result<ServerDisksReply>> ControlService::server_disks(ServerDisksRequest r
 Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request) {
   RevokeReply reply;
   if (!request.name.empty()) {
-    Result<void> able = core_.need_second_release();
+    Result<void> able = core_.require(Ability::kAccessRules);
     if (!able) co_return able.error();
     const RevokedName revoked{.name = request.name,
                               .before_ns = static_cast<uint64_t>(core_.world().clock().wall().ns)};

@@ -64,7 +64,7 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
   ExportRule& rule = request.rule;
   const std::shared_ptr<const ExportRules> before = core_.machine().exports();
   if (!rule.client.empty()) {
-    Result<void> able = core_.need_second_release();
+    Result<void> able = core_.require(Ability::kAccessRules);
     if (!able) co_return able.error();
     Result<void> right = check_client(rule.client);
     if (!right) co_return right.error();

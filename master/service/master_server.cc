@@ -174,8 +174,8 @@ Task<Result<void>> MasterServer::Impl::ensure_cluster() {
                    .session_ms = static_cast<uint32_t>(settings.session_time / 1ms),
                    .delete_grace_ms = static_cast<uint32_t>(settings.delete_grace / 1ms)};
   Result<ReplyBody> made = co_await core->propose(std::move(make));
-  // Masters up to 76cd37c lack TendTrees. A cluster that began with them must index its files when it first needs that.
-  if (made && core->all_since(kFourthRelease)) made = co_await core->propose(TendTrees{});
+  // Masters up to 0.2.0 lack TendTrees. A cluster that began with them must index its files when it first needs that.
+  if (made && core->all_have(Ability::kTrees)) made = co_await core->propose(TendTrees{});
   if (!made) co_return made.error().in("creating the cluster");
   co_return Result<void>();
 }

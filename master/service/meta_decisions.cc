@@ -24,10 +24,10 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
   } else if (auto* goal = std::get_if<SetGoalOp>(&op)) {
     done = co_await chunks_.resolve_label(*goal);
   } else if (auto* rename = std::get_if<RenameOp>(&op)) {
-    rename->keeps_place = core_.all_since(kSecondRelease);  // masters of 5ff77f7 lack this field
+    rename->keeps_place = core_.all_have(Ability::kJournals);  // masters of 0.1.0 lack this field
   } else if (auto* commit = std::get_if<CommitOp>(&op)) {
-    if (!core_.all_since(kSecondRelease)) commit->reservations.clear();  // masters of 5ff77f7 lack this field
-    // Mounts up to 76cd37c have no escrow.
+    if (!core_.all_have(Ability::kJournals)) commit->reservations.clear();  // masters of 0.1.0 lack this field
+    // Mounts up to 0.2.0 have no escrow.
     commit->without_escrow = !sessions_.takes_orders(session) && core_.machine().counters().trees.rules_version != 0;
     commit->stays_ahead = false;  // only allowed in a journal, for files that are held exclusively
   }

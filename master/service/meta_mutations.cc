@@ -45,8 +45,8 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
 
   std::optional<Removals::Hold> removal;
   if (prepared.losing) removal.emplace(removals_.begin(session, prepared.losing, keeps, request.op));
-  // Possible until the last master of release 5ff77f7 in the group is replaced.
-  if (removal && holders->size() > kHoldersListedMax && !core_.all_since(kSecondRelease)) {
+  // Possible until the last master of release 0.1.0 in the group is replaced.
+  if (removal && holders->size() > kHoldersListedMax && !core_.all_have(Ability::kJournals)) {
     co_return Error(ErrorCode::kBusy,
                     "inode " + to_string(prepared.losing) +
                         " is open on too many mounts while a master is down or runs an older version");

@@ -99,7 +99,7 @@ void MetaService::add_handlers(RpcServer& server) {
 // ---------------------------------------------------------------- sessions
 
 namespace {
-// Reports which user the client acts as. If users are mapped, `takes_journals` is false: clients of ec43ad4, which
+// Reports which user the client acts as. If users are mapped, `takes_journals` is false: clients of 0.1.1, which
 // ignore `acts_as`, would create files locally with the wrong owner.
 template <class SessionReply>
 void tell_who(const ClientRights::Client& client, SessionReply& reply) {

@@ -8,7 +8,7 @@
 
 namespace cairn {
 
-// Masters up to 20834fd0 do not know these fields. They stop at UpgradeTrees, even if they are downgraded while they
+// Masters up to 0.3.0 do not know these fields. They stop at UpgradeTrees, even if they are downgraded while they
 // are behind in the log.
 inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
   if (core.machine().counters().trees.upgraded) return;

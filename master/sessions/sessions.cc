@@ -198,13 +198,13 @@ bool Sessions::keeps_journal(SessionId session) const {
   return record && record->keeps_journal;
 }
 
-// Masters of release 5ff77f7 cannot apply journals. Once a session has inode numbers, they are part of every master's
+// Masters of release 0.1.0 cannot apply journals. Once a session has inode numbers, they are part of every master's
 // state. So no master is too old, even if one is down.
 bool Sessions::takes_journals(SessionId session) const {
-  return core_.all_since(kSecondRelease) || keeps_journal(session);
+  return core_.all_have(Ability::kJournals) || keeps_journal(session);
 }
 
-// Mounts up to 76cd37c would exceed quotas, and remove directories that have snapshots. So they ask for each change.
+// Mounts up to 0.2.0 would exceed quotas, and remove directories that have snapshots. So they ask for each change.
 bool Sessions::may_start_journal(SessionId session) const {
   if (takes_orders(session)) return takes_journals(session);
   auto restricts = [](const RecordReader& records) -> Result<bool> {

@@ -89,11 +89,11 @@ class Sessions {
   // The session now acts as another user. It learns this with its next renewal.
   void has_other_name(SessionId session) { unaware_.insert(session); }
   void knows_its_name(SessionId session) { unaware_.erase(session); }
-  // False for mounts of 5ff77f7, which do not support turns in directories: they would keep outdated names.
+  // False for mounts of 0.1.0, which do not support turns in directories: they would keep outdated names.
   bool lends_directories(SessionId session) const { return lending_.contains(session); }
   // Whether this leader has answered the session's opening or a renewal. The state has a new session a moment earlier.
   bool knows_version(SessionId session) const { return ordered_.contains(session); }
-  // False for mounts up to 76cd37c, which neither freeze nor use escrow, and until knows_version().
+  // False for mounts up to 0.2.0, which neither freeze nor use escrow, and until knows_version().
   bool takes_orders(SessionId session) const { return knows_version(session) && ordered_.at(session); }
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;

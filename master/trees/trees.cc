@@ -59,21 +59,21 @@ Task<void> Trees::stop() {
 
 // ---------------------------------------------------------------- operations of sessions
 
-// Masters up to 76cd37c cannot apply these operations. Once the state has a name index, every master knows them, even
+// Masters up to 0.2.0 cannot apply these operations. Once the state has a name index, every master knows them, even
 // if it is down.
 Task<Result<void>> Trees::begin_using() {
   if (core_.machine().counters().trees.name_index != NameIndex::kOff) co_return Result<void>();
-  if (!core_.all_since(kFourthRelease))
+  if (!core_.all_have(Ability::kTrees))
     co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
   Result<ReplyBody> begun = co_await core_.propose(TendTrees{});
   work_.notify_all();
   co_return begun ? Result<void>() : begun.error();
 }
 
-// Does nothing while a master may still run 20834fd0.
+// Does nothing while a master may still run 0.3.0.
 Task<Result<void>> Trees::upgrade() {
   const TreeCounters trees = core_.machine().counters().trees;
-  if (trees.upgraded || !(trees.needs_level_10 || core_.all_since(kFifthRelease))) co_return Result<void>();
+  if (trees.upgraded || !(trees.needs_level_10 || core_.all_have(Ability::kIndexedTrees))) co_return Result<void>();
   Result<ReplyBody> done = co_await core_.propose(UpgradeTrees{});
   co_return done ? Result<void>() : done.error();
 }

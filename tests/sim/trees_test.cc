@@ -165,7 +165,7 @@ TEST_F(Trees, AMountThatIsJustStartingIsNotTakenForAnOlderOne) {
   change(SnapshotOp{.name = "second"});
 }
 
-// A master of 20834fd0 would ignore the new fields of the snapshot, but stops at UpgradeTrees.
+// A master of 0.3.0 would ignore the new fields of the snapshot, but stops at UpgradeTrees.
 TEST_F(Trees, AreUpgradedBeforeTheirFirstSnapshot) {
   start();
   EXPECT_FALSE(cluster_->master_server()->machine().counters().trees.upgraded);

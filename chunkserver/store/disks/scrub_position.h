@@ -16,7 +16,7 @@ struct ScrubPosition {
   WallTime since;  // when the last pass ended, or the first one began
 };
 
-// kNotFound for a directory that was never scrubbed, or by a release up to 20834fd0. kCorrupt.
+// kNotFound for a directory that was never scrubbed, or by a release up to 0.3.0. kCorrupt.
 Result<ScrubPosition> load_scrub_position(Disk& disk, const std::string& folder);
 Result<void> save_scrub_position(Disk& disk, const std::string& folder, const ScrubPosition& position);
 

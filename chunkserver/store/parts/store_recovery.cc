@@ -200,7 +200,7 @@ Result<void> recover_segments(Disk& disk, const KvStore& kv, uint32_t segment_bl
   return {};
 }
 
-// Release 5ff77f7 recorded each freed range that was not a hole yet. These now count as dead.
+// Release 0.1.0 recorded each freed range that was not a hole yet. These now count as dead.
 Result<void> count_freed(const KvStore& kv, SegmentsFound& found, WriteBatch& batch) {
   return for_each(kv, store_keys::kFreedLetter, [&](std::string_view key, std::string_view value) -> Result<void> {
     Result<LogPlace> place = store_keys::parse_place_key(key);

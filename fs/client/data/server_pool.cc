@@ -78,7 +78,7 @@ struct ServerPool::Server {
   bool syncing = false;
   std::deque<PendingWrite> writes;
   bool writing = false;
-  bool takes_many_files = true;  // servers of 5ff77f7 do not support this
+  bool takes_many_files = true;  // servers of 0.1.0 do not support this
 };
 
 ServerPool::ServerPool(World& world, Hello hello)
@@ -189,7 +189,7 @@ Task<void> ServerPool::run_writes(Server& server) {
     RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline};
     Result<Answer<WriteFilesReply>> answer = silence(server.replica.address);
     if (!server.silent) answer = co_await typed_call(*server.client, std::move(request), options, std::move(data));
-    if (answer.failed_with(ErrorCode::kNotSupported)) {  // a server of 5ff77f7
+    if (answer.failed_with(ErrorCode::kNotSupported)) {  // a server of 0.1.0
       slow_.answered(server.replica.address, asked, world_.clock().now(), false);
       server.takes_many_files = false;
       for (PendingWrite& write : batch)

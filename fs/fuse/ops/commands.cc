@@ -51,7 +51,7 @@ std::vector<InodeId> changed_directories(InodeId directory, uint16_t method, con
   return {directory};
 }
 
-// Commands of release 20834fd0 give no proofs, but have these directories open.
+// Commands of release 0.3.0 give no proofs, but have these directories open.
 Task<Result<void>> check_descriptors(Mount& mount, int thread, std::vector<InodeId> directories) {
   for (InodeId directory : directories) {
     Result<bool> writable = co_await mount.channel.has_writable(thread, to_stat({.inode = directory}).st_ino);

@@ -30,7 +30,7 @@ class FreedSpace {
 
  private:
   // Reports in a row with nothing left to free. The second one is for writers that were refused just before the first,
-  // and for chunkservers up to 20834fd0, which do not report freeing_bytes.
+  // and for chunkservers up to 0.3.0, which do not report freeing_bytes.
   static constexpr int kQuietReports = 2;
 
   int reports_left_ = 0;

@@ -245,7 +245,7 @@ Task<Result<void>> Reports::reconcile_page(std::shared_ptr<Report> report, Repor
   const bool restored = page.restore.has_value();
   const LiveServer* live = room_.servers.find(server);
   if (live) page.formerly = live->formerly;
-  page.knows_moves = room_.core.all_since(kThirdRelease);  // masters up to ec43ad4 lack MoveReplicas
+  page.knows_moves = room_.core.all_have(Ability::kMovedReplicas);  // masters up to 0.1.1 lack MoveReplicas
   auto compare_all = [page = std::move(page)](Machine& machine) { return compare(machine, page); };
   Result<Differences> found = co_await room_.look(std::move(compare_all));
   if (!found) co_return found.error();

@@ -49,7 +49,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerR
     if (!done) co_return done.error().in("chunkserver " + record->address);
     co_return reply;
   }
-  Result<void> able = room.core.need_second_release();
+  Result<void> able = room.core.require(Ability::kServerCare);
   if (!able) co_return able.error();
   SetServerCare care{
       .server = request.server, .draining = record->draining, .maintenance_until_ms = record->maintenance_until_ms};
@@ -74,7 +74,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerR
 }
 
 Task<Result<EmptyReply>> set_balancing(ChunkRoom& room, bool off) {
-  Result<void> able = room.core.need_second_release();
+  Result<void> able = room.core.require(Ability::kServerCare);
   if (!able) co_return able.error();
   Result<ReplyBody> done = co_await room.core.propose(SetBalancing{off});
   if (!done) co_return done.error();
@@ -90,7 +90,7 @@ Task<Result<uint8_t>> number_of_label(ChunkRoom& room, std::string label) {
       co_return static_cast<uint8_t>(found - labels.begin() + 1);
     }
     if (named) co_return Error(ErrorCode::kConflict, "the label could not be registered");
-    Result<void> able = room.core.need_second_release();
+    Result<void> able = room.core.require(Ability::kServerCare);
     if (!able) co_return able.error();
     if (label.size() > kLabelBytesMax) co_return Error(ErrorCode::kInvalid, "a label has at most 32 bytes");
     if (!room.servers.knows_label(label))

@@ -20,7 +20,7 @@ constexpr int kPatienceWithMany = 6;
 // A repair gets at least this rate (bytes per second), which limits how many repairs a server takes part in.
 constexpr uint64_t kLeastOfACopy = 2 * kMiB;
 constexpr uint32_t kCopiesMin = 2;
-constexpr uint32_t kCopiesUnsaid = 4;  // for servers of 5ff77f7, which do not report what they tolerate
+constexpr uint32_t kCopiesUnsaid = 4;  // for servers of 0.1.0, which do not report what they tolerate
 
 uint32_t copies_tolerated(const LiveServer& server) {
   if (server.copy_bytes_per_second == 0) return kCopiesUnsaid;

@@ -47,7 +47,7 @@ Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set) {
   }
   if (set.owner_snapshots) tree.owner_snapshots = set.owner_snapshots;
   if (set.schedule) {
-    const bool by_admin = tree.schedule.by_admin || set.schedule->by_admin;  // commands of 20834fd0 lack the flag
+    const bool by_admin = tree.schedule.by_admin || set.schedule->by_admin;  // commands of 0.3.0 lack the flag
     tree.schedule = *set.schedule;
     tree.schedule.by_admin = by_admin && set.user.admin && tree.schedule.every_ms != 0;
     if (tree.schedule.by_admin) op.tx.counters().trees.needs_level_10 = true;

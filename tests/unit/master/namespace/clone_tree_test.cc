@@ -7,7 +7,7 @@ namespace {
 
 using TreeClones = TreesTest;
 
-// The source has one file with the names a/x and b/y. In the clone, only `a` is filled, by the rules of 20834fd0.
+// The source has one file with the names a/x and b/y. In the clone, only `a` is filled, by the rules of 0.3.0.
 class LinksInClones : public TreesTest {
  protected:
   void SetUp() override {

@@ -62,7 +62,7 @@ TEST_F(Quotas, KeepDirectoriesFromMovingBetweenLimits) {
   directory(d, "other");
   file(kRootInode, "f");
   set_quota(d);
-  EXPECT_ERROR(rename(d, "sub", kRootInode, "sub"), ErrorCode::kCrossDevice);  // as in the logs of 20834fd0
+  EXPECT_ERROR(rename(d, "sub", kRootInode, "sub"), ErrorCode::kCrossDevice);  // as in the logs of 0.3.0
   upgrade();
   set_quota(d, {.hard = {.files = 100}});
   EXPECT_ERROR(rename(d, "sub", kRootInode, "sub"), ErrorCode::kCrossDevice);

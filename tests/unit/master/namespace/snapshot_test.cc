@@ -191,7 +191,7 @@ TEST_F(Snapshots, OfAnAdministratorCannotBeDeletedByTheOwner) {
   const auto remove = [&](const char* name) {
     return mutate(SnapshotOp{.directory = d, .name = name, .remove = true, .user = kOwner});
   };
-  snapshot(d, "as in 20834fd0");
+  snapshot(d, "as in 0.3.0");
   EXPECT_FALSE(counters().needs_level_10);
   for (const User& user : {kOwner, kAdmin}) {
     const std::string name = user.admin ? "root" : "owner";
@@ -200,7 +200,7 @@ TEST_F(Snapshots, OfAnAdministratorCannotBeDeletedByTheOwner) {
   }
   ASSERT_TRUE(mutate(SetTreeOp{.directory = d, .schedule = Schedule{2000}, .user = kAdmin}));  // an older command
   leader.restart();
-  EXPECT_TRUE(remove("as in 20834fd0") && remove("owner") && remove("auto-owner"));
+  EXPECT_TRUE(remove("as in 0.3.0") && remove("owner") && remove("auto-owner"));
   for (const Result<MutationReply>& reply : {remove("root"), remove("auto-root"), schedule(kOwner, 0)})
     EXPECT_TRUE(reply.failed_with(ErrorCode::kPermission));
   EXPECT_TRUE(delete_snapshot(d, "root") && schedule(kAdmin, 0) && schedule(kOwner, 1000));

@@ -48,7 +48,7 @@ TEST_F(Trash, RestoresAFileWithItsDataAndAttributes) {
   EXPECT_THAT(paths(d), ElementsAre());
 }
 
-// Entries without a removal are those of 20834fd0, which must refuse a state that has others.
+// Entries without a removal are those of 0.3.0, which must refuse a state that has others.
 TEST_F(Trash, ChangesItsFormatWithTheFirstRemovalAndKeepsEarlierEntries) {
   file(d, "old");
   file(d, "new");
@@ -188,7 +188,7 @@ TEST_F(Trash, IsNotSubtractedFromAnAccountThatNeverCountedIt) {
   EXPECT_EQ(account(d).trash_files, 0u);
 }
 
-// The tests above have the records of 20834fd0.
+// The tests above have the records of 0.3.0.
 class IndexedTrash : public Trash {
  protected:
   void index() {
