@@ -55,7 +55,7 @@ void ChunkWriter::take(Write write) {
   writes_.add(std::move(write));
 }
 
-void ChunkWriter::take_data(UnsentWrites::Range range, Delivery delivery) {
+void ChunkWriter::take_data(WriteRange range, Delivery delivery) {
   Write write;
   write.offset = static_cast<uint32_t>(range.offset % kChunkSizeBytes);
   write.length = static_cast<uint32_t>(range.size);
@@ -68,14 +68,14 @@ void ChunkWriter::take_data(UnsentWrites::Range range, Delivery delivery) {
 }
 
 // Long ranges are cut at multiples of 64 KiB, so that a page of a database stays in one message.
-void ChunkWriter::write(std::vector<UnsentWrites::Range> ranges, Delivery delivery) {
+void ChunkWriter::write(std::vector<WriteRange> ranges, Delivery delivery) {
   const uint64_t message_bytes = servers_.message_bytes();
   for (auto range = ranges.begin(); range != ranges.end() && !broken_;) {
     const uint64_t first = writes_.last() + 1;
     for (uint64_t bytes = 0; range != ranges.end() && bytes < message_bytes;) {
       const uint64_t end = range->offset + message_bytes - bytes + kSmallTransferBytes - 1;
       const uint64_t room = end - end % kSmallTransferBytes - range->offset;
-      UnsentWrites::Range part = range->size > room ? range->take_front(room) : std::move(*range++);
+      WriteRange part = range->size > room ? range->take_front(room) : std::move(*range++);
       bytes += part.size;
       take_data(std::move(part), range == ranges.end() ? delivery : Delivery::kAccepted);
     }

@@ -22,8 +22,8 @@
 #include "common/runtime/task_group.h"
 #include "fs/client/data/retained_writes.h"
 #include "fs/client/data/server_pool.h"
+#include "fs/client/data/write_range.h"
 #include "fs/client/master/master_link.h"
-#include "fs/client/write/unsent_writes.h"
 
 namespace cairn {
 
@@ -52,7 +52,7 @@ class ChunkWriter {
   // Takes ranges of the file within this chunk, and sends them in as few messages as the link permits, after all
   // earlier writes. Delivery::kSynced also syncs those. The ranges' memory is released when they are durable or lost. A
   // broken chunk drops them.
-  void write(std::vector<UnsentWrites::Range> ranges, Delivery delivery);
+  void write(std::vector<WriteRange> ranges, Delivery delivery);
   // Truncates the chunk: everything from `offset` on reads as zeros.
   void cut(uint32_t offset);
   void zero(uint32_t offset, uint32_t length);
@@ -123,7 +123,7 @@ class ChunkWriter {
 
   Chain chain() const { return {.chunk = grant_.chunk, .version = grant_.version}; }
   void take(Write write);
-  void take_data(UnsentWrites::Range range, Delivery delivery);
+  void take_data(WriteRange range, Delivery delivery);
   void report_change();
   // Sends some writes in one message, until all replicas have accepted them.
   void send(RetainedWrites::Range writes);

@@ -12,7 +12,7 @@
 #include "common/base/buffer.h"
 #include "common/base/units.h"
 #include "common/proto/messages.h"
-#include "fs/client/write/unsent_writes.h"
+#include "fs/client/data/write_range.h"
 
 namespace cairn {
 

@@ -134,7 +134,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   }
   // No master leads, or too few chunkservers are up. The data stays here, and is written when they are back.
   if (!room && may_come_back) co_return room;
-  std::vector<UnsentWrites::Range> ranges = unsent_.take_chunk(index);
+  std::vector<WriteRange> ranges = unsent_.take_chunk(index);
   if (!room) {  // final: this data can never be written
     end_before_loss(ranges.front().offset, ranges.back().offset + ranges.back().size);
     failed(room.error());

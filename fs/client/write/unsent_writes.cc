@@ -101,8 +101,8 @@ void UnsentWrites::drop(uint64_t begin, uint64_t end) {
     bytes_ -= it->second.data.size();
 }
 
-std::vector<UnsentWrites::Range> UnsentWrites::take_chunk(uint64_t index) {
-  std::vector<Range> ranges;
+std::vector<WriteRange> UnsentWrites::take_chunk(uint64_t index) {
+  std::vector<WriteRange> ranges;
   auto it = pieces_.lower_bound(index * kChunkSizeBytes);
   for (; it != pieces_.end() && it->first / kChunkSizeBytes == index; it = pieces_.erase(it)) {
     auto& [offset, piece] = *it;
@@ -112,7 +112,7 @@ std::vector<UnsentWrites::Range> UnsentWrites::take_chunk(uint64_t index) {
     } else {
       ranges.push_back({.offset = offset, .data = {}, .memory = {}, .checksums = std::move(piece.checksums)});
     }
-    Range& range = ranges.back();
+    WriteRange& range = ranges.back();
     range.size += piece.data.size();
     bytes_ -= piece.data.size();
     range.data.push_back(std::move(piece.data));
@@ -120,26 +120,6 @@ std::vector<UnsentWrites::Range> UnsentWrites::take_chunk(uint64_t index) {
   }
   if (pieces_.empty()) clear();
   return ranges;
-}
-
-UnsentWrites::Range UnsentWrites::Range::take_front(uint64_t bytes) {
-  CHECK(bytes < size && (offset + bytes) % kBlockSizeBytes == 0);
-  Range front{.offset = offset, .size = bytes, .data = {}, .memory = memory, .checksums = {}};
-  uint64_t missing = bytes;
-  for (const Buffer& buffer : std::exchange(data, {})) {
-    const size_t taken = std::min<size_t>(missing, buffer.size());
-    if (taken > 0) front.data.push_back(buffer.slice(0, taken));
-    if (taken < buffer.size()) data.push_back(buffer.slice(taken, buffer.size() - taken));
-    missing -= taken;
-  }
-  if (!checksums.empty()) {
-    const auto end = checksums.begin() + static_cast<ptrdiff_t>((bytes + kBlockSizeBytes - 1) / kBlockSizeBytes);
-    front.checksums.assign(checksums.begin(), end);
-    checksums.erase(checksums.begin(), end);
-  }
-  offset += bytes;
-  size -= bytes;
-  return front;
 }
 
 void UnsentWrites::clear() {

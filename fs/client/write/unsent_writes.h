@@ -6,32 +6,18 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <vector>
 
 #include "common/base/buffer.h"
 #include "common/runtime/sync.h"
 #include "fs/client/data/piece_checksums.h"
+#include "fs/client/data/write_range.h"
 
 namespace cairn {
 
-// The permits for the memory of some writes. Shared, because both parts of a write that was split hold its permit.
-using WriteMemory = std::vector<std::shared_ptr<Semaphore::Permit>>;
-
 class UnsentWrites {
  public:
-  struct Range {
-    uint64_t offset = 0;  // in the file
-    uint64_t size = 0;
-    Payload data;
-    WriteMemory memory;
-    PieceChecksums checksums;  // empty if they must be computed again
-
-    // Removes and returns the first `bytes`, which must end at a multiple of 4 KiB within the range.
-    Range take_front(uint64_t bytes);
-  };
-
   // [offset, offset + data.size()) must lie within one chunk. `memory` is released when all of these bytes, and those
   // of small writes that were joined with them, have been overwritten or dropped. take_chunk() moves it to the ranges.
   void put(uint64_t offset, Buffer data, Semaphore::Permit memory, PieceChecksums checksums = {});
@@ -39,7 +25,7 @@ class UnsentWrites {
   std::optional<Payload> read(uint64_t offset, uint64_t size) const;
   void drop(uint64_t begin, uint64_t end);
   // Removes and returns the data for the chunk at `index`: in ascending order, and in as few ranges as possible.
-  std::vector<Range> take_chunk(uint64_t index);
+  std::vector<WriteRange> take_chunk(uint64_t index);
   void clear();
 
   bool empty() const { return pieces_.empty(); }
@@ -54,7 +40,7 @@ class UnsentWrites {
   struct Piece {
     Buffer data;
     WriteMemory memory;
-    PieceChecksums checksums;  // as in Range
+    PieceChecksums checksums;  // as in WriteRange
   };
   void split(uint64_t at);
   bool append_to(Piece& before, const Buffer& data);

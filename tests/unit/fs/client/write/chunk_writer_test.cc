@@ -115,20 +115,20 @@ class ChunkWriterTest : public testing::Test {
     });
     sim_.run_for(0ms);
   }
-  static Task<void> write_all(ChunkWriter* writer, std::vector<UnsentWrites::Range> ranges, Clock* clock, bool* done) {
+  static Task<void> write_all(ChunkWriter* writer, std::vector<WriteRange> ranges, Clock* clock, bool* done) {
     writer->write(std::move(ranges), Delivery::kSynced);
     Result<void> accepted = co_await writer->wait_accepted(clock->now() + 5s);
     *done = accepted && writer->durable();
   }
   static Task<void> write_and_sync(ChunkWriter* writer, Clock* clock, std::optional<Result<void>>* synced) {
-    std::vector<UnsentWrites::Range> ranges;
+    std::vector<WriteRange> ranges;
     ranges.push_back({.offset = 0, .size = 2, .data = {Buffer::copy_of("aa")}, .memory = {}});
     writer->write(std::move(ranges), Delivery::kWithOthers);
     Result<void> done = co_await writer->sync(clock->now() + 5s);
     *synced = done;
   }
   void write(const std::map<uint64_t, std::string>& ranges) {
-    std::vector<UnsentWrites::Range> list;
+    std::vector<WriteRange> list;
     for (const auto& [offset, text] : ranges)
       list.push_back({.offset = offset, .size = text.size(), .data = {Buffer::copy_of(text)}, .memory = {}});
     bool done = false;

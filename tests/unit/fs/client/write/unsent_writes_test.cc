@@ -21,7 +21,7 @@ class UnsentWritesTest : public testing::Test {
   // Returns the unsent ranges as "offset:bytes offset:bytes", and frees their memory.
   std::string take(uint64_t index = 0) {
     std::string all;
-    for (UnsentWrites::Range& range : unsent_.take_chunk(index)) {
+    for (WriteRange& range : unsent_.take_chunk(index)) {
       EXPECT_EQ(payload_size(range.data), range.size);
       if (!all.empty()) all += ' ';
       all += std::to_string(range.offset) + ":" + std::string(flatten(range.data).view());
@@ -138,7 +138,7 @@ TEST_F(UnsentWritesTest, ChecksumsStayOnlyWhileTheyAreRight) {
       const Buffer data = Buffer::copy_of(std::string((1 + random->below(5)) * unit, static_cast<char>('a' + i)));
       unsent_.put(offset, data, {}, piece_checksums(offset, {&data, 1}));
     }
-    for (const UnsentWrites::Range& range : unsent_.take_chunk(0)) {
+    for (const WriteRange& range : unsent_.take_chunk(0)) {
       if (range.checksums.empty()) continue;
       kept += range.data.size() > 1 ? 1 : 0;
       ASSERT_EQ(range.checksums, piece_checksums(range.offset, range.data)) << seed;
@@ -168,7 +168,7 @@ TEST_F(UnsentWritesTest, AnyWritesGiveWhatAFileWouldHave) {
       there.replace(offset, size, size, '\1');
     }
     uint64_t end = 0;
-    for (UnsentWrites::Range& range : unsent_.take_chunk(0)) {
+    for (WriteRange& range : unsent_.take_chunk(0)) {
       ASSERT_TRUE(end == 0 || range.offset > end) << "ranges must be in order, with gaps between them";
       end = range.offset + range.size;
       ASSERT_EQ(flatten(range.data).view(), std::string_view(file).substr(range.offset, range.size)) << seed;
@@ -182,8 +182,8 @@ TEST_F(UnsentWritesTest, AnyWritesGiveWhatAFileWouldHave) {
 
 TEST(UnsentRange, BothPartsOfACutRangeHaveTheirDataAndChecksums) {
   const Payload data{Buffer::copy_of(std::string(5000, 'a')), Buffer::copy_of(std::string(9000, 'b'))};
-  UnsentWrites::Range rest{.offset = 100, .size = 14'000, .data = data, .checksums = piece_checksums(100, data)};
-  const UnsentWrites::Range front = rest.take_front(8092);
+  WriteRange rest{.offset = 100, .size = 14'000, .data = data, .checksums = piece_checksums(100, data)};
+  const WriteRange front = rest.take_front(8092);
   EXPECT_EQ(flatten(front.data).view(), flatten(data).view().substr(0, 8092));
   EXPECT_EQ(flatten(rest.data).view(), flatten(data).view().substr(8092));
   EXPECT_EQ(front.checksums, piece_checksums(100, front.data));
