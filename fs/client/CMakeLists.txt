@@ -20,6 +20,7 @@ cairn_library(client
     data/retained_writes.cc
     data/server_pool.cc
     data/slow_servers.cc
+    data/temporary_errors.cc
     data/write_range.cc
     master/end_session.cc
     master/grant_pool.cc

@@ -6,10 +6,11 @@
 
 #include "common/base/log.h"
 #include "common/base/units.h"
+#include "common/proto/methods.h"
 #include "common/rpc/room_hint.h"
 #include "common/rpc/rpc_typed.h"
 #include "fs/client/data/piece_checksums.h"
-#include "fs/client/write/outcome.h"
+#include "fs/client/data/temporary_errors.h"
 
 namespace cairn {
 
@@ -19,7 +20,7 @@ constexpr Duration kRepairPause = std::chrono::milliseconds(200);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
 }  // namespace
 
-ChunkWriter::ChunkWriter(World& world, MasterLink& master, ServerPool& servers, Owner owner, ChunkGrant grant,
+ChunkWriter::ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant,
                          uint64_t sequence, uint64_t length, uint32_t limit, Another another)
     : world_(world),
       master_(master),
@@ -376,7 +377,7 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::s
          failed.empty() ? std::string("none") : to_string(failed.front()), quoted(reason));
   while (!tasks_.stop_requested()) {
     ReplicaFailedRequest request{.chunk = chain.chunk, .version = chain.version, .failed = failed, .reason = reason};
-    auto reply = co_await master_.ask(std::move(request));
+    auto reply = co_await master_.replica_failed(std::move(request));
     if (!reply && !is_temporary(reply.code())) {
       break_with(reply.error());
       break;
@@ -466,7 +467,7 @@ Task<void> ChunkWriter::renew_capability() {
   granted_at_ = world_.clock().now();
   const Chain chain = this->chain();
   RenewGrantRequest request{.chunk = grant_.chunk};
-  auto reply = co_await master_.ask(request);
+  auto reply = co_await master_.renew_grant(request);
   if (reply && chain == this->chain() && reply->version == chain.version)
     grant_.capability = std::move(reply->capability);
 }

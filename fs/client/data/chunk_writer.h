@@ -20,10 +20,10 @@
 #include "common/proto/messages.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/data/chunk_master.h"
 #include "fs/client/data/retained_writes.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/data/write_range.h"
-#include "fs/client/master/master_link.h"
 
 namespace cairn {
 
@@ -43,7 +43,7 @@ class ChunkWriter {
   using Another = std::function<Task<Result<ChunkGrant>>(ChunkId unusable, TimePoint deadline)>;
   // `sequence`, `length`, `limit`: from OpenChunkReply. Unless `limit` is UINT32_MAX, the chunk is truncated there
   // before any write. `another`: for new chunks only.
-  ChunkWriter(World& world, MasterLink& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,
+  ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant, uint64_t sequence,
               uint64_t length, uint32_t limit, Another another = nullptr);
 
   // Reports changes to `news` from now on; null: to no one.
@@ -158,7 +158,7 @@ class ChunkWriter {
   Error too_late() const;
 
   World& world_;
-  MasterLink& master_;
+  ChunkMaster& master_;
   ServerPool& servers_;
   Owner owner_;
   Another another_;

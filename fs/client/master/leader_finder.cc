@@ -22,18 +22,6 @@ bool is_refusal(ErrorCode code) {
 }
 }  // namespace
 
-bool is_masters_trouble(ErrorCode code) {
-  switch (code) {
-    case ErrorCode::kTimeout:
-    case ErrorCode::kUnavailable:
-    case ErrorCode::kNotLeader:
-    case ErrorCode::kOverload:
-      return true;
-    default:
-      return false;
-  }
-}
-
 LeaderFinder::LeaderFinder(World& world, const std::vector<Address>& masters, std::string program)
     : world_(world), changed_(world.executor()), tasks_(world.executor(), world.clock()) {
   options_.hello.program = std::move(program);

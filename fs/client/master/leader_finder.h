@@ -25,6 +25,7 @@
 #include "common/rpc/rpc_typed.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "fs/client/data/temporary_errors.h"
 
 namespace cairn {
 
@@ -50,10 +51,6 @@ inline constexpr Duration kRefusalGrace = std::chrono::seconds(5);
 // A group has at most five masters. The others are former members, of a group whose masters were all replaced over
 // time.
 inline constexpr size_t kMastersKnownMax = 32;
-
-// Whether an error says nothing about the request itself: another master, or the same one a little later, may answer
-// it.
-bool is_masters_trouble(ErrorCode code);
 
 class LeaderFinder {
  public:

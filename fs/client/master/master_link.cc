@@ -406,6 +406,18 @@ Task<void> MasterLink::renewed(TimePoint asked, uint32_t duration_ms) {
   if (!suspended()) valid_.notify_all();
 }
 
+Task<Result<OpenChunkReply>> MasterLink::replica_failed(ReplicaFailedRequest request) {
+  return ask(std::move(request));
+}
+
+Task<Result<ChunkGrant>> MasterLink::renew_grant(RenewGrantRequest request) {
+  return ask(request);
+}
+
+Task<Result<EmptyReply>> MasterLink::report_bad_replica(ReportBadReplicaRequest request, TimePoint deadline) {
+  return ask_until(request, deadline);
+}
+
 Task<void> MasterLink::close(TimePoint deadline) {
   closing_ = true;
   if (session_) {

@@ -22,6 +22,7 @@
 #include "common/namespace/actor.h"
 #include "common/proto/methods.h"
 #include "common/runtime/sync.h"
+#include "fs/client/data/chunk_master.h"
 #include "fs/client/file_system.h"
 #include "fs/client/master/leader_finder.h"
 #include "fs/client/master/master_clock.h"
@@ -72,7 +73,7 @@ struct ChangeTag {
   uint64_t sequence = 0;  // not 0: it is sent under this number, that of one of MasterLink::unanswered()
 };
 
-class MasterLink {
+class MasterLink final : public ChunkMaster {
  public:
   MasterLink(World& world, ClientOptions options);
 
@@ -130,6 +131,11 @@ class MasterLink {
   Task<Result<MutationReply>> mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag = {});
   // Makes a change that is only valid in `session`. kIo if that was replaced.
   Task<Result<MutationReply>> mutate_in(SessionId session, MetaOp op);
+
+  // ---- ChunkMaster
+  Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request) override;
+  Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest request) override;
+  Task<Result<EmptyReply>> report_bad_replica(ReportBadReplicaRequest request, TimePoint deadline) override;
 
   // ---- validity of the session, and of data under leases
   bool suspended() const { return valid_left() <= Duration::zero(); }

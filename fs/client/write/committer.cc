@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/client/data/temporary_errors.h"
 
 namespace cairn {
 

@@ -1,7 +1,5 @@
 #include "fs/client/write/outcome.h"
 
-#include "fs/client/master/leader_finder.h"
-
 namespace cairn {
 
 namespace {
@@ -20,11 +18,6 @@ bool is_last_word(ErrorCode code) {
   }
 }
 }  // namespace
-
-bool is_temporary(ErrorCode code) {
-  // A wait for the journal or for another call times out with kIo.
-  return is_masters_trouble(code) || code == ErrorCode::kIo || code == ErrorCode::kTooFewReplicas;
-}
 
 Outcome WriteErrors::outcome(const Result<void>& done, const std::optional<Error>& broken, Moment began) const {
   if (done) return {};

@@ -15,9 +15,6 @@
 
 namespace cairn {
 
-// Whether masters or chunkservers were unreachable or too slow, so that a later attempt may succeed.
-bool is_temporary(ErrorCode code);
-
 struct Outcome {
   enum class Kind : uint8_t {
     kDone,

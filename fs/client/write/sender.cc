@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/units.h"
+#include "fs/client/data/temporary_errors.h"
 
 namespace cairn {
 

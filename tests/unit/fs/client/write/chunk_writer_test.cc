@@ -82,10 +82,21 @@ struct FakeReplica {
   RpcServer rpc;
 };
 
+class UnreachableMaster final : public ChunkMaster {
+ public:
+  Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest) override {
+    co_return Error(ErrorCode::kUnavailable);
+  }
+  Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest) override { co_return Error(ErrorCode::kUnavailable); }
+  Task<Result<EmptyReply>> report_bad_replica(ReportBadReplicaRequest, TimePoint) override {
+    co_return Error(ErrorCode::kUnavailable);
+  }
+};
+
 struct WritingClient {
   WritingClient(World& world, ChunkGrant grant)
-      : master(world, {}), servers(world, {}), writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX) {}
-  MasterLink master;
+      : servers(world, {}), writer(world, master, servers, {}, std::move(grant), 0, 0, UINT32_MAX) {}
+  UnreachableMaster master;
   ServerPool servers;
   ChunkWriter writer;
 };
