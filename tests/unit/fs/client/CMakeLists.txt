@@ -1,6 +1,10 @@
 cairn_test(client_test
   SOURCES
     access_times_test.cc
+    data/chunk_writer_test.cc
+    data/retained_writes_test.cc
+    data/server_pool_test.cc
+    data/slow_servers_test.cc
     inodes_test.cc
     local_files_test.cc
     master/grant_pool_test.cc
@@ -13,13 +17,10 @@ cairn_test(client_test
     ops/copy_plan_test.cc
     read/layout_cache_test.cc
     read/nearby_reads_test.cc
-    server_pool_test.cc
-    slow_servers_test.cc
     state_memory_test.cc
     synced_before_test.cc
     view_test.cc
     write/chunk_opener_test.cc
-    write/chunk_writer_test.cc
     write/committer_test.cc
     write/exclusive_lease_test.cc
     write/file_writer_test.cc
@@ -29,7 +30,6 @@ cairn_test(client_test
     write/pending_attributes_test.cc
     write/recall_test.cc
     write/recent_writes_test.cc
-    write/retained_writes_test.cc
     write/sender_test.cc
     write/unsent_writes_test.cc
     write/write_back_test.cc
