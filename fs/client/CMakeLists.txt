@@ -17,6 +17,8 @@ cairn_library(client
     data/chain_trial.cc
     data/chunk_writer.cc
     data/piece_checksums.cc
+    data/replica_reader.cc
+    data/replica_round.cc
     data/retained_writes.cc
     data/server_pool.cc
     data/slow_servers.cc

@@ -29,6 +29,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       escrow(world, master, leases, gate),
       locks(world, master, leases, options.request_timeout),
       servers(world, Hello{.cluster = {}, .program = options.program}),
+      replicas(world, master, servers),
       grants(world, master, servers),
       access_times(world, master, inodes, options),
       write_memory(world.executor(), options.write_buffer_bytes),
@@ -52,7 +53,7 @@ Client::Client(World& world_in, ClientOptions options_in)
                         handles.keep_errors(inode);
                         view.writer_gave_up(inode);
                       }},
-      for_readers{.world = world, .master = master, .servers = servers, .leases = leases},
+      for_readers{.world = world, .master = master, .replicas = replicas, .leases = leases},
       journal(world, master, inodes),
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),

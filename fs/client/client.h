@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "fs/client/access_times.h"
+#include "fs/client/data/replica_reader.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
 #include "fs/client/file_system.h"
@@ -187,6 +188,7 @@ class Client final : public FileSystem {
   Escrow escrow;
   FileLocks locks;
   ServerPool servers;
+  ReplicaReader replicas;
   GrantPool grants;
   FreeSpace free_space;
   NearbyReads nearby;

@@ -15,11 +15,6 @@ constexpr int kRoundPauseDoublings = 3;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end.
 constexpr Duration kRaiseWait = std::chrono::seconds(20);
-
-// The replica has another version than the layout.
-bool says_moved(ErrorCode code) {
-  return code == ErrorCode::kOldVersion || code == ErrorCode::kNewVersion || code == ErrorCode::kNotFound;
-}
 }  // namespace
 
 Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index) {
@@ -52,8 +47,8 @@ void ChunkFinder::forget_let_go() {
     layout_.forget(index);
 }
 
-Task<Result<ChunkFinder::Place>> ChunkFinder::find(uint64_t index) {
-  Place place;
+Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
+  ChunkPlace place;
   FileWriter* writer = inode_.writer();
   std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
   // If the writer is broken, its chunk was lost or taken over by another session: ask the masters.
@@ -98,30 +93,23 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   TimePoint give_up = clock.now() + kRaiseWait;
   bool moved = false;
   for (int round = 0; round < kRoundsMax || (moved && clock.now() < give_up); ++round) {
-    Result<Place> place = co_await find(index);
+    Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
-    std::vector<ReplicaAddress> order = order_of(*place);
-    std::optional<Error> elsewhere;
-    for (const ReplicaAddress& replica : order) {
-      // If another server was asked in this round, do not wait for a silent one.
-      if (round == 0 && &replica != &order.front() && shared_.servers.silent(replica.address)) continue;
-      Result<void> answered = co_await ask(replica, *place);
+    ReplicaRound replicas = shared_.replicas.begin_round(*place, shared_.master.session().value, round == 0);
+    while (const ReplicaAddress* replica = replicas.next()) {
+      Result<void> answered = co_await ask(*replica, *place);
       if (answered) co_return answered;
-      last = answered.error();
-      if (says_moved(last.code)) elsewhere = last;
-      // Another replica may have missed the version bump, and would return outdated data. So ask the master first.
-      if (last.code == ErrorCode::kOldVersion && round == 0) break;
+      replicas.failed(answered.error());
     }
-    // A server that does not answer, and is therefore asked last, must not hide what the others have reported.
-    if (elsewhere) last = *elsewhere;
+    if (replicas.error()) last = *replicas.error();
     forget();
     FileWriter* writer = inode_.writer();
     if (writer && last.code == ErrorCode::kOldVersion && writer->superseded(index)) continue;
     std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
     if (last.code == ErrorCode::kOldVersion && open)
       co_await open->refused_as_old(place->version, shared_.master.request_deadline());
-    moved = says_moved(last.code);
+    moved = chunk_has_moved(last.code);
     if (last.code == ErrorCode::kMissingWrites && open) {  // sync() sends them again
       Result<void> synced = co_await open->sync(give_up);
       moved = synced.has_value();
@@ -137,19 +125,6 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   log_warning("client.read_failed", "inode={} chunk_index={} error={}", inode_.id(), index, quoted(last.message()));
   co_return Error(ErrorCode::kIo,
                   "chunk " + std::to_string(index) + " of inode " + to_string(inode_.id()) + ": " + last.message());
-}
-
-// Each mount reads a chunk from one replica, and another mount from the next one, so that the servers' page caches do
-// not all hold the same data. Servers that failed recently come last.
-std::vector<ReplicaAddress> ChunkFinder::order_of(const Place& place) const {
-  std::vector<ReplicaAddress> order, avoided;
-  size_t count = place.replicas.size();
-  for (size_t i = 0; i < count; ++i) {
-    const ReplicaAddress& replica = place.replicas[(place.chunk.value + shared_.master.session().value + i) % count];
-    (shared_.servers.avoid(replica.address) ? avoided : order).push_back(replica);
-  }
-  order.insert(order.end(), avoided.begin(), avoided.end());
-  return order;
 }
 
 // A file may consist almost entirely of holes. But most have a chunk at each index, and an answer costs the master

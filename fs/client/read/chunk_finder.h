@@ -1,17 +1,16 @@
 // ChunkFinder finds the chunks of one file: those that this mount has open for writing, and the others through the
-// masters, whose answers it caches while the inode's lease is held. It also chooses the replica to ask, and the next
-// one after a failure.
+// masters, whose answers it caches while the inode's lease is held. If no replica of a chunk can be read, it asks
+// the masters again, and repeats the read.
 //
 // Event-loop thread only. Must outlive all calls.
 #pragma once
 
 #include <cstdint>
 #include <functional>
-#include <string>
 #include <vector>
 
 #include "common/runtime/task.h"
-#include "fs/client/data/server_pool.h"
+#include "fs/client/data/replica_reader.h"
 #include "fs/client/inode.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
@@ -23,7 +22,7 @@ namespace cairn {
 struct ReaderShared {
   World& world;
   MasterLink& master;
-  ServerPool& servers;
+  ReplicaReader& replicas;
   LeaseKeeper& leases;
 };
 
@@ -31,17 +30,9 @@ class ChunkFinder {
  public:
   ChunkFinder(ReaderShared& shared, Inode& inode) : shared_(shared), inode_(inode) {}
 
-  struct Place {  // where one chunk is, for one read
-    ChunkId chunk;
-    uint64_t version = 0;
-    uint32_t limit = UINT32_MAX;
-    uint64_t sequence = 0;  // of this mount's last write
-    std::vector<ReplicaAddress> replicas;
-    std::string capability;
-  };
   // Calls `ask` for one replica after the other until one succeeds, with a new layout if that helps. Succeeds without a
   // call if the file has no chunk at `index`, or the chunk has no data from `offset` on.
-  using Ask = std::function<Task<Result<void>>(ReplicaAddress, Place)>;
+  using Ask = std::function<Task<Result<void>>(ReplicaAddress, ChunkPlace)>;
   Task<Result<void>> ask_replicas(uint64_t index, uint32_t offset, Ask ask);
   // The first index from `index` to `last` that has a chunk; `last` + 1: none.
   Task<Result<uint64_t>> next_chunk(uint64_t index, uint64_t last, TimePoint deadline);
@@ -54,12 +45,11 @@ class ChunkFinder {
   }
 
  private:
-  Task<Result<Place>> find(uint64_t index);
+  Task<Result<ChunkPlace>> find(uint64_t index);
   // Drops the cached layout of chunks that the writer no longer has open: the masters' records of them are newer.
   void forget_let_go();
   // Requests the chunks of the window that contains `index`.
   Task<Result<std::vector<ChunkLocation>>> ask_layout(uint64_t index);
-  std::vector<ReplicaAddress> order_of(const Place& place) const;
 
   ReaderShared& shared_;
   Inode& inode_;

@@ -1,5 +1,5 @@
-// FileReader reads the data of one file, including what this mount has written. It verifies each replica's answer, asks
-// another replica after a failure, and reports wrong checksums to the masters.
+// FileReader reads the data of one file, including what this mount has written. ChunkFinder locates the chunks, and
+// ReplicaReader reads them.
 //
 // Event-loop thread only. Must outlive its reads (the mount ends them first).
 #pragma once
@@ -41,9 +41,6 @@ class FileReader {
  private:
   bool is_unchanged(uint64_t data_change) const;
   Task<Result<Payload>> read_piece(uint64_t index, uint32_t offset, uint32_t size);
-  Task<Result<void>> read_replica(ReplicaAddress replica, ChunkFinder::Place place, uint32_t offset, uint32_t size,
-                                  Payload* out);
-  Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server);
 
   ReaderShared& shared_;
   const Inode& inode_;

@@ -2,6 +2,7 @@ cairn_test(client_test
   SOURCES
     access_times_test.cc
     data/chunk_writer_test.cc
+    data/replica_round_test.cc
     data/retained_writes_test.cc
     data/server_pool_test.cc
     data/slow_servers_test.cc

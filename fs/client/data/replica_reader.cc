@@ -1,0 +1,110 @@
+#include "fs/client/data/replica_reader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/crc32c.h"
+#include "common/base/log.h"
+#include "common/base/units.h"
+#include "common/proto/methods.h"
+#include "common/rpc/rpc_typed.h"
+
+namespace cairn {
+
+namespace {
+// Returns [from, from + size) of a replica's data, which begins at `begin`. Bytes past its end, or from `limit` on, are
+// zeros.
+Payload cut(const Buffer& data, uint32_t begin, uint32_t from, uint32_t size, uint32_t limit) {
+  Payload out;
+  uint64_t end = std::min<uint64_t>({uint64_t{from} + size, begin + data.size(), limit});
+  uint64_t have = end > from ? end - from : 0;
+  if (have > 0) out.push_back(data.slice(from - begin, static_cast<size_t>(have)));
+  if (have < size) out.push_back(Buffer::zeros(static_cast<size_t>(size - have)));
+  return out;
+}
+}  // namespace
+
+Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size,
+                                       Payload* out) {
+  ChunkReadRequest request;
+  request.capability = place.capability;
+  request.chunk = place.chunk;
+  request.version = place.version;
+  request.offset = offset;
+  request.length = size;
+  request.sequence = place.sequence;
+  TransferWindow::Ticket ticket;
+  if (size > kSmallTransferBytes) ticket = co_await servers_.reads().enter(size);
+  TimePoint asked = world_.clock().now();
+  // If there are other replicas, do not wait long for this one. But if it was slow before, all of them may be: then it
+  // gets the full time.
+  const bool hurries = place.replicas.size() > 1 && !servers_.avoid(replica.address);
+  RpcClient::CallOptions options{.deadline = asked + (hurries ? servers_.patience(size) : kChunkReadDeadline)};
+  auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
+  ticket.end(answer.has_value());
+  if (!answer) {
+    ErrorCode code = answer.code();
+    if (hurries && code == ErrorCode::kTimeout) {
+      servers_.note_late_read(replica);
+    } else if (code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout) {
+      servers_.note_failure(replica, asked);
+    }
+    if (code == ErrorCode::kCorrupt) co_await report_bad(place.chunk, place.version, replica.server);
+    co_return answer.error().in("reading " + to_string(place.chunk) + " from " + replica.address);
+  }
+  servers_.note_success(replica);
+  servers_.note_read(replica.address, asked, size);
+  const ChunkReadReply& reply = answer->reply;
+  Buffer data = flatten(answer->payload);
+  bool shape = reply.length == data.size() && reply.offset <= offset && offset - reply.offset < kBlockSizeBytes;
+  if (!shape) co_return Error(ErrorCode::kBadMessage, replica.address + ": the reply is for a different range");
+  if (block_checksums(data.span()) != reply.checksums) {
+    co_await report_bad(place.chunk, place.version, replica.server);
+    co_return Error(ErrorCode::kCorrupt,
+                    "chunk " + to_string(place.chunk) + " from " + replica.address + ": wrong checksum");
+  }
+  *out = cut(data, reply.offset, offset, size, place.limit);
+  co_return Result<void>();
+}
+
+Task<Result<void>> ReplicaReader::read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out) {
+  ChunkMapRequest request{.capability = place.capability, .chunk = place.chunk, .version = place.version};
+  TimePoint asked = world_.clock().now();
+  RpcClient::CallOptions options{.deadline = asked + kChunkReadDeadline};
+  auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
+  if (!answer) {
+    ErrorCode code = answer.error().code;
+    if (code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout) servers_.note_failure(replica, asked);
+    co_return answer.error().in("the map of a chunk from " + replica.address);
+  }
+  servers_.note_success(replica);
+  const ReplicaStatus& status = answer->reply.status;
+  if (std::max(status.sequence, status.synced_sequence) < place.sequence)
+    co_return Error(ErrorCode::kMissingWrites, replica.address + " lacks some writes");
+  DataRanges map;
+  uint64_t behind = 0;
+  for (ChunkMapReply::Range range : answer->reply.data) {
+    if (range.offset < behind || range.length == 0 || uint64_t{range.offset} + range.length > kChunkSizeBytes)
+      co_return Error(ErrorCode::kBadMessage, replica.address + ": invalid chunk map");
+    behind = uint64_t{range.offset} + range.length;
+    if (range.offset >= place.limit) break;
+    uint64_t end = std::min(behind, uint64_t{place.limit});
+    // As on a local filesystem, a block that contains any data is data to its end.
+    end = (end + kBlockSizeBytes - 1) / kBlockSizeBytes * kBlockSizeBytes;
+    range.length = static_cast<uint32_t>(end - range.offset);
+    map.push_back(range);
+  }
+  *out = std::move(map);
+  co_return Result<void>();
+}
+
+Task<void> ReplicaReader::report_bad(ChunkId chunk, uint64_t version, ServerId server) {
+  const ErrorCode error = ErrorCode::kCorrupt;
+  log_warning("client.bad_replica", "chunk={} version={} server={} error={}", chunk, version, server, to_string(error));
+  ReportBadReplicaRequest request{
+      .chunk = chunk, .version = version, .server = server, .error = static_cast<uint16_t>(error)};
+  auto told = co_await master_.report_bad_replica(request, world_.clock().now() + kChunkReadDeadline);
+  if (!told) log_warning("client.report_failed", "chunk={} error={}", chunk, quoted(told.error().message()));
+}
+
+}  // namespace cairn

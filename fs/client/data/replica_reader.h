@@ -1,0 +1,47 @@
+// ReplicaReader reads from the replicas of chunks. It verifies each answer, reports wrong checksums to the masters, and
+// records in the ServerPool how each server has responded. A read gives up on a slow replica early if there are others.
+//
+// Event-loop thread only. Must outlive all calls, as must their `out` arguments.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "common/base/buffer.h"
+#include "common/proto/messages.h"
+#include "common/runtime/task.h"
+#include "common/runtime/world.h"
+#include "fs/client/data/chunk_master.h"
+#include "fs/client/data/replica_round.h"
+#include "fs/client/data/server_pool.h"
+
+namespace cairn {
+
+// The ranges of a chunk that contain data, in order.
+using DataRanges = std::vector<ChunkMapReply::Range>;
+
+class ReplicaReader {
+ public:
+  ReplicaReader(World& world, ChunkMaster& master, ServerPool& servers)
+      : world_(world), master_(master), servers_(servers) {}
+
+  // Chooses the replicas for the calls below. For the arguments, see ReplicaRound.
+  ReplicaRound begin_round(const ChunkPlace& place, uint64_t reader, bool first) const {
+    return {servers_, place, reader, first};
+  }
+
+  // Reads [offset, offset + size) of the chunk from one replica. Bytes past the end of its data are zeros. kCorrupt: a
+  // checksum is wrong. After an error, `out` is unchanged.
+  Task<Result<void>> read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size, Payload* out);
+  // Asks one replica which ranges contain data. They end at multiples of 4 KiB.
+  Task<Result<void>> read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out);
+
+ private:
+  Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server);
+
+  World& world_;
+  ChunkMaster& master_;
+  ServerPool& servers_;
+};
+
+}  // namespace cairn

@@ -1,0 +1,36 @@
+#include "fs/client/data/replica_round.h"
+
+namespace cairn {
+
+bool chunk_has_moved(ErrorCode code) {
+  return code == ErrorCode::kOldVersion || code == ErrorCode::kNewVersion || code == ErrorCode::kNotFound;
+}
+
+// Each mount reads a chunk from one replica, and another mount from the next one, so that the servers' page caches do
+// not all hold the same data. Servers that failed recently come last.
+ReplicaRound::ReplicaRound(const ServerPool& servers, const ChunkPlace& place, uint64_t reader, bool first)
+    : servers_(servers), first_(first) {
+  std::vector<ReplicaAddress> avoided;
+  size_t count = place.replicas.size();
+  for (size_t i = 0; i < count; ++i) {
+    const ReplicaAddress& replica = place.replicas[(place.chunk.value + reader + i) % count];
+    (servers.avoid(replica.address) ? avoided : order_).push_back(replica);
+  }
+  order_.insert(order_.end(), avoided.begin(), avoided.end());
+}
+
+const ReplicaAddress* ReplicaRound::next() {
+  // If another server was asked in this round, do not wait for a silent one.
+  while (first_ && next_ > 0 && next_ < order_.size() && servers_.silent(order_[next_].address))
+    ++next_;
+  return next_ < order_.size() ? &order_[next_++] : nullptr;
+}
+
+void ReplicaRound::failed(const Error& error) {
+  // A server that does not answer, and is therefore asked last, must not hide what the others have reported.
+  if (!error_ || chunk_has_moved(error.code) || !chunk_has_moved(error_->code)) error_ = error;
+  // Another replica may have missed the version bump, and would return outdated data. So ask the master first.
+  if (first_ && error.code == ErrorCode::kOldVersion) next_ = order_.size();
+}
+
+}  // namespace cairn

@@ -1,0 +1,52 @@
+// ReplicaRound is one pass of a read over the replicas of a chunk. It chooses the replica to ask, and the next one
+// after a failure. The caller sends the requests:
+//   while (const ReplicaAddress* replica = round.next()) { ask it; return on success; round.failed(error); }
+//
+// Event-loop thread only. The ServerPool must outlive it.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/proto/messages.h"
+#include "fs/client/data/server_pool.h"
+
+namespace cairn {
+
+struct ChunkPlace {  // where one chunk is, for one read
+  ChunkId chunk;
+  uint64_t version = 0;
+  uint32_t limit = UINT32_MAX;  // the chunk reads as zeros from here on
+  uint64_t sequence = 0;        // of this mount's last write
+  std::vector<ReplicaAddress> replicas;
+  std::string capability;
+};
+
+// Whether the replica has another version than the ChunkPlace, or no longer has the chunk.
+bool chunk_has_moved(ErrorCode code);
+
+class ReplicaRound {
+ public:
+  // `reader`: a number that differs between mounts. `first`: the read has not failed before. Such a round ends early,
+  // because a new ChunkPlace is more likely to help.
+  ReplicaRound(const ServerPool& servers, const ChunkPlace& place, uint64_t reader, bool first);
+
+  // Null: the round is over. The result is valid as long as this object.
+  const ReplicaAddress* next();
+  void failed(const Error& error);
+  // Why the round has failed. No value: no replica was asked.
+  const std::optional<Error>& error() const { return error_; }
+
+ private:
+  const ServerPool& servers_;
+  const bool first_;
+  std::vector<ReplicaAddress> order_;
+  size_t next_ = 0;
+  std::optional<Error> error_;
+};
+
+}  // namespace cairn
