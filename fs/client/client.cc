@@ -59,7 +59,8 @@ Client::Client(World& world_in, ClientOptions options_in)
       view(inodes, names, leases, access_times, tasks),
       handles(memory),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
-      read_ahead(*this, world),
+      read_ahead(world, leases, inodes, names, files, tasks,
+                 [this](Inode& inode) { return ops::open_early(*this, inode); }),
       orders(*this, world),
       takeover(*this),
       tasks(world.executor(), world.clock()) {}

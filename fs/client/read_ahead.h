@@ -10,20 +10,26 @@
 
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <set>
 
 #include "common/base/metrics.h"
 #include "common/runtime/sync.h"
+#include "common/runtime/task_group.h"
 #include "common/runtime/world.h"
-#include "fs/client/inode.h"
+#include "fs/client/inodes.h"
+#include "fs/client/local_files.h"
+#include "fs/client/master/lease_keeper.h"
+#include "fs/client/names.h"
 
 namespace cairn {
 
-class Client;
-
 class ReadAhead {
  public:
-  ReadAhead(Client& client, World& world);
+  // Prepares an open for reading, so that it needs no request (ops::open_early).
+  using OpenEarly = std::function<Task<void>(Inode&)>;
+  ReadAhead(World& world, LeaseKeeper& leases, Inodes& inodes, Names& names, LocalFiles& files, TaskGroup& tasks,
+            OpenEarly open_early);
 
   // A program reads the start of this file, and the kernel does not have it.
   void note_read(const Inode& file);
@@ -37,13 +43,19 @@ class ReadAhead {
   Task<void> fetch(InodeId file);
   Task<void> fetch_data(Inode& file, Promise<void> done);
 
-  Client& client_;
+  World& world_;
+  LeaseKeeper& leases_;
+  Inodes& inodes_;
+  Names& names_;
+  LocalFiles& files_;
+  TaskGroup& tasks_;
+  OpenEarly open_early_;
   size_t window_ = 0;             // in files
   std::deque<InodeId> expected_;  // the oldest first; only these keep fetched data
   std::set<InodeId> started_;     // expected files that were fetched, and not read since
   std::set<InodeId> fetching_;
   Condition fetched_;
-  Counter& files_;
+  Counter& fetched_files_;
 };
 
 }  // namespace cairn
