@@ -61,7 +61,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
       read_ahead(world, leases, inodes, names, files, tasks,
                  [this](Inode& inode) { return ops::open_early(*this, inode); }),
-      orders(*this, world),
+      orders(world, options, memory, master, gate, escrow, journal, files),
       takeover(*this),
       tasks(world.executor(), world.clock()) {}
 

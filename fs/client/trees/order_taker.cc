@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "common/runtime/future.h"
-#include "fs/client/client.h"
 
 namespace cairn {
 
@@ -28,39 +27,49 @@ bool has_work(const Inode* inode, bool seal) {
 }
 }  // namespace
 
-OrderTaker::OrderTaker(Client& client, World& world) : client_(client), tasks_(world.executor(), world.clock()) {}
+OrderTaker::OrderTaker(World& world, const ClientOptions& options, StateMemory& memory, MasterLink& master,
+                       ChangeGate& gate, Escrow& escrow, Journal& journal, LocalFiles& files)
+    : world_(world),
+      options_(options),
+      memory_(memory),
+      master_(master),
+      gate_(gate),
+      escrow_(escrow),
+      journal_(journal),
+      files_(files),
+      tasks_(world.executor(), world.clock()) {}
 
 void OrderTaker::begin_session() {
-  client_.escrow.start_session(client_.master.first_rules());
+  escrow_.start_session(master_.first_rules());
   keep();
 }
 
 void OrderTaker::keep() {
-  const TreeRules& rules = client_.escrow.rules();
+  const TreeRules& rules = escrow_.rules();
   KeptOrder kept{.version = rules.version};
   if (rules.trash) kept.flags |= KeptOrder::kTrash;
   if (rules.tree_limits) kept.flags |= KeptOrder::kTreeLimits;
   if (rules.owner_limits) kept.flags |= KeptOrder::kOwnerLimits;
   if (sealed_) kept.flags |= KeptOrder::kFrozen;
-  client_.memory.put(record_, kept);
+  memory_.put(record_, kept);
 }
 
 void OrderTaker::restore() {
-  for (auto& [record, kept, tail, data] : client_.memory.take<KeptOrder>()) {
-    client_.escrow.start_session({.version = kept.version,
-                                  .trash = (kept.flags & KeptOrder::kTrash) != 0,
-                                  .tree_limits = (kept.flags & KeptOrder::kTreeLimits) != 0,
-                                  .owner_limits = (kept.flags & KeptOrder::kOwnerLimits) != 0});
+  for (auto& [record, kept, tail, data] : memory_.take<KeptOrder>()) {
+    escrow_.start_session({.version = kept.version,
+                           .trash = (kept.flags & KeptOrder::kTrash) != 0,
+                           .tree_limits = (kept.flags & KeptOrder::kTreeLimits) != 0,
+                           .owner_limits = (kept.flags & KeptOrder::kOwnerLimits) != 0});
     record_ = std::move(record);
     if ((kept.flags & KeptOrder::kFrozen) == 0) continue;
-    frozen_.emplace(client_.gate);
+    frozen_.emplace(gate_);
     frozen_->seal();
     sealed_ = true;
   }
 }
 
 void OrderTaker::start() {
-  if (!client_.options.mountpoint.empty()) tasks_.spawn(take_forever());
+  if (!options_.mountpoint.empty()) tasks_.spawn(take_forever());
 }
 
 void OrderTaker::lost() {
@@ -77,18 +86,17 @@ Task<void> OrderTaker::stop() {
 }
 
 Task<void> OrderTaker::take_forever() {
-  MasterLink& master = client_.master;
-  Clock& clock = client_.world.clock();
+  Clock& clock = world_.clock();
   while (!tasks_.stop_requested()) {
     const TakeOrderRequest request{
         .session = {}, .term = order_.term, .number = order_.number, .reclaims = order_.reclaims};
-    Result<Order> order = co_await master.ask_session(request, clock.now() + kOrderWait, true);
+    Result<Order> order = co_await master_.ask_session(request, clock.now() + kOrderWait, true);
     if (order) hear(*order);
     if (order || order.failed_with(ErrorCode::kTimeout)) continue;
     Result<void> slept = co_await tasks_.sleep_for(kOrderAgain);
-    const uint64_t term = master.term();
+    const uint64_t term = master_.term();
     const TimePoint until = clock.now() + kOldMastersPause;
-    while (slept && order.failed_with(ErrorCode::kNotSupported) && term == master.term() && clock.now() < until)
+    while (slept && order.failed_with(ErrorCode::kNotSupported) && term == master_.term() && clock.now() < until)
       slept = co_await tasks_.sleep_for(kOldMastersLook);
     if (!slept) co_return;
   }
@@ -99,7 +107,7 @@ void OrderTaker::hear(const Order& order) {
   if (now < before) return;
   const bool reclaimed = order.reclaims > (order.term == order_.term ? order_.reclaims : 0);
   order_ = order;
-  client_.escrow.hear(order.rules);
+  escrow_.hear(order.rules);
   if (reclaimed && !returning_) tasks_.spawn(return_escrow());
   if (now == before) return keep();
   // The first order of this process may be the freeze that the previous one has already reported as done.
@@ -107,7 +115,7 @@ void OrderTaker::hear(const Order& order) {
   if (!stays_frozen) {
     frozen_.reset();
     sealed_ = false;
-    if (order.kind == OrderKind::kFreeze) frozen_.emplace(client_.gate);
+    if (order.kind == OrderKind::kFreeze) frozen_.emplace(gate_);
   }
   keep();
   tasks_.spawn(carry_out(++generation_));
@@ -124,7 +132,7 @@ Task<void> OrderTaker::carry_out(uint64_t generation) {
   }
   if (!done) report.failure = done.error().message();
   while (is_current(generation)) {
-    Result<Order> reported = co_await client_.master.ask_session(report, client_.world.clock().now() + kMasterAttempt);
+    Result<Order> reported = co_await master_.ask_session(report, world_.clock().now() + kMasterAttempt);
     if (reported) co_return;
     (void)co_await tasks_.sleep_for(kOrderAgain);
   }
@@ -133,7 +141,7 @@ Task<void> OrderTaker::carry_out(uint64_t generation) {
 // Pages of mappings that a recall waits for may still pass the gate, so there may be several rounds.
 Task<Result<void>> OrderTaker::freeze(uint64_t generation) {
   for (int round = 0; round < kFreezeRounds && is_current(generation); ++round) {
-    Result<void> done = co_await client_.gate.wait_empty(client_.for_writers.deadline());
+    Result<void> done = co_await gate_.wait_empty(master_.request_deadline());
     if (done && is_current(generation)) done = co_await flush(true);
     if (!done) co_return done;
     if (!is_current(generation) || !is_clean()) continue;
@@ -146,21 +154,21 @@ Task<Result<void>> OrderTaker::freeze(uint64_t generation) {
 }
 
 bool OrderTaker::is_clean() const {
-  return client_.gate.is_empty() && client_.journal.empty() &&
-         std::ranges::none_of(client_.files.written(), [](const Inode* inode) { return has_work(inode, true); });
+  return gate_.is_empty() && journal_.empty() &&
+         std::ranges::none_of(files_.written(), [](const Inode* inode) { return has_work(inode, true); });
 }
 
 Task<Result<void>> OrderTaker::flush(bool seal) {
   std::deque<Using> used;
   std::vector<Future<void>> files;
-  for (Inode* inode : client_.files.written()) {
+  for (Inode* inode : files_.written()) {
     if (!has_work(inode, seal)) continue;
     used.emplace_back(*inode);
-    Promise<void> done(client_.world.executor());
+    Promise<void> done(world_.executor());
     files.push_back(done.future());
     tasks_.spawn(flush_file(*inode, seal, std::move(done)));
   }
-  Result<void> result = co_await client_.journal.wait_told({}, client_.for_writers.deadline());
+  Result<void> result = co_await journal_.wait_told({}, master_.request_deadline());
   for (Future<void>& file : files) {
     Result<void> flushed = co_await std::move(file);
     if (result) result = flushed;
@@ -170,11 +178,11 @@ Task<Result<void>> OrderTaker::flush(bool seal) {
 
 Task<void> OrderTaker::return_escrow() {
   if (std::exchange(returning_, true)) co_return;
-  const TimePoint deadline = client_.for_writers.deadline();
-  const ChangeGate::Closed closed(client_.gate);
-  Result<void> done = co_await client_.gate.wait_empty(deadline);
+  const TimePoint deadline = master_.request_deadline();
+  const ChangeGate::Closed closed(gate_);
+  Result<void> done = co_await gate_.wait_empty(deadline);
   if (done) done = co_await flush(false);
-  if (done) co_await client_.escrow.give_back(deadline);
+  if (done) co_await escrow_.give_back(deadline);
   returning_ = false;
 }
 

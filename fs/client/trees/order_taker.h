@@ -9,16 +9,21 @@
 
 #include "common/proto/messages.h"
 #include "common/runtime/task_group.h"
+#include "common/runtime/world.h"
+#include "fs/client/file_system.h"
+#include "fs/client/local_files.h"
+#include "fs/client/master/journal.h"
+#include "fs/client/master/master_link.h"
 #include "fs/client/state/state_memory.h"
 #include "fs/client/trees/change_gate.h"
+#include "fs/client/trees/escrow.h"
 
 namespace cairn {
 
-class Client;
-
 class OrderTaker {
  public:
-  OrderTaker(Client& client, World& world);
+  OrderTaker(World& world, const ClientOptions& options, StateMemory& memory, MasterLink& master, ChangeGate& gate,
+             Escrow& escrow, Journal& journal, LocalFiles& files);
   // Call one of these two before start().
   void begin_session();
   void restore();  // the rules of the previous process; stays frozen if that was
@@ -39,7 +44,14 @@ class OrderTaker {
   bool is_clean() const;
   void keep();
 
-  Client& client_;
+  World& world_;
+  const ClientOptions& options_;
+  StateMemory& memory_;
+  MasterLink& master_;
+  ChangeGate& gate_;
+  Escrow& escrow_;
+  Journal& journal_;
+  LocalFiles& files_;
   Order order_;
   uint64_t generation_ = 0;  // increases with each new order
   std::optional<ChangeGate::Closed> frozen_;
