@@ -59,6 +59,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       view(inodes, names, leases, access_times, tasks),
       handles(memory),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
+      charges(world, master, leases, gate, escrow, inodes, names, view, files),
       read_ahead(world, leases, inodes, names, files, tasks,
                  [this](Inode& inode) { return ops::open_early(*this, inode); }),
       orders(world, options, memory, master, gate, escrow, journal, files),

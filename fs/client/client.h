@@ -26,6 +26,7 @@
 #include "fs/client/session_loss.h"
 #include "fs/client/state/effects.h"
 #include "fs/client/takeover.h"
+#include "fs/client/trees/charges.h"
 #include "fs/client/trees/escrow.h"
 #include "fs/client/trees/order_taker.h"
 #include "fs/client/view.h"
@@ -204,6 +205,7 @@ class Client final : public FileSystem {
   View view;
   Handles handles;
   LocalFiles files;
+  Charges charges;
   ReadAhead read_ahead;
   std::pair<InodeId, TimePoint> last_lowered;  // the last directory whose files were lowered together, and when
   size_t looked_up_again = 0;                  // files held open after lookup_again() (LocalFile::openable_until)

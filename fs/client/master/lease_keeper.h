@@ -55,6 +55,10 @@ class LeaseKeeper {
   // Whether a recall is being handled. Then do not answer from the cache, and give the kernel no timeouts.
   bool recalling(const Inode& inode) const { return inode.recalls != nullptr; }
   bool usable(const Inode& inode) const { return shared(inode) && !recalling(inode); }
+  // Whether this mount may change the inode without asking: it holds it exclusively, and knows its attributes.
+  bool may_change(const Inode& inode) const {
+    return inode.edition != 0 && inode.changing == 0 && exclusive(inode) && !recalling(inode);
+  }
   // A recall is being handled, and reads continue as if the lease were held: the recall may be waiting for them.
   bool reads_as_before(const Inode& inode) const;
   // The current recall takes the lease away. Dirty pages of mappings are now written even without the exclusive lease:

@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "fs/client/client.h"
-#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -53,7 +52,7 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     if (!room) co_return room;
   } else {
     auto zero = [&](const StillWanted& paid) { return without_offset(writer.zero(offset, length, paid)); };
-    done = co_await change_content(client, inode, [](uint64_t size) { return size; }, wanted, zero);
+    done = co_await client.charges.change_content(inode, [](uint64_t size) { return size; }, wanted, zero);
   }
   if (done && change != FileSystem::RangeChange::kPunch) {
     auto end = [&](uint64_t size) {
@@ -62,11 +61,11 @@ Task<Result<void>> change_range(Client& client, HandleId id, FileSystem::RangeCh
     auto allocate = [&](const StillWanted& paid) {
       return without_offset(writer.allocate(offset, length, keep_size, paid));
     };
-    done = co_await change_content(client, inode, end, wanted, allocate);
+    done = co_await client.charges.change_content(inode, end, wanted, allocate);
   }
   if (!done && !done.failed_with(ErrorCode::kInterrupted))
     client.handles.error_told(id, done.error());  // unless no caller gets it
-  if (offset + length > client.view.seen(inode.attributes).size) co_await report_reservation(client, inode);
+  if (offset + length > client.view.seen(inode.attributes).size) co_await client.charges.report_reservation(inode);
   co_return done ? Result<void>() : done.error();
 }
 

@@ -204,7 +204,7 @@ class LocalChange {
   // The inode if it is cached and held exclusively; otherwise null.
   const Inode* held(std::optional<InodeId> id) const {
     const Inode* inode = id ? client_.inodes.find(*id) : nullptr;
-    return inode && holds_exclusively(client_, *inode) ? inode : nullptr;
+    return inode && client_.leases.may_change(*inode) ? inode : nullptr;
   }
   // Inode 0: the name certainly does not exist. No value: unknown.
   std::optional<InodeId> entry(InodeId directory, const std::string& name) const {
@@ -224,14 +224,9 @@ class LocalChange {
 };
 }  // namespace
 
-bool holds_exclusively(const Client& client, const Inode& inode) {
-  bool known = inode.edition != 0 && inode.changing == 0;
-  return known && client.leases.exclusive(inode) && !client.leases.recalling(inode);
-}
-
 bool may_extend_locally(Client& client, const SetAttributesOp& op) {
   const Inode* inode = op.size ? client.inodes.find(op.inode) : nullptr;
-  if (!inode || !client.journal.usable() || !holds_exclusively(client, *inode) || is_synced(*inode)) return false;
+  if (!inode || !client.journal.usable() || !client.leases.may_change(*inode) || is_synced(*inode)) return false;
   SetAttributesOp rest = op;
   rest.size.reset();
   constexpr uint32_t kSetId = 06000;

@@ -20,7 +20,5 @@ struct LocalResult {
 std::optional<LocalResult> change_locally(Client& client, MetaOp& op);
 // Whether the operation only sets the size of a file that this mount may write without asking the masters.
 bool may_extend_locally(Client& client, const SetAttributesOp& op);
-// Whether this mount may change the inode without asking.
-bool holds_exclusively(const Client& client, const Inode& inode);
 
 }  // namespace cairn::ops

@@ -4,7 +4,6 @@
 
 #include "common/namespace/operations.h"
 #include "fs/client/ops/local_changes.h"
-#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -71,7 +70,7 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   if (!room) co_return room.error();
   Result<std::optional<Escrow::Charge>> charge = std::optional(Escrow::Charge{});
   if (client.escrow.any_limits() || !client.gate.is_open())
-    charge = co_await prepare_local_change(client, op, deadline);
+    charge = co_await client.charges.prepare_local_change(op, deadline);
   if (!charge) co_return charge.error();
   const bool creates = std::holds_alternative<CreateOp>(op);
   std::optional<LocalResult> done = *charge ? change_locally(client, op) : std::nullopt;
@@ -88,7 +87,7 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
 // Takes the leases of all unused files in a directory, if changes without them have cost as much so far.
 Task<bool> take_files_in(Client& client, InodeId parent, InodeId changed) {
   const Inode *directory = client.inodes.find(parent), *file = client.inodes.find(changed);
-  if (!directory || !holds_exclusively(client, *directory) || !file || client.leases.exclusive(*file)) co_return false;
+  if (!directory || !client.leases.may_change(*directory) || !file || client.leases.exclusive(*file)) co_return false;
   if (!client.names.worth_taking(parent, directory->attributes.size, client.leases.tenure(*directory))) co_return false;
   co_await list_all(client, parent, true);
   co_return true;
@@ -155,9 +154,9 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
   if (local) co_return std::move(*local);
   if (names.size() > 1 && names[0].directory != names[1].directory) {
     for (const NameChange& change : names)
-      co_await report_size(client, client.names.find(change.directory, change.name).value_or(InodeId()));
+      co_await client.charges.report_size(client.names.find(change.directory, change.name).value_or(InodeId()));
   }
-  if (inode) co_await report_size(client, inode);
+  if (inode) co_await client.charges.report_size(inode);
   Changing changing(client, names, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
   if (reply) client.effects.changed(request, *reply);

@@ -32,7 +32,7 @@ Task<void> prefetch_layout(Client& client, InodeId id) {
 // (keepers()).
 bool may_be_untold(const Client& client, const Inode& inode) {
   return client.view.kernel() && client.journal.usable() && inode.counted == Counted::kNo &&
-         holds_exclusively(client, inode);
+         client.leases.may_change(inode);
 }
 
 Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs flags, RequestId request) {

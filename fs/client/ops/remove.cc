@@ -1,7 +1,6 @@
 #include <utility>
 
 #include "fs/client/ops/mutation.h"
-#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -23,7 +22,7 @@ bool may_be_lock_file(Client& client, InodeId parent, const std::string& name) {
 Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remover by, RequestId request) {
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   bool trash = client.escrow.rules().trash;
-  if (trash) trash = co_await complete_for_trash(client, parent, name);
+  if (trash) trash = co_await client.charges.complete_for_trash(parent, name);
   if (by.writes_files && may_be_lock_file(client, parent, name)) by.under_lock = true;
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};

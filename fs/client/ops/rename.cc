@@ -2,7 +2,6 @@
 
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
-#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -18,7 +17,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
   std::optional<InodeId> replaced = client.names.find(new_parent, new_name);
   std::optional<InodeId> moved = client.names.find(parent, name);
   Inode* inode = replaced && *replaced && moved ? client.inodes.find(*moved) : nullptr;
-  if (!inode || !inode->writer() || !inode->writer()->uncommitted() || !holds_exclusively(client, *inode))
+  if (!inode || !inode->writer() || !inode->writer()->uncommitted() || !client.leases.may_change(*inode))
     co_return Result<void>();
   Using use(*inode);
   Result<void> synced = co_await inode->writer()->sync();
@@ -35,7 +34,7 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   Result<void> written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
   if (!written) co_return written;
   bool trash = client.escrow.rules().trash;
-  if (trash) trash = co_await complete_for_trash(client, new_parent, new_name);
+  if (trash) trash = co_await client.charges.complete_for_trash(new_parent, new_name);
   const bool exchange = (flags & kRenameExchange) != 0;
   RenameOp op{.parent = parent,
               .name = std::move(name),

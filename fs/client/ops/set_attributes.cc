@@ -1,6 +1,5 @@
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
-#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -58,9 +57,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   }
   const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
                          changes.gid.value_or(inode.attributes.gid) != inode.attributes.gid;
-  const bool local =
-      client.journal.usable() && holds_exclusively(client, inode) && !changes.mtime && !changes.mtime_now;
-  if (new_owner && client.escrow.rules().owner_limits && !local) co_await report_size(client, id);
+  const bool local = client.journal.usable() && client.leases.may_change(inode) && !changes.mtime && !changes.mtime_now;
+  if (new_owner && client.escrow.rules().owner_limits && !local) co_await client.charges.report_size(id);
   if (changes.atime || changes.atime_now) co_await client.access_times.forget(id);
   Semaphore::Permit no_commits;
   std::optional<FileTime> written;

@@ -2,7 +2,6 @@
 #include <utility>
 
 #include "fs/client/client.h"
-#include "fs/client/trees/charges.h"
 
 namespace cairn::ops {
 
@@ -36,7 +35,7 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
   } else {
     auto end = [&](uint64_t size) { return offset.value_or(size) + data.size(); };
     auto write = [&](const StillWanted& paid) { return writer.write(offset, data, paid, request); };
-    at = co_await change_content(client, inode, end, wanted, write);
+    at = co_await client.charges.change_content(inode, end, wanted, write);
   }
   bool heard = !wanted || wanted();
   if (!at && heard) client.handles.write_error_told(id, at.error());
