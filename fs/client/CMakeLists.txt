@@ -7,6 +7,7 @@ cairn_library(client
     handles.cc
     inode.cc
     inodes.cc
+    kernel_reset.cc
     local_files.cc
     names.cc
     read_ahead.cc

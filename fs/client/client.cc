@@ -22,7 +22,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       options(with_memory(std::move(options_in))),
       memory(*options.memory),
       effects(memory),
-      session_loss(*this),
+      kernel_reset(world, memory, view, tasks),
       master(world, options),
       leases(world, master, inodes, options.cache_entries, options.request_timeout),
       gate(world),
@@ -63,7 +63,34 @@ Client::Client(World& world_in, ClientOptions options_in)
       read_ahead(world, leases, inodes, names, files, tasks,
                  [this](Inode& inode) { return ops::open_early(*this, inode); }),
       orders(world, options, memory, master, gate, escrow, journal, files),
-      takeover(*this),
+      takeover({.world = world,
+                .options = options,
+                .memory = memory,
+                .effects = effects,
+                .kernel_reset = kernel_reset,
+                .master = master,
+                .leases = leases,
+                .locks = locks,
+                .grants = grants,
+                .journal = journal,
+                .inodes = inodes,
+                .handles = handles,
+                .files = files,
+                .orders = orders}),
+      session_loss({.kernel_reset = kernel_reset,
+                    .leases = leases,
+                    .locks = locks,
+                    .grants = grants,
+                    .nearby = nearby,
+                    .access_times = access_times,
+                    .journal = journal,
+                    .inodes = inodes,
+                    .names = names,
+                    .handles = handles,
+                    .files = files,
+                    .orders = orders,
+                    .takeover = takeover,
+                    .tasks = tasks}),
       tasks(world.executor(), world.clock()) {}
 
 // Recall handlers and lock requests wait in other members, so they are destroyed first.
@@ -112,7 +139,7 @@ Task<Result<void>> Client::start() {
 
 void Client::kernel_is_served() {
   takeover.kernel_is_served();
-  session_loss.kernel_is_served();
+  kernel_reset.kernel_is_served();
 }
 
 bool Client::has_lease(InodeId id) const {

@@ -14,6 +14,7 @@
 #include "fs/client/free_space.h"
 #include "fs/client/handles.h"
 #include "fs/client/inodes.h"
+#include "fs/client/kernel_reset.h"
 #include "fs/client/local_files.h"
 #include "fs/client/master/grant_pool.h"
 #include "fs/client/master/journal.h"
@@ -182,7 +183,7 @@ class Client final : public FileSystem {
   const ClientOptions options;
   StateMemory& memory;
   Effects effects;
-  SessionLoss session_loss;
+  KernelReset kernel_reset;  // must outlive `master`, whose task waits in it
   MasterLink master;
   LeaseKeeper leases;
   ChangeGate gate;
@@ -211,6 +212,7 @@ class Client final : public FileSystem {
   size_t looked_up_again = 0;                  // files held open after lookup_again() (LocalFile::openable_until)
   OrderTaker orders;
   Takeover takeover;
+  SessionLoss session_loss;
   TaskGroup tasks;
 
  private:

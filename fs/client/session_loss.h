@@ -4,40 +4,48 @@
 // Event-loop thread only.
 #pragma once
 
-#include <cstdint>
-#include <memory>
-
-#include "common/runtime/sync.h"
-#include "fs/client/state/state_memory.h"
+#include "common/runtime/task_group.h"
+#include "fs/client/access_times.h"
+#include "fs/client/file_locks.h"
+#include "fs/client/handles.h"
+#include "fs/client/inodes.h"
+#include "fs/client/kernel_reset.h"
+#include "fs/client/local_files.h"
+#include "fs/client/master/grant_pool.h"
+#include "fs/client/master/journal.h"
+#include "fs/client/master/lease_keeper.h"
+#include "fs/client/names.h"
+#include "fs/client/read/nearby_reads.h"
+#include "fs/client/takeover.h"
+#include "fs/client/trees/order_taker.h"
 
 namespace cairn {
 
-class Client;
-
 class SessionLoss {
  public:
-  explicit SessionLoss(Client& client);
+  struct Parts {
+    KernelReset& kernel_reset;
+    LeaseKeeper& leases;
+    FileLocks& locks;
+    GrantPool& grants;
+    NearbyReads& nearby;
+    AccessTimes& access_times;
+    Journal& journal;
+    Inodes& inodes;
+    Names& names;
+    Handles& handles;
+    LocalFiles& files;
+    OrderTaker& orders;
+    Takeover& takeover;
+    TaskGroup& tasks;
+  };
+  explicit SessionLoss(Parts parts) : parts_(parts) {}
 
   // Call when a new session is open. No request may use it before this completes.
   Task<void> run();
-  // Whether the kernel may still have dirty pages from a session that has ended.
-  bool kernel_forgets() const { return forgetting_ > 0 || deferred_; }
-
-  // ---- in a process that takes over: the kernel's caches cannot be invalidated before kernel_is_served()
-  void restore();
-  // Invalidates all of them then.
-  void forget_when_served();
-  void kernel_is_served();
 
  private:
-  Task<void> forget_in_kernel(std::shared_ptr<bool> done);
-
-  Client& client_;
-  uint32_t forgetting_ = 0;  // number of ended sessions whose pages the kernel is still dropping
-  bool served_ = true;
-  bool deferred_ = false;  // forget_when_served()
-  Record record_;          // KeptForgetting
-  Condition kernel_forgot_;
+  const Parts parts_;
 };
 
 }  // namespace cairn

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "common/base/log.h"
-#include "fs/client/client.h"
 
 namespace cairn {
 
@@ -13,7 +12,7 @@ constexpr size_t kFilesAtOnce = 1024;  // per request for attributes
 constexpr Duration kNewSessionWait = std::chrono::seconds(2);
 }  // namespace
 
-Takeover::Takeover(Client& client) : client_(client), kernel_served_(client.world.executor()) {}
+Takeover::Takeover(Parts parts) : parts_(parts), kernel_served_(parts.world.executor()) {}
 
 // ---------------------------------------------------------------- tables
 
@@ -21,53 +20,53 @@ void Takeover::restore() {
   waits_for_kernel_ = true;
   restore_inodes();
   restore_writes();
-  client_.locks.restore([this](Handles::Id handle) { return client_.handles.find(handle) != nullptr; });
-  client_.journal.restore();
-  client_.orders.restore();
-  client_.session_loss.restore();
+  parts_.locks.restore([this](Handles::Id handle) { return parts_.handles.find(handle) != nullptr; });
+  parts_.journal.restore();
+  parts_.orders.restore();
+  parts_.kernel_reset.restore();
 }
 
 void Takeover::restore_inodes() {
-  Inodes& inodes = client_.inodes;
-  std::vector<StateMemory::Found<KeptInode>> all = client_.memory.take<KeptInode>();
+  Inodes& inodes = parts_.inodes;
+  std::vector<StateMemory::Found<KeptInode>> all = parts_.memory.take<KeptInode>();
   for (auto& [record, kept, tail, data] : all) {
     Inode& inode = inodes.get(InodeId(kept.inode));
     inode.record = std::move(record);
     inode.attributes.type = static_cast<FileType>(kept.type);
     inode.changes_lost = (kept.flags & KeptInode::kChangesLost) != 0;
     inode.synced = (kept.flags & KeptInode::kSynced) != 0;
-    client_.leases.restore(inode, kept);
+    parts_.leases.restore(inode, kept);
   }
-  for (auto& found : client_.memory.take<KeptHandle>()) {
+  for (auto& found : parts_.memory.take<KeptHandle>()) {
     Inode& inode = inodes.get(InodeId(found.value.inode));
-    client_.files.opened(inode, (found.value.flags & KeptHandle::kWrite) != 0);
-    client_.handles.restore(inode, found.value, std::move(found.record));
+    parts_.files.opened(inode, (found.value.flags & KeptHandle::kWrite) != 0);
+    parts_.handles.restore(inode, found.value, std::move(found.record));
   }
   for (const auto& found : all)
-    client_.files.restore(inodes.get(InodeId(found.value.inode)), found.value);
+    parts_.files.restore(inodes.get(InodeId(found.value.inode)), found.value);
 }
 
 void Takeover::restore_writes() {
-  for (auto& found : client_.memory.take<KeptContent>())
+  for (auto& found : parts_.memory.take<KeptContent>())
     writes_[InodeId(found.value.inode)].changes.push_back(std::move(found));
-  for (auto& found : client_.memory.take<KeptContentTime>())
+  for (auto& found : parts_.memory.take<KeptContentTime>())
     writes_[InodeId(found.value.inode)].time = std::move(found);
   for (auto& [id, writes] : writes_) {
     std::ranges::sort(writes.changes, {}, [](const auto& change) { return change.value.serial; });
-    written_.emplace_back(client_.inodes.get(id));
+    written_.emplace_back(parts_.inodes.get(id));
   }
 }
 
 // ---------------------------------------------------------------- the masters
 
 Task<void> Takeover::resume() {
-  MasterLink& master = client_.master;
+  MasterLink& master = parts_.master;
   const SessionId session = master.session();
   Result<void> done = Error(ErrorCode::kCorrupt, "the state of the previous process is damaged");
-  if (client_.options.starts_new_session) {
+  if (parts_.options.starts_new_session) {
     done = Error(ErrorCode::kIo, "too many processes in a row have failed with this state");
-  } else if (client_.memory.damaged() == 0) {
-    done = co_await complete(client_.for_writers.deadline());
+  } else if (parts_.memory.damaged() == 0) {
+    done = co_await complete(master.request_deadline());
   }
   if (done && session != master.session()) done = Error(ErrorCode::kSessionEnded, "the session has ended");
   if (!done) {
@@ -75,36 +74,36 @@ Task<void> Takeover::resume() {
     lost();
     co_await master.give_up_session(session);
     // Locks and journal are dropped when the new session begins. A program that ran before would get a second error.
-    (void)co_await master.wait_valid(client_.world.clock().now() + kNewSessionWait);
+    (void)co_await master.wait_valid(parts_.world.clock().now() + kNewSessionWait);
   }
   written_.clear();
-  client_.journal.start();
-  client_.grants.return_inherited();
-  client_.locks.report_restored();
+  parts_.journal.start();
+  parts_.grants.return_inherited();
+  parts_.locks.report_restored();
 }
 
 void Takeover::lost() {
   if (!waits_for_kernel_) return;
-  for (const KeptChange& change : client_.master.unanswered())
-    client_.effects.unknown(change.request);
-  client_.master.forget_unanswered();
-  client_.effects.inherit();
-  client_.effects.lost();
+  for (const KeptChange& change : parts_.master.unanswered())
+    parts_.effects.unknown(change.request);
+  parts_.master.forget_unanswered();
+  parts_.effects.inherit();
+  parts_.effects.lost();
   for (const auto& [inode, writes] : std::exchange(writes_, {}))
     lose_writes(inode, writes, "the session could not be continued");
 }
 
 Task<Result<void>> Takeover::complete(TimePoint deadline) {
-  const SessionId session = client_.master.session();
-  Result<void> done = co_await client_.master.wait_valid(deadline);
-  for (const KeptChange& change : client_.master.unanswered()) {
-    if (done && session == client_.master.session() && change.journal_entries == 0)
+  const SessionId session = parts_.master.session();
+  Result<void> done = co_await parts_.master.wait_valid(deadline);
+  for (const KeptChange& change : parts_.master.unanswered()) {
+    if (done && session == parts_.master.session() && change.journal_entries == 0)
       done = co_await learn_outcome(change, deadline);
   }
-  if (!done || session != client_.master.session()) co_return done;
-  client_.effects.inherit();
-  client_.journal.start();
-  done = co_await client_.journal.wait_told({}, deadline);
+  if (!done || session != parts_.master.session()) co_return done;
+  parts_.effects.inherit();
+  parts_.journal.start();
+  done = co_await parts_.journal.wait_told({}, deadline);
   if (done) done = co_await resume_writes(deadline);
   co_return done;
 }
@@ -117,18 +116,18 @@ Task<Result<void>> Takeover::complete(TimePoint deadline) {
 Task<Result<void>> Takeover::learn_outcome(KeptChange change, TimePoint deadline) {
   MetaOp nothing = change.about_trees != 0 ? MetaOp(EscrowOp{}) : MetaOp(ReturnChunksOp{});
   Result<MutationReply> reply =
-      co_await client_.master.mutate_until(std::move(nothing), deadline, {.sequence = change.sequence});
+      co_await parts_.master.mutate_until(std::move(nothing), deadline, {.sequence = change.sequence});
   if (!reply) {
     const bool unknown = outcome_unknown(reply.code()) || reply.failed_with(ErrorCode::kSessionEnded);
     if (!unknown) co_return Result<void>();  // the change was refused
-    client_.effects.unknown(change.request);
+    parts_.effects.unknown(change.request);
     co_return reply.error();
   }
   const bool made = change.about_trees != 0 ? reply->escrow.bytes == 0 : reply->attributes.inode || reply->parent.inode;
-  if (made) client_.effects.changed(change.request, *reply);
-  if (reply->inode_count > 0) client_.journal.add_numbers(reply->first_inode, reply->inode_count);
+  if (made) parts_.effects.changed(change.request, *reply);
+  if (reply->inode_count > 0) parts_.journal.add_numbers(reply->first_inode, reply->inode_count);
   for (const ChunkGrant& grant : reply->grants)
-    client_.grants.inherit(grant.chunk);
+    parts_.grants.inherit(grant.chunk);
   co_return Result<void>();
 }
 
@@ -136,12 +135,12 @@ Task<Result<void>> Takeover::learn_outcome(KeptChange change, TimePoint deadline
 
 // A writer needs the file's attributes, which the last commits of the previous process may have changed.
 Task<Result<void>> Takeover::resume_writes(TimePoint deadline) {
-  const SessionId session = client_.master.session();
+  const SessionId session = parts_.master.session();
   while (!writes_.empty()) {
     RefreshRequest request;
     for (auto it = writes_.begin(); it != writes_.end() && request.inodes.size() < kFilesAtOnce; ++it)
       request.inodes.push_back(it->first);
-    auto reply = co_await client_.master.ask_until(request, deadline, session);
+    auto reply = co_await parts_.master.ask_until(request, deadline, session);
     if (!reply) co_return reply.error();
     if (reply->attributes.size() != request.inodes.size()) co_return Error(ErrorCode::kBadMessage, "attributes");
     for (size_t i = 0; i < request.inodes.size(); ++i) {
@@ -152,9 +151,9 @@ Task<Result<void>> Takeover::resume_writes(TimePoint deadline) {
         lose_writes(request.inodes[i], writes, "the data in memory is damaged");
         continue;
       }
-      Inode& inode = client_.inodes.open_file(reply->attributes[i]);
+      Inode& inode = parts_.inodes.open_file(reply->attributes[i]);
       inode.lease.writes = inode.lease.tenure != 0;
-      client_.files.writer(inode).resume(std::move(writes));
+      parts_.files.writer(inode).resume(std::move(writes));
     }
   }
   co_return Result<void>();
@@ -167,8 +166,8 @@ void Takeover::lose_writes(InodeId id, const InheritedWrites& writes, const char
   for (const auto& change : writes.changes)
     bytes += change.data.size();
   log_error("client.writes_lost", "inode={} bytes={} reason={}", id, bytes, quoted(reason));
-  client_.handles.writes_lost(client_.inodes.get(id));
-  client_.session_loss.forget_when_served();
+  parts_.handles.writes_lost(parts_.inodes.get(id));
+  parts_.kernel_reset.forget_when_served();
 }
 
 // ---------------------------------------------------------------- the kernel

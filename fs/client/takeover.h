@@ -8,16 +8,43 @@
 #include <map>
 
 #include "common/runtime/sync.h"
-#include "fs/client/inode.h"
+#include "common/runtime/world.h"
+#include "fs/client/file_locks.h"
+#include "fs/client/file_system.h"
+#include "fs/client/handles.h"
+#include "fs/client/inodes.h"
+#include "fs/client/kernel_reset.h"
+#include "fs/client/local_files.h"
+#include "fs/client/master/grant_pool.h"
+#include "fs/client/master/journal.h"
+#include "fs/client/master/lease_keeper.h"
+#include "fs/client/master/master_link.h"
+#include "fs/client/state/effects.h"
+#include "fs/client/state/state_memory.h"
+#include "fs/client/trees/order_taker.h"
 #include "fs/client/write/kept_writes.h"
 
 namespace cairn {
 
-class Client;
-
 class Takeover {
  public:
-  explicit Takeover(Client& client);
+  struct Parts {
+    World& world;
+    const ClientOptions& options;
+    StateMemory& memory;
+    Effects& effects;
+    KernelReset& kernel_reset;
+    MasterLink& master;
+    LeaseKeeper& leases;
+    FileLocks& locks;
+    GrantPool& grants;
+    Journal& journal;
+    Inodes& inodes;
+    Handles& handles;
+    LocalFiles& files;
+    OrderTaker& orders;
+  };
+  explicit Takeover(Parts parts);
 
   // Fills the client's tables from the memory. Sends nothing.
   void restore();
@@ -41,7 +68,7 @@ class Takeover {
   Task<Result<void>> resume_writes(TimePoint deadline);
   void lose_writes(InodeId inode, const InheritedWrites& writes, const char* reason);
 
-  Client& client_;
+  const Parts parts_;
   std::map<InodeId, InheritedWrites> writes_;
   std::deque<Using> written_;  // their leases must not be returned
   bool waits_for_kernel_ = false;

@@ -111,7 +111,7 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   }
   const ChangeGate::Inside inside(client.gate);
   // The pages may be from a session that has ended. Others may have written them since.
-  if (client.session_loss.kernel_forgets()) co_return session_ended(ErrorCode::kIo);
+  if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);
   Inode& inode = handle->inode;
   Using use(inode);
   Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data));
