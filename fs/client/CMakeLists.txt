@@ -5,6 +5,7 @@ cairn_library(client
     file_locks.cc
     file_system.cc
     handles.cc
+    idle_leases.cc
     inode.cc
     inodes.cc
     kernel_reset.cc

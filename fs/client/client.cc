@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
-#include "fs/client/recall.h"
 
 namespace cairn {
 
@@ -14,6 +13,13 @@ constexpr Duration kSyncAgain = std::chrono::milliseconds(500);  // between two 
 ClientOptions with_memory(ClientOptions options) {
   if (!options.memory) options.memory = std::make_shared<StateMemory>();
   return options;
+}
+
+// The known inodes with names in the directory.
+std::vector<InodeId> inodes_in(const Names& names, InodeId directory) {
+  std::vector<InodeId> found;
+  names.each(directory, [&found](InodeId child) { found.push_back(child); });
+  return found;
 }
 }  // namespace
 
@@ -91,6 +97,20 @@ Client::Client(World& world_in, ClientOptions options_in)
                     .orders = orders,
                     .takeover = takeover,
                     .tasks = tasks}),
+      idle_leases(world, leases, locks, journal, inodes, names, files),
+      recalls({.world = world,
+               .leases = leases,
+               .locks = locks,
+               .nearby = nearby,
+               .access_times = access_times,
+               .journal = journal,
+               .inodes = inodes,
+               .names = names,
+               .view = view,
+               .files = files,
+               .takeover = takeover,
+               .idle_leases = idle_leases},
+              [this](Inode& inode) { return ops::tell_open(*this, inode); }),
       tasks(world.executor(), world.clock()) {}
 
 // Recall handlers and lock requests wait in other members, so they are destroyed first.
@@ -109,8 +129,8 @@ void Client::connect_parts() {
   master.on_session_lost([this] { return session_loss.run(); });
   master.set_own_changes(&journal);
   journal.on_refused([this](const MetaOp& op, const std::vector<InodeId>& touched) { change_refused(op, touched); });
-  leases.set_busy([this](const Inode& inode) { return is_busy(*this, inode); });
-  leases.set_inodes_in([this](InodeId directory) { return inodes_in(*this, directory); });
+  leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });
+  leases.set_inodes_in([this](InodeId directory) { return inodes_in(names, directory); });
   locks.set_want_lease([this](InodeId inode) { tasks.spawn(ops::take_lease_for_locks(*this, inode)); });
   locks.on_lost([this](const std::set<HandleId>& lost) { handles.locks_lost(lost); });
 }
@@ -127,8 +147,8 @@ Task<Result<void>> Client::start() {
     journal.start();
     orders.begin_session();
   }
-  leases.start([this](Recall recall) { return handle_recall(*this, std::move(recall)); },
-               [this](InodeId inode) { return forget_lease(*this, inode); });
+  leases.start([this](Recall recall) { return recalls.handle(std::move(recall)); },
+               [this](InodeId inode) { return recalls.forget_lease(inode); });
   if (takes_over) co_await takeover.resume();
   orders.start();
   tasks.spawn(files.tell_closed());
@@ -196,7 +216,7 @@ Task<void> Client::tidy_up() {
     entries_max.set(static_cast<double>(options.cache_entries));
     Result<void> slept = co_await tasks.sleep_for(kTidyPeriod);
     if (!slept) co_return;
-    lower_quiet_leases(*this);
+    idle_leases.lower_quiet();
     co_await files.drop_idle();
     files.drop_removed_in_kernel();
     inodes.clean();

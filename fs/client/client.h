@@ -13,6 +13,7 @@
 #include "fs/client/file_system.h"
 #include "fs/client/free_space.h"
 #include "fs/client/handles.h"
+#include "fs/client/idle_leases.h"
 #include "fs/client/inodes.h"
 #include "fs/client/kernel_reset.h"
 #include "fs/client/local_files.h"
@@ -24,6 +25,7 @@
 #include "fs/client/ops/ops.h"
 #include "fs/client/read/nearby_reads.h"
 #include "fs/client/read_ahead.h"
+#include "fs/client/recall.h"
 #include "fs/client/session_loss.h"
 #include "fs/client/state/effects.h"
 #include "fs/client/takeover.h"
@@ -208,11 +210,12 @@ class Client final : public FileSystem {
   LocalFiles files;
   Charges charges;
   ReadAhead read_ahead;
-  std::pair<InodeId, TimePoint> last_lowered;  // the last directory whose files were lowered together, and when
-  size_t looked_up_again = 0;                  // files held open after lookup_again() (LocalFile::openable_until)
+  size_t looked_up_again = 0;  // files held open after lookup_again() (LocalFile::openable_until)
   OrderTaker orders;
   Takeover takeover;
   SessionLoss session_loss;
+  IdleLeases idle_leases;
+  RecallHandler recalls;
   TaskGroup tasks;
 
  private:

@@ -1,26 +1,60 @@
-// Handles recalls from the masters (docs/decisions/007-recalls.md): writes back dirty data, and invalidates what was
-// recalled in this mount's cache and in the kernel's.
+// RecallHandler handles recalls from the masters (docs/decisions/007-recalls.md): it writes back dirty data, and
+// invalidates the recalled entries in this mount's cache and in the kernel's.
+//
+// Event-loop thread only. Its calls run in the LeaseKeeper's tasks, which must end before it is destroyed.
 #pragma once
 
-#include <vector>
+#include <functional>
+#include <utility>
 
 #include "common/proto/messages.h"
 #include "common/runtime/task.h"
+#include "common/runtime/world.h"
+#include "fs/client/access_times.h"
+#include "fs/client/file_locks.h"
+#include "fs/client/idle_leases.h"
+#include "fs/client/inodes.h"
+#include "fs/client/local_files.h"
+#include "fs/client/master/journal.h"
+#include "fs/client/master/lease_keeper.h"
+#include "fs/client/names.h"
+#include "fs/client/read/nearby_reads.h"
+#include "fs/client/takeover.h"
+#include "fs/client/view.h"
 
 namespace cairn {
 
-class Client;
-struct Inode;
+class RecallHandler {
+ public:
+  struct Parts {
+    World& world;
+    LeaseKeeper& leases;
+    FileLocks& locks;
+    NearbyReads& nearby;
+    AccessTimes& access_times;
+    Journal& journal;
+    Inodes& inodes;
+    Names& names;
+    View& view;
+    LocalFiles& files;
+    Takeover& takeover;
+    IdleLeases& idle_leases;
+  };
+  // Reports to the masters that the inode is open here (ops::tell_open).
+  using TellOpen = std::function<Task<void>(Inode&)>;
+  RecallHandler(Parts parts, TellOpen tell_open) : parts_(parts), tell_open_(std::move(tell_open)) {}
 
-// LeaseKeeper::Handler. Completes when the masters may continue.
-Task<void> handle_recall(Client& client, Recall recall);
-// LeaseKeeper::Forget. Runs before the lease is returned.
-Task<void> forget_lease(Client& client, InodeId inode);
-// The known inodes with names in the directory.
-std::vector<InodeId> inodes_in(const Client& client, InodeId directory);
-// Whether changes, locks or operations in progress need the inode's exclusive lease.
-bool is_busy(const Client& client, const Inode& inode);
-// Lowers exclusive leases that are not used for writing, so that other mounts can read without a recall.
-void lower_quiet_leases(Client& client);
+  // LeaseKeeper::Handler. Completes when the masters may continue.
+  Task<void> handle(Recall recall);
+  // LeaseKeeper::Forget. Runs before the lease is returned.
+  Task<void> forget_lease(InodeId inode);
+
+ private:
+  void forget_known(const Recall& recall);
+  Task<void> write_stored(Inode& inode);
+
+  const Parts parts_;
+  TellOpen tell_open_;
+};
 
 }  // namespace cairn

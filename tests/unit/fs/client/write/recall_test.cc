@@ -9,7 +9,7 @@ namespace cairn {
 namespace {
 
 Task<bool> handled(Client& client, Recall recall) {
-  co_await handle_recall(client, std::move(recall));
+  co_await client.recalls.handle(std::move(recall));
   co_return true;
 }
 
