@@ -1,4 +1,5 @@
 add_subdirectory(proto)
+add_subdirectory(redundancy)
 add_subdirectory(namespace)
 add_subdirectory(check)
 add_subdirectory(leases)

@@ -78,7 +78,7 @@ struct StatusReply {
   logTimeMs @3 :UInt64;
   inodes @4 :UInt64;
   appliedIndex @5 :UInt64;        # of the log entry that was applied last
-  defaultGoal @6 :UInt8;
+  defaultGoal @6 :UInt8 $as("Goal");
   health @7 :ChunkHealth;
   servers @8 :List(ServerStatus);
   sessions @9 :List(SessionStatus);

@@ -103,6 +103,13 @@ void read(uint64_t in, Id<Tag>& out) {
   out.value = in;
 }
 
+inline uint8_t wire_of(Goal goal) {
+  return goal.byte();
+}
+inline void read(uint8_t in, Goal& out) {
+  out = Goal::from_byte(in);
+}
+
 // Converts to both Data and Text.
 struct StringOnWire {
   const std::string& string;

@@ -16,6 +16,7 @@
 #include "common/base/result.h"
 #include "common/base/revoked_name.h"
 #include "common/base/units.h"
+#include "common/proto/goal.h"
 
 // Generated; needs the headers above.
 #include "common/proto/message_structs.h"
@@ -44,20 +45,6 @@ inline constexpr size_t kJournalEntriesMax = 1024;   // per JournalOp
 inline constexpr uint32_t kLayoutChunksMax = 1024;
 
 // ---------------------------------------------------------------- chunks (chunk.capnp)
-
-inline constexpr uint8_t kMaxGoal = 9;
-inline constexpr size_t kLabelsMax = 15;
-// A goal combines two numbers: how many copies a file should have, and a label that their chunkservers should have (0:
-// any chunkserver).
-constexpr uint8_t copies_of(uint8_t goal) {
-  return goal & 15;
-}
-constexpr uint8_t label_of(uint8_t goal) {
-  return goal >> 4;
-}
-constexpr uint8_t make_goal(uint8_t copies, uint8_t label) {
-  return static_cast<uint8_t>(copies | label << 4);
-}
 
 inline constexpr size_t kWriteRangesMax = 1024;  // per ChunkWriteManyRequest
 inline constexpr size_t kWrittenFilesMax = 256;  // per WriteFilesRequest

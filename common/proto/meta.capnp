@@ -175,7 +175,7 @@ struct CommitOp {
 
 struct SetGoalOp {
   inode @0 :UInt64 $as("InodeId");
-  goal @1 :UInt8;                 # 1 to kMaxGoal; 0: unchanged
+  goal @1 :UInt8 $as("Goal");     # 1 to kMaxGoal; 0: unchanged
   minCopies @2 :UInt8;            # 0: unchanged; never above the goal
   label @3 :Text $omitDefault;  # of preferred chunkservers; empty with a goal: any chunkserver
 }
@@ -187,7 +187,7 @@ struct ReleaseOrphansOp {
 struct GrantChunksOp {
   # Allocates chunks for future writes. The leader chooses the chunkservers, and the state machine ids and versions.
 
-  goal @0 :UInt8;                 # replicas of each chunk; 0: the cluster's default
+  goal @0 :UInt8 $as("Goal");     # replicas of each chunk; 0: the cluster's default
   minCopies @1 :UInt8;            # 0: the cluster's default
   placements @2 :List(List(UInt64)) $as("ServerId");
   # the servers of each chunk; clients send empty lists, which the leader fills in

@@ -68,7 +68,7 @@ struct Attributes {
   btime @12 :Int64;
   change @13 :UInt64;             # increases with every change of the inode; directories: also of their entries
   dataChange @14 :UInt64;         # increases when data or size change
-  goal @15 :UInt8;                # desired number of replicas and a label, see make_goal() in messages.h
+  goal @15 :UInt8 $as("Goal");    # desired number of replicas and a label, see goal.h
   minCopies @16 :UInt8;           # fsync fails with fewer replicas
   noXattrs @17 :Bool;             # true: no extended attributes, and therefore no ACL; false: unknown
   writerAhead @18 :Bool;          # the writer may have more data on disk than is reported here (CommitOp.staysAhead)

@@ -38,13 +38,12 @@ Task<int> show_goal(RealWorld& world, MountedFile file, const std::string& path,
   if (!info) co_return complain("goal get " + path, info.error());
   if (json) {
     print_json({{"path", path},
-                {"goal", copies_of(info->attributes.goal)},
+                {"goal", info->attributes.goal.copies()},
                 {"label", info->label},
                 {"min_copies", info->attributes.min_copies}});
   } else {
     const std::string label = info->label.empty() ? "" : "@" + info->label;
-    print_line("{}: goal {}{}, at least {}", path, copies_of(info->attributes.goal), label,
-               info->attributes.min_copies);
+    print_line("{}: goal {}{}, at least {}", path, info->attributes.goal.copies(), label, info->attributes.min_copies);
   }
   co_return kExitOk;
 }

@@ -66,7 +66,7 @@ boost::json::object json_of(const std::string& path, const InfoReply& info) {
           {"type", type_name(a.type)},
           {"size", a.size},
           {"allocated_bytes", a.allocated_bytes},
-          {"goal", copies_of(a.goal)},
+          {"goal", a.goal.copies()},
           {"label", info.label},
           {"min_copies", a.min_copies},
           {"chunks_total", info.chunks_total},
@@ -78,7 +78,7 @@ void print(const std::string& path, const InfoReply& info, bool incomplete) {
   const Attributes& a = info.attributes;
   const std::string label = info.label.empty() ? "" : "@" + info.label;
   print_line("{}: {}, inode {}, {} ({} bytes), goal {}{}, at least {}", path, type_name(a.type), a.inode,
-             human_bytes(a.size), a.size, copies_of(a.goal), label, a.min_copies);
+             human_bytes(a.size), a.size, a.goal.copies(), label, a.min_copies);
   if (incomplete) print_line("the file was just written: the list of chunks may be incomplete");
   if (info.chunks_total == 0) return;
   TextTable table({"CHUNK", "ID", "VERSION", "STATE", "REPLICAS"});

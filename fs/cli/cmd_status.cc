@@ -96,7 +96,7 @@ boost::json::object json_of(const StatusReply& status, const SeenGroup& group) {
           {"term", status.term},
           {"inodes", status.inodes},
           {"applied_index", status.applied_index},
-          {"default_goal", copies_of(status.default_goal)},
+          {"default_goal", status.default_goal.copies()},
           {"chunks", std::move(chunks)},
           {"repair",
            {{"last_copies", repair.last_copies},
@@ -179,7 +179,7 @@ void print_versions(const StatusReply& status, const SeenGroup& group) {
 
 void print(const StatusReply& status, const SeenGroup& group) {
   print_line("cluster {}, {}, {} files and directories, goal {}\n", status.cluster, status.program, status.inodes,
-             copies_of(status.default_goal));
+             status.default_goal.copies());
   print_masters(group);
   print_line("");
   const bool labelled =

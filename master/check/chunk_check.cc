@@ -115,16 +115,17 @@ void ChunkCheck::count_listed(keys::Kind kind, std::string_view key) {
 
 void ChunkCheck::judge_copies(ChunkId id, const ChunkRecord& chunk) {
   if (chunk.refs == 0) return;
-  const uint32_t copies = chunk.current_copies();
+  const Redundancy redundancy = chunk.redundancy();
   const std::string from = "the data from byte " + std::to_string(chunk.index * kChunkSizeBytes) + " on";
-  if (copies == 0) {
+  if (!redundancy.is_readable()) {
     findings_.add(
         {.what = "no-copy", .text = from + " is on no chunkserver: chunk " + to_string(id), .inode = chunk.owner});
-  } else if (copies < chunk.min_copies) {
+  } else if (redundancy.is_under_minimum()) {
     findings_.add({.weight = Finding::Weight::kNote,
                    .what = "few-copies",
-                   .text = from + " has " + std::to_string(copies) + " copies, fewer than the minimum of " +
-                           std::to_string(chunk.min_copies) + "; the master creates more when it can",
+                   .text = from + " has " + std::to_string(redundancy.copies()) +
+                           " copies, fewer than the minimum of " + std::to_string(chunk.min_copies) +
+                           "; the master creates more when it can",
                    .inode = chunk.owner});
   } else if (const std::string fault = audit_.fault_of(chunk); !fault.empty()) {
     findings_.add({.weight = Finding::Weight::kNote,

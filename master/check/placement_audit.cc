@@ -47,13 +47,14 @@ PlacementAudit::PlacementAudit(const std::vector<std::pair<ServerId, ServerRecor
       rules_(view_of(servers, labels, answering)) {}
 
 std::string PlacementAudit::fault_of(const ChunkRecord& chunk) const {
-  if (label_of(chunk.goal) != 0 && !knows_labels_) return {};
+  if (chunk.goal.label() != 0 && !knows_labels_) return {};
+  auto is_up = [this](ServerId id) { return rules_.view().is_alive(id); };
+  if (chunk.redundancy(is_up).is_under_goal()) return {};  // the missing copies come first
   std::vector<const ServerView*> copies;
   for (const ReplicaRecord& replica : chunk.replicas) {
-    const ServerView* server = rules_.view().find(replica.server);
-    if (server && server->is_alive() && replica.state == ReplicaState::kCurrent) copies.push_back(server);
+    if (replica.state == ReplicaState::kCurrent && is_up(replica.server))
+      copies.push_back(rules_.view().find(replica.server));
   }
-  if (copies.size() < copies_of(chunk.goal)) return {};  // the missing copies come first
   const std::optional<Objection> worst = rules_.avoidable(copies, chunk.goal);
   if (!worst) return {};
   const Objection unavoidable = rules_.unavoidable(chunk.goal);

@@ -400,7 +400,7 @@ Task<Result<void>> Chunks::resolve_label(SetGoalOp& op) {
   if (op.label.empty()) co_return Result<void>();
   Result<uint8_t> number = co_await number_of_label(parts_->room, std::exchange(op.label, {}));
   if (!number) co_return number.error();
-  op.goal = make_goal(copies_of(op.goal), *number);
+  op.goal = op.goal.with_label(*number);
   parts_->repair.goals_change();
   co_return Result<void>();
 }

@@ -56,7 +56,7 @@ Task<void> KeptDumps::run(uint64_t leadership) {
 
 Task<Result<std::shared_ptr<KeptDumps::Chunk>>> KeptDumps::next_chunk(InodeId inode, uint64_t index) {
   // One copy is better than none.
-  const ChooseRequest choose{.count = room_.core.machine().cluster().default_goal, .count_min = 1};
+  const ChooseRequest choose{.count = room_.core.machine().cluster().default_goal.servers_needed(), .count_min = 1};
   Result<std::vector<ServerId>> chosen =
       choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
   if (!chosen) co_return chosen.error();

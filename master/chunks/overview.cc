@@ -20,9 +20,9 @@ Overview::Overview(const ChunkRoom& room, const DownCopies& down, const Repair& 
       refused_(refused),
       forecast_(forecast) {}
 
-std::string Overview::label_of_goal(uint8_t goal) const {
+std::string Overview::label_of_goal(Goal goal) const {
   const std::vector<std::string> labels = room_.core.machine().cluster().labels;
-  const size_t number = label_of(goal);
+  const size_t number = goal.label();
   return number == 0 || number > labels.size() ? std::string() : labels[number - 1];
 }
 
@@ -111,8 +111,8 @@ std::vector<std::string> Overview::warnings() const {
                   "a single copy; if they are lost for good: cairn server drain ID...");
   }
   add_unnamed_places(out);
-  if (alive < cluster.default_goal) {
-    out.push_back("goal " + std::to_string(cluster.default_goal) + " but only " + std::to_string(alive) +
+  if (alive < cluster.default_goal.servers_needed()) {
+    out.push_back("goal " + std::to_string(cluster.default_goal.copies()) + " but only " + std::to_string(alive) +
                   " chunkservers are alive");
   }
   if (alive < cluster.default_min_copies) {
@@ -134,16 +134,15 @@ std::vector<std::string> Overview::warnings() const {
   return out;
 }
 
-std::pair<uint64_t, uint64_t> Overview::space(uint8_t goal, uint8_t min_copies) const {
-  const uint8_t copies = copies_of(goal);
-  const uint8_t label = label_of(goal);
+std::pair<uint64_t, uint64_t> Overview::space(Goal goal, uint8_t min_copies) const {
+  const uint8_t label = goal.label();
   const uint8_t least = room_.least_copies(min_copies);
   const ClusterView view = room_.servers.view();
   auto gets_chunks = [](const ServerView& server) {
     return server.takes_chunks() && server.free_bytes >= kLeastRoomBytes;
   };
   auto gets_first = [&](const ServerView& server) { return gets_chunks(server) && server.has_label(label); };
-  const bool by_label = std::ranges::count_if(view.servers(), gets_first) >= copies;
+  const bool by_label = std::ranges::count_if(view.servers(), gets_first) >= goal.servers_needed();
   std::vector<ServerId> servers;
   std::vector<uint64_t> total, room;
   for (const ServerView& server : view.servers()) {
@@ -154,10 +153,10 @@ std::pair<uint64_t, uint64_t> Overview::space(uint8_t goal, uint8_t min_copies) 
   }
   const uint32_t there = std::min<uint32_t>(least, static_cast<uint32_t>(total.size()));
   const uint64_t free =
-      std::max(storable_bytes(std::move(room), copies, least), balancer_.storable_when_level(servers, copies, least));
+      std::max(storable_bytes(std::move(room), goal, least), balancer_.storable_when_level(servers, goal, least));
   // Space that files have reserved and not written is not free for others.
   const uint64_t reserved = room_.core.machine().counters().reserved_bytes;
-  return {storable_bytes(std::move(total), copies, there), free - std::min(free, reserved)};
+  return {storable_bytes(std::move(total), goal, there), free - std::min(free, reserved)};
 }
 
 std::vector<ReplicaInfo> Overview::replicas(const ChunkRecord& chunk) const {

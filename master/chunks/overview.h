@@ -38,11 +38,11 @@ class Overview {
   std::vector<std::string> warnings() const;
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
   // servers that have it, and once they are full on all.
-  std::pair<uint64_t, uint64_t> space(uint8_t goal, uint8_t min_copies) const;
+  std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;
   // The time until the cluster is full, if files keep growing as they do now. Nullopt if that is not soon.
   std::optional<Duration> full_in() const { return forecast_.full_in(); }
   // The label that files with this goal prefer; empty if there is none.
-  std::string label_of_goal(uint8_t goal) const;
+  std::string label_of_goal(Goal goal) const;
 
  private:
   void add_unnamed_places(std::vector<std::string>& warnings) const;

@@ -60,4 +60,4 @@ cairn_library(master_namespace
     tree_records.cc
     tree_settings.cc
     tree_walk.cc
-  DEPS cairn::locks cairn::namespace_rules cairn::base)
+  DEPS cairn::master_redundancy cairn::locks cairn::namespace_rules cairn::base)

@@ -150,7 +150,7 @@ Usage usage_of(const InodeRecord& inode) {
   if (a.type == FileType::kDirectory) return {.directories = 1};
   return {.files = 1,
           .bytes = a.type == FileType::kRegular ? a.size : 0,
-          .stored_bytes = a.allocated_bytes * copies_of(a.goal)};
+          .stored_bytes = a.goal.stored_bytes(a.allocated_bytes)};
 }
 
 uint64_t reserved_to(const InodeRecord& inode) {

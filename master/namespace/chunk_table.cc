@@ -24,6 +24,22 @@ void add_first_garbage(Transaction& tx, ServerId server, ChunkId chunk, uint64_t
 
 }  // namespace
 
+uint64_t& counter_of(CounterRecord& counters, Redundancy::Level level) {
+  switch (level) {
+    case Redundancy::Level::kUnreadable:
+      return counters.lost;
+    case Redundancy::Level::kAtRisk:
+      return counters.one_copy;
+    case Redundancy::Level::kUnderGoal:
+      return counters.under_goal;
+    case Redundancy::Level::kOverGoal:
+      return counters.over_goal;
+    case Redundancy::Level::kAtGoal:
+      break;
+  }
+  return counters.healthy;
+}
+
 void count_chunk(CounterRecord& counters, const ChunkRecord& chunk, int64_t by) {
   auto add = [by](uint64_t& counter) { counter += static_cast<uint64_t>(by); };
   if (chunk.refs == 0) {
@@ -32,19 +48,7 @@ void count_chunk(CounterRecord& counters, const ChunkRecord& chunk, int64_t by) 
   }
   add(counters.chunks);
   if (chunk.state == ChunkState::kOpen) add(counters.open);
-  const uint32_t copies = chunk.current_copies();
-  const uint32_t wanted = copies_of(chunk.goal);
-  if (copies == 0) {
-    add(counters.lost);
-  } else if (copies > wanted) {
-    add(counters.over_goal);
-  } else if (copies == wanted) {
-    add(counters.healthy);
-  } else if (copies == 1) {
-    add(counters.one_copy);
-  } else {
-    add(counters.under_goal);
-  }
+  add(counter_of(counters, chunk.redundancy().level()));
 }
 
 Error chunk_conflict(ChunkId chunk, const char* what) {
@@ -54,7 +58,7 @@ Error chunk_conflict(ChunkId chunk, const char* what) {
 bool needs_attention(const ChunkRecord& chunk) {
   if (chunk.pending) return true;
   if (chunk.refs == 0) return false;
-  return chunk.current_copies() != copies_of(chunk.goal) || chunk.current_copies() != chunk.replicas.size();
+  return !chunk.redundancy().is_in_order();
 }
 
 void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {

@@ -44,6 +44,8 @@ Error chunk_conflict(ChunkId chunk, const char* what);
 
 // True if the chunk needs repair according to its record, or has a pending version bump.
 bool needs_attention(const ChunkRecord& chunk);
+// The number of files' chunks at this level.
+uint64_t& counter_of(CounterRecord& counters, Redundancy::Level level);
 // Adds the chunk to the counters, or with -1 subtracts it.
 void count_chunk(CounterRecord& counters, const ChunkRecord& chunk, int64_t by);
 

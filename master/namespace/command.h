@@ -19,6 +19,7 @@
 #include "common/base/result.h"
 #include "common/base/revoked_name.h"
 #include "common/proto/messages.h"
+#include "master/redundancy/redundancy.h"
 
 namespace cairn {
 
@@ -40,7 +41,7 @@ inline constexpr size_t kMaxGrantsPerOp = 1024;  // chunks in one GrantChunksOp
 struct MakeCluster {
   ClusterId cluster;
   uint32_t expected_servers = 0;      // for how many chunkservers the cluster was created; 0: unknown
-  uint8_t default_goal = 3;           // 1..kMaxGoal
+  uint8_t default_goal = 3;           // copies: 1..kMaxGoal
   uint8_t default_min_copies = 2;     // lowered to the goal and to expected_servers
   uint32_t session_ms = 10'000;       // log time between a session's last renewal and its end
   uint32_t delete_grace_ms = 60'000;  // log time between the removal of a chunk's record and the deletion of its data
@@ -76,12 +77,6 @@ struct RemoveServer { ServerId server; };
 
 // ---------------------------------------------------------------- chunks
 
-enum class ReplicaState : uint8_t {
-  kCurrent = 1,  // has all data of the chunk's version (of an open chunk: all synced data)
-  kJoining = 2,  // gets new writes of an open chunk, while older data is being copied (rule 6); not a copy
-  kBad = 3,      // had a wrong checksum
-  kMissing = 4,  // the server has reported that it does not have it
-};
 struct ReplicaSpec {
   ServerId server;
   ReplicaState state = ReplicaState::kCurrent;

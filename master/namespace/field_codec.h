@@ -16,6 +16,7 @@
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
+#include "common/proto/messages.h"
 
 namespace cairn {
 
@@ -77,6 +78,7 @@ class FieldEncoder {
   void one_fixed(uint32_t v) { out_.u32(v); }
   void one_fixed(uint64_t v) { out_.u64(v); }
   void one_fixed(int64_t v) { out_.i64(v); }
+  void one_fixed(Goal v) { out_.u8(v.byte()); }
   ByteWriter out_;
 };
 
@@ -158,6 +160,7 @@ class FieldDecoder {
   void one_fixed(uint32_t& v) { v = in_.u32(); }
   void one_fixed(uint64_t& v) { v = in_.u64(); }
   void one_fixed(int64_t& v) { v = in_.i64(); }
+  void one_fixed(Goal& v) { v = Goal::from_byte(in_.u8()); }
   ByteReader in_;
   const bool strict_;
   bool bad_ = false;

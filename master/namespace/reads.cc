@@ -296,8 +296,8 @@ Result<GarbagePage> Machine::due_garbage(ServerId server, uint64_t now_ms, uint3
                 const ChunkId id{keys::third_id(key)};
                 page.next = {.due_ms = keys::second_id(key), .chunk = ChunkId{id.value + 1}};
                 std::optional<ChunkRecord> chunk = reader.chunk(id);
-                const bool kept = chunk && (chunk->replica_on(server) || chunk->pending ||
-                                            chunk->current_copies() < chunk->min_copies);
+                const bool kept =
+                    chunk && (chunk->replica_on(server) || chunk->pending || chunk->redundancy().is_under_minimum());
                 std::optional<GarbageRecord> garbage = reader.garbage(server, id);
                 if (garbage && !kept) page.chunks.push_back({id, garbage->version, garbage->due_ms});
                 return true;

@@ -40,8 +40,8 @@ const ReplicaRecord* ChunkRecord::replica_on(ServerId server) const {
   return nullptr;
 }
 
-uint32_t ChunkRecord::current_copies() const {
-  return static_cast<uint32_t>(std::ranges::count(replicas, ReplicaState::kCurrent, &ReplicaRecord::state));
+Redundancy ChunkRecord::redundancy() const {
+  return redundancy([](ServerId) { return true; });
 }
 
 static void visit_ids(auto& io, auto& ids) {

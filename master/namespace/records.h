@@ -18,6 +18,7 @@
 #include "master/namespace/command.h"
 #include "master/namespace/reserved_ranges.h"
 #include "master/namespace/tree_records.h"
+#include "master/redundancy/redundancy.h"
 
 namespace cairn {
 
@@ -104,7 +105,7 @@ struct ChunkRecord {
   uint32_t refs = 0;             // number of ChunkRefs; 0: granted, not yet part of a file
   // Several files have shared the chunk. It then stays sealed, even if only one of them is left (ops/clone.cc).
   bool shared = false;
-  uint8_t goal = 0;
+  Goal goal = {};
   uint8_t min_copies = 0;  // fixed when it was granted
   uint32_t length = 0;     // as sealed; open: as last known
   uint32_t allocated_bytes = 0;
@@ -114,7 +115,15 @@ struct ChunkRecord {
   std::optional<PendingRaise> pending;
 
   const ReplicaRecord* replica_on(ServerId server) const;
-  uint32_t current_copies() const;  // replicas in state kCurrent
+  // According to the record alone, as if all servers were alive.
+  Redundancy redundancy() const;
+  // As if the servers for which `is_up(ServerId)` is false were dead.
+  Redundancy redundancy(const auto& is_up) const {
+    Redundancy judged(goal, min_copies);
+    for (const ReplicaRecord& replica : replicas)
+      judged.add(replica.state, is_up(replica.server) ? ServerHealth::kAlive : ServerHealth::kDead);
+    return judged;
+  }
   bool operator==(const ChunkRecord&) const = default;
 };
 
@@ -182,7 +191,8 @@ struct RestoreRecord {
 struct ClusterRecord {
   ClusterId cluster;
   uint32_t expected_servers = 0;
-  uint8_t default_goal = 0, default_min_copies = 0;
+  Goal default_goal = {};  // has no label
+  uint8_t default_min_copies = 0;
   uint32_t session_ms = 0, delete_grace_ms = 0;
   std::vector<CapabilityKey> keys;  // the current one first, then the previous one
   // New versions of chunks are above this, because lost masters may have used any lower one. 0: no recovery yet.
@@ -191,7 +201,7 @@ struct ClusterRecord {
   // The last entry that corrected the counters, or 0. Corrections that were calculated before it must not be applied.
   uint64_t totals_index = 0;
   bool balance_off = false;
-  std::vector<std::string> labels;  // of chunkservers; files refer to the first one as 1 (label_of)
+  std::vector<std::string> labels;  // of chunkservers; files refer to the first one as 1 (Goal::label)
   uint64_t revocations = 0;         // number of revocations so far
   std::vector<RevokedName> revoked;
   std::shared_ptr<const ExportRules> exports;  // null: open_to_all()

@@ -37,7 +37,7 @@ std::optional<TrashRecord> erase_entry(Transaction& tx, std::string key) {
 // For TrashRecord::bytes and stored_bytes.
 std::pair<uint64_t, uint64_t> trash_sizes(const InodeRecord& inode) {
   const Attributes& a = inode.attributes;
-  return {a.type == FileType::kRegular ? a.size : 0, a.allocated_bytes * copies_of(a.goal)};
+  return {a.type == FileType::kRegular ? a.size : 0, a.goal.stored_bytes(a.allocated_bytes)};
 }
 
 void correct_sizes(Transaction& tx, const InodeRecord& inode, TrashRecord entry) {

@@ -11,4 +11,4 @@ cairn_library(master_placement
     repair_queue.cc
     server_lottery.cc
     storable.cc
-  DEPS cairn::messages)
+  DEPS cairn::master_redundancy cairn::messages)

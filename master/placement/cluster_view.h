@@ -11,19 +11,13 @@
 
 #include "common/base/ids.h"
 #include "master/placement/domain.h"
+#include "master/redundancy/redundancy.h"
 
 namespace cairn {
 
 inline bool contains(std::span<const ServerId> servers, ServerId server) {
   return std::ranges::find(servers, server) != servers.end();
 }
-
-enum class ServerHealth : uint8_t {
-  kAlive = 1,   // answers
-  kSilent = 2,  // down for a moment: not used, but its copies still count
-  kGone = 3,    // down for longer than a restart takes: its copies count only next to others (repair_plan.h)
-  kDead = 4,    // out: down for so long that its chunks are copied elsewhere
-};
 
 struct ServerView {
   ServerId server;
@@ -68,6 +62,10 @@ class ClusterView {
   const ServerView* find(ServerId server) const {
     auto found = std::ranges::lower_bound(servers_, server, {}, &ServerView::server);
     return found != servers_.end() && found->server == server ? &*found : nullptr;
+  }
+  bool is_alive(ServerId server) const {
+    const ServerView* found = find(server);
+    return found != nullptr && found->is_alive();
   }
 
  private:

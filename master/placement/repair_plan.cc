@@ -4,12 +4,8 @@
 #include <tuple>
 #include <utility>
 
-#include "common/proto/messages.h"
-
 namespace cairn {
 namespace {
-
-using State = RepairReplica::State;
 
 constexpr uint64_t kTries = 3;  // how well copies can be spread depends on the first server
 // The percentage of its space that a server keeps free from copies that only improve the placement.
@@ -18,39 +14,33 @@ constexpr uint32_t kFreeForMoves = 5;
 // A chunk's replicas, grouped by their usefulness.
 struct Standing {
   const RepairChunk* chunk = nullptr;
+  Redundancy redundancy;
   std::vector<const ServerView*> sources;  // current and alive
   std::vector<ServerId> broken;            // bad or missing, on a live server
   std::vector<ServerId> dead;              // on dead or unknown servers
   std::vector<ServerId> named;
-  uint32_t copies = 0;  // those that count (see plan_repair)
   uint32_t takers = 0;  // servers with a replica that accept chunks
-
-  uint32_t wanted() const { return copies_of(chunk->goal); }
 };
 
 Standing stand(const ClusterView& view, const RepairChunk& chunk) {
-  Standing s{.chunk = &chunk};
-  uint32_t silent = 0;
-  uint32_t gone = 0;
+  Standing s{.chunk = &chunk, .redundancy = Redundancy(chunk.goal, /*min_copies=*/0)};
   for (const RepairReplica& replica : chunk.replicas) {
     s.named.push_back(replica.server);
     const ServerView* server = view.find(replica.server);
-    if (server == nullptr || server->health == ServerHealth::kDead) {
+    const ServerHealth health = server == nullptr ? ServerHealth::kDead : server->health;
+    s.redundancy.add(replica.state, health);
+    if (health == ServerHealth::kDead) {
       s.dead.push_back(replica.server);
       continue;
     }
     if (server->takes_chunks()) ++s.takers;
-    if (replica.state == State::kUnusable) {
-      if (server->is_alive()) s.broken.push_back(replica.server);
-    } else if (server->is_alive()) {
+    if (!server->is_alive()) continue;
+    if (replica.state == ReplicaState::kCurrent) {
       s.sources.push_back(server);
     } else {
-      ++(server->health == ServerHealth::kSilent ? silent : gone);
+      s.broken.push_back(replica.server);
     }
   }
-  // If a single copy can be reached, wait only briefly for another server, and not at all if several are down.
-  const bool waits = s.sources.size() > 1 || (gone == 0 && silent == 1);
-  s.copies = static_cast<uint32_t>(s.sources.size()) + (waits ? silent + gone : 0);
   return s;
 }
 
@@ -67,10 +57,10 @@ std::vector<const ServerView*> without(const std::vector<const ServerView*>& all
 }
 
 // The copy with the most reasons against its place, given the others.
-Choice worst(const std::vector<const ServerView*>& copies, uint8_t goal) {
+Choice worst(const std::vector<const ServerView*>& copies, Goal goal) {
   Choice worst;
   for (const ServerView* server : copies) {
-    const Choice choice = beside(*server, without(copies, server), label_of(goal));
+    const Choice choice = beside(*server, without(copies, server), goal.label());
     if (worst.server == nullptr || choice.against() > worst.against()) worst = choice;
   }
   return worst;
@@ -128,7 +118,7 @@ class Planner {
             .chunk = s.chunk->chunk,
             .version = s.chunk->version,
             .need = need_,
-            .copies = s.copies,
+            .copies = s.redundancy.expected_copies(),
             .bytes = s.chunk->bytes};
   }
 
@@ -145,7 +135,7 @@ class Planner {
   // The best server for another copy, given the copies that stay. With `worse`: only if it is better than that one.
   std::optional<Choice> target(const Standing& s, std::optional<ServerId> replaced, const Choice* worse = nullptr) {
     ChooseRequest request{.free_percent = need_ == RepairNeed::kMove ? kFreeForMoves : 0,
-                          .label = label_of(s.chunk->goal)};
+                          .label = s.chunk->goal.label()};
     for (ServerId server : s.named)
       (server == replaced ? request.excluded : request.members).push_back(server);
     // The chunk's writer would have to wait for a slow server.
@@ -184,7 +174,7 @@ class Planner {
   }
 
   void plan_open(const Standing& s) {
-    if (s.copies < s.wanted()) {
+    if (s.redundancy.copies_to_add() > 0) {
       copy_to_another(RepairStep::Kind::kJoin, s, first(s.dead, s.broken));
     } else if (const ServerView* moved = leaving(s)) {
       copy_to_another(RepairStep::Kind::kJoin, s, moved->server);
@@ -192,7 +182,7 @@ class Planner {
   }
 
   void plan_sealed(const Standing& s) {
-    if (s.copies < s.wanted()) {
+    if (s.redundancy.copies_to_add() > 0) {
       const ServerView* from = source(s);
       if (from != nullptr && !s.broken.empty() && is_free(s.broken.front(), s.chunk->bytes)) {
         copy(RepairStep::Kind::kCopy, s, from, s.broken.front(), std::nullopt);
@@ -202,11 +192,11 @@ class Planner {
       return;
     }
     // A server that is down may be lost, so its copy does not justify removing another one.
-    const bool enough_alive = s.sources.size() >= s.wanted();
+    const bool enough_alive = !s.redundancy.is_under_goal();
     std::optional<ServerId> useless = first(s.dead, s.broken);
     if (useless && enough_alive) {
       drop(s, *useless);
-    } else if (s.sources.size() > s.wanted()) {
+    } else if (s.redundancy.is_over_goal()) {
       drop(s, surplus(s));
     } else if (const ServerView* moved = leaving(s)) {
       copy_to_another(RepairStep::Kind::kCopy, s, moved->server);
@@ -234,7 +224,7 @@ class Planner {
   // The least useful copy. The id makes the choice unique.
   static ServerId surplus(const Standing& s) {
     auto rank = [&](const ServerView* server) {
-      const Choice choice = beside(*server, without(s.sources, server), label_of(s.chunk->goal));
+      const Choice choice = beside(*server, without(s.sources, server), s.chunk->goal.label());
       return std::tuple(server->draining, choice.against(), UINT64_MAX - server->room_bytes(),
                         UINT64_MAX - server->server.value);
     };
@@ -256,14 +246,14 @@ RepairRules::RepairRules(ClusterView view) : view_(std::move(view)) {
   takers_ = static_cast<size_t>(std::ranges::count_if(view_.servers(), &ServerView::takes_chunks));
 }
 
-Objection RepairRules::unavoidable(uint8_t goal) const {
-  auto [known, is_new] = unavoidable_.try_emplace(goal);
+Objection RepairRules::unavoidable(Goal goal) const {
+  auto [known, is_new] = unavoidable_.try_emplace(goal.byte());
   if (!is_new) return known->second;
   known->second = {.same_machine = true, .lacks_label = true, .shared_places = UINT32_MAX};
-  const ChooseRequest request{.count = copies_of(goal), .free_percent = kFreeForMoves, .label = label_of(goal)};
+  const ChooseRequest request{.count = goal.servers_needed(), .free_percent = kFreeForMoves, .label = goal.label()};
   for (uint64_t seed = 0; seed < kTries; ++seed) {
     Result<std::vector<Choice>> chosen = choose(view_, request, seed);
-    if (!chosen || chosen->size() < copies_of(goal)) return known->second;
+    if (!chosen || chosen->size() < goal.servers_needed()) return known->second;
     std::vector<const ServerView*> copies;
     for (const Choice& choice : *chosen)
       copies.push_back(choice.server);
@@ -272,22 +262,22 @@ Objection RepairRules::unavoidable(uint8_t goal) const {
   return known->second;
 }
 
-std::optional<Objection> RepairRules::avoidable(const std::vector<const ServerView*>& copies, uint8_t goal) const {
+std::optional<Objection> RepairRules::avoidable(const std::vector<const ServerView*>& copies, Goal goal) const {
   const Objection objection = worst(copies, goal).objection;
   return objection > unavoidable(goal) ? std::optional(objection) : std::nullopt;
 }
 
 std::optional<RepairNeed> RepairRules::need(const RepairChunk& chunk) const {
   const Standing s = stand(view_, chunk);
-  if (s.sources.empty()) return std::nullopt;
+  if (!s.redundancy.is_readable()) return std::nullopt;
   const bool another_takes = takers_ > s.takers;
-  if (s.copies < s.wanted()) {
+  if (s.redundancy.copies_to_add() > 0) {
     if (!another_takes && s.broken.empty()) return std::nullopt;
-    return s.sources.size() == 1 ? RepairNeed::kLastCopy : RepairNeed::kCopies;
+    return s.redundancy.survivable_losses() == 0 ? RepairNeed::kLastCopy : RepairNeed::kCopies;
   }
   if (leaving(s) != nullptr && another_takes) return RepairNeed::kMove;
-  if (chunk.open || s.sources.size() < s.wanted()) return std::nullopt;
-  const bool too_many = s.sources.size() > s.wanted() || !s.dead.empty() || !s.broken.empty();
+  if (chunk.open || s.redundancy.is_under_goal()) return std::nullopt;
+  const bool too_many = s.redundancy.is_over_goal() || !s.dead.empty() || !s.broken.empty();
   if (too_many || (another_takes && avoidable(s.sources, chunk.goal))) return RepairNeed::kMove;
   return std::nullopt;
 }
@@ -302,7 +292,9 @@ RepairPlan plan_repair(const RepairRules& rules, std::span<const RepairChunk> ch
   for (const RepairChunk& chunk : chunks) {
     if (std::optional<RepairNeed> need = rules.need(chunk)) planned.push_back({stand(rules.view(), chunk), *need});
   }
-  auto urgency = [](const Planned& p) { return std::tuple(p.need, p.standing.copies, p.standing.chunk->chunk); };
+  auto urgency = [](const Planned& p) {
+    return std::tuple(p.need, p.standing.redundancy.expected_copies(), p.standing.chunk->chunk);
+  };
   std::ranges::sort(planned, {}, urgency);
   Planner planner(rules, limits, seed);
   for (const Planned& p : planned)

@@ -14,21 +14,22 @@
 
 #include "common/base/ids.h"
 #include "common/base/units.h"
+#include "common/proto/messages.h"
 #include "master/placement/choose.h"
 #include "master/placement/cluster_view.h"
+#include "master/redundancy/redundancy.h"
 
 namespace cairn {
 
 struct RepairReplica {
-  enum class State : uint8_t { kCurrent, kUnusable };  // kUnusable: bad, missing or incomplete
   ServerId server;
-  State state = State::kCurrent;
+  ReplicaState state = ReplicaState::kCurrent;
 };
 struct RepairChunk {
   ChunkId chunk;
   uint64_t version = 0;
   bool open = false;   // being written by a session
-  uint8_t goal = 0;    // copies and label (copies_of, label_of)
+  Goal goal = {};
   uint32_t bytes = 0;  // size of a copy
   std::vector<RepairReplica> replicas;
 };
@@ -49,14 +50,14 @@ class RepairRules {
   // Nullopt if the chunk is in order, or cannot be repaired now.
   std::optional<RepairNeed> need(const RepairChunk& chunk) const;
   // The worst objection that cannot be avoided among the copies of a chunk with this goal.
-  Objection unavoidable(uint8_t goal) const;
+  Objection unavoidable(Goal goal) const;
   // The worst objection to one of these copies if other servers would be better, otherwise nullopt.
-  std::optional<Objection> avoidable(const std::vector<const ServerView*>& copies, uint8_t goal) const;
+  std::optional<Objection> avoidable(const std::vector<const ServerView*>& copies, Goal goal) const;
 
  private:
   ClusterView view_;
   size_t takers_ = 0;  // servers that accept chunks, whatever their free space
-  mutable std::map<uint8_t, Objection> unavoidable_;
+  mutable std::map<uint8_t, Objection> unavoidable_;  // by Goal::byte()
 };
 
 struct RepairStep {
@@ -88,8 +89,7 @@ struct RepairPlan {
 };
 
 // Plans at most one step per chunk. The most urgent chunks come first, and among them those with the fewest copies.
-// - Copies are current replicas. Those on servers that are down (but not dead) count if at least two others can be
-//   reached, or if only one server is down, and only for a moment.
+// - Redundancy::copies_to_add() decides whether a chunk has too few copies, or waits for servers that are down.
 // - Too few copies: a bad or missing replica is copied again on its server; otherwise another server gets a copy.
 // - Enough copies: replicas on dead servers, and bad ones, are removed; then those above the goal, first on a server
 //   that is being drained, then where copies are too close to each other, then where the least space is free.

@@ -5,11 +5,12 @@
 
 namespace cairn {
 
-uint64_t storable_bytes(std::vector<uint64_t> rooms, uint32_t goal, uint32_t min_copies) {
+uint64_t storable_bytes(std::vector<uint64_t> rooms, Goal goal, uint32_t min_copies) {
   std::erase(rooms, 0);
   std::ranges::sort(rooms, std::greater<>());
-  size_t copies = std::min<size_t>(std::max<uint32_t>(goal, 1), rooms.size());
-  const size_t copies_min = std::clamp<uint32_t>(min_copies, 1, std::max<uint32_t>(goal, 1));
+  const uint32_t copies_max = std::max<uint32_t>(goal.copies(), 1);
+  size_t copies = std::min<size_t>(copies_max, rooms.size());
+  const size_t copies_min = std::clamp<uint32_t>(min_copies, 1, copies_max);
   uint64_t total = 0;
   while (copies >= copies_min) {
     // Servers with more space than all others can match get a copy of everything, and have space left.

@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <vector>
 
+#include "common/proto/messages.h"
+
 namespace cairn {
 
 // `rooms`: the free bytes of each server. Each byte is stored on `goal` servers; when too few have space left, on
 // fewer, but on at least `min_copies`. Assumes that servers with more free space are filled first, as choose() does.
-uint64_t storable_bytes(std::vector<uint64_t> rooms, uint32_t goal, uint32_t min_copies);
+uint64_t storable_bytes(std::vector<uint64_t> rooms, Goal goal, uint32_t min_copies);
 
 }  // namespace cairn

@@ -54,7 +54,7 @@ void add_nearly_full(std::vector<std::string>& out, const std::vector<const Serv
 
 }  // namespace
 
-std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers, uint32_t goal, uint32_t min_copies) {
+std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies) {
   std::vector<std::string> out;
   std::vector<const ServerStatus*> full, nearly;
   size_t alive = 0;
@@ -80,9 +80,9 @@ std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers,
   if (alive >= min_copies && with_room < min_copies) {
     out.push_back(fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers have free space, {} are needed", with_room,
                               min_copies));
-  } else if (alive >= goal && with_room < goal) {
+  } else if (alive >= goal.servers_needed() && with_room < goal.servers_needed()) {
     out.push_back(fmt::format("new files get fewer copies than their goal {}: only {} chunkservers have free space",
-                              goal, with_room));
+                              goal.copies(), with_room));
   }
   return out;
 }

@@ -12,6 +12,6 @@ namespace cairn {
 // Lists failed data directories, and chunkservers that are full (no space for another chunk) or nearly so (less than a
 // tenth is free). Also warns if new data can no longer be written with `min_copies` or `goal` copies. Ignores
 // chunkservers that are down, because there are other warnings for them.
-std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers, uint32_t goal, uint32_t min_copies);
+std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies);
 
 }  // namespace cairn

@@ -368,7 +368,7 @@ Task<Result<StatFsReply>> MetaService::stat_fs(StatFsRequest request, RpcRequest
   StatFsReply reply;
   // For a directory, this is `df`. For a file, it is the space that fallocate may reserve, also on servers without the
   // label.
-  const uint8_t goal = attributes->type == FileType::kDirectory ? attributes->goal : copies_of(attributes->goal);
+  const Goal goal = attributes->type == FileType::kDirectory ? attributes->goal : attributes->goal.with_label(0);
   std::tie(reply.total_bytes, reply.free_bytes) = chunks_.overview().space(goal, attributes->min_copies);
   reply.inodes = core_.machine().counters().inodes;
   reply.inodes_free = decisions_.room_for_inodes();

@@ -159,9 +159,9 @@ void Trees::refused(const Error& error) {
 
 // ---------------------------------------------------------------- reports
 
-Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, uint8_t goal, StatFsReply space) {
+Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, StatFsReply space) {
   const TreeCounters trees = core_.machine().counters().trees;
-  const uint64_t trash_bytes = trees.trash_stored_bytes / std::max<uint8_t>(copies_of(goal), 1);
+  const uint64_t trash_bytes = goal.data_bytes(trees.trash_stored_bytes);
   if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
   if (trees.limited_trees == 0) co_return space;
   auto ask = [request, space](Machine& machine, ReadMode mode) {

@@ -36,7 +36,7 @@ class Trees {
   void refused(const Error& error);
 
   // Adds the trash to the free space, and applies the limits of trees.
-  Task<Result<StatFsReply>> adjust_space(StatFsRequest request, uint8_t goal, StatFsReply space);
+  Task<Result<StatFsReply>> adjust_space(StatFsRequest request, Goal goal, StatFsReply space);
   Task<std::vector<std::string>> warnings();
 
  private:

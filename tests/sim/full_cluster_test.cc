@@ -145,7 +145,7 @@ TEST_F(FullCluster, AnOpenChunkMovesOffFullServers) {
   EXPECT_LT(cluster.simulator().now() - began, 20s);
   EXPECT_LT(highest_version(cluster), 6u);
   const ChunkRecord after = cluster.master_server()->machine().chunks(ChunkId{}, 1)->front().chunk;
-  EXPECT_EQ(after.current_copies(), 3u);
+  EXPECT_EQ(after.redundancy().copies(), 3u);
   for (const ReplicaRecord& replica : after.replicas)
     EXPECT_EQ(before.replica_on(replica.server), nullptr);
   for (uint64_t at : {uint64_t{0}, 5 * kMiB, 5 * kMiB + (kLines - 1) * kLine}) {
@@ -196,7 +196,7 @@ class TwoFullServers : public FullCluster {
       EXPECT_TRUE(flatten(*read).view() == content_at(at, kMiB));
     }
     const ChunkRecord chunk = cluster.master_server()->machine().chunks(ChunkId{}, 1)->front().chunk;
-    EXPECT_EQ(chunk.current_copies(), 2u);
+    EXPECT_EQ(chunk.redundancy().copies(), 2u);
     EXPECT_FALSE(chunk.pending);
   }
 

@@ -34,8 +34,8 @@ void GrantPool::return_inherited() {
   give_back(chunks);
 }
 
-Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimePoint deadline) {
-  Kind& kind = kinds_.try_emplace({goal, min_copies}, world_.executor()).first->second;
+Task<Result<ChunkGrant>> GrantPool::take(Goal goal, uint8_t min_copies, TimePoint deadline) {
+  Kind& kind = kinds_.try_emplace({goal.byte(), min_copies}, world_.executor()).first->second;
   uint64_t rounds = kind.rounds;
   TimePoint until = std::min(world_.clock().now() + kServersWait, deadline);
   Error too_late(ErrorCode::kTimeout, "the masters did not assign a chunk in time");
@@ -71,14 +71,14 @@ Task<Result<ChunkGrant>> GrantPool::take(uint8_t goal, uint8_t min_copies, TimeP
   co_return std::move(*grant);
 }
 
-Task<Result<ChunkGrant>> GrantPool::exchange(ChunkId unusable, uint8_t goal, uint8_t min_copies, TimePoint deadline) {
+Task<Result<ChunkGrant>> GrantPool::exchange(ChunkId unusable, Goal goal, uint8_t min_copies, TimePoint deadline) {
   Result<ChunkGrant> grant = co_await take(goal, min_copies, deadline);
   if (grant) give_back({unusable});
   co_return grant;
 }
 
-Task<void> GrantPool::refill(uint8_t goal, uint8_t min_copies) {
-  Kind& kind = kinds_.at({goal, min_copies});
+Task<void> GrantPool::refill(Goal goal, uint8_t min_copies) {
+  Kind& kind = kinds_.at({goal.byte(), min_copies});
   GrantChunksOp op{.goal = goal, .min_copies = min_copies, .avoid = servers_.silent_servers()};
   // Only the number of placements matters: the leader chooses the servers.
   op.placements.resize(kind.batch + std::exchange(kind.unserved, 0));

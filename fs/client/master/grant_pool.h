@@ -25,9 +25,9 @@ class GrantPool {
  public:
   GrantPool(World& world, MasterLink& master, const ServerPool& servers);
   // At the deadline, fails with kNoSpace if the chunkservers are full, or with kTimeout if no master has responded.
-  Task<Result<ChunkGrant>> take(uint8_t goal, uint8_t min_copies, TimePoint deadline);
+  Task<Result<ChunkGrant>> take(Goal goal, uint8_t min_copies, TimePoint deadline);
   // Takes another chunk, and returns `unusable`, which cannot be written.
-  Task<Result<ChunkGrant>> exchange(ChunkId unusable, uint8_t goal, uint8_t min_copies, TimePoint deadline);
+  Task<Result<ChunkGrant>> exchange(ChunkId unusable, Goal goal, uint8_t min_copies, TimePoint deadline);
   // Returns chunks that are not needed, even if they contain data. Runs in the background.
   void give_back(const std::vector<ChunkId>& chunks);
   // A commit has made the chunk part of a file.
@@ -59,7 +59,7 @@ class GrantPool {
     uint32_t unserved = 0;            // waiters for which the last answer had no chunk
     uint64_t rounds = 0;              // number of answers so far
   };
-  Task<void> refill(uint8_t goal, uint8_t min_copies);
+  Task<void> refill(Goal goal, uint8_t min_copies);
   // Removes the next usable grant from the pool, and returns unusable ones before it to the master.
   std::optional<ChunkGrant> next(Kind& kind);
   // False if the grant is old, or if one of its servers has become silent or slow since it was requested. If the server

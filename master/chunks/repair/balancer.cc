@@ -125,7 +125,7 @@ bool Balancer::frees_room() const {
   return moves_some() || rests_since_ <= room_.need.began();  // no pass since writers began to wait
 }
 
-uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, uint8_t copies, uint8_t min_copies) const {
+uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, Goal goal, uint8_t min_copies) const {
   const CounterRecord counters = room_.core.machine().counters();
   if (!moves_some() || room_.core.machine().cluster().balance_off) return 0;
   const uint64_t bytes_of_chunk = counters.allocated_bytes / std::max<uint64_t>(counters.chunks, 1);
@@ -142,10 +142,10 @@ uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, uin
                        .movable_bytes = chunks,
                        .missing_bytes = counters.allocated_bytes - std::min(counters.allocated_bytes, chunks)});
   }
-  if (counted.size() <= copies) return 0;  // each chunk is on all of them
+  if (counted.size() <= goal.servers_needed()) return 0;  // each chunk is on all of them
   std::vector<uint64_t> rooms = levelled(counted);
   std::erase_if(rooms, [](uint64_t room) { return room < kLeastRoomBytes; });
-  return storable_bytes(std::move(rooms), copies, min_copies);
+  return storable_bytes(std::move(rooms), goal, min_copies);
 }
 
 Task<void> Balancer::run(uint64_t leadership) {
@@ -234,26 +234,26 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
     std::vector<RepairStep> found;
     std::set<ChunkId> shared;
     if (!from || !to) return found;
+    auto is_up = [&](ServerId id) { return view.is_alive(id); };
     for (const ChunkEntry& entry : *entries) {
       const ChunkRecord& chunk = entry.chunk;
       const bool at_rest = chunk.state == ChunkState::kSealed && chunk.refs > 0 && !chunk.pending;
       if (!at_rest || chunk.replica_on(move.to) || running.contains(entry.id)) continue;
+      const Redundancy redundancy = chunk.redundancy(is_up);
+      if (!redundancy.is_in_order()) continue;
       std::vector<const ServerView*> others;
-      bool sound = chunk.current_copies() == copies_of(chunk.goal) && chunk.replicas.size() == chunk.current_copies();
       for (const ReplicaRecord& replica : chunk.replicas) {
-        const ServerView* server = view.find(replica.server);
-        sound = sound && server && server->is_alive();
-        if (sound && server != from) others.push_back(server);
+        if (replica.server != move.from) others.push_back(view.find(replica.server));
       }
-      const uint8_t label = label_of(chunk.goal);
-      if (!sound || objection_to(*to, others, label) > objection_to(*from, others, label)) continue;
+      const uint8_t label = chunk.goal.label();
+      if (objection_to(*to, others, label) > objection_to(*from, others, label)) continue;
       if (chunk.shared) shared.insert(entry.id);
       found.push_back({.chunk = entry.id,
                        .version = chunk.version,
                        .source = move.from,
                        .target = move.to,
                        .replaced = move.from,
-                       .copies = chunk.current_copies(),
+                       .copies = redundancy.copies(),
                        .bytes = chunk.allocated_bytes});
     }
     std::ranges::sort(found, std::greater<>(),

@@ -23,7 +23,7 @@ bool is_as_good(const ClusterView& view, const ChunkRecord& chunk, const RepairS
     const ServerView* member = view.find(replica.server);
     if (member && replica.server != step.replaced) staying.push_back(member);
   }
-  const uint8_t label = label_of(chunk.goal);
+  const uint8_t label = chunk.goal.label();
   return beside(*server, staying, label).against() <= beside(*other, staying, label).against();
 }
 
@@ -104,7 +104,7 @@ Task<std::optional<RepairStep>> Families::follower(RepairStep moved, ChunkId rel
   RepairStep step = moved;
   step.chunk = relative;
   step.version = chunk->version;
-  step.copies = chunk->current_copies();
+  step.copies = chunk->redundancy().copies();
   step.bytes = chunk->allocated_bytes;
   co_return step;
 }

@@ -27,11 +27,8 @@ std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry
                      .goal = chunk.goal,
                      .bytes = chunk.allocated_bytes,
                      .replicas = {}};
-  for (const ReplicaRecord& replica : chunk.replicas) {
-    const bool current = replica.state == ReplicaState::kCurrent;
-    repair.replicas.push_back({.server = replica.server,
-                               .state = current ? RepairReplica::State::kCurrent : RepairReplica::State::kUnusable});
-  }
+  for (const ReplicaRecord& replica : chunk.replicas)
+    repair.replicas.push_back({.server = replica.server, .state = replica.state});
   return repair;
 }
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "master/chunks/servers/down_copies.h"
-
 namespace cairn {
 
 namespace {
@@ -36,25 +34,18 @@ Servers servers_without(const ServerTable& table, std::vector<ServerId> stopping
   return servers;
 }
 
-// If the goal leaves no copy to spare (goal 2 and min_copies 2), one copy may be missing as long as writers can use
-// another chunkserver instead. Otherwise such files would never let a server stop.
-bool stays_writable(const ChunkRecord& chunk, uint32_t copies, const std::vector<ServerId>& takers) {
-  const uint32_t goal = copies_of(chunk.goal);
-  const uint32_t least = std::min<uint32_t>(chunk.min_copies, std::max(goal, 2u) - 1);
-  const auto others = std::ranges::count_if(takers, [&](ServerId taker) { return chunk.replica_on(taker) == nullptr; });
-  return copies >= least && copies + static_cast<uint64_t>(others) >= chunk.min_copies;
-}
-
 void judge(const ChunkRecord& chunk, const Servers& servers, ServerId of, CheckStopReply& reply) {
-  const ChunkRecord now = without_copies_on(servers.missing, chunk);
-  const auto first = std::ranges::find_if(now.replicas, [&](const ReplicaRecord& replica) {
-    return replica.state == ReplicaState::kCurrent && contains(servers.stopping, replica.server);
+  auto is_up = [&](ServerId id) { return !contains(servers.missing, id); };
+  const auto first = std::ranges::find_if(chunk.replicas, [&](const ReplicaRecord& replica) {
+    return replica.state == ReplicaState::kCurrent && is_up(replica.server) &&
+           contains(servers.stopping, replica.server);
   });
-  if (chunk.refs == 0 || first == now.replicas.end() || first->server != of) return;
+  if (chunk.refs == 0 || first == chunk.replicas.end() || first->server != of) return;
   ++reply.chunks;
-  const uint32_t copies = without_copies_on(servers.stopping, now).current_copies();
-  if (copies > 0 && stays_writable(chunk, copies, servers.takers)) return;
-  ++(copies == 0 ? reply.unreadable : reply.unwritable);
+  const Redundancy after = chunk.redundancy([&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); });
+  const auto others = std::ranges::count_if(servers.takers, [&](ServerId id) { return !chunk.replica_on(id); });
+  if (after.is_writable(static_cast<uint64_t>(others))) return;
+  ++(after.is_readable() ? reply.unwritable : reply.unreadable);
   name(reply.inodes, chunk.owner);
   for (const ReplicaRecord& replica : chunk.replicas) {
     if (replica.state == ReplicaState::kCurrent && contains(servers.missing, replica.server))

@@ -13,14 +13,6 @@ constexpr Duration kCountAgain = std::chrono::seconds(2);
 constexpr int kPauseAfterCount = 10;  // times the duration of the count
 }  // namespace
 
-ChunkRecord without_copies_on(std::span<const ServerId> servers, ChunkRecord chunk) {
-  for (ReplicaRecord& replica : chunk.replicas) {
-    if (replica.state == ReplicaState::kCurrent && contains(servers, replica.server))
-      replica.state = ReplicaState::kMissing;
-  }
-  return chunk;
-}
-
 ChunkHealth health_of(const CounterRecord& counters) {
   return {.total = counters.chunks,
           .healthy = counters.healthy,
@@ -99,10 +91,12 @@ Task<void> DownCopies::count(size_t index, uint64_t leadership) {
     auto ask = [server, before, page](Machine& machine) mutable -> Result<Page> {
       Result<std::vector<ChunkEntry>> entries = machine.chunks_on(server, page.last, kListedAtOnce);
       if (!entries) return entries.error();
-      for (ChunkEntry& entry : *entries) {
-        const ChunkRecord with = without_copies_on(before, std::move(entry.chunk));
-        count_chunk(page.change, with, -1);
-        count_chunk(page.change, without_copies_on({&server, 1}, with), 1);
+      auto was_up = [&](ServerId id) { return !contains(before, id); };
+      auto is_up = [&](ServerId id) { return id != server && was_up(id); };
+      for (const ChunkEntry& entry : *entries) {
+        if (entry.chunk.refs == 0) continue;  // granted, but not used by a file
+        --counter_of(page.change, entry.chunk.redundancy(was_up).level());
+        ++counter_of(page.change, entry.chunk.redundancy(is_up).level());
       }
       page.last = entries->size() < kListedAtOnce ? ChunkId{} : entries->back().id;
       return page;

@@ -9,7 +9,6 @@
 #pragma once
 
 #include <cstddef>
-#include <span>
 #include <vector>
 
 #include "common/proto/messages.h"
@@ -17,9 +16,6 @@
 #include "master/chunks/chunk_room.h"
 
 namespace cairn {
-
-// The record as if these servers had lost their copies.
-ChunkRecord without_copies_on(std::span<const ServerId> servers, ChunkRecord chunk);
 
 // Chunks of files, by their number of copies according to these totals.
 ChunkHealth health_of(const CounterRecord& counters);

@@ -16,14 +16,10 @@ std::string loss_of(const RemoveServerReply& found) {
   return text + (found.lost_inodes.size() > 5 ? " ...)" : ")");
 }
 // Only copies that can be read now count, because other servers may be lost, too.
-bool only_copy(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
-  bool here = false;
-  for (const ReplicaRecord& replica : chunk.replicas) {
-    if (replica.state != ReplicaState::kCurrent) continue;
-    if (replica.server == server) here = true;
-    if (replica.server != server && servers.alive(replica.server)) return false;
-  }
-  return here;
+bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
+  const Redundancy with = chunk.redundancy([&](ServerId id) { return id == server || servers.alive(id); });
+  const Redundancy without = chunk.redundancy([&](ServerId id) { return id != server && servers.alive(id); });
+  return with.is_readable() && !without.is_readable();
 }
 }  // namespace
 
@@ -48,7 +44,7 @@ Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerReque
     for (const ChunkEntry& entry : *page) {
       if (entry.chunk.refs == 0) continue;  // granted, but not used by a file
       ++found.chunks;
-      if (!only_copy(room.servers, entry.chunk, request.server)) continue;
+      if (!is_lost_with(room.servers, entry.chunk, request.server)) continue;
       ++found.lost;
       bool named = std::ranges::find(found.lost_inodes, entry.chunk.owner) != found.lost_inodes.end();
       if (!named && found.lost_inodes.size() < kLostFilesNamedMax) found.lost_inodes.push_back(entry.chunk.owner);

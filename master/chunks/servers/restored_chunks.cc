@@ -140,7 +140,7 @@ Task<Result<RestoreStatusReply>> RestoredChunks::status(RestoreStatusRequest req
       if (page->empty()) break;
       after = page->back().id;
       for (ChunkEntry& entry : *page) {
-        bool gone = entry.chunk.refs > 0 && entry.chunk.current_copies() == 0;
+        bool gone = entry.chunk.refs > 0 && !entry.chunk.redundancy().is_readable();
         if (gone && lost.size() < kLostShownMax) lost.push_back(std::move(entry));
       }
     }

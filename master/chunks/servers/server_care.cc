@@ -13,7 +13,7 @@ namespace {
 constexpr size_t kLabelBytesMax = 32;
 
 // The reason why the server's chunks cannot all move to other servers; empty if they can.
-std::string what_hinders(const ClusterView& view, ServerId leaving, uint8_t goal) {
+std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal) {
   uint64_t room = 0;
   size_t others = 0;
   uint64_t used = 0;
@@ -25,9 +25,9 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, uint8_t goal
       room += server.room_bytes();
     }
   }
-  if (others < goal) {
+  if (others < goal.servers_needed()) {
     return fmt::format("only {} other chunkservers accept chunks: files with goal {} stay on it until there are more",
-                       others, goal);
+                       others, goal.copies());
   }
   if (room < used)
     return "the other chunkservers have too little free space for its chunks: add chunkservers or disks, or delete "
@@ -66,7 +66,7 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerR
   log_info("master.server_care", "server={} draining={} maintenance_ms={}", request.server, care.draining,
            request.for_ms);
   if (drains) {
-    const uint8_t goal = copies_of(room.core.machine().cluster().default_goal);
+    const Goal goal = room.core.machine().cluster().default_goal;
     reply.warning = what_hinders(room.servers.view(), request.server, goal);
   }
   room.marked_some.notify_all();

@@ -20,9 +20,7 @@ Task<Result<Raises::Raised>> Handovers::take(ChunkId chunk, SessionId session, R
     co_return Error(ErrorCode::kConflict, "chunk " + to_string(chunk) + " is being copied");
   Result<ChunkRecord> found = co_await room_.record(chunk);
   if (!found) co_return found.error();
-  bool all_there = std::ranges::all_of(found->replicas, [this](const ReplicaRecord& replica) {
-    return replica.state == ReplicaState::kCurrent && room_.servers.alive(replica.server);
-  });
+  const bool all_there = found->redundancy([this](ServerId id) { return room_.servers.alive(id); }).all_usable();
   if (!all_there) co_return Error(ErrorCode::kTooFewReplicas, "a replica of chunk " + to_string(chunk) + " is missing");
   Result<ReplyBody> passed = co_await room_.core.propose(
       PassChunk{.chunk = chunk, .version = release->chunk.version, .from = release->by, .to = session});

@@ -58,13 +58,13 @@ Task<void> NewChunks::pause() {
 Result<void> NewChunks::place_now(GrantChunksOp& op, uint64_t room_bytes) {
   if (op.placements.size() > kMaxGrantsPerOp) return Error(ErrorCode::kInvalid, "too many chunks in one request");
   ClusterRecord cluster = room_.core.machine().cluster();
-  uint8_t goal = op.goal != 0 ? op.goal : cluster.default_goal;
-  uint8_t min_copies = std::min(copies_of(goal), op.min_copies != 0 ? op.min_copies : cluster.default_min_copies);
+  const Goal goal = op.goal.is_set() ? op.goal : cluster.default_goal;
+  uint8_t min_copies = std::min(goal.copies(), op.min_copies != 0 ? op.min_copies : cluster.default_min_copies);
   min_copies = room_.least_copies(min_copies);
-  const ChooseRequest request{.count = copies_of(goal),
+  const ChooseRequest request{.count = goal.servers_needed(),
                               .count_min = std::max<uint8_t>(min_copies, 1),
                               .room_bytes = room_bytes,
-                              .label = label_of(goal)};
+                              .label = goal.label()};
   std::vector<std::vector<ServerId>> placements;
   ServerTable& servers = room_.servers;
   auto takes = [&](ServerId server) { return servers.takes(server, request.room_bytes); };

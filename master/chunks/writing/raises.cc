@@ -97,7 +97,7 @@ Task<void> Raises::doubt_source(ChunkId chunk, ServerId source) {
   if (doubted_.size() >= kDoubtedMax) doubted_.clear();
   doubted_.emplace(chunk, source);
   Result<ChunkRecord> found = co_await room_.record(chunk);
-  if (!found || found->current_copies() < 2 || !is_current_on(*found, source)) co_return;
+  if (!found || found->redundancy().survivable_losses() == 0 || !is_current_on(*found, source)) co_return;
   co_await room_.mark_bad(source, {{.chunk = chunk, .version = found->version}});
 }
 
@@ -156,13 +156,13 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
   // The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
   // replaced immediately.
-  size_t wanted = full ? copies_of(record.goal) : record.min_copies;
+  size_t wanted = full ? record.goal.copies() : record.min_copies;
   if (session && joiners.empty() && copies < wanted) {
     ChooseRequest choose{
         .count = static_cast<uint32_t>(wanted - copies),
         .count_min = static_cast<uint32_t>(record.min_copies > copies ? record.min_copies - copies : 1),
         .excluded = without,
-        .label = label_of(record.goal)};
+        .label = record.goal.label()};
     for (const ReplicaRecord& replica : record.replicas)
       (contains(full_ones, replica.server) ? choose.excluded : choose.members).push_back(replica.server);
     for (ServerId server : room_.servers.ids()) {
@@ -310,7 +310,7 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
   std::vector<Answer> copied = co_await order_copies(chunk, version, source.server, others, true);
   for (const Answer& answer : copied)
     finish.replicas.push_back(answer.spec());
-  size_t wanted = std::min<size_t>(record.min_copies, record.current_copies());
+  const size_t wanted = record.redundancy().copies_to_keep();
   if (finish.replicas.size() < std::min(wanted, answers.size())) {
     co_return Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(chunk) + ": its copies could not be synchronized");
   }

@@ -37,7 +37,7 @@ Result<void> check_range(const CloneRangeOp& clone, const Attributes& from, cons
 }
 
 // Adds a reference from another file.
-Result<void> share_chunk(Transaction& tx, ChunkId id, uint8_t goal) {
+Result<void> share_chunk(Transaction& tx, ChunkId id, Goal goal) {
   std::optional<ChunkRecord> before = tx.chunk(id);
   if (!before) return Error(ErrorCode::kCorrupt, "chunk " + to_string(id) + " does not exist");
   if (before->state != ChunkState::kSealed || before->pending)
@@ -45,7 +45,7 @@ Result<void> share_chunk(Transaction& tx, ChunkId id, uint8_t goal) {
   ChunkRecord after = *before;
   ++after.refs;
   after.shared = true;
-  after.goal = make_goal(std::max(copies_of(after.goal), copies_of(goal)), label_of(after.goal));
+  after.goal = after.goal.at_least(goal);
   write_chunk(tx, id, &*before, after);
   return {};
 }
@@ -141,7 +141,7 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare) {
   Result<std::vector<ReplicaRecord>> replicas = replicas_of_copy(tx, unshare);
   if (!replicas) return replicas.error();
   // The copy may not have fewer replicas than the shared chunk, but min_copies are always enough.
-  const uint32_t wanted = std::min<uint32_t>(shared->min_copies, shared->current_copies());
+  const uint32_t wanted = shared->redundancy().copies_to_keep();
   if (replicas->size() < std::max(wanted, 1u)) return ErrorCode::kTooFewReplicas;
   write_chunk(tx, unshare.copy, nullptr,
               ChunkRecord{.state = ChunkState::kSealed,

@@ -13,7 +13,7 @@ Reply apply_command(Transaction& tx, const MakeCluster& make) {
   if (!valid) return Error(ErrorCode::kInvalid, "cluster id, goal 1..9, min_copies and session time must be given");
   ClusterRecord cluster{.cluster = make.cluster,
                         .expected_servers = make.expected_servers,
-                        .default_goal = make.default_goal,
+                        .default_goal = Goal(make.default_goal),
                         .default_min_copies = std::min(make.default_min_copies, make.default_goal),
                         .session_ms = make.session_ms,
                         .delete_grace_ms = make.delete_grace_ms};

@@ -63,7 +63,7 @@ Result<bool> commit_chunk(OpContext& op, InodeRecord& inode, const CommitOp::Chu
   moved = moved || ref->allocated_bytes != allocated_before || chunk.length != before->length;
   // While a replica is joining, or a version bump is pending, the replicas are not equal. The chunk then stays open,
   // and is sealed later.
-  if (c.seal && !chunk.pending && chunk.current_copies() == chunk.replicas.size()) chunk.state = ChunkState::kSealed;
+  if (c.seal && !chunk.pending && chunk.redundancy().all_usable()) chunk.state = ChunkState::kSealed;
   tx.put_ref(id, c.index, *ref);
   if (chunk != *before) write_chunk(tx, c.chunk, &*before, chunk);
   return moved;

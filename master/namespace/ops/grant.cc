@@ -7,11 +7,11 @@
 namespace cairn {
 
 Result<MutationReply> apply_op(OpContext& op, const GrantChunksOp& grant) {
-  if (copies_of(grant.goal) > kMaxGoal || grant.min_copies > kMaxGoal) return ErrorCode::kInvalid;
+  if (!grant.goal.is_valid() || grant.min_copies > kMaxGoal) return ErrorCode::kInvalid;
   if (grant.placements.empty() || grant.placements.size() > kMaxGrantsPerOp) return ErrorCode::kInvalid;
-  const uint8_t goal = grant.goal != 0 ? grant.goal : op.cluster.default_goal;
+  const Goal goal = grant.goal.is_set() ? grant.goal : op.cluster.default_goal;
   const uint8_t min_copies =
-      std::min(grant.min_copies != 0 ? grant.min_copies : op.cluster.default_min_copies, copies_of(goal));
+      std::min(grant.min_copies != 0 ? grant.min_copies : op.cluster.default_min_copies, goal.copies());
   MutationReply reply;
   for (const std::vector<ServerId>& servers : grant.placements) {
     if (servers.size() < min_copies || servers.empty()) return ErrorCode::kTooFewReplicas;

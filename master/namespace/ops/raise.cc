@@ -211,9 +211,8 @@ Reply apply_command(Transaction& tx, const PassChunk& pass) {
   const bool same = before->version == pass.version && before->session == pass.from && !before->pending;
   if (!same || before->refs == 0) return chunk_conflict(pass.chunk, "version, writer or state has changed");
   if (is_read_only(tx, pass.chunk, *before)) return chunk_conflict(pass.chunk, "several files share it");
-  if (before->current_copies() != before->replicas.size())
-    return chunk_conflict(pass.chunk, "a replica is not a complete copy");
-  if (before->replicas.size() < before->min_copies) return ErrorCode::kTooFewReplicas;
+  if (!before->redundancy().all_usable()) return chunk_conflict(pass.chunk, "a replica is not a complete copy");
+  if (before->redundancy().is_under_minimum()) return ErrorCode::kTooFewReplicas;
   if (!tx.is_alive(pass.to)) return Error(ErrorCode::kSessionEnded, to_string(pass.to));
 
   ChunkRecord after = *before;
@@ -237,8 +236,7 @@ Reply apply_command(Transaction& tx, const SealChunk& seal) {
   }
   if (before->pending) return chunk_conflict(seal.chunk, "a version bump is pending");
   if (before->refs == 0) return chunk_conflict(seal.chunk, "no file uses it yet");
-  if (before->current_copies() != before->replicas.size())
-    return chunk_conflict(seal.chunk, "a replica is not a complete copy");
+  if (!before->redundancy().all_usable()) return chunk_conflict(seal.chunk, "a replica is not a complete copy");
 
   ChunkRecord after = *before;
   after.state = ChunkState::kSealed;

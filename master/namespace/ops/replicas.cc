@@ -42,8 +42,7 @@ Reply apply_command(Transaction& tx, const SetReplicas& set) {
   if (!replicas) return replicas.error();
   ChunkRecord after = *before;
   after.replicas = std::move(*replicas);
-  const uint32_t wanted = std::min<uint32_t>(before->current_copies(), copies_of(before->goal));
-  if (after.current_copies() < std::max(wanted, 1u)) return ErrorCode::kTooFewReplicas;
+  if (!before->redundancy().may_become(after.redundancy())) return ErrorCode::kTooFewReplicas;
 
   write_chunk(tx, set.chunk, &*before, after);
   for (const ReplicaRecord& replica : after.replicas)
@@ -99,7 +98,7 @@ Reply apply_command(Transaction& tx, const MoveReplicas& move) {
     if (moved == after.replicas.end()) continue;
     // A replica that was missing together with its disk is as after a restart: anything written since has another
     // version. A bad one may have been on a disk that failed only for a moment. It is better than none.
-    const bool is_last = moved->state == ReplicaState::kBad && before->current_copies() == 0;
+    const bool is_last = moved->state == ReplicaState::kBad && !before->redundancy().is_readable();
     if (moved->state != ReplicaState::kCurrent && moved->state != ReplicaState::kMissing && !is_last) continue;
     *moved = make_replica({move.to, ReplicaState::kCurrent, move.incarnation}, *server);
     if (item.verified == 0) moved->boots = 0;

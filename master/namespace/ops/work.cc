@@ -83,10 +83,9 @@ bool set_goal_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
     std::optional<ChunkRecord> before = tx.chunk(ref.chunk);
     if (!before || (before->owner != work.inode && !before->shared)) return;
     ChunkRecord after = *before;
-    uint8_t copies = copies_of(inode->attributes.goal);
-    if (before->refs > 1) copies = std::max(copies, copies_of(before->goal));  // the other files may need more
-    after.goal = make_goal(copies, label_of(inode->attributes.goal));
-    after.min_copies = std::min(after.min_copies, copies);
+    after.goal = inode->attributes.goal;
+    if (before->refs > 1) after.goal = after.goal.at_least(before->goal);  // the other files may need more
+    after.min_copies = std::min(after.min_copies, after.goal.copies());
     write_chunk(tx, ref.chunk, &*before, after);
   });
 }

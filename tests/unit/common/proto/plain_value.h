@@ -84,6 +84,12 @@ void randomize(Id<Tag>& value, Random& random) {
   randomize(value.value, random);
 }
 
+inline void randomize(Goal& value, Random& random) {
+  uint8_t byte = 0;
+  randomize(byte, random);
+  value = Goal::from_byte(byte);
+}
+
 // Any bytes, including NUL.
 inline void randomize(std::string& value, Random& random) {
   value.resize(random.below(4) == 0 ? 0 : random.below(40));

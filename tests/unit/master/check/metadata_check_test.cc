@@ -168,7 +168,7 @@ TEST_F(MetadataCheck, JudgesPlacesByLabelAndByTheServersThatAnswer) {
   EXPECT_EQ(testing::check_machine(machine(), answering).notes, 3u);
   change<ClusterRecord>(keys::cluster(), [](ClusterRecord& cluster) { cluster.labels = {"flash"}; });
   for (ChunkId chunk : chunks_of(f_))
-    change<ChunkRecord>(keys::chunk(chunk), [](ChunkRecord& record) { record.goal = make_goal(3, 1); });
+    change<ChunkRecord>(keys::chunk(chunk), [](ChunkRecord& record) { record.goal = Goal(3, 1); });
   EXPECT_EQ(testing::check_machine(machine(), answering).notes, 1u) << "two of the three chunks must be on flash";
 }
 

@@ -31,7 +31,7 @@ TEST_F(RecoveryTest, AllGetWhatTheOneWithMostHas) {
   const ChunkRecord record = servers_.record(file.chunk);
   EXPECT_EQ(record.state, ChunkState::kSealed);
   EXPECT_EQ(record.length, 2 * kMiB);
-  EXPECT_EQ(record.current_copies(), 3u);
+  EXPECT_EQ(record.redundancy().copies(), 3u);
 }
 
 TEST_F(RecoveryTest, ItGoesOnWhenAServerThatWasAwayIsBack) {

@@ -31,7 +31,7 @@ TEST_F(RemoveServerTest, WhatHasCopiesElsewhereIsNoHindrance) {
   EXPECT_EQ(removed->chunks, 1u);
   EXPECT_EQ(removed->lost, 0u);
   servers_.run_for(5s);
-  EXPECT_EQ(servers_.record(file.chunk).current_copies(), 3u) << "the missing copy must be made immediately";
+  EXPECT_EQ(servers_.record(file.chunk).redundancy().copies(), 3u) << "the missing copy must be made immediately";
 }
 
 TEST_F(RemoveServerTest, ChunksThatAreOnlyGrantedAreNoReplicas) {

@@ -41,7 +41,7 @@ TEST(RepairTest, ACopyThatFailsIsTriedElsewhere) {
   servers[file.servers[0]].kill();
   servers.run_for(120s);
   EXPECT_EQ(servers.record(file.chunk).replica_on(ServerId{spare}), nullptr);
-  EXPECT_EQ(servers.record(file.chunk).current_copies(), 3u);
+  EXPECT_EQ(servers.record(file.chunk).redundancy().copies(), 3u);
 }
 
 TEST(RepairTest, ASourceWithWrongChecksumsIsNotUsedAgain) {

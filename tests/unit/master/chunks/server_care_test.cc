@@ -34,7 +34,7 @@ TEST_F(ServerCareTest, ADrainedServerIsEmptied) {
   EXPECT_EQ(left(), 0u);
   const ChunkRecord record = servers.record(file.chunk);
   EXPECT_EQ(record.replica_on(ServerId{file.servers[0]}), nullptr);
-  EXPECT_EQ(record.current_copies(), 3u);
+  EXPECT_EQ(record.redundancy().copies(), 3u);
 }
 
 TEST_F(ServerCareTest, WhatHindersIsSaidAtOnce) {

@@ -319,13 +319,13 @@ TEST_F(SetGoal, ReachesTheChunksByAndBy) {
 
 TEST_F(SetGoal, ALabelIsANumberThatTheClusterKnows) {
   const InodeId f = file(kRootInode, "labelled");
-  EXPECT_ERROR(mutate(SetGoalOp{.inode = f, .goal = make_goal(2, 1)}), ErrorCode::kInvalid);
+  EXPECT_ERROR(mutate(SetGoalOp{.inode = f, .goal = Goal(2, 1)}), ErrorCode::kInvalid);
   ASSERT_TRUE(leader.command(NameLabel{"flash"}));
   ASSERT_TRUE(leader.command(NameLabel{"flash"}));
   EXPECT_EQ(machine().cluster().labels, std::vector<std::string>{"flash"});
-  const Attributes a = mutate(SetGoalOp{.inode = f, .goal = make_goal(1, 1)})->attributes;
-  EXPECT_EQ(copies_of(a.goal), 1);
-  EXPECT_EQ(label_of(a.goal), 1);
+  const Attributes a = mutate(SetGoalOp{.inode = f, .goal = Goal(1, 1)})->attributes;
+  EXPECT_EQ(a.goal.copies(), 1);
+  EXPECT_EQ(a.goal.label(), 1);
   EXPECT_EQ(a.min_copies, 1) << "at most the number of copies";
   for (size_t i = 1; i < kLabelsMax; ++i)
     ASSERT_TRUE(leader.command(NameLabel{std::to_string(i)}));

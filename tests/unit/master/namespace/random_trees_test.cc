@@ -479,7 +479,7 @@ class RandomTrees {
       if (!counts || !inode.live || !seen.insert(inode.live).second) continue;
       ++(a.type == FileType::kDirectory ? usage.directories : usage.files);
       if (a.type == FileType::kRegular) usage.bytes += a.size;
-      usage.stored_bytes += a.allocated_bytes * a.goal;
+      usage.stored_bytes += a.allocated_bytes * a.goal.copies();
     }
     return usage;
   }

@@ -13,7 +13,7 @@ namespace {
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 using Kind = RepairStep::Kind;
-using State = RepairReplica::State;
+using State = ReplicaState;
 
 RepairChunk chunk(uint64_t id, std::vector<RepairReplica> replicas, bool open = false) {
   return {.chunk = ChunkId{id}, .version = 7, .open = open, .goal = 3, .replicas = std::move(replicas)};
@@ -70,14 +70,14 @@ TEST(Repair, MissingCopyIsMadeWhenAServerComes) {
 }
 
 TEST(Repair, BadReplicaIsCopiedAnewWhereItIs) {
-  const std::vector<RepairStep> steps = plan(servers(4), {chunk(1, {on(1), on(2, State::kUnusable), on(3)})});
+  const std::vector<RepairStep> steps = plan(servers(4), {chunk(1, {on(1), on(2, State::kBad), on(3)})});
   ASSERT_THAT(steps, SizeIs(1));
   EXPECT_EQ(steps[0].target, ServerId{2});
   EXPECT_FALSE(steps[0].replaced);
 }
 
 TEST(Repair, LostChunkHasNoStep) {
-  EXPECT_THAT(plan(servers(4), {chunk(1, {on(1, State::kUnusable)})}), IsEmpty());
+  EXPECT_THAT(plan(servers(4), {chunk(1, {on(1, State::kBad)})}), IsEmpty());
   EXPECT_THAT(plan(with(servers(4), 1, ServerHealth::kDead), {chunk(1, {on(1)})}), IsEmpty());
 }
 
@@ -109,7 +109,7 @@ TEST(Repair, DeadOrBadOneIsNamedNoLongerWhenThereAreEnough) {
       plan(with(servers(4), 4, ServerHealth::kDead), {chunk(1, {on(1), on(2), on(3), on(4)})});
   EXPECT_EQ(dead.at(0).kind, Kind::kDrop);
   EXPECT_EQ(dead.at(0).replaced, ServerId{4});
-  EXPECT_EQ(plan(servers(4), {chunk(1, {on(1), on(2), on(3), on(4, State::kUnusable)})}).at(0).replaced, ServerId{4});
+  EXPECT_EQ(plan(servers(4), {chunk(1, {on(1), on(2), on(3), on(4, State::kBad)})}).at(0).replaced, ServerId{4});
 }
 
 TEST(Repair, DrainedServersReplicaIsMoved) {
@@ -198,7 +198,7 @@ TEST(Repair, CopiesGoWhereTheirLabelIs) {
   for (size_t i = 3; i < 6; ++i)
     view[i].labels = 1u << 2;
   RepairChunk flash = chunk(1, {on(1), on(4), on(5)});
-  flash.goal = make_goal(3, 2);
+  flash.goal = Goal(3, 2);
   const std::vector<RepairStep> steps = plan(view, {flash});
   ASSERT_THAT(steps, SizeIs(1));
   EXPECT_EQ(steps[0].target, ServerId{6});

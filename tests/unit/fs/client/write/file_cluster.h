@@ -215,7 +215,8 @@ class FileCluster {
   explicit FileCluster(uint64_t size = 0, const std::vector<uint64_t>& chunks = {}) {
     Attributes& file = script.file;
     file.inode = kFile;
-    file.nlink = file.goal = file.min_copies = 1;
+    file.nlink = file.min_copies = 1;
+    file.goal = 1;
     file.size = size;
     file.change = file.data_change = 1;
     for (uint64_t index : chunks)
