@@ -1,4 +1,4 @@
-cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages)
+cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages cairn::base)
 
 # These sort all names of a tree, so they need optimization, which the program's own sources do not get.
 cairn_library(trash_removals SOURCES trash_removals.cc DEPS cairn::messages)

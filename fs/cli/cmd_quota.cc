@@ -9,12 +9,12 @@
 #include <thread>
 #include <vector>
 
+#include "common/base/quantity.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/mounted_directory.h"
 #include "fs/cli/output.h"
 #include "fs/cli/owners.h"
-#include "fs/cli/typed_values.h"
 
 namespace cairn {
 

@@ -10,11 +10,11 @@
 
 #include <boost/json.hpp>
 
+#include "common/base/quantity.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/masters.h"
 #include "fs/cli/output.h"
-#include "fs/cli/typed_values.h"
 
 namespace cairn {
 

@@ -26,8 +26,8 @@ inline std::string not_empty(const std::string& value) {
   return value.empty() ? "must not be empty" : "";
 }
 
-// Stores the Result of `parse` (typed_values.h) in `value`, which must outlive the parsing. An error becomes a usage
-// error.
+// Stores the Result of `parse` (quantity.h, typed_values.h) in `value`, which must outlive the parsing. An error
+// becomes a usage error.
 template <class Value, class Parse>
 CLI::Option* add_typed_option(CLI::App& command, const std::string& name, Value& value, Parse parse,
                               const std::string& type, const std::string& help) {

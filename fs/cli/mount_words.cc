@@ -8,7 +8,6 @@
 #include "common/base/units.h"
 #include "common/runtime/resource_limits.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/typed_values.h"
 
 namespace cairn {
 

@@ -1,7 +1,6 @@
 #include "fs/cli/output.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
 #include <cstdlib>
 #include <fmt/core.h>
@@ -30,25 +29,6 @@ bool is_number(std::string_view text) {
 }
 
 }  // namespace
-
-std::string human_bytes(uint64_t bytes) {
-  static constexpr std::array<const char*, 7> kUnits = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-  double value = static_cast<double>(bytes);
-  size_t unit = 0;
-  while (value >= 1024 && unit + 1 < kUnits.size()) {
-    value /= 1024;
-    ++unit;
-  }
-  if (unit == 0) return fmt::format("{} B", bytes);
-  return value < 10 ? fmt::format("{:.1f} {}", value, kUnits[unit]) : fmt::format("{:.0f} {}", value, kUnits[unit]);
-}
-
-std::string human_duration_ms(uint64_t ms) {
-  if (ms < 1000) return fmt::format("{} ms", ms);
-  if (ms < 120'000) return fmt::format("{:.1f} s", static_cast<double>(ms) / 1000);
-  if (ms < 7'200'000) return fmt::format("{} min", ms / 60'000);
-  return fmt::format("{} h", ms / 3'600'000);
-}
 
 Text in_colour(std::string_view text, Colour colour) {
   static const bool colours_on = ::isatty(STDOUT_FILENO) == 1 && std::getenv("NO_COLOR") == nullptr;

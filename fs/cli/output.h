@@ -15,13 +15,10 @@
 
 #include "common/base/error.h"
 #include "common/base/printable.h"
+#include "common/base/quantity.h"
 #include "fs/cli/exit_status.h"
 
 namespace cairn {
-
-// Like "1.5 GiB".
-std::string human_bytes(uint64_t bytes);
-std::string human_duration_ms(uint64_t ms);
 
 enum class Colour { kPlain, kGood, kWarning, kBad };
 

@@ -8,10 +8,10 @@
 
 #include "common/base/edit_distance.h"
 #include "common/base/printable.h"
+#include "common/base/quantity.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
-#include "fs/cli/typed_values.h"
 
 namespace cairn {
 

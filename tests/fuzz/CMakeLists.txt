@@ -10,4 +10,4 @@ cairn_fuzzer(chunk_disk_fuzz SOURCES chunk_disk_fuzz.cc CORPUS corpus/chunk_disk
 cairn_fuzzer(user_input_fuzz
   SOURCES user_input_fuzz.cc ${PROJECT_SOURCE_DIR}/fs/cli/join_token.cc ${PROJECT_SOURCE_DIR}/fs/cli/mount_words.cc
   CORPUS corpus/user_input
-  DEPS cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls cairn::typed_values)
+  DEPS cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls)

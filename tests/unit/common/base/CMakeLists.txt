@@ -10,5 +10,6 @@ cairn_test(base_test
     log_test.cc
     metrics_test.cc
     printable_test.cc
+    quantity_test.cc
     random_test.cc
   DEPS cairn::base Threads::Threads)

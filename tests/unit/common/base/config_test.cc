@@ -6,7 +6,6 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "common/base/quantity.h"
 #include "common/base/random.h"
 #include "common/base/units.h"
 
@@ -281,42 +280,6 @@ TEST(Config, RandomDamageIsTakenOrRefusedButNeverHalfUnderstood) {
   }
   EXPECT_GT(taken, 20);
   EXPECT_LT(taken, 3900);
-}
-
-TEST(Quantity, SizesAreReadWithTheirUnit) {
-  EXPECT_EQ(parse_size("64MiB"), 64 * kMiB);
-  EXPECT_EQ(parse_size("64 MiB"), 64 * kMiB);
-  EXPECT_EQ(parse_size("3 TiB"), 3072 * kGiB);
-  EXPECT_EQ(parse_size("12"), 12u);
-  EXPECT_EQ(parse_size("0 B"), 0u);
-  for (auto* bad : {"", "MiB", "-1 MiB", "1.5 GiB", "1 MB", "1 mib", "1 MiB ", " 1 MiB", "1 ", "99999999999 TiB"}) {
-    EXPECT_EQ(parse_size(bad), std::nullopt) << bad;
-  }
-}
-
-TEST(Quantity, DurationsNeedAUnit) {
-  EXPECT_EQ(parse_duration("500 ms"), 500ms);
-  EXPECT_EQ(parse_duration("2min"), 2min);
-  EXPECT_EQ(parse_duration("1d"), 24h);
-  EXPECT_EQ(parse_duration("0"), 0ns);
-  for (auto* bad : {"", "5", "5 m", "-5 s", "ms", "1e3 s", "99999999999 d"}) {
-    EXPECT_EQ(parse_duration(bad), std::nullopt) << bad;
-  }
-}
-
-TEST(Quantity, FormattedSizesAndDurationsReadBackAsTheSame) {
-  EXPECT_EQ(format_size(256 * kMiB), "256 MiB");
-  EXPECT_EQ(format_size(1025), "1025 B");
-  EXPECT_EQ(format_size(0), "0");
-  EXPECT_EQ(format_duration(90s), "90 s");
-  EXPECT_EQ(format_duration(1500us), "1500 us");
-  auto random = make_seeded_random(4);
-  for (int i = 0; i < 2000; i++) {
-    uint64_t n = random->next_u64() >> random->below(64);
-    EXPECT_EQ(parse_size(format_size(n)), n);
-    std::chrono::nanoseconds duration(static_cast<int64_t>(n >> 1));
-    EXPECT_EQ(parse_duration(format_duration(duration)), duration);
-  }
 }
 
 }  // namespace
