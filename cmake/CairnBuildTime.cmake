@@ -86,8 +86,20 @@ function(cairn_unoptimized PROGRAM)
     target_compile_options(${PROGRAM} PRIVATE -O0)
     set(ARCHIVES)
     cairn_find_archives(${PROGRAM})
+    get_property(cold GLOBAL PROPERTY CAIRN_COLD_LIBRARIES)
+    list(REMOVE_ITEM ARCHIVES ${cold} "")
     list(TRANSFORM ARCHIVES REPLACE "(.+)" "$<TARGET_FILE:\\1>")
     target_link_options(${PROGRAM} PRIVATE LINKER:--whole-archive ${ARCHIVES} LINKER:--no-whole-archive)
+  endif()
+endfunction()
+
+# Compiles the library NAME without optimization, and therefore without the precompiled headers. Programs link it after
+# their own objects, so its copies of inline functions never replace optimized ones.
+function(cairn_cold_library NAME)
+  if(cairn_optimized)
+    target_compile_options(cairn_${NAME} PRIVATE -O0)
+    set_target_properties(cairn_${NAME} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+    set_property(GLOBAL APPEND PROPERTY CAIRN_COLD_LIBRARIES cairn::${NAME})
   endif()
 endfunction()
 

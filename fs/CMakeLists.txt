@@ -1,4 +1,5 @@
 add_subdirectory(client)
 add_subdirectory(fuse)
 add_subdirectory(mount)
+add_subdirectory(admin)
 add_subdirectory(cli)

@@ -1,16 +1,8 @@
 cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages cairn::base)
 
-# These sort all names of a tree, so they need optimization, which the program's own sources do not get.
-cairn_library(trash_removals SOURCES trash_removals.cc DEPS cairn::messages)
-cairn_library(tree_listings SOURCES snapshot_diff.cc trash_selection.cc DEPS cairn::trash_removals cairn::proto cairn::runtime)
-
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn
   SOURCES
-    carried_settings.cc
-    clones.cc
-    cluster_files.cc
-    cluster_place.cc
     cmd_client.cc
     cmd_clone.cc
     cmd_cluster.cc
@@ -32,22 +24,10 @@ cairn_executable(cairn
     cmd_snapshot.cc
     cmd_status.cc
     cmd_trash.cc
-    fsck_report.cc
-    join_token.cc
-    local_cluster.cc
+    fsck_output.cc
     main.cc
-    master_group.cc
-    masters.cc
-    metadata_export.cc
-    mount_copies.cc
-    mount_namespace.cc
-    mount_tools.cc
+    master_table.cc
     mount_words.cc
-    mounted_directory.cc
-    mounted_file.cc
     output.cc
-    owners.cc
-    snapshot_restore.cc
-    trash_restore.cc
     usage.cc
-  DEPS cairn::typed_values cairn::tree_listings cairn::master_check cairn::master_commands cairn::mount cairn::http cairn::client cairn::rpc cairn::dump cairn::proto cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

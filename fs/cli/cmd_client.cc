@@ -1,6 +1,5 @@
 // cairn cluster revoke|revoked: shuts out mounts, commands and servers by the name in their certificates. `cairn
 // client` is the former name.
-#include <algorithm>
 #include <cstdio>
 #include <fmt/format.h>
 #include <memory>
@@ -10,12 +9,12 @@
 
 #include <boost/json.hpp>
 
-#include "common/runtime/task_group.h"
 #include "common/tls/certificate.h"
+#include "fs/admin/cluster/revocations.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
 #include "fs/cli/output.h"
+#include "fs/cli/run_with_masters.h"
 
 namespace cairn {
 
@@ -26,67 +25,45 @@ struct RevokeArguments {
   bool json = false;
 };
 
-// With a larger difference between the clocks the command warns instead of waiting.
-constexpr Duration kClocksWait = std::chrono::seconds(5);
-
-WallTime time_of(const RevokedName& revoked) {
-  return {static_cast<int64_t>(revoked.before_ns)};
-}
-
 void print_revoked(const std::vector<RevokedName>& revoked, bool json) {
   boost::json::array list;
   TextTable table({"NAME", "CERTIFICATES FROM BEFORE"});
   for (const RevokedName& one : revoked) {
-    list.push_back({{"name", one.name}, {"before", date_of(time_of(one))}});
-    table.add({one.name, date_and_second_of(time_of(one))});
+    list.push_back({{"name", one.name}, {"before", date_of(revoked_before(one))}});
+    table.add({one.name, date_and_second_of(revoked_before(one))});
   }
   if (json) return print_json(std::move(list));
   table.print();
-}
-
-// The times in certificates are whole seconds, so a certificate issued in the second of the revocation is revoked, too.
-// Waits until new certificates of this machine are valid.
-Task<void> wait_for_next_second(World& world, WallTime revoked) {
-  constexpr int64_t kSecond = 1'000'000'000;
-  const int64_t good_from = (revoked.ns + kSecond - 1) / kSecond * kSecond;
-  TaskGroup pauses(world.executor(), world.clock());
-  const Duration left(good_from - world.clock().wall().ns);
-  if (left > kClocksWait) {
-    complain(fmt::format(
-        "warning: the clock of this machine is {} s behind the masters. Certificates that it issues before {} "
-        "are also revoked",
-        left / std::chrono::seconds(1), date_and_second_of({good_from})));
-    co_return;
-  }
-  while (world.clock().wall().ns < good_from) {
-    Result<void> slept = co_await pauses.sleep_for(Duration(good_from - world.clock().wall().ns));
-    if (!slept) co_return;
-  }
 }
 
 Task<int> revoke_name(RealWorld& world, std::vector<Address> masters, std::string name, bool json) {
   const std::string command = name.empty() ? "cluster revoked" : "cluster revoke " + name;
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain(command, cluster.error());
-  Result<RevokeReply> reply = co_await ask_masters(world, *cluster, RevokeRequest{.name = name}, kAskLimit);
-  if (!reply) co_return complain(command, reply.error());
   if (name.empty()) {
-    print_revoked(reply->revoked, json);
+    Result<std::vector<RevokedName>> all = co_await list_revoked(world, *cluster);
+    if (!all) co_return complain(command, all.error());
+    print_revoked(*all, json);
     co_return kExitOk;
   }
-  auto entry = std::ranges::find(reply->revoked, name, &RevokedName::name);
-  if (entry == reply->revoked.end()) co_return complain(command + ": the masters did not store it: try again");
-  const WallTime revoked = time_of(*entry);
+  Result<Revocation> revoked = co_await revoke_certificates(world, *cluster, name);
+  if (!revoked) co_return complain(command, revoked.error());
   print_line("cluster {}: revoked all certificates of {} issued before {}; disconnected {} mounts", cluster->id, name,
-             date_and_second_of(revoked), reply->sessions);
+             date_and_second_of(revoked->before), revoked->sessions);
   // There is no list of issued certificates, so a mistyped name looks like that of a machine that is switched off.
-  if (reply->sessions == 0)
+  if (revoked->sessions == 0)
     print_line(
         "{} no mount was connected as '{}'. If you expected one, check the spelling: it is the NAME of "
         "'cairn cluster issue --name NAME'",
         in_colour("note:", Colour::kWarning), name);
   std::fflush(stdout);
-  co_await wait_for_next_second(world, revoked);
+  const std::optional<ClockBehind> behind = co_await wait_for_next_second(world, revoked->before);
+  if (behind) {
+    complain(fmt::format(
+        "warning: the clock of this machine is {} s behind the masters. Certificates that it issues before {} "
+        "are also revoked",
+        behind->by / std::chrono::seconds(1), date_and_second_of(behind->good_from)));
+  }
   co_return kExitOk;
 }
 

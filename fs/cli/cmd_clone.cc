@@ -2,7 +2,7 @@
 #include <filesystem>
 #include <memory>
 
-#include "fs/cli/clones.h"
+#include "fs/admin/trees/clones.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
@@ -18,7 +18,7 @@ struct CloneArguments : FileClone {
 int run(const CloneArguments& arguments) {
   std::error_code ignored;
   const bool tree = arguments.recursive && std::filesystem::is_directory(arguments.file, ignored);
-  Result<void> done = tree ? clone_tree(arguments.file, arguments.to) : clone_file(arguments);
+  Result<void> done = tree ? clone_tree(arguments.file, arguments.to, show_progress) : clone_file(arguments);
   return done ? kExitOk : complain("clone " + arguments.file, done.error());
 }
 

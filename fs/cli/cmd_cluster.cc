@@ -8,10 +8,10 @@
 
 #include "common/base/random.h"
 #include "common/runtime/boot_clock.h"
-#include "fs/cli/cluster_files.h"
+#include "fs/admin/cluster/masters.h"
+#include "fs/admin/setup/cluster_files.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
 #include "fs/cli/output.h"
 
 namespace cairn {

@@ -10,9 +10,11 @@
 #include <boost/json.hpp>
 
 #include "common/base/quantity.h"
+#include "fs/admin/cluster/exports.h"
+#include "fs/admin/cluster/masters.h"
+#include "fs/admin/run_on_loop.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
 #include "fs/cli/output.h"
 
 namespace cairn {
@@ -54,15 +56,12 @@ void print_rules(ClusterId cluster, const ExportRules& rules, bool json) {
   table.print();
 }
 
-// The masters wait until mounts have written back data and dropped cached entries that the change affects.
-constexpr Duration kExportLimit = std::chrono::seconds(30);
-
-Task<int> change_export(RealWorld& world, std::vector<Address> masters, SetExportRequest request) {
-  const std::string what = std::string("export ") + (request.remove ? "remove " : "add ") + request.rule.path;
-  const bool removes = request.remove;
+Task<int> change_export(RealWorld& world, std::vector<Address> masters, ExportRule rule, bool removes) {
+  const std::string what = std::string("export ") + (removes ? "remove " : "add ") + rule.path;
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain(what, cluster.error());
-  Result<SetExportReply> reply = co_await ask_masters(world, *cluster, std::move(request), kExportLimit, kExportLimit);
+  const auto change = removes ? remove_export : add_export;
+  Result<SetExportReply> reply = co_await change(world, *cluster, std::move(rule));
   if (!reply) co_return complain(what, reply.error());
   print_rules(cluster->id, reply->rules, false);
   if (reply->sessions > 0) print_line("\n{} mounts have fewer rights now, and keep running", reply->sessions);
@@ -71,12 +70,12 @@ Task<int> change_export(RealWorld& world, std::vector<Address> masters, SetExpor
   co_return kExitOk;
 }
 
-Task<int> list_exports(RealWorld& world, std::vector<Address> masters, bool json) {
+Task<int> show_exports(RealWorld& world, std::vector<Address> masters, bool json) {
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain("export list", cluster.error());
-  Result<SetExportReply> reply = co_await ask_masters(world, *cluster, SetExportRequest{}, kAskLimit);
-  if (!reply) co_return complain("export list", reply.error());
-  print_rules(cluster->id, reply->rules, json);
+  Result<ExportRules> rules = co_await list_exports(world, *cluster);
+  if (!rules) co_return complain("export list", rules.error());
+  print_rules(cluster->id, *rules, json);
   co_return kExitOk;
 }
 
@@ -100,23 +99,22 @@ bool parse_ids(std::string_view text, ExportRule& rule) {
 int ask(const ExportArguments& arguments, bool remove) {
   Result<std::vector<Address>> masters = find_masters(arguments.masters);
   if (!masters) return complain("export", masters.error());
-  if (arguments.path.empty()) return run_on_loop(list_exports, *masters, arguments.json);
-  SetExportRequest request{
-      .rule = {.path = arguments.path, .client = arguments.client, .read_only = arguments.read_only}, .remove = remove};
-  if (arguments.root_squash) request.rule.squash = ExportRule::Squash::kRoot;
+  if (arguments.path.empty()) return run_on_loop(show_exports, *masters, arguments.json);
+  ExportRule rule{.path = arguments.path, .client = arguments.client, .read_only = arguments.read_only};
+  if (arguments.root_squash) rule.squash = ExportRule::Squash::kRoot;
   if (arguments.client.empty()) {
     return complain("export: --client is empty: use the name of a certificate, a network such as 10.0.0.0/8, or '*'",
                     kExitUsage);
   }
   if (!arguments.user.empty()) {
-    if (!parse_ids(arguments.user, request.rule)) {
+    if (!parse_ids(arguments.user, rule)) {
       return complain(
           "export add: '" + arguments.user + "' is not a valid user for --as: use UID:GID[,GID...], as in 1000:1000",
           kExitUsage);
     }
-    if (!arguments.root_squash) request.rule.squash = ExportRule::Squash::kAll;
+    if (!arguments.root_squash) rule.squash = ExportRule::Squash::kAll;
   }
-  return run_on_loop(change_export, *masters, request);
+  return run_on_loop(change_export, *masters, rule, remove);
 }
 
 }  // namespace

@@ -6,10 +6,11 @@
 
 #include <boost/json.hpp>
 
+#include "fs/admin/files/file_info.h"
+#include "fs/admin/files/mounted_file.h"
+#include "fs/admin/run_on_loop.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
-#include "fs/cli/mounted_file.h"
 #include "fs/cli/output.h"
 
 namespace cairn {
@@ -73,7 +74,6 @@ boost::json::object json_of(const std::string& path, const InfoReply& info) {
           {"chunks", std::move(chunks)}};
 }
 
-// `incomplete`: the mount that writes the file has not reported all chunks to the masters yet.
 void print(const std::string& path, const InfoReply& info, bool incomplete) {
   const Attributes& a = info.attributes;
   const std::string label = info.label.empty() ? "" : "@" + info.label;
@@ -98,26 +98,23 @@ void print(const std::string& path, const InfoReply& info, bool incomplete) {
   if (info.chunks.size() < info.chunks_total) print_line("... {} chunks in total", info.chunks_total);
 }
 
-Task<int> show_info(RealWorld& world, MountedFile file, const std::string& path, const InfoArguments& arguments) {
-  Result<InfoReply> info = co_await ask_masters(world, file.cluster, InfoRequest{.inode = file.inode}, kAskLimit);
-  if (!info) co_return complain("info " + path, info.error());
-  const bool incomplete = info->attributes.type == FileType::kRegular && info->attributes.size < file.size_bytes;
-  info->attributes.size = file.size_bytes;
-  info->attributes.allocated_bytes = file.allocated_bytes;
+int show_info(const std::string& path, const InfoArguments& arguments) {
+  Result<MountedFile> file = find_file(path, arguments.masters);
+  if (!file) return complain("info", file.error());
+  Result<FileChunks> chunks = run_on_loop(list_file_chunks, *file);
+  if (!chunks) return complain("info " + path, chunks.error());
   if (arguments.json) {
-    print_json(json_of(path, *info));
+    print_json(json_of(path, chunks->info));
   } else {
-    print(path, *info, incomplete);
+    print(path, chunks->info, chunks->incomplete);
   }
-  co_return kExitOk;
+  return kExitOk;
 }
 
 int info(const InfoArguments& arguments) {
   int status = kExitOk;
-  for (const std::string& path : arguments.paths) {
-    Result<MountedFile> file = find_file(path, arguments.masters);
-    status = std::max(status, file ? run_on_loop(show_info, *file, path, arguments) : complain("info", file.error()));
-  }
+  for (const std::string& path : arguments.paths)
+    status = std::max(status, show_info(path, arguments));
   return status;
 }
 

@@ -5,20 +5,15 @@
 #include <memory>
 #include <string>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <boost/json.hpp>
 
-#include "common/base/version.h"
+#include "fs/admin/local/local_cluster.h"
+#include "fs/admin/local/top_directory.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/local_cluster.h"
-#include "fs/cli/masters.h"
-#include "fs/cli/mount_tools.h"
 #include "fs/cli/output.h"
-#include "fs/client/master/master_link.h"
 #include "fs/fuse/kernel_mount.h"
-#include "fs/fuse/own_users.h"
 
 namespace cairn {
 
@@ -41,34 +36,6 @@ std::string absolute(const std::string& folder) {
   return failed ? folder : path.string();
 }
 
-// The top directory of a new cluster belongs to root. Ordinary users could not write to their own cluster then, nor
-// change the owner through their mount.
-Task<Result<void>> own_top_directory(RealWorld& world, std::vector<Address> masters, uint32_t user, uint32_t group) {
-  Result<InfoReply> top = co_await ask_masters(world, masters, InfoRequest{.inode = kRootInode, .count = 1}, kAskLimit);
-  if (!top) co_return top.error();
-  if (top->attributes.uid != 0) co_return Result<void>();
-  const ClientOptions options{.masters = std::move(masters), .program = "cairn local " + std::string(version())};
-  MasterLink link(world, options);
-  Result<void> done = co_await link.open_session();
-  if (done) {
-    const SetAttributesOp owner{.inode = kRootInode, .uid = user, .gid = group};
-    Result<MutationReply> changed = co_await link.mutate(owner);
-    if (!changed) done = changed.error();
-  }
-  co_await link.close(world.clock().now() + kAskLimit);
-  co_return done;
-}
-
-Result<void> give_top_directory_to_user(const LocalCluster& cluster) {
-  const uint32_t user = own_users().outside(::geteuid());
-  const uint32_t group = own_groups().outside(::getegid());
-  if (user == 0) return {};
-  Result<std::vector<Address>> masters = parse_masters(cluster.masters());
-  if (!masters) return masters.error();
-  Result<void> given = run_on_loop(own_top_directory, *masters, user, group);
-  return given ? given : given.error().in("changing the owner of the top directory");
-}
-
 int up(const LocalArguments& arguments) {
   Result<LocalCluster> cluster =
       LocalCluster::load_or_make(absolute(arguments.folder), arguments.chunkservers, arguments.tcp);
@@ -77,7 +44,7 @@ int up(const LocalArguments& arguments) {
     return complain("local up", Error(ErrorCode::kInvalid,
                                       "--tcp: this cluster uses Unix sockets, and its addresses cannot change; "
                                       "create another one with --dir"));
-  Result<void> started = cluster->up(arguments.masters);
+  Result<void> started = cluster->up(arguments.masters, say);
   if (started) started = give_top_directory_to_user(*cluster);
   if (!started) return complain("local up", started.error());
   say(fmt::format("the local cluster is up; its master{} at {}", cluster->master_count() > 1 ? "s are" : " is",
@@ -108,7 +75,7 @@ int down(const LocalArguments& arguments) {
     if (unmounted != kExitOk) status = unmounted;
   }
   if (status != kExitOk) return status;  // the remaining mounts still need the cluster
-  cluster->down();
+  cluster->down(say);
   say("the local cluster is down; 'cairn local up' starts it again with all its data");
   return kExitOk;
 }

@@ -6,11 +6,12 @@
 
 #include <boost/json.hpp>
 
+#include "fs/admin/files/locks.h"
+#include "fs/admin/files/mounted_file.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
-#include "fs/cli/mounted_file.h"
 #include "fs/cli/output.h"
+#include "fs/cli/run_with_masters.h"
 
 namespace cairn {
 
@@ -21,8 +22,6 @@ struct LockArguments {
   bool json = false;
 };
 
-// Longer than the session timeout: the masters wait for mounts that do not answer.
-constexpr Duration kLockLimit = std::chrono::seconds(30);
 // Other attributes could make stat(2) wait for the lock or lease that the command is to show.
 constexpr FindOptions kNumberOnly{.cached = true};
 
@@ -94,8 +93,7 @@ void print(const std::vector<LockInfo>& locks, const Sessions& sessions) {
 // ---------------------------------------------------------------- lock ls, lock break
 
 Task<int> show_locks(RealWorld& world, Cluster cluster, InodeId inode, LockArguments arguments) {
-  Result<ListLocksReply> reply =
-      co_await ask_masters(world, std::move(cluster), ListLocksRequest{.inode = inode}, kLockLimit, kLockLimit);
+  Result<ListLocksReply> reply = co_await list_locks(world, std::move(cluster), inode);
   if (!reply) co_return complain("lock ls " + arguments.path, reply.error());
   Sessions sessions(reply->sessions);
   if (arguments.json) {
@@ -110,8 +108,7 @@ Task<int> show_locks(RealWorld& world, Cluster cluster, InodeId inode, LockArgum
 }
 
 Task<int> break_all(RealWorld& world, MountedFile file, LockArguments arguments) {
-  Result<BreakLocksReply> reply =
-      co_await ask_masters(world, file.cluster, BreakLocksRequest{.inode = file.inode}, kLockLimit, kLockLimit);
+  Result<BreakLocksReply> reply = co_await break_locks(world, std::move(file));
   if (!reply) co_return complain("lock break " + arguments.path, reply.error());
   Sessions sessions(reply->sessions);
   if (arguments.json) {
@@ -127,7 +124,7 @@ Task<int> break_all(RealWorld& world, MountedFile file, LockArguments arguments)
   co_return kExitOk;
 }
 
-int list_locks(const LockArguments& arguments) {
+int lock_ls(const LockArguments& arguments) {
   if (!arguments.path.empty()) {
     Result<MountedFile> file = find_file(arguments.path, arguments.masters, kNumberOnly);
     if (!file) return complain("lock ls", file.error());
@@ -136,7 +133,7 @@ int list_locks(const LockArguments& arguments) {
   return run_with_masters("lock ls", arguments.masters, show_locks, InodeId{}, arguments);
 }
 
-int break_locks(const LockArguments& arguments) {
+int lock_break(const LockArguments& arguments) {
   Result<MountedFile> file = find_file(arguments.path, arguments.masters, kNumberOnly);
   if (!file) return complain("lock break", file.error());
   return run_on_loop(break_all, *file, arguments);
@@ -226,7 +223,7 @@ void print(const std::string& path, const WhyReply& why) {
 }
 
 Task<int> explain(RealWorld& world, MountedFile file, LockArguments arguments) {
-  Result<WhyReply> reply = co_await ask_masters(world, file.cluster, WhyRequest{.inode = file.inode}, kLockLimit);
+  Result<WhyReply> reply = co_await explain_waits(world, std::move(file));
   if (!reply) co_return complain("why " + arguments.path, reply.error());
   if (arguments.json) {
     print_json(json_of(arguments.path, *reply));
@@ -257,10 +254,10 @@ void add_lock_commands(CLI::App& app, Action& action) {
   CLI::App* lock = app.add_subcommand("lock", "Show or break file locks of all mounts");
   lock->require_subcommand(1);
   CLI::App* ls = lock->add_subcommand("ls", "List locks and the programs that wait for them");
-  add_lock_options(*ls, action, list_locks, "A file on a Cairn mount (default: all locks known to the masters)", false);
+  add_lock_options(*ls, action, lock_ls, "A file on a Cairn mount (default: all locks known to the masters)", false);
   CLI::App* away =
       lock->add_subcommand("break", "Break all locks of a file; programs that held them get an error (EIO)");
-  add_lock_options(*away, action, break_locks, "A file on a Cairn mount", true);
+  add_lock_options(*away, action, lock_break, "A file on a Cairn mount", true);
   CLI::App* reason = app.add_subcommand("why", "Show why access to a file waits: leases, locks, and running changes");
   add_lock_options(*reason, action, why, "A file or directory on a Cairn mount", true);
 }

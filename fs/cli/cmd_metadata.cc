@@ -1,4 +1,5 @@
 // cairn metadata, cairn rescue: metadata dumps, and recovery from them.
+#include <map>
 #include <memory>
 #include <string>
 #include <sys/stat.h>
@@ -8,12 +9,12 @@
 
 #include "common/base/quantity.h"
 #include "common/dump/dump_format.h"
+#include "fs/admin/metadata/metadata_export.h"
+#include "fs/admin/metadata/restored_metadata.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/local_cluster.h"
-#include "fs/cli/masters.h"
-#include "fs/cli/metadata_export.h"
 #include "fs/cli/output.h"
+#include "fs/cli/run_with_masters.h"
 
 namespace cairn {
 
@@ -24,9 +25,6 @@ struct MetadataArguments {
   std::vector<std::string> servers;
   bool json = false;
 };
-
-constexpr Duration kMetadataLimit = std::chrono::seconds(15);
-constexpr uint32_t kPage = 4096;
 
 // The kind of a record, from the first byte of its key (docs/internals/formats.md, "Metadata records").
 const char* kind_name(char kind) {
@@ -83,27 +81,11 @@ void print_dump(const std::string& path, const DumpSummary& dump, bool json) {
 // ---------------------------------------------------------------- export, verify
 
 Task<int> export_to(RealWorld& world, std::vector<Address> masters, MetadataArguments arguments) {
-  Disk& disk = world.disk();
-  const std::string part = arguments.file + ".part";
   // The dump contains names and owners of files, so only its owner may read it.
   umask(077);
-  Result<std::unique_ptr<File>> file = disk.open(part, OpenFlags{.create = true, .truncate = true});
-  if (!file) co_return complain("metadata export", file.error());
-  Result<uint64_t> size = co_await fetch_export(world, std::move(masters), **file, false);
-  Result<void> done;
-  if (!size) done = size.error();
-  if (done) done = (*file)->sync();
-  Result<DumpSummary> read = done ? read_dump(disk, part) : Result<DumpSummary>(done.error());
-  if (read) done = disk.rename(part, arguments.file);
-  if (read && done) {
-    size_t slash = arguments.file.rfind('/');
-    done = disk.sync_folder(slash == std::string::npos ? "." : slash == 0 ? "/" : arguments.file.substr(0, slash));
-  }
-  if (!read || !done) {
-    (void)disk.remove(part);  // the first error is reported
-    co_return complain("metadata export", read ? done.error() : read.error());
-  }
-  print_dump(arguments.file, *read, arguments.json);
+  Result<DumpSummary> dump = co_await write_export(world, std::move(masters), arguments.file);
+  if (!dump) co_return complain("metadata export", dump.error());
+  print_dump(arguments.file, *dump, arguments.json);
   co_return kExitOk;
 }
 
@@ -160,16 +142,8 @@ void print_check(ClusterId cluster, const RestoreStatusReply& status) {
 Task<int> check_restored(RealWorld& world, std::vector<Address> masters, bool json) {
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain("metadata check", cluster.error());
-  Result<RestoreStatusReply> all =
-      co_await ask_masters(world, *cluster, RestoreStatusRequest{.count = kPage}, kMetadataLimit);
+  Result<RestoreStatusReply> all = co_await check_restored_metadata(world, *cluster);
   if (!all) co_return complain("metadata check", all.error());
-  for (size_t last = all->chunks.size(); last == kPage;) {
-    RestoreStatusRequest next{.after = all->chunks.back().chunk, .count = kPage};
-    Result<RestoreStatusReply> more = co_await ask_masters(world, *cluster, next, kMetadataLimit);
-    if (!more) co_return complain("metadata check", more.error());
-    last = more->chunks.size();
-    all->chunks.insert(all->chunks.end(), more->chunks.begin(), more->chunks.end());
-  }
   bool fine = !all->restored && all->lost_chunks == 0;
   if (!json) {
     print_check(cluster->id, *all);
@@ -199,7 +173,7 @@ Task<int> check_restored(RealWorld& world, std::vector<Address> masters, bool js
 Task<int> accept_restored(RealWorld& world, std::vector<Address> masters) {
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
   if (!cluster) co_return complain("metadata accept", cluster.error());
-  Result<EmptyReply> accepted = co_await ask_masters(world, *cluster, AcceptRestoreRequest{}, kMetadataLimit);
+  Result<void> accepted = co_await accept_restored_metadata(world, *cluster);
   if (!accepted) co_return complain("metadata accept", accepted.error());
   print_line("cluster {}: accepted; chunks that belong to no file are deleted after the grace period", cluster->id);
   co_return kExitOk;

@@ -1,42 +1,27 @@
 // cairn mount, umount, sync.
-#include <algorithm>
-#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fmt/format.h>
 #include <memory>
-#include <poll.h>
-#include <pwd.h>
 #include <ranges>
 #include <sstream>
 #include <string>
-#include <sys/mount.h>
 #include <unistd.h>
 
-#include "common/base/printable.h"
 #include "common/base/version.h"
-#include "common/http/http_client.h"
-#include "common/runtime/posix_disk.h"
-#include "common/runtime/real_world.h"
-#include "common/runtime/task_group.h"
-#include "fs/cli/cluster_files.h"
+#include "fs/admin/cluster/masters.h"
+#include "fs/admin/mounts/mount_namespace.h"
+#include "fs/admin/mounts/unmount.h"
+#include "fs/admin/setup/cluster_files.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
-#include "fs/cli/mount_copies.h"
-#include "fs/cli/mount_namespace.h"
-#include "fs/cli/mount_tools.h"
 #include "fs/cli/mount_words.h"
 #include "fs/cli/output.h"
-#include "fs/fuse/kernel_mount.h"
-#include "fs/mount/mount_registry.h"
 #include "fs/mount/run_mount.h"
 
 namespace cairn {
 
 namespace {
-
-constexpr int kSuccessorWaitMs = 5000;
 
 struct MountArguments {
   MountOptions options;                   // those that the parser sets directly
@@ -116,119 +101,21 @@ int mount(const MountArguments& arguments) {
   return mounted ? *mounted : complain("mount", mounted.error());
 }
 
-Task<int> sync_mount(RealWorld& world, MountRecord record) {
-  const TimePoint deadline = world.clock().now() + std::chrono::minutes(6);
-  Result<HttpAnswer> answer = co_await ask_http(world, control_address(record), "/sync", deadline);
-  // The process that follows a dead one has all its data.
-  TaskGroup pauses(world.executor(), world.clock());
-  while (!answer && !is_alive(record.process) && is_served(record) && world.clock().now() < deadline) {
-    (void)co_await pauses.sleep_for(std::chrono::milliseconds(50));
-    answer = co_await ask_http(world, control_address(record), "/sync", deadline);
-  }
-  if (!answer) co_return complain("sync " + record.mountpoint, answer.error());
-  if (answer->status != 200) co_return complain("sync " + record.mountpoint + ": " + answer->body);
-  co_return kExitOk;
-}
-
-// For a mount whose process does not belong to this user, or has died.
-int complain_unsynced(const KernelMount& mount) {
-  std::string what = "sync " + mount.mountpoint + ": not synced: ";
-  if (mount.user == ::geteuid())
-    return complain(what + "the mount's process has died, or its run file is not in " + mount_run_folder());
-  const passwd* user = ::getpwuid(mount.user);
-  std::string name = user != nullptr ? user->pw_name : fmt::format("user {}", mount.user);
-  return complain(what + "it is a mount of " + name + ", and only this user can sync it");
-}
-
 int sync(const std::string& path) {
-  std::unique_ptr<Disk> disk = make_posix_disk();
-  Result<std::vector<MountRecord>> records = list_mounts(*disk);
-  if (!records) return complain("sync", records.error());
-  std::vector<KernelMount> others = mounts_without_record(kernel_mounts(), *records);
-  if (!path.empty()) {
-    Result<KernelMount> on = mount_of(path);
-    std::optional<MountRecord> record = on ? record_of(*on) : std::nullopt;
-    if (on && !record) return complain_unsynced(*on);
-    Result<MountRecord> unmounted = find_mount(*disk, path);  // it may still be writing back data
-    if (!record && !unmounted) return complain("sync " + path, unmounted.error());
-    records = std::vector<MountRecord>{record ? std::move(*record) : std::move(*unmounted)};
-    others.clear();
-  }
   int status = kExitOk;
-  for (const MountRecord& record : *records)
-    status = std::max(status, run_on_loop(sync_mount, record));
-  for (const KernelMount& mount : others)
-    status = complain_unsynced(mount);
+  sync_mounts(path, [&status](const Error& error) { status = complain(error.context); });
   return status;
-}
-
-// Does nothing if no mount of this user has the device.
-int sync_device(Disk& disk, uint32_t device_minor) {
-  for (const MountRecord& record : list_mounts(disk).value_or(std::vector<MountRecord>())) {
-    if (!record.left && record.device_minor == device_minor) return run_on_loop(sync_mount, record);
-  }
-  return kExitOk;
-}
-
-// The process serves the copies until they are unmounted too.
-int leave_to_copies(const MountRecord& record, const std::vector<std::string>& copies) {
-  const int synced = run_on_loop(sync_mount, record);
-  if (synced != kExitOk) return synced;
-  const std::string text = fmt::format("unmounted {}, and its data is durable; the filesystem is still mounted on {}",
-                                       record.mountpoint, fmt::join(copies, ", "));
-  std::fprintf(stderr, "cairn: %s\n", printable(text).c_str());
-  return kExitOk;
-}
-
-// The kernel has unmounted it. Waits while the process writes back data.
-int wait_until_ended(Disk& disk, const MountRecord& record) {
-  constexpr int kLookEveryMs = 50, kReportEveryMs = 5000;
-  const std::string what = "umount " + record.mountpoint;
-  for (int waited_ms = kLookEveryMs; is_alive(record.process); waited_ms += kLookEveryMs) {
-    ::poll(nullptr, 0, kLookEveryMs);
-    if (waited_ms % kReportEveryMs != 0) continue;
-    if (Result<void> runs = check_not_stopped(record); !runs)
-      return complain(what + ": unmounted, but its data may not be durable: " + runs.error().context);
-    const std::vector<std::string> copies = find_mount_copies(record.device_minor);
-    // The kernel reuses the number of a device that is gone.
-    Result<MountRecord> now = find_mount(disk, record.mountpoint);
-    if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
-    std::fprintf(stderr, "cairn: writing dirty data; %d s\n", waited_ms / 1000);
-  }
-  Result<std::string> left = unwritten_at_end(disk, record);
-  if (left && !left->empty()) return complain(what + ": some data could not be written: " + *left);
-  return kExitOk;
 }
 
 }  // namespace
 
 int unmount(const std::string& mountpoint) {
-  std::unique_ptr<Disk> disk = make_posix_disk();
-  Result<MountRecord> record = find_mount(*disk, mountpoint);
-  // The watchdog is replacing the process, or the new one cannot write its run file.
-  for (int waited_ms = 0; record && !is_alive(record->process); waited_ms += 20) {
-    ::poll(nullptr, 0, 20);
-    record = find_mount(*disk, mountpoint);
-    if (record && waited_ms >= kSuccessorWaitMs) record->process = record->guardian;
-  }
-  std::string target = record ? record->mountpoint : mountpoint;
-  const std::vector<KernelMount> mounts = kernel_mounts();
-  const auto place = std::ranges::find(mounts, target, &KernelMount::mountpoint);
-  const bool mounted = place != mounts.end();
-  if (mounted && record && record->device_minor == 0) record->device_minor = place->device_minor;
-  if (!mounted && !record) return complain("umount " + mountpoint + ": not a Cairn mount");
-  // A bind mount may be the last place of its filesystem.
-  if (const int synced = mounted && !record ? sync_device(*disk, place->device_minor) : kExitOk; synced != kExitOk)
-    return synced;
-  if (mounted && ::umount2(target.c_str(), 0) != 0) {
-    Error error = errno_error("umount " + target);
-    if (error.code == ErrorCode::kBusy)
-      return complain("umount " + target + ": target is busy; 'lsof " + target + "' lists the open files");
-    if (error.code != ErrorCode::kPermission) return complain("umount " + target, error);
-    Result<void> unmounted = fusermount(target, "-u");
-    if (!unmounted) return complain("umount " + target, unmounted.error());
-  }
-  return record ? wait_until_ended(*disk, *record) : kExitOk;
+  Result<Unmounted> done = unmount_and_wait(mountpoint, [](const std::string& line) { complain(line); });
+  if (!done) return complain(done.error().context);
+  if (done->copies.empty()) return kExitOk;
+  return complain(fmt::format("unmounted {}, and its data is durable; the filesystem is still mounted on {}",
+                              done->mountpoint, fmt::join(done->copies, ", ")),
+                  kExitOk);
 }
 
 int mount_in_background(const std::string& masters, const std::string& mountpoint) {

@@ -1,5 +1,4 @@
 // cairn ok-to-stop: whether servers can stop without interrupting clients, for scripts that restart them in turn.
-#include <algorithm>
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 #include <memory>
@@ -8,11 +7,11 @@
 
 #include <boost/json.hpp>
 
+#include "fs/admin/cluster/ok_to_stop.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/master_group.h"
-#include "fs/cli/masters.h"
 #include "fs/cli/output.h"
+#include "fs/cli/run_with_masters.h"
 
 namespace cairn {
 
@@ -24,132 +23,7 @@ struct OkToStopArguments {
   bool json = false;
 };
 
-constexpr size_t kNamedMax = 10;
-
-struct Chosen {
-  std::vector<ServerStatus> servers;
-  std::vector<SeenMaster> masters;
-};
-
-bool is_at(const std::string& name, const std::string& address) {
-  const Result<Address> at = parse_address(address);
-  const Result<Address> named = parse_address(name);
-  return at && (at->host_or_path == name || (named && *at == *named));
-}
-
-bool begins_so(const std::string& name, const std::string& id) {
-  return !name.empty() && id.starts_with(name);
-}
-
-// Selects the servers at a host or address, else the one whose id starts with `name`.
-Result<void> choose(const std::string& name, const std::vector<ServerStatus>& servers, const SeenGroup& group,
-                    Chosen& chosen) {
-  Chosen at, begins;
-  for (const ServerStatus& server : servers) {
-    if (is_at(name, server.address)) at.servers.push_back(server);
-    if (begins_so(name, to_string(server.server))) begins.servers.push_back(server);
-  }
-  for (const SeenMaster& master : group.masters) {
-    if (!master.member) continue;
-    if (is_at(name, master.address)) at.masters.push_back(master);
-    if (begins_so(name, to_string(master.member->master))) begins.masters.push_back(master);
-  }
-  const size_t ids = begins.servers.size() + begins.masters.size();
-  Chosen& found = at.servers.size() + at.masters.size() > 0 ? at : begins;
-  if (&found == &begins && ids != 1) {
-    return Error(ErrorCode::kInvalid, ids > 1
-                                          ? "'" + name + "' matches several servers: use more digits of the id"
-                                          : "unknown server '" + name + "'; 'cairn status' shows ids and addresses");
-  }
-  for (ServerStatus& server : found.servers) {
-    if (std::ranges::find(chosen.servers, server.server, &ServerStatus::server) == chosen.servers.end())
-      chosen.servers.push_back(std::move(server));
-  }
-  for (SeenMaster& master : found.masters) {
-    if (std::ranges::find(chosen.masters, master.address, &SeenMaster::address) == chosen.masters.end())
-      chosen.masters.push_back(std::move(master));
-  }
-  return {};
-}
-
-template <class Id>
-void add_few(std::vector<Id>& all, const std::vector<Id>& more) {
-  for (Id id : more) {
-    if (all.size() < kNamedMax && std::ranges::find(all, id) == all.end()) all.push_back(id);
-  }
-}
-
-// Adds up the pages of all servers: the chunks that would lose too many replicas.
-Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> masters,
-                                      std::vector<ServerStatus> servers) {
-  CheckStopReply loss;
-  CheckStopRequest request;
-  for (const ServerStatus& server : servers)
-    request.servers.push_back(server.server);
-  for (ServerId server : request.servers) {
-    request.server = server;
-    request.after = {};
-    for (bool last = false; !last;) {
-      Result<CheckStopReply> page = co_await ask_masters(world, masters, request, kAskLimit);
-      if (page.failed_with(ErrorCode::kNotSupported))
-        co_return Error(ErrorCode::kNotSupported, "the leader runs an older version: upgrade the masters first");
-      if (!page) co_return page.error();
-      loss.chunks += page->chunks;
-      loss.unreadable += page->unreadable;
-      loss.unwritable += page->unwritable;
-      add_few(loss.inodes, page->inodes);
-      add_few(loss.missing, page->missing);
-      loss.takers_left = page->takers_left;
-      loss.takers_needed = page->takers_needed;
-      request.after = page->next;
-      last = page->last;
-    }
-  }
-  co_return loss;
-}
-
-void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& servers,
-                 std::vector<std::string>& reasons) {
-  if (loss.unreadable > 0) reasons.push_back(fmt::format("{} chunks would be unreadable", loss.unreadable));
-  if (loss.unwritable > 0)
-    reasons.push_back(fmt::format("{} chunks would have too few replicas for writes (min_copies)", loss.unwritable));
-  for (ServerId id : loss.missing) {
-    const auto server = std::ranges::find(servers, id, &ServerStatus::server);
-    if (server == servers.end()) continue;
-    reasons.push_back(fmt::format("chunkserver {} has replicas of them, {}", short_address(server->address),
-                                  server->alive ? "but is still reporting its chunks"
-                                                : "but is down for " + human_duration_ms(server->silent_ms)));
-  }
-  if (!loss.inodes.empty()) {
-    std::vector<uint64_t> inodes;
-    for (InodeId inode : loss.inodes)
-      inodes.push_back(inode.value);
-    reasons.push_back(fmt::format("inode numbers of the files{}: {}",
-                                  inodes.size() < kNamedMax ? "" : " (the first ones)", fmt::join(inodes, " ")));
-  }
-  if (loss.takers_left < loss.takers_needed) {
-    reasons.push_back(fmt::format("new files need {} chunkservers with free space, but {} would be left",
-                                  loss.takers_needed, loss.takers_left));
-  }
-}
-
-void add_reasons(const SeenGroup& group, const std::vector<SeenMaster>& stopping, std::vector<std::string>& reasons) {
-  const size_t needed = group.voters() / 2 + 1;
-  const auto voting = std::ranges::count_if(stopping, [&](const SeenMaster& one) { return group.votes(one); });
-  const size_t left = group.voters_there() - static_cast<size_t>(voting);
-  if (voting == 0 || left >= needed) return;
-  if (group.voters() == 1) {
-    reasons.emplace_back("it is the only master: clients could not open or change files");
-    return;
-  }
-  reasons.push_back(fmt::format("{} of {} masters would be left, but {} are needed", left, group.voters(), needed));
-  for (const SeenMaster& master : group.masters) {
-    if (master.is_voter() && !group.votes(master))
-      reasons.push_back("master " + master.address + (master.says ? " is catching up" : " does not answer"));
-  }
-}
-
-std::vector<std::string> names_of(const Chosen& chosen) {
+std::vector<std::string> names_of(const StoppingServers& chosen) {
   std::vector<std::string> names;
   for (const ServerStatus& server : chosen.servers)
     names.push_back("chunkserver " + short_address(server.address));
@@ -158,7 +32,7 @@ std::vector<std::string> names_of(const Chosen& chosen) {
   return names;
 }
 
-void print(const Chosen& chosen, const std::vector<std::string>& reasons) {
+void print(const StoppingServers& chosen, const std::vector<std::string>& reasons) {
   const std::string names = fmt::format("{}", fmt::join(names_of(chosen), ", "));
   if (reasons.empty()) {
     print_line("{}: {}", in_colour("ok to stop", Colour::kGood), names);
@@ -169,7 +43,8 @@ void print(const Chosen& chosen, const std::vector<std::string>& reasons) {
     print_line("  {}", reason);
 }
 
-void print_document(const Chosen& chosen, const CheckStopReply& loss, const std::vector<std::string>& reasons) {
+void print_document(const StoppingServers& chosen, const CheckStopReply& loss,
+                    const std::vector<std::string>& reasons) {
   boost::json::array servers, masters, inodes;
   for (const ServerStatus& server : chosen.servers)
     servers.push_back({{"server", to_string(server.server)}, {"address", server.address}});
@@ -185,26 +60,19 @@ void print_document(const Chosen& chosen, const CheckStopReply& loss, const std:
 }
 
 Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArguments arguments) {
-  Result<StatusReply> status = co_await ask_masters(world, masters, StatusRequest{.sessions_max = 1}, kAskLimit);
-  if (!status)
-    co_return complain("ok-to-stop", status.error(), is_masters_trouble(status.code()) ? kExitNotRunning : kExitFailed);
-  const SeenGroup group = co_await look_at_masters(world, masters);
-  Chosen chosen;
-  for (const std::string& name : arguments.names) {
-    Result<void> known = choose(name, status->servers, group, chosen);
-    if (!known) co_return complain("ok-to-stop", known.error(), kExitUsage);
-  }
-  Result<CheckStopReply> loss = co_await ask_loss(world, masters, chosen.servers);
-  if (!loss) co_return complain("ok-to-stop", loss.error());
-  std::vector<std::string> reasons;
-  add_reasons(*loss, status->servers, reasons);
-  add_reasons(group, chosen.masters, reasons);
+  Result<AllServers> all = co_await list_all_servers(world, masters);
+  if (!all)
+    co_return complain("ok-to-stop", all.error(), is_leader_missing(all.error()) ? kExitNotRunning : kExitFailed);
+  Result<StoppingServers> chosen = choose_stopping(*all, arguments.names);
+  if (!chosen) co_return complain("ok-to-stop", chosen.error(), kExitUsage);
+  Result<StopVerdict> verdict = co_await judge_stop(world, masters, *all, *chosen);
+  if (!verdict) co_return complain("ok-to-stop", verdict.error());
   if (arguments.json) {
-    print_document(chosen, *loss, reasons);
+    print_document(*chosen, verdict->loss, verdict->reasons);
   } else {
-    print(chosen, reasons);
+    print(*chosen, verdict->reasons);
   }
-  co_return reasons.empty() ? kExitOk : kExitDegraded;
+  co_return verdict->reasons.empty() ? kExitOk : kExitDegraded;
 }
 
 }  // namespace

@@ -1,32 +1,27 @@
 // cairn quota set|get|list|remove, cairn usage on|off and cairn du: the accounts of trees, users and groups
 // (docs/quotas.md).
 #include <algorithm>
-#include <chrono>
 #include <fmt/core.h>
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "common/base/quantity.h"
+#include "fs/admin/trees/owners.h"
+#include "fs/admin/trees/quotas.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/mounted_directory.h"
 #include "fs/cli/output.h"
-#include "fs/cli/owners.h"
 
 namespace cairn {
 
 namespace {
 
-constexpr uint64_t kDefaultGraceMs = uint64_t{7} * 24 * 3600 * 1000;
-constexpr std::chrono::milliseconds kCountPauseMin(10), kCountPauseMax(500);
-
 struct QuotaArguments {
   std::string directory = ".";
   std::optional<uint32_t> user, group;
-  std::optional<uint64_t> bytes, files, soft_bytes, soft_files, grace_ms;
+  LimitChanges limits;
   bool json = false;
 
   AccountId account() const {
@@ -36,44 +31,9 @@ struct QuotaArguments {
   }
 };
 
-const char* kind_name(AccountKind kind) {
-  return kind == AccountKind::kTree ? "tree" : kind == AccountKind::kUser ? "user" : "group";
-}
-
-std::string owner_name(AccountId account) {
-  const auto number = static_cast<uint32_t>(account.number);
-  return account.kind == AccountKind::kUser ? user_name(number) : group_name(number);
-}
-
-Error no_quota(AccountId account) {
-  if (account.kind == AccountKind::kTree)
-    return Error(ErrorCode::kNotFound, "it has no quota of its own; 'cairn quota get' shows those that apply to it");
-  return Error(ErrorCode::kNotFound, fmt::format("{} {} has no quota", kind_name(account.kind), owner_name(account)));
-}
-
-Result<std::optional<AccountInfo>> find_account(const MountedDirectory& directory, AccountId account) {
-  Result<std::vector<AccountInfo>> found = directory.accounts(AccountChoice::kOne, account);
-  if (!found) return found.error();
-  return found->empty() ? std::nullopt : std::optional(std::move(found->front()));
-}
-
-// Waits until the masters have counted the account's files. kNotFound if it does not exist.
-Result<AccountInfo> counted_account(const MountedDirectory& directory, AccountId account) {
-  ProgressLine progress;
-  for (std::chrono::milliseconds pause = kCountPauseMin;; pause = std::min(2 * pause, kCountPauseMax)) {
-    Result<std::optional<AccountInfo>> found = find_account(directory, account);
-    if (!found) return found.error();
-    if (!*found) return no_quota(account);
-    if ((*found)->counted) return std::move(**found);
-    progress.show(
-        fmt::format("counting files: {} % (this continues if you interrupt the command)", (*found)->counted_percent));
-    std::this_thread::sleep_for(pause);
-  }
-}
-
 boost::json::object account_json(const AccountInfo& info) {
   const auto optional = [](std::optional<uint64_t> value) { return value ? boost::json::value(*value) : nullptr; };
-  boost::json::object out{{"kind", kind_name(info.account.kind)},
+  boost::json::object out{{"kind", account_kind_name(info.account.kind)},
                           {"id", info.account.number},
                           {"name", info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account)},
                           {"counted", info.counted},
@@ -120,81 +80,51 @@ void print_accounts(const std::vector<AccountInfo>& accounts, bool json) {
   TextTable table({"KIND", "NAME", "BYTES", "SOFT", "HARD", "FILES", "SOFT", "HARD", "GRACE", "STATE"});
   for (const AccountInfo& info : accounts) {
     const Limits& limits = info.limits;
-    table.add(
-        {kind_name(info.account.kind), info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account),
-         human_bytes(info.usage.bytes), bytes(limits.soft.bytes), bytes(limits.hard.bytes),
-         std::to_string(info.usage.files + info.usage.directories), files(limits.soft.files), files(limits.hard.files),
-         limits.soft == Amount{} ? "-" : duration_text(limits.grace_ms), account_state(info)});
+    table.add({account_kind_name(info.account.kind),
+               info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account),
+               human_bytes(info.usage.bytes), bytes(limits.soft.bytes), bytes(limits.hard.bytes),
+               std::to_string(info.usage.files + info.usage.directories), files(limits.soft.files),
+               files(limits.hard.files), limits.soft == Amount{} ? "-" : duration_text(limits.grace_ms),
+               account_state(info)});
   }
   table.print();
   for (const AccountInfo& info : accounts) {
     if (info.held_bytes == 0) continue;
-    print_line(
-        "{} {}: reserved space and removed files that are still open hold another {}", kind_name(info.account.kind),
-        info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account), human_bytes(info.held_bytes));
+    print_line("{} {}: reserved space and removed files that are still open hold another {}",
+               account_kind_name(info.account.kind),
+               info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account),
+               human_bytes(info.held_bytes));
   }
 }
 
-Result<Limits> changed_limits(const Limits& old, const QuotaArguments& arguments) {
-  const Limits limits{
-      .hard = {arguments.bytes.value_or(old.hard.bytes), arguments.files.value_or(old.hard.files)},
-      .soft = {arguments.soft_bytes.value_or(old.soft.bytes), arguments.soft_files.value_or(old.soft.files)},
-      .grace_ms =
-          arguments.grace_ms.value_or(old.soft == Amount{} && old.grace_ms == 0 ? kDefaultGraceMs : old.grace_ms)};
-  if (limits.hard.bytes != 0 && limits.soft.bytes > limits.hard.bytes)
-    return Error(ErrorCode::kInvalid,
-                 fmt::format("the soft limit ({}) is above the hard limit ({}): lower --soft-bytes",
-                             human_bytes(limits.soft.bytes), human_bytes(limits.hard.bytes)));
-  if (limits.hard.files != 0 && limits.soft.files > limits.hard.files)
-    return Error(ErrorCode::kInvalid,
-                 fmt::format("the soft limit ({}) is above the hard limit ({}): lower --soft-files", limits.soft.files,
-                             limits.hard.files));
-  return limits;
-}
-
-Result<void> set_quota(const MountedDirectory& directory, const QuotaArguments& arguments) {
-  Result<std::optional<AccountInfo>> old = find_account(directory, arguments.account());
-  if (!old) return old.error();
-  Result<Limits> limits = changed_limits(*old ? (*old)->limits : Limits{}, arguments);
-  if (!limits) return limits.error();
-  Result<void> done = directory.apply(SetQuotaOp{.account = arguments.account(), .limits = *limits});
-  if (!done) return done;
-  Result<AccountInfo> info = counted_account(directory, arguments.account());
+Result<void> quota_set(const MountedDirectory& directory, const QuotaArguments& arguments) {
+  Result<AccountInfo> info = set_quota(directory, arguments.account(), arguments.limits);
   if (!info) return info.error();
   print_accounts({*info}, arguments.json);
   return {};
 }
 
-Result<void> get_quotas(const MountedDirectory& directory, const QuotaArguments& arguments) {
+Result<void> quota_get(const MountedDirectory& directory, const QuotaArguments& arguments) {
   const bool one = arguments.user || arguments.group;
   Result<std::vector<AccountInfo>> accounts =
-      directory.accounts(one ? AccountChoice::kOne : AccountChoice::kMine, arguments.account());
+      get_quotas(directory, one ? std::optional(arguments.account()) : std::nullopt);
   if (!accounts) return accounts.error();
   print_accounts(*accounts, arguments.json);
   return {};
 }
 
-Result<void> list_quotas(const MountedDirectory& directory, const QuotaArguments& arguments) {
-  Result<std::vector<AccountInfo>> accounts = directory.accounts(AccountChoice::kAll);
+Result<void> quota_list(const MountedDirectory& directory, const QuotaArguments& arguments) {
+  Result<std::vector<AccountInfo>> accounts = list_quotas(directory);
   if (!accounts) return accounts.error();
-  std::ranges::sort(*accounts, {}, [](const AccountInfo& info) {
-    return std::tie(info.account.kind, info.path, info.account.number);
-  });
   print_accounts(*accounts, arguments.json);
   return {};
 }
 
-Result<void> remove_quota(const MountedDirectory& directory, const QuotaArguments& arguments) {
-  Result<std::optional<AccountInfo>> old = find_account(directory, arguments.account());
-  if (!old) return old.error();
-  if (!*old) return no_quota(arguments.account());
-  return directory.apply(SetQuotaOp{.account = arguments.account(), .remove = true});
+Result<void> quota_remove(const MountedDirectory& directory, const QuotaArguments& arguments) {
+  return remove_quota(directory, arguments.account());
 }
 
-Result<void> show_tree_usage(const MountedDirectory& directory, const QuotaArguments& arguments) {
-  Result<AccountInfo> info = counted_account(directory, {});
-  if (info.failed_with(ErrorCode::kNotFound))
-    return Error(ErrorCode::kNotFound, "its usage is not tracked: an administrator can run 'cairn usage on' for it");
+Result<void> print_usage(const Result<AccountInfo>& info, const QuotaArguments& arguments) {
   if (!info) return info.error();
   if (arguments.json) {
     boost::json::object out = account_json(*info);
@@ -212,17 +142,16 @@ Result<void> show_tree_usage(const MountedDirectory& directory, const QuotaArgum
   return {};
 }
 
-Result<void> start_tracking(const MountedDirectory& directory, const QuotaArguments& arguments) {
-  Result<void> done = directory.apply(SetQuotaOp{});
-  return done ? show_tree_usage(directory, arguments) : done;
+Result<void> show_tree_usage(const MountedDirectory& directory, const QuotaArguments& arguments) {
+  return print_usage(tree_usage(directory), arguments);
 }
 
-Result<void> stop_tracking(const MountedDirectory& directory, const QuotaArguments&) {
-  Result<std::optional<AccountInfo>> old = find_account(directory, {});
-  if (!old) return old.error();
-  if (!*old) return {};
-  if ((*old)->limits.any()) return Error(ErrorCode::kBusy, "its quota needs the usage; 'cairn quota remove' ends both");
-  return directory.apply(SetQuotaOp{.account = {}, .remove = true});
+Result<void> usage_on(const MountedDirectory& directory, const QuotaArguments& arguments) {
+  return print_usage(start_tracking(directory), arguments);
+}
+
+Result<void> usage_off(const MountedDirectory& directory, const QuotaArguments&) {
+  return stop_tracking(directory);
 }
 
 void add_owner_options(CLI::App& command, QuotaArguments& arguments) {
@@ -234,19 +163,20 @@ void add_owner_options(CLI::App& command, QuotaArguments& arguments) {
 }
 
 void add_limit_options(CLI::App& command, QuotaArguments& arguments) {
-  add_typed_option(command, "--bytes", arguments.bytes, parse_typed_bytes, "SIZE",
+  add_typed_option(command, "--bytes", arguments.limits.bytes, parse_typed_bytes, "SIZE",
                    "Hard limit on the sum of file sizes, such as 10G; 0: no limit");
-  add_typed_option(command, "--files", arguments.files, parse_typed_count, "COUNT",
+  add_typed_option(command, "--files", arguments.limits.files, parse_typed_count, "COUNT",
                    "Hard limit on the number of files and directories, such as 100k; 0: no limit");
-  add_typed_option(command, "--soft-bytes", arguments.soft_bytes, parse_typed_bytes, "SIZE",
+  add_typed_option(command, "--soft-bytes", arguments.limits.soft_bytes, parse_typed_bytes, "SIZE",
                    "Limit on sizes that may be exceeded for the grace period");
-  add_typed_option(command, "--soft-files", arguments.soft_files, parse_typed_count, "COUNT",
+  add_typed_option(command, "--soft-files", arguments.limits.soft_files, parse_typed_count, "COUNT",
                    "Limit on files that may be exceeded for the grace period");
-  add_typed_option(command, "--grace", arguments.grace_ms, parse_typed_duration_ms, "DURATION",
+  add_typed_option(command, "--grace", arguments.limits.grace_ms, parse_typed_duration_ms, "DURATION",
                    "Grace period of the soft limits (default: 7d)");
   command.parse_complete_callback([&arguments, &command] {
     if (!command.remaining().empty()) return;  // a mistyped option gets its own message
-    if (!arguments.bytes && !arguments.files && !arguments.soft_bytes && !arguments.soft_files && !arguments.grace_ms)
+    if (!arguments.limits.bytes && !arguments.limits.files && !arguments.limits.soft_bytes &&
+        !arguments.limits.soft_files && !arguments.limits.grace_ms)
       throw CLI::ValidationError("a limit is missing: use --bytes, --files, --soft-bytes or --soft-files");
   });
 }
@@ -265,7 +195,7 @@ void add_quota_commands(CLI::App& app, Action& action) {
     if (shows) command->add_flag("--json", arguments->json, "Print JSON");
     const std::string words = &parent == &app ? name : parent.get_name() + " " + name;
     set_action(*command, action, [=] {
-      Result<MountedDirectory> directory = MountedDirectory::open(arguments->directory);
+      Result<MountedDirectory> directory = MountedDirectory::open(arguments->directory, show_progress);
       Result<void> done = directory ? run(*directory, *arguments) : Result<void>(directory.error());
       return done ? kExitOk : complain_about(words, arguments->directory, done.error());
     });
@@ -274,23 +204,23 @@ void add_quota_commands(CLI::App& app, Action& action) {
 
   CLI::App& quota = *app.add_subcommand("quota", "Limit the bytes and files of directory trees, users and groups");
   quota.require_subcommand(1);
-  CLI::App* set = add(quota, "set", "Set limits; those that are not given stay as they are", set_quota, false);
+  CLI::App* set = add(quota, "set", "Set limits; those that are not given stay as they are", quota_set, false);
   add_owner_options(*set, *arguments);
   add_limit_options(*set, *arguments);
   set->footer(
       "Examples:\n"
       "  cairn quota set /mnt/cairn/projects/web --bytes 100G --files 1M\n"
       "  cairn quota set /mnt/cairn --user alice --soft-bytes 10G --bytes 12G --grace 3d");
-  add_owner_options(*add(quota, "get", "Show the quotas that apply to you in a directory", get_quotas, true),
+  add_owner_options(*add(quota, "get", "Show the quotas that apply to you in a directory", quota_get, true),
                     *arguments);
-  add(quota, "list", "List all quotas of the cluster", list_quotas, true);
-  add_owner_options(*add(quota, "remove", "Remove a quota, and stop tracking its usage", remove_quota, false),
+  add(quota, "list", "List all quotas of the cluster", quota_list, true);
+  add_owner_options(*add(quota, "remove", "Remove a quota, and stop tracking its usage", quota_remove, false),
                     *arguments);
 
   CLI::App& usage = *app.add_subcommand("usage", "Track the size of a directory tree for 'cairn du'");
   usage.require_subcommand(1);
-  add(usage, "on", "Count a tree once, and track its usage from then on", start_tracking, false);
-  add(usage, "off", "Stop tracking the usage of a tree", stop_tracking, false);
+  add(usage, "on", "Count a tree once, and track its usage from then on", usage_on, false);
+  add(usage, "off", "Stop tracking the usage of a tree", usage_off, false);
   add(app, "du", "Show the files and space of a tracked directory tree immediately", show_tree_usage, true);
 }
 

@@ -1,48 +1,28 @@
 // cairn remount and cairn hold.
 #include <algorithm>
-#include <fmt/core.h>
 #include <memory>
-#include <poll.h>
 #include <string>
 #include <unistd.h>
 #include <vector>
 
 #include "common/base/log.h"
 #include "common/base/version.h"
-#include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
+#include "fs/admin/mounts/remount.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/mount_tools.h"
 #include "fs/cli/output.h"
+#include "fs/fuse/kernel_mount.h"
 #include "fs/mount/mount_registry.h"
 #include "fs/mount/restart/holder.h"
-#include "fs/mount/restart/remounts.h"
 
 namespace cairn {
 
 namespace {
 
-// A watchdog takes no request while it replaces the process itself, and that may wait for the masters.
-constexpr Duration kWatchdogWait = std::chrono::seconds(70);
-
 int remount(const MountRecord& record) {
-  const std::string what = "remount " + record.mountpoint;
-  if (record.watchdog_socket.empty()) {
-    return complain(what + ": its process cannot be replaced, because it belongs to an earlier release or has the " +
-                    "option norestart; unmount and mount again");
-  }
-  if (is_stopped(record.guardian.pid)) {
-    return complain(fmt::format("{}: the mount's watchdog is stopped; continue it with 'kill -CONT {} {}'", what,
-                                record.guardian.pid, record.process.pid));
-  }
-  const TimePoint until = boot_time_now() + kWatchdogWait;
-  Result<Duration> pause = request_remount(record.watchdog_socket);
-  while (pause.failed_with(ErrorCode::kUnavailable) && is_alive(record.guardian) && boot_time_now() < until) {
-    ::poll(nullptr, 0, 20);
-    pause = request_remount(record.watchdog_socket);
-  }
-  if (!pause) return complain(what + ": " + pause.error().context);
+  Result<Duration> pause = replace_mount_process(record);
+  if (!pause) return complain("remount " + record.mountpoint + ": " + pause.error().context);
   print_line("{}: runs cairn {} after a pause of {} ms", record.mountpoint, version(),
              *pause / std::chrono::milliseconds(1));
   return kExitOk;

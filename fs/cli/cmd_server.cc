@@ -1,20 +1,19 @@
 // cairn server: drains, maintains and removes chunkservers, and lists their disks.
 #include <algorithm>
 #include <fmt/format.h>
-#include <iterator>
 #include <memory>
 #include <optional>
-#include <ranges>
 #include <string>
 #include <vector>
 
 #include <boost/json.hpp>
 
 #include "common/base/quantity.h"
+#include "fs/admin/cluster/servers.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/masters.h"
 #include "fs/cli/output.h"
+#include "fs/cli/run_with_masters.h"
 
 namespace cairn {
 
@@ -32,41 +31,13 @@ struct ServerArguments {
 using ServerCommand = Task<int> (*)(RealWorld& world, Cluster cluster, std::vector<ServerId> ids,
                                     ServerArguments arguments);
 
-constexpr Duration kRemoveLimit = std::chrono::seconds(60);  // the master checks every chunk of the server
-
-constexpr size_t kListedMax = 10;  // chunkservers in an error message; `cairn status` lists all
-
-std::string list_servers(const std::vector<ServerStatus>& servers) {
-  if (servers.empty()) return "the cluster has none";
-  std::string list;
-  for (const ServerStatus& server : servers | std::views::take(kListedMax))
-    list += (list.empty() ? "" : ", ") + to_string(server.server) + " (" + server.address + ")";
-  if (servers.size() > kListedMax) list += fmt::format(" and {} more (cairn status)", servers.size() - kListedMax);
-  return "the chunkservers are " + list;
-}
-
-// Finds a chunkserver by its address or the first digits of its id.
-Result<ServerId> choose_server(const std::vector<ServerStatus>& servers, const std::string& name) {
-  std::vector<ServerId> found;
-  const Result<Address> address = parse_address(name);  // with or without "tcp:"
-  for (const ServerStatus& server : servers)
-    if ((address && server.address == to_string(*address)) ||
-        (!name.empty() && to_string(server.server).starts_with(name)))
-      found.push_back(server.server);
-  if (found.size() == 1) return found.front();
-  if (found.size() > 1)
-    return Error(ErrorCode::kInvalid, "'" + name + "' matches several chunkservers: use more digits of the id");
-  return Error(ErrorCode::kInvalid, "no chunkserver has the id or address '" + name + "'; " + list_servers(servers));
-}
-
 bool may_name_a_server(const std::string& name) {
   return name.find_first_not_of("0123456789abcdef") == std::string::npos || parse_address(name);
 }
 
-Task<int> remove_server(RealWorld& world, Cluster cluster, std::vector<ServerId> ids, ServerArguments arguments) {
+Task<int> remove_named(RealWorld& world, Cluster cluster, std::vector<ServerId> ids, ServerArguments arguments) {
   const std::string& name = arguments.servers.front();
-  const RemoveServerRequest request{.server = ids.front(), .force = arguments.force};
-  Result<RemoveServerReply> reply = co_await ask_masters(world, cluster, request, kRemoveLimit, kRemoveLimit);
+  Result<RemoveServerReply> reply = co_await remove_server(world, cluster, ids.front(), arguments.force);
   if (!reply) {
     std::string hint =
         reply.failed_with(ErrorCode::kNotEmpty) ? "; --force removes the server anyway, and these chunks are lost" : "";
@@ -81,36 +52,34 @@ Task<int> remove_server(RealWorld& world, Cluster cluster, std::vector<ServerId>
   co_return kExitOk;
 }
 
-std::string what_happens(const CareForServerRequest& request, const CareForServerReply& reply) {
-  const std::string where = request.folder.empty() ? "" : " from " + request.folder;
-  switch (request.care) {
+std::string what_happens(const ServerChange& change, const CareForServerReply& reply) {
+  const std::string where = change.folder.empty() ? "" : " from " + change.folder;
+  switch (change.care) {
     case ServerCare::kDrain:
-      if (!request.folder.empty())
-        return "moving its chunks" + where + "; 'cairn server disks' shows how many are left";
+      if (!change.folder.empty()) return "moving its chunks" + where + "; 'cairn server disks' shows how many are left";
       return fmt::format("moving {} chunks to other servers; 'cairn status' shows how many are left", reply.chunks);
     case ServerCare::kUndrain:
       return "drain cancelled" + where;
     case ServerCare::kMaintenance:
       break;
   }
-  if (request.for_ms == 0) return "maintenance ended";
-  return "maintenance for " + human_duration_ms(request.for_ms) +
+  if (change.for_ms == 0) return "maintenance ended";
+  return "maintenance for " + human_duration_ms(change.for_ms) +
          ": it gets no new chunks, and its replicas are not replaced while it is down";
 }
 
 template <ServerCare kCare>
 Task<int> care_for_servers(RealWorld& world, Cluster cluster, std::vector<ServerId> ids, ServerArguments arguments) {
   print_line("cluster {}", cluster.id);
+  const ServerChange change{.care = kCare, .for_ms = arguments.for_ms, .folder = arguments.disk};
   int status = kExitOk;
   for (ServerId id : ids) {
-    const CareForServerRequest request{
-        .server = id, .care = kCare, .for_ms = arguments.for_ms, .folder = arguments.disk};
-    Result<CareForServerReply> reply = co_await ask_masters(world, cluster, request, kAskLimit);
+    Result<CareForServerReply> reply = co_await care_for_server(world, cluster, id, change);
     if (!reply) {
-      status = complain("server " + to_string(request.server), reply.error());
+      status = complain("server " + to_string(id), reply.error());
       continue;
     }
-    print_line("{}: {}", request.server, what_happens(request, *reply));
+    print_line("{}: {}", id, what_happens(change, *reply));
     if (!reply->warning.empty()) print_line("{} {}", in_colour("warning:", Colour::kWarning), reply->warning);
   }
   co_return status;
@@ -156,22 +125,9 @@ boost::json::array json_of(ClusterId cluster, const std::vector<ServerStatus>& s
   return disks;
 }
 
-Task<Result<std::vector<ServerStatus>>> ask_for_disks(RealWorld& world, Cluster cluster, ServerDisksRequest request) {
-  std::vector<ServerStatus> servers;
-  for (bool more = true; more;) {
-    Result<ServerDisksReply> page = co_await ask_masters(world, cluster, request, kAskLimit);
-    if (!page) co_return page.error();
-    std::ranges::move(page->servers, std::back_inserter(servers));
-    more = page->more && !page->servers.empty();
-    if (more) request.after = servers.back().server;
-  }
-  co_return servers;
-}
-
 Task<int> show_disks(RealWorld& world, Cluster cluster, std::vector<ServerId> ids, ServerArguments arguments) {
-  ServerDisksRequest request;
-  if (!ids.empty()) request.server = ids.front();
-  Result<std::vector<ServerStatus>> servers = co_await ask_for_disks(world, cluster, request);
+  const ServerId only = ids.empty() ? ServerId() : ids.front();
+  Result<std::vector<ServerStatus>> servers = co_await list_servers(world, cluster, only);
   if (!servers) co_return complain("server disks", servers.error());
   if (arguments.json) {
     print_json(json_of(cluster.id, *servers));
@@ -181,9 +137,9 @@ Task<int> show_disks(RealWorld& world, Cluster cluster, std::vector<ServerId> id
   co_return kExitOk;
 }
 
-Task<int> set_balancing(RealWorld& world, Cluster cluster, std::vector<ServerId>, ServerArguments arguments) {
-  const bool off = arguments.balance == "off";
-  Result<EmptyReply> done = co_await ask_masters(world, cluster, SetBalancingRequest{off}, kAskLimit);
+Task<int> switch_balancing(RealWorld& world, Cluster cluster, std::vector<ServerId>, ServerArguments arguments) {
+  const bool on = arguments.balance == "on";
+  Result<void> done = co_await set_balancing(world, cluster, on);
   if (!done) co_return complain("server balance", done.error());
   print_line("cluster {}: rebalancing is {}", cluster.id, arguments.balance);
   co_return kExitOk;
@@ -196,7 +152,7 @@ Task<int> find_and_ask(RealWorld& world, std::vector<Address> masters, std::stri
   if (!cluster) co_return complain(command, cluster.error());
   std::vector<ServerId> ids;
   if (!arguments.servers.empty()) {
-    Result<std::vector<ServerStatus>> servers = co_await ask_for_disks(world, *cluster, {});
+    Result<std::vector<ServerStatus>> servers = co_await list_servers(world, *cluster, ServerId());
     if (!servers) co_return complain(command, servers.error());
     for (const std::string& name : arguments.servers) {
       Result<ServerId> id = choose_server(*servers, name);
@@ -254,14 +210,15 @@ void add_server_commands(CLI::App& app, Action& action) {
       ->check(not_empty);
   maintenance->footer("Examples:\n  cairn server maintenance host4:9410 30min");
 
-  CLI::App* balance = add("balance", "Turn rebalancing between full and empty chunkservers on or off", set_balancing);
+  CLI::App* balance =
+      add("balance", "Turn rebalancing between full and empty chunkservers on or off", switch_balancing);
   balance->add_option("switch", arguments->balance, "on or off")->required()->check(CLI::IsMember({"on", "off"}));
 
   CLI::App* disks = add("disks", "Show the disks of chunkservers and their state", show_disks);
   disks->add_option("id", arguments->servers, "Id or address of a chunkserver (default: all)")->expected(0, 1);
   disks->add_flag("--json", arguments->json, "Print JSON");
 
-  CLI::App* remove = add("remove", "Remove a chunkserver that will not come back", remove_server);
+  CLI::App* remove = add("remove", "Remove a chunkserver that will not come back", remove_named);
   add_one_server(*remove, *arguments);
   remove->add_flag("--force", arguments->force,
                    "Remove it even if chunks have no other replica; the inodes of their files are listed");

@@ -1,43 +1,29 @@
 // cairn snapshot create|list|delete|diff|restore|schedule|allow|deny (docs/snapshots.md).
-#include <algorithm>
-#include <chrono>
 #include <climits>
 #include <fmt/core.h>
 #include <memory>
-#include <optional>
 #include <string>
-#include <unistd.h>
 #include <vector>
 
 #include "common/base/quantity.h"
-#include "common/namespace/snapshot_inodes.h"
+#include "fs/admin/trees/snapshot_restore.h"
+#include "fs/admin/trees/snapshots.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/mounted_directory.h"
 #include "fs/cli/output.h"
-#include "fs/cli/snapshot_diff.h"
-#include "fs/cli/snapshot_restore.h"
 #include "fs/cli/typed_values.h"
 
 namespace cairn {
 
 namespace {
 
-constexpr int kDefaultNamesMax = 100;  // for snapshots within one second
-
 struct SnapshotArguments {
   std::string path;  // a directory, or a path in a snapshot
   std::string name, newer_name, to;
   std::vector<std::string> names;
-  std::optional<uint64_t> every_ms;
-  std::optional<std::vector<KeepRule>> keep;
-  bool off = false;
+  ScheduleChanges schedule;
   bool json = false;
 };
-
-std::string path_of_snapshot(const std::string& directory, const std::string& name) {
-  return without_trailing_slashes(directory) / kSnapshotsName / name;
-}
 
 // Accepts the trailing slash that a shell's completion adds.
 Result<std::string> parse_snapshot_name(const std::string& text) {
@@ -47,35 +33,10 @@ Result<std::string> parse_snapshot_name(const std::string& text) {
                fmt::format("'{}' is not a valid name of a snapshot: use 1 to {} bytes without '/'", text, NAME_MAX));
 }
 
-Error no_such_snapshot(const std::string& name) {
-  return Error(ErrorCode::kNotFound,
-               fmt::format("it has no snapshot '{}'; 'cairn snapshot list' shows the names", name));
-}
-
-// Returns the name, which is made from the time.
-Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory) {
-  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
-  std::string stem = utc_text(now.count());
-  std::ranges::replace(stem, ':', '-');  // rsync and Windows clients cannot use colons
-  for (int number = 1;; ++number) {
-    const std::string name = number == 1 ? stem : fmt::format("{}-{}", stem, number);
-    Result<void> done = directory.apply(SnapshotOp{.name = name});
-    if (done) return name;
-    const bool taken = done.code() == ErrorCode::kExists &&
-                       ::faccessat(directory.descriptor(), path_of_snapshot(".", name).c_str(), F_OK, 0) == 0;
-    if (!taken || number == kDefaultNamesMax) return done.error();
-  }
-}
-
-Result<void> create_snapshot(const SnapshotArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+Result<void> take_snapshot(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
-  Result<std::string> name = arguments.name;
-  if (arguments.name.empty()) {
-    name = create_unnamed_snapshot(*directory);
-  } else if (Result<void> done = directory->apply(SnapshotOp{.name = arguments.name}); !done) {
-    return done;
-  }
+  Result<std::string> name = create_snapshot(*directory, arguments.name);
   if (!name) return name.error();
   print_line("{}", path_of_snapshot(arguments.path, *name));
   return {};
@@ -115,7 +76,7 @@ void print_snapshots_json(const std::string& directory, const TreeInfoReply& inf
 }
 
 Result<void> list_snapshots(const SnapshotArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
   Result<TreeInfoReply> info = directory->settings_and_snapshots();
   if (!info) return info.error();
@@ -135,15 +96,14 @@ Result<void> list_snapshots(const SnapshotArguments& arguments) {
 
 // Deletes as many as it can, and returns the last error.
 Result<void> delete_named_snapshots(const std::string& path, const std::vector<std::string>& names) {
-  Result<MountedDirectory> directory = MountedDirectory::open(path);
+  Result<MountedDirectory> directory = MountedDirectory::open(path, show_progress);
   if (!directory) return directory.error();
   Result<void> result;
   for (const std::string& typed : names) {
-    const std::string name = without_trailing_slashes(typed);
-    Result<void> done = directory->apply(SnapshotOp{.name = name, .remove = true});
+    Result<void> done = delete_snapshot(*directory, without_trailing_slashes(typed));
     if (done) continue;
     if (!result) complain_about("snapshot delete", path, result.error());
-    result = done.code() == ErrorCode::kNotFound ? no_such_snapshot(name) : done.error().in(name);
+    result = done;
   }
   return result;
 }
@@ -185,25 +145,18 @@ void print_differences(const std::vector<Difference>& differences, bool json) {
   if (json) print_json(boost::json::object{{"changes", std::move(changes)}});
 }
 
-Result<void> diff_snapshots(const SnapshotArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+Result<void> show_differences(const SnapshotArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
-  Result<TreeInfoReply> info = directory->settings_and_snapshots();
-  if (!info) return info.error();
-  for (const std::string& name : {arguments.name, arguments.newer_name}) {
-    if (!name.empty() && std::ranges::count(info->snapshots, name, &SnapshotInfo::name) == 0)
-      return no_such_snapshot(name);
-  }
-  Result<std::vector<Difference>> differences = compare_trees(
-      path_of_snapshot(arguments.path, arguments.name),
-      arguments.newer_name.empty() ? arguments.path : path_of_snapshot(arguments.path, arguments.newer_name));
+  Result<std::vector<Difference>> differences =
+      diff_snapshots(*directory, arguments.path, arguments.name, arguments.newer_name);
   if (!differences) return differences.error();
   print_differences(*differences, arguments.json);
   return {};
 }
 
 Result<void> restore_from_snapshot(const SnapshotArguments& arguments) {
-  Result<SnapshotRestored> restored = restore_snapshot(arguments.path, arguments.to);
+  Result<SnapshotRestored> restored = restore_snapshot(arguments.path, arguments.to, show_progress);
   if (!restored) return restored.error();
   print_line("restored {}", restored->path.string());
   if (!restored->previous.empty()) print_line("its previous content is in {}", restored->previous.string());
@@ -213,29 +166,20 @@ Result<void> restore_from_snapshot(const SnapshotArguments& arguments) {
 }
 
 Result<void> schedule_snapshots(const SnapshotArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
-  Result<TreeInfoReply> settings = directory->settings();
-  if (!settings) return settings.error();
-  Schedule schedule = arguments.off ? Schedule{} : settings->schedule;
-  schedule.every_ms = arguments.every_ms.value_or(schedule.every_ms);
-  schedule.keep = arguments.keep.value_or(schedule.keep);
-  schedule.by_admin = true;  // the masters clear it for other users
-  if (arguments.keep && schedule.every_ms == 0)
-    return Error(ErrorCode::kInvalid, "it has no schedule yet: add --every");
-  if (arguments.off || arguments.every_ms || arguments.keep) {
-    if (Result<void> done = directory->apply(SetTreeOp{.schedule = schedule}); !done) return done;
-  }
-  if (arguments.json) print_json({{"path", arguments.path}, {"schedule", schedule_json(schedule)}});
-  if (!arguments.json) print_schedule(arguments.path, schedule);
+  Result<Schedule> schedule = change_schedule(*directory, arguments.schedule);
+  if (!schedule) return schedule.error();
+  if (arguments.json) print_json({{"path", arguments.path}, {"schedule", schedule_json(*schedule)}});
+  if (!arguments.json) print_schedule(arguments.path, *schedule);
   return {};
 }
 
 template <bool kAllowed>
 Result<void> set_owner_right(const SnapshotArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path);
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
-  Result<void> done = directory->apply(SetTreeOp{.owner_snapshots = kAllowed});
+  Result<void> done = allow_owner_snapshots(*directory, kAllowed);
   if (done) print_owner_right(arguments.path, kAllowed);
   return done;
 }
@@ -247,11 +191,11 @@ Result<uint64_t> parse_schedule_interval_ms(const std::string& text) {
 }
 
 void add_schedule_options(CLI::App& command, SnapshotArguments& arguments) {
-  CLI::Option* every = add_typed_option(command, "--every", arguments.every_ms, parse_schedule_interval_ms, "DURATION",
-                                        "Time between snapshots, such as 15min, 1h or 1d");
-  CLI::Option* keep = add_typed_option(command, "--keep", arguments.keep, parse_keep_rules, "RULES",
+  CLI::Option* every = add_typed_option(command, "--every", arguments.schedule.every_ms, parse_schedule_interval_ms,
+                                        "DURATION", "Time between snapshots, such as 15min, 1h or 1d");
+  CLI::Option* keep = add_typed_option(command, "--keep", arguments.schedule.keep, parse_keep_rules, "RULES",
                                        "AGE:INTERVAL,...: keep one snapshot per interval up to this age; or 'all'");
-  command.add_flag("--off", arguments.off, "End the schedule; its snapshots stay")->excludes(every, keep);
+  command.add_flag("--off", arguments.schedule.off, "End the schedule; its snapshots stay")->excludes(every, keep);
   command.add_flag("--json", arguments.json, "Print JSON");
   command.footer(
       "Examples:\n"
@@ -275,7 +219,7 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
     return command;
   };
 
-  CLI::App* create = add("create", "Take a snapshot of a directory, and print its path", create_snapshot);
+  CLI::App* create = add("create", "Take a snapshot of a directory, and print its path", take_snapshot);
   add_typed_option(*create, "name", arguments->name, parse_snapshot_name, "TEXT", "Name (default: the time in UTC)");
   create->footer("Examples:\n  cairn snapshot create /mnt/cairn/db before-upgrade");
 
@@ -284,7 +228,7 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
   add("delete", "Delete snapshots", delete_snapshots, "directory", "Directory, or DIRECTORY/.snapshots/NAME")
       ->add_option("name", arguments->names, "Names of the directory's snapshots");
 
-  CLI::App* diff = add("diff", "List the changes between two snapshots", diff_snapshots);
+  CLI::App* diff = add("diff", "List the changes between two snapshots", show_differences);
   add_typed_option(*diff, "older", arguments->name, parse_snapshot_name, "TEXT", "Name of a snapshot")->required();
   add_typed_option(*diff, "newer", arguments->newer_name, parse_snapshot_name, "TEXT",
                    "Name of another snapshot (default: the directory as it is now)");

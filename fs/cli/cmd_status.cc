@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <fmt/core.h>
 #include <fmt/ranges.h>
-#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -10,11 +9,12 @@
 
 #include <boost/json.hpp>
 
+#include "fs/admin/cluster/status.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
-#include "fs/cli/master_group.h"
-#include "fs/cli/masters.h"
+#include "fs/cli/master_table.h"
 #include "fs/cli/output.h"
+#include "fs/cli/run_with_masters.h"
 
 namespace cairn {
 
@@ -25,14 +25,6 @@ struct StatusArguments {
   bool json = false;
 };
 
-constexpr uint32_t kSessionsAPage = 2000;
-constexpr uint32_t kSessionsShown = 50;  // without --json
-
-// Masters up to 0.2.0 do not count reachable replicas.
-const ChunkHealth& reachable_of(const StatusReply& status) {
-  return status.reachable.total > 0 ? status.reachable : status.health;
-}
-
 // Scripts group chunkservers by this field, so a chunkserver without a domain gets its host.
 std::string domain_or_host(const ServerStatus& server) {
   if (!server.domain.empty()) return server.domain;
@@ -40,7 +32,8 @@ std::string domain_or_host(const ServerStatus& server) {
   return address && address->kind == Address::Kind::kTcp ? address->host_or_path : "";
 }
 
-boost::json::object json_of(const StatusReply& status, const SeenGroup& group) {
+boost::json::object json_of(const StatusReply& status, const SeenGroup& group,
+                            const std::vector<std::string>& warnings) {
   boost::json::array servers, sessions;
   for (const ServerStatus& server : status.servers) {
     servers.push_back({{"server", to_string(server.server)},
@@ -112,7 +105,7 @@ boost::json::object json_of(const StatusReply& status, const SeenGroup& group) {
           {"masters", json_of_masters(group)},
           {"servers", std::move(servers)},
           {"sessions", std::move(sessions)},
-          {"warnings", boost::json::value_from(status.warnings)}};
+          {"warnings", boost::json::value_from(warnings)}};
 }
 
 Text state_of(const ServerStatus& server) {
@@ -177,7 +170,7 @@ void print_versions(const StatusReply& status, const SeenGroup& group) {
   print_line("\nseveral versions run: {}", fmt::format("{}", fmt::join(versions, "; ")));
 }
 
-void print(const StatusReply& status, const SeenGroup& group) {
+void print(const StatusReply& status, const SeenGroup& group, const std::vector<std::string>& warnings) {
   print_line("cluster {}, {}, {} files and directories, goal {}\n", status.cluster, status.program, status.inodes,
              status.default_goal.copies());
   print_masters(group);
@@ -222,24 +215,9 @@ void print(const StatusReply& status, const SeenGroup& group) {
   if (!status.restricted) print_line("\nevery client may do everything, also as root; 'cairn export' restricts access");
   print_versions(status, group);
   print_line("");
-  for (const std::string& warning : status.warnings)
+  for (const std::string& warning : warnings)
     print_line("{} {}", in_colour("warning:", Colour::kWarning), warning);
-  if (status.warnings.empty()) print_line("{}", in_colour("healthy", Colour::kGood));
-}
-
-// With all sessions, or only the first kSessionsShown.
-Task<Result<StatusReply>> ask_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
-  StatusRequest request{.sessions_max = all_sessions ? kSessionsAPage : kSessionsShown};
-  Result<StatusReply> status = co_await ask_masters(world, masters, request, kAskLimit);
-  if (!status) co_return status;
-  while (all_sessions && status->more_sessions && !status->sessions.empty()) {
-    request.sessions_after = status->sessions.back().session;
-    Result<StatusReply> page = co_await ask_masters(world, masters, request, kAskLimit);
-    if (!page) co_return page;
-    std::ranges::move(page->sessions, std::back_inserter(status->sessions));
-    status->more_sessions = page->more_sessions && !page->sessions.empty();
-  }
-  co_return status;
+  if (warnings.empty()) print_line("{}", in_colour("healthy", Colour::kGood));
 }
 
 // The output if no master leads.
@@ -254,29 +232,23 @@ boost::json::object json_of(const SeenGroup& group, const Error& error, const st
 }
 
 Task<int> show_status(RealWorld& world, std::vector<Address> masters, bool json) {
-  Result<std::shared_ptr<Credentials>> own = use_client_tls(world, masters);
-  Result<StatusReply> status = co_await ask_status(world, masters, json);
-  SeenGroup group = co_await look_at_masters(world, masters);
-  std::vector<std::string> of_masters = group.warnings();
-  std::string expiry = own && *own ? (*own)->warning(world.clock().wall()) : std::string();
-  if (!expiry.empty()) of_masters.push_back(std::move(expiry));
-  if (!status && json) {
-    print_json(json_of(group, status.error(), of_masters));
+  const ClusterStatus status = co_await cluster_status(world, std::move(masters), json);
+  if (!status.leader && json) {
+    print_json(json_of(status.group, status.leader.error(), status.warnings));
     co_return kExitNotRunning;
   }
-  if (!status) {
-    complain("status", status.error());
-    for (const std::string& warning : of_masters)
+  if (!status.leader) {
+    complain("status", status.leader.error());
+    for (const std::string& warning : status.warnings)
       complain(warning);
     co_return kExitNotRunning;
   }
-  status->warnings.insert(status->warnings.begin(), of_masters.begin(), of_masters.end());
   if (json) {
-    print_json(json_of(*status, group));
+    print_json(json_of(*status.leader, status.group, status.warnings));
   } else {
-    print(*status, group);
+    print(*status.leader, status.group, status.warnings);
   }
-  co_return status->warnings.empty() ? kExitOk : kExitDegraded;
+  co_return status.warnings.empty() ? kExitOk : kExitDegraded;
 }
 
 }  // namespace

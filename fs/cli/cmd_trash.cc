@@ -10,11 +10,12 @@
 #include <vector>
 
 #include "common/base/quantity.h"
+#include "fs/admin/trees/owners.h"
+#include "fs/admin/trees/trash.h"
+#include "fs/admin/trees/trash_restore.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
-#include "fs/cli/owners.h"
-#include "fs/cli/trash_restore.h"
 #include "fs/cli/typed_values.h"
 
 namespace cairn {
@@ -41,35 +42,25 @@ void print_trash_limit(const std::string& directory, uint64_t limit_ms) {
   print_line("{}: the trash time is limited to {}", directory, duration_text(limit_ms));
 }
 
-Result<void> limit_trash_time(const TrashArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
+Result<void> trash_limit(const TrashArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory, show_progress);
   if (!directory) return directory.error();
-  if (Result<void> done = directory->apply(SetTreeOp{.trash_limit_ms = arguments.time_ms}); !done) return done;
-  Result<TreeInfoReply> settings = directory->settings();
-  if (!settings) return settings.error();
-  if (!settings->trash_limit_ms)
-    return Error(ErrorCode::kNotSupported, "this mount or the leading master runs an older version: upgrade both");
-  print_trash_limit(arguments.filter.directory, *settings->trash_limit_ms);
+  Result<uint64_t> limit_ms = limit_trash_time(*directory, arguments.time_ms);
+  if (!limit_ms) return limit_ms.error();
+  print_trash_limit(arguments.filter.directory, *limit_ms);
   return {};
 }
 
-Result<void> set_trash_time(const TrashArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
+Result<void> trash_set(const TrashArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory, show_progress);
   if (!directory) return directory.error();
-  Result<TreeInfoReply> settings = directory->settings();
-  if (!settings) return settings.error();
-  // The masters apply the limit to each removal. This check only avoids a false promise.
-  if (const uint64_t limit_ms = settings->trash_limit_ms.value_or(0); limit_ms != 0 && arguments.time_ms > limit_ms) {
-    return Error(ErrorCode::kPermission, "the trash time is limited to " + duration_text(limit_ms) +
-                                             " here; an administrator can change that with 'cairn trash limit'");
-  }
-  Result<void> done = directory->apply(SetTreeOp{.trash_ms = arguments.time_ms});
+  Result<void> done = set_trash_time(*directory, arguments.time_ms);
   if (done) print_trash_time(arguments.filter.directory, arguments.time_ms);
   return done;
 }
 
-Result<void> get_trash_time(const TrashArguments& arguments) {
-  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory);
+Result<void> trash_get(const TrashArguments& arguments) {
+  Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory, show_progress);
   if (!directory) return directory.error();
   Result<TreeInfoReply> settings = directory->settings();
   if (!settings) return settings.error();
@@ -131,8 +122,8 @@ std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter&
   return "the trash is empty";
 }
 
-Result<void> list_trash(const TrashArguments& arguments) {
-  Result<TrashSelection> selection = select_trash(arguments.filter);
+Result<void> trash_list(const TrashArguments& arguments) {
+  Result<TrashSelection> selection = select_trash(arguments.filter, show_progress);
   if (!selection) return selection.error();
   if (arguments.json) {
     print_trash_json(*selection);
@@ -149,10 +140,10 @@ std::string about_older_entries(size_t count) {
                      counted(count, "older entry stays", "older entries stay"));
 }
 
-Result<void> restore_from_trash(const TrashArguments& arguments) {
+Result<void> trash_restore(const TrashArguments& arguments) {
   TrashFilter filter = arguments.filter;
   filter.with_older = arguments.all;
-  Result<TrashSelection> selection = select_trash(filter);
+  Result<TrashSelection> selection = select_trash(filter, show_progress);
   if (!selection) return selection.error();
   if (selection->chosen.empty()) {
     return Error(ErrorCode::kNotFound, selection->older > 0
@@ -178,26 +169,12 @@ Result<void> restore_from_trash(const TrashArguments& arguments) {
                    (taken ? "; if a name is taken, use --keep-both or --to DIRECTORY" : ""));
 }
 
-Result<void> empty_trash(const TrashArguments& arguments) {
-  Result<TrashSelection> selection = select_trash(arguments.filter);
+Result<void> trash_empty(const TrashArguments& arguments) {
+  Result<TrashSelection> selection = select_trash(arguments.filter, show_progress);
   if (!selection) return selection.error();
-  std::vector<TrashEntry>& entries = selection->chosen;
-  // The masters find an entry through the removed directories above it, so those go last.
-  std::ranges::sort(entries, std::greater<>(),
-                    [](const TrashEntry& entry) { return entry.directory ? entry.path.size() : SIZE_MAX; });
-  ProgressLine progress;
-  PurgeTrashOp purge;
-  uint64_t bytes = 0;
-  for (size_t i = 0; i < entries.size(); ++i) {
-    purge.inodes.push_back(entries[i].inode);
-    if (!entries[i].directory) bytes += entries[i].size;
-    if (purge.inodes.size() < kPurgedAtOnceMax && i + 1 < entries.size()) continue;
-    if (Result<void> done = selection->base.apply(purge); !done) return done;
-    purge.inodes.clear();
-    progress.show(fmt::format("deleted {} of {} entries", i + 1, entries.size()));
-  }
-  progress.erase();
-  print_line("deleted {} with {}", counted(entries.size(), "entry", "entries"), human_bytes(bytes));
+  Result<TrashPurged> purged = empty_trash(std::move(*selection));
+  if (!purged) return purged.error();
+  print_line("deleted {} with {}", counted(purged->entries, "entry", "entries"), human_bytes(purged->bytes));
   return {};
 }
 
@@ -229,26 +206,26 @@ void add_trash_commands(CLI::App& app, Action& action) {
     return command;
   };
 
-  CLI::App* set = add("set", "Set how long files removed below a directory are kept", set_trash_time);
+  CLI::App* set = add("set", "Set how long files removed below a directory are kept", trash_set);
   add_typed_option(*set, "time", arguments->time_ms, parse_typed_duration_ms, "DURATION",
                    "Such as 12h, 7d or 2w; 0 turns the trash off")
       ->required();
   set->footer("Examples:\n  cairn trash set /mnt/cairn/home 7d");
 
-  CLI::App* limit = add("limit", "Set the longest trash time below a directory", limit_trash_time);
+  CLI::App* limit = add("limit", "Set the longest trash time below a directory", trash_limit);
   add_typed_option(*limit, "time", arguments->time_ms, parse_typed_duration_ms, "DURATION",
                    "Such as 30d; 'off' removes the directory's own limit")
       ->required();
   limit->footer("Examples:\n  cairn trash limit /mnt/cairn/home 30d");
 
-  add("get", "Show how long files removed below a directory are kept", get_trash_time)
+  add("get", "Show how long files removed below a directory are kept", trash_get)
       ->add_flag("--json", arguments->json, "Print JSON");
 
-  CLI::App* list = add("list", "List the files that were removed below a directory", list_trash);
+  CLI::App* list = add("list", "List the files that were removed below a directory", trash_list);
   add_trash_filter(*list, arguments->filter);
   list->add_flag("--json", arguments->json, "Print JSON");
 
-  CLI::App* restore = add("restore", "Restore the newest version of removed files", restore_from_trash);
+  CLI::App* restore = add("restore", "Restore the newest version of removed files", trash_restore);
   add_trash_filter(*restore, arguments->filter);
   restore->add_option("--to", arguments->restore.to, "Restore below this directory, on the same mount");
   restore->add_flag("--keep-both", arguments->restore.keep_both, "If a name is taken, restore as NAME.restored");
@@ -259,7 +236,7 @@ void add_trash_commands(CLI::App& app, Action& action) {
       "  cairn trash restore ~ --since 10min                # everything from the last ten minutes\n"
       "  cairn trash restore ~ notes.txt --keep-both        # the previous version, as notes.txt.restored");
 
-  add_trash_filter(*add("empty", "Delete files from the trash permanently", empty_trash), arguments->filter);
+  add_trash_filter(*add("empty", "Delete files from the trash permanently", trash_empty), arguments->filter);
 }
 
 }  // namespace cairn

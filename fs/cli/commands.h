@@ -69,6 +69,14 @@ void add_export_commands(CLI::App& app, Action& action);  // export add|remove|l
 void add_completion_command(CLI::App& app, Action& action);
 void add_help_command(CLI::App& app, Action& action);
 
+// For `cairn local`. Both print errors, and return the exit status.
+int mount_in_background(const std::string& masters, const std::string& mountpoint);
+int unmount(const std::string& mountpoint);
+
+// Replaces this process with cairn-master, which contains the state machine. Returns only after an error: reports it as
+// one of `command`, and returns the exit status.
+int run_master_program(const std::string& command, std::vector<std::string> arguments);
+
 // The message for a wrong command line, for CLI::App::failure_message().
 std::string explain_usage(const CLI::App* app, const CLI::Error& error);
 

@@ -92,15 +92,19 @@ std::string counted(uint64_t count, std::string_view one, std::string_view many)
   return fmt::format("{} {}", count, count == 1 ? one : many);
 }
 
-void ProgressLine::show(std::string_view text) {
+void show_progress(std::string_view line) {
   if (::isatty(STDERR_FILENO) != 1) return;
+  if (line.empty()) {
+    std::fputs("\r\033[K", stderr);
+    return;
+  }
   // Line wrapping is off meanwhile: a wrapped line could not be overwritten.
-  std::fprintf(stderr, "\r\033[K\033[?7l%s\033[?7h", printable(text).c_str());
-  shown_ = true;
+  std::fprintf(stderr, "\r\033[K\033[?7l%s\033[?7h", printable(line).c_str());
 }
 
-void ProgressLine::erase() {
-  if (std::exchange(shown_, false)) std::fputs("\r\033[K", stderr);
+void say(const std::string& line) {
+  print_line("cairn: {}", line);
+  std::fflush(stdout);
 }
 
 int complain(std::string_view what, int status) {

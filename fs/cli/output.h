@@ -81,20 +81,10 @@ class TextTable {
 // "1 file", "2 files".
 std::string counted(uint64_t count, std::string_view one, std::string_view many);
 
-// A line on standard error that is overwritten as work proceeds, and erased at the end. Only on a terminal.
-class ProgressLine {
- public:
-  ProgressLine() = default;
-  ProgressLine(const ProgressLine&) = delete;
-  ProgressLine& operator=(const ProgressLine&) = delete;
-  ~ProgressLine() { erase(); }
-
-  void show(std::string_view text);
-  void erase();
-
- private:
-  bool shown_ = false;
-};
+// A ShowProgress (fs/admin/progress.h) for standard error. Shows nothing unless that is a terminal.
+void show_progress(std::string_view line);
+// Prints "cairn: LINE" on standard output immediately.
+void say(const std::string& line);
 
 // Prints "cairn: what: why" on standard error. Returns `status`.
 int complain(std::string_view what, const Error& error, int status = kExitFailed);

@@ -8,6 +8,6 @@ cairn_fuzzer(master_disk_fuzz SOURCES master_disk_fuzz.cc CORPUS corpus/master_d
   DEPS cairn::master_core cairn::master_consensus cairn::master_namespace)
 cairn_fuzzer(chunk_disk_fuzz SOURCES chunk_disk_fuzz.cc CORPUS corpus/chunk_disk DEPS cairn::chunk_agent cairn::chunk_store)
 cairn_fuzzer(user_input_fuzz
-  SOURCES user_input_fuzz.cc ${PROJECT_SOURCE_DIR}/fs/cli/join_token.cc ${PROJECT_SOURCE_DIR}/fs/cli/mount_words.cc
+  SOURCES user_input_fuzz.cc ${PROJECT_SOURCE_DIR}/fs/admin/setup/join_token.cc ${PROJECT_SOURCE_DIR}/fs/cli/mount_words.cc
   CORPUS corpus/user_input
   DEPS cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls)

@@ -13,7 +13,7 @@
 #include "common/http/http_request.h"
 #include "common/runtime/transport.h"
 #include "common/tls/certificate.h"
-#include "fs/cli/join_token.h"
+#include "fs/admin/setup/join_token.h"
 #include "fs/cli/mount_words.h"
 #include "master/access/client_access.h"
 #include "tests/fuzz/readers.h"

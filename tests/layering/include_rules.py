@@ -52,12 +52,29 @@ MAY_INCLUDE = {
                   "common/rpc", "fs/client/data"],
     "fs/fuse": ["common/*", "fs/client"],
     "fs/mount": ["common/*", "fs/client", "fs/fuse"],
-    # `cairn mount` belongs to the command line, and `cairn fsck` checks the records itself.
-    "fs/cli": ["common/*", "fs/client", "fs/fuse", "fs/mount", "master/check", "master/core/command_codec.h"],
+    # `cairn fsck` checks the records itself.
+    "fs/admin": ["common/*", "fs/client", "fs/fuse", "fs/mount", "master/check", "master/core/command_codec.h"],
+    # The command line talks to no server. `cairn mount` belongs to it.
+    "fs/cli": ["common/base", "common/dump", PLAIN_TYPES, "common/runtime", "common/tls", "fs/admin", "fs/mount",
+               "fs/fuse/kernel_mount.h"],
     "fs": ["common/*", "fs/*"],
     "tests": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/*"],
     "bench": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/support",
               "bench/*"],
+}
+
+# Exceptions: files -> headers that these files may not include, although MAY_INCLUDE allows them.
+MAY_NOT_INCLUDE = {
+    "chunkserver/store/log/*": ["chunkserver/store/disks/*", "chunkserver/store/parts/*", "chunkserver/store/space/*"],
+    "chunkserver/store/disks/*": ["chunkserver/store/log/*", "chunkserver/store/parts/*", "chunkserver/store/space/*"],
+    "chunkserver/store/parts/*": ["chunkserver/store/disks/*"],
+    "chunkserver/store/space/*": ["chunkserver/store/disks/*"],
+    "master/chunks/servers/*": ["master/chunks/writing/*", "master/chunks/repair/*"],
+}
+# Headers that only some files may include. The parts of a client name the other parts that they use.
+ONLY_FOR = {
+    "fs/client/client.h": ["fs/client/ops/*", "fs/client/client.cc", "fs/client/file_system.cc", "tests/*", "bench/*"],
+    "fs/admin/cluster/ask_masters.h": ["fs/admin/*.cc"],
 }
 
 # Pure files use no I/O, clock, event loop or message library, neither directly nor through their headers.
@@ -118,6 +135,12 @@ def matches(name, patterns):
     return any(fnmatch(name, pattern) for pattern in patterns)
 
 
+def is_excepted(path, header):
+    if header in ONLY_FOR and not matches(path, ONLY_FOR[header]):
+        return True
+    return any(fnmatch(path, pattern) and matches(header, headers) for pattern, headers in MAY_NOT_INCLUDE.items())
+
+
 class IncludeGraph:
     def __init__(self, root):
         self.files = files(root, CODE_ENDINGS)
@@ -154,6 +177,8 @@ def check(root):
                     findings.append(Finding(path, line, f'"{name}": write includes from the root of the repository'))
                 elif not (folder_of(name) == folder or allowed(name, MAY_INCLUDE[folder])):
                     findings.append(Finding(path, line, f'{folder} may not include "{name}"'))
+                elif is_excepted(path, name):
+                    findings.append(Finding(path, line, f'this file may not include "{name}"'))
             elif folder not in ("tests", "bench"):
                 for pattern, homes in LIBRARY_HOMES.items():
                     if fnmatch(name, pattern) and folder not in homes:

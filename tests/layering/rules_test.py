@@ -75,6 +75,13 @@ class Includes(unittest.TestCase):
         self.assert_found({"master/service/a.cc": '#include "chunkserver/store/chunk_store.h"\n'}, "may not include")
         self.assert_found({"common/rpc/a.cc": '#include "tests/support/a.h"\n'}, "common/rpc may not include")
 
+    def test_the_borders_inside_a_program_are_kept(self):
+        for path, header in (("fs/client/data/a.cc", "fs/client/inode.h"), ("fs/cli/a.cc", "common/rpc/rpc_client.h"),
+                             ("fs/cli/a.cc", "fs/admin/cluster/ask_masters.h"), ("fs/admin/a.cc", "fs/cli/output.h"),
+                             ("fs/fuse/a.cc", "fs/mount/run_mount.h"), ("fs/client/trees/a.cc", "fs/client/client.h"),
+                             ("chunkserver/store/log/a.cc", "chunkserver/store/parts/chunk_table.h")):
+            self.assert_found({path: f'#include "{header}"\n'}, "may not include")
+
     def test_a_library_behind_a_folder_is_found_elsewhere(self):
         self.assert_found({"master/service/a.cc": "#include <leveldb/db.h>\n"}, "belongs behind common/kv")
 

@@ -12,8 +12,8 @@ THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/
 RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
 # These commands only make blocking calls on a mount, like any other program. They have no event loop, and never run in
 # the simulator.
-ON_A_MOUNT = [f"fs/cli/{name}.cc" for name in
-              ("cmd_quota", "cmd_snapshot", "cmd_trash", "mounted_directory", "snapshot_diff", "trash_restore")]
+ON_A_MOUNT = ["fs/cli/cmd_trash.cc"] + [f"fs/admin/trees/{name}.cc" for name in
+                                        ("mounted_directory", "quotas", "snapshot_diff", "snapshots", "trash_restore")]
 
 # Pattern in code without comments and literals -> reason, and the files that may use it.
 RAW_SEAMS = [

@@ -1,4 +1,4 @@
-cairn_test(cli_test SOURCES trash_removals_test.cc typed_values_test.cc DEPS cairn::trash_removals cairn::typed_values)
+cairn_test(cli_test SOURCES typed_values_test.cc DEPS cairn::typed_values)
 
 cairn_script_test(NAME documented_commands_test SCRIPT documented_commands_test.py
   NEEDS cairn cairn-master cairn-chunkserver READS README.md docs)

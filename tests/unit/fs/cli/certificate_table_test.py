@@ -17,7 +17,7 @@ RUN_ELSEWHERE = {"cmd_metadata.cc": ["master/restore/rescue.cc"], "cmd_cluster.c
 # The table lists only the new names.
 FORMER_NAMES = {"client revoke": "cluster revoke", "client revoked": "cluster revoked"}
 # A local cluster has its own certificates.
-LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc")
+LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc", "top_directory.cc")
 # A mount sends these requests, with its own certificate.
 THROUGH_A_MOUNT = ("mounted_directory.cc",)
 
@@ -50,11 +50,21 @@ def file_of(command):
     return next(path for path in sorted((SOURCE / "fs/cli").glob("*.cc")) if pattern.search(path.read_text()))
 
 
+def sources_of(path, found):
+    """Adds the file to `found`, with the sources of fs/admin that it uses, directly or not."""
+    if path in found or not path.exists() or path.name in LOCAL_CLUSTER + THROUGH_A_MOUNT:
+        return
+    found.add(path)
+    for part in re.findall(r'#include "(fs/admin/[\w/]+)\.h"', path.read_text()):
+        sources_of(SOURCE / f"{part}.cc", found)
+
+
 def sent_by(path):
-    """Requests that the file sends, directly or through the parts of fs/cli that it uses."""
-    included = re.findall(r'#include "(fs/cli/\w+)\.h"', path.read_text())
-    files = [path, *(SOURCE / f"{part}.cc" for part in included), *(SOURCE / other for other in RUN_ELSEWHERE.get(path.name, []))]
-    text = "".join(file.read_text() for file in files if file.exists() and file.name not in LOCAL_CLUSTER + THROUGH_A_MOUNT)
+    """Requests that the commands in the file send."""
+    files = set()
+    for first in [path, *(SOURCE / other for other in RUN_ELSEWHERE.get(path.name, []))]:
+        sources_of(first, files)
+    text = "".join(file.read_text() for file in files)
     known = methods()
     sent = {known[request][0] for request in re.findall(r"\b\w+Request\b", text) if request in known}
     return sent | ({"mutate"} if "link.mutate(" in text else set())

@@ -1,0 +1,47 @@
+# What the commands do, as functions that return values and print nothing.
+cairn_library(admin
+  SOURCES
+    cluster/exports.cc
+    cluster/group_changes.cc
+    cluster/master_group.cc
+    cluster/masters.cc
+    cluster/ok_to_stop.cc
+    cluster/revocations.cc
+    cluster/servers.cc
+    cluster/status.cc
+    files/file_info.cc
+    files/goals.cc
+    files/locks.cc
+    files/mounted_file.cc
+    local/cluster_place.cc
+    local/local_cluster.cc
+    local/top_directory.cc
+    metadata/fsck.cc
+    metadata/fsck_report.cc
+    metadata/metadata_export.cc
+    metadata/restored_metadata.cc
+    mounts/mount_copies.cc
+    mounts/mount_namespace.cc
+    mounts/mount_tools.cc
+    mounts/remount.cc
+    mounts/unmount.cc
+    setup/cluster_files.cc
+    setup/join.cc
+    setup/join_token.cc
+    trees/carried_settings.cc
+    trees/clones.cc
+    trees/mounted_directory.cc
+    trees/owners.cc
+    trees/quotas.cc
+    trees/snapshot_restore.cc
+    trees/snapshots.cc
+    trees/trash.cc
+    trees/trash_restore.cc
+  DEPS cairn::tree_listings cairn::master_check cairn::master_commands cairn::mount cairn::http cairn::client cairn::rpc
+    cairn::dump cairn::proto cairn::tls cairn::runtime cairn::base cairn::version)
+cairn_cold_library(admin)
+
+# These sort all names of a tree, so they need optimization. tree_listings is a part of admin: each calls the other.
+cairn_library(trash_removals SOURCES trees/trash_removals.cc DEPS cairn::messages)
+cairn_library(tree_listings SOURCES trees/snapshot_diff.cc trees/trash_selection.cc
+  DEPS cairn::admin cairn::trash_removals cairn::proto cairn::runtime)

@@ -1,0 +1,270 @@
+#include "fs/admin/cluster/master_group.h"
+
+#include <algorithm>
+#include <fmt/core.h>
+#include <list>
+#include <memory>
+#include <utility>
+
+#include "common/base/quantity.h"
+#include "common/base/units.h"
+#include "common/proto/methods.h"
+#include "common/rpc/rpc_typed.h"
+#include "common/runtime/sync.h"
+#include "common/runtime/task_group.h"
+#include "fs/admin/cluster/masters.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kAnswerLimit = std::chrono::seconds(1);
+// For addresses that belong to no member: their machines may be gone, or a master there may be waiting to be added.
+constexpr Duration kOutdatedLimit = std::chrono::milliseconds(300);
+constexpr uint64_t kLagEntries = 10'000;  // more than the log keeps, so the master needs a checkpoint
+// Masters need little space: with this much left, even a large disk that is nearly full needs no warning.
+constexpr uint64_t kRoomEnoughBytes = 10 * kGiB;
+
+bool is_nearly_full(const MasterStatusReply& says) {
+  return says.disk_total_bytes > 0 && says.disk_free_bytes < std::min(says.disk_total_bytes / 10, kRoomEnoughBytes);
+}
+
+// GroupSearch finds the members of the group. The given addresses are only a start, because configurations may still
+// name masters that were replaced.
+class GroupSearch {
+ public:
+  explicit GroupSearch(RealWorld& world)
+      : world_(world), changed_(world.executor()), tasks_(world.executor(), world.clock()) {}
+
+  Task<SeenGroup> run(std::vector<Address> given);
+
+ private:
+  struct Place {
+    Address address;
+    SeenMaster seen;
+    std::unique_ptr<RpcClient> client;
+    bool done = false;
+  };
+  void ask_at(const Address& address);
+  Task<void> ask(Place* place);
+  // The cluster of the first master that answered: an address may belong to another one.
+  ClusterId cluster() const;
+  // The answer of the leader, otherwise the one with the latest term. Null if no answer lists members.
+  const MasterStatusReply* best() const;
+  std::vector<MasterMember> members() const;
+  // Null if it is not a member.
+  const MasterMember* member_at(const Place& place) const;
+  // The same master has already answered at another address.
+  bool is_repeated(const Place& place) const;
+  bool knows_enough() const;
+  SeenGroup result() const;
+
+  RealWorld& world_;
+  std::list<Place> places_;
+  TimePoint patient_until_{};
+  Condition changed_;
+  TaskGroup tasks_;
+};
+
+void GroupSearch::ask_at(const Address& address) {
+  if (std::ranges::find(places_, address, &Place::address) != places_.end()) return;
+  tasks_.spawn(ask(&places_.emplace_back(Place{.address = address})));
+}
+
+Task<void> GroupSearch::ask(Place* place) {
+  SeenMaster& seen = place->seen;
+  seen.address = to_text({place->address});
+  Result<std::shared_ptr<Credentials>> secured = use_client_tls(world_, {place->address});
+  if (secured) {
+    RpcClientOptions options;
+    options.hello.program = "cairn";
+    place->client = std::make_unique<RpcClient>(world_, place->address, options);
+    RpcClient::CallOptions call{.deadline = world_.clock().now() + kAnswerLimit};
+    auto answer = co_await typed_call(*place->client, MasterStatusRequest{}, call);
+    if (answer) {
+      seen.says = std::move(answer->reply);
+    } else {
+      const Hello* hello = place->client->server_hello();
+      seen.is_chunkserver = hello && hello->program.starts_with("cairn-chunkserver");
+      seen.error = answer.error().message();
+      if (answer.failed_with(ErrorCode::kCancelled)) seen.error = "no answer yet";
+      if (seen.is_chunkserver) seen.error = "it is a chunkserver, not a master";
+    }
+  } else {
+    seen.error = secured.error().message();
+  }
+  place->done = true;
+  changed_.notify_all();
+}
+
+ClusterId GroupSearch::cluster() const {
+  for (const Place& place : places_)
+    if (place.seen.says && place.seen.says->cluster) return place.seen.says->cluster;
+  return {};
+}
+
+const MasterStatusReply* GroupSearch::best() const {
+  const MasterStatusReply* found = nullptr;
+  for (const Place& place : places_) {
+    if (!place.seen.says || place.seen.says->members.empty() || place.seen.says->cluster != cluster()) continue;
+    const MasterStatusReply& says = *place.seen.says;
+    if (!found || std::pair(says.leading, says.term) > std::pair(found->leading, found->term)) found = &says;
+  }
+  return found;
+}
+
+std::vector<MasterMember> GroupSearch::members() const {
+  const MasterStatusReply* says = best();
+  return says ? says->members : std::vector<MasterMember>();
+}
+
+const MasterMember* GroupSearch::member_at(const Place& place) const {
+  const MasterStatusReply* says = best();
+  if (!says) return nullptr;
+  auto found = std::ranges::find_if(says->members, [&](const MasterMember& member) {
+    if (place.seen.says) return place.seen.says->master == member.master;
+    Result<Address> address = parse_address(member.address);
+    return address && *address == place.address;
+  });
+  return found == says->members.end() ? nullptr : &*found;
+}
+
+bool GroupSearch::is_repeated(const Place& place) const {
+  const MasterMember* member = member_at(place);
+  const MasterId master = place.seen.says ? place.seen.says->master : member ? member->master : MasterId();
+  auto first = std::ranges::find_if(
+      places_, [&](const Place& other) { return master && other.seen.says && other.seen.says->master == master; });
+  return first != places_.end() && &*first != &place;
+}
+
+bool GroupSearch::knows_enough() const {
+  const bool all = std::ranges::all_of(places_, &Place::done);
+  const MasterStatusReply* says = best();
+  if (all || !says || !says->leading) return all;
+  return world_.clock().now() >= patient_until_ && std::ranges::all_of(places_, [this](const Place& place) {
+           return place.done || !member_at(place) || is_repeated(place);
+         });
+}
+
+SeenGroup GroupSearch::result() const {
+  SeenGroup group;
+  const MasterStatusReply* says = best();
+  const MasterId leader = says && says->leading ? says->master : MasterId();
+  for (const Place& place : places_) {
+    if (is_repeated(place)) continue;
+    SeenMaster seen = place.seen;
+    if (const MasterMember* member = member_at(place)) seen.member = *member;
+    if (leader && !seen.says && !seen.is_chunkserver && !seen.member) {
+      group.outdated.push_back(std::move(seen));
+      continue;
+    }
+    if (leader && seen.says && seen.says->master == leader) group.leader = group.masters.size();
+    group.masters.push_back(std::move(seen));
+  }
+  // Other masters answer at the addresses of these members. They still count as voters, so the operator must see them
+  // and remove them.
+  for (const MasterMember& member : members()) {
+    if (std::ranges::any_of(group.masters, [&](const SeenMaster& master) {
+          return master.member && master.member->master == member.master;
+        }))
+      continue;
+    Result<Address> address = parse_address(member.address);
+    SeenMaster& lost = group.masters.emplace_back();
+    lost.address = address ? to_text({*address}) : member.address;
+    lost.error = "another master is at this address, or this one lost its directory; cairn master remove " +
+                 to_string(member.master) + " if it does not come back";
+    lost.member = member;
+  }
+  return group;
+}
+
+Task<SeenGroup> GroupSearch::run(std::vector<Address> given) {
+  patient_until_ = world_.clock().now() + kOutdatedLimit;
+  for (const Address& address : given)
+    ask_at(address);
+  while (!knows_enough()) {
+    const bool early = world_.clock().now() < patient_until_;
+    (void)co_await changed_.wait_until(world_.clock(), early ? patient_until_ : kNever);
+    for (const MasterMember& member : members()) {
+      Result<Address> address = parse_address(member.address);
+      const bool known = std::ranges::any_of(places_, [&](const Place& place) {
+        const MasterMember* there = member_at(place);
+        return there && there->master == member.master;
+      });
+      if (address && !known) ask_at(*address);
+    }
+  }
+  for (Place& place : places_)
+    if (place.client) co_await place.client->stop();
+  co_await tasks_.stop();
+  co_return result();
+}
+}  // namespace
+
+bool SeenGroup::is_removed(const SeenMaster& master) const {
+  return leader && master.says && !master.says->joining && !master.member;
+}
+
+uint64_t SeenGroup::lag_of(const SeenMaster& master) const {
+  const MasterStatusReply* leads = leading();
+  if (!leads || !master.says || master.says->joining) return 0;
+  return leads->committed - std::min(leads->committed, master.says->applied);
+}
+
+size_t SeenGroup::voters() const {
+  return static_cast<size_t>(std::ranges::count_if(masters, &SeenMaster::is_voter));
+}
+
+bool SeenGroup::votes(const SeenMaster& master) const {
+  const MasterStatusReply* leads = leading();
+  return master.is_voter() && master.says && (!leads || master.says->term == leads->term) &&
+         lag_of(master) <= kLagEntries;
+}
+
+size_t SeenGroup::voters_there() const {
+  return static_cast<size_t>(std::ranges::count_if(masters, [this](const SeenMaster& one) { return votes(one); }));
+}
+
+std::vector<std::string> SeenGroup::warnings() const {
+  std::vector<std::string> out;
+  for (const SeenMaster& master : masters) {
+    if (!master.says) {
+      out.push_back("master " + master.address + " does not answer: " + master.error);
+    } else if (master.says->joining) {
+      out.push_back("master " + master.address + " is waiting to be added: cairn master add " + master.address);
+    } else if (is_removed(master)) {
+      out.push_back(
+          "master " + master.address +
+          " runs, but no longer belongs to the group: stop it, and empty its directory before you add it again");
+    } else if (master.member && master.member->role != MasterRole::kVoter) {
+      out.push_back("master " + master.address + " is not a voter yet; to continue: cairn master add " +
+                    master.address);
+    } else if (lag_of(master) > kLagEntries) {
+      out.push_back(fmt::format("master {} is {} changes behind", master.address, lag_of(master)));
+    }
+    if (master.says && !master.says->disk_low && is_nearly_full(*master.says)) {
+      out.push_back(fmt::format("the disk with the log of master {} is nearly full: {} left", master.address,
+                                human_bytes(master.says->disk_free_bytes)));
+    }
+    if (master.says && master.says->disk_low && (!leader || &masters[*leader] != &master))
+      out.push_back("the disk with the log of master " + master.address + " is full: it cannot lead");
+  }
+  size_t all = voters();
+  size_t there = voters_there();
+  size_t needed = all / 2 + 1;
+  if (!leader && all > 0) {
+    out.push_back(fmt::format("no master leads; {} of {} answer, {} are needed{}", there, all, needed,
+                              there < needed ? ". If the others are lost for good: cairn master recover" : ""));
+  } else if (all > 1 && there <= needed) {
+    out.push_back(fmt::format("ONE MORE FAILURE OF A MASTER STOPS THE CLUSTER: {} of {} work, {} are needed", there,
+                              all, needed));
+  }
+  return out;
+}
+
+Task<SeenGroup> look_at_masters(RealWorld& world, std::vector<Address> masters) {
+  GroupSearch search(world);
+  SeenGroup group = co_await search.run(std::move(masters));
+  co_return group;
+}
+
+}  // namespace cairn

@@ -1,0 +1,48 @@
+// The group of masters as a command sees it. Each master is asked directly, whether it leads or not.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/proto/messages.h"
+#include "common/runtime/real_world.h"
+
+namespace cairn {
+
+struct SeenMaster {
+  std::string address;                    // "10.0.0.1:9400"
+  std::optional<MasterStatusReply> says;  // none: it did not answer
+  std::string error;                      // why it did not answer
+  std::optional<MasterMember> member;     // its entry in the group; none: not a member
+  bool is_chunkserver = false;
+
+  // Zero: unknown.
+  MasterId id() const { return says ? says->master : member ? member->master : MasterId(); }
+  bool is_voter() const { return member && member->role == MasterRole::kVoter; }
+};
+
+struct SeenGroup {
+  std::vector<SeenMaster> masters;
+  std::vector<SeenMaster> outdated;  // given addresses that do not answer and belong to no member
+  std::optional<size_t> leader;      // index of the one with the highest term among those that report to lead
+
+  const MasterStatusReply* leading() const { return leader ? &*masters[*leader].says : nullptr; }
+  // The master runs and believes that it belongs to a group, but it was removed, or a recovery replaced its group.
+  bool is_removed(const SeenMaster& master) const;
+  // The committed changes that a master has not applied yet; 0 if unknown.
+  uint64_t lag_of(const SeenMaster& master) const;
+  size_t voters() const;
+  // Whether a master is a voter that answers, is in the leader's term, and has nearly all of the log. The cluster needs
+  // a majority of them.
+  bool votes(const SeenMaster& master) const;
+  size_t voters_there() const;  // for which votes() is true
+  // Messages for users: which masters do not answer, and whether one more failure would stop the cluster.
+  std::vector<std::string> warnings() const;
+};
+
+// Asks the masters at these addresses and all members that they list. Each has a second to answer. If there is a
+// leader, `masters` holds its group and any other masters that answered.
+Task<SeenGroup> look_at_masters(RealWorld& world, std::vector<Address> masters);
+
+}  // namespace cairn

@@ -1,0 +1,162 @@
+#include "fs/admin/cluster/ok_to_stop.h"
+
+#include <algorithm>
+#include <fmt/core.h>
+#include <fmt/ranges.h>
+
+#include "common/base/quantity.h"
+#include "fs/admin/cluster/ask_masters.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kNamedMax = 10;
+
+bool is_at(const std::string& name, const std::string& address) {
+  const Result<Address> at = parse_address(address);
+  const Result<Address> named = parse_address(name);
+  return at && (at->host_or_path == name || (named && *at == *named));
+}
+
+bool begins_so(const std::string& name, const std::string& id) {
+  return !name.empty() && id.starts_with(name);
+}
+
+// Selects the servers at a host or address, else the one whose id starts with `name`.
+Result<void> choose(const std::string& name, const std::vector<ServerStatus>& servers, const SeenGroup& group,
+                    StoppingServers& chosen) {
+  StoppingServers at, begins;
+  for (const ServerStatus& server : servers) {
+    if (is_at(name, server.address)) at.servers.push_back(server);
+    if (begins_so(name, to_string(server.server))) begins.servers.push_back(server);
+  }
+  for (const SeenMaster& master : group.masters) {
+    if (!master.member) continue;
+    if (is_at(name, master.address)) at.masters.push_back(master);
+    if (begins_so(name, to_string(master.member->master))) begins.masters.push_back(master);
+  }
+  const size_t ids = begins.servers.size() + begins.masters.size();
+  StoppingServers& found = at.servers.size() + at.masters.size() > 0 ? at : begins;
+  if (&found == &begins && ids != 1) {
+    return Error(ErrorCode::kInvalid, ids > 1
+                                          ? "'" + name + "' matches several servers: use more digits of the id"
+                                          : "unknown server '" + name + "'; 'cairn status' shows ids and addresses");
+  }
+  for (ServerStatus& server : found.servers) {
+    if (std::ranges::find(chosen.servers, server.server, &ServerStatus::server) == chosen.servers.end())
+      chosen.servers.push_back(std::move(server));
+  }
+  for (SeenMaster& master : found.masters) {
+    if (std::ranges::find(chosen.masters, master.address, &SeenMaster::address) == chosen.masters.end())
+      chosen.masters.push_back(std::move(master));
+  }
+  return {};
+}
+
+template <class Id>
+void add_few(std::vector<Id>& all, const std::vector<Id>& more) {
+  for (Id id : more) {
+    if (all.size() < kNamedMax && std::ranges::find(all, id) == all.end()) all.push_back(id);
+  }
+}
+
+// Adds up the pages of all servers: the chunks that would lose too many replicas.
+Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> masters,
+                                      std::vector<ServerStatus> servers) {
+  CheckStopReply loss;
+  CheckStopRequest request;
+  for (const ServerStatus& server : servers)
+    request.servers.push_back(server.server);
+  for (ServerId server : request.servers) {
+    request.server = server;
+    request.after = {};
+    for (bool last = false; !last;) {
+      Result<CheckStopReply> page = co_await ask_masters(world, masters, request, kAskLimit);
+      if (page.failed_with(ErrorCode::kNotSupported))
+        co_return Error(ErrorCode::kNotSupported, "the leader runs an older version: upgrade the masters first");
+      if (!page) co_return page.error();
+      loss.chunks += page->chunks;
+      loss.unreadable += page->unreadable;
+      loss.unwritable += page->unwritable;
+      add_few(loss.inodes, page->inodes);
+      add_few(loss.missing, page->missing);
+      loss.takers_left = page->takers_left;
+      loss.takers_needed = page->takers_needed;
+      request.after = page->next;
+      last = page->last;
+    }
+  }
+  co_return loss;
+}
+
+void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& servers,
+                 std::vector<std::string>& reasons) {
+  if (loss.unreadable > 0) reasons.push_back(fmt::format("{} chunks would be unreadable", loss.unreadable));
+  if (loss.unwritable > 0)
+    reasons.push_back(fmt::format("{} chunks would have too few replicas for writes (min_copies)", loss.unwritable));
+  for (ServerId id : loss.missing) {
+    const auto server = std::ranges::find(servers, id, &ServerStatus::server);
+    if (server == servers.end()) continue;
+    reasons.push_back(fmt::format("chunkserver {} has replicas of them, {}", short_address(server->address),
+                                  server->alive ? "but is still reporting its chunks"
+                                                : "but is down for " + human_duration_ms(server->silent_ms)));
+  }
+  if (!loss.inodes.empty()) {
+    std::vector<uint64_t> inodes;
+    for (InodeId inode : loss.inodes)
+      inodes.push_back(inode.value);
+    reasons.push_back(fmt::format("inode numbers of the files{}: {}",
+                                  inodes.size() < kNamedMax ? "" : " (the first ones)", fmt::join(inodes, " ")));
+  }
+  if (loss.takers_left < loss.takers_needed) {
+    reasons.push_back(fmt::format("new files need {} chunkservers with free space, but {} would be left",
+                                  loss.takers_needed, loss.takers_left));
+  }
+}
+
+void add_reasons(const SeenGroup& group, const std::vector<SeenMaster>& stopping, std::vector<std::string>& reasons) {
+  const size_t needed = group.voters() / 2 + 1;
+  const auto voting = std::ranges::count_if(stopping, [&](const SeenMaster& one) { return group.votes(one); });
+  const size_t left = group.voters_there() - static_cast<size_t>(voting);
+  if (voting == 0 || left >= needed) return;
+  if (group.voters() == 1) {
+    reasons.emplace_back("it is the only master: clients could not open or change files");
+    return;
+  }
+  reasons.push_back(fmt::format("{} of {} masters would be left, but {} are needed", left, group.voters(), needed));
+  for (const SeenMaster& master : group.masters) {
+    if (master.is_voter() && !group.votes(master))
+      reasons.push_back("master " + master.address + (master.says ? " is catching up" : " does not answer"));
+  }
+}
+
+}  // namespace
+
+Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters) {
+  Result<StatusReply> status = co_await ask_masters(world, masters, StatusRequest{.sessions_max = 1}, kAskLimit);
+  if (!status) co_return status.error();
+  SeenGroup group = co_await look_at_masters(world, masters);
+  co_return AllServers{.servers = std::move(status->servers), .group = std::move(group)};
+}
+
+Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names) {
+  StoppingServers chosen;
+  for (const std::string& name : names) {
+    Result<void> known = choose(name, all.servers, all.group, chosen);
+    if (!known) return known.error();
+  }
+  return chosen;
+}
+
+Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
+                                     StoppingServers stopping) {
+  Result<CheckStopReply> loss = co_await ask_loss(world, std::move(masters), stopping.servers);
+  if (!loss) co_return loss.error();
+  StopVerdict verdict{.loss = std::move(*loss), .reasons = {}};
+  add_reasons(verdict.loss, all.servers, verdict.reasons);
+  add_reasons(all.group, stopping.masters, verdict.reasons);
+  co_return verdict;
+}
+
+}  // namespace cairn

@@ -1,0 +1,31 @@
+// Whether servers can stop without interrupting clients.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "fs/admin/cluster/master_group.h"
+
+namespace cairn {
+
+struct AllServers {
+  std::vector<ServerStatus> servers;
+  SeenGroup group;
+};
+Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters);
+
+struct StoppingServers {
+  std::vector<ServerStatus> servers;
+  std::vector<SeenMaster> masters;
+};
+// Each name is a host, an address, or the first digits of an id. kInvalid if one is unknown or ambiguous.
+Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names);
+
+struct StopVerdict {
+  CheckStopReply loss;               // the sum for all chunkservers
+  std::vector<std::string> reasons;  // why they cannot stop together now; empty: they can
+};
+Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
+                                     StoppingServers stopping);
+
+}  // namespace cairn

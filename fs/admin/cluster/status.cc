@@ -1,0 +1,46 @@
+#include "fs/admin/cluster/status.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "fs/admin/cluster/ask_masters.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr uint32_t kSessionsAPage = 2000;
+
+Task<Result<StatusReply>> ask_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
+  StatusRequest request{.sessions_max = all_sessions ? kSessionsAPage : kSessionsShown};
+  Result<StatusReply> status = co_await ask_masters(world, masters, request, kAskLimit);
+  if (!status) co_return status;
+  while (all_sessions && status->more_sessions && !status->sessions.empty()) {
+    request.sessions_after = status->sessions.back().session;
+    Result<StatusReply> page = co_await ask_masters(world, masters, request, kAskLimit);
+    if (!page) co_return page;
+    std::ranges::move(page->sessions, std::back_inserter(status->sessions));
+    status->more_sessions = page->more_sessions && !page->sessions.empty();
+  }
+  co_return status;
+}
+
+}  // namespace
+
+Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
+  Result<std::shared_ptr<Credentials>> own = use_client_tls(world, masters);
+  Result<StatusReply> leader = co_await ask_status(world, masters, all_sessions);
+  SeenGroup group = co_await look_at_masters(world, masters);
+  std::vector<std::string> warnings = group.warnings();
+  std::string expiry = own && *own ? (*own)->warning(world.clock().wall()) : std::string();
+  if (!expiry.empty()) warnings.push_back(std::move(expiry));
+  if (leader) warnings.insert(warnings.end(), leader->warnings.begin(), leader->warnings.end());
+  co_return ClusterStatus{.leader = std::move(leader), .group = std::move(group), .warnings = std::move(warnings)};
+}
+
+// Masters up to 0.2.0 do not count reachable replicas.
+const ChunkHealth& reachable_of(const StatusReply& status) {
+  return status.reachable.total > 0 ? status.reachable : status.health;
+}
+
+}  // namespace cairn

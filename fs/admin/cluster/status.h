@@ -1,0 +1,27 @@
+// The health of a cluster: masters, chunkservers, free space, chunks, and mounts.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "fs/admin/cluster/master_group.h"
+
+namespace cairn {
+
+inline constexpr uint32_t kSessionsShown = 50;
+
+struct ClusterStatus {
+  Result<StatusReply> leader;  // an error if no master leads
+  SeenGroup group;
+  // About the masters and this machine's certificate, followed by those of the leader. Empty: healthy.
+  std::vector<std::string> warnings;
+};
+// With all sessions, or only the first kSessionsShown. Warns about the certificate only in the first request of a
+// world.
+Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> masters, bool all_sessions);
+
+// The health of chunks without the replicas on chunkservers that are down.
+const ChunkHealth& reachable_of(const StatusReply& status);
+
+}  // namespace cairn

@@ -1,0 +1,142 @@
+#include "fs/admin/mounts/unmount.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <memory>
+#include <poll.h>
+#include <pwd.h>
+#include <sys/mount.h>
+#include <unistd.h>
+
+#include "common/http/http_client.h"
+#include "common/runtime/posix_disk.h"
+#include "common/runtime/task_group.h"
+#include "fs/admin/mounts/mount_copies.h"
+#include "fs/admin/mounts/mount_tools.h"
+#include "fs/admin/run_on_loop.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr int kSuccessorWaitMs = 5000;
+
+// Like Error::in(), but names the code of an error without a context.
+Error failure_of(const std::string& step, const Error& error) {
+  return Error(error.code, step + ": " + (error.context.empty() ? error.message() : error.context));
+}
+
+Task<Result<void>> sync_mount(RealWorld& world, MountRecord record) {
+  const TimePoint deadline = world.clock().now() + std::chrono::minutes(6);
+  Result<HttpAnswer> answer = co_await ask_http(world, control_address(record), "/sync", deadline);
+  // The process that follows a dead one has all its data.
+  TaskGroup pauses(world.executor(), world.clock());
+  while (!answer && !is_alive(record.process) && is_served(record) && world.clock().now() < deadline) {
+    (void)co_await pauses.sleep_for(std::chrono::milliseconds(50));
+    answer = co_await ask_http(world, control_address(record), "/sync", deadline);
+  }
+  if (!answer) co_return failure_of("sync " + record.mountpoint, answer.error());
+  if (answer->status != 200) co_return Error(ErrorCode::kIo, "sync " + record.mountpoint + ": " + answer->body);
+  co_return Result<void>();
+}
+
+// For a mount whose process does not belong to this user, or has died.
+Error not_synced(const KernelMount& mount) {
+  std::string what = "sync " + mount.mountpoint + ": not synced: ";
+  if (mount.user == ::geteuid())
+    return Error(ErrorCode::kUnavailable,
+                 what + "the mount's process has died, or its run file is not in " + mount_run_folder());
+  const passwd* user = ::getpwuid(mount.user);
+  std::string name = user != nullptr ? user->pw_name : fmt::format("user {}", mount.user);
+  return Error(ErrorCode::kPermission, what + "it is a mount of " + name + ", and only this user can sync it");
+}
+
+// Does nothing if no mount of this user has the device.
+Result<void> sync_device(Disk& disk, uint32_t device_minor) {
+  for (const MountRecord& record : list_mounts(disk).value_or(std::vector<MountRecord>())) {
+    if (!record.left && record.device_minor == device_minor) return run_on_loop(sync_mount, record);
+  }
+  return {};
+}
+
+// The process serves the copies until they are unmounted too.
+Result<Unmounted> leave_to_copies(const MountRecord& record, const std::vector<std::string>& copies) {
+  if (Result<void> synced = run_on_loop(sync_mount, record); !synced) return synced.error();
+  return Unmounted{.mountpoint = record.mountpoint, .copies = copies};
+}
+
+// The kernel has unmounted it. Waits while the process writes back data.
+Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const ReportStep& report) {
+  constexpr int kLookEveryMs = 50, kReportEveryMs = 5000;
+  const std::string what = "umount " + record.mountpoint;
+  for (int waited_ms = kLookEveryMs; is_alive(record.process); waited_ms += kLookEveryMs) {
+    ::poll(nullptr, 0, kLookEveryMs);
+    if (waited_ms % kReportEveryMs != 0) continue;
+    if (Result<void> runs = check_not_stopped(record); !runs)
+      return Error(runs.code(), what + ": unmounted, but its data may not be durable: " + runs.error().context);
+    const std::vector<std::string> copies = find_mount_copies(record.device_minor);
+    // The kernel reuses the number of a device that is gone.
+    Result<MountRecord> now = find_mount(disk, record.mountpoint);
+    if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
+    report(fmt::format("writing dirty data; {} s", waited_ms / 1000));
+  }
+  Result<std::string> left = unwritten_at_end(disk, record);
+  if (left && !left->empty()) return Error(ErrorCode::kIo, what + ": some data could not be written: " + *left);
+  return Unmounted{.mountpoint = record.mountpoint};
+}
+
+}  // namespace
+
+void sync_mounts(const std::string& path, const std::function<void(const Error&)>& failed) {
+  std::unique_ptr<Disk> disk = make_posix_disk();
+  Result<std::vector<MountRecord>> records = list_mounts(*disk);
+  if (!records) return failed(failure_of("sync", records.error()));
+  std::vector<KernelMount> others = mounts_without_record(kernel_mounts(), *records);
+  if (!path.empty()) {
+    Result<KernelMount> on = mount_of(path);
+    std::optional<MountRecord> record = on ? record_of(*on) : std::nullopt;
+    if (on && !record) return failed(not_synced(*on));
+    Result<MountRecord> unmounted = find_mount(*disk, path);  // it may still be writing back data
+    if (!record && !unmounted) return failed(failure_of("sync " + path, unmounted.error()));
+    records = std::vector<MountRecord>{record ? std::move(*record) : std::move(*unmounted)};
+    others.clear();
+  }
+  for (const MountRecord& record : *records) {
+    if (Result<void> synced = run_on_loop(sync_mount, record); !synced) failed(synced.error());
+  }
+  for (const KernelMount& mount : others)
+    failed(not_synced(mount));
+}
+
+Result<Unmounted> unmount_and_wait(const std::string& mountpoint, const ReportStep& report) {
+  std::unique_ptr<Disk> disk = make_posix_disk();
+  Result<MountRecord> record = find_mount(*disk, mountpoint);
+  // The watchdog is replacing the process, or the new one cannot write its run file.
+  for (int waited_ms = 0; record && !is_alive(record->process); waited_ms += 20) {
+    ::poll(nullptr, 0, 20);
+    record = find_mount(*disk, mountpoint);
+    if (record && waited_ms >= kSuccessorWaitMs) record->process = record->guardian;
+  }
+  std::string target = record ? record->mountpoint : mountpoint;
+  const std::vector<KernelMount> mounts = kernel_mounts();
+  const auto place = std::ranges::find(mounts, target, &KernelMount::mountpoint);
+  const bool mounted = place != mounts.end();
+  if (mounted && record && record->device_minor == 0) record->device_minor = place->device_minor;
+  if (!mounted && !record) return Error(ErrorCode::kNotFound, "umount " + mountpoint + ": not a Cairn mount");
+  // A bind mount may be the last place of its filesystem.
+  if (mounted && !record) {
+    if (Result<void> synced = sync_device(*disk, place->device_minor); !synced) return synced.error();
+  }
+  if (mounted && ::umount2(target.c_str(), 0) != 0) {
+    Error error = errno_error("umount " + target);
+    if (error.code == ErrorCode::kBusy)
+      return Error(error.code, "umount " + target + ": target is busy; 'lsof " + target + "' lists the open files");
+    if (error.code != ErrorCode::kPermission) return failure_of("umount " + target, error);
+    Result<void> unmounted = fusermount(target, "-u");
+    if (!unmounted) return failure_of("umount " + target, unmounted.error());
+  }
+  if (!record) return Unmounted{.mountpoint = target};
+  return wait_until_ended(*disk, *record, report);
+}
+
+}  // namespace cairn

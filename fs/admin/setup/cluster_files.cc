@@ -1,0 +1,241 @@
+#include "fs/admin/setup/cluster_files.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <fcntl.h>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utility>
+
+#include "common/base/random.h"
+#include "common/runtime/boot_clock.h"
+#include "common/tls/credentials.h"
+#include "common/tls/tls_settings.h"
+#include "fs/admin/cluster/masters.h"
+#include "fs/mount/mount_registry.h"
+
+namespace cairn {
+
+namespace {
+
+namespace stdfs = std::filesystem;
+
+Result<void> make_folder(const std::string& folder) {
+  std::error_code failed;
+  stdfs::create_directories(folder, failed);
+  if (failed) return errno_error("making " + folder, failed);
+  return {};
+}
+
+bool holds(const std::string& path, const std::string& text) {
+  std::ifstream in(path);
+  return in && std::string(std::istreambuf_iterator<char>(in), {}) == text;
+}
+
+constexpr mode_t kSecret = 0600;
+constexpr mode_t kServersKey = 0640;  // for the servers' group in /etc/cairn/tls (cairn.tmpfiles)
+constexpr mode_t kPublic = 0644;
+
+}  // namespace
+
+Result<void> write_file(const std::string& path, const std::string& text, mode_t mode, bool force) {
+  if (!force && holds(path, text)) return {};
+  std::string target = force ? path + ".new" : path;
+  if (force) ::unlink(target.c_str());
+  int fd = ::open(target.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+  if (fd < 0 && errno == EEXIST) return Error(ErrorCode::kExists, path + " exists already; --force replaces it");
+  if (fd < 0) return errno_error("making " + path);
+  size_t written = 0;
+  while (written < text.size()) {
+    ssize_t count = ::write(fd, text.data() + written, text.size() - written);
+    if (count <= 0) break;
+    written += static_cast<size_t>(count);
+  }
+  Result<void> result;
+  if (written != text.size() || ::fchmod(fd, mode) != 0 || ::fsync(fd) != 0) result = errno_error("writing " + path);
+  ::close(fd);
+  if (result && force && ::rename(target.c_str(), path.c_str()) != 0) result = errno_error("replacing " + path);
+  if (!result) ::unlink(target.c_str());
+  return result;
+}
+
+namespace {
+
+std::string remembered_folder() {
+  return mount_run_folder() + "/clusters";
+}
+
+constexpr const char* kMastersFile = "/masters";
+
+// Returns a list for parse_masters(); empty: the file does not exist.
+std::string read_masters_file(const std::string& folder) {
+  std::ifstream in(folder + kMastersFile);
+  std::string out;
+  for (std::string word; in >> word;)
+    out += (out.empty() ? "" : ",") + word;
+  return out;
+}
+
+// `in_place`: the directory is the authority's own, as in a local cluster. All programs of that run as one user.
+Result<void> write_certificate_files(const JoinToken& token, const std::string& folder, bool in_place, bool force) {
+  const std::string file = folder + "/" + std::string(to_string(token.role));
+  const bool server = token.role == PeerRole::kMaster || token.role == PeerRole::kChunkserver;
+  // The key first: a program that finds the certificate needs both.
+  Result<void> written = write_file(file + ".key", token.key, server && !in_place ? kServersKey : kSecret, force);
+  if (written) written = write_file(file + ".crt", token.certificate, kPublic, force);
+  if (!written || in_place) return written;
+  written = write_file(folder + "/ca.crt", token.authority, kPublic, true);
+  if (!written || token.masters.empty()) return written;
+  return write_file(folder + kMastersFile, token.masters + "\n", kPublic, true);
+}
+
+}  // namespace
+
+Result<ClusterId> make_authority_folder(const std::string& folder, ClusterId cluster, const std::string& masters,
+                                        bool force) {
+  if (!cluster) cluster = ClusterId(make_system_random()->next_id());
+  Result<KeyPair> authority = make_authority(cluster, wall_time_now(), kAuthorityDays);
+  if (!authority) return authority.error();
+  Result<void> made = make_folder(folder);
+  for (const char* name : {"/ca.key", "/ca.crt"}) {
+    if (made && !force && stdfs::exists(folder + name))
+      return Error(ErrorCode::kExists, folder + name +
+                                           " exists already. --force creates a new authority; certificates of "
+                                           "the old one become invalid");
+  }
+  // The keys of machines are stored here, too.
+  if (made && ::chmod(folder.c_str(), 0700) != 0) made = errno_error("setting the mode of " + folder);
+  if (made) made = write_file(folder + "/ca.key", authority->key, kSecret, force);
+  if (made) made = write_file(folder + "/ca.crt", authority->certificate, kPublic, force);
+  if (made && !masters.empty()) made = write_file(folder + kMastersFile, masters + "\n", kPublic, true);
+  if (!made) return made.error();
+  return cluster;
+}
+
+Result<IssuedCertificate> issue_into_folder(const std::string& authority, PeerRole role, const std::string& name,
+                                            uint32_t days, std::string out, bool force) {
+  Result<std::string> certificate = read_pem_file(authority + "/ca.crt");
+  if (!certificate) return certificate.error().in("the certificate authority (created by 'cairn cluster init')");
+  Result<std::string> key = read_pem_file(authority + "/ca.key");
+  if (!key) return key.error().in("the key of the certificate authority");
+  KeyPair issuer{.certificate = *certificate, .key = std::move(*key)};
+  Result<KeyPair> issued = issue_certificate(issuer, role, name, wall_time_now(), days);
+  if (!issued) return issued.error();
+  std::string role_name(to_string(role));
+  if (out.empty()) out = authority + "/issued/" + role_name + "-" + name;
+  Result<void> written = make_folder(out);
+  for (const char* end : {".key", ".crt"}) {
+    if (written && !force && stdfs::exists(out + "/" + role_name + end))
+      return Error(ErrorCode::kExists, out + "/" + role_name + end + " exists already; --force replaces it");
+  }
+  std::error_code ignored;
+  const bool in_place = stdfs::equivalent(out, authority, ignored);
+  JoinToken token{.role = role,
+                  .masters = read_masters_file(authority),
+                  .authority = std::move(*certificate),
+                  .certificate = std::move(issued->certificate),
+                  .key = std::move(issued->key)};
+  if (written) written = write_certificate_files(token, out, in_place, force);
+  if (!written) return written.error();
+  return IssuedCertificate{.folder = std::move(out), .token = std::move(token)};
+}
+
+Result<JoinToken> token_for(const std::string& authority, PeerRole role, const std::string& name, uint32_t days,
+                            bool force) {
+  // Check this before the name is taken. issue_into_folder() reports a directory that is not an authority.
+  if (read_masters_file(authority).empty() && ::access((authority + "/ca.crt").c_str(), F_OK) == 0) {
+    return Error(ErrorCode::kNotFound, "the addresses of the masters are missing: write them to " + authority +
+                                           "/masters (HOST:PORT,HOST:PORT)");
+  }
+  Result<IssuedCertificate> issued = issue_into_folder(authority, role, name, days, "", force);
+  if (!issued) return issued.error();
+  return issued->token;
+}
+
+Result<void> take_certificate(const JoinToken& token, const std::string& folder, bool force) {
+  Result<std::string> authority = read_pem_file(folder + "/ca.crt");
+  if (!force && authority && *authority != token.authority)
+    return Error(ErrorCode::kExists,
+                 folder + "/ca.crt belongs to another cluster, which this machine may still use; --force replaces it");
+  Result<void> made = make_folder(folder);
+  return made ? write_certificate_files(token, folder, false, force) : made;
+}
+
+Result<std::vector<CertificateFile>> find_certificates(const std::string& path) {
+  std::vector<std::string> files;
+  std::error_code failed;
+  if (stdfs::is_directory(path, failed)) {
+    for (const auto& entry : stdfs::recursive_directory_iterator(path, failed)) {
+      if (entry.path().extension() == ".crt") files.push_back(entry.path().string());
+    }
+    if (failed) return errno_error(path, failed);
+  } else {
+    files.push_back(path);
+  }
+  std::ranges::sort(files);
+  std::vector<CertificateFile> out;
+  for (const std::string& file : files) {
+    Result<std::string> text = read_pem_file(file);
+    if (!text) return text.error();
+    Result<std::vector<CertificateInfo>> infos = read_certificates(*text);
+    if (!infos) return infos.error().in(file);
+    for (CertificateInfo& info : *infos)
+      out.push_back({.path = file, .info = std::move(info)});
+  }
+  if (out.empty()) return Error(ErrorCode::kNotFound, path + ": no certificates (*.crt) found");
+  return out;
+}
+
+Result<void> make_local_certificates(const std::string& folder) {
+  // The authority exists if the cluster does, or if an earlier attempt was interrupted.
+  bool made = stdfs::exists(folder + "/ca.crt") && stdfs::exists(folder + "/ca.key");
+  if (!made) {
+    Result<ClusterId> authority = make_authority_folder(folder, {}, "", true);
+    if (!authority) return authority.error();
+  }
+  // Valid for as long as the authority, so that local clusters never need a renewal.
+  for (PeerRole role : {PeerRole::kMaster, PeerRole::kChunkserver, PeerRole::kClient, PeerRole::kAdmin}) {
+    if (made && stdfs::exists(folder + "/" + std::string(to_string(role)) + ".crt")) continue;
+    Result<IssuedCertificate> issued = issue_into_folder(folder, role, "local", kAuthorityDays, folder, true);
+    if (!issued) return issued.error();
+  }
+  return {};
+}
+
+void remember_certificates(const std::string& master, const std::string& folder) {
+  std::error_code ignored;
+  std::string link = remembered_folder() + "/" + master;
+  stdfs::create_directories(remembered_folder(), ignored);
+  stdfs::remove(link, ignored);
+  stdfs::create_symlink(stdfs::absolute(folder), link, ignored);
+}
+
+std::vector<std::string> client_tls_folders(const std::vector<Address>& masters) {
+  std::vector<std::string> out;
+  const char* given = std::getenv("CAIRN_TLS_DIR");
+  if (given != nullptr && given[0] != '\0') out.emplace_back(given);
+  for (const Address& master : masters) {
+    std::error_code failed;
+    stdfs::path target = stdfs::read_symlink(remembered_folder() + "/" + to_text({master}), failed);
+    if (!failed) out.push_back(target.string());
+  }
+  const char* home = std::getenv("HOME");
+  if (home != nullptr && home[0] != '\0') out.push_back(std::string(home) + "/.config/cairn/tls");
+  return out;
+}
+
+std::string masters_beside_certificates() {
+  std::vector<std::string> folders = client_tls_folders({});
+  folders.emplace_back(kSystemTlsFolder);
+  for (const std::string& folder : folders) {
+    std::string masters = read_masters_file(folder);
+    if (!masters.empty()) return masters;
+  }
+  return {};
+}
+
+}  // namespace cairn

@@ -1,0 +1,32 @@
+// CarriedSettings: the quotas, trash times, schedules and owners' rights below a directory that is rolled back. The
+// rollback replaces each subdirectory by a clone, which gets the settings of the directory with the same path.
+// Blocking; for commands.
+#pragma once
+
+#include <filesystem>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "fs/admin/trees/mounted_directory.h"
+
+namespace cairn {
+
+class CarriedSettings {
+ public:
+  // Changes nothing. kPermission if the user could not set them all. `clone_stem`: how the names of clones begin that
+  // interrupted rollbacks have left in `live`.
+  static Result<CarriedSettings> read(const MountedDirectory& live, const MountedDirectory& snapshot,
+                                      const std::string& clone_stem);
+
+  Result<void> apply_to(const MountedDirectory& clone) const;
+  // Ends the schedules in the previous content. Returns a line for each thing that has stayed with it.
+  std::vector<std::string> leave(const MountedDirectory& previous) const;
+
+ private:
+  TreeInfoReply live_;
+  std::string clone_stem_;
+  std::map<std::string, Subtree> carried_;  // by the path in the snapshot
+};
+
+}  // namespace cairn

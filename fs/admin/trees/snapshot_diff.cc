@@ -1,0 +1,168 @@
+#include "fs/admin/trees/snapshot_diff.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <fcntl.h>
+#include <future>
+#include <sys/stat.h>
+#include <tuple>
+#include <utility>
+
+#include "common/namespace/snapshot_inodes.h"
+#include "common/runtime/owned_file.h"
+#include "fs/admin/files/inode_number.h"
+#include "fs/admin/trees/mounted_directory.h"
+
+namespace cairn {
+
+namespace {
+
+// A live inode and its versions share only these bits after a recovery of the metadata
+// (master/namespace/snapshot_view.h).
+constexpr uint64_t kLiveInodeMask = (uint64_t{1} << kLiveInodeBits) - 1;
+
+// One name of a file, in one version of the tree.
+struct NameVersion {
+  uint64_t parent = 0, file = 0;  // inode numbers
+  std::string path;
+  mode_t mode = 0;
+  uid_t uid = 0;
+  gid_t gid = 0;
+  off_t size = 0;
+  std::pair<time_t, long> mtime, ctime;
+
+  NameVersion(uint64_t parent_in, std::string path_in, const struct stat& st)
+      : parent(parent_in),
+        file(st.st_ino),
+        path(std::move(path_in)),
+        mode(st.st_mode),
+        uid(st.st_uid),
+        gid(st.st_gid),
+        size(st.st_size),
+        mtime(st.st_mtim.tv_sec, st.st_mtim.tv_nsec),
+        ctime(st.st_ctim.tv_sec, st.st_ctim.tv_nsec) {}
+
+  bool directory() const { return S_ISDIR(mode); }
+  std::string_view name() const { return std::string_view(path).substr(path.rfind('/') + 1); }
+};
+using NameVersions = std::vector<NameVersion>;
+
+// Adds everything below `self` that is on `device`. Skips what is removed meanwhile: the tree may be the live one.
+Result<void> read_names_below(int directory, NameVersion self, const std::string& top, dev_t device,
+                              NameVersions& out) {
+  Result<std::vector<std::string>> names = names_in(directory, top + '/' + self.path);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    const std::string path = self.path == "." ? name : self.path + '/' + name;
+    struct stat st{};
+    if (::fstatat(directory, name.c_str(), &st, AT_SYMLINK_NOFOLLOW) != 0) {
+      if (errno == ENOENT) continue;
+      return errno_error(top + '/' + path);
+    }
+    if (st.st_dev != device) continue;
+    out.emplace_back(self.file, path, st);
+    if (!S_ISDIR(st.st_mode)) continue;
+    const OwnedFile below(::openat(directory, name.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+    if (!below && errno == ENOENT) continue;
+    if (!below) return errno_error(top + '/' + path);
+    if (Result<void> read = read_names_below(below.fd(), out.back(), top, device, out); !read) return read;
+  }
+  return {};
+}
+
+Result<NameVersions> read_tree_version(const std::string& top) {
+  const OwnedFile directory(::open(top.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+  struct stat st{};
+  if (!directory || ::fstat(directory.fd(), &st) != 0) return errno_error(top);
+  NameVersions names = {NameVersion(0, ".", st)};
+  if (Result<void> read = read_names_below(directory.fd(), names.front(), top, st.st_dev, names); !read)
+    return read.error();
+  return names;
+}
+
+// Makes the numbers of one file equal in both versions. In two snapshots, all numbers differ by the same amount as
+// those of the top directory (shown_number()). `live`: one of the versions is not a snapshot.
+void align_inode_numbers(NameVersions& names, bool live) {
+  const uint64_t top = names.front().file & ~kLiveInodeMask;
+  const auto aligned = [=](uint64_t inode) {
+    return live ? inode & kLiveInodeMask : (inode - top) % kFirstShownInSnapshot;
+  };
+  for (NameVersion& name : names) {
+    if (name.parent != 0) name.parent = aligned(name.parent);
+    name.file = aligned(name.file);
+  }
+}
+
+// Calls `pair` for names of both versions that have the same key, and removes these names.
+template <class Key, class Pair>
+void pair_names(NameVersions& older, NameVersions& newer, Key key, Pair pair) {
+  const auto order = [&](const NameVersion& name) { return std::pair(key(name), std::string_view(name.path)); };
+  std::ranges::sort(older, {}, order);
+  std::ranges::sort(newer, {}, order);
+  NameVersions only_older, only_newer;
+  auto a = older.begin(), b = newer.begin();
+  while (a != older.end() || b != newer.end()) {
+    if (b == newer.end() || (a != older.end() && key(*a) < key(*b))) {
+      only_older.push_back(std::move(*a++));
+    } else if (a == older.end() || key(*b) < key(*a)) {
+      only_newer.push_back(std::move(*b++));
+    } else {
+      pair(*a++, *b++);
+    }
+  }
+  older = std::move(only_older);
+  newer = std::move(only_newer);
+}
+
+bool same_permissions(const NameVersion& a, const NameVersion& b) {
+  return std::tie(a.mode, a.uid, a.gid) == std::tie(b.mode, b.uid, b.gid);
+}
+
+void compare_versions(const NameVersion& a, const NameVersion& b, bool renamed, std::vector<Difference>& out) {
+  // A rename changes the ctime, and so does a change of a directory's entries.
+  const bool touched = a.ctime != b.ctime && a.mtime == b.mtime && !renamed;
+  if (renamed) out.push_back({DifferenceKind::kRenamed, b.path, b.directory(), a.path});
+  if (!b.directory() && (a.size != b.size || a.mtime != b.mtime)) {
+    out.push_back({DifferenceKind::kModified, b.path});
+  } else if (touched || !same_permissions(a, b)) {
+    out.push_back({DifferenceKind::kAttributes, b.path, b.directory()});
+  }
+}
+
+}  // namespace
+
+std::string_view to_string(DifferenceKind kind) {
+  constexpr std::string_view kNames[] = {"removed", "added", "renamed", "replaced", "modified", "attributes"};
+  return kNames[std::to_underlying(kind)];
+}
+
+Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer) {
+  std::future<Result<NameVersions>> reading = std::async(std::launch::async, read_tree_version, older);
+  Result<NameVersions> b = read_tree_version(newer), a = reading.get();
+  if (!a) return a.error();
+  if (!b) return b.error();
+  const bool live = !in_snapshot(inode_number(older, a->front().file, Symlink::kFollow)) ||
+                    !in_snapshot(inode_number(newer, b->front().file, Symlink::kFollow));
+  align_inode_numbers(*a, live);
+  align_inode_numbers(*b, live);
+
+  std::vector<Difference> out;
+  const auto kept = [&](const NameVersion& x, const NameVersion& y) { compare_versions(x, y, false, out); };
+  const auto renamed = [&](const NameVersion& x, const NameVersion& y) {
+    compare_versions(x, y, x.path != y.path, out);
+  };
+  const auto replaced = [&](const NameVersion&, const NameVersion& y) {
+    out.push_back({DifferenceKind::kReplaced, y.path, y.directory()});
+  };
+  pair_names(*a, *b, [](const NameVersion& x) { return std::tuple(x.file, x.parent, x.name()); }, kept);
+  pair_names(*a, *b, [](const NameVersion& x) { return x.file; }, renamed);
+  pair_names(*a, *b, [](const NameVersion& x) { return std::pair(x.directory(), std::string_view(x.path)); }, replaced);
+  for (const NameVersion& name : *a)
+    out.push_back({DifferenceKind::kRemoved, name.path, name.directory()});
+  for (const NameVersion& name : *b)
+    out.push_back({DifferenceKind::kAdded, name.path, name.directory()});
+  std::ranges::sort(out, {}, [](const Difference& one) { return std::tie(one.path, one.kind); });
+  return out;
+}
+
+}  // namespace cairn

@@ -1,0 +1,301 @@
+#include "fs/admin/trees/snapshot_restore.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <cstdio>
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+#include <vector>
+
+#include "common/namespace/snapshot_inodes.h"
+#include "fs/admin/files/inode_number.h"
+#include "fs/admin/mounts/mount_tools.h"
+#include "fs/admin/trees/carried_settings.h"
+#include "fs/admin/trees/clones.h"
+#include "fs/admin/trees/mounted_directory.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kStemBytesMax = NAME_MAX - 12;  // leaves space for a number
+
+bool name_is_taken(const std::filesystem::path& name) {
+  struct stat st{};
+  return ::lstat(name.c_str(), &st) == 0;
+}
+
+bool is_in_snapshot(const std::filesystem::path& name) {
+  struct stat st{};
+  return ::lstat(name.c_str(), &st) == 0 && in_snapshot(inode_number(name, st.st_ino, Symlink::kItself));
+}
+
+// False for a symbolic link to one.
+bool is_real_directory(const std::filesystem::path& name) {
+  std::error_code ignored;
+  return std::filesystem::is_directory(std::filesystem::symlink_status(name, ignored));
+}
+
+// `stem`, or `stem` with a number: a name that none of the directories has.
+std::string unused_name(const std::string& stem, std::initializer_list<std::filesystem::path> directories) {
+  for (int number = 1;; ++number) {
+    const std::string name = stem.substr(0, kStemBytesMax) + (number == 1 ? "" : fmt::format("-{}", number));
+    if (std::ranges::none_of(directories,
+                             [&](const std::filesystem::path& directory) { return name_is_taken(directory / name); }))
+      return name;
+  }
+}
+
+std::filesystem::path sibling_for_previous(const std::filesystem::path& live, const std::string& snapshot) {
+  const std::string stem = live.filename().string().substr(0, kStemBytesMax / 2) + ".before-" + snapshot;
+  return live.parent_path() / unused_name(stem, {live.parent_path()});
+}
+
+// Copies the extended attributes that the caller may set, without opening either path.
+Result<void> clone_xattrs_by_path(const std::filesystem::path& source, const std::filesystem::path& to) {
+  std::vector<char> names(XATTR_LIST_MAX), value(XATTR_SIZE_MAX);
+  const ssize_t bytes = ::llistxattr(source.c_str(), names.data(), names.size());
+  for (ssize_t at = 0; at < bytes; at += static_cast<ssize_t>(std::string_view(names.data() + at).size()) + 1) {
+    const char* name = names.data() + at;
+    const ssize_t size = ::lgetxattr(source.c_str(), name, value.data(), value.size());
+    if (size < 0 || ::lsetxattr(to.c_str(), name, value.data(), static_cast<size_t>(size), 0) == 0) continue;
+    if (errno != EPERM && errno != EOPNOTSUPP) return errno_error(fmt::format("attribute {} of {}", name, to.string()));
+  }
+  return {};
+}
+
+// Copies a symbolic link, FIFO, socket or device.
+Result<void> clone_special(const std::filesystem::path& source, const struct stat& st,
+                           const std::filesystem::path& to) {
+  const bool is_link = S_ISLNK(st.st_mode);
+  std::error_code failed;
+  if (is_link) std::filesystem::copy_symlink(source, to, failed);
+  if (failed) return errno_error(to.string(), failed);
+  if (!is_link && ::mknod(to.c_str(), st.st_mode & S_IFMT, st.st_rdev) != 0) return errno_error(to.string());
+  if (::lchown(to.c_str(), st.st_uid, st.st_gid) != 0 && errno != EPERM) return errno_error(to.string());
+  ::lremovexattr(to.c_str(), "system.posix_acl_access");  // if the directory has a default ACL
+  if (Result<void> copied = clone_xattrs_by_path(source, to); !copied) return copied;
+  if (!is_link && ::fchmodat(AT_FDCWD, to.c_str(), st.st_mode & ACCESSPERMS, AT_SYMLINK_NOFOLLOW) != 0)
+    return errno_error(to.string());
+  const timespec times[2] = {st.st_atim, st.st_mtim};
+  if (::utimensat(AT_FDCWD, to.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0) return errno_error(to.string());
+  return {};
+}
+
+Result<void> clone_anything(const std::filesystem::path& source, const std::filesystem::path& to,
+                            const ShowProgress& progress) {
+  struct stat st{};
+  if (::lstat(source.c_str(), &st) != 0) return errno_error(source.string());
+  if (name_is_taken(to)) return Error(ErrorCode::kExists, to.string() + " exists already: choose a new name");
+  if (S_ISDIR(st.st_mode)) return clone_tree(source, to, progress);
+  if (!S_ISREG(st.st_mode)) return clone_special(source, st, to);
+  return clone_file({.file = source, .to = to, .keep_times = true});
+}
+
+// A directory can only move if its user may write it, so a read-only one is writable meanwhile.
+Result<void> move_entry(int from, int to, const std::string& name) {
+  if (::renameat2(from, name.c_str(), to, name.c_str(), RENAME_NOREPLACE) == 0) return {};
+  const Error refused = errno_error("moving " + name);
+  struct stat st{};
+  if (refused.code != ErrorCode::kAccess || ::fstatat(from, name.c_str(), &st, AT_SYMLINK_NOFOLLOW) != 0 ||
+      !S_ISDIR(st.st_mode) || st.st_uid != ::geteuid() || ::fchmodat(from, name.c_str(), st.st_mode | S_IWUSR, 0) != 0)
+    return refused;
+  const bool moved = ::renameat2(from, name.c_str(), to, name.c_str(), RENAME_NOREPLACE) == 0;
+  ::fchmodat(moved ? to : from, name.c_str(), st.st_mode, 0);
+  return moved ? Result<void>() : refused;
+}
+
+// Fails if move_entry() would be refused for an entry of the directory, or of its clone. This must be known before the
+// clone exists: a user who cannot move a directory cannot delete its content either.
+Result<void> check_movable(int directory, const std::filesystem::path& path) {
+  Result<std::vector<std::string>> names = names_in(directory, path);
+  if (!names) return names.error();
+  for (const std::string& name : *names) {
+    struct statx st{};
+    if (::statx(directory, name.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE | STATX_UID, &st) != 0) continue;
+    if (st.stx_attributes & STATX_ATTR_MOUNT_ROOT)
+      return Error(ErrorCode::kBusy, (path / name).string() + " is a mountpoint: unmount it first");
+    if (S_ISDIR(st.stx_mode) && st.stx_uid != ::geteuid() &&
+        ::faccessat(directory, name.c_str(), W_OK, AT_EACCESS) != 0 && errno == EACCES) {
+      return Error(ErrorCode::kAccess,
+                   (path / name).string() +
+                       " belongs to another user, and you may not move it: ask root, or restore single entries");
+    }
+  }
+  return {};
+}
+
+// Moves all of the names, or tries to leave all of them.
+Result<void> move_entries(int from, int to, const std::vector<std::string>& names) {
+  for (size_t i = 0; i < names.size(); ++i) {
+    Result<void> moved = move_entry(from, to, names[i]);
+    if (moved || moved.failed_with(ErrorCode::kNotFound)) continue;
+    while (i > 0)
+      (void)move_entry(to, from, names[--i]);
+    return moved;
+  }
+  return {};
+}
+
+// Gives the directory `to` exactly the attributes of `from`, as far as the caller may.
+Result<void> replace_attributes(int from, int to) {
+  std::vector<char> names(XATTR_LIST_MAX);
+  const ssize_t bytes = ::flistxattr(to, names.data(), names.size());
+  for (ssize_t at = 0; at < bytes; at += static_cast<ssize_t>(std::string_view(names.data() + at).size()) + 1) {
+    const char* name = names.data() + at;
+    if (::fgetxattr(from, name, nullptr, 0) < 0 && errno == ENODATA) ::fremovexattr(to, name);
+  }
+  return clone_attributes(from, to);
+}
+
+Result<OwnedFile> open_below(int parent, const std::string& name) {
+  OwnedFile directory(::openat(parent, name.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  if (!directory) return errno_error(name);
+  return directory;
+}
+
+// Moves all entries of `live` except for `clone` into its new subdirectory `previous`. False: there were none.
+Result<bool> set_entries_aside(int live, const std::string& clone, const std::string& previous) {
+  Result<std::vector<std::string>> names = names_in(live, ".");
+  if (!names) return names.error();
+  std::erase(*names, clone);
+  if (names->empty()) return false;
+  if (::mkdirat(live, previous.c_str(), 0700) != 0) return errno_error(previous);
+  Result<OwnedFile> aside = open_below(live, previous);
+  if (!aside) return aside.error();
+  Result<void> done = move_entries(live, aside->fd(), *names);
+  if (!done) ::unlinkat(live, previous.c_str(), AT_REMOVEDIR);
+  if (done) done = replace_attributes(live, aside->fd());
+  if (!done) return done.error();
+  return true;
+}
+
+// Moves the entries of the subdirectory `clone` up into `live`, and removes it.
+Result<void> move_clone_up(const MountedDirectory& live, const std::string& clone) {
+  Result<OwnedFile> from = open_below(live.descriptor(), clone);
+  if (!from) return from.error();
+  struct stat st{};
+  if (::fchmod(from->fd(), 0700) != 0 || ::fstat(from->fd(), &st) != 0) return errno_error(clone);
+  Result<std::vector<std::string>> names = names_in(from->fd(), clone);
+  if (!names) return names.error();
+  if (Result<void> moved = move_entries(from->fd(), live.descriptor(), *names); !moved) return moved;
+  if (::unlinkat(live.descriptor(), clone.c_str(), AT_REMOVEDIR) != 0) return errno_error(clone);
+  (void)live.apply(PurgeTrashOp{.inodes = {InodeId(st.st_ino)}});  // if the trash has kept it
+  return {};
+}
+
+Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path& source,
+                                                    const std::filesystem::path& live, const std::string& snapshot,
+                                                    const ShowProgress& progress) {
+  Result<MountedDirectory> from = MountedDirectory::open(source, progress),
+                           directory = MountedDirectory::open(live, progress);
+  if (!from) return from.error();
+  if (!directory) return directory.error();
+  const int fd = directory->descriptor();
+  const std::string clone_stem = (".restoring-" + snapshot).substr(0, kStemBytesMax);
+  const std::string clone = unused_name(clone_stem, {live, source});
+  const std::string previous = unused_name(".before-" + snapshot, {live, source});
+  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, clone_stem);
+  if (!settings) return settings.error();
+  Result<void> done = check_movable(fd, live);
+  if (done) done = check_movable(from->descriptor(), source);
+  if (done) done = clone_tree(source, live / clone, progress);
+  if (!done) return done.error();
+
+  // The settings come first, so that no directory is ever in its place without them.
+  Result<MountedDirectory> cloned = directory->below(clone);
+  done = cloned ? settings->apply_to(*cloned) : Result<void>(cloned.error());
+  Result<bool> set_aside = done ? set_entries_aside(fd, clone, previous) : Result<bool>(done.error());
+  done = set_aside ? move_clone_up(*directory, clone) : Result<void>(set_aside.error());
+  if (!done) {
+    const std::string rest =
+        name_is_taken(live / previous) ? ", and previous entries in " + (live / previous).string() : "";
+    return Error(done.code(), fmt::format("{}; the snapshot's content is in {}{}", done.error().context,
+                                          (live / clone).string(), rest));
+  }
+
+  SnapshotRestored restored{.path = live};
+  if (*set_aside) {
+    if (Result<MountedDirectory> aside = directory->below(previous)) restored.stayed = settings->leave(*aside);
+    // This fails at the root of a mount or of an account, or without permission. The entries then stay inside.
+    const std::filesystem::path sibling = sibling_for_previous(live, snapshot);
+    const bool moved = ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;
+    restored.previous = moved ? sibling : live / previous;
+  }
+  done = replace_attributes(from->descriptor(), fd);
+  if (done) done = clone_times(from->descriptor(), fd);
+  if (done && ::fsync(fd) != 0) done = errno_error(live.string());
+  if (!done) return done.error().in("the entries are restored, but not the attributes of " + live.string());
+  return restored;
+}
+
+Result<SnapshotRestored> restore_by_exchange(const std::filesystem::path& source, const std::filesystem::path& live,
+                                             const std::string& snapshot, const ShowProgress& progress) {
+  const std::filesystem::path other = sibling_for_previous(live, snapshot);
+  if (Result<void> cloned = clone_anything(source, other, progress); !cloned) return cloned.error();
+  if (::renameat2(AT_FDCWD, other.c_str(), AT_FDCWD, live.c_str(), RENAME_EXCHANGE) != 0)
+    return errno_error(
+        fmt::format("the snapshot's version is in {}, but cannot replace {}", other.string(), live.string()));
+  return SnapshotRestored{.path = live, .previous = other};
+}
+
+// The live directories above the restored path must be real ones: a symbolic link could lead anywhere.
+Result<void> check_live_parents(const SnapshotPath& place) {
+  std::filesystem::path parent = place.directory;
+  for (const std::filesystem::path& name : place.below.parent_path()) {
+    parent /= name;
+    if (!is_real_directory(parent)) {
+      return Error(ErrorCode::kNotFound,
+                   parent.string() + " is no longer a directory: restore it as a whole, or add a path for the copy");
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<SnapshotPath> find_snapshot_path(const std::string& text) {
+  if (Result<KernelMount> mount = mount_of(text); !mount) return mount.error();
+  // A symbolic link in a snapshot stands for itself. Others are followed.
+  const std::filesystem::path typed = without_trailing_slashes(text);
+  std::error_code failed;
+  const bool link = std::filesystem::is_symlink(typed, failed) && is_in_snapshot(typed);
+  std::filesystem::path rest =
+      link ? std::filesystem::canonical(std::filesystem::absolute(typed, failed).parent_path(), failed) /
+                 typed.filename()
+           : std::filesystem::canonical(typed, failed);
+  if (failed) return errno_error(text, failed);
+  std::vector<std::filesystem::path> names;  // from the last one up to ".snapshots"
+  for (; rest.has_relative_path() && is_in_snapshot(rest); rest = rest.parent_path())
+    names.push_back(rest.filename());
+  if (names.size() < 2 || names.back() != kSnapshotsName)
+    return Error(ErrorCode::kInvalid, text + " is not in a snapshot: use DIRECTORY/.snapshots/NAME");
+  SnapshotPath place{.directory = rest, .name = names[names.size() - 2], .below = {}};
+  for (auto name = names.rbegin() + 2; name != names.rend(); ++name)
+    place.below /= *name;
+  return place;
+}
+
+Result<SnapshotRestored> restore_snapshot(const std::string& typed, const std::string& to,
+                                          const ShowProgress& progress) {
+  Result<SnapshotPath> place = find_snapshot_path(typed);
+  if (!place) return place.error();
+  const std::filesystem::path source =
+      without_trailing_slashes(place->directory / kSnapshotsName / place->name / place->below);
+  const std::filesystem::path target =
+      without_trailing_slashes(to.empty() ? place->directory / place->below : std::filesystem::path(to));
+  if (Result<void> checked = to.empty() ? check_live_parents(*place) : Result<void>(); !checked) return checked.error();
+  if (!to.empty() || !name_is_taken(target)) {
+    if (Result<void> cloned = clone_anything(source, target, progress); !cloned) return cloned.error();
+    return SnapshotRestored{.path = target};
+  }
+  if (is_real_directory(source) && is_real_directory(target))
+    return restore_directory_in_place(source, target, place->name, progress);
+  return restore_by_exchange(source, target, place->name, progress);
+}
+
+}  // namespace cairn

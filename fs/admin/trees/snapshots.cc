@@ -1,0 +1,84 @@
+#include "fs/admin/trees/snapshots.h"
+
+#include <algorithm>
+#include <chrono>
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include "common/base/quantity.h"
+#include "common/namespace/snapshot_inodes.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr int kDefaultNamesMax = 100;  // for snapshots within one second
+
+Error no_such_snapshot(const std::string& name) {
+  return Error(ErrorCode::kNotFound,
+               fmt::format("it has no snapshot '{}'; 'cairn snapshot list' shows the names", name));
+}
+
+// Returns the name, which is made from the time.
+Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory) {
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  std::string stem = utc_text(now.count());
+  std::ranges::replace(stem, ':', '-');  // rsync and Windows clients cannot use colons
+  for (int number = 1;; ++number) {
+    const std::string name = number == 1 ? stem : fmt::format("{}-{}", stem, number);
+    Result<void> done = directory.apply(SnapshotOp{.name = name});
+    if (done) return name;
+    const bool taken = done.code() == ErrorCode::kExists &&
+                       ::faccessat(directory.descriptor(), path_of_snapshot(".", name).c_str(), F_OK, 0) == 0;
+    if (!taken || number == kDefaultNamesMax) return done.error();
+  }
+}
+
+}  // namespace
+
+std::string path_of_snapshot(const std::string& directory, const std::string& name) {
+  return without_trailing_slashes(directory) / kSnapshotsName / name;
+}
+
+Result<std::string> create_snapshot(const MountedDirectory& directory, const std::string& name) {
+  if (name.empty()) return create_unnamed_snapshot(directory);
+  if (Result<void> done = directory.apply(SnapshotOp{.name = name}); !done) return done.error();
+  return name;
+}
+
+Result<void> delete_snapshot(const MountedDirectory& directory, const std::string& name) {
+  Result<void> done = directory.apply(SnapshotOp{.name = name, .remove = true});
+  if (done) return done;
+  return done.code() == ErrorCode::kNotFound ? no_such_snapshot(name) : done.error().in(name);
+}
+
+Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory, const std::string& path,
+                                               const std::string& older, const std::string& newer) {
+  Result<TreeInfoReply> info = directory.settings_and_snapshots();
+  if (!info) return info.error();
+  for (const std::string& name : {older, newer}) {
+    if (!name.empty() && std::ranges::count(info->snapshots, name, &SnapshotInfo::name) == 0)
+      return no_such_snapshot(name);
+  }
+  return compare_trees(path_of_snapshot(path, older), newer.empty() ? path : path_of_snapshot(path, newer));
+}
+
+Result<Schedule> change_schedule(const MountedDirectory& directory, const ScheduleChanges& changes) {
+  Result<TreeInfoReply> settings = directory.settings();
+  if (!settings) return settings.error();
+  Schedule schedule = changes.off ? Schedule{} : settings->schedule;
+  schedule.every_ms = changes.every_ms.value_or(schedule.every_ms);
+  schedule.keep = changes.keep.value_or(schedule.keep);
+  schedule.by_admin = true;  // the masters clear it for other users
+  if (changes.keep && schedule.every_ms == 0) return Error(ErrorCode::kInvalid, "it has no schedule yet: add --every");
+  if (changes.off || changes.every_ms || changes.keep) {
+    if (Result<void> done = directory.apply(SetTreeOp{.schedule = schedule}); !done) return done.error();
+  }
+  return schedule;
+}
+
+Result<void> allow_owner_snapshots(const MountedDirectory& directory, bool allowed) {
+  return directory.apply(SetTreeOp{.owner_snapshots = allowed});
+}
+
+}  // namespace cairn

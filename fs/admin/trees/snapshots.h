@@ -1,0 +1,36 @@
+// Creates, deletes, compares and schedules the snapshots of a directory (docs/snapshots.md).
+// MountedDirectory::settings_and_snapshots() lists them, and snapshot_restore.h restores them. Blocking.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "fs/admin/trees/mounted_directory.h"
+#include "fs/admin/trees/snapshot_diff.h"
+
+namespace cairn {
+
+// DIRECTORY/.snapshots/NAME.
+std::string path_of_snapshot(const std::string& directory, const std::string& name);
+
+// Returns the name. An empty one is made from the time.
+Result<std::string> create_snapshot(const MountedDirectory& directory, const std::string& name);
+Result<void> delete_snapshot(const MountedDirectory& directory, const std::string& name);
+// `path` is that of `directory`. If `newer` is empty, compares with the directory as it is now.
+Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory, const std::string& path,
+                                               const std::string& older, const std::string& newer);
+
+// Parts without a value stay as they are.
+struct ScheduleChanges {
+  std::optional<uint64_t> every_ms;
+  std::optional<std::vector<KeepRule>> keep;
+  bool off = false;
+};
+// Returns the schedule. Only reads it if there are no changes.
+Result<Schedule> change_schedule(const MountedDirectory& directory, const ScheduleChanges& changes);
+// Whether owners may snapshot and clone their directories, here and below.
+Result<void> allow_owner_snapshots(const MountedDirectory& directory, bool allowed);
+
+}  // namespace cairn

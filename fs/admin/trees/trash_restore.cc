@@ -1,0 +1,232 @@
+#include "fs/admin/trees/trash_restore.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <climits>
+#include <condition_variable>
+#include <fcntl.h>
+#include <fmt/core.h>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <sys/stat.h>
+#include <thread>
+#include <unistd.h>
+
+#include "fs/admin/files/inode_number.h"
+#include "fs/admin/progress.h"
+#include "fs/admin/trees/clones.h"
+
+namespace cairn {
+
+namespace {
+
+// Each request waits for a sync of the masters' log, which parallel requests share.
+constexpr size_t kRestoreThreads = 32;
+constexpr int kRestoredNamesMax = 1000;  // NAME.restored, NAME.restored-2, ...
+constexpr uint64_t kProgressEveryFiles = 256;
+
+// One path, which may have been a file at one time and a directory at another.
+struct TrashNode {
+  std::vector<const TrashEntry*> files;  // newest first
+  const TrashEntry* directory = nullptr;
+  std::map<std::string, TrashNode> children;
+};
+
+TrashNode* find_node(TrashNode& root, const std::filesystem::path& path, bool create) {
+  TrashNode* node = &root;
+  for (const std::filesystem::path& name : path) {
+    if (!create && !node->children.contains(name)) return nullptr;
+    node = &node->children[name];
+  }
+  return node;
+}
+
+TrashNode plan_restore(const TrashSelection& selection, const TrashRestoreOptions& options) {
+  TrashNode root;
+  for (const TrashEntry& entry : selection.chosen) {
+    TrashNode& node = *find_node(root, entry.path, true);
+    if (!options.all_versions) node.files.clear();
+    if (entry.directory) node.directory = &entry;
+    if (!entry.directory) node.files.insert(node.files.begin(), &entry);
+    if (!entry.directory && !options.all_versions && node.children.empty()) node.directory = nullptr;
+  }
+  if (!options.to.empty()) return root;
+  // Removed parents get their owners and modes back. The newest version comes first.
+  for (auto entry = selection.other_directories.rbegin(); entry != selection.other_directories.rend(); ++entry) {
+    TrashNode* node = find_node(root, entry->path, false);
+    if (node && !node->directory && !node->children.empty()) node->directory = &*entry;
+  }
+  return root;
+}
+
+std::string restored_name(const std::string& name, int attempt) {
+  if (attempt == 0) return name;
+  const std::string suffix = attempt == 1 ? ".restored" : fmt::format(".restored-{}", attempt);
+  return name.substr(0, NAME_MAX - suffix.size()) + suffix;
+}
+
+// A directory that receives entries. Its jobs share it.
+struct RestoreTarget {
+  ~RestoreTarget() {
+    if (opened_up) set_mode(attributes.st_mode);
+  }
+  // Lets the owner of a read-only directory fill it, until its last job has ended.
+  void open_up() {
+    constexpr mode_t kNeeded = S_IWUSR | S_IXUSR;
+    if (attributes.st_uid == ::geteuid() && (attributes.st_mode & kNeeded) != kNeeded)
+      opened_up = set_mode(attributes.st_mode | kNeeded);
+  }
+  bool set_mode(mode_t mode) const {  // fchmod(2) refuses O_PATH
+    return ::chmod(fmt::format("/proc/self/fd/{}", descriptor.fd()).c_str(), mode & ALLPERMS) == 0;
+  }
+
+  OwnedFile descriptor;
+  std::filesystem::path path;
+  struct stat attributes = {};
+  bool opened_up = false;
+};
+using RestoreTargetPtr = std::shared_ptr<RestoreTarget>;
+
+Result<RestoreTargetPtr> open_target(int parent, const std::string& name, std::filesystem::path path, int flags) {
+  auto target = std::make_shared<RestoreTarget>();
+  target->path = std::move(path);
+  target->descriptor = OwnedFile(::openat(parent, name.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC | flags));
+  if (!target->descriptor || ::fstat(target->descriptor.fd(), &target->attributes) != 0)
+    return errno_error(target->path.string());
+  return target;
+}
+
+class TrashRestore {
+ public:
+  // In its original place, a directory without an entry may have been closed to other users.
+  TrashRestore(const MountedDirectory& base, const TrashRestoreOptions& options)
+      : base_(base),
+        attempts_(options.keep_both ? kRestoredNamesMax : 1),
+        new_directory_mode_(options.to.empty() ? 0700 : 0777),
+        progress_(base.progress()) {}
+
+  TrashRestoreReport run(const RestoreTargetPtr& target, const TrashNode& root) {
+    add_children(target, root);
+    std::vector<std::thread> threads;
+    for (size_t i = 0; i < kRestoreThreads; ++i)
+      threads.emplace_back([this] { work(); });
+    for (std::thread& thread : threads)
+      thread.join();
+    progress_.erase();
+    std::ranges::sort(report_.renamed);
+    std::ranges::sort(report_.failures, {}, &Error::context);
+    return std::move(report_);
+  }
+
+ private:
+  struct Job {
+    RestoreTargetPtr parent;
+    const std::string* name;
+    const TrashNode* node;
+  };
+
+  void add_children(const RestoreTargetPtr& target, const TrashNode& node) {
+    const std::lock_guard lock(mutex_);
+    for (auto child = node.children.rbegin(); child != node.children.rend(); ++child)
+      jobs_.push_back({target, &child->first, &child->second});
+    changed_.notify_all();
+  }
+
+  void work() {
+    std::unique_lock lock(mutex_);
+    while (true) {
+      changed_.wait(lock, [this] { return !jobs_.empty() || running_ == 0; });
+      if (jobs_.empty()) return;
+      const Job job = std::move(jobs_.back());
+      jobs_.pop_back();
+      ++running_;
+      lock.unlock();
+      restore_path(job);
+      lock.lock();
+      if (--running_ == 0) changed_.notify_all();
+    }
+  }
+
+  void restore_path(const Job& job) {
+    for (const TrashEntry* file : job.node->files)
+      try_names(job, [&](const std::string& name) { return restore_entry(*file, *job.parent, name); });
+    if (job.node->directory || !job.node->children.empty())
+      try_names(job, [&](const std::string& name) { return restore_directory(*job.node, *job.parent, name); });
+  }
+
+  // Calls `restore` with the job's name, and then with other names while it fails with kExists.
+  template <class Restore>
+  void try_names(const Job& job, Restore restore) {
+    std::string name;
+    Result<void> done(ErrorCode::kExists);
+    for (int attempt = 0; attempt < attempts_ && done.failed_with(ErrorCode::kExists); ++attempt) {
+      name = restored_name(*job.name, attempt);
+      done = restore(name);
+    }
+    const std::lock_guard lock(mutex_);
+    if (done.failed_with(ErrorCode::kExists))
+      done = Error(ErrorCode::kExists, (job.parent->path / name).string() + " exists");
+    if (!done) report_.failures.push_back(done.error());
+    if (done && name != *job.name) report_.renamed.push_back(job.parent->path / name);
+  }
+
+  Result<void> restore_entry(const TrashEntry& entry, const RestoreTarget& parent, const std::string& name) {
+    const InodeId directory = inode_number(parent.path, parent.attributes.st_ino, Symlink::kFollow);
+    Result<void> done = base_.apply(RestoreTrashOp{.inode = entry.inode, .new_parent = directory, .new_name = name},
+                                    parent.descriptor.fd());
+    if (!done) return done.error().in((parent.path / name).string());
+    const std::lock_guard lock(mutex_);
+    ++(entry.directory ? report_.directories : report_.files);
+    if (!entry.directory && report_.files % kProgressEveryFiles == 0)
+      progress_.show(fmt::format("restored {} files", report_.files));
+    return {};
+  }
+
+  Result<void> restore_directory(const TrashNode& node, const RestoreTarget& parent, const std::string& name) {
+    const std::filesystem::path path = parent.path / name;
+    const auto open = [&] { return open_target(parent.descriptor.fd(), name, path, O_NOFOLLOW); };
+    Result<RestoreTargetPtr> target = open();
+    if (target.failed_with(ErrorCode::kNotFound)) {
+      Result<void> made;
+      if (node.directory) made = restore_entry(*node.directory, parent, name);
+      if (!node.directory && ::mkdirat(parent.descriptor.fd(), name.c_str(), new_directory_mode_) != 0)
+        made = errno_error(path.string());
+      if (!made && made.code() != ErrorCode::kExists) return made;
+      target = open();
+    }
+    if (target.failed_with(ErrorCode::kNotDirectory)) return ErrorCode::kExists;
+    if (!target) return target.error();
+    if ((*target)->attributes.st_dev != parent.attributes.st_dev)
+      return Error(ErrorCode::kCrossDevice, path.string() + " is on another mount");
+    if (node.directory && !node.children.empty()) (*target)->open_up();
+    add_children(*target, node);
+    return {};
+  }
+
+  const MountedDirectory& base_;
+  const int attempts_;
+  const mode_t new_directory_mode_;
+  std::mutex mutex_;  // guards the members below
+  std::condition_variable changed_;
+  std::vector<Job> jobs_;  // a stack: going depth first keeps few directories open
+  size_t running_ = 0;
+  TrashRestoreReport report_;
+  ProgressLine progress_;
+};
+
+}  // namespace
+
+Result<TrashRestoreReport> restore_trash(const TrashSelection& selection, const TrashRestoreOptions& options) {
+  const std::filesystem::path top = options.to.empty() ? selection.base_path : without_trailing_slashes(options.to);
+  if (Result<void> same = check_same_mount(selection.base_path, top); !same) return same.error();
+  std::error_code failed;
+  std::filesystem::create_directories(top, failed);
+  if (failed) return errno_error(top.string(), failed);
+  Result<RestoreTargetPtr> target = open_target(AT_FDCWD, top, top, 0);
+  if (!target) return target.error();
+  const TrashNode root = plan_restore(selection, options);
+  return TrashRestore(selection.base, options).run(*target, root);
+}
+
+}  // namespace cairn

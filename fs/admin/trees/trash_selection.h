@@ -1,0 +1,34 @@
+// Finds the entries of the trash that a command names. Blocking; for commands.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <limits>
+#include <string>
+#include <vector>
+
+#include "fs/admin/trees/mounted_directory.h"
+
+namespace cairn {
+
+struct TrashFilter {
+  std::string directory;           // may also be a removed directory, or a file
+  std::vector<std::string> paths;  // absolute, or relative to `directory` or the working directory; empty: all
+  std::vector<uint64_t> ids;       // empty: all
+  int64_t since_ns = std::numeric_limits<int64_t>::min(), before_ns = std::numeric_limits<int64_t>::max();
+  bool with_older = true;  // false: without what erase_older_entries() erases, unless `ids` names it
+};
+
+struct TrashSelection {
+  // TrashFilter::directory, or the nearest directory above it that exists. Paths of entries are relative to it.
+  MountedDirectory base;
+  std::filesystem::path base_path;
+  std::vector<TrashEntry> chosen = {};             // in the order of their removal
+  std::vector<TrashEntry> other_directories = {};  // the other removed directories, in the same order
+  size_t older = 0;                                // entries that are left out for TrashFilter::with_older
+};
+
+// kNotFound if one of the paths or ids matches nothing.
+Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgress& progress);
+
+}  // namespace cairn
