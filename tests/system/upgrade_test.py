@@ -1,7 +1,7 @@
 """Upgrades a cluster from an earlier release to this one and back, server by server, while programs use it. Builds
 the earlier release first.
 
-    upgrade_test.py [COMMIT...]        default: the releases below
+    upgrade_test.py [VERSION|COMMIT...]        default: all versions below
 """
 
 import errno
@@ -10,6 +10,7 @@ import os
 import subprocess
 import sys
 import time
+from typing import NamedTuple
 
 import local_cluster
 from hosts import SOURCE
@@ -18,13 +19,29 @@ from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, cairn
                         trash_paths, write)
 from upkeep_test import HEAVY, Load
 
-# Whether a downgrade is possible when all masters are new: the first release does not support the formats that are used
-# then.
-RELEASES = {"5ff77f7": False, "ec43ad4": True, "20834fd0": True}
-WITH_TREES = {"20834fd0"}  # these have a trash, snapshots and quotas
+
+class Release(NamedTuple):
+    commit: str
+    goes_back: bool = True  # a downgrade is possible when all masters are new
+    has_trees: bool = False  # it has a trash, snapshots and quotas
+
+
+# As in docs/install.md, "Versions".
+RELEASES = {
+    "0.1.0": Release("5ff77f7", goes_back=False),
+    "0.1.1": Release("ec43ad4"),
+    "0.2.0": Release("76cd37c"),
+    "0.3.0": Release("20834fd0", has_trees=True),
+}
 BUILD = os.path.abspath(os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release"))
 NEW = local_cluster.BIN
 PROGRAMS = ["cairn", "cairn-master", "cairn-chunkserver"]
+
+
+def find_release(name):
+    """`name` is a version or any commit."""
+    by_commit = {release.commit: release for release in RELEASES.values()}
+    return RELEASES.get(name) or by_commit.get(name) or Release(name)
 
 
 def build(commit):
@@ -69,7 +86,7 @@ class Mixed(Cluster):
         wait_for("all mounts to renew their sessions", heard)
 
     def restart_all(self, programs):
-        """In the order of docs/install.md, "Upgrades": masters, with the leader last, then chunkservers."""
+        """In the order of docs/install.md, "Upgrade": masters, with the leader last, then chunkservers."""
         self.restart(self.masters_in_order() + [name for name in self.programs() if name.startswith("chunkserver")], programs)
 
     def masters_in_order(self):
@@ -205,14 +222,15 @@ def old_trees_survive(cluster, old, old_mount):
 
 
 def main():
-    for commit in sys.argv[1:] or RELEASES:
-        old = build(commit)
+    for name in sys.argv[1:] or RELEASES:
+        release = find_release(name)
+        old = build(release.commit)
         cluster = Mixed(chunkservers=4, masters=3)
         try:
-            old_mount = there_and_back(cluster, old, RELEASES.get(commit, True))
-            (old_trees_survive if commit in WITH_TREES else new_features_cover_old_files)(cluster, old, old_mount)
+            old_mount = there_and_back(cluster, old, release.goes_back)
+            (old_trees_survive if release.has_trees else new_features_cover_old_files)(cluster, old, old_mount)
             cluster.check_logs()
-            print(f"ok      from {commit}{', and back' if RELEASES.get(commit, True) else ''}", flush=True)
+            print(f"ok      from {name}{', and back' if release.goes_back else ''}", flush=True)
         except BaseException:
             cluster.logs()
             raise
