@@ -1,5 +1,5 @@
 # A cluster on one machine, mounted on $CAIRN_MOUNT (default /mnt/cairn). That directory must exist on a shared mount;
-# with systemd, all mounts are shared. See docs/install.md, "Containers".
+# with systemd, all mounts are shared. See docs/install.md, "Run Cairn in containers".
 #
 #   podman-compose -f deploy/container/compose.yaml up -d      # or docker compose
 #
