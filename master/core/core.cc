@@ -15,9 +15,16 @@ Error MasterCore::not_leader() const {
                to_string(status.leader) + " " + status.leader_address + " " + std::to_string(status.term));
 }
 
+Error missing_ability(Ability ability) {
+  constexpr const char* kVersions[] = {"0.1.1", "0.2.0", "0.3.0", "0.4.0"};  // by apply level
+  const std::string version = kVersions[std::to_underlying(ability) - std::to_underlying(Ability::kJournals)];
+  return {ErrorCode::kNotSupported,
+          "a master is down or runs an older version than " + version + ": see 'cairn master status'"};
+}
+
 Result<void> MasterCore::require(Ability ability) const {
   if (all_have(ability)) return {};
-  return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
+  return missing_ability(ability);
 }
 
 Task<Result<ReplyBody>> MasterCore::propose(Command command, bool may_use_reserve) {

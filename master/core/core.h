@@ -28,6 +28,9 @@ enum class Ability : uint8_t {
   kIndexedTrees = 10,  // UpgradeTrees, and the fields that need it
 };
 
+// kNotSupported. Names the first version with the ability.
+Error missing_ability(Ability ability);
+
 class MasterCore {
  public:
   MasterCore(World& world, Machine& machine, ReplicatedLog& log);

@@ -138,8 +138,7 @@ void Journals::forget_gone(SessionId session, const Objects& objects, const Muta
 
 Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint deadline) {
   const SessionId session = request.session;
-  if (!sessions_.takes_journals(session))
-    co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version");
+  if (!sessions_.takes_journals(session)) co_return missing_ability(Ability::kJournals);
   // The session reports with its renewal, concurrently.
   Result<void> said = co_await sessions_.wait_said(session, deadline);
   if (!said) co_return said.error();

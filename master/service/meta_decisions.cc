@@ -52,8 +52,7 @@ uint64_t MetaDecisions::room_for_inodes() const {
 }
 
 Result<void> MetaDecisions::offer_numbers(SessionId session, GrantInodesOp& grant) const {
-  if (!sessions_.takes_journals(session))
-    return Error(ErrorCode::kNotSupported, "a master is down or runs an older version");
+  if (!sessions_.takes_journals(session)) return missing_ability(Ability::kJournals);
   grant.count = static_cast<uint32_t>(std::min<uint64_t>(grant.count, room_for_inodes() / kRoomPart));
   return {};
 }

@@ -149,7 +149,7 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
     co_await turns_.wait_over(inode, deadline);
     able = sessions_.check(session);
     if (!able) co_return able.error();
-    if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of an older version uses this directory");
+    if (!all_lend(inode)) co_return Error(ErrorCode::kNotSupported, "a mount of version 0.1.0 uses this directory");
   }
   Recalls::Change change = recalls_.begin(session, {{.inode = inode, .kind = RecallKind::kExclusive, .name = {}}});
   Result<void> asked = co_await recalls_.ask_all(change.id(), deadline);

@@ -49,7 +49,7 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
   if (removal && holders->size() > kHoldersListedMax && !core_.all_have(Ability::kJournals)) {
     co_return Error(ErrorCode::kBusy,
                     "inode " + to_string(prepared.losing) +
-                        " is open on too many mounts while a master is down or runs an older version");
+                        " is open on too many mounts while a master is down or runs an older version than 0.1.1");
   }
   NameTurns::Changes names;
   kept_.turns.add(request.op, names);

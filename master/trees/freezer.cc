@@ -32,8 +32,9 @@ Result<std::vector<SessionId>> Freezer::mounts(bool all) const {
     if (sessions_.takes_orders(entry.id)) {
       found.push_back(entry.id);
     } else if (all) {
-      return Error(ErrorCode::kNotSupported, "the mount " + orders_.name_of(entry.id) + " runs an older version (" +
-                                                 entry.session.program + "): upgrade it, and mount again");
+      return Error(ErrorCode::kNotSupported, "the mount " + orders_.name_of(entry.id) +
+                                                 " runs an older version than 0.3.0 (" + entry.session.program +
+                                                 "): upgrade it, and mount again");
     }
   }
   return found;

@@ -63,8 +63,7 @@ Task<void> Trees::stop() {
 // if it is down.
 Task<Result<void>> Trees::begin_using() {
   if (core_.machine().counters().trees.name_index != NameIndex::kOff) co_return Result<void>();
-  if (!core_.all_have(Ability::kTrees))
-    co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
+  if (!core_.all_have(Ability::kTrees)) co_return missing_ability(Ability::kTrees);
   Result<ReplyBody> begun = co_await core_.propose(TendTrees{});
   work_.notify_all();
   co_return begun ? Result<void>() : begun.error();
@@ -103,7 +102,7 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   if (!done) co_return done;
   const auto* settings = std::get_if<SetTreeOp>(&op);
   if (settings && settings->trash_limit_ms && !core_.machine().counters().trees.upgraded)
-    co_return Error(ErrorCode::kNotSupported, "a master is down or runs an older version: see 'cairn master status'");
+    co_return missing_ability(Ability::kIndexedTrees);
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
     escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;

@@ -34,7 +34,7 @@ def mounted(place, *words):
 
 
 def change_without_proofs(directory):
-    """Sends an empty change in the way of release 20834fd0 (fs/fuse/tree_ioctl.h). Returns the text of its error."""
+    """Sends an empty change in the way of release 0.3.0 (fs/fuse/tree_ioctl.h). Returns the text of its error."""
     mutate, size = 4, 16_376
     exchange = bytearray(struct.pack("H", mutate).ljust(size, b"\0"))
     fd = os.open(directory, os.O_RDONLY)

@@ -74,7 +74,8 @@ Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> mas
     for (bool last = false; !last;) {
       Result<CheckStopReply> page = co_await ask_masters(world, masters, request, kAskLimit);
       if (page.failed_with(ErrorCode::kNotSupported))
-        co_return Error(ErrorCode::kNotSupported, "the leader runs an older version: upgrade the masters first");
+        co_return Error(ErrorCode::kNotSupported,
+                        "the leader runs an older version than 0.3.0: upgrade the masters first");
       if (!page) co_return page.error();
       loss.chunks += page->chunks;
       loss.unreadable += page->unreadable;

@@ -34,7 +34,8 @@ Result<std::string> call_mount(int directory, uint16_t method, const std::string
   if (::ioctl(directory, kTreeIoctl, &exchange) != 0) {
     if (errno == kProofsLost) return Error(ErrorCode::kAgain, "the mount is restarting or busy");
     if (errno != ENOTTY) return errno_error("the mount");
-    return Error(ErrorCode::kNotSupported, "the mount runs an older version of Cairn: upgrade it, and mount again");
+    return Error(ErrorCode::kNotSupported,
+                 "the mount runs an older version of Cairn than this command: upgrade it, and mount again");
   }
   std::string answer(exchange.bytes.data(), std::min<size_t>(exchange.length, exchange.bytes.size()));
   if (exchange.error == 0) return answer;

@@ -24,7 +24,8 @@ Result<uint64_t> limit_trash_time(const MountedDirectory& directory, uint64_t li
   Result<TreeInfoReply> settings = directory.settings();
   if (!settings) return settings.error();
   if (!settings->trash_limit_ms)
-    return Error(ErrorCode::kNotSupported, "this mount or the leading master runs an older version: upgrade both");
+    return Error(ErrorCode::kNotSupported,
+                 "this mount or the leading master runs an older version than 0.4.0: upgrade both");
   return *settings->trash_limit_ms;
 }
 
