@@ -219,7 +219,7 @@ TEST(GroupChange, CheckpointThatIsNoLongerLackedIsLeftAlone) {
   TestGroup group(14, {.bytes_per_second = 200'000, .pool_works_late = true});
   ASSERT_TRUE(group.make(3));
   group.crash(2);
-  for (int i = 0; i < 20; ++i)
+  for (int i = 0; i < 30; ++i)
     ASSERT_TRUE(group.propose(0, std::string(10 * kKiB, 'x')));
   for (int i = 0; i < 2; ++i) {
     ASSERT_TRUE(group.propose(0, "before a checkpoint"));
@@ -232,14 +232,19 @@ TEST(GroupChange, CheckpointThatIsNoLongerLackedIsLeftAlone) {
   };
   group.start(2);
   ASSERT_TRUE(group.wait([&] { return offered; }));
-  group.simulator.run_for(200ms);  // the first parts are being sent
-  group.simulator.block(group.node(2), group.node(0));
+  group.simulator.run_for(200ms);  // the first of two parts is being sent
   ASSERT_TRUE(group.transfer(0, group.id(1)));
   ASSERT_TRUE(group.wait([&] { return group.leads(1); }));
+  group.node(0).pause();
   ASSERT_TRUE(group.propose(1, "sent by the other one"));
   ASSERT_TRUE(group.wait([&] { return group.same_state(1, 2); }, 8s));
   LogIndex last = group.log(2)->status().last;
-  group.simulator.unblock_all();
+  const auto has_fetched = [&] {
+    return group.node(2).memory_disk().file_size("/master/checkpoints/incoming/state/journal").value_or(0) > 300 * kKiB;
+  };
+  ASSERT_FALSE(has_fetched());
+  group.node(0).resume();
+  ASSERT_TRUE(group.wait(has_fetched));
   bool went_back = group.wait([&] { return group.log(2) == nullptr || group.log(2)->status().last < last; }, 20s);
   EXPECT_FALSE(went_back);
 }
