@@ -97,9 +97,13 @@ Task<Result<void>> Takeover::complete(TimePoint deadline) {
   const SessionId session = parts_.master.session();
   Result<void> done = co_await parts_.master.wait_valid(deadline);
   for (const KeptChange& change : parts_.master.unanswered()) {
-    if (done && session == parts_.master.session() && change.journal_entries == 0)
+    if (change.sequence == KeptChange::kOfEndedSession) {
+      parts_.effects.unknown(change.request);
+    } else if (done && session == parts_.master.session() && change.journal_entries == 0) {
       done = co_await learn_outcome(change, deadline);
+    }
   }
+  parts_.master.forget_unanswered_of_ended_sessions();
   if (!done || session != parts_.master.session()) co_return done;
   parts_.effects.inherit();
   parts_.journal.start();

@@ -84,6 +84,8 @@ cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 100 ARGS -
 cairn_seeds_test(sim_last_names_seed PROGRAM cairn_sim SEED 34009554 COUNT 1 ARGS --kernel --names --masters 1)
 cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 60 ARGS --kernel --restarts --faults none)
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 60 ARGS --kernel --restarts --names)
+# A process dies in a new session, while a change of the previous session still waits for its answer.
+cairn_seeds_test(sim_ended_change_seed PROGRAM cairn_sim SEED 900006198 COUNT 1 ARGS --kernel --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

@@ -71,7 +71,7 @@ void MasterLink::restore() {
   }
   for (auto& found : memory().take<KeptChange>()) {
     const uint64_t sequence = found.value.sequence;
-    in_flight_.insert(sequence);
+    if (sequence != KeptChange::kOfEndedSession) in_flight_.insert(sequence);
     if (found.value.opens != 0) creating_.insert(sequence);
     inherited_.emplace(sequence, std::move(found));
   }
@@ -106,6 +106,21 @@ void MasterLink::hear_who(bool takes_journals, const ActsAs& acts_as) {
   takes_journals_ = takes_journals || actor_;
 }
 
+// A new session counts its changes from 1 again. Changes of the previous session may still wait for an answer. The next
+// process must not use their numbers: the masters would take other changes for repetitions, and not make them.
+void MasterLink::end_numbers() {
+  const auto mark = [this](Record& record, const KeptChange& kept) {
+    memory().put(record, KeptChange{.sequence = KeptChange::kOfEndedSession, .request = kept.request});
+  };
+  for (SentChange& sent : sent_)
+    mark(sent.record, sent.kept);
+  for (auto& [sequence, found] : inherited_)
+    mark(found.record, found.value);
+  next_sequence_ = 1;
+  in_flight_.clear();
+  creating_.clear();
+}
+
 Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
   Error last(ErrorCode::kUnavailable);
   while (world_.clock().now() < deadline && !tasks_.stop_requested()) {
@@ -124,9 +139,7 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
       first_rules_ = reply->rules;
       session_time_ = std::chrono::milliseconds(reply->duration_ms);
       valid_until_ = asked + session_time_ - session_time_ / 100 - kValidMargin;
-      next_sequence_ = 1;
-      in_flight_.clear();
-      creating_.clear();
+      end_numbers();
       keep_session();
       masters_.set_cluster(cluster_);
       clock_.answered(asked, world_.clock().now(), reply->now);
@@ -207,10 +220,14 @@ bool about_no_inode(const MetaOp& op) {
 }
 }  // namespace
 
-Record MasterLink::number(MutateRequest& request, const ChangeTag& tag) {
-  if (auto earlier = inherited_.extract(tag.sequence)) {
+void MasterLink::number(MutateRequest& request, const ChangeTag& tag, SentChange& sent) {
+  sent_.push_back(sent);
+  if (const auto earlier = inherited_.find(tag.sequence); tag.sequence != 0 && earlier != inherited_.end()) {
     request.sequence = tag.sequence;
-    return std::move(earlier.mapped().record);
+    sent.kept = earlier->second.value;
+    sent.record = std::move(earlier->second.record);
+    inherited_.erase(earlier);
+    return;
   }
   request.sequence = next_sequence_++;
   in_flight_.insert(request.sequence);
@@ -218,13 +235,12 @@ Record MasterLink::number(MutateRequest& request, const ChangeTag& tag) {
   const bool opens = create && create->open;
   if (opens) creating_.insert(request.sequence);
   keep_session();
-  Record record;
-  memory().put(record, KeptChange{.sequence = request.sequence,
-                                  .request = tag.request,
-                                  .journal_entries = tag.journal_entries,
-                                  .opens = opens,
-                                  .about_trees = tag.request != 0 && user_in(request.op) != nullptr});
-  return record;
+  sent.kept = {.sequence = request.sequence,
+               .request = tag.request,
+               .journal_entries = tag.journal_entries,
+               .opens = opens,
+               .about_trees = tag.request != 0 && user_in(request.op) != nullptr};
+  memory().put(sent.record, sent.kept);
 }
 
 Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadline, ChangeTag tag) {
@@ -238,7 +254,8 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   if (!replaced) co_return replaced.error();
   if (tag.sequence != 0 && session_ != before) co_return session_ended(ErrorCode::kIo);
   MutateRequest request{.session = session_, .now = now(), .op = std::move(op)};
-  Record record = number(request, tag);
+  SentChange sent;
+  number(request, tag, sent);
   Result<MutationReply> result(ErrorCode::kIo);
   bool unknown = false;  // an attempt without an answer may have made the change
   std::string obstacle;  // why the masters have put it off
@@ -272,7 +289,8 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   } else if (result) {
     result->lease = result->parent_lease = {};
   }
-  record.erase();
+  sent.unlink();
+  sent.record.erase();
   co_return result;
 }
 

@@ -18,6 +18,8 @@
 #include <set>
 #include <vector>
 
+#include <boost/intrusive/list.hpp>
+
 #include "common/base/metrics.h"
 #include "common/namespace/actor.h"
 #include "common/proto/methods.h"
@@ -103,6 +105,7 @@ class MasterLink final : public ChunkMaster {
   // Changes of the previous process whose outcome is still unknown.
   std::vector<KeptChange> unanswered() const;
   void forget_unanswered() { inherited_.clear(); }
+  void forget_unanswered_of_ended_sessions() { inherited_.erase(KeptChange::kOfEndedSession); }
   // Ends `session` if it is still the current one, and begins to open a new one.
   Task<void> give_up_session(SessionId session);
 
@@ -171,10 +174,17 @@ class MasterLink final : public ChunkMaster {
   Task<void> close(TimePoint deadline);
 
  private:
+  // A change that waits for its answer. The state memory has the change as long as this object exists.
+  struct SentChange : boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
+    KeptChange kept;
+    Record record;
+  };
+
   void restore();
   void keep_session();
-  // Gives the change its number. It stays in the memory as long as the result exists.
-  Record number(MutateRequest& request, const ChangeTag& tag);
+  // Gives the change its number, and fills `sent`.
+  void number(MutateRequest& request, const ChangeTag& tag, SentChange& sent);
+  void end_numbers();
   void start_renewing();
   void hear_who(bool takes_journals, const ActsAs& acts_as);
   Task<Result<void>> try_open_session(TimePoint deadline);
@@ -210,7 +220,8 @@ class MasterLink final : public ChunkMaster {
   std::set<uint64_t> in_flight_;
   std::set<uint64_t> creating_;  // those of them that create an open file
   Record session_record_;
-  std::map<uint64_t, StateMemory::Found<KeptChange>> inherited_;  // by sequence
+  boost::intrusive::list<SentChange, boost::intrusive::constant_time_size<false>> sent_;
+  std::multimap<uint64_t, StateMemory::Found<KeptChange>> inherited_;  // by sequence
   bool leases_inherited_ = false;                                 // and their term is not confirmed yet
   const TimePoint started_;
   bool replacing_ = false;

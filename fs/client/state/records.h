@@ -46,6 +46,7 @@ struct KeptSession {
 // A change that was sent to the masters, and has no answer.
 struct KeptChange {
   static constexpr RecordKind kKind = RecordKind::kChange;
+  static constexpr uint64_t kOfEndedSession = 0;  // as `sequence`: the masters can no longer report the outcome
   uint64_t sequence = 0;
   uint64_t request = 0;          // of the kernel, if the change is its effect
   uint32_t journal_entries = 0;  // not 0: it is a message with the oldest entries of the journal
