@@ -289,6 +289,8 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
   ordered_[request.session] |= request.takes_orders;
+  // A dead process cannot cancel its waits for locks, which would look like parts of deadlocks. The new one asks again.
+  if (request.restarts.count > restarts_.of(request.session).count) kept_.locks.session_ended(request.session);
   restarts_.hear(request.session, std::move(request.restarts));
   bool unclaimed = unclaimed_.contains(request.session);
   if (unclaimed && claims) {

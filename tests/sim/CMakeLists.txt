@@ -86,6 +86,8 @@ cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 60 ARGS --ker
 cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 60 ARGS --kernel --restarts --names)
 # A process dies in a new session, while a change of the previous session still waits for its answer.
 cairn_seeds_test(sim_ended_change_seed PROGRAM cairn_sim SEED 900006198 COUNT 1 ARGS --kernel --restarts)
+# A process dies while it waits for a lock, and the program then stops waiting.
+cairn_seeds_test(sim_dead_wait_seed PROGRAM cairn_sim SEED 900005491 COUNT 1 ARGS --kernel --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)
