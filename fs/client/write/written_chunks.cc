@@ -13,9 +13,9 @@ bool WrittenChunk::known(uint32_t length) const {
   return attached() && committed_length == length && committed_allocated == writer->allocated_bytes();
 }
 
+// An equal length is not enough: a chunk may be cut at its limit, and then be written up to its old length again.
 bool WrittenChunk::committed() const {
-  return writer->durable() && !writer->broken() && committed_version == writer->version() &&
-         committed_length == writer->length();
+  return writer->durable() && !writer->broken() && attached() && committed_length == writer->length();
 }
 
 bool WrittenChunk::complete() const {
