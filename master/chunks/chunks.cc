@@ -21,6 +21,7 @@
 #include "master/chunks/writing/handovers.h"
 #include "master/chunks/writing/idle_chunks.h"
 #include "master/chunks/writing/new_chunks.h"
+#include "master/chunks/writing/newest_open.h"
 #include "master/chunks/writing/recovery.h"
 #include "master/chunks/writing/unsharing.h"
 
@@ -84,6 +85,7 @@ struct Chunks::Parts {
   DownCopies down;
   FillForecast forecast;
   Overview overview;
+  NewestOpen::Table opens;
   TimePoint led_since{};
   TaskGroup tasks;
 };
@@ -208,8 +210,9 @@ void Chunks::complete(ChunkGrant& grant, SessionId session) {
 }
 
 Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) {
+  const NewestOpen open(parts_->opens, {request.inode, request.index});
   for (int attempt = 0;; ++attempt) {
-    Result<OpenChunkReply> reply = co_await try_open(request);
+    Result<OpenChunkReply> reply = co_await try_open(request, &open);
     // Meanwhile the chunk became shared or was replaced, or a version bump that the previous leader had begun for
     // another session was completed, so that the chunk is open for that one.
     bool moved = reply.failed_with(ErrorCode::kConflict) || reply.failed_with(ErrorCode::kBusy);
@@ -218,7 +221,7 @@ Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) 
   }
 }
 
-Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request) {
+Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request, const NewestOpen* open) {
   Parts& parts = *parts_;
   SessionId session = request.session;
   InodeId inode = request.inode;
@@ -229,16 +232,15 @@ Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request) {
   Result<FileChunk> own = co_await parts.unsharing.own_chunk(inode, index);
   if (!own) co_return own.error();
   ChunkId chunk = own->id;
-  Semaphore::Permit lock = co_await parts.room.lock(chunk);
+  const Semaphore::Permit lock = co_await parts.room.lock(chunk);
+  if (open->superseded()) co_return Error(ErrorCode::kOverload, "a later request opens chunk " + to_string(chunk));
   Result<Raises::Raised> raised = co_await parts.handovers.take(chunk, session, request.released);
   if (!raised && own->chunk.state == ChunkState::kOpen) {
     // The chunk was left open, by another session that has no lease any more, or by this one when it gave up its
     // writes. Recover it first: replicas may have accepted writes that the new writer does not know. It would use the
     // same sequence numbers again, and mistake those writes for its own.
-    lock = {};
-    Result<void> recovered = co_await parts.raises.recover(chunk);
+    Result<void> recovered = co_await parts.raises.recover_locked(chunk);
     if (!recovered) co_return recovered.error();
-    lock = co_await parts.room.lock(chunk);
   }
   if (!raised) raised = co_await parts.raises.raise(chunk, session);
   if (!raised) co_return raised.error();

@@ -18,6 +18,7 @@
 
 namespace cairn {
 
+class NewestOpen;
 class Chunks {
  public:
   // `unheld` knows since when each file has had no exclusive lease. It must outlive this object.
@@ -88,7 +89,7 @@ class Chunks {
   const Overview& overview() const;
 
  private:
-  Task<Result<OpenChunkReply>> try_open(OpenChunkRequest request);
+  Task<Result<OpenChunkReply>> try_open(OpenChunkRequest request, const NewestOpen* open);
 
   struct Parts;
   std::unique_ptr<Parts> parts_;

@@ -90,6 +90,8 @@ cairn_seeds_test(sim_ended_change_seed PROGRAM cairn_sim SEED 900006198 COUNT 1 
 cairn_seeds_test(sim_dead_wait_seed PROGRAM cairn_sim SEED 900005491 COUNT 1 ARGS --kernel --restarts)
 # A new process cuts a chunk at its limit, and writes the same data again.
 cairn_seeds_test(sim_rewritten_cut_seed PROGRAM cairn_sim SEED 900007383 COUNT 1 ARGS --kernel --restarts)
+# The request of a dead process to open a chunk overtakes that of the next process.
+cairn_seeds_test(sim_overtaking_open_seed PROGRAM cairn_sim SEED 900008745 COUNT 1 ARGS --kernel --restarts)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

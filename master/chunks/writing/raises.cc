@@ -332,7 +332,12 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
 }
 
 Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
-  Semaphore::Permit lock = co_await room_.lock(chunk);
+  const Semaphore::Permit lock = co_await room_.lock(chunk);
+  Result<void> recovered = co_await recover_locked(chunk, left_only);
+  co_return recovered;
+}
+
+Task<Result<void>> Raises::recover_locked(ChunkId chunk, bool left_only) {
   for (int attempt = 0;; ++attempt) {
     Result<ChunkRecord> found = co_await room_.record(chunk);
     if (!found) co_return found.failed_with(ErrorCode::kNotFound) ? Result<void>() : Result<void>(found.error());

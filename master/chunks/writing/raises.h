@@ -48,6 +48,8 @@ class Raises {
   }
   // Recovers and seals the chunk. `left_only`: unless a live session has it open.
   Task<Result<void>> recover(ChunkId chunk, bool left_only = false);
+  // Likewise, for a caller that holds the chunk's lock.
+  Task<Result<void>> recover_locked(ChunkId chunk, bool left_only = false);
   // The writer is alive, and gives up what it has not made durable. The caller holds the chunk's lock.
   Task<Result<void>> recover_given_up(ChunkId chunk);
   Task<Result<OpenChunkReply>> open_reply(ChunkId chunk, SessionId session, Raised raised);

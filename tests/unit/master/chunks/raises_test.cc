@@ -38,6 +38,24 @@ TEST_F(RaisesTest, AServerThatHangsIsLeftOutSoon) {
     EXPECT_NE(replica.server.value, file.servers[1]);
 }
 
+// The earlier requests are from processes of the mount that have died.
+TEST_F(RaisesTest, OnlyTheLastOfSeveralWaitingRequestsOpensTheChunk) {
+  const SimServers::File file = servers_.write("f");
+  servers_[file.servers[1]].hangs = true;
+  const OpenChunkRequest request{.inode = file.inode, .index = 0};
+  auto first = servers_.client.begin(request);
+  ASSERT_FALSE(servers_.master.done(first, 50ms));
+  auto second = servers_.client.begin(request);
+  ASSERT_FALSE(servers_.master.done(second, 10ms));
+  auto last = servers_.client.begin(request);
+  ASSERT_TRUE(servers_.master.done(last, 5s));
+  ASSERT_TRUE(servers_.master.done(second, 5s));
+  EXPECT_TRUE((*second)->failed_with(ErrorCode::kOverload));
+  ASSERT_TRUE(**last) << (*last)->error().message();
+  EXPECT_EQ(servers_.record(file.chunk).version, (**last)->grant.version);
+  EXPECT_EQ(servers_.record(file.chunk).state, ChunkState::kOpen);
+}
+
 TEST_F(RaisesTest, AServerThatHasLostItGetsItAgain) {
   const SimServers::File file = servers_.write("f");
   servers_[file.servers[2]].chunks.clear();
