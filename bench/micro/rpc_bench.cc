@@ -130,13 +130,9 @@ class Driver {
       RpcMessage request{.message = std::string(kRequestBytes, 'r'), .payload = {}};
       RpcClient::CallOptions options{.deadline = world_.clock().now() + kCallTimeout};
       if (load_.method == kPut) request.payload.push_back(buffer);
-      if (load_.method == kGet) {
-        request.message = std::to_string(load_.payload_bytes);
-        options.receive_into = buffer.mutable_span();
-      }
+      if (load_.method == kGet) request.message = std::to_string(load_.payload_bytes);
       Result<RpcMessage> answer = co_await client_.call(load_.method, std::move(request), options);
       CHECK(answer.has_value());
-      CHECK(load_.method != kGet || answer->in_place);
     }
   }
 

@@ -152,13 +152,10 @@ Task<Result<void>> ClientCore::pass_full_packets(ConnectionPtr connection) {
   RpcMessage ping = full_packet_ping();
   connection->out.push(FrameHeader{.kind = FrameKind::kRequest, .method = kPingMethod, .deadline_ms = kNoDeadlineMs},
                        std::string(), std::move(ping.payload));
-  Result<FrameHeader> header = co_await connection->in.receive_header();
-  if (!header) co_return header.error();
-  Result<std::string> message = co_await connection->in.receive_message(*header);
-  if (!message) co_return message.error();
-  if (header->kind == FrameKind::kGoodbye) co_return decode_error(*message);
-  Result<void> skipped = co_await connection->in.skip(header->payload_bytes);
-  co_return skipped;
+  Result<Frame> answer = co_await connection->in.receive_frame();
+  if (!answer) co_return answer.error();
+  if (answer->header.kind == FrameKind::kGoodbye) co_return decode_error(answer->message);
+  co_return Result<void>();
 }
 
 Task<Result<Hello>> ClientCore::receive_hello(ConnectionPtr connection) {
@@ -196,7 +193,6 @@ void ClientCore::lose(Connection& connection, const Error& why) {
     retired_.erase(place);
   }
   connection.lost = true;
-  // Close the stream first: it may be receiving into the memory of calls that end now.
   connection.stream->close();
   connection.out.close();
   metrics_.connections.add(-1);
@@ -205,12 +201,7 @@ void ClientCore::lose(Connection& connection, const Error& why) {
                           why.context.empty() ? std::string(to_string(why.code)) : why.context));
   if (!stopping_) log_debug("rpc.lost", "address={} reason={}", to_string(address_), quoted(why.message()));
   for (PendingCall* call : slots_) {
-    if (!call || call->connection != &connection) continue;
-    if (call->overdue) {
-      finish(*call, late(*call));
-    } else {
-      finish(*call, error);
-    }
+    if (call && call->connection == &connection) finish(*call, error);
   }
   release_written(connection);
   if (!stopping_ && !waiting_.empty() && !connection_ && !dialing_) dial();
@@ -249,37 +240,25 @@ void ClientCore::end_gently(Connection& connection, const Error& why) {
 // ---- receiving
 
 Task<Error> ClientCore::receive(ConnectionPtr connection) {
-  FrameReader& in = connection->in;
   for (;;) {
-    if (in.pass_is_over()) co_await in.wait_for_next_pass();
-    while (!in.has_header()) {
-      Result<void> more = co_await in.receive_more();
-      if (!more) co_return more.error();
-    }
-    Result<FrameHeader> header = in.take_header();
-    if (!header) co_return header.error();
-    Result<std::string> message = std::string();
-    if (in.has_message(*header)) {
-      message = in.take_message(*header);
-    } else {
-      message = co_await in.receive_message(*header);
-    }
-    if (!message) co_return message.error();
-    metrics_.received_bytes.add(static_cast<double>(kFrameHeaderBytes + header->message_bytes + header->payload_bytes));
-    if (header->kind == FrameKind::kGoodbye) co_return decode_error(*message);
-    if (header->kind == FrameKind::kError) {
-      PendingCall* call = find(header->request_id);
-      if (call) finish(*call, named(decode_error(*message)));
-    } else if (header->kind != FrameKind::kAnswer) {
+    Result<Frame> frame = co_await connection->in.receive_frame();
+    if (!frame) co_return frame.error();
+    const FrameHeader& header = frame->header;
+    metrics_.received_bytes.add(static_cast<double>(header.frame_bytes()));
+    if (header.kind == FrameKind::kGoodbye) co_return decode_error(frame->message);
+    if (header.kind != FrameKind::kAnswer && header.kind != FrameKind::kError) {
       co_return Error(ErrorCode::kBadMessage,
-                      fmt::format("a frame of kind {} from a server", static_cast<int>(header->kind)));
-    } else if (header->payload_bytes == 0) {
-      PendingCall* call = find(header->request_id);
-      if (call) finish(*call, RpcMessage{.message = std::move(*message)});
-    } else {
-      Result<void> received = co_await receive_payload(connection, *header, std::move(*message));
-      if (!received) co_return received.error();
+                      fmt::format("a frame of kind {} from a server", static_cast<int>(header.kind)));
     }
+    PendingCall* call = find(header.request_id);
+    if (!call) continue;  // it has ended
+    if (header.kind == FrameKind::kError) {
+      finish(*call, named(decode_error(frame->message)));
+      continue;
+    }
+    RpcMessage answer{.message = std::move(frame->message)};
+    if (!frame->payload.empty()) answer.payload.push_back(std::move(frame->payload));
+    finish(*call, std::move(answer));
   }
 }
 
@@ -288,46 +267,6 @@ Error ClientCore::named(Error error) const {
   if (error.code == ErrorCode::kNotSupported && error.context.starts_with("unknown method") && server_hello_)
     error.context = fmt::format("{} at {}: {}", server_hello_->program, to_string(address_), error.context);
   return error;
-}
-
-Task<Result<void>> ClientCore::receive_payload(ConnectionPtr connection, FrameHeader header, std::string message) {
-  PendingCall* call = find(header.request_id);
-  if (!call) {
-    // The call has ended: drop the payload.
-    Result<void> skipped = co_await connection->in.skip(header.payload_bytes);
-    co_return skipped;
-  }
-  if (call->options.receive_into.size() == header.payload_bytes) {
-    Result<void> received = co_await receive_in_place(connection, header, std::move(message));
-    co_return received;
-  }
-  Result<Buffer> payload = co_await connection->in.receive_payload(header);
-  if (!payload) co_return payload.error();
-  call = find(header.request_id);  // it may have ended in the meantime
-  if (call) finish(*call, RpcMessage{.message = std::move(message), .payload = {std::move(*payload)}});
-  co_return Result<void>();
-}
-
-Task<Result<void>> ClientCore::receive_in_place(ConnectionPtr connection, FrameHeader header, std::string message) {
-  PendingCall* call = find(header.request_id);
-  std::span<std::byte> rest = call->options.receive_into;
-  while (!rest.empty()) {
-    // Until the read ends, the call must not return: see expire() and withdraw().
-    call->state = PendingCall::State::kReceiving;
-    Result<size_t> count = co_await connection->in.receive_some(rest);
-    call = find(header.request_id);
-    if (!count) co_return count.error();
-    if (!call) co_return Error(ErrorCode::kCancelled);  // withdraw() has closed the connection
-    call->state = PendingCall::State::kSent;
-    rest = rest.subspan(*count);
-    if (call->overdue && !rest.empty()) {
-      finish(*call, late(*call));
-      Result<void> skipped = co_await connection->in.skip(rest.size());
-      co_return skipped;
-    }
-  }
-  finish(*call, RpcMessage{.message = std::move(message), .payload = {}, .in_place = true});
-  co_return Result<void>();
 }
 
 }  // namespace cairn

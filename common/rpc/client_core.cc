@@ -106,13 +106,13 @@ bool ClientCore::has_room_for(const PendingCall& call) const {
 }
 
 void ClientCore::send(PendingCall& call, TimePoint now) {
-  size_t hint = std::max<size_t>(call.options.answer_bytes_hint, call.options.receive_into.size());
-  FrameHeader header{.kind = FrameKind::kRequest,
-                     .method = call.method,
-                     .request_id = call.id,
-                     .trace_id = call.options.trace_id,
-                     .deadline_ms = milliseconds_left(call.options.deadline, now),
-                     .answer_bytes = static_cast<uint32_t>(std::min<size_t>(hint, kMaxPayloadBytes))};
+  FrameHeader header{
+      .kind = FrameKind::kRequest,
+      .method = call.method,
+      .request_id = call.id,
+      .trace_id = call.options.trace_id,
+      .deadline_ms = milliseconds_left(call.options.deadline, now),
+      .answer_bytes = static_cast<uint32_t>(std::min<size_t>(call.options.answer_bytes_hint, kMaxPayloadBytes))};
   call.state = PendingCall::State::kSent;
   in_flight_bytes_ += call.bytes;
   metrics_.sent_bytes.add(static_cast<double>(call.bytes));
@@ -219,10 +219,7 @@ void ClientCore::withdraw(PendingCall& call) {
     if (call.to_resume) std::ranges::replace(finished_, &call, nullptr);
     return;
   }
-  Connection* receiving = call.state == PendingCall::State::kReceiving ? call.connection : nullptr;
   leave(call);
-  // The stream may be writing to memory that is about to be freed. Only closing it stops that.
-  if (receiving) lose(*receiving, Error(ErrorCode::kUnavailable, "a call was cancelled while its payload arrived"));
   pump();
 }
 
@@ -248,22 +245,9 @@ void ClientCore::timer_fired() {
   // Ended calls are skipped here, which is cheaper than moving the timer whenever a call ends.
   while (!deadlines_.empty() && deadlines_.earliest() <= now) {
     PendingCall* call = find(deadlines_.pop());
-    if (call) expire(*call);
+    if (call) finish(*call, late(*call));
   }
   arm_timer();
-}
-
-void ClientCore::expire(PendingCall& call) {
-  if (call.state != PendingCall::State::kReceiving) return finish(call, late(call));
-  if (!call.overdue) {
-    // receive_in_place() ends the call with the next bytes.
-    call.overdue = true;
-    deadlines_.push(world_.clock().now() + RpcClient::kReceiveGrace, call.id, slots_.size() - free_slots_.size(),
-                    [this](uint64_t id) { return find(id) != nullptr; });
-    return;
-  }
-  lose(*call.connection,
-       Error(ErrorCode::kUnavailable, fmt::format("{} stopped sending in the middle of a reply", to_string(address_))));
 }
 
 Task<void> ClientCore::stop() {
@@ -279,7 +263,6 @@ Task<void> ClientCore::stop() {
     fail_waiting(why);
     // Answers that still arrive are dropped.
     for (size_t slot = 0; slot < slots_.size(); ++slot) {
-      if (slots_[slot] && slots_[slot]->state == PendingCall::State::kReceiving) lose(*slots_[slot]->connection, why);
       if (slots_[slot]) finish(*slots_[slot], why);
     }
     if (connection_) end_gently(*connection_, why);

@@ -39,7 +39,6 @@ struct PendingCall {
     kNew,
     kWaiting,    // for a connection or memory
     kSent,       // passed to the writer
-    kReceiving,  // sent, and the payload is arriving in receive_into
     kDone,
   };
 
@@ -48,7 +47,6 @@ struct PendingCall {
   RpcMessage request;
   RpcClient::CallOptions options;
   State state = State::kNew;
-  bool overdue = false;     // the deadline passed while the payload was arriving
   bool to_resume = false;   // done, and in ClientCore::finished_
   uint64_t id = 0;          // unique in this client
   uint64_t bytes = 0;       // size of the request, which counts as in flight
@@ -132,8 +130,6 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   Task<Error> receive(ConnectionPtr connection);
   // Adds the server's name if it may explain the error.
   Error named(Error error) const;
-  Task<Result<void>> receive_payload(ConnectionPtr connection, FrameHeader header, std::string message);
-  Task<Result<void>> receive_in_place(ConnectionPtr connection, FrameHeader header, std::string message);
 
   // ---- calls (client_core.cc)
   PendingCall* find(uint64_t id) const;
@@ -149,7 +145,6 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   void resume_finished();
   void arm_timer();
   void timer_fired();
-  void expire(PendingCall& call);
   Error late(const PendingCall& call) const;
 
   World& world_;

@@ -50,6 +50,13 @@ struct FrameHeader {
   uint32_t message_crc = 0;   // CRC32C of the message
 
   bool operator==(const FrameHeader&) const = default;
+  uint64_t frame_bytes() const { return kFrameHeaderBytes + message_bytes + payload_bytes; }
+};
+
+struct Frame {
+  FrameHeader header;
+  std::string message;
+  Buffer payload;
 };
 
 // The encoded header, with its checksum.

@@ -14,7 +14,7 @@ std::span<std::byte> bytes_of(std::string& text) {
 Result<FrameHeader> FrameReader::take_header() {
   Result<FrameHeader> header = buffer_.take_header();
   ++frames_this_pass_;
-  if (header) bytes_this_pass_ += kFrameHeaderBytes + header->message_bytes + header->payload_bytes;
+  if (header) bytes_this_pass_ += header->frame_bytes();
   return header;
 }
 
@@ -25,14 +25,6 @@ Task<void> FrameReader::wait_for_next_pass() {
   Promise<void> next_pass(world_.executor());
   ScopedTimer timer(world_.clock(), world_.clock().now(), [&next_pass] { next_pass.set({}); });
   (void)co_await next_pass.future();
-}
-
-Result<std::string> FrameReader::take_message(const FrameHeader& header) {
-  std::string message(header.message_bytes, '\0');
-  buffer_.take(bytes_of(message));
-  Result<void> sound = check_message(header, message);
-  if (!sound) return sound.error();
-  return message;
 }
 
 void FrameReader::count_received(size_t bytes) {
@@ -53,7 +45,7 @@ Task<Result<void>> FrameReader::receive_more() {
 }
 
 Task<Result<FrameHeader>> FrameReader::receive_header() {
-  while (!has_header()) {
+  while (!buffer_.has_header()) {
     Result<void> more = co_await receive_more();
     if (!more) co_return more.error();
   }
@@ -72,15 +64,27 @@ Task<Result<std::string>> FrameReader::receive_message(FrameHeader header) {
   co_return message;
 }
 
-Task<Result<Buffer>> FrameReader::receive_payload(FrameHeader header) {
-  Buffer payload = Buffer::allocate(header.payload_bytes);
-  std::span<std::byte> rest = payload.mutable_span();
-  rest = rest.subspan(buffer_.take(rest));
-  if (!rest.empty()) {
+// Most frames are in the buffer already, and need no further coroutine.
+Task<Result<Frame>> FrameReader::receive_frame() {
+  if (frames_this_pass_ >= kFramesPerPass || bytes_this_pass_ >= kBytesPerPass) co_await wait_for_next_pass();
+  while (!buffer_.has_header()) {
+    Result<void> more = co_await receive_more();
+    if (!more) co_return more.error();
+  }
+  Result<FrameHeader> header = take_header();
+  if (!header) co_return header.error();
+  Frame frame{.header = *header,
+              .message = std::string(header->message_bytes, '\0'),
+              .payload = Buffer::allocate(header->payload_bytes)};
+  for (std::span<std::byte> part : {bytes_of(frame.message), frame.payload.mutable_span()}) {
+    const std::span<std::byte> rest = part.subspan(buffer_.take(part));
+    if (rest.empty()) continue;
     Result<void> read = co_await receive_all(rest);
     if (!read) co_return read.error();
   }
-  co_return payload;
+  Result<void> sound = check_message(*header, frame.message);
+  if (!sound) co_return sound.error();
+  co_return frame;
 }
 
 Task<Result<void>> FrameReader::receive_all(std::span<std::byte> out) {
@@ -89,23 +93,6 @@ Task<Result<void>> FrameReader::receive_all(std::span<std::byte> out) {
     if (!count) co_return count.error();
     count_received(*count);
     out = out.subspan(*count);
-  }
-  co_return Result<void>();
-}
-
-Task<Result<size_t>> FrameReader::receive_some(std::span<std::byte> out) {
-  if (buffer_.size() != 0) co_return buffer_.take(out);
-  Result<size_t> count = co_await stream_.read_some(out);
-  if (count) count_received(*count);
-  co_return count;
-}
-
-Task<Result<void>> FrameReader::skip(size_t bytes) {
-  for (;;) {
-    bytes -= buffer_.skip(bytes);
-    if (bytes == 0) break;
-    Result<void> more = co_await receive_more();
-    if (!more) co_return more.error();
   }
   co_return Result<void>();
 }

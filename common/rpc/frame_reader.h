@@ -21,35 +21,27 @@ class FrameReader {
  public:
   FrameReader(World& world, Stream& stream) : world_(world), stream_(stream) {}
 
-  // Take the parts of a frame in this order: header, message, payload.
-  bool has_header() const { return buffer_.has_header(); }
-  Result<FrameHeader> take_header();
-  bool has_message(const FrameHeader& header) const { return buffer_.size() >= header.message_bytes; }
-  Result<std::string> take_message(const FrameHeader& header);
-
-  // Waits until more bytes arrive; then check again with has_header(). Returns kUnavailable at the end of the stream,
-  // and says in the context if this is inside a frame.
-  Task<Result<void>> receive_more();
+  // Returns kUnavailable at the end of the stream, and says in the context if this is inside a frame.
+  Task<Result<Frame>> receive_frame();
+  // The two parts of a hello, whose header must be checked before more memory is used.
   Task<Result<FrameHeader>> receive_header();
   Task<Result<std::string>> receive_message(FrameHeader header);
-  Task<Result<Buffer>> receive_payload(FrameHeader header);
-  // Receives part of a payload, at least one byte. `out` must stay valid until this returns or the stream is closed.
-  Task<Result<size_t>> receive_some(std::span<std::byte> out);
-  Task<Result<void>> skip(size_t bytes);
 
   // A connection that always has data never waits. After this many frames or bytes, its reader lets other tasks on the
   // event loop run.
   static constexpr uint32_t kFramesPerPass = 64;
   static constexpr uint64_t kBytesPerPass = 1024 * 1024;
-  bool pass_is_over() const { return frames_this_pass_ >= kFramesPerPass || bytes_this_pass_ >= kBytesPerPass; }
-  Task<void> wait_for_next_pass();
+
   // Also counts incomplete frames: as long as it grows, the other side is alive.
   uint64_t received_bytes() const { return received_bytes_; }
   // Called after each read from the stream.
   void on_received(std::function<void()> callback) { on_received_ = std::move(callback); }
 
  private:
+  Result<FrameHeader> take_header();
+  Task<void> wait_for_next_pass();
   void count_received(size_t bytes);
+  Task<Result<void>> receive_more();
   Task<Result<void>> receive_all(std::span<std::byte> out);
 
   World& world_;

@@ -43,7 +43,6 @@ struct Hello {
 struct RpcMessage {
   std::string message;  // encoded by common/proto/codec.h
   Payload payload;
-  bool in_place = false;  // answers only: the payload is in CallOptions::receive_into, not in `payload`
 };
 
 // A request, as its handler receives it.
@@ -124,16 +123,9 @@ class RpcClient {
   struct CallOptions {
     TimePoint deadline;
     uint64_t trace_id = 0;
-    // If the answer's payload has exactly this size, it is received here instead of into a new Buffer. The memory must
-    // stay valid until the call returns; afterwards it is not written. If the deadline passes while the payload is
-    // arriving, the call returns with the next bytes, and the rest is dropped. If none arrive within kReceiveGrace, the
-    // connection is closed.
-    std::span<std::byte> receive_into = {};
-    // The maximum size of the answer's payload, if known, so that the server reserves memory. The size of receive_into
-    // also counts.
+    // The maximum size of the answer's payload, if known, so that the server reserves memory.
     uint32_t answer_bytes_hint = 0;
   };
-  static constexpr Duration kReceiveGrace = std::chrono::milliseconds(250);
   Task<Result<RpcMessage>> call(MethodId method, RpcMessage request, CallOptions options);
   // Sends a request that has no answer. It is dropped if the connection fails, or if more than memory_in_flight_bytes
   // are queued. While the client is connecting, up to kPostsWaiting requests are queued.

@@ -19,7 +19,6 @@ template <class Reply>
 struct Answer {
   Reply reply;
   Payload payload;
-  bool in_place = false;  // clients only: the payload is in CallOptions::receive_into, not in `payload`
 };
 
 // Returns kBadMessage if the answer cannot be decoded, and otherwise the same errors as RpcClient::call(). The client
@@ -33,7 +32,7 @@ Task<Result<Answer<typename Method<Request>::Reply>>> typed_call(RpcClient& clie
   if (!answer) co_return answer.error();
   Result<Body> reply = decode<Body>(answer->message);
   if (!reply) co_return reply.error().in("the answer to " + std::string(Method<Request>::kName));
-  co_return Answer<Body>{std::move(*reply), std::move(answer->payload), answer->in_place};
+  co_return Answer<Body>{std::move(*reply), std::move(answer->payload)};
 }
 
 // Without a client or name, these requests only list what exists.

@@ -213,16 +213,13 @@ Result<void> RpcServer::Impl::has_room(const ServerConnection& connection) {
 }
 
 Task<Error> RpcServer::Impl::read_requests(ConnectionPtr connection) {
-  FrameReader& in = connection->in();
   for (;;) {
-    if (in.pass_is_over()) co_await in.wait_for_next_pass();
-    while (!in.has_header()) {
-      Result<void> more = co_await in.receive_more();
-      if (!more) co_return more.error();
-    }
-    Result<FrameHeader> header = in.take_header();
-    if (!header) co_return header.error();
-    if (header->kind != FrameKind::kRequest && header->kind != FrameKind::kGoodbye)
+    Result<Frame> frame = co_await connection->receive();
+    if (!frame) co_return frame.error();
+    const FrameHeader* header = &frame->header;
+    if (header->kind == FrameKind::kGoodbye)
+      co_return Error(ErrorCode::kUnavailable, decode_error(frame->message).context);
+    if (header->kind != FrameKind::kRequest)
       co_return Error(ErrorCode::kBadMessage,
                       fmt::format("a frame of kind {} from a client", static_cast<int>(header->kind)));
 
@@ -236,32 +233,17 @@ Task<Error> RpcServer::Impl::read_requests(ConnectionPtr connection) {
     }
     if (connection->closing()) co_return Error(ErrorCode::kCancelled);
 
-    Result<std::string> message = std::string();
-    if (in.has_message(*header)) {
-      message = in.take_message(*header);
-    } else {
-      message = co_await in.receive_message(*header);
-    }
-    if (!message) co_return message.error();
-    if (header->kind == FrameKind::kGoodbye) co_return Error(ErrorCode::kUnavailable, decode_error(*message).context);
     RpcRequest request{.method = header->method,
                        .trace_id = header->trace_id,
                        .deadline = deadline,
-                       .message = std::move(*message),
-                       .payload = {},
+                       .message = std::move(frame->message),
+                       .payload = std::move(frame->payload),
                        .connection = connection};
-    if (header->payload_bytes != 0) {
-      Result<Buffer> payload = co_await in.receive_payload(*header);
-      if (!payload) co_return payload.error();
-      request.payload = std::move(*payload);
-    }
-    if (connection->closing()) co_return Error(ErrorCode::kCancelled);
-
     // The client has given up, so do not execute the request.
     bool overdue = waited && deadline <= world.clock().now();
     auto method = methods.find(header->method);
     if (method == methods.end()) method = methods.find(kOtherMethods);
-    metrics.received_bytes.add(static_cast<double>(kFrameHeaderBytes + header->message_bytes + header->payload_bytes));
+    metrics.received_bytes.add(static_cast<double>(header->frame_bytes()));
     connection->charge(charge);
     metrics.in_flight.add(1);
     Handling handling{.header = *header,

@@ -35,9 +35,9 @@ class ServerConnection final : public RpcConnection {
 
   // Reads the other side's hello. kTimeout if it does not arrive before `deadline`.
   Task<Result<Hello>> receive_hello(TimePoint deadline);
-  FrameReader& in() { return in_; }
+  Task<Result<Frame>> receive() { return in_.receive_frame(); }
 
-  // The memory that a request counts for, from before its message is read until its handler has finished.
+  // The memory that a request counts for, until its handler has finished. One more may wait for room.
   static uint64_t charge_of(const FrameHeader& header);
   bool has_room_for(uint64_t charge, const RpcServerOptions& options) const;
   // Waits until memory is released, for at most kSignOfLife.

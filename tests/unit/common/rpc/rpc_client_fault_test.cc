@@ -51,57 +51,14 @@ class RpcClientFault : public PlayedServerTest {
     co_await group.stop();
   }
 
-  Task<void> late_answer_is_not_received_in_place() {
-    Buffer into = Buffer::zeros(kMiB);
+  Task<void> late_answer_is_dropped() {
     Result<RpcMessage> answer = co_await call(kEcho, text("connect"));
     EXPECT_TRUE(answer);
-    answer = co_await call_briefly(kHold, with_payload(pattern(kMiB)), 30ms, into.mutable_span());
+    answer = co_await call_briefly(kHold, with_payload(pattern(kMiB)), 30ms);
     EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
     service.release();
     answer = co_await call(kEcho, text("behind it"));
-    EXPECT_TRUE(answer);
-    EXPECT_EQ(std::ranges::count(into.span(), std::byte{0}), static_cast<ptrdiff_t>(kMiB));
-  }
-
-  // The deadline passes while a payload is written to the caller's memory.
-  Task<void> deadline_while_receiving(bool rest_comes) {
-    co_await become_the_server();
-    Buffer into = Buffer::zeros(kMiB);
-    TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kBlob, text("x"), {.deadline = in(50ms), .receive_into = into.mutable_span()}, &first));
-    BareStream bare = co_await accept_greeted();
-    Result<BareStream::Frame> request = co_await bare.receive();
-    group.spawn(call_into(kEcho, text("another"), {.deadline = soon()}, &second));
-    Result<BareStream::Frame> another = co_await bare.receive();
-    EXPECT_TRUE(request && another);
-    std::string bytes = answer_bytes(*request, "", std::string(kMiB, 'z'));
-    Result<void> sent = co_await bare.send(bytes.substr(0, 200'000));
-    EXPECT_TRUE(sent);
-    TimePoint late = in(60ms);
-    co_await group_sleep_until(late);
-    EXPECT_FALSE(first);  // it must not return while its memory is written
-    if (rest_comes) {
-      sent = co_await bare.send(bytes.substr(200'000, 100));
-      EXPECT_TRUE(sent);
-      co_await wait_for(&first);
-      EXPECT_TRUE(first->failed_with(ErrorCode::kTimeout));
-      std::ranges::fill(into.mutable_span(), std::byte{0});
-      sent = co_await bare.send(bytes.substr(200'100) + answer_bytes(*another, "here", ""));
-      EXPECT_TRUE(sent);
-      co_await wait_for(&second);
-      EXPECT_TRUE(*second && (*second)->message == "here");
-      EXPECT_TRUE(client->connected());
-    } else {
-      co_await wait_for(&first);
-      EXPECT_TRUE(first->failed_with(ErrorCode::kTimeout));
-      EXPECT_LT(world.clock().now(), late + RpcClient::kReceiveGrace + 2s);
-      std::ranges::fill(into.mutable_span(), std::byte{0});
-      co_await wait_for(&second);
-      EXPECT_TRUE(second->failed_with(ErrorCode::kUnavailable));
-      EXPECT_FALSE(client->connected());
-    }
-    EXPECT_EQ(std::ranges::count(into.span(), std::byte{0}), static_cast<ptrdiff_t>(kMiB));
-    co_await group.stop();
+    EXPECT_TRUE(answer && answer->message == "behind it" && answer->payload.empty());
   }
 
   // ---- servers that fail
@@ -131,10 +88,9 @@ class RpcClientFault : public PlayedServerTest {
 
   Task<void> server_goes_in_the_middle_of_an_answer(size_t sent_bytes) {
     co_await become_the_server();
-    Buffer into = Buffer::zeros(100'000);
     TaskGroup group(world.executor(), world.clock());
     group.spawn(call_into(kBlob, text("x"), {.deadline = soon()}, &first));
-    group.spawn(call_into(kBlob, text("x"), {.deadline = soon(), .receive_into = into.mutable_span()}, &second));
+    group.spawn(call_into(kBlob, text("x"), {.deadline = soon()}, &second));
     BareStream bare = co_await accept_greeted();
     Result<BareStream::Frame> one = co_await bare.receive();
     Result<BareStream::Frame> two = co_await bare.receive();
@@ -294,11 +250,10 @@ class RpcClientFault : public PlayedServerTest {
   }
 
   // A large payload on a slow link: data keeps arriving, but no frame is complete.
-  Task<void> answer_that_trickles(bool in_place) {
+  Task<void> answer_that_trickles() {
     co_await become_the_server();
-    Buffer into = Buffer::zeros(in_place ? kMiB : 1);
     TaskGroup group(world.executor(), world.clock());
-    group.spawn(call_into(kBlob, text("x"), {.deadline = much_later(), .receive_into = into.mutable_span()}, &first));
+    group.spawn(call_into(kBlob, text("x"), {.deadline = much_later()}, &first));
     BareStream bare = co_await accept_greeted();
     Result<BareStream::Frame> request = co_await bare.receive();
     EXPECT_TRUE(request);
@@ -357,8 +312,8 @@ TEST_P(RpcClientFault, ACallEndsAtItsDeadline) {
 TEST_P(RpcClientFault, DeadlinesPassInAnyOrder) {
   run(deadlines_in_any_order());
 }
-TEST_P(RpcClientFault, ALateAnswerIsNotReceivedInPlace) {
-  run(late_answer_is_not_received_in_place());
+TEST_P(RpcClientFault, ALateAnswerIsDropped) {
+  run(late_answer_is_dropped());
 }
 TEST_P(RpcClientFault, CallsInFlightFailAtOnceWhenTheServerGoes) {
   run(server_goes());
@@ -428,11 +383,7 @@ TEST_P(RpcClientFault, AServerIsAliveWhenTheClientMaySendNoMore) {
 }
 TEST_P(RpcClientFault, AnAnswerThatTricklesIsASignOfLife) {
   client_options.keep_alive = patience(kKeepAlive);
-  run(answer_that_trickles(false));
-}
-TEST_P(RpcClientFault, AnAnswerThatTricklesInPlaceIsASignOfLife) {
-  client_options.keep_alive = patience(kKeepAlive);
-  run(answer_that_trickles(true));
+  run(answer_that_trickles());
 }
 TEST_P(RpcClientFault, AnotherProtocolIsRefusedWithBothVersions) {
   client_options.hello.protocol_min = 2;
@@ -453,17 +404,6 @@ TEST_P(RpcClientFault, TheClientChecksTheClusterToo) {
 }
 
 CAIRN_RPC_WORLDS(RpcClientFault);
-
-// The first bytes must arrive before a short deadline, and the next ones within kReceiveGrace after it. Only the
-// simulator can guarantee that.
-class RpcClientGrace : public RpcClientFault {};
-TEST_P(RpcClientGrace, ADeadlineWhileReceivingEndsTheCallWithTheNextBytes) {
-  run(deadline_while_receiving(true));
-}
-TEST_P(RpcClientGrace, ADeadlineWhileReceivingBreaksAConnectionThatIsStuck) {
-  run(deadline_while_receiving(false));
-}
-INSTANTIATE_TEST_SUITE_P(Simulated, RpcClientGrace, testing::Values(make_sim_test_world));
 
 }  // namespace
 }  // namespace cairn

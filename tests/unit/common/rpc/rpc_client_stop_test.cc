@@ -154,31 +154,6 @@ class RpcClientStop : public PlayedServerTest {
     EXPECT_EQ(metric("cairn_rpc_client_in_flight"), 0);
     EXPECT_TRUE(client->connected());
   }
-
-  // A caller is destroyed while a payload is written to its memory. Only closing the connection makes that safe.
-  Task<void> caller_vanishes_while_receiving() {
-    co_await become_the_server();
-    auto vanishing = std::make_unique<TaskGroup>(world.executor(), world.clock());
-    TaskGroup group(world.executor(), world.clock());
-    Buffer into = Buffer::zeros(kMiB);
-    vanishing->spawn(call_into(kBlob, text("x"), {.deadline = soon(), .receive_into = into.mutable_span()}, &first));
-    BareStream bare = co_await accept_greeted();
-    Result<BareStream::Frame> request = co_await bare.receive();
-    std::string bytes = answer_bytes(*request, "", std::string(kMiB, 'z'));
-    Result<void> sent = co_await bare.send(bytes.substr(0, 300'000));
-    EXPECT_TRUE(sent);
-    while (into.span()[200'000] == std::byte{0})
-      co_await group_sleep_until(in(1ms));
-    vanishing.reset();
-    EXPECT_FALSE(client->connected());
-    std::ranges::fill(into.mutable_span(), std::byte{0});
-    sent = co_await bare.send(bytes.substr(300'000, 1000));
-    co_await group_sleep_until(in(1ms));
-    EXPECT_EQ(std::ranges::count(into.span(), std::byte{0}), static_cast<ptrdiff_t>(kMiB));
-    EXPECT_FALSE(first);
-    co_await group.stop();
-    listener.reset();
-  }
 };
 
 TEST_P(RpcClientStop, WhatIsInFlightIsBounded) {
@@ -199,9 +174,6 @@ TEST_P(RpcClientStop, TheEndOfTheClientEndsCallsInFlight) {
 }
 TEST_P(RpcClientStop, CallersMayVanish) {
   run(callers_vanish());
-}
-TEST_P(RpcClientStop, ACallerMayVanishWhileItsPayloadArrives) {
-  run(caller_vanishes_while_receiving());
 }
 
 CAIRN_RPC_WORLDS(RpcClientStop);

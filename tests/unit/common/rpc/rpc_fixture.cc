@@ -112,10 +112,9 @@ Task<Result<RpcMessage>> RpcTest::call(MethodId method, RpcMessage request) {
   co_return answer;
 }
 
-Task<Result<RpcMessage>> RpcTest::call_briefly(MethodId method, RpcMessage request, Duration time,
-                                               std::span<std::byte> receive_into) {
+Task<Result<RpcMessage>> RpcTest::call_briefly(MethodId method, RpcMessage request, Duration time) {
   for (;;) {
-    RpcClient::CallOptions options{.deadline = in(time), .receive_into = receive_into};
+    RpcClient::CallOptions options{.deadline = in(time)};
     Result<RpcMessage> answer = co_await client->call(method, request, options);
     if (answer || !answer.error().context.starts_with("the deadline passed before the call")) co_return answer;
   }

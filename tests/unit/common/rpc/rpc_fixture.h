@@ -178,8 +178,7 @@ class RpcTest : public testing::TestWithParam<WorldMaker> {
 
   Task<Result<RpcMessage>> call(MethodId method, RpcMessage request);
   // Makes a call whose deadline is `time` away. Repeats it if a busy machine lets that pass before the call begins.
-  Task<Result<RpcMessage>> call_briefly(MethodId method, RpcMessage request, Duration time,
-                                        std::span<std::byte> receive_into = {});
+  Task<Result<RpcMessage>> call_briefly(MethodId method, RpcMessage request, Duration time);
   Task<BareStream> connect_bare();
   // Like connect_bare(), but also exchanges the hellos.
   Task<BareStream> connect_greeted();

@@ -102,7 +102,7 @@ TEST_F(RpcSim, CallsGoOnAfterCrashesOfTheServer) {
     }
     ASSERT_TRUE(answers_within(30s)) << "seed " << seed;
     EXPECT_GT(caller().failed, 0u);
-    EXPECT_LE(caller().longest, 2s + RpcClient::kReceiveGrace + 50ms);
+    EXPECT_LE(caller().longest, 2s + 50ms);
   }
 }
 
@@ -132,7 +132,7 @@ TEST_F(RpcSim, APausedServerCostsItsDeadlineAndNoMore) {
   server->pause();
   simulator->run_for(5s);
   EXPECT_GT(caller().failed, 10u);
-  EXPECT_LE(caller().longest, 500ms + RpcClient::kReceiveGrace + 50ms);
+  EXPECT_LE(caller().longest, 500ms + 50ms);
   server->resume();
   EXPECT_TRUE(answers_within(5s));
 }

@@ -39,7 +39,6 @@ class Rpc : public RpcTest {
       EXPECT_EQ(answer->message, "size " + std::to_string(size));
       EXPECT_EQ(payload_size(answer->payload), size);
       EXPECT_TRUE(is_pattern(flatten(answer->payload).span())) << size;
-      EXPECT_FALSE(answer->in_place);
     }
   }
 
@@ -54,32 +53,6 @@ class Rpc : public RpcTest {
       EXPECT_TRUE(answer->message == message) << size;
       EXPECT_TRUE(is_pattern(flatten(answer->payload).span()));
     }
-  }
-
-  Task<void> in_place() {
-    for (size_t size : {1ul, 4096ul, 100'000ul, 4ul << 20}) {
-      Buffer into = Buffer::zeros(size + 1);
-      RpcClient::CallOptions options{.deadline = soon(), .receive_into = into.mutable_span().first(size)};
-      Result<RpcMessage> answer = co_await client->call(kBlob, text(std::to_string(size)), options);
-      EXPECT_TRUE(answer) << answer.error().message();
-      if (!answer) co_return;
-      EXPECT_TRUE(answer->in_place);
-      EXPECT_TRUE(answer->payload.empty());
-      EXPECT_TRUE(is_pattern(into.span().first(size)));
-      EXPECT_EQ(into.span()[size], std::byte{0});
-    }
-  }
-
-  Task<void> in_place_of_another_size() {
-    Buffer into = Buffer::zeros(4096);
-    RpcClient::CallOptions options{.deadline = soon(), .receive_into = into.mutable_span()};
-    Result<RpcMessage> answer = co_await client->call(kBlob, text("1000"), options);
-    EXPECT_TRUE(answer);
-    EXPECT_FALSE(answer->in_place);
-    EXPECT_EQ(payload_size(answer->payload), 1000u);
-    EXPECT_TRUE(is_pattern(flatten(answer->payload).span()));
-    EXPECT_EQ(into.span()[0], std::byte{0});
-    EXPECT_EQ(into.span()[999], std::byte{0});
   }
 
   Task<void> one_of_many(size_t number) {
@@ -192,12 +165,6 @@ TEST_P(Rpc, PayloadsOfAllSizesAreTheSameByteForByte) {
 }
 TEST_P(Rpc, MessagesOfAllSizesAreTheSameByteForByte) {
   run(messages_of_all_sizes());
-}
-TEST_P(Rpc, APayloadOfTheExactSizeIsReceivedInPlace) {
-  run(in_place());
-}
-TEST_P(Rpc, APayloadOfAnotherSizeIsNotReceivedInPlace) {
-  run(in_place_of_another_size());
 }
 TEST_P(Rpc, ManyCallsAtOnceGetTheirOwnAnswers) {
   run(many_at_once());

@@ -66,9 +66,6 @@ class RpcTyped : public RpcTest {
     Result<Answer<ChunkReadReply>> data = co_await typed_call(*client, read, {.deadline = soon()});
     EXPECT_TRUE(data && is_pattern(flatten(data->payload).span()));
     EXPECT_EQ(payload_size(data->payload), 4096u);
-    Buffer into = Buffer::zeros(4096);
-    data = co_await typed_call(*client, read, {.deadline = soon(), .receive_into = into.mutable_span()});
-    EXPECT_TRUE(data && data->in_place && is_pattern(into.span()));
 
     ChunkWriteRequest write;
     write.chunk = ChunkId(5);
