@@ -22,6 +22,7 @@ cairn_library(runtime
     real_world.cc
     resource_limits.cc
     socket_address.cc
+    start_thread.cc
     sync.cc
     task_group.cc
     tcp_transport.cc

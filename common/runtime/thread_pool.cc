@@ -1,28 +1,21 @@
 #include "common/runtime/thread_pool.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/runtime/start_thread.h"
 
 namespace cairn {
 
 ThreadPool::ThreadPool(Executor& executor, const std::string& name, size_t threads)
-    : executor_(executor), pending_(std::make_shared<size_t>(0)) {
-  CHECK(threads > 0);
-  // The threads inherit this mask, so the loop's thread handles all signals.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  for (size_t i = 0; i < threads; ++i) {
-    threads_.emplace_back([this] { run_jobs(); });
-    std::string number = "-" + std::to_string(i);
-    std::string thread_name = name.substr(0, 15 - number.size()) + number;
-    pthread_setname_np(threads_.back().native_handle(), thread_name.c_str());
-  }
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+    : executor_(executor), name_(name), threads_max_(threads), pending_(std::make_shared<size_t>(0)) {
+  add_thread();
+  CHECK(threads > 0 && !threads_.empty());
+}
+
+void ThreadPool::add_thread() {
+  std::optional<std::thread> thread = start_thread(name_, threads_.size(), [this] { run_jobs(); });
+  if (thread) threads_.push_back(std::move(*thread));
 }
 
 ThreadPool::~ThreadPool() {
@@ -37,7 +30,7 @@ ThreadPool::~ThreadPool() {
 
 void ThreadPool::submit(std::move_only_function<void()> work, std::move_only_function<void()> done) {
   CHECK(executor_.on_loop());
-  ++*pending_;
+  if (++*pending_ > threads_.size() && threads_.size() < threads_max_) add_thread();
   bool wake = false;
   {
     std::lock_guard lock(mutex_);

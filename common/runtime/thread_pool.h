@@ -1,5 +1,4 @@
-// ThreadPool: the real BlockingPool. Its threads are named "name-0", "name-1"..., with `name` cut to fit into the
-// kernel's 15 characters. They block all signals.
+// ThreadPool: the real BlockingPool. It starts with one thread, and adds the others when all are busy.
 #pragma once
 
 #include <condition_variable>
@@ -28,9 +27,12 @@ class ThreadPool final : public BlockingPool {
     std::move_only_function<void()> work;
     std::move_only_function<void()> done;
   };
+  void add_thread();
   void run_jobs();
 
   Executor& executor_;
+  const std::string name_;
+  const size_t threads_max_;
   std::shared_ptr<size_t> pending_;  // loop thread only; shared with results that may arrive after the pool is gone
   std::mutex mutex_;
   std::condition_variable changed_;

@@ -8,7 +8,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kLogThreads = 3;  // writes and syncs of the value log
-constexpr size_t kReadThreads = 4;
+constexpr size_t kReadThreads = 32;  // an NVMe disk needs this many reads in flight
 
 }  // namespace
 
