@@ -1,10 +1,12 @@
 # RPC: frames, client, server.
 cairn_library(rpc
   SOURCES
+    client.cc
     client_connect.cc
     client_core.cc
     frame.cc
     frame_reader.cc
+    frame_thread.cc
     frame_writer.cc
     leader_hint.cc
     rpc_metrics.cc

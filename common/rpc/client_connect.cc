@@ -16,6 +16,8 @@ constexpr Duration kRetiredFor = std::chrono::seconds(10);
 
 // Larger than any packet, including jumbo frames (9,216 bytes), and small enough to be sent immediately.
 constexpr size_t kFullPacketBytes = 10 * 1024;
+constexpr Duration kLaneIdleTime = std::chrono::minutes(1);
+constexpr Duration kRefusedLanePause = std::chrono::seconds(30);
 constexpr Duration kFullPacketsEvery = std::chrono::seconds(30);
 
 RpcMessage full_packet_ping() {
@@ -35,6 +37,7 @@ void ClientCore::dial_failed(Error error) {
   connection_.reset();
   metrics_.failed_connects.add();
   pause_ = std::clamp(2 * pause_, options_.reconnect_pause_min, options_.reconnect_pause_max);
+  if (options_.hello.bulk && error.code == ErrorCode::kOverload) pause_ = kRefusedLanePause;
   // Up to a quarter more at random, so that clients that lost their server together do not return together.
   uint64_t jitter = static_cast<uint64_t>(pause_.count()) / 4;
   no_dial_before_ = world_.clock().now() + pause_ + Duration(jitter == 0 ? 0 : random_->below(jitter));
@@ -67,6 +70,10 @@ Task<void> ClientCore::run_connection() {
     pause_ = Duration::zero();
     metrics_.connections.add(1);
     log_debug("rpc.connected", "address={} program={}", to_string(address_), quoted(server_hello_->program));
+    if (options_.hello.bulk) {
+      connection->thread =
+          FrameThread::take_over(world_.executor(), *connection->stream, connection->in, connection->out);
+    }
     connection->stream->on_revoked([this, raw = connection.get()](const Error& why) { retire(*raw, why); });
     if (options_.keep_alive > Duration::zero()) tasks_->spawn(keep_alive(connection));
     pump();
@@ -94,9 +101,13 @@ Task<void> ClientCore::keep_alive(ConnectionPtr connection) {
     Result<void> slept = co_await tasks_->sleep_for(options_.keep_alive);
     if (!slept || connection->lost || connection_ != connection) co_return;
     TimePoint now = world_.clock().now();
-    uint64_t heard = connection->in.received_bytes();
+    uint64_t heard = connection->received_bytes();
     bool full = now >= next_full && heard != heard_at_full;  // skipped while the connection is idle
     bool somebody_waits = slots_.size() > free_slots_.size();
+    if (options_.hello.bulk && !somebody_waits && now >= used_at_ + kLaneIdleTime) {
+      retire(*connection, Error(ErrorCode::kAgain, "the lane is not used"));
+      co_return;
+    }
     if (!somebody_waits && !full) continue;
     PendingCall ping(shared_from_this(), kPingMethod, full ? full_packet_ping() : RpcMessage(),
                      RpcClient::CallOptions{.deadline = now + 2 * options_.keep_alive});
@@ -105,9 +116,9 @@ Task<void> ClientCore::keep_alive(ConnectionPtr connection) {
     if (connection->lost || connection_ != connection) co_return;
     if (full) {
       next_full = now + kFullPacketsEvery;
-      heard_at_full = connection->in.received_bytes();
+      heard_at_full = connection->received_bytes();
     }
-    if (!ping.result->failed_with(ErrorCode::kTimeout) || connection->in.received_bytes() != heard) continue;
+    if (!ping.result->failed_with(ErrorCode::kTimeout) || connection->received_bytes() != heard) continue;
     doubted_ = true;
     lose(*connection, Error(ErrorCode::kUnavailable, to_string(address_) + " no longer responds"));
     co_return;
@@ -115,7 +126,8 @@ Task<void> ClientCore::keep_alive(ConnectionPtr connection) {
 }
 
 Task<Result<void>> ClientCore::greet(ConnectionPtr connection, TimePoint deadline) {
-  Hello ours = options_.hello;
+  const Hello ours = options_.hello;
+  const TimePoint sent = world_.clock().now();
   connection->out.push(FrameHeader{.kind = FrameKind::kHello}, encode_hello(ours));
   bool late = false;
   ScopedTimer timer(world_.clock(), deadline, [&late, raw = connection.get()] {
@@ -131,6 +143,9 @@ Task<Result<void>> ClientCore::greet(ConnectionPtr connection, TimePoint deadlin
   // The server must have checked this, too. Do not rely on it.
   Result<uint16_t> version = agree(ours, *theirs);
   if (!version) co_return version.error();
+  // Such a server keeps no room for the main connections of other clients.
+  if (ours.bulk && !theirs->bulk) co_return Error(ErrorCode::kOverload, "the server has no lanes");
+  round_trip_ = std::min(round_trip_, world_.clock().now() - sent);
   server_hello_ = std::move(*theirs);
   if (!doubted_) co_return Result<void>();
   Result<void> passed = co_await pass_full_packets(connection);
@@ -241,7 +256,7 @@ void ClientCore::end_gently(Connection& connection, const Error& why) {
 
 Task<Error> ClientCore::receive(ConnectionPtr connection) {
   for (;;) {
-    Result<Frame> frame = co_await connection->in.receive_frame();
+    Result<Frame> frame = co_await connection->receive();
     if (!frame) co_return frame.error();
     const FrameHeader& header = frame->header;
     metrics_.received_bytes.add(static_cast<double>(header.frame_bytes()));
@@ -256,7 +271,7 @@ Task<Error> ClientCore::receive(ConnectionPtr connection) {
       finish(*call, named(decode_error(frame->message)));
       continue;
     }
-    RpcMessage answer{.message = std::move(frame->message)};
+    RpcMessage answer{.message = std::move(frame->message), .payload = {}, .checksums = std::move(frame->checksums)};
     if (!frame->payload.empty()) answer.payload.push_back(std::move(frame->payload));
     finish(*call, std::move(answer));
   }

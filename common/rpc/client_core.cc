@@ -48,6 +48,7 @@ ClientCore::~ClientCore() {
 void ClientCore::submit(PendingCall& call) {
   TimePoint now = world_.clock().now();
   call.started = now;
+  if (call.method != kPingMethod) used_at_ = now;
   metrics_.calls.add();
   metrics_.in_flight.add(1);
   auto refuse = [&](Error error) {
@@ -250,6 +251,31 @@ void ClientCore::timer_fired() {
   arm_timer();
 }
 
+void ClientCore::connect() {
+  used_at_ = world_.clock().now();
+  if (!stopping_ && !connection_ && !dialing_ && used_at_ >= no_dial_before_) dial();
+}
+
+std::vector<std::shared_ptr<ClientCore>> ClientCore::make_lanes() const {
+  RpcClientOptions options = options_;
+  options.hello.bulk = true;
+  std::vector<std::shared_ptr<ClientCore>> lanes;
+  for (uint32_t i = 0; i < options_.lanes && !stopping_; ++i)
+    lanes.push_back(std::make_shared<ClientCore>(world_, address_, options));
+  return lanes;
+}
+
+// Answers that still arrive are dropped.
+void ClientCore::cancel_calls() {
+  if (std::exchange(stopping_, true)) return;
+  const Error why(ErrorCode::kCancelled, "the client is shutting down");
+  fail_waiting(why);
+  for (PendingCall* call : slots_) {
+    if (call) finish(*call, why);
+  }
+  if (connection_) end_gently(*connection_, why);
+}
+
 Task<void> ClientCore::stop() {
   // A server that does not read must not delay this.
   ScopedTimer linger(world_.clock(), world_.clock().now() + kLinger, [this] {
@@ -257,16 +283,7 @@ Task<void> ClientCore::stop() {
     for (const ConnectionPtr& connection : retired_)
       connection->stream->close();
   });
-  if (!stopping_) {
-    stopping_ = true;
-    Error why(ErrorCode::kCancelled, "the client is shutting down");
-    fail_waiting(why);
-    // Answers that still arrive are dropped.
-    for (size_t slot = 0; slot < slots_.size(); ++slot) {
-      if (slots_[slot]) finish(*slots_[slot], why);
-    }
-    if (connection_) end_gently(*connection_, why);
-  }
+  cancel_calls();
   if (tasks_) co_await tasks_->stop();
 }
 
@@ -293,48 +310,6 @@ void ClientCore::abandon() {
     finish(*slots_[slot], why);
   }
   if (timer_ != 0) world_.clock().cancel(std::exchange(timer_, 0));
-}
-
-// ---- RpcClient
-
-RpcClient::RpcClient(World& world, Address address, RpcClientOptions options)
-    : core_(std::make_shared<ClientCore>(world, std::move(address), std::move(options))) {}
-
-RpcClient::~RpcClient() {
-  core_->abandon();
-}
-
-Task<Result<RpcMessage>> RpcClient::call(MethodId method, RpcMessage request, CallOptions options) {
-  PendingCall call(core_, method, std::move(request), options);
-  call.core->submit(call);
-  co_await call;
-  co_return std::move(*call.result);
-}
-
-void RpcClient::post(MethodId method, RpcMessage request) {
-  core_->post(method, std::move(request));
-}
-
-const Address& RpcClient::address() const {
-  return core_->address();
-}
-bool RpcClient::connected() const {
-  return core_->connected();
-}
-void RpcClient::set_cluster(ClusterId cluster) {
-  core_->set_cluster(cluster);
-}
-void RpcClient::on_disconnect(std::function<void()> callback) {
-  core_->on_disconnect(std::move(callback));
-}
-void RpcClient::drop(const std::string& why) {
-  core_->drop(why);
-}
-const Hello* RpcClient::server_hello() const {
-  return core_->server_hello();
-}
-Task<void> RpcClient::stop() {
-  return core_->stop();
 }
 
 }  // namespace cairn

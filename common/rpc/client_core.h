@@ -14,6 +14,7 @@
 #include "common/base/random.h"
 #include "common/rpc/deadline_queue.h"
 #include "common/rpc/frame_reader.h"
+#include "common/rpc/frame_thread.h"
 #include "common/rpc/frame_writer.h"
 #include "common/rpc/rpc.h"
 #include "common/rpc/rpc_metrics.h"
@@ -65,9 +66,13 @@ struct ClientConnection {
         in(world, *stream),
         out(world.executor(), *stream),
         writer_ended(world.executor()) {}
+  Task<Result<Frame>> receive() { return thread ? thread->receive_frame() : in.receive_frame(); }
+  uint64_t received_bytes() const { return thread ? thread->received_bytes() : in.received_bytes(); }
+
   std::unique_ptr<Stream> stream;
   FrameReader in;
   FrameWriter out;
+  std::unique_ptr<FrameThread> thread;  // if not null, it replaces `in`
   Condition writer_ended;
   bool writing = true;
   bool lost = false;
@@ -90,6 +95,12 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   void withdraw(PendingCall& call);
   void post(MethodId method, RpcMessage request);
 
+  // Connects now, unless the last attempt has just failed.
+  void connect();
+  // Cores for the same server that are not connected yet; none after stop().
+  std::vector<std::shared_ptr<ClientCore>> make_lanes() const;
+  // The first part of stop(): all calls fail.
+  void cancel_calls();
   Task<void> stop();
   void drop(const std::string& why);
   // For the destructor of RpcClient if stop() was not called: all calls end immediately.
@@ -97,6 +108,7 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
 
   const Address& address() const { return address_; }
   bool connected() const { return ready_; }
+  Duration round_trip() const { return round_trip_; }  // Duration::max(): unknown
   const Hello* server_hello() const { return server_hello_ ? &*server_hello_ : nullptr; }
   void set_cluster(ClusterId cluster) { options_.hello.cluster = cluster; }
   void on_disconnect(std::function<void()> callback) { disconnected_ = std::move(callback); }
@@ -181,6 +193,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   bool stopping_ = false;
   std::optional<Hello> server_hello_;
   TimePoint no_dial_before_{};
+  Duration round_trip_ = Duration::max();
+  TimePoint used_at_{};  // the last call, except for pings
   Duration pause_ = Duration::zero();
   std::optional<Error> last_dial_error_;
   std::function<void()> disconnected_;

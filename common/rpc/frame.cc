@@ -130,6 +130,7 @@ std::string encode_hello(const Hello& hello) {
   out.u16(hello.protocol_min);
   out.u16(hello.protocol_max);
   out.string(std::string_view(hello.program).substr(0, kMaxProgramBytes));
+  if (hello.bulk) out.u8(1);
   return out.take();
 }
 
@@ -140,6 +141,7 @@ Result<Hello> decode_hello(std::string_view message) {
   hello.protocol_min = in.u16();
   hello.protocol_max = in.u16();
   hello.program = in.string();
+  hello.bulk = in.ok() && !in.at_end() && in.u8() == 1;
   // Later versions may append fields, which are ignored here.
   if (!in.ok() || hello.program.size() > kMaxProgramBytes || hello.protocol_min > hello.protocol_max)
     return Error(ErrorCode::kBadMessage, "malformed hello");

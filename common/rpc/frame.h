@@ -57,6 +57,7 @@ struct Frame {
   FrameHeader header;
   std::string message;
   Buffer payload;
+  std::vector<uint32_t> checksums = {};  // as in RpcMessage
 };
 
 // The encoded header, with its checksum.

@@ -22,8 +22,8 @@ Task<void> FrameReader::wait_for_next_pass() {
   frames_this_pass_ = 0;
   bytes_this_pass_ = 0;
   // A timer instead of post(): the loop runs many posted functions before it polls its descriptors again.
-  Promise<void> next_pass(world_.executor());
-  ScopedTimer timer(world_.clock(), world_.clock().now(), [&next_pass] { next_pass.set({}); });
+  Promise<void> next_pass(executor_);
+  ScopedTimer timer(clock_, clock_.now(), [&next_pass] { next_pass.set({}); });
   (void)co_await next_pass.future();
 }
 

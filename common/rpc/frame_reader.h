@@ -19,7 +19,14 @@ namespace cairn {
 
 class FrameReader {
  public:
-  FrameReader(World& world, Stream& stream) : world_(world), stream_(stream) {}
+  FrameReader(World& world, Stream& stream) : executor_(world.executor()), clock_(world.clock()), stream_(stream) {}
+  // Continues on another loop where `before` has stopped.
+  FrameReader(Executor& executor, Clock& clock, Stream& stream, FrameReader&& before)
+      : executor_(executor),
+        clock_(clock),
+        stream_(stream),
+        buffer_(std::move(before.buffer_)),
+        received_bytes_(before.received_bytes_) {}
 
   // Returns kUnavailable at the end of the stream, and says in the context if this is inside a frame.
   Task<Result<Frame>> receive_frame();
@@ -44,7 +51,8 @@ class FrameReader {
   Task<Result<void>> receive_more();
   Task<Result<void>> receive_all(std::span<std::byte> out);
 
-  World& world_;
+  Executor& executor_;
+  Clock& clock_;
   Stream& stream_;
   FrameBuffer buffer_;
   uint32_t frames_this_pass_ = 0;

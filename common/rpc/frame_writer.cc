@@ -78,7 +78,11 @@ Task<Result<void>> FrameWriter::run() {
   for (;;) {
     if (closed_) co_return Error(ErrorCode::kCancelled);
     if (gathering_.pieces.empty()) {
-      if (finishing_) co_return Result<void>();
+      if (finishing_) {
+        Result<void> sent;
+        if (sink_) sent = co_await sink_({});
+        co_return sent;
+      }
       Sleep sleep(sleeper_);
       co_await sleep;
       woken_ = false;
@@ -108,7 +112,7 @@ Task<Result<void>> FrameWriter::write_batch() {
       spans_.emplace_back(static_cast<const std::byte*>(data), piece.size);
       bytes += piece.size;
     }
-    Result<void> written = co_await stream_.write(spans_);
+    Result<void> written = co_await write_spans(first);
     if (!written) co_return written;
     for (size_t i = first; i < next; ++i) {
       writing_.pieces[i].payload = Buffer();
@@ -119,6 +123,18 @@ Task<Result<void>> FrameWriter::write_batch() {
     if (closed_) co_return Error(ErrorCode::kCancelled);
   }
   co_return Result<void>();
+}
+
+// The sink may keep the bytes, so it gets copies of headers and messages.
+Task<Result<void>> FrameWriter::write_spans(size_t first_piece) {
+  if (!sink_) return stream_.write(spans_);
+  Payload bytes;
+  bytes.reserve(spans_.size());
+  for (size_t i = 0; i < spans_.size(); ++i) {
+    Buffer& payload = writing_.pieces[first_piece + i].payload;
+    bytes.push_back(payload.empty() ? Buffer::copy_of(spans_[i]) : std::move(payload));
+  }
+  return sink_(std::move(bytes));
 }
 
 void FrameWriter::finish() {

@@ -40,6 +40,12 @@ class FrameWriter {
   uint64_t pushed_bytes() const { return pushed_bytes_; }
   uint64_t written_bytes() const { return written_bytes_; }
   uint64_t queued_bytes() const { return pushed_bytes_ - written_bytes_; }
+  // Passes all further bytes to `sink` instead of the stream. For an empty payload, it must wait until the earlier ones
+  // are sent. Call this only while is_writing() is false.
+  using Sink = std::function<Task<Result<void>>(Payload)>;
+  void redirect(Sink sink) { sink_ = std::move(sink); }
+  bool is_writing() const { return !writing_.pieces.empty(); }
+
   // Called after each write.
   void on_written(std::function<void()> callback) { on_written_ = std::move(callback); }
 
@@ -64,9 +70,11 @@ class FrameWriter {
   struct Sleep;
   void wake();
   Task<Result<void>> write_batch();
+  Task<Result<void>> write_spans(size_t first_piece);
 
   Executor& executor_;
   Stream& stream_;
+  Sink sink_;
   Batch gathering_;
   Batch writing_;
   std::vector<std::span<const std::byte>> spans_;  // of the current write

@@ -10,8 +10,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 #include "common/base/buffer.h"
 #include "common/base/ids.h"
@@ -38,11 +40,14 @@ struct Hello {
   uint16_t protocol_min = 1;
   uint16_t protocol_max = 1;
   std::string program;  // name and version, for logs
+  bool bulk = false;    // the connection is a lane (CallOptions::lane); servers that have lanes repeat it
 };
 
 struct RpcMessage {
   std::string message;  // encoded by common/proto/codec.h
   Payload payload;
+  // Answers only: the block_checksums() of the payload as it was received, if an I/O thread has computed them.
+  std::vector<uint32_t> checksums = {};
 };
 
 // A request, as its handler receives it.
@@ -53,6 +58,7 @@ struct RpcRequest {
   std::string message;
   Buffer payload;
   std::shared_ptr<class RpcConnection> connection;  // shared: requests may outlive their connection
+  std::vector<uint32_t> checksums = {};             // as in RpcMessage
 };
 
 // The server's end of a connection, as handlers see it. They may store state for a connection by its id().
@@ -108,6 +114,7 @@ struct RpcClientOptions {
   // While calls wait for an answer, the client pings the server at this interval. If nothing arrives for three
   // intervals, the connection is lost, and its calls fail with kUnavailable. 0: no pings.
   Duration keep_alive = std::chrono::milliseconds(500);
+  uint32_t lanes = 4;  // see CallOptions::lane
 };
 
 // Calls one server. It connects for the first call, and again after a failure. When a connection breaks, its calls fail
@@ -125,8 +132,16 @@ class RpcClient {
     uint64_t trace_id = 0;
     // The maximum size of the answer's payload, if known, so that the server reserves memory.
     uint32_t answer_bytes_hint = 0;
+    // For calls with much data. They use one of several further connections, chosen by this number, which I/O threads
+    // serve on both sides. A lane connects when it is first used, and closes after a minute without calls. If the
+    // server refuses it, the calls use the main connection.
+    std::optional<uint64_t> lane = std::nullopt;
+    // False: do not wait while the lane connects, although this call may then overtake others in it.
+    bool in_order = true;
   };
   Task<Result<RpcMessage>> call(MethodId method, RpcMessage request, CallOptions options);
+  // Connects all lanes now, because many calls will follow.
+  void open_lanes();
   // Sends a request that has no answer. It is dropped if the connection fails, or if more than memory_in_flight_bytes
   // are queued. While the client is connecting, up to kPostsWaiting requests are queued.
   static constexpr size_t kPostsWaiting = 64;
@@ -134,11 +149,13 @@ class RpcClient {
 
   const Address& address() const;
   bool connected() const;
+  // The time of the quickest exchange of hellos; zero before the first one.
+  Duration round_trip() const;
   // For later connections.
   void set_cluster(ClusterId cluster);
   // Called when the connection is lost, also if the server has closed it.
   void on_disconnect(std::function<void()> callback);
-  // Closes the connection. Its calls fail immediately with kUnavailable, and the next call connects again.
+  // Closes all connections. Their calls fail immediately with kUnavailable, and the next call connects again.
   void drop(const std::string& why);
   // Null before the first connection.
   const Hello* server_hello() const;
@@ -147,7 +164,10 @@ class RpcClient {
   Task<void> stop();
 
  private:
-  std::shared_ptr<class ClientCore> core_;  // shared with the calls in progress
+  const std::vector<std::shared_ptr<class ClientCore>>& lanes();
+
+  std::shared_ptr<ClientCore> core_;                // shared with the calls in progress
+  std::vector<std::shared_ptr<ClientCore>> lanes_;  // empty until one is used
 };
 
 }  // namespace cairn

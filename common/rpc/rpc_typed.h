@@ -19,6 +19,7 @@ template <class Reply>
 struct Answer {
   Reply reply;
   Payload payload;
+  std::vector<uint32_t> checksums = {};  // as in RpcMessage
 };
 
 // Returns kBadMessage if the answer cannot be decoded, and otherwise the same errors as RpcClient::call(). The client
@@ -32,7 +33,7 @@ Task<Result<Answer<typename Method<Request>::Reply>>> typed_call(RpcClient& clie
   if (!answer) co_return answer.error();
   Result<Body> reply = decode<Body>(answer->message);
   if (!reply) co_return reply.error().in("the answer to " + std::string(Method<Request>::kName));
-  co_return Answer<Body>{std::move(*reply), std::move(answer->payload)};
+  co_return Answer<Body>{std::move(*reply), std::move(answer->payload), std::move(answer->checksums)};
 }
 
 // Without a client or name, these requests only list what exists.

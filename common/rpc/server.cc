@@ -97,7 +97,7 @@ struct RpcServer::Impl {
   Task<void> accept(Listener* listener);
   Task<void> serve(ConnectionPtr connection);
   Task<Result<void>> greet(ConnectionPtr connection);
-  Result<void> has_room(const ServerConnection& connection);
+  Result<void> has_room(const ServerConnection& connection, const Hello& hello);
   // Returns the reason why no more requests can be read.
   Task<Error> read_requests(ConnectionPtr connection);
   // A request whose handler is running.
@@ -187,7 +187,7 @@ Task<Result<void>> RpcServer::Impl::greet(ConnectionPtr connection) {
     co_return theirs.error();
   }
   Result<uint16_t> version = agree(options.hello, *theirs);
-  Result<void> room = version ? has_room(*connection) : Result<void>(version.error());
+  Result<void> room = version ? has_room(*connection, *theirs) : Result<void>(version.error());
   if (!room) {
     metrics.refused.add();
     if (!version) log_warning("rpc.refused", "peer={} error={}", connection->peer(), quoted(room.error().message()));
@@ -195,12 +195,17 @@ Task<Result<void>> RpcServer::Impl::greet(ConnectionPtr connection) {
     connection->close_gently(room.error());
     co_return room.error();
   }
-  connection->push(FrameHeader{.kind = FrameKind::kHello}, encode_hello(options.hello));
+  Hello ours = options.hello;
+  ours.bulk = theirs->bulk;
+  connection->push(FrameHeader{.kind = FrameKind::kHello}, encode_hello(ours));
   connection->greeted(std::move(*theirs));
   co_return Result<void>();
 }
 
-Result<void> RpcServer::Impl::has_room(const ServerConnection& connection) {
+Result<void> RpcServer::Impl::has_room(const ServerConnection& connection, const Hello& hello) {
+  // Clients can do without lanes, so the last quarter is for their main connections.
+  if (hello.bulk && greeted >= options.connections_max - options.connections_max / 4)
+    return Error(ErrorCode::kOverload, "the server has too many connections for another lane");
   if (greeted < options.connections_max) return {};
   TimePoint now = world.clock().now();
   if (now >= next_full_warning) {
@@ -238,7 +243,8 @@ Task<Error> RpcServer::Impl::read_requests(ConnectionPtr connection) {
                        .deadline = deadline,
                        .message = std::move(frame->message),
                        .payload = std::move(frame->payload),
-                       .connection = connection};
+                       .connection = connection,
+                       .checksums = std::move(frame->checksums)};
     // The client has given up, so do not execute the request.
     bool overdue = waited && deadline <= world.clock().now();
     auto method = methods.find(header->method);

@@ -75,8 +75,9 @@ void ServerConnection::show_life() {
 // On a slow link, the client's pings wait behind its large requests.
 void ServerConnection::note_received() {
   const TimePoint now = world_.clock().now();
-  if (!silence_) silence_ = Silence{.since = now, .received_bytes = in_.received_bytes()};
-  const bool much = in_.received_bytes() > silence_->received_bytes + kSilentBytesMax;
+  const uint64_t received = thread_ ? thread_->received_bytes() : in_.received_bytes();
+  if (!silence_) silence_ = Silence{.since = now, .received_bytes = received};
+  const bool much = received > silence_->received_bytes + kSilentBytesMax;
   if (much && now >= silence_->since + kSignOfLife) show_life();
 }
 
@@ -108,6 +109,8 @@ Task<void> ServerConnection::write() {
 void ServerConnection::greeted(Hello hello) {
   hello_ = std::move(hello);
   open_ = true;
+  if (hello_.bulk) thread_ = FrameThread::take_over(world_.executor(), *stream_, in_, out_);
+  if (thread_) thread_->on_received([this] { note_received(); });
 }
 
 void ServerConnection::revoked(const Error& why) {
@@ -138,12 +141,14 @@ Task<void> ServerConnection::wait_for_writer() {
   while (writing_)
     co_await writer_ended_.wait();
   stream_.reset();
+  thread_.reset();
 }
 
 void ServerConnection::drop_stream() {
   linger_timer_.reset();
   open_ = false;
   stream_.reset();
+  thread_.reset();
 }
 
 }  // namespace cairn

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/rpc/frame_reader.h"
+#include "common/rpc/frame_thread.h"
 #include "common/rpc/frame_writer.h"
 #include "common/rpc/rpc.h"
 #include "common/runtime/scoped_timer.h"
@@ -35,7 +36,7 @@ class ServerConnection final : public RpcConnection {
 
   // Reads the other side's hello. kTimeout if it does not arrive before `deadline`.
   Task<Result<Hello>> receive_hello(TimePoint deadline);
-  Task<Result<Frame>> receive() { return in_.receive_frame(); }
+  Task<Result<Frame>> receive() { return thread_ ? thread_->receive_frame() : in_.receive_frame(); }
 
   // The memory that a request counts for, until its handler has finished. One more may wait for room.
   static uint64_t charge_of(const FrameHeader& header);
@@ -78,6 +79,7 @@ class ServerConnection final : public RpcConnection {
   std::unique_ptr<Stream> stream_;
   FrameReader in_;
   FrameWriter out_;
+  std::unique_ptr<FrameThread> thread_;  // if not null, it replaces in_
   Condition room_;
   Condition writer_ended_;
   Hello hello_;

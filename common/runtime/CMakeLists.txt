@@ -16,6 +16,7 @@ cairn_library(runtime
     data_place.cc
     disk.cc
     folder_owner.cc
+    io_threads.cc
     notify_ready.cc
     poll_governor.cc
     posix_disk.cc

@@ -47,6 +47,12 @@ class WaitableFd : public std::enable_shared_from_this<WaitableFd> {
     descriptor_.close(ignored);
   }
 
+  // Passes the descriptor to another loop, and closes this object. No coroutine may be waiting here.
+  Result<std::shared_ptr<WaitableFd>> move_to(boost::asio::io_context& io) {
+    closed_ = true;
+    return make(io, descriptor_.release());
+  }
+
   // `co_await fd->ready(For::kRead)` resumes when the descriptor may be readable, or was closed: check closed() first.
   class Ready {
    public:

@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/runtime/asio_loop.h"
 #include "common/runtime/boot_id.h"
+#include "common/runtime/io_threads.h"
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
@@ -104,10 +105,11 @@ class RealWorldImpl final : public RealWorld {
  public:
   explicit RealWorldImpl(LoopOptions options)
       : loop_(options),
+        threads_(options.io_threads),
         random_(make_system_random()),
         boot_id_(read_boot_id(*random_)),
         disk_(make_posix_disk()),
-        plain_(make_tcp_transport(loop_, unix_users_)),
+        plain_(make_tcp_transport(loop_, threads_, unix_users_)),
         signals_(loop_) {
     metrics_.on_collect([this] { show_loop(); });
   }
@@ -157,6 +159,7 @@ class RealWorldImpl final : public RealWorld {
   }
 
   AsioLoop loop_;
+  IoThreads threads_;
   Metrics metrics_;
   std::unique_ptr<Random> random_;
   const std::string boot_id_;

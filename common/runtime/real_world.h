@@ -17,6 +17,7 @@ namespace cairn {
 
 struct LoopOptions {
   Duration poll = Duration::zero();  // zero: never poll
+  size_t io_threads = 0;             // see Stream::move_to_thread()
 };
 
 // Since the start, for benchmarks and metrics.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <sched.h>
 #include <string_view>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -64,6 +65,13 @@ uint64_t usable_memory_bytes() {
 
 uint64_t part_of_memory(uint64_t part, uint64_t least, uint64_t most) {
   return std::clamp(usable_memory_bytes() / part, least, most);
+}
+
+uint32_t default_io_threads() {
+  cpu_set_t cores;
+  // This fails on a machine with more than 1,024 cores.
+  const int count = ::sched_getaffinity(0, sizeof cores, &cores) == 0 ? CPU_COUNT(&cores) : CPU_SETSIZE;
+  return static_cast<uint32_t>(std::clamp(count, 4, 32));
 }
 
 uint64_t usable_files() {

@@ -18,6 +18,10 @@ uint64_t part_of_memory(uint64_t part, uint64_t least, uint64_t most);
 uint64_t group_memory_limit(const std::string& membership = "/proc/self/cgroup",
                             const std::string& root = "/sys/fs/cgroup");
 
+// A default for the number of threads that move file data: one per core that this process may use, from 4 to 32.
+uint32_t default_io_threads();
+inline constexpr uint32_t kIoThreadsMax = 256;
+
 // How many files this process may have open (RLIMIT_NOFILE). Raises the limit first, as far as permitted.
 uint64_t usable_files();
 

@@ -104,18 +104,38 @@ Task<Result<void>> send_all(std::shared_ptr<WaitableFd> socket, Pieces pieces) {
 
 class SocketStream final : public Stream {
  public:
-  SocketStream(std::shared_ptr<WaitableFd> socket, std::string peer)
-      : socket_(std::move(socket)), peer_(std::move(peer)) {}
+  // `threads`: null if the stream cannot be moved.
+  SocketStream(std::shared_ptr<WaitableFd> socket, std::string peer, IoThreads* threads)
+      : socket_(std::move(socket)), peer_(std::move(peer)), threads_(threads) {}
   ~SocketStream() override { close(); }
 
   Task<Result<size_t>> read_some(std::span<std::byte> out) override { return receive(socket_, out); }
   Task<Result<void>> write(Pieces pieces) override { return send_all(socket_, pieces); }
-  void close() override { socket_->close(Error(ErrorCode::kCancelled, "the connection was closed on this side")); }
+  void close() override {
+    auto close_socket = [](WaitableFd& socket) {
+      socket.close(Error(ErrorCode::kCancelled, "the connection was closed on this side"));
+    };
+    close_socket(*socket_);
+    if (!thread_) return;
+    std::exchange(thread_, nullptr)->post([close_socket, moved = std::move(moved_)] { close_socket(*moved); });
+  }
   std::string peer() const override { return peer_; }
+  MovedStream move_to_thread() override {
+    std::shared_ptr<AsioLoop> thread = threads_ && !socket_->closed() ? threads_->take() : nullptr;
+    if (!thread) return {};
+    Result<std::shared_ptr<WaitableFd>> moved = socket_->move_to(thread->io());
+    if (!moved) return {};  // the connection is closed
+    thread_ = std::move(thread);
+    moved_ = std::move(*moved);
+    return {std::make_unique<SocketStream>(moved_, peer_, nullptr), thread_.get(), thread_.get()};
+  }
 
  private:
   std::shared_ptr<WaitableFd> socket_;
   std::string peer_;
+  IoThreads* threads_;
+  std::shared_ptr<AsioLoop> thread_;   // that the connection was moved to
+  std::shared_ptr<WaitableFd> moved_;  // only for that thread
 };
 
 // ---- Listener
@@ -137,8 +157,8 @@ bool may_come_in(int fd, const UnixUsers& users, const Address& listening) {
   return false;
 }
 
-Task<Result<std::unique_ptr<Stream>>> accept_one(AsioLoop* loop, std::shared_ptr<WaitableFd> socket, Address listening,
-                                                 std::shared_ptr<const UnixUsers> unix_users) {
+Task<Result<std::unique_ptr<Stream>>> accept_one(AsioLoop* loop, IoThreads* threads, std::shared_ptr<WaitableFd> socket,
+                                                 Address listening, std::shared_ptr<const UnixUsers> unix_users) {
   while (true) {
     if (socket->closed()) co_return socket->reason();
     SocketAddress from;
@@ -153,7 +173,7 @@ Task<Result<std::unique_ptr<Stream>>> accept_one(AsioLoop* loop, std::shared_ptr
       tune(fd, from.family());
       Result<std::shared_ptr<WaitableFd>> accepted = WaitableFd::make(loop->io(), fd);
       if (!accepted) continue;
-      co_return std::make_unique<SocketStream>(std::move(*accepted), peer_name(from, listening));
+      co_return std::make_unique<SocketStream>(std::move(*accepted), peer_name(from, listening), threads);
     }
     if (errno == EAGAIN || errno == EWOULDBLOCK) {
       co_await socket->ready(For::kRead);
@@ -172,13 +192,17 @@ Task<Result<std::unique_ptr<Stream>>> accept_one(AsioLoop* loop, std::shared_ptr
 
 class SocketListener final : public Listener {
  public:
-  SocketListener(AsioLoop& loop, std::shared_ptr<WaitableFd> socket, Address address,
+  SocketListener(AsioLoop& loop, IoThreads& threads, std::shared_ptr<WaitableFd> socket, Address address,
                  std::shared_ptr<const UnixUsers> unix_users)
-      : loop_(loop), socket_(std::move(socket)), address_(std::move(address)), unix_users_(std::move(unix_users)) {}
+      : loop_(loop),
+        threads_(threads),
+        socket_(std::move(socket)),
+        address_(std::move(address)),
+        unix_users_(std::move(unix_users)) {}
   ~SocketListener() override { close(); }
 
   Task<Result<std::unique_ptr<Stream>>> accept() override {
-    return accept_one(&loop_, socket_, address_, unix_users_);
+    return accept_one(&loop_, &threads_, socket_, address_, unix_users_);
   }
   void close() override {
     if (socket_->closed()) return;
@@ -189,6 +213,7 @@ class SocketListener final : public Listener {
 
  private:
   AsioLoop& loop_;
+  IoThreads& threads_;
   std::shared_ptr<WaitableFd> socket_;
   Address address_;
   std::shared_ptr<const UnixUsers> unix_users_;  // shared, because it may be set after listeners exist
@@ -220,8 +245,8 @@ Error listen_error(const Address& address, int error_number) {
 
 class TcpTransport final : public Transport {
  public:
-  TcpTransport(AsioLoop& loop, std::shared_ptr<const UnixUsers> unix_users)
-      : loop_(loop), resolver_(loop), unix_users_(std::move(unix_users)) {}
+  TcpTransport(AsioLoop& loop, IoThreads& threads, std::shared_ptr<const UnixUsers> unix_users)
+      : loop_(loop), threads_(threads), resolver_(loop), unix_users_(std::move(unix_users)) {}
 
   Task<Result<std::unique_ptr<Stream>>> connect(Address address, TimePoint deadline) override;
   Result<std::unique_ptr<Listener>> listen(const Address& address) override;
@@ -230,6 +255,7 @@ class TcpTransport final : public Transport {
   Task<Result<std::shared_ptr<WaitableFd>>> dial(SocketAddress to, std::string name, TimePoint deadline);
 
   AsioLoop& loop_;
+  IoThreads& threads_;
   Resolver resolver_;
   std::shared_ptr<const UnixUsers> unix_users_;
 };
@@ -276,7 +302,7 @@ Task<Result<std::unique_ptr<Stream>>> TcpTransport::connect(Address address, Tim
   for (const SocketAddress& one : *found) {
     if (loop_.now() >= deadline) co_return Error(ErrorCode::kTimeout, "connecting to " + name);
     Result<std::shared_ptr<WaitableFd>> socket = co_await dial(one, name, deadline);
-    if (socket) co_return std::make_unique<SocketStream>(std::move(*socket), name);
+    if (socket) co_return std::make_unique<SocketStream>(std::move(*socket), name, &threads_);
     last = socket.error();
     if (last.code == ErrorCode::kTimeout) break;
   }
@@ -311,13 +337,14 @@ Result<std::unique_ptr<Listener>> TcpTransport::listen(const Address& address) {
     }
   }
   if (::listen(fd, SOMAXCONN) != 0) return listen_error(address, errno);
-  return std::make_unique<SocketListener>(loop_, std::move(*socket), std::move(bound), unix_users_);
+  return std::make_unique<SocketListener>(loop_, threads_, std::move(*socket), std::move(bound), unix_users_);
 }
 
 }  // namespace
 
-std::unique_ptr<Transport> make_tcp_transport(AsioLoop& loop, std::shared_ptr<const UnixUsers> unix_users) {
-  return std::make_unique<TcpTransport>(loop, std::move(unix_users));
+std::unique_ptr<Transport> make_tcp_transport(AsioLoop& loop, IoThreads& threads,
+                                              std::shared_ptr<const UnixUsers> unix_users) {
+  return std::make_unique<TcpTransport>(loop, threads, std::move(unix_users));
 }
 
 }  // namespace cairn

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/runtime/asio_loop.h"
+#include "common/runtime/io_threads.h"
 #include "common/runtime/transport.h"
 
 namespace cairn {
@@ -16,7 +17,8 @@ struct UnixUsers {
   std::vector<uint32_t> allowed;
 };
 
-// The loop must outlive the transport, its streams and its listeners.
-std::unique_ptr<Transport> make_tcp_transport(AsioLoop& loop, std::shared_ptr<const UnixUsers> unix_users);
+// The loop and the threads must outlive the transport, its streams and its listeners.
+std::unique_ptr<Transport> make_tcp_transport(AsioLoop& loop, IoThreads& threads,
+                                              std::shared_ptr<const UnixUsers> unix_users);
 
 }  // namespace cairn

@@ -11,6 +11,7 @@
 
 #include "common/base/result.h"
 #include "common/runtime/clock.h"
+#include "common/runtime/executor.h"
 #include "common/runtime/peer_identity.h"
 #include "common/runtime/task.h"
 
@@ -32,6 +33,15 @@ std::string to_string(const Address& address);
 inline std::string short_address(const std::string& text) {
   return text.starts_with("tcp:") ? text.substr(4) : text;
 }
+
+class Stream;
+
+// A connection that only an I/O thread may use and destroy from now on.
+struct MovedStream {
+  std::unique_ptr<Stream> stream;  // null: it was not moved
+  Executor* executor = nullptr;    // of that thread
+  Clock* clock = nullptr;
+};
 
 // One connection. It allows one read and one write at a time. close() ends both immediately, with kCancelled or
 // kUnavailable. The destructor closes the connection.
@@ -61,6 +71,9 @@ class Stream {
   // requires. kUnauthorized: the other side would be refused now. kAgain: this side has a new certificate, so a new
   // connection should replace this one. Without a callback, the stream is closed.
   virtual void on_revoked(std::function<void(const Error&)> /*callback*/) {}
+  // Moves the connection to an I/O thread, if the program has any. No read or write may be under way. Afterwards this
+  // object can do everything except read and write.
+  virtual MovedStream move_to_thread() { return {}; }
 };
 
 class Listener {

@@ -33,6 +33,7 @@ class OpenPeers::Peer final : public Stream {
   void close() override { stream_->close(); }
   std::string peer() const override { return stream_->peer(); }
   const PeerIdentity* identity() const override { return stream_->identity(); }
+  MovedStream move_to_thread() override { return stream_->move_to_thread(); }
   void on_revoked(std::function<void(const Error&)> callback) override { revoked_ = std::move(callback); }
 
   // Returns whether the certificate was verified, which takes time.

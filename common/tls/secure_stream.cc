@@ -98,20 +98,30 @@ Task<Result<void>> write_all(SecuredPtr secured, Pieces pieces) {
 
 class SecureStream final : public Stream {
  public:
-  explicit SecureStream(SecuredPtr secured) : secured_(std::move(secured)) {}
+  explicit SecureStream(SecuredPtr secured)
+      : secured_(std::move(secured)), plain_(secured_->plain), identity_(secured_->session.identity()) {}
   ~SecureStream() override { close(); }
 
   Task<Result<size_t>> read_some(std::span<std::byte> out) override { return read_decrypted(secured_, out); }
   Task<Result<void>> write(Pieces pieces) override { return write_all(secured_, pieces); }
   void close() override {
-    secured_->closed = true;
-    secured_->plain->close();
+    if (secured_) secured_->closed = true;
+    plain_->close();
   }
-  std::string peer() const override { return secured_->plain->peer(); }
-  const PeerIdentity* identity() const override { return &secured_->session.identity(); }
+  std::string peer() const override { return plain_->peer(); }
+  const PeerIdentity* identity() const override { return &identity_; }
+  MovedStream move_to_thread() override {
+    MovedStream moved = plain_->move_to_thread();
+    if (!moved.stream) return moved;
+    secured_->plain = std::move(moved.stream);
+    moved.stream = std::make_unique<SecureStream>(std::move(secured_));
+    return moved;
+  }
 
  private:
-  SecuredPtr secured_;
+  SecuredPtr secured_;  // null after move_to_thread()
+  std::shared_ptr<Stream> plain_;
+  PeerIdentity identity_;
 };
 
 Task<Result<void>> shake_hands(SecuredPtr secured) {

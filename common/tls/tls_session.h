@@ -1,5 +1,5 @@
 // TlsSession: TLS 1.3 with certificates on both sides, without I/O. The owner passes in received bytes and sends the
-// output. Internal to common/tls. Loop thread only.
+// output. Internal to common/tls. For one thread at a time.
 //
 //   received bytes -> input_space(), received() -> handshake(), read()
 //   write()        -> output(), which the owner sends and empties
