@@ -41,6 +41,7 @@ struct Settings {
   TlsSettings tls;
   uint64_t inline_limit_bytes = StoreOptions{}.inline_limit_bytes;
   Duration poll = Duration::zero();
+  int64_t threads = 0;
   std::string log_level = "info";
   std::string log_file;
 };
@@ -62,6 +63,8 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.text("chunkserver.http", &s.http_listen, {}, "Address for /metrics and /health; empty: off.");
   scheme.duration("chunkserver.poll", &s.poll, {.max = std::chrono::milliseconds(10)},
                   "How long the event loop polls for more work before it sleeps.");
+  scheme.integer("chunkserver.threads", &s.threads, {.max = kIoThreadsMax},
+                 "Threads that send, receive and encrypt file data; 0: one per core, from 4 to 32.");
   scheme.section("store", "Storage of the chunks.");
   scheme.list("store.directories", &s.server.folders, {.required = true, .example = {"/var/lib/cairn/chunks"}},
               "Data directories, one per disk.");
@@ -239,7 +242,8 @@ int run_chunkserver_program(int argc, char** argv) {
   settings.server.program = std::string(kProgram) + " " + std::string(version());
   settings.server.connections_max = static_cast<uint32_t>(usable_files() / 2);  // the rest is for the store's files
   start_logging(kProgram, log_level_of(settings.log_level), settings.log_file);
-  std::unique_ptr<RealWorld> world = RealWorld::make({.poll = settings.poll});
+  const size_t threads = settings.threads > 0 ? static_cast<size_t>(settings.threads) : default_io_threads();
+  std::unique_ptr<RealWorld> world = RealWorld::make({.poll = settings.poll, .io_threads = threads});
   RealWorld& real = *world;
   set_build_info(real.metrics(), settings.server.program);
   std::vector<std::string> folders;

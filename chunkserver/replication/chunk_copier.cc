@@ -248,6 +248,7 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
   TransferWindow::Ticket ticket = co_await window_.enter(piece.length);
   RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
   options.answer_bytes_hint = piece.length;
+  options.lane = order.chunk.value;
   auto answer = co_await typed_call(**client, std::move(request), options);
   ticket.end(answer.has_value());
   if (!answer) co_return answer.error();

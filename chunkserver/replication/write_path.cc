@@ -105,7 +105,7 @@ Result<void> WritePath::check_files(const WriteFilesRequest& request, const Buff
 }
 
 Task<Result<ChunkWriteReply>> WritePath::write(ChunkWriteRequest request, Buffer payload, TimePoint deadline,
-                                               uint64_t trace_id) {
+                                               uint64_t trace_id, bool verified) {
   Result<void> ready = co_await access_.wait_ready(deadline);
   if (!ready) co_return ready.error();
   Result<Capability> allowed =
@@ -114,7 +114,7 @@ Task<Result<ChunkWriteReply>> WritePath::write(ChunkWriteRequest request, Buffer
   Result<void> sound = check(request, payload.size());
   if (!sound) co_return sound.error();
   ChunkWriteManyRequest one{.common = std::move(request), .ranges = {}};
-  ChunkWriteReply reply = co_await pass_on_and_store(std::move(one), std::move(payload), deadline, trace_id);
+  ChunkWriteReply reply = co_await pass_on_and_store(std::move(one), std::move(payload), deadline, trace_id, verified);
   co_return reply;
 }
 
@@ -186,7 +186,7 @@ Task<void> WritePath::store_file(std::vector<ChunkWrite> write, TimePoint deadli
 }
 
 Task<ChunkWriteReply> WritePath::pass_on_and_store(ChunkWriteManyRequest request, Buffer payload, TimePoint deadline,
-                                                   uint64_t trace_id) {
+                                                   uint64_t trace_id, bool verified) {
   // Forward before anything is awaited, so that writes keep their order.
   Promise<Acks> forwarded(world_.executor());
   Future<Acks> behind = forwarded.future();
@@ -198,6 +198,7 @@ Task<ChunkWriteReply> WritePath::pass_on_and_store(ChunkWriteManyRequest request
   TimePoint store_deadline = now + (deadline - now) * kStorePercent / 100;
   bool sync = request.common.sync;
   std::vector<ChunkWrite> writes = writes_of(std::move(request), std::move(payload));
+  writes.front().verified = verified;
   ReplicaAck own = co_await store(std::move(writes), sync, store_deadline);
   bool corrupt = own.error == static_cast<uint16_t>(ErrorCode::kCorrupt);
   ChunkWriteReply reply;
@@ -235,8 +236,10 @@ Task<void> WritePath::forward(ChunkWriteManyRequest request, Buffer payload, Tim
     give_up(client.error());
     co_return;
   }
+  (*client)->open_lanes();  // for the next chunks
   TimePoint now = world_.clock().now();
-  RpcClient::CallOptions options{.deadline = now + (deadline - now) * kForwardPercent / 100, .trace_id = trace_id};
+  RpcClient::CallOptions options{
+      .deadline = now + (deadline - now) * kForwardPercent / 100, .trace_id = trace_id, .lane = chunk.value};
   forwarded_bytes_.add(static_cast<double>(payload.size()));
   Payload bytes;
   if (!payload.empty()) bytes.push_back(std::move(payload));

@@ -40,8 +40,9 @@ class WritePath {
             ReplicaIdentity self);
 
   // Returns acknowledgements, this replica's first. Fails only if the request itself is invalid: kInvalid,
-  // kUnauthorized, kOverload (starting).
-  Task<Result<ChunkWriteReply>> write(ChunkWriteRequest request, Buffer payload, TimePoint deadline, uint64_t trace_id);
+  // kUnauthorized, kOverload (starting). `verified`: as in ChunkWrite.
+  Task<Result<ChunkWriteReply>> write(ChunkWriteRequest request, Buffer payload, TimePoint deadline, uint64_t trace_id,
+                                      bool verified = false);
   // Several writes to one chunk, in order. If one is refused, those before it are still accepted.
   Task<Result<ChunkWriteReply>> write_many(ChunkWriteManyRequest request, Buffer payload, TimePoint deadline,
                                            uint64_t trace_id);
@@ -60,7 +61,7 @@ class WritePath {
   static Result<void> check_files(const WriteFilesRequest& request, const Buffer& payload);
   // For a checked request. Without ranges, it is a single write, described by `common`.
   Task<ChunkWriteReply> pass_on_and_store(ChunkWriteManyRequest request, Buffer payload, TimePoint deadline,
-                                          uint64_t trace_id);
+                                          uint64_t trace_id, bool verified = false);
   Task<void> forward(ChunkWriteManyRequest request, Buffer payload, TimePoint deadline, uint64_t trace_id,
                      Promise<Acks> done);
   static std::vector<ChunkWrite> writes_of(ChunkWriteManyRequest request, Buffer payload);

@@ -56,7 +56,11 @@ Task<Reply> ChunkService::timed(Task<Reply> work, uint64_t bytes) {
 
 Task<Result<ChunkWriteReply>> ChunkService::write(ChunkWriteRequest request, RpcRequest raw) {
   const uint64_t bytes = raw.payload.size();
-  return timed(parts_.writes.write(std::move(request), std::move(raw.payload), raw.deadline, raw.trace_id), bytes);
+  // The blocks of the payload are those of the chunk only if the write begins with one.
+  const bool verified =
+      request.offset % kBlockSizeBytes == 0 && !raw.checksums.empty() && raw.checksums == request.checksums;
+  return timed(parts_.writes.write(std::move(request), std::move(raw.payload), raw.deadline, raw.trace_id, verified),
+               bytes);
 }
 
 Task<Result<ChunkWriteReply>> ChunkService::write_many(ChunkWriteManyRequest request, RpcRequest raw) {

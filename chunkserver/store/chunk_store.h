@@ -85,6 +85,7 @@ struct ChunkWrite {
   Buffer data;                      // page-aligned memory saves a copy if the offset is a multiple of 4096
   std::vector<uint32_t> checksums;  // as ChunkWriteRequest::checksums; verified before the write is accepted (kCorrupt)
   OwnerHint owner;
+  bool verified = false;  // the caller has compared `checksums` with `data`
 };
 struct WriteResult {
   uint64_t sequence = 0;         // all writes up to it are accepted

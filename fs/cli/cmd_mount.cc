@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/version.h"
+#include "common/runtime/resource_limits.h"
 #include "fs/admin/cluster/masters.h"
 #include "fs/admin/mounts/mount_namespace.h"
 #include "fs/admin/mounts/unmount.h"
@@ -70,6 +71,7 @@ int mount(const MountArguments& arguments) {
   options.client.host = host_name();
   options.client.cache_entries = default_cache_entries();
   options.client.write_buffer_bytes = default_write_buffer_bytes();
+  options.client.threads = default_io_threads();
   options.client.program = "cairn mount " + std::string(version());
   options.client.access_times = AccessTimeRule::kRelative;
   options.client.names_local = true;

@@ -60,11 +60,23 @@ bool is_without_effect(std::string_view option) {
          std::ranges::find(kWithoutEffect, option) != kWithoutEffect.end();
 }
 
+Error bad_option(std::string_view option, std::string_view remedy) {
+  return Error(ErrorCode::kInvalid, fmt::format("mount option '{}': {}", option, remedy));
+}
+
+// Parses an option "name=SIZE".
+Result<uint64_t> bytes_of(std::string_view option, uint64_t least, uint64_t most = UINT64_MAX) {
+  Result<uint64_t> bytes = parse_typed_bytes(option.substr(option.find('=') + 1));
+  if (!bytes || (*bytes == 0 && least > 0)) return bad_option(option, "use a size such as 256MiB");
+  if (*bytes < least) return bad_option(option, "use at least " + format_size(least));
+  if (*bytes > most) return bad_option(option, "use at most " + format_size(most));
+  return bytes;
+}
+
 // Parses an option "name=SECONDS".
 Result<Duration> seconds_of(std::string_view option) {
   const uint32_t seconds = parse_decimal<uint32_t>(option.substr(option.find('=') + 1)).value_or(0);
-  if (seconds < 1 || seconds > 86'400)
-    return Error(ErrorCode::kInvalid, "mount option '" + std::string(option) + "': use 1 to 86400 seconds");
+  if (seconds < 1 || seconds > 86'400) return bad_option(option, "use 1 to 86400 seconds");
   return std::chrono::seconds(seconds);
 }
 
@@ -102,10 +114,13 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     if (!seconds) return seconds.error();
     (option.starts_with("mount") ? mount.client.connect_timeout : mount.client.request_timeout) = *seconds;
   } else if (option.starts_with("cache=")) {
-    Result<uint64_t> bytes = parse_typed_bytes(option.substr(option.find('=') + 1));
-    if (!bytes || *bytes == 0)
-      return Error(ErrorCode::kInvalid, "mount option '" + std::string(option) + "': use a size such as 256MiB");
+    Result<uint64_t> bytes = bytes_of(option, 1);
+    if (!bytes) return bytes.error();
     mount.client.cache_entries = cache_entries_for(*bytes);
+  } else if (option.starts_with("threads=")) {
+    mount.client.threads = parse_decimal<uint32_t>(option.substr(8)).value_or(0);
+    if (mount.client.threads < 1 || mount.client.threads > kIoThreadsMax)
+      return bad_option(option, fmt::format("use 1 to {}", kIoThreadsMax));
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {
     mount.client.names_local = option == "names=local";
   } else if (option == "restart" || option == "norestart") {

@@ -8,6 +8,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kTidyPeriod = std::chrono::milliseconds(500);
+constexpr uint32_t kLanesMax = 8;                                // together they fill 100 Gbit/s to one chunkserver
 constexpr Duration kSyncAgain = std::chrono::milliseconds(500);  // between two attempts of close() to sync
 
 ClientOptions with_memory(ClientOptions options) {
@@ -34,7 +35,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       gate(world),
       escrow(world, master, leases, gate),
       locks(world, master, leases, options.request_timeout),
-      servers(world, Hello{.cluster = {}, .program = options.program}),
+      servers(world, Hello{.cluster = {}, .program = options.program}, std::min(options.threads, kLanesMax)),
       replicas(world, master, servers),
       grants(world, master, servers),
       access_times(world, master, inodes, options),

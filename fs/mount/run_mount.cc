@@ -136,7 +136,7 @@ Result<std::shared_ptr<Credentials>> secure(RealWorld& world, const MountOptions
 }
 
 int serve(MountOptions options, GuardianLink& guardian, Readiness& readiness) {
-  std::unique_ptr<RealWorld> world = RealWorld::make({.poll = options.poll});
+  std::unique_ptr<RealWorld> world = RealWorld::make({.poll = options.poll, .io_threads = options.client.threads});
   set_build_info(world->metrics(), options.client.program);
   Result<std::shared_ptr<Credentials>> secured = secure(*world, options);
   if (!secured) {

@@ -44,6 +44,7 @@ Result<void> check_write(const ChunkWrite& write) {
   uint32_t first = write.offset / kBlockSizeBytes;
   uint32_t last = (write.offset + write.length - 1) / kBlockSizeBytes;
   if (write.checksums.size() != last - first + 1) return Error(ErrorCode::kInvalid, "each block needs one checksum");
+  if (write.verified) return {};
   size_t at = 0;
   for (uint32_t block = first; block <= last; ++block) {
     const BlockPatch cover = cover_of(block, write.offset, write.offset + write.length);

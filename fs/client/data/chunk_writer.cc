@@ -178,11 +178,16 @@ Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ti
   const Chain chain = this->chain();
   const uint64_t bytes = writes_.bytes_of(writes);
   const Route route = route_for(bytes);
-  const uint64_t chained = route == Route::kChain && bytes > kSmallTransferBytes ? 1 : 0;
+  const uint64_t large = bytes > kSmallTransferBytes ? 1 : 0;
+  const uint64_t chained = route == Route::kChain ? large : 0;
   if (route == Route::kTrial && !ticket.began_alone()) servers_.cancel_trial();
   ++sending_;
+  large_ += large;
   chained_ += chained;
-  Answers answers = co_await deliver(message_for(writes), route);
+  Message message = message_for(writes);
+  message.in_lane = large_ > 0;  // a small message must not overtake large ones
+  Answers answers = co_await deliver(std::move(message), route);
+  large_ -= large;
   chained_ -= chained;
   ticket.end(!answers.acks.empty());
   const bool hangs = route == Route::kChain && answers.acks.empty() && answers.failed.empty() && servers_.in_doubt();
@@ -257,6 +262,7 @@ Task<void> ChunkWriter::ask_to_write(ReplicaAddress replica, Message message, Pr
   auto answered = std::make_shared<Promise<ChunkWriteReply>>(std::move(done));
   TimePoint asked = behind.empty() ? servers_.asks(replica) : servers_.asks_row(replica, answered);
   RpcClient::CallOptions options{.deadline = asked + kChunkWriteDeadline};
+  if (message.in_lane) options.lane = message.common.chunk.value;
   // The link may just have become slow. A chain that really hangs is given up much earlier.
   if (!behind.empty())
     options.deadline += time_on_slowest_link(std::min(servers_.writes().in_flight_bytes(), kChunkSizeBytes));

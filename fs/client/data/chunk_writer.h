@@ -106,6 +106,7 @@ class ChunkWriter {
     std::vector<ChunkWriteManyRequest::Range> ranges;  // empty: a single write
     Payload data;
     bool with_others = false;
+    bool in_lane = false;                                // RpcClient::CallOptions::lane
     std::shared_ptr<ChainTrial::Times> times = nullptr;  // for a trial; shared by the requests to all replicas
   };
   // The replicas' answers to one message or sync.
@@ -171,7 +172,8 @@ class ChunkWriter {
   std::map<uint64_t, RetainedWrites::Range> queued_;  // messages to send, by their first write
   bool dequeuing_ = false;                            // send_queued() is running
   uint64_t sending_ = 0;  // messages in flight
-  uint64_t chained_ = 0;  // the large ones among them that go down the chain
+  uint64_t large_ = 0;    // the large ones among them
+  uint64_t chained_ = 0;  // the large ones that go down the chain
   std::map<ServerId, uint64_t> incarnations_;
   std::map<ServerId, uint64_t> synced_by_;  // with the current version
   TimePoint granted_at_{};

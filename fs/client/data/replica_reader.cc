@@ -40,6 +40,7 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   // gets the full time.
   const bool hurries = place.replicas.size() > 1 && !servers_.avoid(replica.address);
   RpcClient::CallOptions options{.deadline = asked + (hurries ? servers_.patience(size) : kChunkReadDeadline)};
+  if (size > kSmallTransferBytes) options.lane = place.chunk.value + offset / kMiB;
   auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
   ticket.end(answer.has_value());
   if (!answer) {
@@ -58,7 +59,8 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   Buffer data = flatten(answer->payload);
   bool shape = reply.length == data.size() && reply.offset <= offset && offset - reply.offset < kBlockSizeBytes;
   if (!shape) co_return Error(ErrorCode::kBadMessage, replica.address + ": the reply is for a different range");
-  if (block_checksums(data.span()) != reply.checksums) {
+  if (answer->checksums.empty()) answer->checksums = block_checksums(data.span());
+  if (answer->checksums != reply.checksums) {
     co_await report_bad(place.chunk, place.version, replica.server);
     co_return Error(ErrorCode::kCorrupt,
                     "chunk " + to_string(place.chunk) + " from " + replica.address + ": wrong checksum");

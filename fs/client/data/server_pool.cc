@@ -81,8 +81,12 @@ struct ServerPool::Server {
   bool takes_many_files = true;  // servers of 0.1.0 do not support this
 };
 
-ServerPool::ServerPool(World& world, Hello hello)
-    : world_(world), hello_(std::move(hello)), writes_(world), reads_(world), tasks_(world.executor(), world.clock()) {}
+ServerPool::ServerPool(World& world, Hello hello, uint32_t lanes)
+    : world_(world),
+      options_{.hello = std::move(hello), .lanes = lanes},
+      writes_(world),
+      reads_(world),
+      tasks_(world.executor(), world.clock()) {}
 
 ServerPool::~ServerPool() = default;
 
@@ -94,14 +98,19 @@ ServerPool::Server& ServerPool::server(const std::string& address) {
     Result<Address> parsed = parse_address(address);
     if (!parsed)
       log_error("client.bad_address", "address={} error={}", quoted(address), quoted(parsed.error().message()));
-    found->client =
-        std::make_unique<RpcClient>(world_, parsed ? *parsed : Address{}, RpcClientOptions{.hello = hello_});
+    found->client = std::make_unique<RpcClient>(world_, parsed ? *parsed : Address{}, options_);
   }
   return *found;
 }
 
 RpcClient& ServerPool::client(const std::string& address) {
   return *server(address).client;
+}
+
+void ServerPool::open_lanes(const std::vector<ReplicaAddress>& replicas) {
+  for (const ReplicaAddress& replica : replicas) {
+    if (!avoid(replica.address)) client(replica.address).open_lanes();
+  }
 }
 
 uint64_t ServerPool::message_bytes() const {

@@ -1,4 +1,4 @@
-// ServerPool: one connection to each chunkserver that this mount uses, and what is known about the servers' health.
+// ServerPool: the connections to each chunkserver that this mount uses, and what is known about the servers' health.
 //
 // Event-loop thread only. Must outlive the readers and writers that use it; stop() closes all connections.
 #pragma once
@@ -30,7 +30,7 @@ inline constexpr uint64_t kSmallTransferBytes = 64 * kKiB;
 
 class ServerPool {
  public:
-  ServerPool(World& world, Hello hello);
+  ServerPool(World& world, Hello hello, uint32_t lanes = RpcClientOptions().lanes);
   ~ServerPool();
 
   RpcClient& client(const std::string& address);
@@ -108,7 +108,7 @@ class ServerPool {
   Duration own_delay() const { return writes_.delay() + reads_.delay(); }
 
   World& world_;
-  Hello hello_;
+  RpcClientOptions options_;
   std::map<std::string, std::unique_ptr<Server>> servers_;
   SlowServers slow_;
   ChainTrial trial_;

@@ -99,6 +99,7 @@ size_t SlotAllocator::segment_with_room(uint8_t kind) {
 
 std::span<std::byte> SlotAllocator::allocate(size_t bytes, Use use) {
   CHECK(bytes <= kSegmentBytes);
+  if (use == Use::kData) free_returned();
   const auto logarithm = static_cast<uint8_t>(std::bit_width(std::max(bytes, kSlotBytesMin) - 1));
   const uint8_t kind = logarithm + (use == Use::kData ? kDataBit : 0);
   const size_t index = segment_with_room(kind);
@@ -122,7 +123,20 @@ void SlotAllocator::free(const std::byte* slot) {
   list(index);
 }
 
+void SlotAllocator::free_later(const std::byte* slot) {
+  const std::scoped_lock lock(returned_mutex_);
+  returned_.push_back(slot);
+}
+
+void SlotAllocator::free_returned() {
+  const std::scoped_lock lock(returned_mutex_);
+  for (const std::byte* slot : returned_)
+    free(slot);
+  returned_.clear();
+}
+
 void SlotAllocator::trim() {
+  free_returned();
   for (std::vector<size_t>& listed : with_room_) {
     std::erase_if(listed, [this](size_t index) {
       Segment& segment = segments_[index];

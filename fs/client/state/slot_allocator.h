@@ -2,12 +2,13 @@
 // slots of one size, either for records or for file data. Only this assignment is stored in the mapping: the next
 // process finds out which slots are in use, and reports them with claim().
 //
-// Event-loop thread only. Owns the mapping.
+// Event-loop thread only, except for free_later(). Owns the mapping.
 #pragma once
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 #include <span>
 #include <vector>
 
@@ -39,6 +40,8 @@ class SlotAllocator {
   // freed.
   std::span<std::byte> allocate(size_t bytes, Use use);
   void free(const std::byte* slot);
+  // Thread-safe: an I/O thread may be the last user of file data.
+  void free_later(const std::byte* slot);
   // Returns the memory of segments that have been empty for some calls to the kernel.
   void trim();
 
@@ -58,6 +61,7 @@ class SlotAllocator {
   static bool is_valid(uint8_t kind);
   size_t offset_of(const std::byte* at) const { return static_cast<size_t>(at - mapping_.data()); }
   void list(size_t index);
+  void free_returned();
   size_t segment_with_room(uint8_t kind);
 
   std::span<std::byte> mapping_;
@@ -65,6 +69,8 @@ class SlotAllocator {
   std::vector<Segment> segments_;  // up to the last one that was ever used
   std::array<std::vector<size_t>, size_t{2} * kDataBit> with_room_;
   std::vector<size_t> unused_;
+  std::mutex returned_mutex_;
+  std::vector<const std::byte*> returned_;  // guarded by returned_mutex_
 };
 
 }  // namespace cairn

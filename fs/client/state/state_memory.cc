@@ -225,7 +225,8 @@ uint64_t StateMemory::next_serial() {
 // ---------------------------------------------------------------- file data
 
 Buffer StateMemory::buffer_of(std::span<std::byte> block) {
-  return Buffer::adopt({block.data(), [slots = slots_](std::byte* memory) { slots->free(memory); }}, block.size());
+  return Buffer::adopt({block.data(), [slots = slots_](std::byte* memory) { slots->free_later(memory); }},
+                       block.size());
 }
 
 Buffer StateMemory::allocate(size_t bytes) {
