@@ -31,6 +31,7 @@ cairn_library(fuse
     page_recalls.cc
     page_traffic.cc
     proc_file.cc
+    read_answers.cc
     removers.cc
     reply.cc
     requests.cc

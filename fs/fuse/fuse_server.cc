@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/fuse/read_answers.h"
 #include "fs/fuse/requests.h"
 
 namespace cairn {
@@ -49,12 +50,13 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
       memory_(options.memory),
       kept_(*memory_, [&file_system](uint64_t request) { return file_system.answering(request); }),
       channel_(kept_, options.features, options.root, options.max_background),
+      read_answers_(std::make_unique<ReadAnswers>(world, kept_, options.threads, options.thread_bytes_min)),
       session_(nullptr, end_session),
       inodes_(world.clock(), options.conflict_time, options.root, options.pages),
       notifier_(world, channel_, inodes_, directories_, std::move(give_up),
                 {.give_up_after = kStepsMax * options.request_timeout + kGiveUpSlack}),
       requests_(std::make_unique<Requests>(world, file_system, channel_, inodes_, directories_, notifier_,
-                                           options.inodes_max, options.listing_entries_max)) {
+                                           *read_answers_, options.inodes_max, options.listing_entries_max)) {
   context_ = {.channel = &channel_, .requests = requests_.get()};
   inodes_.keep_in(*memory_);
   directories_.keep_in(*memory_, inodes_, world.clock().now());
@@ -88,6 +90,7 @@ int FuseServer::device() const {
 
 Result<void> FuseServer::attach(KernelDevice& device, int fd) {
   device_ = &device;
+  read_answers_->attach(device);
   return channel_.attach(session_.get(), fd, device);
 }
 

@@ -21,6 +21,8 @@ struct fuse_session;
 
 namespace cairn {
 
+class ReadAnswers;
+
 class FuseServer {
  public:
   struct Options {
@@ -32,6 +34,8 @@ class FuseServer {
     uint32_t listing_entries_max = kListingEntriesMax;  // per request to the file system
     InodeId root = kRootInode;                          // the directory that is mounted
     KernelPages pages;
+    uint32_t threads = 4;  // see ReadAnswers
+    uint32_t thread_bytes_min = 128 * kKiB;
     std::shared_ptr<StateMemory> memory = std::make_shared<StateMemory>();  // that of the file system
   };
   // Registers with `file_system` to invalidate this kernel's caches. `give_up` is called when a notification is stuck:
@@ -84,6 +88,7 @@ class FuseServer {
   KeptRequests kept_;
   Record init_;
   KernelChannel channel_;
+  std::unique_ptr<ReadAnswers> read_answers_;
   FuseContext context_;
   std::unique_ptr<fuse_session, void (*)(fuse_session*)> session_;
   KernelInodes inodes_;

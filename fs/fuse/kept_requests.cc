@@ -139,6 +139,12 @@ ssize_t KeptRequests::answer(KernelDevice& device, const iovec* pieces, int coun
   return sent;
 }
 
+void KeptRequests::answered_from_thread(KernelDevice& device, uint64_t request) {
+  device.sent_from_thread(request);
+  (void)answering_(request);
+  unanswered_.erase(request);
+}
+
 // ---------------------------------------------------------------- requests of the previous process
 
 void KeptRequests::inherit(KernelDevice& device, Blame blame) {

@@ -1,7 +1,7 @@
 // KeptRequests receives the kernel's requests into the StateMemory, and keeps each one there until it is answered. The
 // kernel waits for the answer even if the process that read the request is dead, so the next process must give it.
 //
-// All answers pass through answer(). It commits the open transaction if and only if the kernel gets the answer.
+// answer() commits the open transaction if and only if the kernel gets the answer.
 //
 // Event-loop thread only.
 #pragma once
@@ -41,6 +41,9 @@ class KeptRequests {
   // Makes this the current request, without keeping it.
   void pretend(std::string_view message);
   ssize_t answer(KernelDevice& device, const iovec* pieces, int count);
+  // For a request that changes nothing, instead of answer(). Its record stays in between.
+  void before_answer_from_thread() { memory_.commit(); }
+  void answered_from_thread(KernelDevice& device, uint64_t request);
 
   // ---- requests of the previous process
   enum class Blame : uint8_t {

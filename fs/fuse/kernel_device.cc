@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <linux/fuse.h>
 #include <sys/uio.h>
+#include <tuple>
 #include <unistd.h>
 #include <utility>
 
@@ -56,6 +57,15 @@ ssize_t DeviceFile::send(const iovec* pieces, int count) {
   watch_.request_answered(static_cast<const fuse_out_header*>(pieces[0].iov_base)->unique);
   ssize_t sent = ::writev(fd_, pieces, count);
   return sent < 0 ? -errno : sent;
+}
+
+// After an error, the kernel no longer waits for the request.
+void DeviceFile::send_from_thread(const iovec* pieces, int count) {
+  std::ignore = ::writev(fd_, pieces, count);
+}
+
+void DeviceFile::sent_from_thread(uint64_t request) {
+  watch_.request_answered(request);
 }
 
 Task<int> DeviceFile::notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) {

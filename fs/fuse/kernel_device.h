@@ -32,6 +32,9 @@ class KernelDevice {
   virtual ssize_t receive(iovec* pieces, int count) = 0;
   // Sends an answer, or a notification that cannot block. Returns its size in bytes, or -errno.
   virtual ssize_t send(const iovec* pieces, int count) = 0;
+  // Sends an answer from a pool's thread. Call sent_from_thread() on the loop afterwards.
+  virtual void send_from_thread(const iovec* pieces, int count) { (void)send(pieces, count); }
+  virtual void sent_from_thread(uint64_t /*request*/) {}
   // Whether the kernel still waits for the answer to a request that a previous process has read. If the caller has got
   // a signal, the kernel sends its INTERRUPT again.
   bool awaits(uint64_t request);
@@ -64,6 +67,8 @@ class DeviceFile final : public KernelDevice {
 
   ssize_t receive(iovec* pieces, int count) override;
   ssize_t send(const iovec* pieces, int count) override;
+  void send_from_thread(const iovec* pieces, int count) override;
+  void sent_from_thread(uint64_t request) override;
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override;
   Task<Result<bool>> has_writable(int thread, uint64_t inode) override;

@@ -33,6 +33,7 @@ PageTraffic::Read::Read(PageTraffic& traffic, ByteRange range)
 PageTraffic::Read::~Read() {
   traffic_.reads_.erase(traffic_.reads_.iterator_to(*this));
   if (traffic_.pass_) traffic_.add(traffic_.answered_, range_);
+  if (answering_) return;
   for (Write& write : traffic_.writes_) {
     // Not merged into one range: the WRITE may hold a page between them.
     if (traffic_.kernel_.whole_pages(write.range_).overlaps(range_)) traffic_.add(write.read_, range_, SIZE_MAX);
@@ -43,11 +44,22 @@ bool PageTraffic::Read::is_old() {
   return std::exchange(old_, false);
 }
 
+bool PageTraffic::Read::may_answer_later() {
+  answering_ = traffic_.writes_.empty();
+  return answering_;
+}
+
 // ---------------------------------------------------------------- WRITEs
 
 PageTraffic::Write::Write(PageTraffic& traffic, ByteRange range, TimePoint now, WriteWay way)
     : traffic_(&traffic), range_(range), began_(now), way_(way) {
   traffic.writes_.push_back(*this);
+  // Other WRITEs come from the kernel's pages, so the answer has arrived there before them.
+  if (way != WriteWay::kDirect) return;
+  for (const Read& read : traffic.reads_) {
+    if (read.answering_ && traffic.kernel_.whole_pages(range).overlaps(read.range_))
+      traffic.add(read_, read.range_, SIZE_MAX);
+  }
 }
 
 std::vector<ByteRange> PageTraffic::Write::read_meanwhile() {

@@ -34,12 +34,16 @@ class PageTraffic {
     // A WRITE of the same pages was answered since the READ began. The data may be older than that WRITE, and must not
     // become the kernel's page: read it again. Returns true once for each such case.
     bool is_old();
+    // Whether the answer may be sent from another thread: no WRITE is under way. If so, direct WRITEs that begin from
+    // now on count these pages as read meanwhile, because is_old() comes too late for them.
+    bool may_answer_later();
 
    private:
     friend class PageTraffic;
     PageTraffic& traffic_;
     const ByteRange range_;  // whole pages
     bool old_ = false;
+    bool answering_ = false;
   };
 
   enum class WriteWay : uint8_t {

@@ -170,6 +170,10 @@ void Reply::give_up() {
   fuse_reply_err(take(), EINTR);
 }
 
+void Reply::leave_to_caller() {
+  fuse_reply_none(take());
+}
+
 fuse_req* Reply::take() {
   CHECK(wanted());  // otherwise it is answered twice
   return std::exchange(what_.request, nullptr);

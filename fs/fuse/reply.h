@@ -74,6 +74,8 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool interrupted() const { return interrupted_; }
   // Answers EINTR. The operation's own answer is ignored then.
   void give_up();
+  // The caller sends the answer itself, without libfuse.
+  void leave_to_caller();
 
   // These return false if the kernel no longer wants the answer. Then undo what was counted or opened for it.
   bool error(int error_number);

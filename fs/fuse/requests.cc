@@ -125,7 +125,8 @@ std::optional<FileLock> posix_lock(const struct flock& asked, const fuse_file_in
 }  // namespace
 
 Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel, KernelInodes& inodes,
-                   OpenDirectories& directories, Notifier& notifier, size_t inodes_max, uint32_t listing_entries_max)
+                   OpenDirectories& directories, Notifier& notifier, ReadAnswers& read_answers, size_t inodes_max,
+                   uint32_t listing_entries_max)
     : world_(world),
       channel_(channel),
       callers_([&channel](int thread, const char* file) { return channel.about(thread, file); }),
@@ -141,6 +142,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .directories = directories,
              .notifier = notifier,
              .answers = answers_,
+             .read_answers = read_answers,
              .privileges = privileges_,
              .callers = callers_,
              .moves = moves_,

@@ -33,7 +33,8 @@ class Requests {
  public:
   // See FuseServer::Options for the limits.
   Requests(World& world, FileSystem& file_system, KernelChannel& channel, KernelInodes& inodes,
-           OpenDirectories& directories, Notifier& notifier, size_t inodes_max, uint32_t listing_entries_max);
+           OpenDirectories& directories, Notifier& notifier, ReadAnswers& read_answers, size_t inodes_max,
+           uint32_t listing_entries_max);
   Requests(const Requests&) = delete;
   Requests& operator=(const Requests&) = delete;
 

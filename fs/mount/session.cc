@@ -58,6 +58,7 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
                .inodes_max = options.client.cache_entries,
                .root = root,
                .pages = kernel_pages(),
+               .threads = options.client.threads,
                .memory = options.client.memory},
               [this] { give_up(); }),
       loop_(watch),

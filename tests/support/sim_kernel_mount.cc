@@ -18,6 +18,7 @@ KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kerne
                .max_background = MountOptions{}.max_background,
                .listing_entries_max = kListingEntries,
                .pages = kernel_pages_of(kSimPageBytes, kernel.settings().epoch ? "7.4" : "6.1"),
+               .thread_bytes_min = 2 * kSimPageBytes,  // so that small files take both ways
                .memory = watchdog ? watchdog->memory() : std::make_shared<StateMemory>()},
               [this] { gave_up_ = true; }) {
   Result<void> opened = server_.open({"cairn", "-o", "max_read=" + std::to_string(kFuseMaxIoBytes)});

@@ -218,7 +218,11 @@ Task<void> release(Mount& mount, Reply reply, InodeId id, uint64_t handle, int f
 Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t offset, uint32_t size, bool direct) {
   if (direct) {
     Result<Payload> data = co_await mount.file_system.read(handle, offset, size);
-    reply.data(data);
+    if (mount.read_answers.suits(data, size)) {
+      co_await mount.read_answers.send(&reply, std::move(*data));
+    } else {
+      reply.data(data);
+    }
     co_return;
   }
   InodeRef inode = mount.inodes.get(id);
@@ -229,6 +233,10 @@ Task<void> read(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_t
   Result<Payload> data = co_await mount.file_system.read(handle, offset, size);
   while (read.is_old())
     data = co_await mount.file_system.read(handle, offset, size);
+  if (mount.read_answers.suits(data, size) && read.may_answer_later()) {
+    co_await mount.read_answers.send(&reply, std::move(*data));
+    co_return;
+  }
   if (data && payload_size(*data) < size) inode->read_ended(offset + payload_size(*data));
   reply.data(data);
 }

@@ -21,6 +21,7 @@
 #include "fs/fuse/notifier.h"
 #include "fs/fuse/open_directory.h"
 #include "fs/fuse/ops/privileges.h"
+#include "fs/fuse/read_answers.h"
 #include "fs/fuse/removers.h"
 #include "fs/fuse/reply.h"
 
@@ -35,6 +36,7 @@ struct Mount {
   OpenDirectories& directories;
   Notifier& notifier;
   Answers& answers;
+  ReadAnswers& read_answers;
   Privileges& privileges;
   const CallerInfo& callers;
   DirectoryMoves& moves;
