@@ -85,7 +85,7 @@ struct LocalFile {
 enum class Counted : uint8_t {
   kNo,
   kOpen,
-  kMaybe,    // open here, and a request that reported this has failed: the close must be reported
+  kMaybe,    // open here, and a request that reports this has no answer: the close must be reported
   kParked,   // deferred close: not open here, but can be opened again without a request
   kWritten,  // like kParked, but only until the next report of closed files
   kClosed,   // not open here, which must still be reported

@@ -93,6 +93,10 @@ void LocalFiles::not_opened(Inode& inode) {
   }
 }
 
+void LocalFiles::report_begins(Inode& inode) {
+  if (inode.counted == Counted::kNo) set_counted(inode, Counted::kMaybe);
+}
+
 void LocalFiles::report_failed(InodeId id) {
   Inode& inode = inodes_.get(id);
   if (!counted_open(inode)) not_opened(inode);

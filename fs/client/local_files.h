@@ -2,8 +2,8 @@
 // deleted file while any mount has it open. So an open must be reported before another mount can remove the last name,
 // and a close only when no program can reach the file.
 //
-// A file that was only read stays open at the masters for a while after its close (deferred close), so that opening it
-// again needs no request. Closes are reported later, many in one message.
+// A mount reads a file under its lease without reporting the open (untold()). If it was reported, the file stays open
+// at the masters for a while after its close (deferred close). Closes are reported later, many in one message.
 //
 // Event-loop thread only. Its tasks run in the client's TaskGroup.
 #pragma once
@@ -55,13 +55,15 @@ class LocalFiles {
     return inode.counted == Counted::kOpen || inode.counted == Counted::kParked || inode.counted == Counted::kWritten;
   }
   void opened(Inode& inode, bool write);  // adds a handle
-  // In use, but not reported to the masters. This is safe under the exclusive lease, which is recalled before another
+  // In use, but not reported to the masters. This is safe under a lease, which is recalled before another
   // mount can remove the last name.
   bool untold(const Inode& inode) const { return in_use(inode) && !counted_open(inode); }
   void closed(Inode& inode, bool write);
   // An open has failed, but the masters may count it, so a close must be reported: now, or after the last handle.
   void not_opened(Inode& inode);
-  // The same for a request that reports an existing open. Does nothing if another request has succeeded.
+  // Call before a request that reports an existing open, so that the close is reported even if this process dies.
+  void report_begins(Inode& inode);
+  // Like not_opened(), for such a request. Does nothing if another request has succeeded.
   void report_failed(InodeId inode);
   // All inodes that may be open here, for the report to a new leader.
   std::vector<InodeId> open_inodes();

@@ -90,6 +90,7 @@ Task<void> RecallHandler::handle(Recall recall) {
 Task<void> RecallHandler::forget_lease(InodeId id) {
   co_await parts_.takeover.wait_for_kernel();
   (void)co_await parts_.journal.wait_told(id, kNever);
+  if (Inode* open = parts_.inodes.find(id); open && parts_.files.untold(*open)) co_await tell_open_(*open);
   co_await parts_.access_times.forget(id);
   co_await parts_.locks.hand_over(id);
   parts_.view.forget(id);

@@ -1,5 +1,5 @@
 // OpenFiles: the inodes that each session has reported as open. The master uses it to keep an open file that loses its
-// last name. A mount need not report a file while it holds its exclusive lease. Opens are not counted: one close()
+// last name. A mount need not report a file while it holds a lease on it. Opens are not counted: one close()
 // undoes all of the session's opens of the inode.
 //
 // Not part of the log: the sessions report their open files to a new leader (reclaim()).

@@ -208,6 +208,7 @@ void LeaseKeeper::lost() {
     inode.recalls->for_nobody = true;
   });
   count_ = exclusive_count_ = 0;
+  reporting_ = false;
   returns_.clear();
   lowering_.clear();
   watched_.clear();
@@ -223,6 +224,7 @@ void LeaseKeeper::lost() {
 std::vector<HeldLease> LeaseKeeper::held() {
   std::vector<HeldLease> all;
   all.reserve(count_);
+  reporting_ = true;
   inodes_.each([this, &all](Inode& inode) {
     HeldState& held = inode.lease;
     // Leases in doubt are left out, because another session may have them by now. told() drops them.
@@ -235,6 +237,7 @@ std::vector<HeldLease> LeaseKeeper::held() {
 }
 
 void LeaseKeeper::told(uint64_t term) {
+  reporting_ = false;
   std::vector<InodeId> unknown;
   inodes_.each([this, term, &unknown](Inode& inode) {
     HeldState& held = inode.lease;

@@ -83,6 +83,8 @@ class MasterLink final : public ChunkMaster {
   void set_own_changes(OwnChanges* changes) { own_changes_ = changes; }
   // Whether this mount may send a journal: all masters support it, and the mount wants it.
   bool takes_journals() const { return keeps_journal() && takes_journals_; }
+  // Whether actor() tells what the masters permit. False if the client's exports map its users in different ways.
+  bool knows_actor() const { return takes_journals_; }
   // How the masters map this mount's users; null: they do not.
   const Actor* actor() const { return actor_ ? &*actor_ : nullptr; }
 

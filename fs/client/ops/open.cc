@@ -27,12 +27,19 @@ Task<void> prefetch_layout(Client& client, InodeId id) {
   co_await client.files.reader(inode).prefetch_layout();
 }
 
+// Whether the client's exports permit reading. The kernel has checked the caller's own permissions.
+bool may_surely_read(const Client& client, const Attributes& file) {
+  const Actor* actor = client.master.actor();
+  return client.master.knows_actor() && (!actor || (file.no_xattrs && actor->may(file, nullptr, kMayRead)));
+}
+
 // Whether the masters need not know that the file is open here. Other mounts cannot remove its last name without a
-// recall of the exclusive lease. And if this mount does, the masters keep the file until the kernel has forgotten it
-// (keepers()).
-bool may_be_untold(const Client& client, const Inode& inode) {
-  return client.view.kernel() && client.journal.usable() && inode.counted == Counted::kNo &&
-         client.leases.may_change(inode);
+// recall of the lease, and this mount reports the open file before it answers one or returns the lease. If this mount
+// removes the name, the masters keep the file until the kernel has forgotten it (keepers()).
+bool may_be_untold(Client& client, const Inode& inode, OpenFlagsFs flags) {
+  if (!client.view.kernel() || inode.counted != Counted::kNo || !client.leases.protects_names(inode)) return false;
+  if (client.journal.usable() && client.leases.may_change(inode)) return true;
+  return !flags.write && !flags.truncate && client.view.known(inode.id()) && may_surely_read(client, inode.attributes);
 }
 
 Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs flags, RequestId request) {
@@ -43,7 +50,7 @@ Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs 
     (void)co_await client.files.writer(inode).take_lease();  // if this fails, the open continues without it
   if (client.files.counted_open(inode) && client.view.known(inode.id())) {
     // The master counts it as open here, and it has not changed: no request is needed.
-  } else if (may_be_untold(client, inode)) {
+  } else if (may_be_untold(client, inode, flags)) {
     (void)client.inodes.file_of(inode);
     co_await client.view.learn_and_forget_pages(inode.attributes);
   } else {
@@ -95,7 +102,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
 }
 
 Task<void> open_early(Client& client, Inode& inode) {
-  if (client.files.counted_open(inode) || may_be_untold(client, inode)) co_return;
+  if (client.files.counted_open(inode) || may_be_untold(client, inode, {.read = true})) co_return;
   Result<void> told;
   {
     const LocalFiles::Opening opening(inode);
@@ -109,6 +116,7 @@ Task<void> open_early(Client& client, Inode& inode) {
 
 Task<void> tell_open(Client& client, Inode& inode) {
   Using use(inode);
+  client.files.report_begins(inode);
   auto reply = co_await client.master.ask(OpenRequest{.inode = inode.id()});
   if (!reply) co_return client.files.report_failed(inode.id());  // the lease then ends with the session
   if (client.files.counted_open(inode)) co_return;

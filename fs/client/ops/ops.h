@@ -64,7 +64,7 @@ Task<Result<void>> remove_xattr(Client& client, RemoveXattrOp op, RequestId requ
 Task<Result<FileSystem::Opened>> open(Client& client, InodeId inode, OpenFlagsFs flags, RequestId request = 0);
 // Prepares an open for reading that is likely to follow, so that it needs no request. Leaves a deferred close.
 Task<void> open_early(Client& client, Inode& inode);
-// Reports to the masters that the inode is open here. Until now, only the exclusive lease has protected its last name.
+// Reports to the masters that the inode is open here. Until now, only the lease has protected its last name.
 Task<void> tell_open(Client& client, Inode& inode);
 Result<HandleId> opened_by_create(Client& client, InodeId inode, OpenFlagsFs flags);
 Task<void> release(Client& client, HandleId handle);
