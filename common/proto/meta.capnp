@@ -366,11 +366,26 @@ struct MutationReply $also("bool repeated = false;") {
 
 # ---------------------------------------------------------------- reads
 
+struct ChunkLocation {
+  # Where one chunk of a file is.
+
+  index @0 :UInt32;               # in the file
+  chunk @1 :UInt64 $as("ChunkId");
+  version @2 :UInt64;             # sent with each read
+  open @3 :Bool;                  # a session may be writing it
+  limit @4 :UInt32 = 0xffffffff;  # bytes from this offset on read as zeros, whatever the chunk contains
+  replicas @5 :List(Types.ReplicaAddress) $itemsMax("kMaxReplicaItems");
+  capability @6 :Data;            # signed by the master, for reading
+  wideIndex @7 :UInt64;           # see types.capnp
+  lineage @8 :UInt64;             # changes with each recovery of the metadata; 0: the chunk's data must not be cached
+}
+
 struct LookupRequest {
   session @0 :UInt64 $as("SessionId");
   parent @1 :UInt64 $as("InodeId");
   name @2 :Data;
   namesSince @3 :UInt64;            # `change` of the parent when the session last knew all its names; 0: never
+  chunks @4 :Bool;                  # asks for `onlyChunk`
 }
 
 struct EntryReply {
@@ -381,6 +396,7 @@ struct EntryReply {
   parentLease @4 :Types.Lease $omitDefault;  # on parent
   namesKnown @5 :Bool;              # `changedNames` contains all names that may have changed since `namesSince`
   changedNames @6 :List(Data) $omitDefault;
+  onlyChunk @7 :ChunkLocation $optional;  # of a file of one sealed chunk, if `lease` is set; null: ask for the layout
 }
 
 struct GetAttributesRequest {
@@ -425,6 +441,7 @@ struct ReadDirectoryRequest {
   cookie @2 :UInt64;              # return entries after this one; 0: from the start
   countMax @3 :UInt32;            # maximum number of entries, at least 1
   plus @4 :Bool;                  # with attributes
+  chunks @5 :Bool;                # with `plus`: asks for `onlyChunk`
 }
 
 struct DirectoryEntry {
@@ -435,6 +452,7 @@ struct DirectoryEntry {
   attributes @4 :Types.Attributes $optional;  # null: not requested, or removed in the meantime
   leased @5 :Bool;                # includes a shared lease on the inode, with the term and sequence of the page's lease
   exclusive @6 :Bool;             # as Lease.exclusive
+  onlyChunk @7 :ChunkLocation $optional;  # as in EntryReply
 }
 
 struct ReadDirectoryReply {
@@ -485,19 +503,6 @@ struct StatFsReply {
   freeBytes @1 :UInt64;
   inodes @2 :UInt64;
   inodesFree @3 :UInt64;
-}
-
-struct ChunkLocation {
-  # Where one chunk of a file is.
-
-  index @0 :UInt32;               # in the file
-  chunk @1 :UInt64 $as("ChunkId");
-  version @2 :UInt64;             # sent with each read
-  open @3 :Bool;                  # a session may be writing it
-  limit @4 :UInt32 = 0xffffffff;  # bytes from this offset on read as zeros, whatever the chunk contains
-  replicas @5 :List(Types.ReplicaAddress) $itemsMax("kMaxReplicaItems");
-  capability @6 :Data;            # signed by the master, for reading
-  wideIndex @7 :UInt64;           # see types.capnp
 }
 
 struct GetLayoutRequest {

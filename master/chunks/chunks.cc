@@ -300,12 +300,25 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
     chunk.chunk = std::move(*again);
     if (!waited) break;
   }
+  co_return location_now(chunk, session);
+}
+
+std::optional<ChunkLocation> Chunks::sealed_location(const FileChunk& chunk, SessionId session) {
+  if (parts_->room.restoring() || chunk.chunk.state != ChunkState::kSealed) return std::nullopt;
+  return location_now(chunk, session);
+}
+
+ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
+  Parts& parts = *parts_;
   ChunkLocation location;
   location.index = chunk.index;
   location.chunk = chunk.id;
   location.version = chunk.chunk.version;
   location.open = chunk.chunk.state == ChunkState::kOpen;
   location.limit = chunk.limit;
+  // A recovery raises the floor. It can go back to attributes that a file had with other content.
+  if (!location.open && !parts.room.restoring())
+    location.lineage = parts.room.core.machine().cluster().version_floor + 1;
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);
   std::vector<ReplicaAddress> doubtful;
   for (const ReplicaRecord& replica : chunk.chunk.replicas) {
@@ -316,7 +329,7 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
     (good ? location.replicas : doubtful).push_back(parts.room.address_of(replica.server));
   }
   std::ranges::move(doubtful, std::back_inserter(location.replicas));
-  co_return location;
+  return location;
 }
 
 Task<Result<void>> Chunks::recover_range(SessionId writer, InodeId inode, uint64_t first, uint32_t count,

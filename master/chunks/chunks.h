@@ -58,6 +58,8 @@ class Chunks {
   // The location of a chunk for readers: live and verified replicas come first. Waits up to 10 s for a chunk that is
   // being recovered.
   Task<Result<ChunkLocation>> location(FileChunk chunk, SessionId session);
+  // Likewise, without waiting. No value: the chunk is open, or the metadata is being recovered.
+  std::optional<ChunkLocation> sealed_location(const FileChunk& chunk, SessionId session);
   // Waits until no chunk of the inode must be recovered from a dead writer (rule 7). No other session may get the
   // exclusive lease before that.
   Task<Result<void>> wait_recovered(InodeId inode, TimePoint deadline);
@@ -90,6 +92,7 @@ class Chunks {
 
  private:
   Task<Result<OpenChunkReply>> try_open(OpenChunkRequest request, const NewestOpen* open);
+  ChunkLocation location_now(const FileChunk& chunk, SessionId session);
 
   struct Parts;
   std::unique_ptr<Parts> parts_;

@@ -17,6 +17,7 @@ cairn_library(master_service
     meta_repairs.cc
     meta_service.cc
     object_locks.cc
+    only_chunks.cc
     prepare_folder.cc
     raft_peers.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_access cairn::master_trees cairn::locks cairn::master_namespace cairn::master_leases

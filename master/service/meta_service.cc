@@ -8,11 +8,13 @@
 #include "master/core/command_limits.h"
 #include "master/namespace/subtrees.h"
 #include "master/namespace/tree_reads.h"
+#include "master/service/only_chunks.h"
 
 namespace cairn {
 
 namespace {
 constexpr uint32_t kDirectoryEntriesMax = 2048;
+constexpr uint32_t kEntriesWithChunksMax = 1000;
 }  // namespace
 
 MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Trees& trees,
@@ -255,9 +257,15 @@ Task<Result<EntryReply>> MetaService::lookup(LookupRequest request, RpcRequest r
   LeaseTable::Mark mark = table_.mark();
   Result<EntryReply> reply = co_await core_.read(std::move(ask));
   if (!reply) co_return reply;
-  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) {
+  const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
+  if (client) {
     Result<void> shown = co_await rights_.show(client, request, *reply);
     if (!shown) co_return shown.error();
+  }
+  if (request.chunks && has_one_chunk(reply->attributes)) {
+    std::vector<InodeId> file{reply->attributes.inode};
+    auto found = co_await find_only_chunks({core_, chunks_, rights_}, client, request.session, std::move(file));
+    if (!found.empty()) reply->only_chunk = std::move(found.begin()->second);
   }
   bool may_hold = sessions_.may_hold(request.session);
   // The lease of an absent name is that of the directory.
@@ -309,17 +317,24 @@ Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryReques
   if (!turn) co_return turn.error();
   Result<void> told = co_await leases_.wait_told(request.session, request.directory, rpc.deadline);
   if (!told) co_return told.error();
-  uint32_t count = std::clamp<uint32_t>(request.count_max, 1, kDirectoryEntriesMax);
+  uint32_t count =
+      std::clamp<uint32_t>(request.count_max, 1, request.chunks ? kEntriesWithChunksMax : kDirectoryEntriesMax);
   auto ask = [request, count](Machine& machine, ReadMode mode) {
     return machine.read_directory(request.directory, request.cookie, count, request.plus, mode);
   };
   LeaseTable::Mark mark = table_.mark();
   Result<ReadDirectoryReply> reply = co_await core_.read(std::move(ask));
   if (!reply) co_return reply;
-  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection)) {
+  const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
+  if (client) {
     Result<void> shown = co_await rights_.show(client, request.directory, *reply);
     if (!shown) co_return shown.error();
   }
+  std::vector<InodeId> files;
+  for (const DirectoryEntry& entry : reply->entries) {
+    if (request.chunks && entry.attributes && has_one_chunk(*entry.attributes)) files.push_back(entry.inode);
+  }
+  auto chunks = co_await find_only_chunks({core_, chunks_, rights_}, client, request.session, std::move(files));
   bool may_hold = sessions_.may_hold(request.session);
   bool exclusive = table_.exclusive_holder(request.directory) == request.session;
   if (exclusive && !request.plus) turns_.listed(request.directory, reply->entries.size());
@@ -329,6 +344,7 @@ Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryReques
     if (exclusive) lease = leases_.take_exclusive(request.session, entry.inode, lease);
     entry.leased = lease.duration_ms != 0;
     entry.exclusive = lease.exclusive;
+    if (auto chunk = chunks.extract(entry.inode); chunk && entry.leased) entry.only_chunk = std::move(chunk.mapped());
   }
   // Last, so that its number is not lower than theirs.
   reply->lease = leases_.share(request.session, reply->directory, mark, may_hold);
