@@ -71,6 +71,7 @@ int mount(const MountArguments& arguments) {
   options.client.host = host_name();
   options.client.cache_entries = default_cache_entries();
   options.client.write_buffer_bytes = default_write_buffer_bytes();
+  options.client.read_ahead_bytes = default_read_ahead_bytes();
   options.client.threads = default_io_threads();
   options.client.program = "cairn mount " + std::string(version());
   options.client.access_times = AccessTimeRule::kRelative;

@@ -48,6 +48,8 @@ constexpr uint64_t kCacheDefaultMaxBytes = 1 * kGiB;  // a million leases: as ma
 constexpr uint64_t kPartOfMachine = 32;
 constexpr uint64_t kWriteBufferPart = 8;
 constexpr uint64_t kWriteBufferMinBytes = 8 * kMiB;
+constexpr uint64_t kWriteBufferMaxBytes = 32 * kGiB;  // see StateMemory::create()
+constexpr uint64_t kReadAheadPart = 16;
 
 uint64_t cache_entries_for(uint64_t memory_bytes) {
   return std::max(memory_bytes, kCacheMinBytes) / kBytesPerEntry;
@@ -80,10 +82,40 @@ Result<Duration> seconds_of(std::string_view option) {
   return std::chrono::seconds(seconds);
 }
 
+Result<void> take_bytes(uint64_t& to, std::string_view option, uint64_t least, uint64_t most = UINT64_MAX) {
+  Result<uint64_t> bytes = bytes_of(option, least, most);
+  if (!bytes) return bytes.error();
+  to = *bytes;
+  return {};
+}
+
+// Options for the memory, threads and disk that the mount uses.
+Result<void> take_resource(ClientOptions& client, std::string_view option) {
+  if (option.starts_with("read_ahead=")) return take_bytes(client.read_ahead_bytes, option, 0);
+  if (option.starts_with("write_buffer="))
+    return take_bytes(client.write_buffer_bytes, option, kWriteBufferMinBytes, kWriteBufferMaxBytes);
+  if (option.starts_with("cache=")) {
+    Result<uint64_t> bytes = bytes_of(option, 1);
+    if (!bytes) return bytes.error();
+    client.cache_entries = cache_entries_for(*bytes);
+    return {};
+  }
+  if (option.starts_with("threads=")) {
+    client.threads = parse_decimal<uint32_t>(option.substr(option.find('=') + 1)).value_or(0);
+    if (client.threads >= 1 && client.threads <= kIoThreadsMax) return {};
+    return bad_option(option, fmt::format("use 1 to {}", kIoThreadsMax));
+  }
+  return Error(ErrorCode::kInvalid, "unknown mount option '" + std::string(option) + "'");
+}
+
 }  // namespace
 
 uint64_t default_cache_entries() {
   return cache_entries_for(part_of_memory(kPartOfMachine, kCacheDefaultMinBytes, kCacheDefaultMaxBytes));
+}
+
+uint64_t default_read_ahead_bytes() {
+  return part_of_memory(kReadAheadPart, kWriteBufferMinBytes, ClientOptions().read_ahead_bytes);
 }
 
 uint64_t default_write_buffer_bytes() {
@@ -113,14 +145,6 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     Result<Duration> seconds = seconds_of(option);
     if (!seconds) return seconds.error();
     (option.starts_with("mount") ? mount.client.connect_timeout : mount.client.request_timeout) = *seconds;
-  } else if (option.starts_with("cache=")) {
-    Result<uint64_t> bytes = bytes_of(option, 1);
-    if (!bytes) return bytes.error();
-    mount.client.cache_entries = cache_entries_for(*bytes);
-  } else if (option.starts_with("threads=")) {
-    mount.client.threads = parse_decimal<uint32_t>(option.substr(8)).value_or(0);
-    if (mount.client.threads < 1 || mount.client.threads > kIoThreadsMax)
-      return bad_option(option, fmt::format("use 1 to {}", kIoThreadsMax));
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {
     mount.client.names_local = option == "names=local";
   } else if (option == "restart" || option == "norestart") {
@@ -137,7 +161,7 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
   } else if (option.starts_with("tls_dir=")) {
     mount.tls_folders.insert(mount.tls_folders.begin(), std::string(option.substr(8)));
   } else if (!take_access_times(mount, option) && !is_without_effect(option)) {
-    return Error(ErrorCode::kInvalid, "unknown mount option '" + std::string(option) + "'");
+    return take_resource(mount.client, option);
   }
   return {};
 }

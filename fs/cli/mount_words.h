@@ -18,6 +18,7 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option);
 uint64_t default_cache_entries();
 // Unwritten data outlives a process that runs out of memory. So it must leave room for the next one.
 uint64_t default_write_buffer_bytes();
+uint64_t default_read_ahead_bytes();
 
 // The arguments of `cairn` for `mount.cairn SOURCE DIR [-sfnv] [-N NAMESPACE] [-o OPTIONS] [-t TYPE]`, as mount(8) and
 // fstab call it ("External helpers"). Its -f (change nothing) is not the -f of `cairn mount` (foreground).

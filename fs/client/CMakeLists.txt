@@ -11,11 +11,13 @@ cairn_library(client
     kernel_reset.cc
     local_files.cc
     names.cc
-    read_ahead.cc
     recall.cc
     session_loss.cc
     takeover.cc
     view.cc
+    ahead/fetched_pieces.cc
+    ahead/read_ahead.cc
+    ahead/sequential_reads.cc
     data/chain_trial.cc
     data/chunk_writer.cc
     data/piece_checksums.cc

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "fs/client/access_times.h"
+#include "fs/client/ahead/read_ahead.h"
 #include "fs/client/data/replica_reader.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
@@ -24,7 +25,6 @@
 #include "fs/client/names.h"
 #include "fs/client/ops/ops.h"
 #include "fs/client/read/nearby_reads.h"
-#include "fs/client/read_ahead.h"
 #include "fs/client/recall.h"
 #include "fs/client/session_loss.h"
 #include "fs/client/state/effects.h"
@@ -199,6 +199,8 @@ class Client final : public FileSystem {
   AccessTimes access_times;
   Semaphore write_memory;  // bytes that are not yet durable, over all files
   Semaphore kept_memory;   // bytes that no commit has reported yet (KeptWrites)
+  Semaphore ahead_memory;  // bytes that were read ahead
+  Condition fetched;
   RecentWrites recent_writes;
   WriterShared for_writers;
   ReaderShared for_readers;

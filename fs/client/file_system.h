@@ -49,6 +49,7 @@ struct ClientOptions {
   Duration connect_timeout = std::chrono::seconds(8);   // of connect()
   Duration request_timeout = std::chrono::seconds(60);  // of an operation while no master responds
   uint64_t write_buffer_bytes = 256 * kMiB;             // written data that is not yet durable, over all files
+  uint64_t read_ahead_bytes = 256 * kMiB;               // data that no program has asked for yet, over all files
   uint64_t cache_entries = 500'000;                     // maximum each of names, attributes, leases and kernel inodes
   uint32_t threads = 4;  // that move file data; as many lanes go to each chunkserver, up to 8
   uint64_t clone_min_bytes = kMiB;                      // copy_range() copies less than this by reading and writing

@@ -30,6 +30,7 @@ LocalFiles::LocalFiles(World& world, MasterLink& master, LeaseKeeper& leases, In
 FileWriter& LocalFiles::writer(Inode& inode) {
   LocalFile& file = inodes_.file_of(inode);
   if (!file.writer) {
+    if (file.reader) file.reader->drop_fetched();
     file.writer = std::make_unique<FileWriter>(writers_, inode);
     inodes_.work_on(inode);
   }
@@ -187,6 +188,7 @@ void LocalFiles::closed(Inode& inode, bool write) {
     }
   }
   if (in_use(inode)) return;
+  if (file.reader && inode.attributes.size > kSmallFileBytesMax) file.reader->drop_fetched();
   // If its attributes were recalled, another mount may have deleted the file.
   bool named = inode.edition != 0 && inode.attributes.nlink > 0;
   bool again = named && !file.forgotten && leases_.shared(inode) && inode.counted == Counted::kOpen;
@@ -275,10 +277,12 @@ void LocalFiles::not_here_only(Inode& inode) {
 Task<void> LocalFiles::drop_idle() {
   auto idle = [](const Inode& inode) {
     bool unused = inode.file->opens == 0 && inode.uses == 0 && inode.opening == 0 && inode.counted != Counted::kParked;
+    if (inode.reader() && inode.reader()->has_fetched()) return false;
     return unused && (!inode.file->writer || inode.file->writer->idle());
   };
   std::vector<InodeId> found;
   for (const Inode* inode : inodes_.working()) {
+    if (inode->reader()) inode->reader()->expire();
     if (idle(*inode)) found.push_back(inode->id());
   }
   for (InodeId id : found) {

@@ -25,7 +25,7 @@ Payload cut(const Buffer& data, uint32_t begin, uint32_t from, uint32_t size, ui
 }  // namespace
 
 Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size,
-                                       Payload* out) {
+                                       Payload* out, ReadKind kind) {
   ChunkReadRequest request;
   request.capability = place.capability;
   request.chunk = place.chunk;
@@ -34,13 +34,19 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   request.length = size;
   request.sequence = place.sequence;
   TransferWindow::Ticket ticket;
-  if (size > kSmallTransferBytes) ticket = co_await servers_.reads().enter(size);
+  if (size >= kMiB) servers_.open_lanes(place.replicas);  // a stream will use all of them
+  const bool was_avoided = servers_.avoid(replica.address);
+  if (size > kSmallTransferBytes || kind == ReadKind::kAhead) ticket = co_await servers_.reads().enter(size);
+  // Many reads may be queued for a server that has failed meanwhile. They would keep all others out of the window.
+  if (!was_avoided && place.replicas.size() > 1 && servers_.avoid(replica.address))
+    co_return Error(ErrorCode::kUnavailable, replica.address + " has not answered an earlier read in time");
   TimePoint asked = world_.clock().now();
   // If there are other replicas, do not wait long for this one. But if it was slow before, all of them may be: then it
   // gets the full time.
-  const bool hurries = place.replicas.size() > 1 && !servers_.avoid(replica.address);
+  const bool hurries = place.replicas.size() > 1 && !was_avoided;
   RpcClient::CallOptions options{.deadline = asked + (hurries ? servers_.patience(size) : kChunkReadDeadline)};
   if (size > kSmallTransferBytes) options.lane = place.chunk.value + offset / kMiB;
+  options.in_order = false;
   auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
   ticket.end(answer.has_value());
   if (!answer) {

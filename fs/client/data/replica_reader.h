@@ -20,6 +20,11 @@ namespace cairn {
 // The ranges of a chunk that contain data, in order.
 using DataRanges = std::vector<ChunkMapReply::Range>;
 
+enum class ReadKind : uint8_t {
+  kAwaited,  // by a program
+  kAhead,    // waits for room on the link even if it is small, because many more may follow
+};
+
 class ReplicaReader {
  public:
   ReplicaReader(World& world, ChunkMaster& master, ServerPool& servers)
@@ -32,7 +37,8 @@ class ReplicaReader {
 
   // Reads [offset, offset + size) of the chunk from one replica. Bytes past the end of its data are zeros. kCorrupt: a
   // checksum is wrong. After an error, `out` is unchanged.
-  Task<Result<void>> read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size, Payload* out);
+  Task<Result<void>> read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size, Payload* out,
+                          ReadKind kind = ReadKind::kAwaited);
   // Asks one replica which ranges contain data. They end at multiples of 4 KiB.
   Task<Result<void>> read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out);
 

@@ -12,6 +12,8 @@ namespace {
 constexpr int kRoundsMax = 4;  // each over all replicas, with a new layout
 constexpr Duration kRoundPause = std::chrono::milliseconds(100);
 constexpr int kRoundPauseDoublings = 3;
+// A stream reads this much from one replica: enough for few seeks, and its read-ahead still keeps several disks busy.
+constexpr uint64_t kStripeBytes = 16 * kMiB;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end.
 constexpr Duration kRaiseWait = std::chrono::seconds(20);
@@ -96,7 +98,8 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
-    ReplicaRound replicas = shared_.replicas.begin_round(*place, shared_.master.session().value, round == 0);
+    const uint64_t choice = shared_.master.session().value + offset / kStripeBytes;
+    ReplicaRound replicas = shared_.replicas.begin_round(*place, choice, round == 0);
     while (const ReplicaAddress* replica = replicas.next()) {
       Result<void> answered = co_await ask(*replica, *place);
       if (answered) co_return answered;

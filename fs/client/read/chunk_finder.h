@@ -9,7 +9,10 @@
 #include <functional>
 #include <vector>
 
+#include "common/rpc/transfer_window.h"
+#include "common/runtime/sync.h"
 #include "common/runtime/task.h"
+#include "common/runtime/task_group.h"
 #include "fs/client/data/replica_reader.h"
 #include "fs/client/inode.h"
 #include "fs/client/master/lease_keeper.h"
@@ -24,6 +27,11 @@ struct ReaderShared {
   MasterLink& master;
   ReplicaReader& replicas;
   LeaseKeeper& leases;
+  // For reading ahead:
+  const TransferWindow& link;
+  Semaphore& ahead_memory;  // bytes of FetchedPieces, over all files
+  Condition& fetched;       // a piece has arrived
+  TaskGroup& tasks;
 };
 
 class ChunkFinder {

@@ -1,16 +1,23 @@
 // FileReader reads the data of one file, including what this mount has written. ChunkFinder locates the chunks, and
-// ReplicaReader reads them.
+// ReplicaReader reads them. It reads ahead of sequential programs while the mount holds a lease and does not write the
+// file. Such data is used only if the content is still the same.
 //
-// Event-loop thread only. Must outlive its reads (the mount ends them first).
+// Event-loop thread only. Must outlive its reads (the mount ends them first). Its own tasks keep the inode in use.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "common/base/buffer.h"
+#include "fs/client/ahead/fetched_pieces.h"
+#include "fs/client/ahead/sequential_reads.h"
 #include "fs/client/read/chunk_finder.h"
 #include "fs/client/read/data_search.h"
 
 namespace cairn {
+
+// Files up to this size are fetched whole, before a program opens them: one READ request of the kernel.
+inline constexpr uint64_t kSmallFileBytesMax = 128 * kKiB;
 
 class FileReader {
  public:
@@ -29,25 +36,44 @@ class FileReader {
     drop_fetched();
   }
 
-  // Asks one replica for the first `size` bytes, and keeps them until read() has returned their end. Keeps nothing
-  // after an error, or if the content may have changed. Call it only with a usable lease, and if the file has no
-  // writer.
+  // ---- data that no program has asked for yet
+
+  // Asks one replica for the first `size` bytes, and keeps them for read(). Keeps nothing after an error, if the
+  // content may have changed, or if the mount has no memory for it.
   Task<void> fetch(uint32_t size);
-  void drop_fetched() {
-    fetched_ = {};
-    ++drops_;
-  }
+  bool has_fetched() const { return !pieces_.empty(); }
+  void drop_fetched();
+  // Call it periodically. Drops fetched data if no program has read the file for some seconds.
+  void expire();
 
  private:
-  bool is_unchanged(uint64_t data_change) const;
-  Task<Result<Payload>> read_piece(uint64_t index, uint32_t offset, uint32_t size);
+  // Identifies the file's content.
+  struct Content {
+    uint64_t data_change = 0;
+    uint64_t drops = 0;
+    bool operator==(const Content&) const = default;
+  };
+
+  // No value: the content may change unnoticed.
+  std::optional<Content> content() const;
+  // Like content(), and drops fetched data of another one.
+  bool is_steady();
+  void read_ahead(uint64_t offset, uint32_t size);
+  // Null: there is no memory for it, or it was requested before.
+  FetchedPieces::PiecePtr add_piece(uint64_t offset, uint32_t size);
+  Task<void> fetch_piece(FetchedPieces::PiecePtr piece);
+  // Up to `size` bytes; empty if they must be read from a replica.
+  Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
+  Task<Result<Payload>> read_part(uint64_t offset, uint32_t size, ReadKind kind);
 
   ReaderShared& shared_;
-  const Inode& inode_;
+  Inode& inode_;
   ChunkFinder chunks_;
-  Buffer fetched_;
-  uint64_t fetched_change_ = 0;  // its Attributes::data_change
+  SequentialReads streams_;
+  FetchedPieces pieces_;
+  Content fetched_content_;
   uint64_t drops_ = 0;
+  TimePoint used_at_{};
 };
 
 }  // namespace cairn

@@ -3,7 +3,7 @@
 // within a file.
 //
 // It expects the order of the directory's listing. The number of files that it fetches grows with each correct guess,
-// and halves with each wrong one. A fetched file has a deferred close (LocalFiles), and its FileReader has the data.
+// and halves with each wrong one. The FileReader of a fetched file has the data.
 //
 // Event-loop thread only. Its tasks run in the client's TaskGroup.
 #pragma once

@@ -1,4 +1,4 @@
-#include "fs/client/read_ahead.h"
+#include "fs/client/ahead/read_ahead.h"
 
 #include <algorithm>
 #include <utility>
@@ -9,7 +9,6 @@
 namespace cairn {
 
 namespace {
-constexpr uint64_t kFileBytesMax = 128 * kKiB;  // one READ request of the kernel
 constexpr size_t kWindowMin = 2;                // correct guesses before anything is fetched
 constexpr size_t kWindowMax = 16;
 constexpr size_t kExpectedMax = 4 * kWindowMax;  // for several programs; at most 8 MiB of data
@@ -67,7 +66,7 @@ bool ReadAhead::is_worth_fetching(InodeId file) const {
   if (files_.in_use(*inode) || inode->writer() || inode->close_on_its_way) return false;
   const bool known = inode->edition != 0 && inode->changing == 0 && !inode->in_journal && leases_.usable(*inode);
   const Attributes& attributes = inode->attributes;
-  return known && attributes.nlink > 0 && attributes.size > 0 && attributes.size <= kFileBytesMax;
+  return known && attributes.nlink > 0 && attributes.size > 0 && attributes.size <= kSmallFileBytesMax;
 }
 
 // Ignores errors: the program's own open and read get them.

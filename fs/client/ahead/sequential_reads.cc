@@ -1,0 +1,41 @@
+#include "fs/client/ahead/sequential_reads.h"
+
+#include <algorithm>
+
+namespace cairn {
+
+namespace {
+constexpr size_t kStreamsMax = 32;
+constexpr uint64_t kRunBytesMin = 128 * kKiB;
+constexpr uint64_t kWindowPerByteRead = 4;
+constexpr uint64_t kReorderedBytesMax = 4 * kMiB;  // threads of the kernel may send their READs in any order
+// For a single page fault, the kernel reads 4 MiB around it, in this many requests.
+constexpr uint64_t kReadsOfOneFault = 4;
+}  // namespace
+
+uint64_t SequentialReads::Stream::window_bytes() const {
+  const uint64_t run = next - begin;
+  const bool sequential = begin == 0 ? reads > 1 : run > kReadsOfOneFault * largest_bytes;
+  return sequential && run >= kRunBytesMin ? std::min(kWindowPerByteRead * run, kReadAheadBytesMax) : 0;
+}
+
+SequentialReads::Stream& SequentialReads::note(uint64_t offset, uint32_t size) {
+  auto found = std::ranges::find_if(streams_, [offset](const Stream& stream) {
+    if (stream.fetched == stream.next) return offset == stream.next;
+    return offset > stream.begin && offset + kReorderedBytesMax >= stream.next && offset <= stream.fetched;
+  });
+  if (found != streams_.end()) {
+    std::rotate(found, found + 1, streams_.end());
+  } else {
+    if (streams_.size() == kStreamsMax) streams_.erase(streams_.begin());
+    streams_.push_back({.begin = offset, .next = offset});
+  }
+  Stream& stream = streams_.back();
+  stream.next = std::max(stream.next, offset + size);
+  stream.fetched = std::max(stream.fetched, stream.next);
+  stream.largest_bytes = std::max(stream.largest_bytes, size);
+  ++stream.reads;
+  return stream;
+}
+
+}  // namespace cairn
