@@ -14,11 +14,13 @@ constexpr Duration kAllLateFor = std::chrono::seconds(1);
 constexpr uint64_t kLoadBytesMin = TransferWindow::kLimitBytesMin / 2;
 // A steady stream of small transfers must not stop the producers of large ones.
 constexpr Duration kProducerWaitMax = std::chrono::seconds(2);
+constexpr Duration kLongRoundTrip = std::chrono::milliseconds(10);
+constexpr uint64_t kFastGrowth = 7;  // bytes of the limit per byte that has arrived
 constexpr Duration kDelayAtLimit = 2 * (kRoundTripMax + TransferWindow::kQueueTime);
 }  // namespace
 
-void TransferWindow::Ticket::end(bool arrived) {
-  if (window_ && arrived) window_->adapt(*this);
+void TransferWindow::Ticket::end(bool arrived, Duration latency) {
+  if (window_ && arrived) window_->adapt(*this, latency);
   window_.reset();
 }
 
@@ -27,8 +29,12 @@ void TransferWindow::Ticket::Leave::operator()(TransferWindow* window) const {
   window->changed_.notify_all();
 }
 
-TransferWindow::TransferWindow(World& world)
-    : clock_(world.clock()), entering_(world.executor()), producing_(world.executor()), changed_(world.executor()) {}
+TransferWindow::TransferWindow(World& world, uint64_t first_limit_bytes)
+    : clock_(world.clock()),
+      limit_bytes_(first_limit_bytes),
+      entering_(world.executor()),
+      producing_(world.executor()),
+      changed_(world.executor()) {}
 
 Task<TransferWindow::Ticket> TransferWindow::enter(uint64_t bytes, std::function<bool()> alone) {
   const Semaphore::Permit turn = co_await entering_.lock();
@@ -61,8 +67,9 @@ Duration TransferWindow::delay() const {
 }
 
 // The bytes that arrived during the transfer give the link's rate. The limit at most doubles per round trip, because
-// traffic shapers let a first burst pass at full speed.
-void TransferWindow::adapt(const Ticket& ticket) {
+// traffic shapers let a first burst pass at full speed. That would take seconds on a long link, so there it grows
+// faster until a queue begins to form.
+void TransferWindow::adapt(const Ticket& ticket, Duration latency) {
   const TimePoint now = clock_.now();
   const Duration took = std::max(now - ticket.began_, Duration(std::chrono::microseconds(1)));
   const uint64_t bytes = ticket.window_.get_deleter().bytes;
@@ -74,7 +81,11 @@ void TransferWindow::adapt(const Ticket& ticket) {
   const Duration busy = std::min(took, now - std::exchange(arrived_at_, now));
   const bool loaded = ticket.ahead_bytes_ + bytes >= kLoadBytesMin;
   if (loaded) late_for_ = took > allowed ? late_for_ + busy : Duration::zero();
-  if (took <= allowed) {
+  const Duration unloaded = std::min(latency, round_trip_);
+  const bool has_room = ticket.ahead_bytes_ > 0 && latency >= kLongRoundTrip && took <= unloaded + unloaded / 4;
+  if (has_room && limit_bytes_ < kFastGrowth * (ticket.ahead_bytes_ + bytes)) {
+    limit_bytes_ += kFastGrowth * bytes;
+  } else if (took <= allowed) {
     limit_bytes_ = std::clamp(fitting, limit_bytes_, limit_bytes_ + bytes);
   } else if (loaded && late_for_ >= kAllLateFor) {
     limit_bytes_ = std::clamp(fitting, kLimitBytesMin, limit_bytes_);

@@ -30,7 +30,8 @@ class TransferWindow {
   class Ticket {
    public:
     // Adapts the limit to the time that the transfer took, if it has arrived. Does nothing for an empty ticket.
-    void end(bool arrived);
+    // `latency`: the time that it would have taken without data; zero: unknown.
+    void end(bool arrived, Duration latency = {});
     bool began_alone() const { return ahead_bytes_ == 0; }
 
    private:
@@ -46,7 +47,7 @@ class TransferWindow {
     uint64_t arrived_bytes_ = 0;
   };
 
-  explicit TransferWindow(World& world);
+  explicit TransferWindow(World& world, uint64_t first_limit_bytes = kFirstLimitBytes);
 
   // Waits until less than the limit is in flight. While `alone` returns true, it also waits until nothing is, unless
   // those transfers hang. Transfers begin in FIFO order.
@@ -63,10 +64,10 @@ class TransferWindow {
   Duration delay() const;
 
  private:
-  void adapt(const Ticket& ticket);
+  void adapt(const Ticket& ticket, Duration latency);
 
   Clock& clock_;
-  uint64_t limit_bytes_ = kFirstLimitBytes;
+  uint64_t limit_bytes_;
   uint64_t in_flight_bytes_ = 0;
   uint64_t arrived_bytes_ = 0;  // of all transfers so far
   Duration round_trip_{};       // of a transfer that has no others ahead of it

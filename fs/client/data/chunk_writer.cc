@@ -189,7 +189,8 @@ Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ti
   Answers answers = co_await deliver(std::move(message), route);
   large_ -= large;
   chained_ -= chained;
-  ticket.end(!answers.acks.empty());
+  const auto hops = static_cast<int>(route == Route::kChain ? answers.acks.size() : 1);
+  ticket.end(!answers.acks.empty(), hops * servers_.client(grant_.replicas.front().address).round_trip());
   const bool hangs = route == Route::kChain && answers.acks.empty() && answers.failed.empty() && servers_.in_doubt();
   if (chain == this->chain() && !hangs) {
     note_acks(answers.acks);

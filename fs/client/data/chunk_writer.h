@@ -186,7 +186,7 @@ class ChunkWriter {
 
 // Thresholds of wait_for_room() for one chunk: messages of up to 1 MiB each, and the writes in them. The last write()
 // can exceed them, and a repair ignores both.
-inline constexpr uint64_t kMessagesInFlightMax = 16;
+inline constexpr uint64_t kMessagesInFlightMax = 64;
 inline constexpr uint64_t kWritesInFlightMax = 1024;
 
 }  // namespace cairn
