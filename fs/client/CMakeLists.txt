@@ -16,8 +16,10 @@ cairn_library(client
     takeover.cc
     view.cc
     ahead/fetched_pieces.cc
+    ahead/nearby_files.cc
     ahead/read_ahead.cc
     ahead/sequential_reads.cc
+    ahead/tree_ahead.cc
     data/chain_trial.cc
     data/chunk_writer.cc
     data/piece_checksums.cc

@@ -7,7 +7,9 @@
 #include <vector>
 
 #include "fs/client/access_times.h"
+#include "fs/client/ahead/nearby_files.h"
 #include "fs/client/ahead/read_ahead.h"
+#include "fs/client/ahead/tree_ahead.h"
 #include "fs/client/data/replica_reader.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
@@ -212,6 +214,8 @@ class Client final : public FileSystem {
   LocalFiles files;
   Charges charges;
   ReadAhead read_ahead;
+  NearbyFiles nearby_files;
+  TreeAhead tree_ahead;
   size_t looked_up_again = 0;  // files held open after lookup_again() (LocalFile::openable_until)
   OrderTaker orders;
   Takeover takeover;

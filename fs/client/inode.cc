@@ -11,6 +11,7 @@ namespace {
 // Limits for the cached extended attributes of one inode.
 constexpr size_t kValuesMax = 4;
 constexpr size_t kValueBytesMax = 512;
+constexpr Duration kLocationLasts = std::chrono::minutes(30);  // its capability is valid for an hour
 }  // namespace
 
 LocalFile::LocalFile() = default;
@@ -54,6 +55,21 @@ void Inode::heard_target(std::string target) {
   if (edition == 0 || attributes.type != FileType::kSymlink) return;
   if (!details) details = std::make_unique<Details>();
   details->target = std::move(target);
+}
+
+void Inode::heard_only_chunk(const Attributes& of_answer, ChunkLocation chunk, TimePoint now) {
+  if (edition == 0 || attributes.change != of_answer.change || in_journal || changing > 0 || writer()) return;
+  if (!details) details = std::make_unique<Details>();
+  details->chunk = std::make_unique<Details::OnlyChunk>(std::move(chunk), of_answer.data_change, now + kLocationLasts);
+}
+
+const ChunkLocation* Inode::only_chunk(TimePoint now) const {
+  const Details::OnlyChunk* chunk = details ? details->chunk.get() : nullptr;
+  return chunk && chunk->data_change == attributes.data_change && now < chunk->until ? &chunk->location : nullptr;
+}
+
+void Inode::forget_only_chunk() {
+  if (details) details->chunk.reset();
 }
 
 const std::string* Inode::target() const {

@@ -108,7 +108,7 @@ struct Inode {
     return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
   }
 
-  // ---- extended attributes and symlink target, valid for the current cache generation
+  // ---- extended attributes, symlink target and chunk, valid for the current cache generation
   void heard_xattrs(uint64_t change, std::vector<std::string> names);  // `change`: of the attributes they came with
   const std::vector<std::string>* xattrs() const;                      // null: unknown
   // Stores the value of an extended attribute if it is small, as ACLs are.
@@ -118,6 +118,10 @@ struct Inode {
   void changed_xattr(const std::string& name, const std::string* value);
   void heard_target(std::string target);
   const std::string* target() const;
+  // The location of a small file's chunk, which came with `attributes`.
+  void heard_only_chunk(const Attributes& of_answer, ChunkLocation chunk, TimePoint now);
+  const ChunkLocation* only_chunk(TimePoint now) const;  // null: unknown
+  void forget_only_chunk();
 
   // ---- cached attributes (Inodes)
   Attributes attributes;  // the newest ones received, with or without a lease; change 0: none
@@ -129,6 +133,12 @@ struct Inode {
     bool xattrs_known = false;
     std::vector<std::string> xattrs;
     std::vector<std::pair<std::string, std::string>> values;  // of some of them
+    struct OnlyChunk {
+      ChunkLocation location;
+      uint64_t data_change = 0;
+      TimePoint until;
+    };
+    std::unique_ptr<OnlyChunk> chunk;
   };
   std::unique_ptr<Details> details;
   InodeId parent;  // a directory that has, or had, a name of it; 0: unknown

@@ -30,6 +30,7 @@ LocalFiles::LocalFiles(World& world, MasterLink& master, LeaseKeeper& leases, In
 FileWriter& LocalFiles::writer(Inode& inode) {
   LocalFile& file = inodes_.file_of(inode);
   if (!file.writer) {
+    inode.forget_only_chunk();
     if (file.reader) file.reader->drop_fetched();
     file.writer = std::make_unique<FileWriter>(writers_, inode);
     inodes_.work_on(inode);

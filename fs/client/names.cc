@@ -4,14 +4,14 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/client/ahead/distance.h"
 
 namespace cairn {
 
 namespace {
 constexpr size_t kSearchedMax = 1024;  // entries of a listing, for each file that is read or removed
-// Number of entries that a listing returns, with their attributes, in the time of one lookup.
-constexpr uint64_t kEntriesOfOneQuestion = 20;
-constexpr uint64_t kNamesOfOneQuestion = 200;  // without attributes
+// Number of names that a listing without attributes returns in the time of one lookup.
+constexpr uint64_t kNamesOfOneQuestion = 200;
 constexpr uint32_t kAskedMin = 4;
 constexpr uint64_t kEntriesOfOneChange = 300;  // with their attributes, in the time of one change that is logged
 // Limits for listing a directory during a lookup, which waits for it.
@@ -222,35 +222,44 @@ std::optional<FileSystem::Listing> Names::page(InodeId inode, uint64_t cookie, u
   return page;
 }
 
-std::vector<InodeId> Names::files_after(InodeId directory, InodeId inode, size_t count) {
+bool Names::is_listed(InodeId directory) const {
+  const auto found = directories_.find(directory);
+  return found != directories_.end() && found->second.listed;
+}
+
+std::vector<InodeId> Names::files_after(InodeId directory, InodeId inode, size_t count, FileType type) {
   auto found = directories_.find(directory);
   if (found == directories_.end() || !found->second.listed) return {};
   const std::vector<Listed>& listing = found->second.listing;
   size_t& position = found->second.position;
-  std::vector<InodeId> files;
-  for (size_t step = 0; step < std::min(listing.size(), kSearchedMax); ++step) {
+  size_t begin = inode ? listing.size() : 0;
+  for (size_t step = 0; inode && step < std::min(listing.size(), kSearchedMax); ++step) {
     const size_t at = (position + step) % listing.size();
     if (listing[at].inode != inode) continue;
     position = at;
-    for (size_t i = at + 1; i < std::min(listing.size(), at + kSearchedMax) && files.size() < count; ++i) {
-      if (listing[i].type == FileType::kRegular) files.push_back(listing[i].inode);
-    }
+    begin = at + 1;
     break;
+  }
+  std::vector<InodeId> files;
+  for (size_t i = begin; i < std::min(listing.size(), begin + kSearchedMax) && files.size() < count; ++i) {
+    if (listing[i].type == type) files.push_back(listing[i].inode);
   }
   return files;
 }
 
-Names::Ask Names::ask(InodeId inode, uint64_t entries, uint64_t tenure) {
+Names::Ask Names::ask(InodeId inode, uint64_t entries, uint64_t tenure, Duration round_trip) {
   if (names_ + 2 * entries > entries_max_) return Ask::kOne;
   Directory& directory = directory_of(inode);
   if (entries > (directory.by_turns ? kNamedAtOnceMax : kListedAtOnceMax)) return Ask::kOne;
-  const uint64_t worth = directory.by_turns ? kNamesOfOneQuestion : kEntriesOfOneQuestion;
+  const uint64_t worth = directory.by_turns ? kNamesOfOneQuestion : entries_per_round_trip(round_trip);
+  const uint32_t asked_min = is_far(round_trip) && !directory.by_turns && !directory.was_listed ? 1 : kAskedMin;
   if (directory.complete || directory.lent) return Ask::kOne;
   // Each lookup in a turn waits until the journal is on the masters' disks, and a listing ends this for all later
   // turns.
   const bool in_turn = directory.by_turns && tenure != 0 && std::exchange(directory.listed_in, tenure) != tenure;
-  if (!in_turn && ++directory.asked < kAskedMin + entries / worth) return Ask::kOne;
+  if (!in_turn && ++directory.asked < asked_min + entries / worth) return Ask::kOne;
   directory.asked = 0;
+  directory.was_listed = true;
   return directory.by_turns ? Ask::kAllNames : Ask::kAll;
 }
 

@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/runtime/clock.h"
 #include "fs/client/file_system.h"
 #include "fs/client/inodes.h"
 
@@ -68,15 +69,15 @@ class Names {
   void listed(uint64_t cookie, const ReadDirectoryReply& page);
   // If the whole listing is known: at most `count_max` entries after `cookie`, without attributes.
   std::optional<FileSystem::Listing> page(InodeId directory, uint64_t cookie, uint32_t count_max);
-  // If the whole listing is known: at most `count` regular files that follow `inode` in it. In a large directory, it
-  // finds `inode` only near the previous one.
-  std::vector<InodeId> files_after(InodeId directory, InodeId inode, size_t count);
-
+  bool is_listed(InodeId directory) const;
+  // If the whole listing is known: at most `count` entries of this type that follow `inode` in it (0: from the start).
+  // In a large directory, it finds `inode` only near the previous one.
+  std::vector<InodeId> files_after(InodeId directory, InodeId inode, size_t count, FileType type = FileType::kRegular);
   // How to look up an unknown name in a directory with `entries` entries. After several lookups, it costs no more to
   // list the whole directory: with attributes (kAll), or only the names if other mounts also change them (kAllNames).
-  // `tenure`: of the directory's exclusive lease; 0 without it.
+  // `tenure`: of the directory's exclusive lease; 0 without it. `round_trip`: of a lookup.
   enum class Ask { kOne, kAll, kAllNames };
-  Ask ask(InodeId directory, uint64_t entries, uint64_t tenure = 0);
+  Ask ask(InodeId directory, uint64_t entries, uint64_t tenure = 0, Duration round_trip = {});
   // Call this when the directory is held exclusively, but a change there needs the masters, because the inode is not.
   // They grant the leases of unused inodes with a listing. Returns whether it costs no more than such changes have cost
   // so far; once per tenure of the directory's lease.
@@ -123,6 +124,7 @@ class Names {
     InodeId parent;
     uint64_t used = 0;
     uint32_t asked = 0;       // single lookups
+    bool was_listed = false;  // by ask(). If it is not complete now, other mounts change it
     uint64_t listed_in = 0;   // the last tenure in which ask() chose a listing for a turn
     uint32_t changed = 0;     // see worth_taking()
     uint64_t changed_in = 0;  // the tenure in which `changed` was counted

@@ -101,6 +101,11 @@ Task<void> MasterLink::give_up_session(SessionId session) {
 
 // ---------------------------------------------------------------- sessions and changes
 
+// A request that had to wait for another mount raises the estimate only a little.
+void MasterLink::note_round_trip(Duration took) {
+  round_trip_ = round_trip_ == Duration::zero() ? took : std::min(took, round_trip_ + round_trip_ / 16);
+}
+
 void MasterLink::hear_who(bool takes_journals, const ActsAs& acts_as) {
   actor_ = Actor::of(acts_as);
   takes_journals_ = takes_journals || actor_;

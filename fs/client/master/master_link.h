@@ -154,6 +154,8 @@ class MasterLink final : public ChunkMaster {
 
   SessionId session() const { return session_; }
   ClusterId cluster() const { return cluster_; }
+  // The time of the quickest recent lookups and similar requests; zero before the first one.
+  Duration round_trip() const { return round_trip_; }
   uint64_t term() const { return term_; }
   // The current time for files, later than any change that this mount has made or seen (MasterClock).
   FileTime now() { return clock_.now(world_.clock().now()); }
@@ -188,6 +190,7 @@ class MasterLink final : public ChunkMaster {
   void number(MutateRequest& request, const ChangeTag& tag, SentChange& sent);
   void end_numbers();
   void start_renewing();
+  void note_round_trip(Duration took);
   void hear_who(bool takes_journals, const ActsAs& acts_as);
   Task<Result<void>> try_open_session(TimePoint deadline);
   Task<void> renew_forever();
@@ -212,6 +215,7 @@ class MasterLink final : public ChunkMaster {
   ClusterId cluster_;
   uint64_t term_ = 0;  // of the leader that knows all leases and open files
   Duration session_time_{};
+  Duration round_trip_{};
   TimePoint valid_until_{};
   bool closing_ = false;
   OwnChanges* own_changes_ = nullptr;
@@ -266,8 +270,10 @@ Task<Result<typename Method<Request>::Reply>> MasterLink::ask_until(Request requ
     if constexpr (requires { request.session; }) request.session = session_;
     SessionId used = session_;
     requests_.add();
+    const TimePoint asked = world_.clock().now();
     auto reply = co_await masters_.ask_once(request, deadline);
     if (reply) saw_changes(*reply);
+    if (reply && about && !std::is_same_v<Request, ReadDirectoryRequest>) note_round_trip(world_.clock().now() - asked);
     // An answer to the previous session may contain leases, which have ended with it.
     if (reply && used == session_ && !replacing_) co_return reply;
     Error error = reply ? Error(ErrorCode::kSessionEnded) : reply.error();

@@ -37,21 +37,27 @@ Task<void> release_later(Client& client, HandleId handle, Inode& inode) {
 
 Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   if (name.size() > kMaxNameBytes) co_return Error(ErrorCode::kNameTooLong);  // also if the cache has all names
+  if (client.tree_ahead.expects(parent)) co_await client.tree_ahead.enter(parent, TreeAhead::Visit::kLookup);
   std::optional<InodeId> there = known_name(client, parent, name);
   const Inode* directory = client.inodes.find(parent);
   bool leased = directory && directory->edition != 0 && client.leases.usable(*directory);
   Names::Ask ask = Names::Ask::kOne;
   if (!there && leased && name != kSnapshotsName)
-    ask = client.names.ask(parent, directory->attributes.size, client.leases.tenure(*directory));
+    ask = client.names.ask(parent, directory->attributes.size, client.leases.tenure(*directory),
+                           client.master.round_trip());
   if (ask != Names::Ask::kOne) {
     // The program waits for this, because its own changes would make a concurrent listing outdated.
     co_await list_all(client, parent, ask == Names::Ask::kAll);
+    if (ask == Names::Ask::kAll) client.tree_ahead.note_listed(parent, TreeAhead::Visit::kLookup);
     there = known_name(client, parent, name);
   }
   if (there && !*there) co_return Entry{};
   const Attributes* attributes = there ? client.view.known(*there) : nullptr;
   if (attributes) co_return client.view.entry(parent, name, *attributes);
-  LookupRequest request{.parent = parent, .name = name, .names_since = client.names.known_at(parent)};
+  LookupRequest request{.parent = parent,
+                        .name = name,
+                        .names_since = client.names.known_at(parent),
+                        .chunks = client.nearby_files.wants_layouts()};
   auto reply = co_await client.master.ask(std::move(request));
   if (!reply) co_return reply.error();
   if (reply->parent.inode) {
@@ -62,8 +68,11 @@ Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
     client.view.hear(reply->parent, reply->parent_lease);
   }
   if (!reply->attributes.inode) co_return Entry{};
-  if (client.view.hear(reply->attributes, reply->lease)) client.names.placed(parent, name, reply->attributes);
+  const bool cached = client.view.hear(reply->attributes, reply->lease);
+  if (cached) client.names.placed(parent, name, reply->attributes);
   Inode* inode = client.inodes.find(reply->attributes.inode);
+  if (cached && reply->only_chunk)
+    inode->heard_only_chunk(reply->attributes, std::move(*reply->only_chunk), client.world.clock().now());
   bool has_target = !reply->symlink_target.empty() && inode && client.leases.usable(*inode);
   if (has_target) inode->heard_target(std::move(reply->symlink_target));
   co_await client.view.learn_and_forget_pages(reply->attributes);

@@ -98,7 +98,10 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
     std::optional<Payload> own = read_back(client, inode, offset, within);
     if (own) co_return std::move(*own);
   }
-  if (offset == 0 && !inode.writer()) client.read_ahead.note_read(inode);
+  if (offset == 0 && !inode.writer()) {
+    if (!inode.reader() || !inode.reader()->has_fetched()) client.nearby_files.note_read(inode);
+    client.read_ahead.note_read(inode);
+  }
   Result<Payload> data = Payload{};
   if (inode.writer() && inode.writer()->unsent(offset, within)) {
     Result<void> sent = co_await inode.writer()->flush();

@@ -33,9 +33,11 @@ std::optional<FileSystem::Listing> known_listing(Client& client, InodeId id, uin
 
 Task<Result<FileSystem::Listing>> read_directory(Client& client, InodeId directory, uint64_t cookie, uint32_t count_max,
                                                  bool plus) {
+  if (client.tree_ahead.expects(directory)) co_await client.tree_ahead.enter(directory, TreeAhead::Visit::kListing);
   std::optional<FileSystem::Listing> known = known_listing(client, directory, cookie, count_max, plus);
   if (known) co_return std::move(*known);
   Result<FileSystem::Listing> listing = co_await ask_listing(client, directory, cookie, count_max, plus);
+  if (listing && cookie == 0) client.tree_ahead.note_listed(directory, TreeAhead::Visit::kListing);
   const Inode* inode = client.inodes.find(directory);
   if (listing && inode) client.view.note_read(client.view.seen(inode->attributes), false);
   co_return listing;
@@ -43,7 +45,11 @@ Task<Result<FileSystem::Listing>> read_directory(Client& client, InodeId directo
 
 Task<Result<FileSystem::Listing>> ask_listing(Client& client, InodeId directory, uint64_t cookie, uint32_t count_max,
                                               bool plus) {
-  const ReadDirectoryRequest request{.directory = directory, .cookie = cookie, .count_max = count_max, .plus = plus};
+  const ReadDirectoryRequest request{.directory = directory,
+                                     .cookie = cookie,
+                                     .count_max = count_max,
+                                     .plus = plus,
+                                     .chunks = plus && client.nearby_files.wants_layouts()};
   auto reply = co_await client.master.ask(request);
   if (!reply) co_return reply.error();
   bool leased = client.leases.granted(directory, reply->lease);
@@ -56,10 +62,13 @@ Task<Result<FileSystem::Listing>> ask_listing(Client& client, InodeId directory,
                               .parent = reply->parent,
                               .last_cookie = reply->last_cookie};
   // Process all entries before the first co_await: the leases belong to the session that sent the request.
-  for (const DirectoryEntry& entry : listing.entries) {
+  const TimePoint now = client.world.clock().now();
+  for (DirectoryEntry& entry : listing.entries) {
     of_entries.exclusive = entry.exclusive;
-    if (entry.attributes && client.view.hear(*entry.attributes, entry.leased ? of_entries : Lease{}))
-      client.names.placed(directory, entry.name, *entry.attributes);
+    std::optional<ChunkLocation> chunk = std::exchange(entry.only_chunk, std::nullopt);
+    if (!entry.attributes || !client.view.hear(*entry.attributes, entry.leased ? of_entries : Lease{})) continue;
+    client.names.placed(directory, entry.name, *entry.attributes);
+    if (chunk) client.inodes.get(entry.inode).heard_only_chunk(*entry.attributes, std::move(*chunk), now);
   }
   for (DirectoryEntry& entry : listing.entries) {
     if (!entry.attributes) continue;

@@ -17,6 +17,14 @@ constexpr uint64_t kStripeBytes = 16 * kMiB;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end.
 constexpr Duration kRaiseWait = std::chrono::seconds(20);
+
+ChunkPlace place_of(const ChunkLocation& location) {
+  return {.chunk = location.chunk,
+          .version = location.version,
+          .limit = location.limit,
+          .replicas = location.replicas,
+          .capability = location.capability};
+}
 }  // namespace
 
 Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index) {
@@ -36,7 +44,13 @@ Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index)
 }
 
 Task<void> ChunkFinder::prefetch() {
-  if (!layout_.find(0)) (void)co_await ask_layout(0);
+  if (!layout_.find(0) && !inode_.only_chunk(shared_.world.clock().now())) (void)co_await ask_layout(0);
+}
+
+void ChunkFinder::forget() {
+  layout_.clear();
+  inode_.forget_only_chunk();
+  ++forgotten_;  // requests in flight are not cached either
 }
 
 void ChunkFinder::forget_let_go() {
@@ -70,6 +84,9 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
   forget_let_go();
   bool leased = shared_.leases.shared(inode_) || shared_.leases.reads_as_before(inode_);
   const std::vector<ChunkLocation>* layout = leased ? layout_.find(index) : nullptr;
+  const bool may_be_known = !layout && index == 0 && shared_.leases.usable(inode_);
+  if (const ChunkLocation* only = may_be_known ? inode_.only_chunk(shared_.world.clock().now()) : nullptr)
+    co_return place_of(*only);
   std::vector<ChunkLocation> asked;
   if (!layout) {
     Result<std::vector<ChunkLocation>> answer = co_await ask_layout(index);
@@ -79,14 +96,7 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
     layout = &asked;
   }
   auto found = std::ranges::find(*layout, index, &ChunkLocation::index);
-  if (found != layout->end()) {
-    place.chunk = found->chunk;
-    place.version = found->version;
-    place.limit = found->limit;
-    place.replicas = found->replicas;
-    place.capability = found->capability;
-  }
-  co_return place;
+  co_return found == layout->end() ? ChunkPlace() : place_of(*found);
 }
 
 Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask) {

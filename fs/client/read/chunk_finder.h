@@ -47,10 +47,7 @@ class ChunkFinder {
   // Fills the cache with the places of the first chunks. Ignores errors: a read asks again.
   Task<void> prefetch();
   // Chunks have moved or changed: drops the cached layout.
-  void forget() {
-    layout_.clear();
-    ++forgotten_;  // requests in flight are not cached either
-  }
+  void forget();
 
  private:
   Task<Result<ChunkPlace>> find(uint64_t index);
