@@ -177,16 +177,21 @@ ChunkWriter::Route ChunkWriter::route_for(uint64_t bytes) const {
 Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ticket ticket) {
   const Chain chain = this->chain();
   const uint64_t bytes = writes_.bytes_of(writes);
-  const Route route = route_for(bytes);
+  Route route = route_for(bytes);
   const uint64_t large = bytes > kSmallTransferBytes ? 1 : 0;
+  Message message = message_for(writes);
+  const bool synced_alone = route == Route::kChain && large > 0 && message.common.sync && ticket.began_alone();
+  if (large > 0 && (message.common.sync || large_ > 0)) servers_.open_lanes(grant_.replicas);
+  if (synced_alone && servers_.synced_route().choose_direct()) route = Route::kDirect;
   const uint64_t chained = route == Route::kChain ? large : 0;
   if (route == Route::kTrial && !ticket.began_alone()) servers_.cancel_trial();
   ++sending_;
   large_ += large;
   chained_ += chained;
-  Message message = message_for(writes);
   message.in_lane = large_ > 0;  // a small message must not overtake large ones
+  const TimePoint began = world_.clock().now();
   Answers answers = co_await deliver(std::move(message), route);
+  if (synced_alone) servers_.synced_route().note(route == Route::kDirect, world_.clock().now() - began, bytes);
   large_ -= large;
   chained_ -= chained;
   const auto hops = static_cast<int>(route == Route::kChain ? answers.acks.size() : 1);

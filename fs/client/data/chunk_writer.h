@@ -2,8 +2,8 @@
 // them until every replica has them on disk, and sends them again after a replica has failed
 // (docs/internals/protocol.md, "Versions" 1, 2 and 5). The replicas form a chain: a message of more than 64 KiB goes to
 // the first, and each forwards it to the next. Smaller messages go to each replica directly, as do all messages while
-// it is unknown which server of a chain hangs (ServerPool::in_doubt). Messages leave in order, as the mount's
-// TransferWindow permits.
+// it is unknown which server of a chain hangs (ServerPool::in_doubt), and some synced ones (SyncedRoute). Messages
+// leave in order, as the mount's TransferWindow permits.
 //
 // Event-loop thread only. Await stop() before destroying it. Calls that still wait then return kCancelled, and must
 // keep the object alive until they do.

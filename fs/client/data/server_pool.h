@@ -17,6 +17,7 @@
 #include "common/runtime/task_group.h"
 #include "fs/client/data/chain_trial.h"
 #include "fs/client/data/slow_servers.h"
+#include "fs/client/data/synced_route.h"
 
 namespace cairn {
 
@@ -34,10 +35,13 @@ class ServerPool {
   ~ServerPool();
 
   RpcClient& client(const std::string& address);
+  // Connects now, in parallel, so that later requests need not wait for it one after another.
+  void open_lanes(const std::vector<ReplicaAddress>& replicas);
 
   // The two directions of this machine's link.
   TransferWindow& writes() { return writes_; }
   TransferWindow& reads() { return reads_; }
+  SyncedRoute& synced_route() { return synced_route_; }
   // The size for messages of large writes, so that several fit into the window: 128 KiB to 1 MiB.
   uint64_t message_bytes() const;
   // Whether the link has room for `bytes` of a closed file, which are sent a moment later. If so, it counts them.
@@ -112,6 +116,7 @@ class ServerPool {
   std::map<std::string, std::unique_ptr<Server>> servers_;
   SlowServers slow_;
   ChainTrial trial_;
+  SyncedRoute synced_route_;
   TransferWindow writes_;
   TransferWindow reads_;
   uint64_t closed_bytes_ = 0;  // reserved since `closed_since_`

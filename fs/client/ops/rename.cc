@@ -17,7 +17,7 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
   std::optional<InodeId> replaced = client.names.find(new_parent, new_name);
   std::optional<InodeId> moved = client.names.find(parent, name);
   Inode* inode = replaced && *replaced && moved ? client.inodes.find(*moved) : nullptr;
-  if (!inode || !inode->writer() || !inode->writer()->uncommitted() || !client.leases.may_change(*inode))
+  if (!inode || !inode->writer() || !inode->writer()->dirty() || !client.leases.may_change(*inode))
     co_return Result<void>();
   Using use(*inode);
   Result<void> synced = co_await inode->writer()->sync();

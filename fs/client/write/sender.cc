@@ -55,7 +55,9 @@ Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit
     put(offset, piece, std::exchange(room, {}), collected);
     offset += size;
     const uint64_t enough = std::min(kUnsentBytesMax, shared_.servers.writes().limit_bytes());
-    bool send_now = unsent_.bytes() >= enough || offset % kChunkSizeBytes == 0;
+    // If an fsync follows the first full message, both share their round trips.
+    const bool first = unsent_.bytes() == kUnsentBytesMax && enough == kUnsentBytesMax && chunks_.unsynced_bytes() == 0;
+    bool send_now = (unsent_.bytes() >= enough && !first) || offset % kChunkSizeBytes == 0;
     if (send_now) sent = co_await send_all(Delivery::kAccepted, until);
     if (!sent) co_return sent;
   }

@@ -31,6 +31,7 @@ class Sender {
   bool writer_waits() const { return mutex_.waiting() > 0; }
 
   // Collects data. Sends everything at 1 MiB (less on a slow link), at the end of a chunk, and if must_send_before().
+  // The first MiB after a sync waits for the next write.
   // `room`: the permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
   using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
   Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,

@@ -28,9 +28,12 @@ TEST_F(SenderTest, SmallWritesAreCollectedAndSentInOneMessage) {
   EXPECT_THAT(cluster_.seen(), ElementsAre("write 0+20 100+10"));
 }
 
-TEST_F(SenderTest, AMebibyteIsSentWithoutWaitingForMore) {
+TEST_F(SenderTest, AMebibyteIsSentWithTheNextWrite) {
   EXPECT_TRUE(parts_.write(0, kMiB / 2));
   EXPECT_TRUE(parts_.write(kMiB / 2, kMiB / 2));
+  cluster_.simulator.run_for(10ms);
+  EXPECT_THAT(cluster_.seen(), ElementsAre()) << "an fsync may follow";
+  EXPECT_TRUE(parts_.write(kMiB, 10));
   cluster_.simulator.run_for(10ms);
   EXPECT_THAT(cluster_.seen(),
               ElementsAre("write 0+262144", "write 262144+262144", "write 524288+262144", "write 786432+262144"))
