@@ -94,6 +94,12 @@ Result<void> take_resource(ClientOptions& client, std::string_view option) {
   if (option.starts_with("read_ahead=")) return take_bytes(client.read_ahead_bytes, option, 0);
   if (option.starts_with("write_buffer="))
     return take_bytes(client.write_buffer_bytes, option, kWriteBufferMinBytes, kWriteBufferMaxBytes);
+  if (option.starts_with("cache_size="))
+    return take_bytes(client.disk_cache.bytes, option, kDiskCacheBytesMin, kDiskCacheBytesMax);
+  if (option.starts_with("cache_dir=")) {
+    client.disk_cache.folder = option.substr(option.find('=') + 1);
+    return client.disk_cache.folder.starts_with('/') ? Result<void>() : bad_option(option, "use an absolute path");
+  }
   if (option.starts_with("cache=")) {
     Result<uint64_t> bytes = bytes_of(option, 1);
     if (!bytes) return bytes.error();

@@ -20,6 +20,10 @@ cairn_library(client
     ahead/read_ahead.cc
     ahead/sequential_reads.cc
     ahead/tree_ahead.cc
+    cache/block_index.cc
+    cache/block_record.cc
+    cache/block_store.cc
+    cache/disk_cache.cc
     data/chain_trial.cc
     data/chunk_writer.cc
     data/piece_checksums.cc

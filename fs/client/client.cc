@@ -37,6 +37,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       locks(world, master, leases, options.request_timeout),
       servers(world, Hello{.cluster = {}, .program = options.program}, std::min(options.threads, kLanesMax)),
       replicas(world, master, servers),
+      disk_cache(world, options.disk_cache),
       grants(world, master, servers),
       access_times(world, master, inodes, options),
       write_memory(world.executor(), options.write_buffer_bytes),
@@ -66,6 +67,7 @@ Client::Client(World& world_in, ClientOptions options_in)
                   .master = master,
                   .replicas = replicas,
                   .leases = leases,
+                  .cache = disk_cache,
                   .link = servers.reads(),
                   .ahead_memory = ahead_memory,
                   .fetched = fetched,
@@ -272,6 +274,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
   co_await locks.stop();
   co_await leases.stop();
   co_await servers.stop();
+  co_await disk_cache.stop();
   co_return synced;
 }
 

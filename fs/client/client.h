@@ -10,6 +10,7 @@
 #include "fs/client/ahead/nearby_files.h"
 #include "fs/client/ahead/read_ahead.h"
 #include "fs/client/ahead/tree_ahead.h"
+#include "fs/client/cache/disk_cache.h"
 #include "fs/client/data/replica_reader.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
@@ -124,6 +125,9 @@ class Client final : public FileSystem {
   Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) override {
     return ops::read(*this, handle, offset, size);
   }
+  Task<Result<Warmed>> warm(HandleId handle, uint64_t offset, WallTime began) override {
+    return ops::warm(*this, handle, offset, began);
+  }
   Task<Result<uint64_t>> seek(HandleId handle, uint64_t offset, bool data) override {
     return ops::seek(*this, handle, offset, data);
   }
@@ -195,6 +199,7 @@ class Client final : public FileSystem {
   FileLocks locks;
   ServerPool servers;
   ReplicaReader replicas;
+  DiskCache disk_cache;
   GrantPool grants;
   FreeSpace free_space;
   NearbyReads nearby;

@@ -21,6 +21,7 @@
 #include "common/base/units.h"
 #include "common/proto/messages.h"
 #include "common/runtime/world.h"
+#include "fs/client/cache/cache_options.h"
 
 namespace cairn {
 
@@ -54,6 +55,7 @@ struct ClientOptions {
   uint32_t threads = 4;  // that move file data; as many lanes go to each chunkserver, up to 8
   uint64_t clone_min_bytes = kMiB;                      // copy_range() copies less than this by reading and writing
   uint32_t reclaim_page = 32'768;                       // open files or leases in one message to a new leader
+  DiskCacheOptions disk_cache;
   // Keeps the mount's state for its next process; null: nothing is kept. If it has the state of a previous process,
   // connect() continues that session, and the caller must call FileSystem::kernel_is_served().
   std::shared_ptr<StateMemory> memory;
@@ -239,6 +241,11 @@ class FileSystem {
                                             OpenFlagsFs flags) = 0;  // the handle for a file just made by create()
   // Up to `size` bytes; fewer only at the end of the file.
   virtual Task<Result<Payload>> read(HandleId handle, uint64_t offset, uint32_t size) = 0;
+  // Puts the block of 1 MiB that contains `offset` into the disk cache. May evict blocks that were last used before
+  // `began`.
+  virtual Task<Result<Warmed>> warm(HandleId /*handle*/, uint64_t /*offset*/, WallTime /*began*/) {
+    co_return Warmed::kNoCache;
+  }
   // Called when a change of content has had to wait, and before each step of a long one. False: the caller has stopped
   // waiting, and others may have written there since. Nothing more is changed then (kInterrupted). Empty: always true.
   using StillWanted = std::function<bool()>;

@@ -31,7 +31,6 @@ FileWriter& LocalFiles::writer(Inode& inode) {
   LocalFile& file = inodes_.file_of(inode);
   if (!file.writer) {
     inode.forget_only_chunk();
-    if (file.reader) file.reader->drop_fetched();
     file.writer = std::make_unique<FileWriter>(writers_, inode);
     inodes_.work_on(inode);
   }

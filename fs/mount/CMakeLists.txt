@@ -1,6 +1,7 @@
 # The life of a mount's process: start, watchdog, replacement and end.
 cairn_library(mount
   SOURCES
+    cache_folder.cc
     guardian.cc
     guardian_link.cc
     hang_watch.cc

@@ -24,6 +24,7 @@ struct ChunkPlace {  // where one chunk is, for one read
   uint64_t sequence = 0;        // of this mount's last write
   std::vector<ReplicaAddress> replicas;
   std::string capability;
+  uint64_t lineage = 0;  // as in ChunkLocation
 };
 
 // Whether the replica has another version than the ChunkPlace, or no longer has the chunk.

@@ -70,6 +70,7 @@ Result<HandleId> opened_by_create(Client& client, InodeId inode, OpenFlagsFs fla
 Task<void> release(Client& client, HandleId handle);
 // read.cc
 Task<Result<Payload>> read(Client& client, HandleId handle, uint64_t offset, uint32_t size);
+Task<Result<Warmed>> warm(Client& client, HandleId handle, uint64_t offset, WallTime began);
 Task<Result<uint64_t>> seek(Client& client, HandleId handle, uint64_t offset, bool data);
 // write.cc
 Task<Result<Attributes>> prepare_write(Client& client, HandleId handle, StillWanted wanted);

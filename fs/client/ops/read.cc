@@ -113,6 +113,22 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   co_return data;
 }
 
+Task<Result<Warmed>> warm(Client& client, HandleId id, uint64_t offset, WallTime began) {
+  if (!client.disk_cache.enabled()) co_return Warmed::kNoCache;
+  Handles::Handle* handle = client.handles.find(id);
+  if (!handle || !handle->flags.read) co_return Error(ErrorCode::kBadHandle);
+  Inode& inode = handle->inode;
+  const Using use(inode);
+  if (inode.writer() && !inode.writer()->open()) (void)co_await inode.writer()->seal();
+  const Result<AttributesView> file = co_await get_attributes(client, inode.id());
+  if (!file) co_return file.error();
+  if (offset >= file->attributes.size) co_return Warmed::kPresent;
+  began.ns = std::min(began.ns, client.world.clock().wall().ns);
+  Result<Warmed> warmed = co_await client.files.reader(inode).warm(offset, began);
+  if (warmed && *warmed == Warmed::kChanging) warmed = co_await client.files.reader(inode).warm(offset, began);
+  co_return warmed;
+}
+
 Task<Result<uint64_t>> seek(Client& client, HandleId id, uint64_t offset, bool data) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);

@@ -23,7 +23,8 @@ ChunkPlace place_of(const ChunkLocation& location) {
           .version = location.version,
           .limit = location.limit,
           .replicas = location.replicas,
-          .capability = location.capability};
+          .capability = location.capability,
+          .lineage = location.lineage};
 }
 }  // namespace
 

@@ -21,12 +21,15 @@
 
 namespace cairn {
 
+class DiskCache;
+
 // The parts of the mount that the readers of all files use.
 struct ReaderShared {
   World& world;
   MasterLink& master;
   ReplicaReader& replicas;
   LeaseKeeper& leases;
+  DiskCache& cache;
   // For reading ahead:
   const TransferWindow& link;
   Semaphore& ahead_memory;  // bytes of FetchedPieces, over all files

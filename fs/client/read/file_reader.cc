@@ -6,6 +6,7 @@
 
 #include "common/base/units.h"
 #include "fs/client/inode.h"
+#include "fs/client/write/file_writer.h"
 
 namespace cairn {
 
@@ -13,6 +14,7 @@ namespace {
 
 constexpr uint64_t kPieceBytes = kMiB;  // pieces end at its multiples
 constexpr Duration kKeptUnread = std::chrono::seconds(10);
+constexpr Duration kCheckSealEvery = std::chrono::seconds(5);
 constexpr uint64_t kSkippedBytes = 8 * kMiB;  // pieces this far behind their stream are not needed
 // A slow link must not be busy for long with data that may never be read.
 constexpr uint64_t kWindowsOfLink = 8;
@@ -24,11 +26,17 @@ Task<Result<void>> without_retry(Task<Result<void>> read, bool* failed) {
   co_return Result<void>();
 }
 
+Task<Result<void>> nothing() {
+  co_return Result<void>();
+}
+
 }  // namespace
 
 std::optional<FileReader::Content> FileReader::content() const {
-  if (!shared_.leases.usable(inode_) || inode_.writer() || inode_.changing > 0) return std::nullopt;
-  return Content{.data_change = inode_.attributes.data_change, .drops = drops_};
+  const FileWriter* writer = inode_.writer();
+  if (!shared_.leases.usable(inode_) || (writer && writer->uncommitted()) || inode_.changing > 0) return std::nullopt;
+  return Content{
+      .data_change = inode_.attributes.data_change, .generation = writer ? writer->generation() : 0, .drops = drops_};
 }
 
 bool FileReader::is_steady() {
@@ -45,9 +53,10 @@ bool FileReader::is_steady() {
 
 Task<Result<Payload>> FileReader::read(uint64_t offset, uint32_t size) {
   if (is_steady()) read_ahead(offset, size);
+  const uint64_t unit = shared_.cache.enabled() ? kCacheBlockBytes : kChunkSizeBytes;
   Payload out;
   for (const uint64_t end = offset + size; offset < end;) {
-    const auto rest = static_cast<uint32_t>(std::min(end - offset, kChunkSizeBytes - offset % kChunkSizeBytes));
+    const auto rest = static_cast<uint32_t>(std::min(end - offset, unit - offset % unit));
     Buffer fetched;
     if (FetchedPieces::PiecePtr piece = pieces_.find(offset)) fetched = co_await take_fetched(piece, offset, rest);
     Result<Payload> part = Payload{fetched};
@@ -69,13 +78,15 @@ Task<Buffer> FileReader::take_fetched(FetchedPieces::PiecePtr piece, uint64_t of
   co_return piece->data.slice(offset - piece->offset, size);
 }
 
-// The range must lie within one chunk.
+// The range must lie within one chunk, and with a disk cache within one of its blocks.
 Task<Result<Payload>> FileReader::read_part(uint64_t offset, uint32_t size, ReadKind kind) {
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
   Payload data;
   bool failed = false;
+  const std::optional<Content> before = content();
   auto ask = [&](ReplicaAddress replica, ChunkPlace place) {
-    Task<Result<void>> read = shared_.replicas.read(std::move(replica), std::move(place), in_chunk, size, &data, kind);
+    if (content() != before) place.lineage = 0;  // it may belong to other attributes
+    Task<Result<void>> read = read_from(std::move(replica), std::move(place), offset, size, kind, &data);
     return kind == ReadKind::kAhead ? without_retry(std::move(read), &failed) : std::move(read);
   };
   Result<void> asked = co_await chunks_.ask_replicas(offset / kChunkSizeBytes, in_chunk, std::move(ask));
@@ -83,6 +94,65 @@ Task<Result<Payload>> FileReader::read_part(uint64_t offset, uint32_t size, Read
   if (failed) co_return Error(ErrorCode::kAgain);
   if (data.empty()) data.push_back(Buffer::zeros(size));
   co_return data;
+}
+
+Task<Result<void>> FileReader::read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size,
+                                         ReadKind kind, Payload* out) {
+  std::optional<DiskCache::Block> block = cached_block(replica, place, offset, kind);
+  const auto in_block = static_cast<uint32_t>(offset % kCacheBlockBytes);
+  // No recall announces that a chunk was sealed, and can be cached from now on.
+  if (shared_.cache.enabled() && place.lineage == 0 && !inode_.writer() &&
+      shared_.world.clock().now() >= check_seal_at_) {
+    check_seal_at_ = shared_.world.clock().now() + kCheckSealEvery;
+    chunks_.forget();
+  }
+  if (block && in_block + size <= block->size) return shared_.cache.read(std::move(*block), in_block, size, out);
+  const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
+  return shared_.replicas.read(std::move(replica), std::move(place), in_chunk, size, out, kind);
+}
+
+// ---------------------------------------------------------------- the disk cache
+
+std::optional<DiskCache::Block> FileReader::cached_block(const ReplicaAddress& replica, const ChunkPlace& place,
+                                                         uint64_t offset, ReadKind kind) {
+  if (!shared_.cache.enabled()) return std::nullopt;
+  const std::optional<Content> now = content();
+  const Attributes& file = inode_.attributes;
+  if (!now || inode_.edition == 0 || file.writer_ahead || place.lineage == 0 || offset >= file.size)
+    return std::nullopt;
+  const uint64_t begin = offset - offset % kCacheBlockBytes;
+  const auto in_chunk = static_cast<uint32_t>(begin % kChunkSizeBytes);
+  auto fetch = [this, replica, place, in_chunk, kind](uint32_t from, uint32_t size, Payload* out) {
+    return shared_.replicas.read(replica, place, in_chunk + from, size, out, kind);
+  };
+  return DiskCache::Block{.key = {.cluster = shared_.master.cluster().value,
+                                  .lineage = place.lineage,
+                                  .inode = file.inode.value,
+                                  .created = file.btime,
+                                  .data_change = file.data_change,
+                                  .chunk = place.chunk.value,
+                                  .version = place.version,
+                                  .limit = place.limit,
+                                  .block = in_chunk / kCacheBlockBytes},
+                          .size = static_cast<uint32_t>(std::min<uint64_t>(kCacheBlockBytes, file.size - begin)),
+                          .fetch = std::move(fetch),
+                          .unchanged = [this, now] { return content() == now; }};
+}
+
+Task<Result<Warmed>> FileReader::warm(uint64_t offset, WallTime began) {
+  const std::optional<Content> before = content();
+  if (!before) co_return Warmed::kChanging;
+  Warmed warmed = Warmed::kPresent;
+  auto ask = [&](ReplicaAddress replica, ChunkPlace place) {
+    warmed = Warmed::kChanging;
+    std::optional<DiskCache::Block> block = cached_block(replica, place, offset, ReadKind::kAhead);
+    return block && content() == before ? shared_.cache.warm(std::move(*block), began, &warmed) : nothing();
+  };
+  const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes / kCacheBlockBytes * kCacheBlockBytes);
+  const Result<void> asked = co_await chunks_.ask_replicas(offset / kChunkSizeBytes, in_chunk, std::move(ask));
+  if (!asked) co_return asked.error();
+  if (warmed == Warmed::kChanging) chunks_.forget();  // the chunk may be sealed by now
+  co_return warmed;
 }
 
 // ---------------------------------------------------------------- reading ahead

@@ -1,6 +1,6 @@
 // FileReader reads the data of one file, including what this mount has written. ChunkFinder locates the chunks, and
-// ReplicaReader reads them. It reads ahead of sequential programs while the mount holds a lease and does not write the
-// file. Such data is used only if the content is still the same.
+// ReplicaReader reads them. It reads ahead of sequential programs while the mount holds a lease, and has no uncommitted
+// writes to the file. Such data is used only if the content is still the same.
 //
 // Event-loop thread only. Must outlive its reads (the mount ends them first). Its own tasks keep the inode in use.
 #pragma once
@@ -11,6 +11,7 @@
 #include "common/base/buffer.h"
 #include "fs/client/ahead/fetched_pieces.h"
 #include "fs/client/ahead/sequential_reads.h"
+#include "fs/client/cache/disk_cache.h"
 #include "fs/client/read/chunk_finder.h"
 #include "fs/client/read/data_search.h"
 
@@ -36,6 +37,9 @@ class FileReader {
     drop_fetched();
   }
 
+  // Puts the block that contains `offset`, which must lie within the file, into the disk cache.
+  Task<Result<Warmed>> warm(uint64_t offset, WallTime began);
+
   // ---- data that no program has asked for yet
 
   // Asks one replica for the first `size` bytes, and keeps them for read(). Keeps nothing after an error, if the
@@ -50,6 +54,7 @@ class FileReader {
   // Identifies the file's content.
   struct Content {
     uint64_t data_change = 0;
+    uint64_t generation = 0;  // of the writer
     uint64_t drops = 0;
     bool operator==(const Content&) const = default;
   };
@@ -65,6 +70,11 @@ class FileReader {
   // Up to `size` bytes; empty if they must be read from a replica.
   Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
   Task<Result<Payload>> read_part(uint64_t offset, uint32_t size, ReadKind kind);
+  Task<Result<void>> read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size, ReadKind kind,
+                               Payload* out);
+  // The block that contains `offset`. No value: its content has no stable name.
+  std::optional<DiskCache::Block> cached_block(const ReplicaAddress& replica, const ChunkPlace& place, uint64_t offset,
+                                               ReadKind kind);
 
   ReaderShared& shared_;
   Inode& inode_;
@@ -74,6 +84,7 @@ class FileReader {
   Content fetched_content_;
   uint64_t drops_ = 0;
   TimePoint used_at_{};
+  TimePoint check_seal_at_{};
 };
 
 }  // namespace cairn

@@ -399,9 +399,11 @@ Task<void> FileWriter::give_up_lease(bool forget) {
     sender_.failed(synced.error());
   }
   // No master has received the time, and other mounts may write from now on.
-  if (!synced && time_left && !dirty()) (void)pending_.take_time();
+  const bool time_lost = !synced && time_left && !dirty();
+  if (time_lost) (void)pending_.take_time();
   kept_.follow();
-  if (forget) retire_clean();
+  // A commit that sealed the chunks without a time would not tell caches that the content has changed.
+  if (forget || time_lost) retire_clean();
   changes_.lease_seen();
 }
 
