@@ -13,6 +13,7 @@ cairn_library(admin
     files/goals.cc
     files/locks.cc
     files/mounted_file.cc
+    files/warm.cc
     local/cluster_place.cc
     local/local_cluster.cc
     local/top_directory.cc

@@ -24,6 +24,7 @@ cairn_executable(cairn
     cmd_snapshot.cc
     cmd_status.cc
     cmd_trash.cc
+    cmd_warm.cc
     fsck_output.cc
     main.cc
     master_table.cc

@@ -25,6 +25,7 @@ int main(int argc, char** argv) {
   cairn::add_ok_to_stop_command(app, action);
   cairn::add_info_command(app, action);
   cairn::add_clone_command(app, action);
+  cairn::add_warm_command(app, action);
   cairn::add_trash_commands(app, action);
   cairn::add_snapshot_commands(app, action);
   cairn::add_quota_commands(app, action);

@@ -345,17 +345,21 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
       own.start(fuse_ops::remove_xattr(own.mount_, std::move(reply), InodeId(inode), name, caller_of(request)));
     }
   };
-  ops.ioctl = [](fuse_req_t request, fuse_ino_t inode, unsigned int command, void*, fuse_file_info*, unsigned,
+  ops.ioctl = [](fuse_req_t request, fuse_ino_t inode, unsigned int command, void*, fuse_file_info* file, unsigned how,
                  const void* in, size_t in_bytes, size_t out_bytes) {
     Requests& own = requests_of(request);
     Reply reply = own.reply_to(request);
     uint32_t flags = 0;
+    WarmIoctl warm;
     const bool extended = command == FS_IOC_FSGETXATTR && out_bytes >= sizeof(fsxattr);
     if (extended || (command == FS_IOC_GETFLAGS && out_bytes >= sizeof flags)) {
       own.start(fuse_ops::get_flags(own.mount_, std::move(reply), InodeId(inode), extended));
     } else if (command == FS_IOC_SETFLAGS && in_bytes >= sizeof flags) {
       std::memcpy(&flags, in, sizeof flags);
       own.start(fuse_ops::set_flags(own.mount_, std::move(reply), InodeId(inode), flags));
+    } else if (command == kWarmIoctl && (how & FUSE_IOCTL_DIR) == 0 && std::min(in_bytes, out_bytes) >= sizeof warm) {
+      std::memcpy(&warm, in, sizeof warm);
+      own.start(fuse_ops::warm(own.mount_, std::move(reply), file->fh, warm));
     } else if (command == kTreeIoctl && std::min(in_bytes, out_bytes) >= sizeof(TreeIoctl)) {
       own.start(fuse_ops::command(own.mount_, std::move(reply), InodeId(inode), caller_of(request),
                                   std::string(static_cast<const char*>(in), sizeof(TreeIoctl))));

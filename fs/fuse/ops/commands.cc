@@ -92,6 +92,16 @@ void get_unknown_caller(Mount& mount, Reply reply, const Caller& caller, size_t 
   }
 }
 
+Task<void> warm(Mount& mount, Reply reply, uint64_t handle, WarmIoctl request) {
+  const Result<Warmed> warmed = co_await mount.file_system.warm(handle, request.offset, WallTime{request.began_ns});
+  if (warmed) {
+    request.result = *warmed;
+    reply.ioctl(&request, sizeof request);
+  } else {
+    reply.error(warmed.error());
+  }
+}
+
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument) {
   auto io = std::make_unique<TreeIoctl>();
   std::memcpy(io.get(), argument.data(), std::min(argument.size(), sizeof(TreeIoctl)));

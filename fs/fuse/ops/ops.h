@@ -24,6 +24,7 @@
 #include "fs/fuse/read_answers.h"
 #include "fs/fuse/removers.h"
 #include "fs/fuse/reply.h"
+#include "fs/fuse/warm_ioctl.h"
 
 namespace cairn::fuse_ops {
 
@@ -140,6 +141,7 @@ Task<void> test_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock);
 
 // ---------------------------------------------------------------- commands.cc
 
+Task<void> warm(Mount& mount, Reply reply, uint64_t handle, WarmIoctl request);
 // Passes the request of a command to the file system, with the user who calls. `argument`: the bytes of a TreeIoctl.
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument);
 // Answers a request for kUnknownCallerXattr.
