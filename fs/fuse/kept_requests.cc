@@ -4,7 +4,6 @@
 #include <cerrno>
 #include <cstring>
 #include <string>
-#include <sys/mman.h>
 #include <sys/uio.h>
 #include <utility>
 
@@ -50,16 +49,15 @@ KeptRequests::KeptRequests(StateMemory& memory, std::function<bool(uint64_t)> an
       answering_(std::move(answering)),
       message_(new std::byte[kWriteHeadBytes + kFuseMaxIoBytes]),
       before_commit_(memory, [this] { record_received(); }) {
-  static_assert(kWriteHeadBytes <= StateMemory::kScratchBytes && kFuseMaxIoBytes <= StateMemory::kDataBytesMax);
+  static_assert(kWriteHeadBytes <= StateMemory::kScratchBytes && kFuseMaxIoBytes == StateMemory::kDataBytesMax);
 }
 
 // ---------------------------------------------------------------- receiving
 
 void KeptRequests::renew_buffer() {
-  buffer_ = memory_.allocate(kFuseMaxIoBytes);
-  if (!memory_.enabled()) return;
   // If this process is killed while the kernel copies a request to a page that is not mapped, the caller gets EIO.
-  ::madvise(buffer_.mutable_span().data(), buffer_.size(), MADV_POPULATE_WRITE);
+  buffer_ = memory_.allocate_mapped();
+  if (!memory_.enabled()) return;
   memory_.put(buffer_record_, KeptReceiveBuffer{}, {}, buffer_);
 }
 

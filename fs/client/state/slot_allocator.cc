@@ -116,6 +116,12 @@ std::span<std::byte> SlotAllocator::allocate(size_t bytes, Use use) {
   return mapping_.subspan(index * kSegmentBytes + offset, slot_bytes(kind));
 }
 
+void SlotAllocator::populate(const std::byte* slot) {
+  const size_t index = offset_of(slot) / kSegmentBytes;
+  if (!std::exchange(segments_[index].populated, true))
+    ::madvise(&mapping_[index * kSegmentBytes], kSegmentBytes, MADV_POPULATE_WRITE);
+}
+
 void SlotAllocator::free(const std::byte* slot) {
   const size_t index = offset_of(slot) / kSegmentBytes;
   segments_[index].free.push_back(offset_of(slot) % kSegmentBytes);

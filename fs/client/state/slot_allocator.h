@@ -39,6 +39,8 @@ class SlotAllocator {
   // A slot of at least `bytes`, which must not exceed kSegmentBytes. A slot for a record is all zeros, or as it was
   // freed.
   std::span<std::byte> allocate(size_t bytes, Use use);
+  // Maps all pages of the slot's segment, unless this was done before.
+  void populate(const std::byte* slot);
   void free(const std::byte* slot);
   // Thread-safe: an I/O thread may be the last user of file data.
   void free_later(const std::byte* slot);
@@ -54,6 +56,7 @@ class SlotAllocator {
     uint32_t untouched = 0;      // offset of the first slot that was never used
     std::vector<uint32_t> free;  // offsets; before begin(), those that were claimed
     bool listed = false;         // in with_room_
+    bool populated = false;
     uint8_t idle = 0;            // calls of trim() since it became empty
   };
 

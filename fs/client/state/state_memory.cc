@@ -234,6 +234,12 @@ Buffer StateMemory::allocate(size_t bytes) {
   return buffer_of(slots_->allocate(bytes, Use::kData)).slice(0, bytes);
 }
 
+Buffer StateMemory::allocate_mapped() {
+  Buffer buffer = allocate(kDataBytesMax);
+  if (enabled()) slots_->populate(buffer.data());
+  return buffer;
+}
+
 Buffer StateMemory::share(const Buffer& data) {
   if (!enabled() || data.empty() || !slots_->slot_at(data.data(), Use::kData).empty()) return data;
   Buffer copy = allocate(data.size());

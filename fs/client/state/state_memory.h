@@ -129,6 +129,8 @@ class StateMemory {
   }
   // A buffer of at most kDataBytesMax that records can refer to. It may outlive this object.
   Buffer allocate(size_t bytes);
+  // Likewise, kDataBytesMax that cause no page faults.
+  Buffer allocate_mapped();
   // Returns `data` itself if records can refer to it, otherwise a copy.
   Buffer share(const Buffer& data);
   // Increases with each call, also across processes.
