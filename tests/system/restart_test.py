@@ -124,6 +124,25 @@ def open_files_stay(cluster):
     wait_ended("the watchdog", mount.watchdog)
 
 
+def reads_during_a_restart_have_all_appends(cluster):
+    """A new process invalidates the inherited files, while the kernel asks for their sizes on behalf of readers."""
+    start(cluster)
+    mount, other = Mount(cluster), cluster.mount("other")
+    names, record = [str(i) for i in range(16)], b"y" * 66
+    with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(names)) as threads:
+        files = [stack.enter_context(open(f"{mount.path}/{name}", "w+b", buffering=0)) for name in names]
+        for count in range(1, 13):
+            for name in names:
+                with open(f"{other}/{name}", "ab") as f:
+                    f.write(record)
+            os.kill(mount.process(), signal.SIGSTOP)  # leaves the requests to the next process
+            reads = [threads.submit(os.pread, f.fileno(), MIB, 0) for f in files]
+            mount.kill()
+            sizes = [len(read.result(PATIENCE)) for read in reads]
+            assert sizes == [count * len(record)] * len(files), f"restart {count}: {sizes}"
+    mount.check_nothing_lost()
+
+
 def accepted_writes_stay_while_no_server_has_them(cluster):
     start(cluster)
     mount = Mount(cluster)
@@ -508,7 +527,7 @@ if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     main([open_files_stay, accepted_writes_stay_while_no_server_has_them, a_hanging_process_is_replaced,
           a_request_that_crashes_two_processes_is_dropped, a_failed_upgrade_leaves_the_previous_program,
-          a_crash_during_a_renewal_keeps_the_certificate,
+          a_crash_during_a_renewal_keeps_the_certificate, reads_during_a_restart_have_all_appends,
           remounts_that_cannot_work_are_refused, a_full_cluster_loses_nothing_silently, quotas_and_snapshots_stay_exact,
           a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not,
           a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,
