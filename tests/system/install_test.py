@@ -1,14 +1,16 @@
 """`cmake --install` installs programs that run, units that systemd accepts, and a helper that mount(8) finds."""
 
 import os
+import re
 import shutil
 import stat
 import subprocess
 
-from hosts import hide_other_mounts
+from hosts import Manual, hide_other_mounts
 from local_cluster import PATIENCE, main, run
 
 BUILD = os.environ["CAIRN_BUILD_DIR"]
+FSTAB_GENERATOR = "/lib/systemd/system-generators/systemd-fstab-generator"
 
 
 def installed(cluster):
@@ -78,6 +80,26 @@ def systemd_takes_the_units(cluster):
         assert verified.returncode == 0 and not own, verified.stdout
 
 
+def services_wait_for_the_manuals_line_in_fstab(cluster):
+    """Checks the unit that systemd creates from the line at boot. If remote-fs.target were reached before the masters
+    answer, services would write to the local disk below the mountpoint."""
+    if not os.path.exists(FSTAB_GENERATOR):
+        return print("        skipped: systemd is not installed", flush=True)
+    fstab, units = f"{cluster.folder}/fstab", f"{cluster.folder}/units"
+    os.mkdir(units)
+    with open(fstab, "w") as f:
+        f.write(Manual().block("cairn#10.0.0.1:9400"))
+    run([FSTAB_GENERATOR, units, units, units], env={"SYSTEMD_FSTAB": fstab, "SYSTEMD_PROC_CMDLINE": "", "SYSTEMD_LOG_TARGET": "console"})
+    with open(f"{units}/remote-fs.target.wants/mnt-cairn.mount") as f:
+        unit = f.read()
+    assert "remote-fs.target" in " ".join(re.findall(r"(?m)^Before=(.*)", unit)).split(), f"services do not wait:\n{unit}"
+
+    mount_timeout, unit_timeout = re.search(r"\bmount_timeout=(\d+)", unit), re.search(r"(?m)^TimeoutSec=(.*)", unit)
+    assert mount_timeout and unit_timeout, f"the default timeouts are too short for a boot of the masters:\n{unit}"
+    unit_timeout_us = int(re.search(r"s: (\d+)", run(["systemd-analyze", "timespan", unit_timeout[1]]).stdout)[1])
+    assert 300 <= int(mount_timeout[1]) < unit_timeout_us / 1e6, f"the mount must wait for minutes, and systemd for longer:\n{unit}"
+
+
 def disks_are_asked_about_their_health(cluster):
     """The smartctl used here behaves like the real one for a failing disk, so its exit status is not 0."""
     prefix = installed(cluster)
@@ -129,4 +151,4 @@ def mount_finds_its_helper(cluster):
 
 hide_other_mounts()
 main([everything_is_installed, each_commit_is_a_version_of_its_own, systemd_takes_the_units, disks_are_asked_about_their_health,
-      mount_finds_its_helper])
+      mount_finds_its_helper, services_wait_for_the_manuals_line_in_fstab])
