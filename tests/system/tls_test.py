@@ -1,6 +1,7 @@
 """Transport security in a real cluster: it is enabled by default, refusals have clear messages, and certificates can
 be replaced without a restart."""
 
+import concurrent.futures
 import contextlib
 import json
 import os
@@ -12,6 +13,7 @@ import ssl
 import subprocess
 import time
 
+from cut_off import in_own_network
 from hosts import reserved_port
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 from other_version import ERROR, HELLO, REQUEST, error_code, frame, hello, read_frame
@@ -467,9 +469,38 @@ def who_is_revoked_is_shut_out_at_once(cluster):
     assert os.path.getsize(f"{again}/theirs") == 1 << 20
 
 
+def four_writers_send_each_byte_once(cluster):
+    """A mount must not take its own queue for a hung chain, and send to each replica. A rate limit makes the queue
+    build up on fast machines too. sim_test.slow_link checks the exact bounds."""
+    cluster.up()
+    block, blocks, writers = os.urandom(1 << 20), 8, 4
+
+    def write(path):
+        with open(path, "wb", buffering=0) as f:
+            for _ in range(blocks):
+                f.write(block)
+            os.fsync(f.fileno())
+
+    def times_sent(name):
+        mnt = cluster.mount(name)
+        with concurrent.futures.ThreadPoolExecutor(writers) as threads:
+            list(threads.map(write, [f"{mnt}/{name}-{i}" for i in range(writers)]))
+        times = cluster.metrics(mnt)["cairn_rpc_client_sent_bytes_total"] / (writers * blocks * len(block))
+        print(f"        each byte was sent {times:.2f} times", flush=True)
+        return times
+
+    run(["tc", "qdisc", "add", "dev", "lo", "root", "tbf", "rate", "200mbit", "burst", "512k", "limit", "256m"])
+    try:
+        # On a busy machine a chain can really hang, and the mount is then right to send to each replica.
+        assert any(1 <= times_sent(f"mnt{attempt}") <= 1.1 for attempt in range(5))
+    finally:
+        run(["tc", "qdisc", "del", "dev", "lo", "root"])
+
+
 if __name__ == "__main__":
+    in_own_network()  # for the rate limit on loopback
     main([a_local_cluster_speaks_tls_without_being_asked, a_chunkserver_with_a_foreign_certificate_is_refused_and_named,
           a_mount_without_a_good_certificate_fails_and_says_what_to_do, servers_do_not_listen_for_others_in_clear,
           a_new_certificate_needs_no_restart, renewed_certificates_disturb_nobody, whoever_is_shut_out_is_out, authenticated_data_is_encrypted,
           a_role_opens_its_methods_and_no_others, an_address_of_another_kind_is_named, unix_sockets_are_for_their_user,
-          who_is_revoked_is_shut_out_at_once], tcp=True)
+          who_is_revoked_is_shut_out_at_once, four_writers_send_each_byte_once], tcp=True)
