@@ -11,6 +11,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -18,6 +19,7 @@ import urllib.request
 from hosts import reserved_port
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 from restarts import Mount
+from tree_tools import read, write
 from upkeep_test import disks, use_directories
 
 BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(BIN, "..")
@@ -267,4 +269,45 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         prom.end()
 
 
-main([what_the_cluster_says_is_understood, alerts_and_sums_do_not_depend_on_who_leads, each_alert_ends_when_what_the_manual_says_is_done])
+def the_age_of_the_last_scrub_survives_a_restart(cluster):
+    port, config = reserved_port(), f"{cluster.dir}/config/chunkserver-1.toml"
+    cluster.configure({"chunkserver-1": {"chunkserver": {"http": f'"127.0.0.1:{port}"'}, "store": {"scrub_rate": '"4MiB"'}}})
+    cluster.up()
+    mnt = cluster.mount()
+    write(f"{mnt}/file", os.urandom(100_000))
+    cluster.umount(mnt)
+    wait_for("three sealed copies", lambda: (chunks := cluster.status()["chunks"])["open"] + chunks["under_goal"] == 0)
+
+    def scrub(name):
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=PATIENCE) as answer:
+            found = re.search(rf"(?m)^cairn_chunkserver_scrub_{name} (\S+)", answer.read().decode())
+        assert found, f"the metric cairn_chunkserver_scrub_{name} is missing"
+        return float(found[1])
+
+    def answers():
+        with contextlib.suppress(OSError, AssertionError):
+            return scrub("rounds") >= 0
+
+    def restart(rate):
+        """A pass begins at each start."""
+        cluster.kill("chunkserver-1")
+        write(config, re.sub(rb"scrub_rate = .*", b'scrub_rate = "%d"' % rate, read(config)))
+        cluster.start("chunkserver-1")
+        wait_for("its metrics", answers)
+
+    restart(1 << 30)
+    wait_for("a full pass", lambda: scrub("rounds") and scrub("bytes"))
+    wait_for("the age to grow", lambda: scrub("age_seconds") >= 3)
+    restart(1)  # this pass would take a day
+    wait_for("the next pass to begin", lambda: scrub("bytes"))
+    assert scrub("age_seconds") >= 3 and scrub("rounds") == 0, "neither a restart nor a partial pass resets the age"
+    began = time.time()
+    restart(1 << 30)
+    wait_for("a full pass", lambda: scrub("rounds"))
+    assert scrub("age_seconds") <= time.time() - began, "a full pass resets the age"
+    restart(0)
+    assert scrub("age_seconds") == 0, "scrubbing is off"
+
+
+main([what_the_cluster_says_is_understood, alerts_and_sums_do_not_depend_on_who_leads, each_alert_ends_when_what_the_manual_says_is_done,
+      the_age_of_the_last_scrub_survives_a_restart])
