@@ -7,8 +7,8 @@ import sqlite3
 from contextlib import closing
 
 from local_cluster import main, run, wait_for
-from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, make_directory, make_varied_tree, read,
-                        refused, start, trash_paths, write)
+from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, attempt, cairn, cairn_json, describe, make_directory,
+                        make_varied_tree, read, refused, start, trash_paths, write)
 
 
 def a_removed_tree_comes_back(cluster):
@@ -201,6 +201,31 @@ def a_closed_directory_stays_closed(cluster):
     assert os.stat(f"{team}/lost-{directory}").st_mode & 0o777 == 0o700
 
 
+def a_closed_directory_returns_with_its_acls(cluster):
+    """Only its ACL admits Alice and keeps the outsider out. A new directory in its place would admit both."""
+    (mount,) = start(cluster)
+    outsider = 1002
+    team = make_directory(f"{mount}/team", mode=0o777)
+    cairn("trash", "set", team, "1d")
+    secret = make_directory(f"{team}/secret", BOB, 0o2775)
+    make_directory(f"{secret}/without acl", BOB)
+    run(["setfacl", "-m", f"u:{ALICE}:rwx,u:{outsider}:-,d:u:{ALICE}:rw,d:o::-", secret])
+    run(["setfacl", "-m", f"d:u:{outsider}:rwx", team])
+    write(f"{secret}/of alice", uid=ALICE)
+    write(f"{secret}/without acl/of bob", uid=BOB)
+    os.chmod(f"{secret}/without acl/of bob", 0o644)
+    before = describe(secret, directory_times=False)
+    for restorer in (0, BOB):
+        run(["rm", "-r", secret])
+        attempt("trash", "restore", f"{secret}/of alice", uid=ALICE)
+        assert os.listdir(team) == [], "only the owner can give the directory its ACLs"
+        cairn("trash", "restore", f"{secret}/without acl/of bob", uid=restorer)  # with its parents
+        cairn("trash", "restore", f"{secret}/of alice", uid=ALICE)
+        assert_tree(secret, before, directory_times=False)
+        as_user(ALICE, "cat", f"{secret}/without acl/of bob")
+        assert as_user(outsider, "cat", f"{secret}/without acl/of bob", check=False).returncode == 1
+
+
 def an_owner_restores_read_only_directories(cluster):
     (mount,) = start(cluster)
     home = make_directory(f"{mount}/alice", ALICE)
@@ -299,4 +324,4 @@ if __name__ == "__main__":
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
           git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories,
-          a_restore_continues_in_the_restored_directory])
+          a_restore_continues_in_the_restored_directory, a_closed_directory_returns_with_its_acls])
