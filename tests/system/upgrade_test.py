@@ -15,6 +15,8 @@ from typing import NamedTuple
 import local_cluster
 from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
+from restart_test import keeps_what_is_open
+from restarts import LONG_SESSIONS, Mount
 from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, cairn, describe, fails, make_varied_tree, read, refused,
                         trash_paths, write)
 from upkeep_test import HEAVY, Load
@@ -24,6 +26,7 @@ class Release(NamedTuple):
     commit: str
     goes_back: bool = True  # a downgrade is possible when all masters are new
     has_trees: bool = False  # it has a trash, snapshots and quotas
+    remounts: bool = False  # `cairn remount` can replace the process of its mounts
 
 
 # As in docs/install.md, "Versions".
@@ -31,7 +34,7 @@ RELEASES = {
     "0.1.0": Release("5ff77f7", goes_back=False),
     "0.1.1": Release("ec43ad4"),
     "0.2.0": Release("76cd37c"),
-    "0.3.0": Release("20834fd0", has_trees=True),
+    "0.3.0": Release("20834fd0", has_trees=True, remounts=True),
 }
 BUILD = os.path.abspath(os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release"))
 NEW = local_cluster.BIN
@@ -221,10 +224,41 @@ def old_trees_survive(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
+def a_remount_keeps_open_files(old):
+    """The last step of an upgrade: the servers are new, and this release takes over a mount of the earlier one."""
+    cluster = Mixed()
+    try:
+        cluster.use(NEW)
+        cluster.configure(LONG_SESSIONS)
+        cluster.up()
+        other = cluster.mount("other")
+        cluster.use(old)
+        mount = Mount(cluster)
+        cluster.use(NEW)
+
+        def runs(programs):
+            return os.path.samefile(f"/proc/{mount.process()}/exe", f"{programs}/cairn")
+
+        assert runs(old)
+        keeps_what_is_open(f"{mount.path}/upgraded", f"{other}/upgraded", mount.remount)
+        assert runs(NEW), "the earlier release runs again"
+        mount.check_nothing_lost()
+        cluster.umount(mount.path)
+        cluster.check_logs()
+    except BaseException:
+        cluster.logs()
+        raise
+    finally:
+        cluster.clean()
+
+
 def main():
     for name in sys.argv[1:] or RELEASES:
         release = find_release(name)
         old = build(release.commit)
+        if release.remounts:
+            a_remount_keeps_open_files(old)
+            print(f"ok      remount from {name}", flush=True)
         cluster = Mixed(chunkservers=4, masters=3)
         try:
             old_mount = there_and_back(cluster, old, release.goes_back)
