@@ -1,0 +1,1 @@
+"""The workloads of ceilings.py, and the code that measures them."""
