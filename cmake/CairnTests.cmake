@@ -19,7 +19,7 @@
 # root of the repository. tests/run.sh builds the former, and --changed uses both.
 #
 # Labels: unit, sim, seeds, layering, system (needs root and /dev/fuse), long (only with tests/run.sh --long), asan (a
-# system test that also runs in the asan build).
+# system test that also runs in the asan build), threads (also runs in the tsan build).
 
 function(cairn_test_program NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS")
@@ -104,8 +104,8 @@ function(cairn_register_test NAME)
     set(test_LABELS unit)
   endif()
   foreach(label IN LISTS test_LABELS)
-    if(NOT label MATCHES "^(unit|sim|seeds|layering|system|long|asan)$")
-      message(FATAL_ERROR "test ${NAME}: unknown label '${label}' (unit, sim, seeds, layering, system, long, asan)")
+    if(NOT label MATCHES "^(unit|sim|seeds|layering|system|long|asan|threads)$")
+      message(FATAL_ERROR "test ${NAME}: unknown label '${label}' (unit, sim, seeds, layering, system, long, asan, threads)")
     endif()
   endforeach()
   if("sim" IN_LIST test_LABELS)

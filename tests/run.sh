@@ -7,7 +7,8 @@ usage() {
 usage: tests/run.sh [options]
 
   --changed [COMMIT]  only tests that the changes since COMMIT can affect (default: the uncommitted changes)
-  --preset NAME       only this preset (release, dev, debug, asan, tsan); otherwise release and asan
+  --preset NAME       only this preset (release, dev, debug, asan, tsan); otherwise release, asan,
+                      and tsan for the label threads
   -R REGEX            only tests whose name matches
   --long              the tests labelled 'long' too
   --no-install        do not look for missing packages
@@ -153,10 +154,15 @@ build_asan() {
     build_selected asan
 }
 
+build_tsan() {
+  configure tsan && select_tests tsan-threads tsan threads && build_selected tsan
+}
+
 # Uses the processor time that the system tests leave. Nothing here runs in real time, so it may wait for minutes.
 work_beside_system_tests() {
   chrt --idle --pid 0 "$BASHPID"
   if phase asan-build build_asan; then run_group asan-sim "$jobs"; fi
+  phase tsan-build build_tsan || true
   run_group release-seeds "$jobs"
   check_style
 }
@@ -178,8 +184,9 @@ run_release_and_asan() {
   wait "$beside" || echo "beside 1 0 0 0" >>"$results/phases"
   wait "$shown"
   [ ! -e "$results/unit.txt" ] || cat "$results/unit.txt"
+  if grep -q '^tsan-build 0 ' "$results/phases"; then run_group tsan-threads "$jobs"; fi
   run_group release-long "$jobs"
-  [ -n "$since$name_filter" ] || ! $system || must_run=(release-system release-seeds asan-sim asan-unit)
+  [ -n "$since$name_filter" ] || ! $system || must_run=(release-system release-seeds asan-sim asan-unit tsan-threads)
 }
 
 # ---------------------------------------------------------------- summary

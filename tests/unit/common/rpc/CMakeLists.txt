@@ -17,3 +17,13 @@ cairn_test(rpc_test
     rpc_test.cc
     rpc_typed_test.cc
   DEPS cairn::rpc cairn::proto cairn::tls)
+
+# A program of its own, so that ThreadSanitizer needs only a small build.
+cairn_test(threads_test
+  SOURCES
+    ../runtime/test_worlds.cc
+    ../runtime/thread_queue_test.cc
+    lanes_test.cc
+    rpc_fixture.cc
+  DEPS cairn::rpc cairn::tls
+  LABELS unit threads)

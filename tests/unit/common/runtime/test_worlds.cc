@@ -28,7 +28,7 @@ class RealTestWorld : public TestWorld {
   RealWorld& real_world() { return *world_; }
 
  private:
-  std::unique_ptr<RealWorld> world_ = RealWorld::make({});
+  std::unique_ptr<RealWorld> world_ = RealWorld::make({.io_threads = 2});
 };
 
 class UnixTestWorld final : public RealTestWorld {
