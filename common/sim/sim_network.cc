@@ -18,7 +18,6 @@ using Pieces = std::span<const std::span<const std::byte>>;
 using StreamPtr = std::unique_ptr<Stream>;
 
 // How much a kernel buffers in one direction: data that was sent, but not yet read by the other program.
-constexpr size_t kWindowBytes = 512 * 1024;
 constexpr size_t kSegmentBytesMax = 64 * 1024;
 constexpr size_t kBacklogMax = 128;
 // On the same machine.
@@ -184,7 +183,7 @@ Duration SimNetwork::latency(const SimNode& from, const SimNode& to) {
   if (&from == &to) return Simulator::draw(*random_, kLoopbackMin, kLoopbackMax);
   const SimOptions& options = simulator_.options();
   Duration drawn = Simulator::draw(*random_, options.latency_min, options.latency_max);
-  return random_->chance(1, 64) ? drawn * 10 : drawn;
+  return options.delays_some && random_->chance(1, 64) ? drawn * 10 : drawn;
 }
 
 bool SimNetwork::blocked(const SimNode& from, const SimNode& to) const {
@@ -367,16 +366,17 @@ Task<Result<size_t>> SimNetwork::receive(ConnectionPtr connection, int side, std
 
 Task<Result<void>> SimNetwork::send(ConnectionPtr connection, int side, Pieces pieces) {
   End& end = connection->ends[side];
+  const uint64_t window = end.node->simulator().options().window_bytes;
   for (GatherCursor rest(pieces); !rest.done();) {
     if (end.broken) co_return *end.broken;
-    if (end.unread_by_peer >= kWindowBytes) {
+    if (end.unread_by_peer >= window) {
       CHECK(end.writer.waiting() == 0);  // one write at a time
       co_await end.writer.wait();
       continue;
     }
     if (!end.node->survives()) co_return Error(ErrorCode::kCancelled, "the process has died");
     // Streams do not preserve the boundaries of messages, so sometimes split the data at a random position.
-    size_t most = std::min(kWindowBytes - end.unread_by_peer, kSegmentBytesMax);
+    size_t most = std::min(window - end.unread_by_peer, kSegmentBytesMax);
     if (random_->chance(1, 16)) most = 1 + random_->below(most);
     Segment segment{Segment::Kind::kData, {}};
     while (!rest.done() && segment.data.size() < most) {

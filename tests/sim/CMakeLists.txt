@@ -32,6 +32,7 @@ cairn_test(sim_test
     dead_writer_test.cc
     end_to_end_test.cc
     exports_test.cc
+    fast_network_test.cc
     full_cluster_test.cc
     given_up_test.cc
     judges_test.cc

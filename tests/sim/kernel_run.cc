@@ -61,6 +61,7 @@ RunResult run_kernel_seed(uint64_t seed, const WorkloadOptions& options) {
 KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
     : options_(options), random_(make_seeded_random(seed)), settings_(kernel_settings(seed)), cluster_(seed, [&] {
         SimClusterOptions cluster = kernel_cluster_options(seed, options);
+        if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
         cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
           SimWatchdog* watchdog = options_.restarts ? &watchdogs_[mount] : nullptr;
           if (mounted_[mount].life == 0) mounted_[mount].life = ++lives_;

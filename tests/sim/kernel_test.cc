@@ -92,6 +92,38 @@ class Kernels : public testing::Test {
   std::unique_ptr<SimCluster> cluster_;
 };
 
+TEST_F(Kernels, OpeningCachedFilesNeedsNoRequest) {
+  constexpr int kFiles = 300;  // more than the mount keeps open at the masters
+  start(settings());
+  auto open_all = [this](size_t i, int flags) {
+    for (int file = 0; file < kFiles; ++file)
+      EXPECT_EQ(0, run(i, kernel(i).close(open(i, "/" + std::to_string(file), flags))));
+  };
+  open_all(0, O_RDWR | O_CREAT);
+  open_all(1, O_RDONLY);
+  cluster_->simulator().run_for(1s);
+  const Counter& requests = cluster_->mount_node(1).metrics().counter("cairn_client_master_requests_total", "");
+  const double before = requests.value();
+  open_all(1, O_RDONLY);
+  EXPECT_EQ(before, requests.value());
+}
+
+TEST_F(Kernels, AFileThatWasOpenedUnderItsLeaseSurvivesItsRemoval) {
+  start(settings());
+  SimKernel::FilePtr written = open(0, "/file");
+  write(0, written, 0, "content");
+  EXPECT_EQ(0, run(0, kernel(0).close(std::move(written))));
+  EXPECT_EQ(0, run(1, kernel(1).stat("/file")).error);
+  EXPECT_EQ(0, run(1, kernel(1).stat("/file")).error);
+  SimKernel::FilePtr file = open(1, "/file", O_RDONLY);
+  EXPECT_EQ(0, run(0, kernel(0).unlink("/file")));
+  cluster_->simulator().run_for(30s);
+  EXPECT_EQ("content", read(1, file));
+  EXPECT_EQ(0, run(1, kernel(1).close(std::move(file))));
+  cluster_->simulator().run_for(30s);
+  EXPECT_EQ(0U, kept());
+}
+
 TEST_F(Kernels, OneMountSeesWhatItDoes) {
   start(settings());
   EXPECT_EQ(0, run(0, kernel(0).mkdir("/d")));

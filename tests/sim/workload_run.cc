@@ -30,6 +30,7 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
   cluster.simulator.pool_max = std::chrono::microseconds(50 + random->below(3000));
   if (options.events && options.story) cluster.simulator.trace = options.story;
   cluster.client.names_local = options.names;
+  if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   if (options.copies) cluster.client.clone_min_bytes = 1;  // most files are smaller than the default
   cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
   if (cluster.masters == 1) return cluster;

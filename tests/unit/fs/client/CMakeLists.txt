@@ -1,11 +1,14 @@
 cairn_test(client_test
   SOURCES
     access_times_test.cc
+    ahead/sequential_reads_test.cc
+    cache/block_store_test.cc
     data/chunk_writer_test.cc
     data/replica_round_test.cc
     data/retained_writes_test.cc
     data/server_pool_test.cc
     data/slow_servers_test.cc
+    data/synced_route_test.cc
     inodes_test.cc
     local_files_test.cc
     master/grant_pool_test.cc

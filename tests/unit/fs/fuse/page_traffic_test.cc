@@ -132,6 +132,18 @@ TEST(PageTraffic, WhatAWriteChangesIsNotToComeBackWithAPageFromBefore) {
   EXPECT_EQ(Ranges{}, traffic.read_too_early(page));
 }
 
+TEST(PageTraffic, AWriteDropsThePagesOfAnAnswerThatAThreadStillSends) {
+  PageTraffic traffic;
+  PageTraffic::Read first(traffic, {0, 8192});
+  EXPECT_TRUE(first.may_answer_later());
+  Write write(traffic, {100, 200}, kStart, Way::kDirect);
+  EXPECT_EQ((Ranges{{0, 8192}}), write.read_meanwhile());
+  PageTraffic::Read second(traffic, {0, 8192});
+  EXPECT_FALSE(second.may_answer_later());
+  // The kernel holds these pages until the WRITE is answered, so it could not drop them.
+  EXPECT_FALSE(Write(traffic, {0, 4096}, kStart, Way::kMapped).was_read());
+}
+
 TEST(PageTraffic, AHoldingPassLetsThroughWhatItMayWaitFor) {
   PageTraffic traffic;
   EXPECT_FALSE(traffic.holds({0, 4096}));

@@ -1,0 +1,124 @@
+#include "fs/client/cache/block_store.h"
+
+#include <gtest/gtest.h>
+
+#include "common/base/random.h"
+#include "common/sim/memory_disk.h"
+
+namespace cairn {
+namespace {
+
+class BlockStoreTest : public testing::Test {
+ protected:
+  static constexpr uint64_t kCacheBytes = 16 * kMiB;
+  static constexpr uint32_t kFileBytes = 100'000;
+
+  BlockStoreTest() {
+    CHECK(disk_.make_folder("/c").has_value());
+    open();
+  }
+  void open(uint64_t bytes = kCacheBytes) {
+    store_.reset();
+    store_ = *BlockStore::open(disk_, "/c", bytes, now());
+  }
+  int64_t now() { return now_ns_ += 10'000'000; }
+  static Buffer data_of(uint64_t file) {
+    Buffer data = Buffer::allocate(kFileBytes);
+    for (size_t i = 0; i < data.size(); ++i)
+      data.mutable_span()[i] = static_cast<std::byte>(file + i / 251);
+    return data;
+  }
+  // Reads the files [first, end) as a mount does, and returns the number of hits.
+  uint64_t epoch(uint64_t first, uint64_t end) {
+    uint64_t hits = 0;
+    for (uint64_t file = first; file < end; ++file) {
+      const BlockKey key{.inode = file};
+      if (const Result<Buffer> found = store_->get(key, 0, kFileBytes, now())) {
+        EXPECT_TRUE(found->view() == data_of(file).view());
+        ++hits;
+      } else if (const std::optional<int64_t> since = store_->admit(key, true, now())) {
+        (void)store_->put(key, data_of(file), *since, now());
+      }
+    }
+    return hits;
+  }
+  std::vector<std::string> files() { return *disk_.list("/c"); }
+  uint64_t bytes_on_disk() {
+    uint64_t bytes = 0;
+    for (const std::string& name : files())
+      bytes += *disk_.file_size("/c/" + name);
+    return bytes;
+  }
+
+  MemoryDisk disk_;
+  std::shared_ptr<BlockStore> store_;
+  int64_t now_ns_ = 0;
+};
+
+TEST_F(BlockStoreTest, ReturnsAnyPartOfABlockButNothingBeyondIt) {
+  epoch(1, 2);
+  EXPECT_EQ(store_->get({.inode = 1}, 5000, 9000, now())->view(), data_of(1).slice(5000, 9000).view());
+  EXPECT_EQ(store_->get({.inode = 1}, kFileBytes - 1, 1, now())->size(), 1U);
+  EXPECT_TRUE(store_->get({.inode = 1}, kFileBytes - 1, 2, now()).failed_with(ErrorCode::kNotFound));
+  EXPECT_TRUE(store_->get({.inode = 1, .version = 1}, 0, 1, now()).failed_with(ErrorCode::kNotFound));
+}
+
+TEST_F(BlockStoreTest, KeepsItsBlocksUntilItsSizeChanges) {
+  epoch(0, 100);
+  open();
+  EXPECT_EQ(epoch(0, 100), 100U);
+  open(2 * kCacheBytes);
+  EXPECT_EQ(files().size(), 1U);
+  EXPECT_EQ(epoch(0, 100), 0U);
+}
+
+TEST_F(BlockStoreTest, OnlyOneProcessUsesIt) {
+  EXPECT_TRUE(BlockStore::open(disk_, "/c", kCacheBytes, now()).failed_with(ErrorCode::kBusy));
+}
+
+TEST_F(BlockStoreTest, ADataSetThatIsTooLargeKeepsItsHits) {
+  epoch(0, 500);
+  for (int i = 0; i < 3; ++i) {
+    EXPECT_GT(epoch(0, 500), 140U);
+    EXPECT_LE(bytes_on_disk(), kCacheBytes);
+    open();
+  }
+}
+
+TEST_F(BlockStoreTest, AScanEvictsNothingButARepeatedDataSetDoes) {
+  epoch(0, 200);
+  const uint64_t cached = epoch(0, 200);
+  epoch(1000, 1100);
+  EXPECT_EQ(epoch(0, 200), cached);
+  epoch(2000, 2100);
+  open();
+  epoch(2000, 2100);
+  EXPECT_EQ(epoch(2000, 2100), 100U);
+}
+
+TEST_F(BlockStoreTest, AFullDiskOnlyLimitsIt) {
+  disk_.set_capacity(5 * kMiB);
+  epoch(0, 100);
+  EXPECT_GT(epoch(0, 100), 30U);
+}
+
+TEST_F(BlockStoreTest, DamageNeverGivesWrongData) {
+  const std::unique_ptr<Random> random = make_seeded_random(1);
+  for (int round = 0; round < 20; ++round) {
+    epoch(0, 30);
+    if (round % 2 == 0) disk_.crash(random.get());
+    CHECK(disk_.make_folder("/c").has_value());
+    for (const std::string& name : files()) {
+      const uint64_t size = *disk_.file_size("/c/" + name);
+      for (const uint64_t range : {size, std::min<uint64_t>(size, 200)})
+        (void)disk_.flip_byte("/c/" + name, random->below(range + 1));
+    }
+    open();
+  }
+  epoch(0, 30);
+  epoch(0, 30);
+  EXPECT_EQ(epoch(0, 30), 30U);
+}
+
+}  // namespace
+}  // namespace cairn
