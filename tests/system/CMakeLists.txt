@@ -38,6 +38,10 @@ cairn_system_test(sanitizer_test sanitizer_test.py LABELS asan)
 cairn_system_test(fsck_test fsck_test.py NEEDS damage_dump)
 cairn_system_test(mount_memory_test mount_memory_test.py)
 cairn_system_test(dead_mount_test dead_mount_test.py)
+# The cache on a mount's local disk, `cairn warm`, and the number of I/O threads.
+cairn_system_test(disk_cache_test disk_cache_test.py)
+cairn_system_test(disk_cache_long_test disk_cache_test.py LABELS long
+  ARGS older_metadata_does_not_bring_back_cached_data)
 # The process of a mount is replaced.
 add_library(faulty_process MODULE faulty_process.cc)
 set_target_properties(faulty_process PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
