@@ -468,12 +468,17 @@ def read_log_at_last(mnt):
     return {"log": (begin, time.monotonic(), [data[i : i + RECORD] for i in range(0, len(data), RECORD)])}
 
 
+def mount_for_work(cluster, name, options):
+    """The second mount has a disk cache. It must bypass it, because the workers keep their files open for writing."""
+    return cluster.mount(name, cluster.with_disk_cache(name, options) if name == "m1" else options)
+
+
 def random_work(cluster, options, steps, faults=None, fsyncs=False, allowed=(), maps=True, each=2):
     """Runs workers on mounts with these options. `faults(mounts, pace)` runs meanwhile, and returns the Blind times.
     Each worker makes `steps` steps before the faults, and again after them."""
     seed = SEED if SEED is not None else int.from_bytes(os.urandom(4), "big")
     print(f"        seed {seed}", flush=True)
-    mounts = [cluster.mount(f"m{i}", options=option) for i, option in enumerate(options)]
+    mounts = [mount_for_work(cluster, f"m{i}", option) for i, option in enumerate(options)]
     prepare(mounts[0])
     count = each * len(mounts)
     shared = Shared(count, len(mounts), fsyncs, allowed, maps)
@@ -574,7 +579,7 @@ def mounts_are_killed(cluster):
             wait_ended("the mount", pid)
             subprocess.run(["umount", "-l", mnt], stderr=subprocess.DEVNULL, check=False)
             cluster.mounts.remove(mnt)
-            cluster.mount(os.path.basename(mnt), "norestart")
+            mount_for_work(cluster, os.path.basename(mnt), "norestart")
             pace.work(40, seconds_if_long=2)
 
     # No mappings: accessing one on a dead mount causes SIGBUS.

@@ -1,6 +1,7 @@
 """The next operation on one mount sees every change by another: each kind of change on two real mounts, in both
 directions, without any pause. Before the change, the reading mount has everything in its cache, and the file has
-unwritten data on the mount that changes it, on the one that reads it, or on a third one."""
+unwritten data on the mount that changes it, on the one that reads it, or on a third one. One of the two mounts has
+a disk cache."""
 
 import contextlib
 import ctypes
@@ -559,7 +560,8 @@ KINDS = [create, create_while_it_is_open, create_where_the_other_would, unlink, 
 
 def each_kind(cluster, options):
     cluster.up()
-    one, two, three = (cluster.mount(name, options=options) for name in ("one", "two", "three"))
+    one, three = (cluster.mount(name, options=options) for name in ("one", "three"))
+    two = cluster.mount("two", cluster.with_disk_cache("two", options))
     failed = []
     for kind in KINDS:
         if kind is users_of_an_idmapped_mount and options == "kernel=6.1":
@@ -576,6 +578,7 @@ def each_kind(cluster, options):
                     failed.append(f"{kind.__name__} ({os.path.basename(w)} to {os.path.basename(r)}, {whose} file): "
                                   f"line {at.tb_lineno}: {type(error).__name__} {error}")
     assert not failed, f"{len(failed)} of {6 * len(KINDS)}:\n" + "\n".join(failed)
+    assert cluster.metrics(two)["cairn_client_disk_cache_bytes"] > 0, "the disk cache was not used"
 
 
 def each_kind_of_change_is_seen_at_once(cluster):

@@ -186,6 +186,10 @@ class Cluster:
         run([CAIRN, "mount", self.masters(), path, *(["-o", options] if options else [])])
         return path
 
+    def with_disk_cache(self, name, options=""):
+        """Returns the options, with a disk cache that belongs to the mount of this name."""
+        return f"cache_dir={self.folder}/cache-{name},{options}".rstrip(",")
+
     def remount(self, path):
         """After the mount's process was killed: the command also removes the dead mount."""
         run([CAIRN, "mount", self.masters(), path])
