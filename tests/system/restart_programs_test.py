@@ -18,7 +18,7 @@ import threading
 import time
 
 from local_cluster import CAIRN, main, run, wait_for
-from restarts import LONG_SESSIONS, Mount
+from restarts import LONG_SESSIONS, cached_mount
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
@@ -126,7 +126,7 @@ def work(program, root, steps, over):
 def start(cluster):
     cluster.configure(LONG_SESSIONS)
     cluster.up()
-    return Mount(cluster)
+    return cached_mount(cluster)
 
 
 def under_programs(cluster, mount, replace, pause_max=5):

@@ -16,8 +16,8 @@ import threading
 import time
 
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for
-from restarts import LONG_SESSIONS, Mount
-from tree_tools import assert_consistent, assert_usage, cairn, repeating
+from restarts import LONG_SESSIONS, Mount, cached_mount
+from tree_tools import assert_consistent, assert_usage, cairn, repeating, write
 
 FAULTY_PROCESS = os.path.realpath(os.path.join(BIN, "..", "tests", "libfaulty_process.so"))
 MIB = 1 << 20
@@ -48,7 +48,7 @@ def session_of(cluster, mount):
 def faulty_mount(cluster):
     os.environ.update(LD_PRELOAD=FAULTY_PROCESS, CAIRN_TEST_HANG=f"{cluster.folder}/hang")
     try:
-        return Mount(cluster)
+        return cached_mount(cluster)
     finally:
         del os.environ["LD_PRELOAD"]
 
@@ -108,7 +108,7 @@ def keeps_what_is_open(root, other, replace):
 
 def open_files_stay(cluster):
     start(cluster)
-    mount, other = Mount(cluster), cluster.mount("other")
+    mount, other = cached_mount(cluster), cluster.mount("other")
     session = session_of(cluster, mount)["session"]
     ways = {"killed: signal 9": mount.kill, "crash: signal 11": lambda: mount.kill(signal.SIGSEGV), "remount": mount.remount}
     for count, (reason, replace) in enumerate(ways.items(), 1):
@@ -127,7 +127,7 @@ def open_files_stay(cluster):
 def reads_during_a_restart_have_all_appends(cluster):
     """A new process invalidates the inherited files, while the kernel asks for their sizes on behalf of readers."""
     start(cluster)
-    mount, other = Mount(cluster), cluster.mount("other")
+    mount, other = cached_mount(cluster), cluster.mount("other")
     names, record = [str(i) for i in range(16)], b"y" * 66
     with contextlib.ExitStack() as stack, concurrent.futures.ThreadPoolExecutor(len(names)) as threads:
         files = [stack.enter_context(open(f"{mount.path}/{name}", "w+b", buffering=0)) for name in names]
@@ -141,6 +141,30 @@ def reads_during_a_restart_have_all_appends(cluster):
             sizes = [len(read.result(PATIENCE)) for read in reads]
             assert sizes == [count * len(record)] * len(files), f"restart {count}: {sizes}"
     mount.check_nothing_lost()
+
+
+def read_in_sequence(path, data, flags=0, midway=lambda: None):
+    """Reads the file from its mount's process, and compares it with `data`."""
+    with open(os.open(path, os.O_RDONLY | flags), "rb", buffering=0) as f, mmap.mmap(-1, MIB) as aligned:
+        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        for at in range(0, len(data), MIB):
+            if at == len(data) // 2:
+                midway()
+            assert f.readinto(aligned) == MIB and aligned[:] == data[at:at + MIB], f"{path} differs at {at}"
+
+
+def large_sequential_reads_continue(cluster):
+    """The process ends while it reads ahead for one reader, and serves another that never pauses. The files are larger
+    than the disk cache, so the data comes from both the cache and the chunkservers."""
+    start(cluster)
+    other, buffered, direct = cluster.mount("other"), os.urandom(48 * MIB), os.urandom(24 * MIB)
+    write(f"{other}/buffered", buffered)
+    write(f"{other}/direct", direct)
+    for mount in (Mount(cluster, "plain"), cached_mount(cluster, "cached")):
+        with repeating(lambda: read_in_sequence(f"{mount.path}/direct", direct, os.O_DIRECT)):
+            for replace in (mount.kill, mount.remount, mount.kill):
+                read_in_sequence(f"{mount.path}/buffered", buffered, midway=replace)
+        mount.check_nothing_lost()
 
 
 def accepted_writes_stay_while_no_server_has_them(cluster):
@@ -324,7 +348,7 @@ def a_full_cluster_loses_nothing_silently(cluster):
     cluster.up()
     mount, data, outcomes = Mount(cluster), os.urandom(5 * MIB), []
 
-    def write(path):
+    def write_synced(path):
         with open(path, "wb", buffering=0) as f:
             for at in range(0, len(data), MIB):
                 f.write(data[at:at + MIB])
@@ -332,7 +356,7 @@ def a_full_cluster_loses_nothing_silently(cluster):
 
     def fill():
         while outcomes.count(errno.ENOSPC) < 5 and len(outcomes) < 100:
-            outcomes.append(error_of(write, f"{mount.path}/{len(outcomes)}"))
+            outcomes.append(error_of(write_synced, f"{mount.path}/{len(outcomes)}"))
 
     filling = threading.Thread(target=fill, daemon=True)
     filling.start()
@@ -347,12 +371,12 @@ def a_full_cluster_loses_nothing_silently(cluster):
     for number, outcome in enumerate(outcomes):
         assert outcome != 0 or get(f"{other}/{number}") == data, number
         os.unlink(f"{mount.path}/{number}")
-    wait_for("free space", lambda: error_of(write, f"{mount.path}/again") == 0)
+    wait_for("free space", lambda: error_of(write_synced, f"{mount.path}/again") == 0)
 
 
 def quotas_and_snapshots_stay_exact(cluster):
     start(cluster)
-    mounts = [Mount(cluster, name) for name in ("one", "two")]
+    mounts = [Mount(cluster, "one"), cached_mount(cluster, "two")]
     trees = [f"{mount.path}/tree" for mount in mounts]
     os.mkdir(trees[0])
     blocks, block = 600, bytes(1000)
@@ -397,7 +421,8 @@ class Node:
         cluster.mounts.append(self.path)
         socket = f"{cluster.folder}/hold.sock"
         self.holders = [self.prepare("hold", socket, *options) for _ in range(2)]
-        self.pods = [self.prepare("mount", cluster.masters(), self.path, "--foreground", "--mkdir", "--hold", socket) for _ in range(4)]
+        mount = ["mount", cluster.masters(), self.path, "--foreground", "--mkdir", "--hold", socket, "-o", cluster.with_disk_cache("mnt")]
+        self.pods = [self.prepare(*mount) for _ in range(4)]
         self.hold()
 
     def prepare(self, *words):
@@ -527,7 +552,7 @@ if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     main([open_files_stay, accepted_writes_stay_while_no_server_has_them, a_hanging_process_is_replaced,
           a_request_that_crashes_two_processes_is_dropped, a_failed_upgrade_leaves_the_previous_program,
-          a_crash_during_a_renewal_keeps_the_certificate, reads_during_a_restart_have_all_appends,
+          a_crash_during_a_renewal_keeps_the_certificate, reads_during_a_restart_have_all_appends, large_sequential_reads_continue,
           remounts_that_cannot_work_are_refused, a_full_cluster_loses_nothing_silently, quotas_and_snapshots_stay_exact,
           a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not,
           a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,

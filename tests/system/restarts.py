@@ -58,3 +58,8 @@ class Mount:
     def check_nothing_lost(self):
         for name in ("client.not_resumed", "client.writes_lost", "client.session_ended", "fuse.request_dropped"):
             assert not self.events(name), self.events(name)
+
+
+def cached_mount(cluster, name="mnt"):
+    """A mount with a disk cache of the smallest size, so that tests also fill it."""
+    return Mount(cluster, name, cluster.with_disk_cache(name, f"cache_size=16MiB,mount_timeout={PATIENCE}"))
