@@ -344,6 +344,22 @@ def a_file_that_was_read_during_its_writing_is_cached_later(cluster):
     cairn("warm", f"{cache.path}/file")
 
 
+def a_file_can_be_warmed_just_after_it_was_written(cluster):
+    _, cache = start_with_cache(cluster)
+    with open(f"{cache.path}/file", "wb") as f:
+        f.write(FILES["large"])
+    with open(f"{cache.path}/file", "rb"):
+        wait_for("the file in the cache", lambda: attempt("warm", f"{cache.path}/file").returncode == 0)
+
+
+def a_removed_cache_is_made_again(cluster):
+    _, cache = start_with_cache(cluster)
+    cairn("warm", cache.path)
+    shutil.rmtree(f"{cache.disk}/cairn-0")
+    wait_for("a new cache", lambda: attempt("warm", cache.path).returncode == 0)
+    assert os.listdir(f"{cache.disk}/cairn-0")
+
+
 def synced_writes_of_a_dead_mount_are_seen(cluster):
     _, cache = start_with_cache(cluster)
     cairn("warm", cache.path)
@@ -411,5 +427,6 @@ if __name__ == "__main__":
           warm_fails_unless_everything_is_cached, other_users_cannot_read_the_cache, a_second_mount_waits_for_the_same_cache_dir,
           a_full_or_read_only_disk_gives_right_data, a_damaged_cache_gives_right_data, changes_by_another_mount_are_seen,
           changes_during_reads_leave_no_old_blocks, synced_writes_of_a_dead_mount_are_seen, the_number_of_threads_can_be_set,
-          wrong_options_are_refused],
-         only_by_name=[older_metadata_does_not_bring_back_cached_data, a_file_that_was_read_during_its_writing_is_cached_later])
+          wrong_options_are_refused, a_file_that_was_read_during_its_writing_is_cached_later,
+          a_file_can_be_warmed_just_after_it_was_written, a_removed_cache_is_made_again],
+         only_by_name=[older_metadata_does_not_bring_back_cached_data])
