@@ -42,7 +42,8 @@ class Op:
 
 
 def without_unseen(ops):
-    """Removes failed writes that no read has returned. Others must have taken effect before the read."""
+    """Removes failed writes that no operation can have seen. One that a read has returned took effect before it."""
+    last_present = max((op.end for op in ops if op.kind == "present" and op.value), default=0)
     seen = {}
     for op in ops:
         if op.kind == "read":
@@ -50,9 +51,10 @@ def without_unseen(ops):
     out = []
     for op in ops:
         if op.end == NEVER and op.kind == "write":
-            if op.value not in seen:
+            if op.value in seen:
+                op = Op(op.begin, seen[op.value], op.kind, op.value, op.by)
+            elif last_present < op.begin:
                 continue
-            op = Op(op.begin, seen[op.value], op.kind, op.value, op.by)
         out.append(op)
     return out
 
