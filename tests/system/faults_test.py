@@ -288,6 +288,9 @@ def data_waits_for_the_master_as_long_as_it_is_away(cluster):
     cluster.up()
     master = cluster.pid("master")
     mnt, patient = cluster.mount(options="master_timeout=5"), cluster.mount("patient")
+    # A mount may know all names of a directory. It has to ask for the target of another mount's link.
+    os.symlink("target", f"{mnt}/for-patient")
+    os.symlink("target", f"{patient}/for-mnt")
     write_blocks(f"{mnt}/open", 2)
     half_written = open(f"{mnt}/open", "r+b", buffering=0)
     unsent = open(f"{mnt}/unsent", "wb", buffering=0)
@@ -301,14 +304,14 @@ def data_waits_for_the_master_as_long_as_it_is_away(cluster):
     half_written.write(block(2)[1000:])
     unsent.write(block(0)[1000:5000])
     with ThreadPoolExecutor() as pool:
-        default_timeout = pool.submit(os.path.exists, f"{patient}/unknown")
+        default_timeout = pool.submit(os.readlink, f"{patient}/for-patient")
         time.sleep(1)  # the mount begins to write the data back
         fails_with_eio(lambda: os.fsync(unsent.fileno()))
         assert not default_timeout.done(), "master_timeout has no effect"
         assert time.monotonic() - begin > 4.5, "fsync did not wait for the master"
         asked = time.monotonic()
-        fails_with_eio(lambda: os.stat(f"{mnt}/unknown"))
-        assert time.monotonic() - asked > 4, "stat did not wait for the master"
+        fails_with_eio(lambda: os.readlink(f"{mnt}/for-mnt"))
+        assert time.monotonic() - asked > 4, "readlink did not wait for the master"
         status = run([CAIRN, "status", "--master", cluster.masters()], check=False)
         assert status.returncode == 4 and "does not answer" in status.stdout, status.stdout
         time.sleep(max(0, begin + 12 - time.monotonic()))  # longer than the session timeout
