@@ -101,8 +101,10 @@ Task<void> MasterLink::give_up_session(SessionId session) {
 
 // ---------------------------------------------------------------- sessions and changes
 
-// A request that had to wait for another mount raises the estimate only a little.
+// A request that had to wait for another mount raises the estimate only a little. A Unix socket crosses no network: its
+// delay is processor time, which fetching ahead does not save.
 void MasterLink::note_round_trip(Duration took) {
+  if (const Address* leader = masters_.leader(); leader && leader->kind == Address::Kind::kUnix) return;
   round_trip_ = round_trip_ == Duration::zero() ? took : std::min(took, round_trip_ + round_trip_ / 16);
 }
 

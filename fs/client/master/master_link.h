@@ -154,7 +154,7 @@ class MasterLink final : public ChunkMaster {
 
   SessionId session() const { return session_; }
   ClusterId cluster() const { return cluster_; }
-  // The time of the quickest recent lookups and similar requests; zero before the first one.
+  // The time of the quickest recent lookups and similar requests; zero before the first one, and over Unix sockets.
   Duration round_trip() const { return round_trip_; }
   uint64_t term() const { return term_; }
   // The current time for files, later than any change that this mount has made or seen (MasterClock).
