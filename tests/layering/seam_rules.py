@@ -12,8 +12,8 @@ THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/
 RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
 # These commands only make blocking calls on a mount, like any other program. They have no event loop, and never run in
 # the simulator.
-ON_A_MOUNT = ["fs/cli/cmd_trash.cc"] + [f"fs/admin/trees/{name}.cc" for name in
-                                        ("mounted_directory", "quotas", "snapshot_diff", "snapshots", "trash_restore")]
+ON_A_MOUNT = ["fs/cli/cmd_trash.cc", "fs/admin/files/warm.cc"] + [
+    f"fs/admin/trees/{name}.cc" for name in ("mounted_directory", "quotas", "snapshot_diff", "snapshots", "trash_restore")]
 
 # Pattern in code without comments and literals -> reason, and the files that may use it.
 RAW_SEAMS = [
@@ -49,6 +49,7 @@ OFF_THE_LOOP = {
     "fs/fuse/proc_file.cc": "the one place that looks at callers: files of /proc that take no lock which they may hold",
     "fs/mount/kernel_connection.cc": "files of /sys, and what a PinnedMount does",
     "fs/fuse/kernel_mount.cc": "the kernel's list of mounts; what may wait runs on a pool",
+    "fs/mount/cache_folder.cc": "before there is a mount, and on the threads of the disk cache",
     "fs/mount/process_id.cc": "of this process and its parent; else for commands",
     "fs/mount/mount_registry.cc": "for commands, and on the thread of RunFiles",
     "fs/mount/run_mount.cc": "before there is a mount, or when its loop has ended",
