@@ -51,6 +51,7 @@ cairn_library(base
     printable.cc
     quantity.cc
     random.cc
+    wait.cc
   DEPS cairn::fmt cairn::string
   PRIVATE_DEPS Boost::headers OpenSSL::Crypto PkgConfig::ISAL prometheus-cpp::core Threads::Threads)
 target_compile_definitions(cairn_base PRIVATE TOML_HEADER_ONLY=1)

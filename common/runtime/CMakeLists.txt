@@ -13,6 +13,7 @@ cairn_library(runtime
     blocking_pool.cc
     boot_clock.cc
     boot_id.cc
+    causes.cc
     data_place.cc
     disk.cc
     folder_owner.cc

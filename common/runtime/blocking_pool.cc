@@ -2,9 +2,33 @@
 
 namespace cairn {
 
+void BlockingPool::wait_for_disk(const Clock& clock, const std::string& disk) {
+  disk_ = std::make_shared<UsedDisk>(UsedDisk{
+      .clock = clock, .causes = executor().causes(), .name = std::make_shared<std::string>(disk), .totals = {}});
+}
+
 Future<void> BlockingPool::start(const std::shared_ptr<Work>& work) {
   Future<void> future = work->promise.emplace(executor()).future();
-  submit([work] { work->run(); }, [work] { work->promise->set({}); });
+  if (!disk_) {
+    submit([work] { work->run(); }, [work] { work->promise->set({}); });
+    return future;
+  }
+  auto run = [work, clock = &disk_->clock] {
+    work->began = clock->now();
+    work->run();
+  };
+  auto done = [work, disk = disk_, before = disk_->causes.current(), queued = disk_->clock.now()] {
+    const TimePoint now = disk->clock.now();
+    ++disk->totals.jobs;
+    disk->totals.time += now - queued;
+    Causes::Id cause = disk->causes.add(
+        {.before = before, .begin = queued, .end = work->began, .kind = WaitKind::kDiskQueue, .name = disk->name});
+    cause = disk->causes.add(
+        {.before = cause, .begin = work->began, .end = now, .kind = WaitKind::kDisk, .name = disk->name});
+    const Causes::Scope scope(disk->causes, cause);
+    work->promise->set({});
+  };
+  submit(std::move(run), std::move(done));
   return future;
 }
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <type_traits>
 
 #include "common/base/result.h"
@@ -26,6 +27,15 @@ class BlockingPool {
   virtual size_t pending() const = 0;
   virtual Executor& executor() = 0;
 
+  // The jobs of run() since wait_for_disk(), and their time in the queue and on a thread.
+  struct Totals {
+    uint64_t jobs = 0;
+    Duration time{};
+  };
+  // From now on, the jobs of run() count as waits for this disk (causes.h). The clock must outlive the executor's work.
+  void wait_for_disk(const Clock& clock, const std::string& disk);
+  Totals totals() const { return disk_ ? disk_->totals : Totals(); }
+
   // Usage: `Result<T> r = co_await pool.run([...]() -> Result<T> {...});`. What the function uses must belong to it, or
   // outlive the pool.
   template <class F>
@@ -42,6 +52,13 @@ class BlockingPool {
     virtual ~Work() = default;
     virtual void run() = 0;
     std::optional<Promise<void>> promise;
+    TimePoint began{};  // on a thread; only for a disk
+  };
+  struct UsedDisk {
+    const Clock& clock;
+    Causes& causes;
+    Causes::Name name;
+    Totals totals;
   };
   template <class F>
   struct TypedWork final : Work {
@@ -52,6 +69,8 @@ class BlockingPool {
   };
 
   Future<void> start(const std::shared_ptr<Work>& work);
+
+  std::shared_ptr<UsedDisk> disk_;  // shared with completions, which may run after the pool is destroyed
 };
 
 }  // namespace cairn

@@ -6,6 +6,8 @@
 
 #include <functional>
 
+#include "common/runtime/causes.h"
+
 namespace cairn {
 
 class Executor {
@@ -15,6 +17,10 @@ class Executor {
   virtual void post(std::move_only_function<void()> fn) = 0;
   // True on the loop's own thread.
   virtual bool on_loop() const = 0;
+  Causes& causes() { return causes_; }
+
+ private:
+  Causes causes_;
 };
 
 }  // namespace cairn

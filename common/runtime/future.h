@@ -3,9 +3,10 @@
 // They connect callbacks to coroutines: for replies from the network, timers, and work on a pool. Only the first set()
 // has an effect. If the Promise is destroyed without a result, the waiter gets kCancelled. A waiter whose coroutine is
 // destroyed is forgotten. The waiter is resumed with post(), never inside set(), so set() is safe anywhere on the loop.
-// Loop thread only.
+// The waiter inherits the cause of the code that calls set() (causes.h). Loop thread only.
 #pragma once
 
+#include <algorithm>
 #include <coroutine>
 #include <memory>
 #include <optional>
@@ -22,6 +23,9 @@ struct State {
   Executor& executor;
   std::optional<Result<T>> result;
   std::coroutine_handle<> waiter;
+  Causes::Id cause = 0;
+
+  void note_cause() { cause = std::max(cause, executor.causes().current()); }
 };
 }  // namespace future_detail
 
@@ -49,9 +53,11 @@ class Future {
     void await_suspend(std::coroutine_handle<> handle) noexcept {
       waiting = true;
       state->waiter = handle;
+      state->note_cause();
     }
     Result<T> await_resume() {
       waiting = false;
+      state->executor.causes().follow(state->cause);
       return std::move(*state->result);
     }
   };
@@ -70,26 +76,36 @@ class Promise {
   Promise(Promise&&) noexcept = default;
   Promise& operator=(Promise&& other) noexcept {
     if (this != &other) {
-      set(Error(ErrorCode::kCancelled));
+      cancel();
       state_ = std::move(other.state_);
     }
     return *this;
   }
-  ~Promise() { set(Error(ErrorCode::kCancelled)); }
+  ~Promise() { cancel(); }
 
   Future<T> future() const { return Future<T>(state_); }
   bool is_set() const { return !state_ || state_->result.has_value(); }
 
   void set(Result<T> result) {
     if (is_set()) return;
+    state_->note_cause();
+    finish(std::move(result));
+  }
+
+ private:
+  // Without a waiter, this may be called after the end of the executor.
+  void cancel() {
+    if (!is_set()) finish(Error(ErrorCode::kCancelled));
+  }
+  void finish(Result<T> result) {
     state_->result.emplace(std::move(result));
     if (!state_->waiter) return;
     state_->executor.post([state = state_] {
+      const Causes::Scope scope(state->executor.causes(), state->cause);
       if (state->waiter) std::exchange(state->waiter, {}).resume();
     });
   }
 
- private:
   std::shared_ptr<State> state_;
 };
 
