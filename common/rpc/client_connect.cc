@@ -147,6 +147,7 @@ Task<Result<void>> ClientCore::greet(ConnectionPtr connection, TimePoint deadlin
   if (ours.bulk && !theirs->bulk) co_return Error(ErrorCode::kOverload, "the server has no lanes");
   round_trip_ = std::min(round_trip_, world_.clock().now() - sent);
   server_hello_ = std::move(*theirs);
+  name_server(server_hello_->program);
   if (!doubted_) co_return Result<void>();
   Result<void> passed = co_await pass_full_packets(connection);
   if (!passed && !late) co_return passed;
@@ -267,6 +268,7 @@ Task<Error> ClientCore::receive(ConnectionPtr connection) {
     }
     PendingCall* call = find(header.request_id);
     if (!call) continue;  // it has ended
+    call->server_waits = take_waits(*frame);
     if (header.kind == FrameKind::kError) {
       finish(*call, named(decode_error(frame->message)));
       continue;

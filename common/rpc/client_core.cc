@@ -38,6 +38,8 @@ ClientCore::ClientCore(World& world, Address address, RpcClientOptions options)
       options_(std::move(options)),
       metrics_(world.metrics()),
       random_(make_seeded_random(world.random().next_u64())) {
+  options_.hello.waits = true;
+  name_server("server");
   tasks_.emplace(world.executor(), world.clock());
 }
 
@@ -45,9 +47,18 @@ ClientCore::~ClientCore() {
   if (timer_ != 0) world_.clock().cancel(timer_);
 }
 
+// "cairn-master 0.4.0" becomes "master ADDRESS".
+void ClientCore::name_server(std::string_view program) {
+  constexpr std::string_view kPrefix = "cairn-";
+  if (program.starts_with(kPrefix)) program.remove_prefix(kPrefix.size());
+  name_ = std::make_shared<std::string>(
+      fmt::format("{} {}", program.substr(0, program.find(' ')), short_address(to_string(address_))));
+}
+
 void ClientCore::submit(PendingCall& call) {
   TimePoint now = world_.clock().now();
   call.started = now;
+  call.cause = world_.executor().causes().current();
   if (call.method != kPingMethod) used_at_ = now;
   metrics_.calls.add();
   metrics_.in_flight.add(1);
@@ -188,9 +199,22 @@ void ClientCore::release_written(Connection& connection) {
   pump();
 }
 
+void ClientCore::note_wait(PendingCall& call, TimePoint now) {
+  Causes::Event event{
+      .before = call.cause, .begin = call.started, .end = now, .kind = WaitKind::kNoAnswer, .name = name_};
+  if (call.server_waits) {
+    event.kind = server_hello_->waits ? WaitKind::kNetwork : WaitKind::kNotReported;
+    event.remote_us = call.server_waits->time_us;
+    event.reported = std::move(call.server_waits->encoded);
+  }
+  call.cause = world_.executor().causes().add(std::move(event));
+}
+
 void ClientCore::finish(PendingCall& call, Result<RpcMessage> result) {
   leave(call);
-  metrics_.seconds.observe(to_seconds(world_.clock().now() - call.started));
+  const TimePoint now = world_.clock().now();
+  metrics_.seconds.observe(to_seconds(now - call.started));
+  if (call.method != kPingMethod) note_wait(call, now);
   if (!result) metrics_.count_error(result.code());
   call.result.emplace(std::move(result));
   call.to_resume = true;
@@ -207,6 +231,7 @@ void ClientCore::resume_finished() {
     PendingCall* call = finished_[next_resume_++];
     if (!call) continue;
     call->to_resume = false;
+    const Causes::Scope scope(world_.executor().causes(), call->cause);
     if (call->waiter) std::exchange(call->waiter, {}).resume();
   }
   finished_.clear();

@@ -53,6 +53,8 @@ struct PendingCall {
   uint64_t bytes = 0;       // size of the request, which counts as in flight
   uint64_t written_at = 0;  // the request is sent when the writer's written_bytes() reaches this
   TimePoint started;
+  Causes::Id cause = 0;  // of the caller; when it is done, the call's own event
+  std::optional<ServerWaits> server_waits;
   ClientConnection* connection = nullptr;   // that it was sent over
   std::list<PendingCall*>::iterator place;  // in ClientCore::waiting_
   std::optional<Result<RpcMessage>> result;
@@ -150,6 +152,9 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   // Sends waiting calls as far as memory allows.
   void pump();
   void fail_waiting(const Error& why);
+  void name_server(std::string_view program);
+  // Makes the call an event of Causes.
+  void note_wait(PendingCall& call, TimePoint now);
   // Stores the result. The waiting coroutine is resumed later, from the event loop.
   void finish(PendingCall& call, Result<RpcMessage> result);
   void leave(PendingCall& call);
@@ -161,6 +166,7 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
 
   World& world_;
   Address address_;
+  Causes::Name name_;  // of the server
   RpcClientOptions options_;
   RpcClientMetrics metrics_;
   std::unique_ptr<Random> random_;  // for trace ids: the world's generator may need a system call per number

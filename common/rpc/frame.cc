@@ -130,7 +130,8 @@ std::string encode_hello(const Hello& hello) {
   out.u16(hello.protocol_min);
   out.u16(hello.protocol_max);
   out.string(std::string_view(hello.program).substr(0, kMaxProgramBytes));
-  if (hello.bulk) out.u8(1);
+  if (hello.bulk || hello.waits) out.u8(hello.bulk ? 1 : 0);
+  if (hello.waits) out.u8(1);
   return out.take();
 }
 
@@ -142,6 +143,7 @@ Result<Hello> decode_hello(std::string_view message) {
   hello.protocol_max = in.u16();
   hello.program = in.string();
   hello.bulk = in.ok() && !in.at_end() && in.u8() == 1;
+  hello.waits = in.ok() && !in.at_end() && in.u8() == 1;
   // Later versions may append fields, which are ignored here.
   if (!in.ok() || hello.program.size() > kMaxProgramBytes || hello.protocol_min > hello.protocol_max)
     return Error(ErrorCode::kBadMessage, "malformed hello");
@@ -161,6 +163,21 @@ Error decode_error(std::string_view message) {
   std::string_view context = in.string();
   if (!in.ok()) return Error(ErrorCode::kBadMessage, "malformed error");
   return Error(error_code_from_wire(code), std::string(context));
+}
+
+void append_waits(FrameHeader& answer, std::string& message, uint64_t server_us, std::string_view waits) {
+  answer.deadline_ms = static_cast<uint32_t>(std::min<uint64_t>(server_us, UINT32_MAX));
+  if (message.size() + waits.size() > max_message_bytes(answer.kind)) return;
+  answer.answer_bytes = static_cast<uint32_t>(waits.size());
+  message += waits;
+}
+
+ServerWaits take_waits(Frame& answer) {
+  const size_t bytes = std::min<size_t>(answer.header.answer_bytes, answer.message.size());
+  const size_t begin = answer.message.size() - bytes;
+  ServerWaits taken{.time_us = answer.header.deadline_ms, .encoded = answer.message.substr(begin, kMaxWaitsBytes)};
+  answer.message.resize(begin);
+  return taken;
 }
 
 Result<uint16_t> agree(const Hello& ours, const Hello& theirs) {

@@ -24,6 +24,7 @@ inline constexpr size_t kFrameHeaderBytes = 52;
 inline constexpr uint32_t kMaxHelloBytes = 512;          // small, because the sender is not known yet
 inline constexpr uint32_t kMaxProgramBytes = 128;        // longer names are cut off
 inline constexpr uint32_t kMaxErrorContextBytes = 1024;  // longer texts are cut off
+inline constexpr uint32_t kMaxWaitsBytes = 4096;         // more are cut off
 inline constexpr uint32_t kNoDeadlineMs = UINT32_MAX;    // also if the deadline is more than 49 days away
 
 enum class FrameKind : uint8_t {
@@ -73,6 +74,15 @@ Result<Hello> decode_hello(std::string_view message);
 std::string encode_error(const Error& error);
 // The error in an error or goodbye frame. Returns kBadMessage if it cannot be decoded.
 Error decode_error(std::string_view message);
+
+// With Hello::waits, answers and errors use two fields of requests for other values, and their message ends with the
+// server's encode_waits(). The waits are left out if they do not fit.
+struct ServerWaits {
+  uint32_t time_us = 0;  // from the request's arrival to the answer
+  std::string encoded;
+};
+void append_waits(FrameHeader& answer, std::string& message, uint64_t server_us, std::string_view waits);
+ServerWaits take_waits(Frame& answer);
 
 // Returns the newest protocol version that both sides support. kProtocol if there is none, or kWrongCluster; the
 // context contains the values of both sides.

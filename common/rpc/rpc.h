@@ -41,6 +41,7 @@ struct Hello {
   uint16_t protocol_max = 1;
   std::string program;  // name and version, for logs
   bool bulk = false;    // the connection is a lane (CallOptions::lane); servers that have lanes repeat it
+  bool waits = false;   // answers contain the server's time and waits. Clients set it, and servers that can repeat it
 };
 
 struct RpcMessage {

@@ -21,6 +21,8 @@ namespace {
 constexpr Duration kAcceptPause = std::chrono::milliseconds(100);
 // Connections above the limit that get an error with the reason. Further ones are closed immediately.
 constexpr size_t kRefusalsMax = 64;
+// For quicker requests, an explanation would be a noticeable part of the work.
+constexpr Duration kExplainedFrom = 300us;
 constexpr Duration kSayFullEvery = std::chrono::seconds(10);
 
 bool may_call(Callers callers, PeerRole role) {
@@ -107,12 +109,14 @@ struct RpcServer::Impl {
     uint64_t charge = 0;
     TimePoint arrival;
     bool overdue = false;  // its deadline passed while it waited for memory
+    Duration took{};       // set when the handler has ended
   };
   Task<void> run(ConnectionPtr connection, Handling handling, RpcRequest request);
   // Checks that the role in the client's certificate, if it has one, may call this method.
   static Result<void> admit(ServerConnection& connection, const Method& method);
   static void audit(const ServerConnection& connection, const Method& method, const std::string& said,
                     const Result<RpcMessage>& result);
+  std::string waits_of(const Handling& handling) const;
   void answer(ServerConnection& connection, const Handling& handling, Result<RpcMessage> result);
 
   World& world;
@@ -197,6 +201,7 @@ Task<Result<void>> RpcServer::Impl::greet(ConnectionPtr connection) {
   }
   Hello ours = options.hello;
   ours.bulk = theirs->bulk;
+  ours.waits = theirs->waits;
   connection->push(FrameHeader{.kind = FrameKind::kHello}, encode_hello(ours));
   connection->greeted(std::move(*theirs));
   co_return Result<void>();
@@ -280,9 +285,10 @@ Task<void> RpcServer::Impl::run(ConnectionPtr connection, Handling handling, Rpc
   }
   connection->release(handling.charge);
   metrics.in_flight.add(-1);
+  handling.took = world.clock().now() - handling.arrival;
   if (method) {
     method->metrics.requests.add();
-    method->metrics.seconds.observe(to_seconds(world.clock().now() - handling.arrival));
+    method->metrics.seconds.observe(to_seconds(handling.took));
     if (!result) method->metrics.errors.add();
   }
   answer(*connection, handling, std::move(result));
@@ -312,6 +318,14 @@ void RpcServer::Impl::audit(const ServerConnection& connection, const Method& me
   }
 }
 
+// Leaves out the server's own time, which the client can compute.
+std::string RpcServer::Impl::waits_of(const Handling& handling) const {
+  if (handling.took < kExplainedFrom) return {};
+  std::vector<Wait> waits = world.executor().causes().explain(handling.arrival, handling.arrival + handling.took);
+  std::erase_if(waits, [](const Wait& wait) { return wait.kind == WaitKind::kOther; });
+  return encode_waits(waits);
+}
+
 void RpcServer::Impl::answer(ServerConnection& connection, const Handling& handling, Result<RpcMessage> result) {
   if (!connection.open()) return;
   const FrameHeader& header = handling.header;
@@ -332,6 +346,7 @@ void RpcServer::Impl::answer(ServerConnection& connection, const Handling& handl
     out.kind = FrameKind::kError;
     result = RpcMessage{.message = encode_error(result.error())};
   }
+  if (connection.hello().waits) append_waits(out, result->message, to_microseconds(handling.took), waits_of(handling));
   metrics.sent_bytes.add(
       static_cast<double>(kFrameHeaderBytes + result->message.size() + payload_size(result->payload)));
   connection.push(out, std::move(result->message), std::move(result->payload));
