@@ -205,7 +205,9 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
         co_return told;
       }
     }
+    const NamedWait named(world_.executor().causes(), world_.clock());
     Result<void> waited = co_await wait_at_master(inode, lock, wait, place);
+    named.end(WaitKind::kLock);
     --state->waiting;
     if (!waited) co_return waited;
   }

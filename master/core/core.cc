@@ -6,7 +6,9 @@
 namespace cairn {
 
 MasterCore::MasterCore(World& world, Machine& machine, ReplicatedLog& log)
-    : world_(world), machine_(machine), log_(log), pool_(world.make_pool("read", 2)) {}
+    : world_(world), machine_(machine), log_(log), pool_(world.make_pool("read", 2)) {
+  pool_->wait_for_disk(world.clock(), "of the metadata");
+}
 
 Error MasterCore::not_leader() const {
   LogStatus status = log_.status();
@@ -39,7 +41,9 @@ Task<Result<ReplyBody>> MasterCore::propose(Command command, bool may_use_reserv
   Proposal proposal{.bytes = encode_command(command),
                     .decoded = std::make_unique<DecodedMachineCommand>(std::move(command)),
                     .may_use_reserve = may_use_reserve};
+  const NamedWait wait(world_.executor().causes(), world_.clock());
   Result<Committed> committed = co_await log_.propose(std::move(proposal));
+  wait.end(WaitKind::kLog);
   if (!committed) co_return committed.error();
   auto* reply = static_cast<MachineReply*>(committed->reply.get());
   CHECK(reply);

@@ -85,6 +85,17 @@ std::shared_ptr<Recalls::Told> Recalls::told_of(SessionId session) {
   return told;
 }
 
+Causes::Name Recalls::name_of(SessionId session) const {
+  const Result<SessionRecord> record = core_.machine().session(session);
+  return std::make_shared<std::string>(record ? record->host + ":" + record->mountpoint
+                                              : "session " + to_string(session));
+}
+
+Causes::Id Recalls::recall_ended(Causes::Name mount, TimePoint asked) const {
+  return core_.world().executor().causes().add(
+      {.begin = asked, .end = core_.world().clock().now(), .kind = WaitKind::kRecall, .name = std::move(mount)});
+}
+
 // ---------------------------------------------------------------- requests from clients
 
 Task<Result<TakeRecallsReply>> Recalls::take(TakeRecallsRequest request, TimePoint deadline) {
@@ -108,6 +119,8 @@ Result<EmptyReply> Recalls::answer(const AnswerRecallsRequest& request) {
   if (request.term != table_.term()) return EmptyReply{};  // recalls of other terms no longer matter
   std::shared_ptr<Told> told = told_of(request.session);
   TimePoint now = core_.world().clock().now();
+  const TimePoint oldest = told->asked.empty() ? now : told->asked.begin()->second;
+  const Causes::Scope cause(core_.world().executor().causes(), recall_ended(told->name, oldest));
   for (const RecallAnswer& answer : request.answers) {
     LeaseTable::Answered answered = table_.answered(request.session, answer);
     if (!answered.known) continue;
@@ -157,6 +170,7 @@ void Recalls::tell(const std::vector<LeaseTable::Asked>& asked) {
     recalls_.at(one.recall.kind)->add();
     if (lingering_.contains(one.session)) continue;  // the session has ended: its leases end with its time
     std::shared_ptr<Told> told = told_of(one.session);
+    if (!told->name) told->name = name_of(one.session);
     told->asked.emplace(one.recall.sequence, now);
     told->wake.notify_all();
     unanswered_.insert(one.session);
@@ -306,6 +320,7 @@ uint32_t Recalls::grant_time(SessionId session) {
 void Recalls::session_ended(SessionId session, bool by_itself) {
   auto known = told_.find(session);
   TimePoint until{};
+  Causes::Name name = known != told_.end() && known->second->name ? known->second->name : name_of(session);
   if (known != told_.end()) {
     until = known->second->valid_until;
     known->second->ended = true;
@@ -314,13 +329,14 @@ void Recalls::session_ended(SessionId session, bool by_itself) {
   }
   unanswered_.erase(session);
   if (by_itself || until <= core_.world().clock().now()) {
-    end_leases(session);
+    end_leases(session, std::move(name));
   } else {
-    lingering_[session] = until;
+    lingering_[session] = {.until = until, .name = std::move(name)};
   }
 }
 
-void Recalls::end_leases(SessionId session) {
+void Recalls::end_leases(SessionId session, Causes::Name name) {
+  const Causes::Scope cause(core_.world().executor().causes(), recall_ended(std::move(name), TimePoint()));
   for (ChangeId change : table_.end_session(session))
     complete(change);
   lowered_.notify_all();
@@ -371,14 +387,15 @@ TimePoint Recalls::look_after(TimePoint now) {
     }
   }
   for (auto it = lingering_.begin(); it != lingering_.end();) {
-    if (it->second > now) {
-      next = std::min(next, it->second);
+    if (it->second.until > now) {
+      next = std::min(next, it->second.until);
       ++it;
       continue;
     }
     SessionId session = it->first;
+    Causes::Name name = std::move(it->second.name);
     it = lingering_.erase(it);
-    end_leases(session);
+    end_leases(session, std::move(name));
   }
   return next;
 }

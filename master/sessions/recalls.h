@@ -119,15 +119,24 @@ class Recalls {
     Condition wake;
     TimePoint valid_until{};              // until then, the session may trust its leases
     std::map<uint64_t, TimePoint> asked;  // unanswered recalls: number, and when they were sent
+    Causes::Name name;                    // of the mount; set with its first recall
     bool ended = false;
     bool fencing = false;
   };
 
+  struct Lingering {
+    TimePoint until{};  // when its leases end
+    Causes::Name name;
+  };
+
   std::shared_ptr<Told> told_of(SessionId session);
+  Causes::Name name_of(SessionId session) const;
+  // The cause (causes.h) for requests that continue now, because a mount has answered or its leases have ended.
+  Causes::Id recall_ended(Causes::Name mount, TimePoint asked) const;
   void tell(const std::vector<LeaseTable::Asked>& asked);
   void complete(ChangeId change);
   void end_change(ChangeId change);
-  void end_leases(SessionId session);
+  void end_leases(SessionId session, Causes::Name name);
   Duration session_time() const;
   Task<void> ask_again(InodeId inode);
   Task<void> take_all_back(Holding holding, std::shared_ptr<size_t> left);
@@ -146,7 +155,7 @@ class Recalls {
   Released released_;
   std::unordered_map<SessionId, std::shared_ptr<Told>> told_;  // shared with the requests that wait for recalls
   std::set<SessionId> unanswered_;                             // sessions with unanswered recalls
-  std::map<SessionId, TimePoint> lingering_;                   // ended sessions, and when their leases end
+  std::map<SessionId, Lingering> lingering_;                   // ended sessions that may still trust their leases
   std::map<ChangeId, std::unique_ptr<Condition>> changes_;     // that wait for answers
   Condition ended_;
   Condition lowered_;

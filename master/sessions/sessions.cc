@@ -233,7 +233,9 @@ Task<Result<void>> Sessions::wait_said(SessionId session, TimePoint deadline) {
 Task<Result<void>> Sessions::wait_claims(const std::set<SessionId>* missing, TimePoint deadline) {
   uint64_t leadership = leadership_;
   while (!missing->empty()) {
+    const NamedWait wait(core_.world().executor().causes(), core_.world().clock());
     Result<void> waited = co_await reclaimed_.wait_until(core_.world().clock(), deadline);
+    wait.end(WaitKind::kReclaim);
     if (leadership != leadership_) co_return core_.not_leader();
     if (!waited) co_return Error(ErrorCode::kOverload, "some sessions have not reported their open files yet");
   }

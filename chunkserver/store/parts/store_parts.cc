@@ -44,6 +44,8 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       relatives(chunks, log, kv_reader, segments, reader, committer, space, *tasks),
       cleaner(options.clean_bytes_per_second, chunks, log, kv_reader, runs, segments, batches, space, health, *tasks),
       reclaimer(log, segments, cleaner, merger, space, health, *tasks) {
+  for (BlockingPool* pool : serving_pools())
+    pool->wait_for_disk(world.clock(), options.folder);
   for (const auto& [number, record] : recovered.segments)
     log.add_recovered(number, record);
   log.start(recovered.next_segment);

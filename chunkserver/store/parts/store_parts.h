@@ -2,6 +2,7 @@
 // constructor names. Only KvChunkStore and the tests of the parts have a StoreParts.
 #pragma once
 
+#include <array>
 #include <memory>
 
 #include "chunkserver/store/kv_reader.h"
@@ -37,6 +38,8 @@ struct StoreParts {
   ~StoreParts();
   // Makes everything durable, and stops the tasks.
   Task<void> close();
+  // The pools that requests wait for.
+  std::array<BlockingPool*, 3> serving_pools() const { return {log_pool.get(), commit_pool.get(), read_pool.get()}; }
 
   // `io` has only final steps: batches, and writes to the log. `tasks` has everything that may start such steps. Both
   // are destroyed first, because their tasks use the parts.

@@ -143,7 +143,9 @@ Task<Result<void>> Journal::wait_for_room(TimePoint deadline) {
   for (;;) {
     bool old = !entries_.empty() && entries_.front().added + kJournalAgeMax < world_.clock().now();
     if (entries_.size() < kJournalWaitingMax && bytes_ < kJournalBytesMax && !old) co_return Result<void>();
+    const NamedWait wait(world_.executor().causes(), world_.clock());
     Result<void> waited = co_await news_.wait_until(world_.clock(), deadline);
+    wait.end(WaitKind::kMemory);
     if (!waited) co_return Error(ErrorCode::kIo, "the masters did not accept earlier changes in time");
   }
 }

@@ -76,7 +76,9 @@ Task<Result<LeaderFinder::Master*>> LeaderFinder::wait_leader(TimePoint deadline
   while (!leader_ && !tasks_.stop_requested()) {
     std::optional<Error> refusal = refused_by_all();
     if (refusal) co_return *refusal;
+    const NamedWait wait(world_.executor().causes(), world_.clock());
     Result<void> waited = co_await changed_.wait_until(world_.clock(), deadline);
+    wait.end(WaitKind::kLeader);
     if (waited || leader_) continue;
     std::string names;
     for (const auto& master : masters_) {

@@ -13,7 +13,8 @@ namespace cairn {
 
 class ChangeGate {
  public:
-  explicit ChangeGate(World& world) : clock_(world.clock()), changed_(world.executor()) {}
+  explicit ChangeGate(World& world)
+      : clock_(world.clock()), causes_(world.executor().causes()), changed_(world.executor()) {}
 
   // ---- for changes
   // `urgent`: a recall waits for it. Such changes pass until the gate is sealed.
@@ -21,7 +22,9 @@ class ChangeGate {
   // kIo at the deadline.
   Task<Result<void>> wait_open(TimePoint deadline, bool urgent = false) {
     while (!is_open(urgent)) {
+      const NamedWait wait(causes_, clock_);
       Result<void> waited = co_await changed_.wait_until(clock_, deadline);
+      wait.end(WaitKind::kFreeze);
       if (!waited) co_return Error(ErrorCode::kIo, "the masters did not thaw this mount in time");
     }
     co_return Result<void>();
@@ -71,6 +74,7 @@ class ChangeGate {
 
  private:
   Clock& clock_;
+  Causes& causes_;
   uint32_t inside_ = 0, closed_ = 0, sealed_ = 0;
   Condition changed_;
 };

@@ -133,11 +133,14 @@ Task<Result<void>> Escrow::provide(Charge charge, TimePoint deadline) {
     QuotaRetry retry;
     for (Result<void> asked;;) {
       if (charge.amount.bytes > kNoLimit.bytes) co_return Error(ErrorCode::kFileTooBig);
+      const NamedWait wait(world_.executor().causes(), clock);
       asked = co_await ask_for(account, charge.amount, deadline);
+      wait.end(WaitKind::kQuota);
       if (asked) break;
       const std::optional<Duration> pause = retry.pause_after(asked.error());
       if (!pause || clock.now() + *pause >= deadline) co_return asked;
       (void)co_await never_.wait_until(clock, clock.now() + *pause);
+      wait.end(WaitKind::kQuota);
     }
   }
   co_return Result<void>();

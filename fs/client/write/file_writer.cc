@@ -96,13 +96,20 @@ Task<Result<FileWriter::Room>> FileWriter::wait_for_room(uint64_t bytes, TimePoi
   Clock& clock = shared_.world.clock();
   if (shared_.draining) (void)co_await tasks_.sleep_until(slowed_until(bytes));
   Result<Semaphore::Permit> durable = Semaphore::Permit(), committed = Semaphore::Permit();
-  if (!shared_.memory.try_acquire(bytes, *durable))
+  Causes& causes = shared_.world.executor().causes();
+  if (!shared_.memory.try_acquire(bytes, *durable)) {
+    const NamedWait wait(causes, clock);
     durable = co_await shared_.memory.acquire_until(bytes, clock, until);
+    wait.end(WaitKind::kMemory);
+  }
   if (durable && shared_.master.memory().enabled()) {
     bytes = std::max(bytes, kKeptBytesMin);
     if (shared_.kept_memory.free() < shared_.kept_bytes_max / 2 + bytes && uncommitted()) write_back_.hurry();
-    if (!shared_.kept_memory.try_acquire(bytes, *committed))
+    if (!shared_.kept_memory.try_acquire(bytes, *committed)) {
+      const NamedWait wait(causes, clock);
       committed = co_await shared_.kept_memory.acquire_until(bytes, clock, until);
+      wait.end(WaitKind::kMemory);
+    }
   }
   if (!durable || !committed) co_return Error(ErrorCode::kIo, "earlier writes were not on disk in time");
   co_return Room{.until_durable = std::move(*durable), .until_committed = std::move(*committed)};
