@@ -8,7 +8,7 @@ cairn_library(chunkserver
   SOURCES
     server.cc
     servers_by_label.cc
-  DEPS cairn::base cairn::chunk_agent cairn::chunk_replication cairn::chunk_service cairn::chunk_store cairn::http
+  DEPS cairn::examine cairn::base cairn::chunk_agent cairn::chunk_replication cairn::chunk_service cairn::chunk_store cairn::http
     cairn::rpc cairn::runtime)
 
 cairn_executable(cairn-chunkserver

@@ -16,6 +16,7 @@
 #include "chunkserver/store/identity.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/examine/examiner.h"
 #include "common/rpc/rpc.h"
 
 namespace cairn {
@@ -107,6 +108,7 @@ struct ChunkServer::Parts {
   std::vector<std::unique_ptr<Scrubber>> scrubbers;  // one per directory
   std::optional<DiskWatch> watch;                    // for a single directory; a StoreSet has its own
   std::optional<ChunkService> service;
+  std::optional<Examiner> examiner;
   std::optional<RpcServer> rpc;
   std::optional<ServerAgent> agent;
   Address address;
@@ -191,6 +193,7 @@ Task<Result<void>> ChunkServer::start() {
   rpc.connections_max = settings_.connections_max;
   p.rpc.emplace(world_, std::move(rpc));
   p.service->add_to(*p.rpc);
+  p.examiner.emplace(world_, p.folders).add_handler_to(*p.rpc);
   Result<Address> listening = p.rpc->listen(*parse_address(settings_.listen));
   if (!listening) co_return listening.error();
   p.address = *listening;

@@ -5,4 +5,4 @@ cairn_library(chunk_agent
     server_agent.cc
     server_state.cc
     state_keeper.cc
-  DEPS cairn::base cairn::chunk_replication cairn::chunk_store cairn::proto cairn::rpc cairn::runtime)
+  DEPS cairn::activity cairn::base cairn::chunk_replication cairn::chunk_store cairn::proto cairn::rpc cairn::runtime)

@@ -89,7 +89,7 @@ size_t ServerAgent::reported_to() const {
   return static_cast<size_t>(std::ranges::count_if(masters_, [](const auto& master) { return master->known; }));
 }
 
-SpaceReport ServerAgent::space() const {
+SpaceReport ServerAgent::space() {
   StoreSpace space = store_.space();
   SpaceReport report;
   // Report a share only, because the masters add up the space of all servers. Writers are limited by the disk's actual
@@ -102,7 +102,9 @@ SpaceReport ServerAgent::space() const {
   report.stores_failed = space.stores_failed;
   if (space.stores_failed > 0) report.failures = store_.failures();
   report.disks = store_.disk_reports();
+  const uint64_t now_ms = to_microseconds(world_.clock().now().time_since_epoch()) / 1000;
   for (DiskReport& disk : report.disks) {
+    if (disk.load) disk.load = rates_[disk.folder].update(*disk.load, now_ms);
     auto known = facts_.find(disk.folder);
     if (known == facts_.end()) continue;
     disk.device = known->second.device;

@@ -22,6 +22,7 @@
 #include "chunkserver/agent/state_keeper.h"
 #include "chunkserver/replication/chunk_access.h"
 #include "chunkserver/store/chunk_store.h"
+#include "common/activity/load.h"
 #include "common/proto/messages.h"
 #include "common/rpc/rpc.h"
 #include "common/runtime/blocking_pool.h"
@@ -117,7 +118,7 @@ class ServerAgent {
   Task<Result<void>> keep(MastersState masters);
   // Updates facts_ regularly.
   Task<void> learn_facts();
-  SpaceReport space() const;
+  SpaceReport space();
   RpcClient::CallOptions call_options() const;
   void note_failure(Master& master, const Error& error);
 
@@ -133,6 +134,7 @@ class ServerAgent {
   StateKeeper keeper_;
   std::unique_ptr<BlockingPool> facts_pool_;
   std::map<std::string, DiskFacts> facts_;  // by directory
+  std::map<std::string, LoadRate> rates_;   // by directory
   RpcClientOptions rpc_;
   std::vector<std::unique_ptr<Master>> masters_;
   std::set<ChunkId> bad_;    // not reported yet

@@ -244,7 +244,7 @@ class ChunkStore {
   virtual StoreSpace space() = 0;
   // "DIRECTORY: reason" for each failed directory, as many as space().stores_failed.
   virtual std::vector<std::string> failures() const = 0;
-  // One per directory, including failed ones.
+  // One per directory, including failed ones. `load` is the sum since the start.
   virtual std::vector<DiskReport> disk_reports() = 0;
   // Starts to move all chunks of this directory to the others, and stores no new ones there; or stops doing so. The
   // setting is saved on the disk. kNotFound; kInvalid if there is no other directory.

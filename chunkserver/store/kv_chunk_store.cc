@@ -70,13 +70,19 @@ StoreSpace KvChunkStore::space() {
 
 std::vector<DiskReport> KvChunkStore::disk_reports() {
   const StoreSpace own = space();
+  Load load = moved_;
+  for (const BlockingPool* pool : parts_.serving_pools()) {
+    load.calls += pool->totals().jobs;
+    load.wait_us += to_microseconds(pool->totals().time);
+  }
   return {{.store = identity_.store_id,
            .folder = parts_.health.folder(),
            .total_bytes = own.total_bytes,
            .free_bytes = own.free_bytes,
            .chunks = own.chunks,
            .state = failed() ? "failed" : "ok",
-           .reason = failed() ? parts_.health.failure()->message() : ""}};
+           .reason = failed() ? parts_.health.failure()->message() : "",
+           .load = load}};
 }
 
 Task<Result<void>> KvChunkStore::drain_disk(std::string folder, bool) {

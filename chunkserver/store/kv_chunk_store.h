@@ -31,12 +31,14 @@ class KvChunkStore final : public ChunkStore {
   Task<Result<void>> join_cluster(ClusterId cluster) override;
   bool failed() const override { return parts_.health.failed(); }
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override {
+    moved_.written_bytes += write.data.size();
     return parts_.writer.write(std::move(write), deadline);
   }
   Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items) override {
     return parts_.committer.sync(std::move(items));
   }
   Task<Result<ReadResult>> read(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) override {
+    moved_.read_bytes += length;
     return parts_.reader.read(chunk, version, offset, length);
   }
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override { return parts_.reader.map(chunk, version); }
@@ -75,6 +77,7 @@ class KvChunkStore final : public ChunkStore {
   }
   Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,
                           std::vector<uint32_t> checksums) override {
+    moved_.written_bytes += payload_size(data);
     return parts_.installer.fill(chunk, version, offset, std::move(data), std::move(checksums));
   }
   Task<Result<ReplicaStatus>> finish_install(ChunkId chunk, uint64_t version, uint32_t length_bytes,
@@ -99,6 +102,7 @@ class KvChunkStore final : public ChunkStore {
 
   World& world_;
   StoreIdentity identity_;
+  Load moved_;  // only bytes, since the start
   StoreParts parts_;
 };
 

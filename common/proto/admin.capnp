@@ -90,6 +90,8 @@ struct StatusReply {
   restricted @15 :Bool;           # false: every client can access everything as root
   reachable @16 :ChunkHealth;     # like `health`, without copies on chunkservers that are down;
                                   # total 0: a master up to 0.2.0
+  fullInMs @17 :UInt64;           # until the chunkservers are full at the current growth; 0: not soon
+  backupTrouble @18 :Text;        # why the chunkservers have no recent metadata backup; empty: none is known
 }
 
 struct InfoRequest {
@@ -314,6 +316,31 @@ struct RestoreStatusReply {
 
 struct AcceptRestoreRequest {
   # Ends a recovery: chunks that only chunkservers know are deleted. kBusy: some chunkservers have not reported yet.
+}
+
+# ---------------------------------------------------------------- cairn doctor
+
+struct ExamineRequest {
+  # Every master and chunkserver answers this request.
+
+  disks @0 :Bool;                 # also examine its directories, which takes some syncs
+}
+
+struct ExaminedDisk {
+  folder @0 :Text;
+  device @1 :Text;                # the same for all directories of a machine that share a disk
+  system @2 :Bool;                # the root directory is on the same filesystem
+  syncUs @3 :UInt64;              # the median time to write and sync a few bytes
+  error @4 :Text;                 # why that failed; empty: it worked
+}
+
+struct ExamineReply {
+  now @0 :Int64;                  # the server's wall clock
+  machine @1 :Text;               # the same for all servers on one kernel
+  certificateExpires @2 :Int64;   # 0: no TLS
+  filesMax @3 :UInt64;            # its limit of open files
+  memoryBytes @4 :UInt64;         # that it may use
+  disks @5 :List(ExaminedDisk);
 }
 
 # ---------------------------------------------------------------- cairn fsck

@@ -103,6 +103,14 @@ void read(uint64_t in, Id<Tag>& out) {
   out.value = in;
 }
 
+// Unknown kinds are kept, so that a later version can add some.
+inline uint8_t wire_of(WaitKind kind) {
+  return std::to_underlying(kind);
+}
+inline void read(uint8_t in, WaitKind& out) {
+  out = static_cast<WaitKind>(in);
+}
+
 inline uint8_t wire_of(Goal goal) {
   return goal.byte();
 }

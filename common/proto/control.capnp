@@ -2,10 +2,12 @@
 @0x8ef88fb6d3aaa154;
 
 using Cxx = import "/capnp/c++.capnp";
+using Activities = import "/common/proto/activity.capnp";
 using Types = import "/common/proto/types.capnp";
 using Types.as;
 using Types.defined;
 using Types.omitDefault;
+using Types.optional;
 $Cxx.namespace("cairn::wire");
 
 struct DiskReport {
@@ -20,6 +22,7 @@ struct DiskReport {
   reason @6 :Text;                # of the state, for people
   device @7 :Text;                # description of the disk by the operating system
   smart @8 :Text;                 # the disk's own health report; empty: unknown
+  load @9 :Activities.Load $optional;  # since the previous heartbeat; null: a chunkserver up to 0.3.0
 }
 
 struct SpaceReport {

@@ -16,6 +16,7 @@
 #include "common/base/result.h"
 #include "common/base/revoked_name.h"
 #include "common/base/units.h"
+#include "common/base/wait.h"
 #include "common/proto/goal.h"
 
 // Generated; needs the headers above.

@@ -2,11 +2,13 @@
 @0x91ad79108ab01015;
 
 using Cxx = import "/capnp/c++.capnp";
+using Activities = import "/common/proto/activity.capnp";
 using Trees = import "/common/proto/trees.capnp";
 using Types = import "/common/proto/types.capnp";
 using Types.as;
 using Types.defined;
 using Types.omitDefault;
+using Types.optional;
 $Cxx.namespace("cairn::wire");
 
 struct OpenSessionRequest {
@@ -130,6 +132,7 @@ struct RenewSessionRequest {
   lendsDirectories @7 :Bool;      # as in OpenSessionRequest
   takesOrders @8 :Bool;           # as in OpenSessionRequest
   restarts @9 :MountRestarts $omitDefault;
+  load @10 :Activities.Load $optional;  # since the previous renewal; null: a command, or a mount up to 0.3.0
 }
 
 struct RenewSessionReply {
@@ -139,6 +142,7 @@ struct RenewSessionReply {
   reclaim @3 :Bool;               # ask again, with `openInodes` and `leases`
   takesJournals @4 :Bool;         # as in OpenSessionReply
   actsAs @5 :ActsAs $omitDefault;  # as in OpenSessionReply
+  watched @6 :Bool;               # send ReportActivityRequest
 }
 
 struct CloseSessionRequest {

@@ -178,6 +178,10 @@ class TlsTransport final : public Transport {
               "(next to a server's certificate, if there is one); to connect without TLS, set tls.mode = \"off\""));
   }
 
+  WallTime certificate_expires() const override {
+    return shared_.credentials ? shared_.credentials->expires() : WallTime();
+  }
+
   Result<std::unique_ptr<Listener>> listen(const Address& address) override {
     bool on_this_machine = stays_on_this_machine(address);
     if (!shared_.credentials && !on_this_machine && !shared_.options.clear_anywhere) {

@@ -184,6 +184,8 @@ class Client final : public FileSystem {
   std::vector<Address> masters() const override { return master.masters(); }
   SessionId session() const override { return master.session(); }
   ClusterId cluster() const override { return master.cluster(); }
+  void set_activity(const std::weak_ptr<ActivitySource>& source) override { master.set_activity(source); }
+  Task<bool> report_activity(Activity activity) override { return master.report_activity(std::move(activity)); }
 
   // ---------------------------------------------------------------- the parts, used by the operations
   // The order of declaration matters: they are destroyed in reverse order.

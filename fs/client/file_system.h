@@ -143,6 +143,16 @@ class LockWait {
 // they return.
 inline constexpr std::string_view kSyncedXattr = "trusted.cairn.synced";
 
+// Counts the calls of programs, for the leader (fs/fuse/activity).
+class ActivitySource {
+ public:
+  virtual ~ActivitySource() = default;
+  // The rate since the previous call.
+  virtual Load load() = 0;
+  // The leader wants FileSystem::report_activity() every second.
+  virtual void watched() = 0;
+};
+
 class FileSystem {
  public:
   // Opens a session with the masters. If none responds within connect_timeout, fails with kUnavailable and their
@@ -313,6 +323,9 @@ class FileSystem {
 
   virtual SessionId session() const = 0;
   virtual ClusterId cluster() const = 0;
+  virtual void set_activity(const std::weak_ptr<ActivitySource>& /*source*/) {}
+  // Returns whether the leader wants further reports.
+  virtual Task<bool> report_activity(Activity /*activity*/) { co_return false; }
   // Writes back all data (until `deadline`), ends the session and stops all tasks. Afterwards only call the destructor.
   virtual Task<Result<void>> close(TimePoint deadline) = 0;
 };

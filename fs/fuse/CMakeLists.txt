@@ -1,6 +1,12 @@
 # The conversation with the kernel. No other library uses libfuse.
 cairn_library(fuse
   SOURCES
+    activity/mount_activity.cc
+    activity/programs.cc
+    activity/slow_calls.cc
+    activity/tallies.cc
+    activity/trace_readers.cc
+    activity/viewer.cc
     answers.cc
     caller_state.cc
     caller_watch.cc
@@ -36,5 +42,5 @@ cairn_library(fuse
     reply.cc
     requests.cc
     size_notices.cc
-  DEPS cairn::client cairn::runtime cairn::base
+  DEPS cairn::activity cairn::client cairn::runtime cairn::base
   PRIVATE_DEPS fuse3::static)

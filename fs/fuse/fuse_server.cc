@@ -56,7 +56,8 @@ FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& opt
       notifier_(world, channel_, inodes_, directories_, std::move(give_up),
                 {.give_up_after = kStepsMax * options.request_timeout + kGiveUpSlack}),
       requests_(std::make_unique<Requests>(world, file_system, channel_, inodes_, directories_, notifier_,
-                                           *read_answers_, options.inodes_max, options.listing_entries_max)) {
+                                           *read_answers_, options.inodes_max, options.listing_entries_max,
+                                           options.root_path)) {
   context_ = {.channel = &channel_, .requests = requests_.get()};
   inodes_.keep_in(*memory_);
   directories_.keep_in(*memory_, inodes_, world.clock().now());

@@ -33,6 +33,7 @@ class FuseServer {
     size_t inodes_max = SIZE_MAX;                       // that the kernel may keep
     uint32_t listing_entries_max = kListingEntriesMax;  // per request to the file system
     InodeId root = kRootInode;                          // the directory that is mounted
+    std::string root_path;                              // of that directory, like "/a/b"; empty for the root
     KernelPages pages;
     uint32_t threads = 4;  // see ReadAnswers
     uint32_t thread_bytes_min = 128 * kKiB;

@@ -127,6 +127,8 @@ class KernelInode {
   // them. At most kEarlierNamesMax.
   std::vector<Place> earlier_names() const { return earlier_names_ ? *earlier_names_ : std::vector<Place>(); }
   InodeId parent() const { return parent_; }  // its directory
+  const std::string& name() const { return name_; }
+  bool has_several_names() const { return several_names_; }
 
   // ---------------------------------------------------------------- names in a directory
 

@@ -28,7 +28,7 @@ bool ReadAnswers::suits(const Result<Payload>& data, uint32_t size) const {
 Task<void> ReadAnswers::send(Reply* reply, Payload data) {
   if (!reply->wanted()) co_return;
   const uint64_t request = reply->number();
-  reply->leave_to_caller();
+  reply->leave_to_caller(payload_size(data));
   requests_.before_answer_from_thread();
   (void)co_await pool_->run(
       [device = device_, request, data = std::move(data)] { return send_data(*device, request, data); });

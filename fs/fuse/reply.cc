@@ -86,6 +86,11 @@ fuse_entry_param to_entry_param(const Attributes& attributes, EntryTimes times) 
   return param;
 }
 
+void RequestGate::copy_name(Reply& reply) {
+  reply.name_ = std::make_unique<std::string>(reply.what_.call.name);
+  reply.what_.call.name = reply.name_->c_str();
+}
+
 void RequestGate::enter(Reply& reply) {
   bytes_ += reply.what_.bytes;
   replies_.push_back(reply);
@@ -131,7 +136,8 @@ Reply::Reply(Reply&& other) noexcept
       interrupted_(other.interrupted_),
       may_end_(other.may_end_),
       given_up_(other.given_up_),
-      when_interrupted_(std::move(other.when_interrupted_)) {
+      when_interrupted_(std::move(other.when_interrupted_)),
+      name_(std::move(other.name_)) {
   other.what_.request = nullptr;
   if (!gate_) return;
   gate_->replies_.insert(gate_->replies_.iterator_to(other), *this);
@@ -140,9 +146,8 @@ Reply::Reply(Reply&& other) noexcept
 
 Reply::~Reply() {
   if (!gate_) return;
-  if (wanted()) fuse_reply_err(take(), EIO);
+  if (wanted()) fuse_reply_err(take(EIO), EIO);
   if (what_.moves) what_.moves->change_ends(what_.caller);
-  if (what_.seconds) what_.seconds->observe(seconds_of(clock_->now() - started_));
   gate_->leave(*this);
 }
 
@@ -167,22 +172,26 @@ bool Reply::tries_again() const {
 
 void Reply::give_up() {
   given_up_ = true;
-  fuse_reply_err(take(), EINTR);
+  fuse_reply_err(take(EINTR), EINTR);
 }
 
-void Reply::leave_to_caller() {
-  fuse_reply_none(take());
+void Reply::leave_to_caller(size_t bytes) {
+  fuse_reply_none(take(0, bytes));
 }
 
-fuse_req* Reply::take() {
+fuse_req* Reply::take(int error_number, size_t bytes) {
   CHECK(wanted());  // otherwise it is answered twice
+  const TimePoint now = clock_->now();
+  if (what_.seconds) what_.seconds->observe(seconds_of(now - started_));
+  if (what_.activity)
+    what_.activity->ended(what_.call, now - started_, now, error_number, static_cast<uint32_t>(bytes));
   return std::exchange(what_.request, nullptr);
 }
 
 // libfuse returns 0 or -errno. -ENOENT: the request no longer exists in the kernel.
 bool Reply::error(int error_number) {
   if (wanted() && error_number == ESTALE) gate_->stale_.told(caller(), clock_->now());
-  return wanted() && fuse_reply_err(take(), error_number) == 0;
+  return wanted() && fuse_reply_err(take(error_number), error_number) == 0;
 }
 
 bool Reply::error(const Error& error) {
@@ -196,7 +205,7 @@ bool Reply::result(const Result<void>& result) {
 bool Reply::entry(const Attributes& attributes, EntryTimes times, bool is_root) {
   fuse_entry_param param = to_entry_param(attributes, times);
   if (is_root) param.ino = FUSE_ROOT_ID;
-  return wanted() && fuse_reply_entry(take(), &param) == 0;
+  return wanted() && fuse_reply_entry(take(attributes.inode ? 0 : ENOENT), &param) == 0;
 }
 
 bool Reply::created(const Attributes& attributes, EntryTimes times, const fuse_file_info& file) {
@@ -227,11 +236,12 @@ bool Reply::data(const Result<Payload>& payload) {
     Buffer whole = flatten(*payload);
     return bytes(whole.view());
   }
-  return wanted() && fuse_reply_iov(take(), pieces.data(), static_cast<int>(pieces.size())) == 0;
+  return wanted() &&
+         fuse_reply_iov(take(0, payload_size(*payload)), pieces.data(), static_cast<int>(pieces.size())) == 0;
 }
 
 bool Reply::written(size_t bytes) {
-  return wanted() && fuse_reply_write(take(), bytes) == 0;
+  return wanted() && fuse_reply_write(take(0, bytes), bytes) == 0;
 }
 
 bool Reply::link_target(const Result<std::string>& target) {
@@ -240,7 +250,7 @@ bool Reply::link_target(const Result<std::string>& target) {
 }
 
 bool Reply::bytes(std::string_view bytes) {
-  return wanted() && fuse_reply_buf(take(), bytes.data(), bytes.size()) == 0;
+  return wanted() && fuse_reply_buf(take(0, bytes.size()), bytes.data(), bytes.size()) == 0;
 }
 
 bool Reply::offset(uint64_t offset) {

@@ -9,7 +9,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <sys/stat.h>
 #include <vector>
@@ -20,6 +22,7 @@
 #include "common/base/metrics.h"
 #include "common/runtime/clock.h"
 #include "fs/client/file_system.h"
+#include "fs/fuse/activity/mount_activity.h"
 #include "fs/fuse/stale_callers.h"
 
 struct fuse_req;
@@ -49,6 +52,8 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
     Histogram* seconds = nullptr;
     uint64_t bytes = 0;
     DirectoryMoves* moves = nullptr;  // for a change of names
+    MountActivity* activity = nullptr;  // counts the call; may be null
+    MountActivity::Call call = {};
   };
   Reply(const Request& request, RequestGate& gate, const Clock& clock);
   Reply(Reply&& other) noexcept;
@@ -74,8 +79,10 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool interrupted() const { return interrupted_; }
   // Answers EINTR. The operation's own answer is ignored then.
   void give_up();
-  // The caller sends the answer itself, without libfuse.
-  void leave_to_caller();
+  // The caller sends the answer itself, without libfuse. `bytes`: the size of its data.
+  void leave_to_caller(size_t bytes);
+  // For the requests of `cairn top` and `cairn trace` themselves.
+  void do_not_count() { what_.activity = nullptr; }
 
   // These return false if the kernel no longer wants the answer. Then undo what was counted or opened for it.
   bool error(int error_number);
@@ -99,7 +106,8 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
 
  private:
   friend class RequestGate;
-  fuse_req* take();
+  // Call it just before answering.
+  fuse_req* take(int error_number = 0, size_t bytes = 0);
 
   Request what_;
   RequestGate* gate_;  // null after a move
@@ -109,6 +117,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool may_end_ = false;
   bool given_up_ = false;
   std::function<void()> when_interrupted_;
+  std::unique_ptr<std::string> name_;  // see RequestGate::keep_name()
 };
 
 class RequestGate {
@@ -124,6 +133,11 @@ class RequestGate {
   // Calls `callback` once, when the gate is no longer full.
   void when_open(std::function<void()> callback) { when_open_ = std::move(callback); }
 
+  // If the newest request is still unanswered, it copies its name: the next request overwrites the message.
+  void keep_name() {
+    if (!replies_.empty() && replies_.back().what_.call.name && !replies_.back().name_) copy_name(replies_.back());
+  }
+
   // INTERRUPT: the caller of this request has received a signal. Ignored if the request was answered.
   void interrupted(uint64_t number);
   // Requests whose callers may be gone: they have received a signal, or may be exiting (Reply::caller_may_end()). The
@@ -135,6 +149,7 @@ class RequestGate {
 
  private:
   friend class Reply;
+  static void copy_name(Reply& reply);
   void enter(Reply& reply);
   void leave(Reply& reply);
 

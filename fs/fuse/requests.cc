@@ -126,7 +126,7 @@ std::optional<FileLock> posix_lock(const struct flock& asked, const fuse_file_in
 
 Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel, KernelInodes& inodes,
                    OpenDirectories& directories, Notifier& notifier, ReadAnswers& read_answers, size_t inodes_max,
-                   uint32_t listing_entries_max)
+                   uint32_t listing_entries_max, std::string root_path)
     : world_(world),
       channel_(channel),
       callers_([&channel](int thread, const char* file) { return channel.about(thread, file); }),
@@ -135,6 +135,9 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       privileges_(file_system, channel, inodes, notifier, callers_),
       moves_(world, inodes),
       removers_(world.clock(), callers_),
+      activity_(std::make_shared<MountActivity>(
+          file_system, inodes, [&channel](int thread, const char* file) { return channel.about(thread, file); }, tasks_,
+          std::move(root_path))),
       mount_{.clock = world.clock(),
              .file_system = file_system,
              .channel = channel,
@@ -147,6 +150,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
              .callers = callers_,
              .moves = moves_,
              .removers = removers_,
+             .activity = *activity_,
              .tasks = tasks_,
              .listing_entries_max = listing_entries_max,
              .listed_ahead = Condition(world.executor())},
@@ -154,6 +158,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       requests_(world.metrics().gauge("cairn_fuse_requests_waiting", "requests of the kernel in progress")),
       known_(world.metrics().gauge("cairn_fuse_inodes_known", "inodes that the kernel may refer to")),
       tasks_(world.executor(), world.clock()) {
+  file_system.set_activity(activity_);
   gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
 }
 
@@ -182,7 +187,7 @@ void Requests::tell_removers(const fuse_in_header& head) {
   }
 }
 
-Reply Requests::reply_to(fuse_req* request, uint64_t bytes) {
+Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
   const fuse_in_header& head = channel_.header();
   Histogram*& seconds = seconds_[std::min<size_t>(head.opcode, seconds_.size() - 1)];
   if (!seconds) {
@@ -202,7 +207,9 @@ Reply Requests::reply_to(fuse_req* request, uint64_t bytes) {
                 .caller = caller,
                 .seconds = seconds,
                 .bytes = bytes,
-                .moves = changes_names ? &moves_ : nullptr},
+                .moves = changes_names ? &moves_ : nullptr,
+                .activity = activity_.get(),
+                .call = {.opcode = head.opcode, .thread = head.pid, .inode = InodeId(head.nodeid), .name = name}},
                gate_, world_.clock());
 }
 
@@ -211,7 +218,7 @@ Reply Requests::reply_to(fuse_req* request, uint64_t bytes) {
 void Requests::handle_names(fuse_lowlevel_ops& ops) {
   ops.lookup = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::lookup(own.mount_, own.reply_to(request), InodeId(parent), name));
+    own.start(fuse_ops::lookup(own.mount_, own.reply_to(request, name), InodeId(parent), name));
   };
   ops.forget = [](fuse_req_t request, fuse_ino_t inode, uint64_t count) {
     requests_of(request).answers_.take_back(InodeId(inode), count);
@@ -224,36 +231,38 @@ void Requests::handle_names(fuse_lowlevel_ops& ops) {
   };
   ops.mknod = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::make_node(own.mount_, own.reply_to(request), InodeId(parent), name, mode,
+    own.start(fuse_ops::make_node(own.mount_, own.reply_to(request, name), InodeId(parent), name, mode,
                                   static_cast<uint32_t>(rdev), caller_of(request)));
   };
   ops.mkdir = [](fuse_req_t request, fuse_ino_t parent, const char* name, mode_t mode) {
     Requests& own = requests_of(request);
-    own.start(
-        fuse_ops::make_directory(own.mount_, own.reply_to(request), InodeId(parent), name, mode, caller_of(request)));
+    own.start(fuse_ops::make_directory(own.mount_, own.reply_to(request, name), InodeId(parent), name, mode,
+                                       caller_of(request)));
   };
   ops.symlink = [](fuse_req_t request, const char* target, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(
-        fuse_ops::make_symlink(own.mount_, own.reply_to(request), InodeId(parent), name, target, caller_of(request)));
+    own.start(fuse_ops::make_symlink(own.mount_, own.reply_to(request, name), InodeId(parent), name, target,
+                                     caller_of(request)));
   };
   ops.link = [](fuse_req_t request, fuse_ino_t inode, fuse_ino_t new_parent, const char* new_name) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::link(own.mount_, own.reply_to(request), InodeId(inode), InodeId(new_parent), new_name));
+    own.start(
+        fuse_ops::link(own.mount_, own.reply_to(request, new_name), InodeId(inode), InodeId(new_parent), new_name));
   };
   ops.unlink = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::unlink(own.mount_, own.reply_to(request), InodeId(parent), name, caller_of(request)));
+    own.start(fuse_ops::unlink(own.mount_, own.reply_to(request, name), InodeId(parent), name, caller_of(request)));
   };
   ops.rmdir = [](fuse_req_t request, fuse_ino_t parent, const char* name) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::remove_directory(own.mount_, own.reply_to(request), InodeId(parent), name, caller_of(request)));
+    own.start(
+        fuse_ops::remove_directory(own.mount_, own.reply_to(request, name), InodeId(parent), name, caller_of(request)));
   };
   ops.rename = [](fuse_req_t request, fuse_ino_t parent, const char* name, fuse_ino_t new_parent, const char* new_name,
                   unsigned flags) {
     Requests& own = requests_of(request);
-    own.start(fuse_ops::rename(own.mount_, own.reply_to(request), InodeId(parent), name, InodeId(new_parent), new_name,
-                               flags, caller_of(request)));
+    own.start(fuse_ops::rename(own.mount_, own.reply_to(request, name), InodeId(parent), name, InodeId(new_parent),
+                               new_name, flags, caller_of(request)));
   };
   ops.readlink = [](fuse_req_t request, fuse_ino_t inode) {
     Requests& own = requests_of(request);
@@ -380,8 +389,9 @@ void Requests::handle_files(fuse_lowlevel_ops& ops) {
     std::string_view made = name;
     if (made == "/") made = {};  // TMPFILE (kernel_channel.cc)
     bool kill = (own.channel_.argument<fuse_create_in>().open_flags & FUSE_OPEN_KILL_SUIDGID) != 0;
-    own.start(fuse_ops::create(own.mount_, own.reply_to(request), InodeId(parent), std::string(made),
-                               {.mode = mode & 07777, .flags = file->flags, .kill_set_id = kill}, caller_of(request)));
+    own.start(fuse_ops::create(own.mount_, own.reply_to(request, made.empty() ? nullptr : name), InodeId(parent),
+                               std::string(made), {.mode = mode & 07777, .flags = file->flags, .kill_set_id = kill},
+                               caller_of(request)));
   };
   ops.open = [](fuse_req_t request, fuse_ino_t inode, fuse_file_info* file) {
     Requests& own = requests_of(request);
@@ -412,7 +422,7 @@ void Requests::handle_files(fuse_lowlevel_ops& ops) {
     // it sends none.
     if (how.way == PageTraffic::WriteWay::kDirect) how.sync = file->flags & O_SYNC;
     Buffer data = own.channel_.take_written();
-    Reply reply = own.reply_to(request, data.memory_bytes());
+    Reply reply = own.reply_to(request, nullptr, data.memory_bytes());
     own.start(fuse_ops::write(own.mount_, std::move(reply), InodeId(inode), file->fh, static_cast<uint64_t>(offset),
                               std::move(data), how));
   };

@@ -7,6 +7,8 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
+#include <string>
 
 #include "common/base/metrics.h"
 #include "common/runtime/task_group.h"
@@ -31,10 +33,10 @@ namespace cairn {
 
 class Requests {
  public:
-  // See FuseServer::Options for the limits.
+  // See FuseServer::Options for the limits and `root_path`.
   Requests(World& world, FileSystem& file_system, KernelChannel& channel, KernelInodes& inodes,
            OpenDirectories& directories, Notifier& notifier, ReadAnswers& read_answers, size_t inodes_max,
-           uint32_t listing_entries_max);
+           uint32_t listing_entries_max, std::string root_path);
   Requests(const Requests&) = delete;
   Requests& operator=(const Requests&) = delete;
 
@@ -54,11 +56,14 @@ class Requests {
   static void handle_files(fuse_lowlevel_ops& ops);
   static void handle_locks(fuse_lowlevel_ops& ops);
 
-  // Creates the Reply for the last request that was received.
-  Reply reply_to(fuse_req* request, uint64_t bytes = 0);
+  // Creates the Reply for the last request that was received. With a `name` from its message, start() must follow.
+  Reply reply_to(fuse_req* request, const char* name = nullptr, uint64_t bytes = 0);
   // Reports the last request to the Removers.
   void tell_removers(const fuse_in_header& head);
-  void start(Task<void> operation) { tasks_.spawn(std::move(operation)); }
+  void start(Task<void> operation) {
+    tasks_.spawn(std::move(operation));
+    gate_.keep_name();
+  }
 
   World& world_;
   KernelChannel& channel_;
@@ -68,6 +73,7 @@ class Requests {
   Privileges privileges_;
   DirectoryMoves moves_;
   Removers removers_;
+  const std::shared_ptr<MountActivity> activity_;  // the file system may outlive it, and has a weak reference
   fuse_ops::Mount mount_;
   RequestGate gate_;
   CallerWatch watch_;

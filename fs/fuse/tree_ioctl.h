@@ -3,7 +3,7 @@
 //
 // `method` is that of TreeInfoRequest, ListTrashRequest or AccountsRequest, with such a request as the message. Or it
 // is that of MutateRequest, with a MetaOp that has the members `directory` and `user`, and a MutationReply as the
-// answer. The mount fills in `session`, `directory` and `user`.
+// answer. The mount fills in `session`, `directory` and `user`. It answers ActivityRequest and TraceRequest itself.
 //
 // For an ioctl, the kernel neither refuses a read-only bind mount nor always reports the user. So the command's thread
 // first makes calls that the kernel does check: proofs (docs/decisions/026-proofs-of-commands.md). Their names end with

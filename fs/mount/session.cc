@@ -1,6 +1,7 @@
 #include "fs/mount/session.h"
 
 #include <algorithm>
+#include <ranges>
 #include <unistd.h>
 #include <utility>
 
@@ -26,6 +27,16 @@ std::string escaped(std::string_view text) {
     out += c;
   }
   return out;
+}
+
+// "a//b/" becomes "/a/b", and "/" becomes empty.
+std::string path_from_root(std::string_view subdir) {
+  std::string path;
+  for (const auto part : std::views::split(subdir, '/')) {
+    const std::string_view name(part);
+    if (!name.empty() && name != ".") path.append("/").append(name);
+  }
+  return path;
 }
 
 std::vector<std::string> libfuse_arguments(const MountOptions& options) {
@@ -57,6 +68,7 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
                .max_background = options.max_background,
                .inodes_max = options.client.cache_entries,
                .root = root,
+               .root_path = path_from_root(options.subdir),
                .pages = kernel_pages(),
                .threads = options.client.threads,
                .memory = options.client.memory},

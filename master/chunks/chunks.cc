@@ -427,6 +427,10 @@ Task<Result<RemoveServerReply>> Chunks::remove_server(RemoveServerRequest reques
   co_return removed;
 }
 
+std::string Chunks::backup_trouble() const {
+  return parts_->room.options.dump_interval_ms == 0 ? "rescue.interval is 0" : parts_->dumps.failure();
+}
+
 const Overview& Chunks::overview() const {
   return parts_->overview;
 }

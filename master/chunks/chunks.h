@@ -89,6 +89,8 @@ class Chunks {
   // Replaces the label's name by its number, which becomes part of the goal.
   Task<Result<void>> resolve_label(SetGoalOp& op);
   const Overview& overview() const;
+  // See StatusReply::backup_trouble.
+  std::string backup_trouble() const;
 
  private:
   Task<Result<OpenChunkReply>> try_open(OpenChunkRequest request, const NewestOpen* open);

@@ -44,6 +44,7 @@ Task<void> KeptDumps::run(uint64_t leadership) {
     if (room_.restoring() || (!wanted && kept == changed)) continue;
     Result<uint64_t> bytes = co_await keep(leadership);
     if (!room_.current(leadership)) co_return;
+    failure_ = bytes ? "" : bytes.error().message();
     if (bytes) {
       kept = changed;
       log_info("master.dump_kept", "bytes={}", *bytes);

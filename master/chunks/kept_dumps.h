@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
@@ -26,6 +27,8 @@ class KeptDumps {
     wanted_ = true;
     due_.notify_all();
   }
+  // Why the last attempt has failed; empty if it has not.
+  const std::string& failure() const { return failure_; }
 
  private:
   struct Chunk;  // the chunk that is being written
@@ -37,6 +40,7 @@ class KeptDumps {
   ChunkRoom& room_;
   Condition due_;
   bool wanted_ = false;
+  std::string failure_;
   TaskGroup tasks_;
 };
 

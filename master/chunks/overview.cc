@@ -58,14 +58,19 @@ std::vector<ServerStatus> Overview::servers() const {
   return out;
 }
 
+std::vector<ServerStatus> Overview::servers_with_disks() const {
+  std::vector<ServerStatus> all = servers();
+  for (ServerStatus& status : all)
+    status.space.disks = room_.servers.find(status.server)->space.disks;
+  return all;
+}
+
 ServerDisksReply Overview::server_disks(const ServerDisksRequest& request) const {
   ServerDisksReply reply;
   size_t disks = 0;
-  for (ServerStatus& status : servers()) {
+  for (ServerStatus& status : servers_with_disks()) {
     const bool wanted = request.server ? status.server == request.server : status.server > request.after;
     if (!wanted || reply.more) continue;
-    const LiveServer* server = room_.servers.find(status.server);
-    status.space.disks = server->space.disks;
     disks += status.space.disks.size();
     reply.servers.push_back(std::move(status));
     reply.more = !request.server && disks >= kDisksInAnswer;

@@ -27,7 +27,8 @@ class Overview {
            const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast);
 
   std::vector<ServerStatus> servers() const;
-  // Includes the disks of each server.
+  std::vector<ServerStatus> servers_with_disks() const;
+  // One page of them.
   ServerDisksReply server_disks(const ServerDisksRequest& request) const;
   std::vector<ReplicaInfo> replicas(const ChunkRecord& chunk) const;
   RepairStatus repair_status() const;

@@ -57,6 +57,7 @@ void ControlService::add_handlers(RpcServer& server) {
   add<AcceptRestoreRequest>(server, [this](auto, auto) { return chunks_.accept_restore(); });
   add<CheckServerRequest>(server, [this](auto request, auto) { return chunks_.check_server(request); });
   add<StatusRequest>(server, [this](auto request, auto) { return status(request); });
+  add<ActivityRequest>(server, [this](auto request, auto) { return activity(request); });
   add<InfoRequest>(server, [this](auto request, auto rpc) { return info(request, std::move(rpc)); });
   add<ListLocksRequest>(server, [this](auto request, auto rpc) { return list_locks(request, std::move(rpc)); });
   add<BreakLocksRequest>(server, [this](auto request, auto rpc) { return break_locks(request, std::move(rpc)); });
@@ -67,6 +68,17 @@ Task<Result<ServerDisksReply>> ControlService::server_disks(ServerDisksRequest r
   if (request.server && !core_.machine().server(request.server))
     co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
   co_return chunks_.overview().server_disks(request);
+}
+
+Task<Result<ActivityReply>> ControlService::activity(ActivityRequest request) {
+  co_return sessions_.activity().sum(request, [this] {
+    ActivityBoard::Members members{.mounts = {}, .servers = chunks_.overview().servers_with_disks()};
+    for (const SessionEntry& entry : core_.machine().sessions()) {
+      if (!entry.session.ended && !entry.session.mountpoint.empty())
+        members.mounts[entry.id] = entry.session.host + ":" + entry.session.mountpoint;
+    }
+    return members;
+  });
 }
 
 Task<Result<RevokeReply>> ControlService::revoke(RevokeRequest request) {
@@ -116,6 +128,8 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   reply.reachable = chunks_.overview().reachable();
   reply.servers = chunks_.overview().servers();
   reply.repair = chunks_.overview().repair_status();
+  reply.full_in_ms = static_cast<uint64_t>(chunks_.overview().full_in().value_or(Duration()) / 1ms);
+  reply.backup_trouble = chunks_.backup_trouble();
   add_sessions(reply, request);
   reply.warnings = chunks_.overview().warnings();
   std::ranges::move(of_trees, std::back_inserter(reply.warnings));

@@ -34,6 +34,7 @@ class ControlService {
   template <class Request, class Function>
   void add(RpcServer& server, Function answer);
   Task<Result<ServerDisksReply>> server_disks(ServerDisksRequest request);
+  Task<Result<ActivityReply>> activity(ActivityRequest request);
   Task<Result<RevokeReply>> revoke(RevokeRequest request);
   Task<Result<StatusReply>> status(StatusRequest request);
   Task<Result<InfoReply>> info(InfoRequest request, RpcRequest rpc);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/examine/examiner.h"
 #include "common/http/http_server.h"
 #include "common/rpc/rpc.h"
 #include "common/runtime/task_group.h"
@@ -38,7 +39,8 @@ struct MasterServices {
         meta(core, kept, sessions, chunks, trees, rights, settings.inodes_max),
         control(core, chunks, kept, sessions, trees, rights, settings.program),
         exports(core, settings.program),
-        group(core, cluster, std::move(advertised), settings.program) {}
+        group(core, cluster, std::move(advertised), settings.program),
+        examiner(core.world(), {settings.folder}) {}
 
   Sessions::Kept kept;
   Sessions sessions;
@@ -49,6 +51,7 @@ struct MasterServices {
   ControlService control;
   ExportService exports;
   GroupService group;
+  Examiner examiner;
 };
 
 struct MasterServer::Impl {
@@ -191,6 +194,7 @@ void MasterServer::Impl::serve() {
   services->control.on_revoked([this] { tell_revoked(); });
   services->exports.add_handlers(*server);
   services->group.add_handlers(*server);
+  services->examiner.add_handler_to(*server);
   RaftPeers::add_handlers(*server, [this] { return log.get(); });
   serving = true;
   if (log->leading()) leadership(true, log->term());

@@ -96,6 +96,7 @@ void MetaService::add_handlers(RpcServer& server) {
   add(server, &MetaService::tree_info);
   add(server, &MetaService::list_trash);
   add(server, &MetaService::accounts);
+  add(server, &MetaService::report_activity);
 }
 
 // ---------------------------------------------------------------- sessions
@@ -131,6 +132,10 @@ Task<Result<RenewSessionReply>> MetaService::renew_session(RenewSessionRequest r
   if (reply && client) tell_who(*client, *reply);
   if (reply && client == rights_.restricted(*rpc.connection)) sessions_.knows_its_name(session);
   co_return reply;
+}
+
+Task<Result<ReportActivityReply>> MetaService::report_activity(ReportActivityRequest request, RpcRequest /*rpc*/) {
+  co_return ReportActivityReply{.watched = sessions_.activity().report(request.session, request.activity)};
 }
 
 // Removes the inodes that the client may not see from the session's report of what it holds. Only matters until the

@@ -56,6 +56,7 @@ class MetaService {
 
   Task<Result<OpenSessionReply>> open_session(OpenSessionRequest request, RpcRequest rpc);
   Task<Result<RenewSessionReply>> renew_session(RenewSessionRequest request, RpcRequest rpc);
+  Task<Result<ReportActivityReply>> report_activity(ReportActivityRequest request, RpcRequest rpc);
   Task<Result<EmptyReply>> close_session(CloseSessionRequest request, RpcRequest rpc);
 
   Task<Result<EmptyReply>> answer_recalls(AnswerRecallsRequest request, RpcRequest) {

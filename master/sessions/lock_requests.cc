@@ -8,7 +8,7 @@ namespace {
 constexpr Duration kWait = std::chrono::seconds(15);          // then the client gets an answer, and asks again
 constexpr Duration kMargin = std::chrono::milliseconds(500);  // before the request's own deadline
 // Per session. Each wait occupies a request on the session's connection, which needs some for other purposes.
-constexpr size_t kWaitsMax = 4096;
+constexpr size_t kLockWaitsMax = 4096;
 // By then, a client that was woken has set its lock, or will not. The next ones may try.
 constexpr Duration kLookAgain = std::chrono::seconds(1);
 }  // namespace
@@ -46,7 +46,7 @@ Task<Result<WaitLockReply>> LockRequests::wait(WaitLockRequest request, TimePoin
   request.lock.session = request.session;
   Result<void> right = check_lock(request.lock);
   if (!right) co_return right.error();
-  if (waits_.of_session(request.session) >= kWaitsMax)
+  if (waits_.of_session(request.session) >= kLockWaitsMax)
     co_return Error(ErrorCode::kWait, "this session is waiting for too many locks");
   uint64_t leadership = leadership_;
   TimePoint until = std::min(core_.world().clock().now() + kWait, deadline - kMargin);

@@ -24,6 +24,7 @@ Sessions::Sessions(MasterCore& core, Kept& kept)
       kept_(kept),
       reclaimed_(core.world().executor()),
       restarts_(core.world()),
+      activity_(core.world().clock()),
       tasks_(core.world().executor(), core.world().clock()) {
   kept_.recalls.on_fence([this](SessionId session) { return fence(session); });
   kept_.recalls.set_all_known([this] { return all_reclaimed(); });
@@ -53,6 +54,7 @@ void Sessions::start_leading() {
   ordered_.clear();
   unaware_.clear();
   restarts_.clear();
+  activity_.clear();
   kept_.locks.stop_leading();
   kept_.recalls.start_leading({unclaimed_.begin(), unclaimed_.end()});
   tasks_.spawn(run(leadership_));
@@ -114,6 +116,7 @@ void Sessions::forget(SessionId session, bool by_itself) {
   ordered_.erase(session);
   unaware_.erase(session);
   restarts_.forget(session);
+  activity_.forget(session);
   has_claimed(session);
 }
 
@@ -315,7 +318,8 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
                               .duration_ms = kept_.recalls.grant_time(request.session),
                               .now = core_.world().clock().wall().ns,
                               .reclaim = unclaimed,
-                              .takes_journals = may_start_journal(request.session)};
+                              .takes_journals = may_start_journal(request.session),
+                              .watched = activity_.renewed(request.session, request.load)};
 }
 
 // The previous leader created these files, but stopped before it could answer. Their creator will repeat the requests.

@@ -15,6 +15,7 @@
 #include "common/runtime/future.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
+#include "master/activity/activity_board.h"
 #include "master/core/core.h"
 #include "master/leases/directory_offers.h"
 #include "master/leases/lease_table.h"
@@ -105,6 +106,7 @@ class Sessions {
   void on_stalled(std::function<void()> callback) { stalled_ = std::move(callback); }
 
   const RestartReports& restarts() const { return restarts_; }
+  ActivityBoard& activity() { return activity_; }
 
   uint64_t now_ms() const;
 
@@ -137,6 +139,7 @@ class Sessions {
   bool renewing_ = false;
   std::unordered_map<SessionId, Owner> owners_;
   RestartReports restarts_;
+  ActivityBoard activity_;
   std::function<void()> stalled_;
   mutable std::set<SessionId> confirming_;
   mutable std::set<SessionId> confirmed_ended_;  // ids are never reused, so this stays true

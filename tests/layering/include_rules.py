@@ -20,6 +20,9 @@ MAY_INCLUDE = {
     "common/dump": ["common/base", "common/runtime"],
     "common/locks": ["common/base", PLAIN_TYPES],
     "common/namespace": ["common/base", PLAIN_TYPES],
+    "common/activity": ["common/base", PLAIN_TYPES],
+    "common/examine": ["common/base", "common/runtime", "common/rpc"],
+    "master/activity": ["common/*"],
     "master/proto": ["common/base", "common/proto"],
     "master/redundancy": ["common/base", PLAIN_TYPES],
     "master/namespace": ["common/base", "common/kv/kv_store.h", "common/locks", "common/namespace", PLAIN_TYPES,
@@ -33,7 +36,8 @@ MAY_INCLUDE = {
     "master/chunks": ["common/*", "master/namespace", "master/leases", "master/placement", "master/consensus",
                       "master/core"],
     "master/access": ["common/*", "master/namespace", "master/leases", "master/consensus", "master/core"],
-    "master/sessions": ["common/*", "master/namespace", "master/leases", "master/consensus", "master/core"],
+    "master/sessions": ["common/*", "master/namespace", "master/leases", "master/consensus", "master/core",
+                        "master/activity"],
     "master/trees": ["common/*", "master/namespace", "master/leases", "master/consensus", "master/core",
                      "master/chunks", "master/sessions"],
     "master/service": ["common/*", "master/proto", "master/namespace", "master/leases", "master/placement",
@@ -79,6 +83,7 @@ ONLY_FOR = {
 
 # Pure files use no I/O, clock, event loop or message library, neither directly nor through their headers.
 PURE = [
+    "common/activity/*",
     "common/locks/*",
     "common/namespace/*",
     "master/namespace/*",

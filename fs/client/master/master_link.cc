@@ -11,6 +11,7 @@
 namespace cairn {
 
 namespace {
+constexpr Duration kActivityWait = 2s;  // a later report is useless
 constexpr Duration kCloseWait = std::chrono::seconds(2);
 // Margin for clocks of two machines that drift apart: 1 % of the session's time, plus this.
 constexpr Duration kValidMargin = std::chrono::milliseconds(200);
@@ -373,6 +374,7 @@ Task<void> MasterLink::renew_once() {
       .known_term = term_, .lends_directories = true, .takes_orders = true, .restarts = options_.restarts};
   if (request.restarts.count > 0)
     request.restarts.ago_ms += static_cast<uint64_t>((world_.clock().now() - started_) / std::chrono::milliseconds(1));
+  if (const auto activity = activity_.lock()) request.load = activity->load();
   std::vector<InodeId> held;  // open inodes that are not yet reported
   std::vector<HeldLease> leases;
   bool telling = false;
@@ -386,6 +388,7 @@ Task<void> MasterLink::renew_once() {
     }
     clock_.answered(asked, world_.clock().now(), reply->now);
     hear_who(reply->takes_journals, reply->acts_as);
+    if (const auto activity = activity_.lock(); activity && reply->watched) activity->watched();
     // A new leader must learn what this mount holds before anyone may change it. If yet another one takes over before
     // it has received everything, the report starts again.
     bool goes_on = telling && reply->term == request.known_term;
@@ -417,6 +420,12 @@ Task<void> MasterLink::renew_once() {
     leases.resize(leases.size() - leases_told);
     request.more = !held.empty() || !leases.empty();
   }
+}
+
+Task<bool> MasterLink::report_activity(Activity activity) {
+  ReportActivityRequest request{.session = {}, .activity = std::move(activity)};
+  const auto reply = co_await ask_session(std::move(request), world_.clock().now() + kActivityWait, true);
+  co_return reply && reply->watched;
 }
 
 Task<void> MasterLink::renewed(TimePoint asked, uint32_t duration_ms) {

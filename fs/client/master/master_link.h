@@ -171,6 +171,9 @@ class MasterLink final : public ChunkMaster {
   // then, but no request uses it until the callback has completed.
   void on_session_lost(std::function<Task<void>()> callback) { session_lost_ = std::move(callback); }
   std::vector<Address> masters() const { return masters_.addresses(); }
+  // See FileSystem.
+  void set_activity(const std::weak_ptr<ActivitySource>& source) { activity_ = source; }
+  Task<bool> report_activity(Activity activity);
 
   // From now on, a request ends with its first failure. For a mount that is about to close.
   void stop_retrying() { closing_ = true; }
@@ -244,6 +247,7 @@ class MasterLink final : public ChunkMaster {
   std::function<void(uint64_t)> leases_told_;
   std::function<Task<bool>()> before_resuming_;
   std::function<Task<void>()> session_lost_;
+  std::weak_ptr<ActivitySource> activity_;
   TaskGroup tasks_;
 };
 

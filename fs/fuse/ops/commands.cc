@@ -66,6 +66,10 @@ Task<Result<void>> check_descriptors(Mount& mount, int thread, std::vector<Inode
 Task<Result<std::string>> run_command(Mount& mount, InodeId directory, Caller caller, CommandProofs::Proven proven,
                                       uint16_t method, std::string message) {
   User user = user_of(mount, caller, proven);
+  if (MountActivity::answers(method)) {
+    if (!user.admin && user.uid == kUnknownUser) co_return lacks_proof("which user you are");
+    co_return mount.activity.answer(method, message, directory, user, caller.pid);
+  }
   if (!mount.file_system.began_earlier(caller.request)) {
     std::vector<InodeId> changed = changed_directories(directory, method, message);
     const bool needs_user = !changed.empty() || method == Method<ListTrashRequest>::kId;
@@ -105,6 +109,7 @@ Task<void> warm(Mount& mount, Reply reply, uint64_t handle, WarmIoctl request) {
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument) {
   auto io = std::make_unique<TreeIoctl>();
   std::memcpy(io.get(), argument.data(), std::min(argument.size(), sizeof(TreeIoctl)));
+  if (MountActivity::answers(io->method)) reply.do_not_count();
   ProofTicket ticket;
   std::string message(io->bytes.data(), std::min<size_t>(io->length, io->bytes.size() - sizeof ticket));
   std::memcpy(&ticket, io->bytes.data() + message.size(), sizeof ticket);

@@ -42,6 +42,7 @@ struct Mount {
   const CallerInfo& callers;
   DirectoryMoves& moves;
   Removers& removers;
+  MountActivity& activity;
   TaskGroup& tasks;
   const uint32_t listing_entries_max;  // per request to the file system
 

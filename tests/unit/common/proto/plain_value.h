@@ -39,6 +39,9 @@ void randomize(T& value, Random& random) {
 inline void randomize(bool& value, Random& random) {
   value = random.chance(1, 2);
 }
+inline void randomize(WaitKind& value, Random& random) {
+  value = static_cast<WaitKind>(random.below(256));
+}
 inline void randomize(FileType& value, Random& random) {
   value = static_cast<FileType>(1 + random.below(7));
 }

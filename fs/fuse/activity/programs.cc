@@ -1,0 +1,65 @@
+#include "fs/fuse/activity/programs.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+
+#include "fs/fuse/leading_number.h"
+#include "fs/fuse/own_users.h"
+
+namespace cairn {
+
+namespace {
+
+// A new process soon changes its name with execve(2), and perhaps its user. An old one rarely does.
+constexpr Duration kKnownFirstFor = 200us;
+constexpr Duration kKnownAtMostFor = 1s;
+constexpr size_t kThreadsKnownMax = 4096;
+constexpr int kAncestorsMax = 64;
+
+// The rest of the line that begins with `name`.
+std::string_view status_line(std::string_view status, std::string_view name) {
+  const size_t at = status.find(name);
+  if (at == std::string_view::npos) return {};
+  status.remove_prefix(at + name.size());
+  return status.substr(0, status.find('\n'));
+}
+
+}  // namespace
+
+Program Programs::read(uint32_t thread) const {
+  Program program;
+  if (thread == 0) return program;
+  std::string status = about_(static_cast<int>(thread), "status");
+  const std::optional<CallerInfo::Identity> identity = identity_in(status);
+  if (!identity) return program;
+  program.uid = own_users().outside(identity->uid);
+  program.process = identity->process;
+  program.parent = leading_number<uint32_t>(status_line(status, "\nPPid:\t"), 10);
+  // Threads often have names of their own.
+  if (program.process != 0 && program.process != thread) status = about_(static_cast<int>(program.process), "status");
+  if (const std::string_view name = status_line(status, "Name:\t"); !name.empty()) program.name = name;
+  return program;
+}
+
+const ProgramRef& Programs::of(uint32_t thread, TimePoint now) {
+  if (threads_.size() >= kThreadsKnownMax && !threads_.contains(thread)) threads_.clear();
+  Known& known = threads_[thread];
+  if (known.program && now < known.until) return known.program;
+  Program program = read(thread);
+  const bool same = known.program && known.program->name == program.name && known.program->parent == program.parent;
+  known.lasts = same ? std::min(4 * known.lasts, kKnownAtMostFor) : kKnownFirstFor;
+  known.until = now + known.lasts;
+  known.program = std::make_shared<Program>(std::move(program));
+  return known.program;
+}
+
+bool Programs::descends_from(const Program& program, uint32_t process, TimePoint now) {
+  if (program.process == process) return true;
+  uint32_t ancestor = program.parent;
+  for (int i = 0; i < kAncestorsMax && ancestor > 1 && ancestor != process; ++i)
+    ancestor = of(ancestor, now)->parent;
+  return ancestor == process;
+}
+
+}  // namespace cairn

@@ -1,0 +1,49 @@
+// Programs remembers to which program and user a thread belongs. It reads /proc/THREAD/status, which is safe on the
+// loop (KernelDevice::about()). Ask before answering the thread's request, because it may then exit.
+//
+// Event-loop thread only.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "common/proto/messages.h"
+#include "common/runtime/clock.h"
+#include "fs/fuse/caller_state.h"
+
+namespace cairn {
+
+struct Program {
+  std::string name = "?";
+  uint32_t uid = kUnknownUser;  // as the cluster numbers it
+  uint32_t process = 0;         // 0: the kernel itself, or a thread that /proc does not show
+  uint32_t parent = 0;
+};
+using ProgramRef = std::shared_ptr<const Program>;  // shared with the counts of its calls
+
+class Programs {
+ public:
+  explicit Programs(CallerInfo::About about) : about_(std::move(about)) {}
+
+  // Valid until the next call.
+  const ProgramRef& of(uint32_t thread, TimePoint now);
+  // Whether the program is this process or one of its descendants.
+  bool descends_from(const Program& program, uint32_t process, TimePoint now);
+
+ private:
+  struct Known {
+    ProgramRef program;
+    Duration lasts{};
+    TimePoint until{};
+  };
+  Program read(uint32_t thread) const;
+
+  CallerInfo::About about_;
+  boost::unordered_flat_map<uint32_t, Known> threads_;
+};
+
+}  // namespace cairn
