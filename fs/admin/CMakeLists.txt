@@ -3,6 +3,7 @@ cairn_library(admin
   SOURCES
     cluster/exports.cc
     cluster/group_changes.cc
+    cluster/health.cc
     cluster/master_group.cc
     cluster/masters.cc
     cluster/ok_to_stop.cc
@@ -14,6 +15,10 @@ cairn_library(admin
     files/locks.cc
     files/mounted_file.cc
     files/warm.cc
+    json/cluster_json.cc
+    json/json_text.cc
+    json/locks_json.cc
+    json/trees_json.cc
     local/cluster_place.cc
     local/local_cluster.cc
     local/top_directory.cc
@@ -39,7 +44,7 @@ cairn_library(admin
     trees/trash.cc
     trees/trash_restore.cc
   DEPS cairn::tree_listings cairn::master_check cairn::master_commands cairn::mount cairn::http cairn::client cairn::rpc
-    cairn::dump cairn::proto cairn::tls cairn::runtime cairn::base cairn::version)
+    cairn::json cairn::dump cairn::proto cairn::tls cairn::runtime cairn::base cairn::version)
 cairn_cold_library(admin)
 
 # These sort all names of a tree, so they need optimization. tree_listings is a part of admin: each calls the other.

@@ -8,6 +8,7 @@
 
 #include "fs/admin/files/locks.h"
 #include "fs/admin/files/mounted_file.h"
+#include "fs/admin/json/locks_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
@@ -25,64 +26,16 @@ struct LockArguments {
 // Other attributes could make stat(2) wait for the lock or lease that the command is to show.
 constexpr FindOptions kNumberOnly{.cached = true};
 
-class Sessions {
- public:
-  explicit Sessions(const std::vector<SessionName>& names) {
-    for (const SessionName& name : names)
-      names_[name.session] = name;
-  }
-  // "host:/mnt", or its number.
-  std::string words(SessionId session) const {
-    auto found = names_.find(session);
-    if (found == names_.end()) return session ? "session " + to_string(session) : "a command";
-    const SessionName& name = found->second;
-    return name.host + ":" + (name.mountpoint.empty() ? "(a command)" : name.mountpoint);
-  }
-  boost::json::object json(SessionId session) const {
-    boost::json::object out;
-    out["session"] = to_string(session);
-    auto found = names_.find(session);
-    if (found == names_.end()) return out;
-    out["host"] = found->second.host;
-    out["mountpoint"] = found->second.mountpoint;
-    return out;
-  }
-
- private:
-  std::map<SessionId, SessionName> names_;
-};
-
-const char* kind_name(LockKind kind) {
-  return kind == LockKind::kFlock ? "flock" : "fcntl";
-}
-
 std::string range_of(const FileLock& lock) {
   if (lock.start == 0 && lock.end == kLockRangeEnd) return "all";
   return std::to_string(lock.start) + "-" + (lock.end == kLockRangeEnd ? "end" : std::to_string(lock.end));
 }
 
-boost::json::array json_of(const std::vector<LockInfo>& locks, const Sessions& sessions) {
-  boost::json::array out;
-  for (const LockInfo& info : locks) {
-    const FileLock& lock = info.lock;
-    boost::json::object one = sessions.json(lock.session);
-    one["inode"] = info.inode.value;
-    one["kind"] = kind_name(lock.kind);
-    one["mode"] = lock.mode == LockMode::kExclusive ? "exclusive" : "shared";
-    one["start"] = lock.start;
-    if (lock.end != kLockRangeEnd) one["end"] = lock.end;
-    one["pid"] = lock.pid;
-    one["state"] = info.waits ? "waits" : "held";
-    out.push_back(std::move(one));
-  }
-  return out;
-}
-
-void print(const std::vector<LockInfo>& locks, const Sessions& sessions) {
+void print(const std::vector<LockInfo>& locks, const SessionNames& sessions) {
   TextTable table({"INODE", "KIND", "MODE", "BYTES", "STATE", "MOUNT", "PID"});
   for (const LockInfo& info : locks) {
     const FileLock& lock = info.lock;
-    table.add({std::to_string(info.inode.value), kind_name(lock.kind),
+    table.add({std::to_string(info.inode.value), lock_kind_name(lock.kind),
                lock.mode == LockMode::kExclusive ? "exclusive" : "shared", range_of(lock),
                info.waits ? in_colour("waits", Colour::kWarning) : "held", sessions.words(lock.session),
                std::to_string(lock.pid)});
@@ -95,9 +48,9 @@ void print(const std::vector<LockInfo>& locks, const Sessions& sessions) {
 Task<int> show_locks(RealWorld& world, Cluster cluster, InodeId inode, LockArguments arguments) {
   Result<ListLocksReply> reply = co_await list_locks(world, std::move(cluster), inode);
   if (!reply) co_return complain("lock ls " + arguments.path, reply.error());
-  Sessions sessions(reply->sessions);
+  SessionNames sessions(reply->sessions);
   if (arguments.json) {
-    print_json(boost::json::object{{"locks", json_of(reply->locks, sessions)}, {"more", reply->more}});
+    print_json(locks_json(*reply));
   } else if (reply->locks.empty()) {
     print_line("no locks{}", inode ? "" : " known to the masters (a mount with an exclusive lease keeps its own)");
   } else {
@@ -110,10 +63,10 @@ Task<int> show_locks(RealWorld& world, Cluster cluster, InodeId inode, LockArgum
 Task<int> break_all(RealWorld& world, MountedFile file, LockArguments arguments) {
   Result<BreakLocksReply> reply = co_await break_locks(world, std::move(file));
   if (!reply) co_return complain("lock break " + arguments.path, reply.error());
-  Sessions sessions(reply->sessions);
+  SessionNames sessions(reply->sessions);
   if (arguments.json) {
     boost::json::object out;
-    out["broken"] = json_of(reply->locks, sessions);
+    out["broken"] = locks_json(reply->locks, sessions);
     print_json(std::move(out));
   } else if (reply->locks.empty()) {
     print_line("no locks");
@@ -168,7 +121,7 @@ const char* change_name(RecallKind kind) {
 }
 
 boost::json::object json_of(const std::string& path, const WhyReply& why) {
-  Sessions sessions(why.sessions);
+  SessionNames sessions(why.sessions);
   boost::json::array leases, changes, open, writing;
   for (const LeaseInfo& lease : why.leases) {
     boost::json::object one = sessions.json(lease.session);
@@ -192,14 +145,14 @@ boost::json::object json_of(const std::string& path, const WhyReply& why) {
           {"inode", why.attributes.inode.value},
           {"leases", std::move(leases)},
           {"changes", std::move(changes)},
-          {"locks", json_of(why.locks, sessions)},
+          {"locks", locks_json(why.locks, sessions)},
           {"locks_are_local", why.locks_are_local},
           {"open", std::move(open)},
           {"chunks_open_for_writing", std::move(writing)}};
 }
 
 void print(const std::string& path, const WhyReply& why) {
-  Sessions sessions(why.sessions);
+  SessionNames sessions(why.sessions);
   print_line("{}: inode {}", path, why.attributes.inode);
   for (const LeaseInfo& lease : why.leases) {
     Text asked;

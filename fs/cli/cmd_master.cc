@@ -9,6 +9,7 @@
 
 #include "fs/admin/cluster/group_changes.h"
 #include "fs/admin/cluster/master_group.h"
+#include "fs/admin/json/cluster_json.h"
 #include "fs/admin/local/local_cluster.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"

@@ -8,6 +8,7 @@
 #include <boost/json.hpp>
 
 #include "fs/admin/cluster/ok_to_stop.h"
+#include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
@@ -43,22 +44,6 @@ void print(const StoppingServers& chosen, const std::vector<std::string>& reason
     print_line("  {}", reason);
 }
 
-void print_document(const StoppingServers& chosen, const CheckStopReply& loss,
-                    const std::vector<std::string>& reasons) {
-  boost::json::array servers, masters, inodes;
-  for (const ServerStatus& server : chosen.servers)
-    servers.push_back({{"server", to_string(server.server)}, {"address", server.address}});
-  for (const SeenMaster& master : chosen.masters)
-    masters.push_back({{"master", to_string(master.member->master)}, {"address", master.address}});
-  for (InodeId inode : loss.inodes)
-    inodes.push_back(inode.value);
-  boost::json::object out{{"ok", reasons.empty()},         {"chunkservers", std::move(servers)},
-                          {"masters", std::move(masters)}, {"chunks", loss.chunks},
-                          {"unreadable", loss.unreadable}, {"unwritable", loss.unwritable},
-                          {"inodes", std::move(inodes)},   {"reasons", boost::json::value_from(reasons)}};
-  print_json(std::move(out));
-}
-
 Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArguments arguments) {
   Result<AllServers> all = co_await list_all_servers(world, masters);
   if (!all)
@@ -68,7 +53,7 @@ Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArg
   Result<StopVerdict> verdict = co_await judge_stop(world, masters, *all, *chosen);
   if (!verdict) co_return complain("ok-to-stop", verdict.error());
   if (arguments.json) {
-    print_document(*chosen, verdict->loss, verdict->reasons);
+    print_json(stop_json(*chosen, *verdict));
   } else {
     print(*chosen, verdict->reasons);
   }

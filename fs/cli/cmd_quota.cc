@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/quantity.h"
+#include "fs/admin/json/trees_json.h"
 #include "fs/admin/trees/owners.h"
 #include "fs/admin/trees/quotas.h"
 #include "fs/cli/commands.h"
@@ -31,49 +32,18 @@ struct QuotaArguments {
   }
 };
 
-boost::json::object account_json(const AccountInfo& info) {
-  const auto optional = [](std::optional<uint64_t> value) { return value ? boost::json::value(*value) : nullptr; };
-  boost::json::object out{{"kind", account_kind_name(info.account.kind)},
-                          {"id", info.account.number},
-                          {"name", info.account.kind == AccountKind::kTree ? info.path : owner_name(info.account)},
-                          {"counted", info.counted},
-                          {"files", info.usage.files},
-                          {"directories", info.usage.directories},
-                          {"bytes", info.usage.bytes},
-                          {"stored_bytes", info.usage.stored_bytes},
-                          {"held_bytes", info.held_bytes},
-                          {"hard_bytes", info.limits.hard.bytes},
-                          {"soft_bytes", info.limits.soft.bytes},
-                          {"hard_files", info.limits.hard.files},
-                          {"soft_files", info.limits.soft.files},
-                          {"grace_ms", info.limits.grace_ms},
-                          {"bytes_grace_left_ms", optional(info.bytes_grace_ms)},
-                          {"files_grace_left_ms", optional(info.files_grace_ms)}};
-  if (info.account.kind != AccountKind::kTree) return out;
-  out["snapshot_bytes"] = info.snapshot_bytes;
-  out["trash_files"] = info.trash_files;
-  out["trash_bytes"] = info.trash_bytes;
-  return out;
-}
-
 Text account_state(const AccountInfo& info) {
-  if (!info.counted) return fmt::format("counting: {} %", info.counted_percent);
-  const Amount& hard = info.limits.hard;
-  if ((hard.bytes != 0 && info.usage.bytes + info.held_bytes >= hard.bytes) ||
-      (hard.files != 0 && info.usage.files + info.usage.directories >= hard.files))
-    return in_colour("full", Colour::kBad);
-  if (!info.bytes_grace_ms && !info.files_grace_ms) return "ok";
+  const std::string_view state = quota_state(info);
+  if (state == "counting") return fmt::format("counting: {} %", info.counted_percent);
+  if (state == "full") return in_colour("full", Colour::kBad);
+  if (state == "ok") return "ok";
   const uint64_t left_ms = std::min(info.bytes_grace_ms.value_or(UINT64_MAX), info.files_grace_ms.value_or(UINT64_MAX));
   if (left_ms == 0) return in_colour("over soft limit, grace ended", Colour::kBad);
   return in_colour(fmt::format("over soft limit, {} left", rough_duration_text(left_ms)), Colour::kWarning);
 }
 
 void print_accounts(const std::vector<AccountInfo>& accounts, bool json) {
-  if (json) {
-    boost::json::array all;
-    std::ranges::transform(accounts, std::back_inserter(all), account_json);
-    return print_json(boost::json::object{{"accounts", std::move(all)}});
-  }
+  if (json) return print_json(accounts_json(accounts));
   if (accounts.empty()) return print_line("no quotas");
   const auto bytes = [](uint64_t limit) { return limit == 0 ? "-" : human_bytes(limit); };
   const auto files = [](uint64_t limit) { return limit == 0 ? "-" : std::to_string(limit); };

@@ -10,6 +10,7 @@
 
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/servers.h"
+#include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
@@ -104,33 +105,12 @@ void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
   table.print();
 }
 
-boost::json::array json_of(ClusterId cluster, const std::vector<ServerStatus>& servers) {
-  boost::json::array disks;
-  for (const ServerStatus& server : servers) {
-    for (const DiskReport& disk : server.space.disks) {
-      disks.push_back({{"cluster", to_string(cluster)},
-                       {"server", to_string(server.server)},
-                       {"address", server.address},
-                       {"directory", disk.folder},
-                       {"store", fmt::format("{:016x}", disk.store)},
-                       {"state", disk.state},
-                       {"reason", disk.reason},
-                       {"total_bytes", disk.total_bytes},
-                       {"free_bytes", disk.free_bytes},
-                       {"chunks", disk.chunks},
-                       {"device", disk.device},
-                       {"smart", disk.smart}});
-    }
-  }
-  return disks;
-}
-
 Task<int> show_disks(RealWorld& world, Cluster cluster, std::vector<ServerId> ids, ServerArguments arguments) {
   const ServerId only = ids.empty() ? ServerId() : ids.front();
   Result<std::vector<ServerStatus>> servers = co_await list_servers(world, cluster, only);
   if (!servers) co_return complain("server disks", servers.error());
   if (arguments.json) {
-    print_json(json_of(cluster.id, *servers));
+    print_json(disks_json(cluster.id, *servers));
   } else {
     print_disks(cluster.id, *servers);
   }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/quantity.h"
+#include "fs/admin/json/trees_json.h"
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/commands.h"
@@ -42,14 +43,6 @@ Result<void> take_snapshot(const SnapshotArguments& arguments) {
   return {};
 }
 
-boost::json::value schedule_json(const Schedule& schedule) {
-  if (schedule.every_ms == 0) return nullptr;
-  boost::json::array keep;
-  for (const KeepRule& rule : schedule.keep)
-    keep.push_back(boost::json::object{{"for_ms", rule.for_ms}, {"every_ms", rule.every_ms}});
-  return boost::json::object{{"every_ms", schedule.every_ms}, {"keep", std::move(keep)}};
-}
-
 void print_schedule(const std::string& directory, const Schedule& schedule) {
   if (schedule.every_ms == 0) return print_line("{}: no schedule", directory);
   print_line("{}: a snapshot every {}, keep {}", directory, duration_text(schedule.every_ms),
@@ -60,28 +53,13 @@ void print_owner_right(const std::string& directory, bool allowed) {
   print_line("{}: {} may snapshot and clone directories", directory, allowed ? "owners" : "only administrators");
 }
 
-void print_snapshots_json(const std::string& directory, const TreeInfoReply& info) {
-  boost::json::array snapshots;
-  for (const SnapshotInfo& snapshot : info.snapshots) {
-    snapshots.push_back(boost::json::object{{"name", snapshot.name},
-                                            {"created", utc_text(snapshot.created)},
-                                            {"kept_bytes", snapshot.kept_bytes},
-                                            {"scheduled", snapshot.scheduled}});
-  }
-  print_json({{"path", directory},
-              {"snapshots", std::move(snapshots)},
-              {"schedule", schedule_json(info.schedule)},
-              {"owners_allowed", info.owner_snapshots},
-              {"unfilled_directories", info.unfilled}});
-}
-
 Result<void> list_snapshots(const SnapshotArguments& arguments) {
   Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   if (!directory) return directory.error();
   Result<TreeInfoReply> info = directory->settings_and_snapshots();
   if (!info) return info.error();
   if (arguments.json) {
-    print_snapshots_json(arguments.path, *info);
+    print_json(snapshots_json(arguments.path, *info));
     return {};
   }
   TextTable table({"CREATED", "KEEPS", "NAME"});

@@ -4,12 +4,13 @@
 #include <fmt/ranges.h>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
-#include <boost/json.hpp>
-
+#include "fs/admin/cluster/health.h"
 #include "fs/admin/cluster/status.h"
+#include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/master_table.h"
@@ -24,89 +25,6 @@ struct StatusArguments {
   std::string masters;
   bool json = false;
 };
-
-// Scripts group chunkservers by this field, so a chunkserver without a domain gets its host.
-std::string domain_or_host(const ServerStatus& server) {
-  if (!server.domain.empty()) return server.domain;
-  const Result<Address> address = parse_address(server.address);
-  return address && address->kind == Address::Kind::kTcp ? address->host_or_path : "";
-}
-
-boost::json::object json_of(const StatusReply& status, const SeenGroup& group,
-                            const std::vector<std::string>& warnings) {
-  boost::json::array servers, sessions;
-  for (const ServerStatus& server : status.servers) {
-    servers.push_back({{"server", to_string(server.server)},
-                       {"address", server.address},
-                       {"domain", domain_or_host(server)},
-                       {"program", server.program},
-                       {"alive", server.alive},
-                       {"silent_ms", server.silent_ms},
-                       {"total_bytes", server.space.total_bytes},
-                       {"free_bytes", server.space.free_bytes},
-                       {"chunks", server.space.chunks},
-                       {"stores", server.space.stores},
-                       {"stores_failed", server.space.stores_failed},
-                       {"draining", server.draining},
-                       {"chunks_left", server.chunks_left},
-                       {"maintenance_ms", server.maintenance_ms},
-                       {"labels", boost::json::value_from(server.labels)},
-                       {"failures", boost::json::value_from(server.space.failures)}});
-  }
-  for (const SessionStatus& session : status.sessions) {
-    sessions.push_back({{"session", session.session.value},
-                        {"host", session.host},
-                        {"mountpoint", session.mountpoint},
-                        {"program", session.program},
-                        {"idle_ms", session.idle_ms},
-                        {"open_files", session.open_files},
-                        {"shared_leases", session.shared_leases},
-                        {"exclusive_leases", session.exclusive_leases},
-                        {"unanswered_recalls", session.unanswered_recalls},
-                        {"restarts", session.restarts.count},
-                        {"restart_reason", session.restarts.reason},
-                        {"restart_ago_ms", session.restarts.ago_ms}});
-  }
-  const ChunkHealth& health = status.health;
-  boost::json::object chunks{{"total", health.total},
-                             {"healthy", health.healthy},
-                             {"under_goal", health.under_goal},
-                             {"single_copy", health.at_risk},
-                             {"at_risk", health.at_risk},  // the former name
-                             {"lost", health.lost},
-                             {"open", health.open},
-                             {"over_goal", health.over_goal},
-                             {"unverified", health.unverified},
-                             {"garbage", health.garbage}};
-  const ChunkHealth reachable = reachable_of(status);
-  chunks["reachable"] = {{"healthy", reachable.healthy},     {"under_goal", reachable.under_goal},
-                         {"single_copy", reachable.at_risk}, {"at_risk", reachable.at_risk},
-                         {"lost", reachable.lost},           {"over_goal", reachable.over_goal},
-                         {"counting", reachable.counting}};
-  const RepairStatus& repair = status.repair;
-  return {{"cluster", to_string(status.cluster)},
-          {"program", status.program},
-          {"term", status.term},
-          {"inodes", status.inodes},
-          {"applied_index", status.applied_index},
-          {"default_goal", status.default_goal.copies()},
-          {"chunks", std::move(chunks)},
-          {"repair",
-           {{"last_copies", repair.last_copies},
-            {"under_goal", repair.under_goal},
-            {"misplaced", repair.misplaced},
-            {"more", repair.more},
-            {"running", repair.running},
-            {"chunks_per_minute", repair.chunks_per_minute},
-            {"bytes_per_second", repair.bytes_per_second},
-            {"balancing", repair.balancing},
-            {"balance_off", repair.balance_off}}},
-          {"exports", {{"rules", status.exports}, {"restricted", status.restricted}}},
-          {"masters", json_of_masters(group)},
-          {"servers", std::move(servers)},
-          {"sessions", std::move(sessions)},
-          {"warnings", boost::json::value_from(warnings)}};
-}
 
 Text state_of(const ServerStatus& server) {
   if (!server.alive && server.maintenance_ms == 0)
@@ -126,10 +44,9 @@ void print_repair(const RepairStatus& repair) {
                                  repair.more ? "more than " : "", waiting);
   if (repair.last_copies > 0) line += fmt::format(" ({} with a single copy)", repair.last_copies);
   line += fmt::format(", {} in progress", repair.running);
-  if (repair.chunks_per_minute > 0) {
-    const uint64_t left_ms = (waiting + repair.running) * 60'000 / repair.chunks_per_minute;
+  if (const std::optional<uint64_t> left_ms = repair_left_ms(repair)) {
     line += fmt::format("; {}/s, about {}{} left", human_bytes(repair.bytes_per_second),
-                        repair.more ? "more than " : "", human_duration_ms(left_ms));
+                        repair.more ? "more than " : "", human_duration_ms(*left_ms));
   }
   print_line("{}", line);
 }
@@ -220,34 +137,17 @@ void print(const StatusReply& status, const SeenGroup& group, const std::vector<
   if (warnings.empty()) print_line("{}", in_colour("healthy", Colour::kGood));
 }
 
-// The output if no master leads.
-boost::json::object json_of(const SeenGroup& group, const Error& error, const std::vector<std::string>& warnings) {
-  ClusterId cluster;
-  for (const SeenMaster& master : group.masters)
-    if (master.says && master.says->cluster) cluster = master.says->cluster;
-  return {{"cluster", cluster ? to_string(cluster) : ""},
-          {"error", error.message()},
-          {"masters", json_of_masters(group)},
-          {"warnings", boost::json::value_from(warnings)}};
-}
-
 Task<int> show_status(RealWorld& world, std::vector<Address> masters, bool json) {
   const ClusterStatus status = co_await cluster_status(world, std::move(masters), json);
-  if (!status.leader && json) {
-    print_json(json_of(status.group, status.leader.error(), status.warnings));
-    co_return kExitNotRunning;
-  }
+  if (json) print_json(status_json(status));
+  if (!status.leader && json) co_return kExitNotRunning;
   if (!status.leader) {
     complain("status", status.leader.error());
     for (const std::string& warning : status.warnings)
       complain(warning);
     co_return kExitNotRunning;
   }
-  if (json) {
-    print_json(json_of(*status.leader, status.group, status.warnings));
-  } else {
-    print(*status.leader, status.group, status.warnings);
-  }
+  if (!json) print(*status.leader, status.group, status.warnings);
   co_return status.warnings.empty() ? kExitOk : kExitDegraded;
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/base/quantity.h"
+#include "fs/admin/json/trees_json.h"
 #include "fs/admin/trees/owners.h"
 #include "fs/admin/trees/trash.h"
 #include "fs/admin/trees/trash_restore.h"
@@ -75,22 +76,6 @@ Result<void> trash_get(const TrashArguments& arguments) {
   return {};
 }
 
-void print_trash_json(const TrashSelection& selection) {
-  boost::json::array entries;
-  for (const TrashEntry& entry : selection.chosen) {
-    const bool known = entry.removed_by != kUnknownUser;
-    entries.push_back(boost::json::object{{"id", entry.inode.value},
-                                          {"path", entry.path},
-                                          {"directory", entry.directory},
-                                          {"owner", entry.owner},
-                                          {"size_bytes", entry.size},
-                                          {"removed", utc_text(entry.removed)},
-                                          {"removed_by", known ? boost::json::value(entry.removed_by) : nullptr},
-                                          {"left_ms", entry.left_ms}});
-  }
-  print_json({{"path", selection.base_path.string()}, {"entries", std::move(entries)}});
-}
-
 void print_trash_table(const TrashSelection& selection) {
   std::map<uint32_t, std::string> names = {{kUnknownUser, "?"}};
   const auto name_of = [&names](uint32_t uid) {
@@ -126,7 +111,7 @@ Result<void> trash_list(const TrashArguments& arguments) {
   Result<TrashSelection> selection = select_trash(arguments.filter, show_progress);
   if (!selection) return selection.error();
   if (arguments.json) {
-    print_trash_json(*selection);
+    print_json(trash_json(*selection));
   } else if (selection->chosen.empty()) {
     print_line("{}: {}", arguments.filter.directory, nothing_in_trash(*selection, arguments.filter));
   } else {

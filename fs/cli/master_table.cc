@@ -12,20 +12,6 @@ namespace {
 constexpr uint64_t kSilentMs = 3000;
 constexpr uint64_t kNeverHeardMs = uint64_t{365} * 24 * 3600 * 1000;  // never, by this leader; a previous one may have
 
-std::string role_of(const SeenGroup& group, const SeenMaster& master) {
-  if (group.is_removed(master)) return "removed";
-  if (!master.member) return master.says && master.says->joining ? "waits to be added" : "";
-  switch (master.member->role) {
-    case MasterRole::kVoter:
-      return "voter";
-    case MasterRole::kStandby:
-      return "standby";
-    case MasterRole::kSpare:
-      return "spare";
-  }
-  return "";
-}
-
 }  // namespace
 
 void print_masters(const SeenGroup& group) {
@@ -38,46 +24,12 @@ void print_masters(const SeenGroup& group) {
     uint64_t silent_ms = master.member ? master.member->silent_ms : 0;
     if (!master.says && silent_ms > kSilentMs && silent_ms < kNeverHeardMs)
       state = in_colour("silent " + human_duration_ms(silent_ms), Colour::kBad);
-    table.add({master.id() ? to_string(master.id()) : "-", master.address, state, role_of(group, master),
+    table.add({master.id() ? to_string(master.id()) : "-", master.address, state, role_name(group, master),
                master.says ? std::to_string(master.says->term) : "-",
                master.says ? std::to_string(group.lag_of(master)) : "-",
                master.says ? human_bytes(master.says->log_bytes) : "-", master.says ? master.says->program : "-"});
   }
   table.print();
-}
-
-boost::json::array json_of_masters(const SeenGroup& group) {
-  boost::json::array out;
-  for (size_t i = 0; i < group.masters.size(); ++i) {
-    const SeenMaster& master = group.masters[i];
-    boost::json::object one{{"master", to_string(master.id())},
-                            {"address", master.address},
-                            {"answers", master.says.has_value()},
-                            {"leading", group.leader == i},
-                            {"role", role_of(group, master)}};
-    if (master.says) {
-      const MasterStatusReply& says = *master.says;
-      one["joining"] = says.joining;
-      one["program"] = says.program;
-      one["term"] = says.term;
-      one["last"] = says.last;
-      one["committed"] = says.committed;
-      one["applied"] = says.applied;
-      one["first"] = says.first;
-      one["checkpoint"] = says.checkpoint;
-      one["log_bytes"] = says.log_bytes;
-      one["disk_low"] = says.disk_low;
-      one["behind"] = group.lag_of(master);
-    } else {
-      one["error"] = master.error;
-    }
-    if (master.member) {
-      one["match_index"] = master.member->match_index;
-      one["silent_ms"] = master.member->silent_ms;
-    }
-    out.push_back(std::move(one));
-  }
-  return out;
 }
 
 }  // namespace cairn

@@ -6,7 +6,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include <boost/algorithm/hex.hpp>
+#include "fs/admin/json/json_text.h"
 
 namespace cairn {
 
@@ -39,32 +39,8 @@ Text in_colour(std::string_view text, Colour colour) {
   return out;
 }
 
-namespace {
-
-void make_unicode(boost::json::value& value) {
-  if (boost::json::string* text = value.if_string()) {
-    if (!is_utf8(*text)) *text = printable(*text);
-  } else if (boost::json::array* array = value.if_array()) {
-    for (boost::json::value& one : *array)
-      make_unicode(one);
-  } else if (boost::json::object* object = value.if_object()) {
-    std::vector<std::pair<std::string, std::string>> exact;
-    for (auto& [key, one] : *object) {
-      const boost::json::string* member = one.if_string();
-      if (member && !is_utf8(*member))
-        exact.emplace_back(std::string(key) + "_hex", boost::algorithm::hex_lower(std::string(*member)));
-      make_unicode(one);
-    }
-    for (auto& [key, bytes] : exact)
-      (*object)[key] = bytes;
-  }
-}
-
-}  // namespace
-
 void print_json(boost::json::value document) {
-  make_unicode(document);
-  const std::string line = printable_json(boost::json::serialize(document)) + '\n';
+  const std::string line = json_text(std::move(document)) + '\n';
   std::fwrite(line.data(), 1, line.size(), stdout);
 }
 

@@ -63,8 +63,7 @@ void print_line(fmt::format_string<decltype(shown(std::declval<const Args&>())).
   std::fwrite(line.data(), 1, line.size(), stdout);
 }
 
-// Prints a document on one line. File names need not be valid UTF-8: such a string has escapes for the invalid bytes,
-// and next to KEY the object has KEY_hex with the exact bytes.
+// Prints json_text() as a line.
 void print_json(boost::json::value document);
 
 // Aligns columns. Numbers (cells that begin with a digit) are aligned to the right. Colors do not count as width.

@@ -261,6 +261,20 @@ std::vector<std::string> SeenGroup::warnings() const {
   return out;
 }
 
+std::string role_name(const SeenGroup& group, const SeenMaster& master) {
+  if (group.is_removed(master)) return "removed";
+  if (!master.member) return master.says && master.says->joining ? "waits to be added" : "";
+  switch (master.member->role) {
+    case MasterRole::kVoter:
+      return "voter";
+    case MasterRole::kStandby:
+      return "standby";
+    case MasterRole::kSpare:
+      return "spare";
+  }
+  return "";
+}
+
 Task<SeenGroup> look_at_masters(RealWorld& world, std::vector<Address> masters) {
   GroupSearch search(world);
   SeenGroup group = co_await search.run(std::move(masters));

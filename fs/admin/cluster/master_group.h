@@ -41,6 +41,9 @@ struct SeenGroup {
   std::vector<std::string> warnings() const;
 };
 
+// Such as "voter" or "removed"; empty if unknown.
+std::string role_name(const SeenGroup& group, const SeenMaster& master);
+
 // Asks the masters at these addresses and all members that they list. Each has a second to answer. If there is a
 // leader, `masters` holds its group and any other masters that answered.
 Task<SeenGroup> look_at_masters(RealWorld& world, std::vector<Address> masters);

@@ -113,6 +113,15 @@ Result<void> stop_tracking(const MountedDirectory& directory) {
   return directory.apply(SetQuotaOp{.account = {}, .remove = true});
 }
 
+std::string_view quota_state(const AccountInfo& info) {
+  if (!info.counted) return "counting";
+  const Amount& hard = info.limits.hard;
+  if ((hard.bytes != 0 && info.usage.bytes + info.held_bytes >= hard.bytes) ||
+      (hard.files != 0 && info.usage.files + info.usage.directories >= hard.files))
+    return "full";
+  return info.bytes_grace_ms || info.files_grace_ms ? "over_soft_limit" : "ok";
+}
+
 const char* account_kind_name(AccountKind kind) {
   return kind == AccountKind::kTree ? "tree" : kind == AccountKind::kUser ? "user" : "group";
 }

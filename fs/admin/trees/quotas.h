@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "fs/admin/trees/mounted_directory.h"
@@ -29,6 +30,8 @@ Result<AccountInfo> start_tracking(const MountedDirectory& directory);
 // kBusy if the tree has a quota.
 Result<void> stop_tracking(const MountedDirectory& directory);
 
+// "ok", "counting", "over_soft_limit" or "full".
+std::string_view quota_state(const AccountInfo& info);
 // "tree", "user" or "group".
 const char* account_kind_name(AccountKind kind);
 // The name of a user or group.

@@ -1,0 +1,55 @@
+#include "fs/admin/cluster/health.h"
+
+#include <algorithm>
+#include <fmt/core.h>
+
+namespace cairn {
+
+namespace {
+
+std::string advice_for(const ClusterStatus& status) {
+  const auto is_down = [](const ServerStatus& server) { return state_name(server) == "down"; };
+  const auto down = std::ranges::count_if(status.leader->servers, is_down);
+  if (down == 1) return "Start the chunkserver that is down, or remove it if it is lost.";
+  if (down > 1) return fmt::format("Start the {} chunkservers that are down.", down);
+  if (status.group.voters_there() < status.group.voters()) return "Start the masters that do not answer.";
+  if (status.leader->repair.running > 0) return "Wait: the chunkservers are restoring the missing copies.";
+  return "See the warnings.";
+}
+
+}  // namespace
+
+Health health_of(const ClusterStatus& status) {
+  if (!status.leader) {
+    return {.level = "down",
+            .summary = "No master leads, so programs that use the cluster have to wait.",
+            .advice = "Start the masters that do not answer, and check the network between them."};
+  }
+  if (status.warnings.empty()) return {.level = "healthy", .summary = "The cluster is healthy.", .advice = ""};
+  const ChunkHealth& chunks = reachable_of(*status.leader);
+  Health health{.level = "critical", .summary = "", .advice = advice_for(status)};
+  if (chunks.lost > 0) {
+    health.summary = "Some data cannot be read.";
+  } else if (chunks.at_risk > 0) {
+    health.summary = "All data can be read, but some has only one copy left.";
+  } else {
+    health.level = "warning";
+    health.summary = "All data can be read, but the cluster needs attention.";
+  }
+  return health;
+}
+
+std::string_view state_name(const ServerStatus& server) {
+  if (server.maintenance_ms > 0) return "maintenance";
+  if (!server.alive) return "down";
+  if (server.draining) return server.chunks_left > 0 ? "draining" : "emptied";
+  return server.space.stores_failed > 0 ? "disk_failed" : "up";
+}
+
+std::optional<uint64_t> repair_left_ms(const RepairStatus& repair) {
+  const uint64_t left = repair.last_copies + repair.under_goal + repair.misplaced + repair.running;
+  if (left == 0 || repair.chunks_per_minute == 0) return std::nullopt;
+  return left * 60'000 / repair.chunks_per_minute;
+}
+
+}  // namespace cairn

@@ -1,0 +1,205 @@
+#include "fs/admin/json/cluster_json.h"
+
+#include <fmt/core.h>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "fs/admin/cluster/health.h"
+
+namespace cairn {
+
+namespace {
+
+// Scripts group chunkservers by this field, so a chunkserver without a domain gets its host.
+std::string domain_or_host(const ServerStatus& server) {
+  if (!server.domain.empty()) return server.domain;
+  const Result<Address> address = parse_address(server.address);
+  return address && address->kind == Address::Kind::kTcp ? address->host_or_path : "";
+}
+
+// Of the disks of the chunkservers that are up, so each replica counts.
+boost::json::object space_json(const StatusReply& status) {
+  uint64_t total = 0;
+  uint64_t free = 0;
+  for (const ServerStatus& server : status.servers) {
+    total += server.alive ? server.space.total_bytes : 0;
+    free += server.alive ? server.space.free_bytes : 0;
+  }
+  return {{"total_bytes", total},
+          {"free_bytes", free},
+          {"full_in_ms", status.full_in_ms != 0 ? boost::json::value(status.full_in_ms) : nullptr}};
+}
+
+boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group,
+                                     const std::vector<std::string>& warnings) {
+  boost::json::array servers, sessions;
+  for (const ServerStatus& server : status.servers) {
+    servers.push_back({{"server", to_string(server.server)},
+                       {"address", server.address},
+                       {"domain", domain_or_host(server)},
+                       {"program", server.program},
+                       {"alive", server.alive},
+                       {"state", state_name(server)},
+                       {"silent_ms", server.silent_ms},
+                       {"total_bytes", server.space.total_bytes},
+                       {"free_bytes", server.space.free_bytes},
+                       {"chunks", server.space.chunks},
+                       {"stores", server.space.stores},
+                       {"stores_failed", server.space.stores_failed},
+                       {"draining", server.draining},
+                       {"chunks_left", server.chunks_left},
+                       {"maintenance_ms", server.maintenance_ms},
+                       {"labels", boost::json::value_from(server.labels)},
+                       {"failures", boost::json::value_from(server.space.failures)}});
+  }
+  for (const SessionStatus& session : status.sessions) {
+    sessions.push_back({{"session", session.session.value},
+                        {"host", session.host},
+                        {"mountpoint", session.mountpoint},
+                        {"program", session.program},
+                        {"idle_ms", session.idle_ms},
+                        {"open_files", session.open_files},
+                        {"shared_leases", session.shared_leases},
+                        {"exclusive_leases", session.exclusive_leases},
+                        {"unanswered_recalls", session.unanswered_recalls},
+                        {"restarts", session.restarts.count},
+                        {"restart_reason", session.restarts.reason},
+                        {"restart_ago_ms", session.restarts.ago_ms}});
+  }
+  const ChunkHealth& health = status.health;
+  boost::json::object chunks{{"total", health.total},
+                             {"healthy", health.healthy},
+                             {"under_goal", health.under_goal},
+                             {"single_copy", health.at_risk},
+                             {"at_risk", health.at_risk},  // the former name
+                             {"lost", health.lost},
+                             {"open", health.open},
+                             {"over_goal", health.over_goal},
+                             {"unverified", health.unverified},
+                             {"garbage", health.garbage}};
+  const ChunkHealth reachable = reachable_of(status);
+  chunks["reachable"] = {{"healthy", reachable.healthy},     {"under_goal", reachable.under_goal},
+                         {"single_copy", reachable.at_risk}, {"at_risk", reachable.at_risk},
+                         {"lost", reachable.lost},           {"over_goal", reachable.over_goal},
+                         {"counting", reachable.counting}};
+  const RepairStatus& repair = status.repair;
+  const std::optional<uint64_t> left_ms = repair_left_ms(repair);
+  return {{"cluster", to_string(status.cluster)},
+          {"program", status.program},
+          {"term", status.term},
+          {"inodes", status.inodes},
+          {"applied_index", status.applied_index},
+          {"default_goal", status.default_goal.copies()},
+          {"chunks", std::move(chunks)},
+          {"repair",
+           {{"last_copies", repair.last_copies},
+            {"under_goal", repair.under_goal},
+            {"misplaced", repair.misplaced},
+            {"more", repair.more},
+            {"running", repair.running},
+            {"chunks_per_minute", repair.chunks_per_minute},
+            {"bytes_per_second", repair.bytes_per_second},
+            {"left_ms", left_ms ? boost::json::value(*left_ms) : nullptr},
+            {"balancing", repair.balancing},
+            {"balance_off", repair.balance_off}}},
+          {"space", space_json(status)},
+          {"exports", {{"rules", status.exports}, {"restricted", status.restricted}}},
+          {"masters", json_of_masters(group)},
+          {"servers", std::move(servers)},
+          {"sessions", std::move(sessions)},
+          {"warnings", boost::json::value_from(warnings)}};
+}
+
+boost::json::object json_without_leader(const SeenGroup& group, const Error& error,
+                                        const std::vector<std::string>& warnings) {
+  ClusterId cluster;
+  for (const SeenMaster& master : group.masters)
+    if (master.says && master.says->cluster) cluster = master.says->cluster;
+  return {{"cluster", cluster ? to_string(cluster) : ""},
+          {"error", error.message()},
+          {"masters", json_of_masters(group)},
+          {"warnings", boost::json::value_from(warnings)}};
+}
+
+}  // namespace
+
+boost::json::array json_of_masters(const SeenGroup& group) {
+  boost::json::array out;
+  for (size_t i = 0; i < group.masters.size(); ++i) {
+    const SeenMaster& master = group.masters[i];
+    boost::json::object one{{"master", to_string(master.id())},
+                            {"address", master.address},
+                            {"answers", master.says.has_value()},
+                            {"leading", group.leader == i},
+                            {"role", role_name(group, master)}};
+    if (master.says) {
+      const MasterStatusReply& says = *master.says;
+      one["joining"] = says.joining;
+      one["program"] = says.program;
+      one["term"] = says.term;
+      one["last"] = says.last;
+      one["committed"] = says.committed;
+      one["applied"] = says.applied;
+      one["first"] = says.first;
+      one["checkpoint"] = says.checkpoint;
+      one["log_bytes"] = says.log_bytes;
+      one["disk_low"] = says.disk_low;
+      one["behind"] = group.lag_of(master);
+    } else {
+      one["error"] = master.error;
+    }
+    if (master.member) {
+      one["match_index"] = master.member->match_index;
+      one["silent_ms"] = master.member->silent_ms;
+    }
+    out.push_back(std::move(one));
+  }
+  return out;
+}
+
+boost::json::object status_json(const ClusterStatus& status) {
+  boost::json::object out = status.leader ? json_with_leader(*status.leader, status.group, status.warnings)
+                                          : json_without_leader(status.group, status.leader.error(), status.warnings);
+  const Health health = health_of(status);
+  out["health"] = {{"level", health.level}, {"summary", health.summary}, {"advice", health.advice}};
+  return out;
+}
+
+boost::json::array disks_json(ClusterId cluster, const std::vector<ServerStatus>& servers) {
+  boost::json::array disks;
+  for (const ServerStatus& server : servers) {
+    for (const DiskReport& disk : server.space.disks) {
+      disks.push_back({{"cluster", to_string(cluster)},
+                       {"server", to_string(server.server)},
+                       {"address", server.address},
+                       {"directory", disk.folder},
+                       {"store", fmt::format("{:016x}", disk.store)},
+                       {"state", disk.state},
+                       {"reason", disk.reason},
+                       {"total_bytes", disk.total_bytes},
+                       {"free_bytes", disk.free_bytes},
+                       {"chunks", disk.chunks},
+                       {"device", disk.device},
+                       {"smart", disk.smart}});
+    }
+  }
+  return disks;
+}
+
+boost::json::object stop_json(const StoppingServers& chosen, const StopVerdict& verdict) {
+  const auto& [loss, reasons] = verdict;
+  boost::json::array servers, masters, inodes;
+  for (const ServerStatus& server : chosen.servers)
+    servers.push_back({{"server", to_string(server.server)}, {"address", server.address}});
+  for (const SeenMaster& master : chosen.masters)
+    masters.push_back({{"master", to_string(master.member->master)}, {"address", master.address}});
+  for (InodeId inode : loss.inodes)
+    inodes.push_back(inode.value);
+  return {{"ok", reasons.empty()},         {"chunkservers", std::move(servers)},
+          {"masters", std::move(masters)}, {"chunks", loss.chunks},
+          {"unreadable", loss.unreadable}, {"unwritable", loss.unwritable},
+          {"inodes", std::move(inodes)},   {"reasons", boost::json::value_from(reasons)}};
+}
+
+}  // namespace cairn

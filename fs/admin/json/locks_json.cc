@@ -1,0 +1,32 @@
+#include "fs/admin/json/locks_json.h"
+
+#include <utility>
+
+namespace cairn {
+
+const char* lock_kind_name(LockKind kind) {
+  return kind == LockKind::kFlock ? "flock" : "fcntl";
+}
+
+boost::json::array locks_json(const std::vector<LockInfo>& locks, const SessionNames& sessions) {
+  boost::json::array out;
+  for (const LockInfo& info : locks) {
+    const FileLock& lock = info.lock;
+    boost::json::object one = sessions.json(lock.session);
+    one["inode"] = info.inode.value;
+    one["kind"] = lock_kind_name(lock.kind);
+    one["mode"] = lock.mode == LockMode::kExclusive ? "exclusive" : "shared";
+    one["start"] = lock.start;
+    if (lock.end != kLockRangeEnd) one["end"] = lock.end;
+    one["pid"] = lock.pid;
+    one["state"] = info.waits ? "waits" : "held";
+    out.push_back(std::move(one));
+  }
+  return out;
+}
+
+boost::json::object locks_json(const ListLocksReply& reply) {
+  return {{"locks", locks_json(reply.locks, SessionNames(reply.sessions))}, {"more", reply.more}};
+}
+
+}  // namespace cairn
