@@ -251,6 +251,14 @@ std::string human_duration_ms(uint64_t ms) {
   return fmt::format("{} h", ms / 3'600'000);
 }
 
+std::string human_duration_us(uint64_t us) {
+  if (us < 1000) return fmt::format("{} us", us);
+  const bool seconds = us >= 999'500;
+  const double value = static_cast<double>(us) / (seconds ? 1e6 : 1e3);
+  const int decimals = (value < 9.995 ? 1 : 0) + (value < 99.95 ? 1 : 0);
+  return fmt::format("{:.{}f} {}", value, decimals, seconds ? "s" : "ms");
+}
+
 std::string utc_text(int64_t wall_ns) {
   return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(std::time_t{wall_ns / 1'000'000'000}));
 }

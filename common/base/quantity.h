@@ -55,6 +55,8 @@ std::string rough_duration_text(uint64_t ms);  // rounded down to two units
 // Rounded, like "1.5 GiB" and "12 min".
 std::string human_bytes(uint64_t bytes);
 std::string human_duration_ms(uint64_t ms);
+// With three digits, like "45 us", "1.25 ms" and "12.0 s".
+std::string human_duration_us(uint64_t us);
 // "2024-05-01T12:00:00Z", for nanoseconds since 1970.
 std::string utc_text(int64_t wall_ns);
 

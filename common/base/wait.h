@@ -29,8 +29,8 @@ enum class WaitKind : uint8_t {
 
 struct Wait {
   WaitKind kind = WaitKind::kOther;
-  std::string server;  // such as "master 10.0.0.1:9400"; empty: the program itself has waited
-  std::string object;  // a disk's directory, a mount, or the reason why memory was full; may be empty
+  std::string server = {};  // such as "master 10.0.0.1:9400"; empty: the program itself has waited
+  std::string object = {};  // a disk's directory, a mount, or the reason why memory was full; may be empty
   uint64_t time_us = 0;
 
   bool operator==(const Wait&) const = default;

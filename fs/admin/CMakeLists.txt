@@ -1,6 +1,8 @@
 # What the commands do, as functions that return values and print nothing.
 cairn_library(admin
   SOURCES
+    activity/activity.cc
+    activity/call_trace.cc
     cluster/exports.cc
     cluster/group_changes.cc
     cluster/health.cc
@@ -15,6 +17,7 @@ cairn_library(admin
     files/locks.cc
     files/mounted_file.cc
     files/warm.cc
+    json/activity_json.cc
     json/cluster_json.cc
     json/json_text.cc
     json/locks_json.cc

@@ -23,12 +23,17 @@ cairn_executable(cairn
     cmd_server.cc
     cmd_snapshot.cc
     cmd_status.cc
+    cmd_top.cc
+    cmd_trace.cc
     cmd_trash.cc
     cmd_warm.cc
     fsck_output.cc
+    full_screen.cc
+    interrupts.cc
     main.cc
     master_table.cc
     mount_words.cc
     output.cc
+    trace_output.cc
     usage.cc
   DEPS cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

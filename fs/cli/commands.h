@@ -51,6 +51,9 @@ void add_cluster_commands(CLI::App& app, Action& action);    // cluster init|iss
 void add_revoke_commands(CLI::App& parent, Action& action);  // revoke, revoked
 void add_join_command(CLI::App& app, Action& action);
 void add_status_command(CLI::App& app, Action& action);
+void add_top_command(CLI::App& app, Action& action);
+// `traced`: the words after "--", when the action runs.
+void add_trace_command(CLI::App& app, Action& action, const std::vector<std::string>& traced);
 void add_ok_to_stop_command(CLI::App& app, Action& action);
 void add_info_command(CLI::App& app, Action& action);
 void add_clone_command(CLI::App& app, Action& action);

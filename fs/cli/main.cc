@@ -1,4 +1,5 @@
 // cairn: the command line. If it is called as mount.cairn, it is the helper of mount(8).
+#include <algorithm>
 #include <cstdio>
 #include <string>
 #include <string_view>
@@ -22,6 +23,9 @@ int main(int argc, char** argv) {
   cairn::add_cluster_commands(app, action);
   cairn::add_join_command(app, action);
   cairn::add_status_command(app, action);
+  cairn::add_top_command(app, action);
+  std::vector<std::string> traced;
+  cairn::add_trace_command(app, action, traced);
   cairn::add_ok_to_stop_command(app, action);
   cairn::add_info_command(app, action);
   cairn::add_clone_command(app, action);
@@ -46,6 +50,13 @@ int main(int argc, char** argv) {
   std::string_view name = argv[0];
   bool helper = name.substr(name.rfind('/') + 1) == "mount.cairn";
   if (helper) arguments = cairn::mount_helper_arguments(arguments);
+  // CLI11 would not tell a directory before "--" from a command after it.
+  const auto dashes = std::ranges::find(arguments, "--");
+  if (dashes != arguments.end() && arguments.front() == "trace") {
+    traced.assign(dashes + 1, arguments.end());
+    arguments.erase(dashes, arguments.end());
+    if (traced.empty()) return cairn::complain("trace: a command must follow '--'", cairn::kExitUsage);
+  }
   std::vector<std::string> reversed(arguments.rbegin(), arguments.rend());  // as CLI11 takes a vector
   int status = cairn::kExitUsage;
   try {

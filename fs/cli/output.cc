@@ -44,7 +44,8 @@ void print_json(boost::json::value document) {
   std::fwrite(line.data(), 1, line.size(), stdout);
 }
 
-void TextTable::print() const {
+std::vector<std::string> TextTable::lines() const {
+  std::vector<std::string> lines;
   std::vector<size_t> widths;
   for (const auto& row : rows_) {
     widths.resize(std::max(widths.size(), row.size()));
@@ -60,8 +61,14 @@ void TextTable::print() const {
       line += is_number(cell) ? pad + cell : cell + pad;
     }
     line.erase(line.find_last_not_of(' ') + 1);
-    std::puts(line.c_str());
+    lines.push_back(std::move(line));
   }
+  return lines;
+}
+
+void TextTable::print() const {
+  for (const std::string& line : lines())
+    std::puts(line.c_str());
 }
 
 std::string counted(uint64_t count, std::string_view one, std::string_view many) {

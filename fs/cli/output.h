@@ -71,6 +71,7 @@ class TextTable {
  public:
   explicit TextTable(const std::vector<std::string>& head) : rows_{{head.begin(), head.end()}} {}
   void add(std::vector<Text> cells) { rows_.push_back(std::move(cells)); }
+  std::vector<std::string> lines() const;
   void print() const;
 
  private:

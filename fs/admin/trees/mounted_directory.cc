@@ -43,6 +43,13 @@ Result<std::string> call_mount(int directory, uint16_t method, const std::string
   return Error(code, answer.empty() ? std::strerror(to_errno(code)) : answer);
 }
 
+// Mounts of 0.3.0 know the ioctl, but refuse other methods than theirs.
+template <class Body>
+Result<Body> if_mount_counts(Result<Body> answer) {
+  if (!answer.failed_with(ErrorCode::kInvalid) && !answer.failed_with(ErrorCode::kNotSupported)) return answer;
+  return Error(ErrorCode::kNotSupported, "the mount runs an older version than 0.4.0: upgrade it with 'cairn remount'");
+}
+
 }  // namespace
 
 Result<MountedDirectory> MountedDirectory::open(const std::string& path, ShowProgress progress) {
@@ -83,7 +90,8 @@ Result<ProofTicket> MountedDirectory::give_proofs(uint16_t method, int target) c
   std::string socket = name(kUserProof);
   socket.resize(kUserProofBytes, '.');
   ticket.proofs += accepted(::mknodat(descriptor(), socket.c_str(), S_IFSOCK, 0));
-  const bool needs_user = changes || method == Method<ListTrashRequest>::kId;
+  const bool needs_user = changes || method == Method<ListTrashRequest>::kId ||
+                          method == Method<ActivityRequest>::kId || method == Method<TraceRequest>::kId;
   if (!needs_user || ticket.proofs > before) return ticket;
   return Error(ErrorCode::kPermission,
                "the mount is idmapped or runs in another container, so it cannot tell which user you are: use a "
@@ -176,6 +184,14 @@ Result<std::vector<AccountInfo>> MountedDirectory::accounts(AccountChoice choice
     if (!page->more || page->accounts.empty() || choice != AccountChoice::kAll) return accounts;
     request.account = accounts.back().account;
   }
+}
+
+Result<ActivityReply> MountedDirectory::activity() const {
+  return if_mount_counts(ask(ActivityRequest{.details = true}));
+}
+
+Result<TraceReply> MountedDirectory::trace(const TraceRequest& request) const {
+  return if_mount_counts(ask(request));
 }
 
 std::filesystem::path without_trailing_slashes(std::string path) {

@@ -42,6 +42,9 @@ class MountedDirectory {
   Result<ListTrashReply> trash() const;
   // Empty if no such account exists.
   Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
+  // The mount itself answers these. Paths begin with ".".
+  Result<ActivityReply> activity() const;
+  Result<TraceReply> trace(const TraceRequest& request) const;
 
  private:
   MountedDirectory(OwnedFile descriptor, ShowProgress progress);

@@ -93,7 +93,7 @@ Result<TraceReply> TraceReaders::read(const Viewer& viewer, uint32_t process, co
     if (std::ranges::count_if(readers_, is_alike) >= kReadersMax)
       return Error(ErrorCode::kBusy, "too many commands trace this mount: end one");
     if (request.own_family && process == 0)
-      return Error(ErrorCode::kNotSupported, "the mount runs in another container, and cannot see this process");
+      return Error(ErrorCode::kPermission, "the mount runs in another container, and cannot see this process");
     found = readers_.try_emplace({viewer, request.reader}).first;
     found->second.filter = request;
     found->second.process = process;
