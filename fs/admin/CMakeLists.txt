@@ -34,6 +34,7 @@ cairn_library(admin
     mounts/mount_tools.cc
     mounts/remount.cc
     mounts/unmount.cc
+    progress.cc
     setup/cluster_files.cc
     setup/join.cc
     setup/join_token.cc

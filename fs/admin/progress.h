@@ -1,10 +1,13 @@
 // How functions in fs/admin report their progress. They print nothing themselves.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
+
+#include "common/runtime/boot_clock.h"
 
 namespace cairn {
 
@@ -15,6 +18,16 @@ using ReportStep = std::function<void(const std::string& line)>;
 // threads in parallel.
 using ShowProgress = std::function<void(std::string_view line)>;
 
+struct Progress {
+  enum class Unit : uint8_t { kItems, kBytes, kPercent };
+  std::string_view what;  // such as "restoring entries"
+  uint64_t done = 0;
+  uint64_t total = 0;  // 0: unknown
+  Unit unit = Unit::kItems;
+};
+// A bar with the time left. Without a total, the amount and the time so far. `done_before`: at the start of `took`.
+std::string progress_text(const Progress& progress, Duration took, uint64_t done_before = 0);
+
 // Shows a line that changes as work proceeds, and erases it at the end. Not thread-safe.
 class ProgressLine {
  public:
@@ -23,18 +36,18 @@ class ProgressLine {
   ProgressLine& operator=(const ProgressLine&) = delete;
   ~ProgressLine() { erase(); }
 
-  void show(std::string_view text) {
-    if (!show_) return;
-    show_(text);
-    shown_ = true;
-  }
-  void erase() {
-    if (std::exchange(shown_, false)) show_("");
-  }
+  // Call it as often as you like. Quick work shows nothing. Another `what` begins a new step, with its own time.
+  void update(const Progress& progress, TimePoint now = boot_time_now());
+  void show(std::string_view text);
+  void erase();
 
  private:
   ShowProgress show_;
   bool shown_ = false;
+  std::string step_;
+  TimePoint began_{};
+  uint64_t done_before_ = 0;
+  TimePoint next_{};
 };
 
 }  // namespace cairn

@@ -43,11 +43,16 @@ int tell(const FsckReport& report, const FsckArguments& arguments) {
 Result<FsckReport> check_running(const FsckArguments& arguments) {
   Result<std::vector<Address>> masters = find_masters(arguments.masters);
   if (!masters) return masters.error();
-  return run_on_loop(check_cluster, *masters, arguments.repair);
+  return run_on_loop(check_cluster, *masters, arguments.repair, ShowProgress(show_progress));
+}
+
+Result<FsckReport> check_file(const std::string& path) {
+  ProgressLine progress(show_progress);
+  return check_export(path, progress);
 }
 
 int fsck(const FsckArguments& arguments) {
-  Result<FsckReport> report = arguments.file.empty() ? check_running(arguments) : check_export(arguments.file);
+  Result<FsckReport> report = arguments.file.empty() ? check_running(arguments) : check_file(arguments.file);
   return report ? tell(*report, arguments) : complain("fsck", report.error(), kExitNotChecked);
 }
 

@@ -66,7 +66,7 @@ int change_goals(const GoalArguments& arguments) {
   int status = kExitOk;
   std::vector<std::vector<GoalTarget>> clusters;
   for (const std::string& path : arguments.paths) {
-    Result<GoalTarget> target = find_goal_target(path, arguments.recursive);
+    Result<GoalTarget> target = find_goal_target(path, arguments.recursive, show_progress);
     if (!target) {
       status = complain("goal set", target.error());
       continue;
@@ -88,7 +88,7 @@ int change_goals(const GoalArguments& arguments) {
   };
   const FileGoal goal{.copies = arguments.goal, .label = arguments.label, .min_copies = arguments.min_copies};
   for (const std::vector<GoalTarget>& targets : clusters) {
-    Result<void> opened = run_on_loop(set_goals, targets, goal, report);
+    Result<void> opened = run_on_loop(set_goals, targets, goal, report, ShowProgress(show_progress));
     if (!opened) status = complain("goal set", opened.error());
   }
   return status;

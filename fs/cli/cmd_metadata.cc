@@ -83,15 +83,16 @@ void print_dump(const std::string& path, const DumpSummary& dump, bool json) {
 Task<int> export_to(RealWorld& world, std::vector<Address> masters, MetadataArguments arguments) {
   // The dump contains names and owners of files, so only its owner may read it.
   umask(077);
-  Result<DumpSummary> dump = co_await write_export(world, std::move(masters), arguments.file);
+  Result<DumpSummary> dump = co_await write_export(world, std::move(masters), arguments.file, show_progress);
   if (!dump) co_return complain("metadata export", dump.error());
   print_dump(arguments.file, *dump, arguments.json);
   co_return kExitOk;
 }
 
 int verify_dump(const MetadataArguments& arguments) {
-  std::unique_ptr<RealWorld> world = RealWorld::make({});
-  Result<DumpSummary> dump = read_dump(world->disk(), arguments.file);
+  ProgressLine progress(show_progress);
+  Result<DumpSummary> dump = read_export(arguments.file, progress);
+  progress.erase();
   if (!dump) return complain("metadata verify", dump.error());
   print_dump(arguments.file, *dump, arguments.json);
   return kExitOk;

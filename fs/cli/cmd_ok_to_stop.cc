@@ -50,7 +50,7 @@ Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArg
     co_return complain("ok-to-stop", all.error(), is_leader_missing(all.error()) ? kExitNotRunning : kExitFailed);
   Result<StoppingServers> chosen = choose_stopping(*all, arguments.names);
   if (!chosen) co_return complain("ok-to-stop", chosen.error(), kExitUsage);
-  Result<StopVerdict> verdict = co_await judge_stop(world, masters, *all, *chosen);
+  Result<StopVerdict> verdict = co_await judge_stop(world, masters, *all, *chosen, show_progress);
   if (!verdict) co_return complain("ok-to-stop", verdict.error());
   if (arguments.json) {
     print_json(stop_json(*chosen, *verdict));

@@ -62,16 +62,21 @@ void add_few(std::vector<Id>& all, const std::vector<Id>& more) {
 }
 
 // Adds up the pages of all servers: the chunks that would lose too many replicas.
-Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> masters,
-                                      std::vector<ServerStatus> servers) {
+Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> masters, std::vector<ServerStatus> servers,
+                                      ShowProgress show) {
   CheckStopReply loss;
   CheckStopRequest request;
-  for (const ServerStatus& server : servers)
+  ProgressLine progress(std::move(show));
+  uint64_t replicas = 0;
+  for (const ServerStatus& server : servers) {
     request.servers.push_back(server.server);
+    replicas += server.space.chunks;
+  }
   for (ServerId server : request.servers) {
     request.server = server;
     request.after = {};
     for (bool last = false; !last;) {
+      progress.update({.what = "checking chunks", .done = loss.chunks, .total = replicas});
       Result<CheckStopReply> page = co_await ask_masters(world, masters, request, kAskLimit);
       if (page.failed_with(ErrorCode::kNotSupported))
         co_return Error(ErrorCode::kNotSupported,
@@ -151,8 +156,8 @@ Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector
 }
 
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
-                                     StoppingServers stopping) {
-  Result<CheckStopReply> loss = co_await ask_loss(world, std::move(masters), stopping.servers);
+                                     StoppingServers stopping, ShowProgress show) {
+  Result<CheckStopReply> loss = co_await ask_loss(world, std::move(masters), stopping.servers, std::move(show));
   if (!loss) co_return loss.error();
   StopVerdict verdict{.loss = std::move(*loss), .reasons = {}};
   add_reasons(verdict.loss, all.servers, verdict.reasons);

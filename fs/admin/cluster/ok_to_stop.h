@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "fs/admin/cluster/master_group.h"
+#include "fs/admin/progress.h"
 
 namespace cairn {
 
@@ -26,6 +27,6 @@ struct StopVerdict {
   std::vector<std::string> reasons;  // why they cannot stop together now; empty: they can
 };
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
-                                     StoppingServers stopping);
+                                     StoppingServers stopping, ShowProgress show);
 
 }  // namespace cairn

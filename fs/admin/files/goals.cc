@@ -12,9 +12,12 @@ namespace cairn {
 
 namespace {
 
-Task<Result<size_t>> change_target(MasterLink& link, const GoalTarget& target, const FileGoal& goal) {
+Task<Result<size_t>> change_target(MasterLink& link, const GoalTarget& target, const FileGoal& goal,
+                                   ShowProgress show) {
   size_t changed = 0;
+  ProgressLine progress(std::move(show));
   for (InodeId inode : target.inodes) {
+    progress.update({.what = "setting goals", .done = changed, .total = target.inodes.size()});
     const SetGoalOp op{.inode = inode,
                        .goal = static_cast<uint8_t>(goal.copies),
                        .min_copies = static_cast<uint8_t>(goal.min_copies),
@@ -28,7 +31,9 @@ Task<Result<size_t>> change_target(MasterLink& link, const GoalTarget& target, c
   co_return changed;
 }
 
-Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::string& path, bool recursive) {
+Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::string& path, bool recursive,
+                                       const ShowProgress& show) {
+  ProgressLine progress(show);
   std::vector<InodeId> inodes = {file.inode};
   struct stat top{};
   if (!recursive) return inodes;
@@ -37,6 +42,7 @@ Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::strin
   std::error_code failed;
   for (std::filesystem::recursive_directory_iterator it(path, failed), end; !failed && it != end;
        it.increment(failed)) {
+    progress.update({.what = "finding files", .done = inodes.size()});
     struct stat st{};
     if (::lstat(it->path().c_str(), &st) != 0) continue;
     if (st.st_dev != top.st_dev) {
@@ -61,15 +67,16 @@ Task<Result<FileGoal>> get_goal(RealWorld& world, MountedFile file) {
       .copies = info->attributes.goal.copies(), .label = info->label, .min_copies = info->attributes.min_copies};
 }
 
-Result<GoalTarget> find_goal_target(const std::string& path, bool recursive) {
+Result<GoalTarget> find_goal_target(const std::string& path, bool recursive, const ShowProgress& show) {
   Result<MountedFile> file = find_file(path, "", {.follow = true});
   if (!file) return file.error();
-  Result<std::vector<InodeId>> inodes = inodes_of(*file, path, recursive);
+  Result<std::vector<InodeId>> inodes = inodes_of(*file, path, recursive, show);
   if (!inodes) return inodes.error();
   return GoalTarget{.path = path, .cluster = std::move(file->cluster), .inodes = std::move(*inodes)};
 }
 
-Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, FileGoal goal, ReportGoalSet report) {
+Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, FileGoal goal, ReportGoalSet report,
+                             ShowProgress show) {
   if (targets.empty()) co_return Result<void>();
   const Cluster& cluster = targets.front().cluster;
   Result<std::shared_ptr<Credentials>> secured = use_client_tls(world, cluster.masters);
@@ -80,7 +87,7 @@ Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, 
   Result<void> opened = co_await link.open_session();
   for (const GoalTarget& target : targets) {
     if (!opened) break;
-    Result<size_t> changed = co_await change_target(link, target, goal);
+    Result<size_t> changed = co_await change_target(link, target, goal, show);
     report(target, changed);
     if (!changed && is_masters_trouble(changed.code())) break;
   }

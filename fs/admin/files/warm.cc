@@ -62,14 +62,13 @@ class Warming {
       if (size > 0) files_.push_back({entry.fts_path, size, allocated < size});
       ++totals_.files;
       expected_bytes_ += std::min(size, allocated);
-      if (is_time_to_show()) line_.show(fmt::format("{} files, {}", totals_.files, human_bytes(expected_bytes_)));
+      line_.update({.what = "finding files", .done = totals_.files});
       return true;
     };
     each_file(path, visit, [this](const Error& error) { note_error(error); });
   }
 
   Result<WarmTotals> run() {
-    began_ = boot_time_now();
     {
       std::vector<std::jthread> threads;
       threads.reserve(kWarmThreads);
@@ -137,7 +136,7 @@ class Warming {
     if (result == Warmed::kPresent) totals_.present_bytes += bytes;
     if (result == Warmed::kChanging) totals_.changing_bytes += bytes;
     if (result == Warmed::kFull) totals_.unfit_bytes += bytes;
-    if (is_time_to_show()) show_progress();
+    line_.update({.what = "warming", .done = totals_.bytes, .total = expected_bytes_, .unit = Progress::Unit::kBytes});
   }
 
   void fail(std::string why) { failure_ = Error(ErrorCode::kNotSupported, std::move(why)); }
@@ -148,32 +147,14 @@ class Warming {
     report_(error);
   }
 
-  bool is_time_to_show() {
-    const TimePoint now = boot_time_now();
-    return now >= shown_at_ + kShowEvery && std::exchange(shown_at_, now) != now;
-  }
-
-  void show_progress() {
-    constexpr size_t kBarWidth = 24;
-    const uint64_t all = std::max(expected_bytes_, totals_.bytes);
-    const double part = static_cast<double>(totals_.bytes) / static_cast<double>(all);
-    const double left_ms =
-        std::chrono::duration<double, std::milli>(boot_time_now() - began_).count() * (1 - part) / part;
-    line_.show(fmt::format("[{:<{}}] {} of {}, {} left", std::string(static_cast<size_t>(part * kBarWidth), '#'),
-                           kBarWidth, human_bytes(totals_.bytes), human_bytes(all),
-                           rough_duration_text((static_cast<uint64_t>(left_ms) / 1000 + 1) * 1000)));
-  }
-
   std::vector<WarmFile> files_;
   uint64_t expected_bytes_ = 0;
   const WallTime began_wall_ = wall_time_now();
-  TimePoint began_{};
   std::mutex mutex_;  // guards what follows
   Block next_;
   WarmTotals totals_;
   std::set<size_t> failed_files_;
   std::optional<Error> failure_;
-  TimePoint shown_at_ = boot_time_now();
   ProgressLine line_;
   const std::function<void(const Error&)>& report_;
 };

@@ -26,7 +26,7 @@ constexpr int kLooksMax = 8;
 constexpr Duration kReportWait = std::chrono::seconds(30);
 constexpr Duration kReportPause = std::chrono::seconds(1);
 
-Task<Result<FsckReport>> look(RealWorld& world, std::vector<Address> masters) {
+Task<Result<FsckReport>> look(RealWorld& world, std::vector<Address> masters, ProgressLine& progress) {
   const char* folder = std::getenv("TMPDIR");
   std::string name = std::string(folder != nullptr && folder[0] != '\0' ? folder : "/tmp") + "/cairn-fsck-XXXXXX";
   const OwnedFile scratch(::mkstemp(name.data()));
@@ -36,7 +36,7 @@ Task<Result<FsckReport>> look(RealWorld& world, std::vector<Address> masters) {
   const std::string path = "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(scratch.fd());
   Result<std::unique_ptr<File>> file = world.disk().open(path, OpenFlags{});
   if (!file) co_return file.error();
-  Result<uint64_t> fetched = co_await fetch_export(world, masters, **file, true);
+  Result<uint64_t> fetched = co_await fetch_export(world, masters, **file, true, progress);
   if (!fetched) co_return fetched.error();
   Result<StatusReply> status = co_await ask_masters(world, masters, StatusRequest{}, kFsckLimit);
   if (!status) co_return status.error();
@@ -44,7 +44,7 @@ Task<Result<FsckReport>> look(RealWorld& world, std::vector<Address> masters) {
   for (ServerStatus& server : status->servers) {
     if (server.alive) answering.emplace(server.server, std::move(server.labels));
   }
-  co_return check_export(path, answering);
+  co_return check_export(path, progress, answering);
 }
 
 // Returns the findings that have a repair, with its outcome.
@@ -126,8 +126,11 @@ Task<Result<std::vector<Finding>>> report_again(RealWorld& world, std::vector<Ad
   co_return left;
 }
 
-Task<void> check_servers(RealWorld& world, std::vector<Address> masters, FsckReport& report, bool repairing) {
+Task<void> check_servers(RealWorld& world, std::vector<Address> masters, FsckReport& report, bool repairing,
+                         ProgressLine& progress) {
+  uint64_t compared = 0;
   for (const auto& [server, record] : report.servers) {
+    progress.update({.what = "comparing chunkservers", .done = compared++, .total = report.servers.size()});
     const std::string& address = record.address;
     Result<std::vector<Finding>> found = co_await compare(world, masters, server, address);
     Result<std::vector<Finding>> left = found;
@@ -158,14 +161,16 @@ Task<void> check_servers(RealWorld& world, std::vector<Address> masters, FsckRep
 
 }  // namespace
 
-Task<Result<FsckReport>> check_cluster(RealWorld& world, std::vector<Address> masters, bool repairing) {
+Task<Result<FsckReport>> check_cluster(RealWorld& world, std::vector<Address> masters, bool repairing,
+                                       ShowProgress show) {
+  ProgressLine progress(std::move(show));
   std::vector<Finding> repaired;
-  Result<FsckReport> report = co_await look(world, masters);
+  Result<FsckReport> report = co_await look(world, masters, progress);
   for (int looks = 1; report && repairing && looks < kLooksMax; ++looks) {
     if (std::ranges::all_of(report->findings, [](const Finding& f) { return !f.repair; })) break;
     Result<std::vector<Finding>> done = co_await repair(world, masters, report->findings);
     if (!done) co_return done.error();
-    report = co_await look(world, masters);
+    report = co_await look(world, masters, progress);
     for (Finding& tried : *done) {
       if (tried.repaired) {
         repaired.push_back(std::move(tried));
@@ -177,7 +182,7 @@ Task<Result<FsckReport>> check_cluster(RealWorld& world, std::vector<Address> ma
   }
   if (!report) co_return report;
   report->findings.insert(report->findings.begin(), repaired.begin(), repaired.end());
-  co_await check_servers(world, masters, *report, repairing);
+  co_await check_servers(world, masters, *report, repairing, progress);
   co_return report;
 }
 

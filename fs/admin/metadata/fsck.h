@@ -9,6 +9,7 @@
 namespace cairn {
 
 // Fetches a dump into $TMPDIR, and blocks the loop while it checks the dump. Changes nothing unless `repairing`.
-Task<Result<FsckReport>> check_cluster(RealWorld& world, std::vector<Address> masters, bool repairing);
+Task<Result<FsckReport>> check_cluster(RealWorld& world, std::vector<Address> masters, bool repairing,
+                                       ShowProgress show);
 
 }  // namespace cairn

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/dump/dump_format.h"
-#include "common/runtime/posix_disk.h"
+#include "fs/admin/metadata/metadata_export.h"
 
 namespace cairn {
 
@@ -14,11 +14,13 @@ void FsckReport::add_note(Finding note) {
   findings.push_back(std::move(note));
 }
 
-Result<FsckReport> check_export(const std::string& path, const std::optional<AnsweringServers>& answering) {
-  const std::unique_ptr<Disk> disk = make_posix_disk();
+Result<FsckReport> check_export(const std::string& path, ProgressLine& progress,
+                                const std::optional<AnsweringServers>& answering) {
+  constexpr uint64_t kPasses = 3;  // of check_metadata()
+  uint64_t passes = 0;
   DumpHeader header;
   const RecordSource records = [&](const RecordVisit& visit) -> Result<void> {
-    Result<DumpSummary> read = read_dump(*disk, path, visit);
+    Result<DumpSummary> read = read_export(path, progress, visit, {.index = passes++, .count = kPasses});
     if (!read) return read.error();
     header = read->header;
     return {};

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/base/result.h"
+#include "fs/admin/progress.h"
 #include "master/check/metadata_check.h"
 
 namespace cairn {
@@ -19,7 +20,7 @@ struct FsckReport : CheckReport {
 };
 
 // Checks a metadata dump in this process. Blocking; needs memory for each inode and chunk (metadata_check.h).
-Result<FsckReport> check_export(const std::string& path,
+Result<FsckReport> check_export(const std::string& path, ProgressLine& progress,
                                 const std::optional<AnsweringServers>& answering = std::nullopt);
 
 }  // namespace cairn

@@ -1,6 +1,7 @@
 #include "fs/admin/metadata/metadata_export.h"
 
 #include "common/rpc/retry.h"
+#include "common/runtime/posix_disk.h"
 #include "fs/admin/cluster/ask_masters.h"
 
 namespace cairn {
@@ -10,7 +11,7 @@ namespace {
 constexpr Duration kPartLimit = std::chrono::seconds(15);  // per part
 
 // Appends all parts of one dump to `file`. They all come from `master`. Returns kNotLeader if it does not lead.
-Task<Result<uint64_t>> receive(RealWorld& world, Address master, File& file, bool locks) {
+Task<Result<uint64_t>> receive(RealWorld& world, Address master, File& file, bool locks, ProgressLine& progress) {
   RpcClientOptions options;
   options.hello.program = "cairn";
   RpcClient client(world, master, options);
@@ -18,6 +19,7 @@ Task<Result<uint64_t>> receive(RealWorld& world, Address master, File& file, boo
   uint64_t size = 0;
   Result<uint64_t> outcome = size;
   for (bool last = false; !last;) {
+    progress.update({.what = "fetching the metadata", .done = size, .unit = Progress::Unit::kBytes});
     RpcClient::CallOptions call{.deadline = world.clock().now() + kPartLimit,
                                 .answer_bytes_hint = static_cast<uint32_t>(2 * kDumpPageBytes)};
     auto answer = co_await typed_call(client, request, call);
@@ -69,23 +71,48 @@ Task<Result<Address>> find_leader(RealWorld& world, std::vector<Address> masters
 
 }  // namespace
 
-Task<Result<uint64_t>> fetch_export(RealWorld& world, std::vector<Address> masters, File& file, bool locks) {
+Task<Result<uint64_t>> fetch_export(RealWorld& world, std::vector<Address> masters, File& file, bool locks,
+                                    ProgressLine& progress) {
   Result<Address> leader = co_await find_leader(world, std::move(masters));
   if (!leader) co_return leader.error();
-  Result<uint64_t> size = co_await receive(world, *leader, file, locks);
+  Result<uint64_t> size = co_await receive(world, *leader, file, locks, progress);
   co_return size;
 }
 
-Task<Result<DumpSummary>> write_export(RealWorld& world, std::vector<Address> masters, std::string path) {
+Result<DumpSummary> read_export(const std::string& path, ProgressLine& progress, const DumpVisit& visit,
+                                DumpPass pass) {
+  const std::unique_ptr<Disk> disk = make_posix_disk();
+  const uint64_t size = disk->file_size(path).value_or(0);
+  Result<std::unique_ptr<File>> file = disk->open(path, {.read_only = true});
+  if (!file) return file.error();
+  const DumpSource source = [&](uint64_t offset, size_t bytes) -> Result<std::string> {
+    progress.update({.what = "checking the metadata",
+                     .done = (pass.index * size) + offset,
+                     .total = pass.count * size,
+                     .unit = Progress::Unit::kPercent});
+    std::string out(bytes, '\0');
+    const Result<size_t> got = (*file)->read(offset, std::as_writable_bytes(std::span(out)));
+    if (!got) return got.error();
+    out.resize(*got);
+    return out;
+  };
+  Result<DumpSummary> read = read_dump(source, visit);
+  if (!read) return read.error().in(path);
+  return read;
+}
+
+Task<Result<DumpSummary>> write_export(RealWorld& world, std::vector<Address> masters, std::string path,
+                                       ShowProgress show) {
+  ProgressLine progress(std::move(show));
   Disk& disk = world.disk();
   const std::string part = path + ".part";
   Result<std::unique_ptr<File>> file = disk.open(part, OpenFlags{.create = true, .truncate = true});
   if (!file) co_return file.error();
-  Result<uint64_t> size = co_await fetch_export(world, std::move(masters), **file, false);
+  Result<uint64_t> size = co_await fetch_export(world, std::move(masters), **file, false, progress);
   Result<void> done;
   if (!size) done = size.error();
   if (done) done = (*file)->sync();
-  Result<DumpSummary> read = done ? read_dump(disk, part) : Result<DumpSummary>(done.error());
+  Result<DumpSummary> read = done ? read_export(part, progress) : Result<DumpSummary>(done.error());
   if (read) done = disk.rename(part, path);
   if (read && done) {
     size_t slash = path.rfind('/');

@@ -163,7 +163,9 @@ Result<TreeInfoReply> MountedDirectory::subtrees() const {
 Result<ListTrashReply> MountedDirectory::trash() const {
   ListTrashReply all;
   ListTrashRequest request;
+  ProgressLine progress(progress_);
   do {
+    progress.update({.what = "listing entries", .done = all.entries.size()});
     Result<ListTrashReply> page = ask(request);
     if (!page) return page;
     std::ranges::move(page->entries, std::back_inserter(all.entries));

@@ -37,8 +37,10 @@ Result<AccountInfo> counted_account(const MountedDirectory& directory, AccountId
     if (!found) return found.error();
     if (!*found) return no_quota(account);
     if ((*found)->counted) return std::move(**found);
-    progress.show(
-        fmt::format("counting files: {} % (this continues if you interrupt the command)", (*found)->counted_percent));
+    progress.update({.what = "counting files (this continues if you interrupt the command)",
+                     .done = (*found)->counted_percent,
+                     .total = 100,
+                     .unit = Progress::Unit::kPercent});
     std::this_thread::sleep_for(pause);
   }
 }

@@ -48,8 +48,9 @@ struct NameVersion {
 using NameVersions = std::vector<NameVersion>;
 
 // Adds everything below `self` that is on `device`. Skips what is removed meanwhile: the tree may be the live one.
-Result<void> read_names_below(int directory, NameVersion self, const std::string& top, dev_t device,
-                              NameVersions& out) {
+Result<void> read_names_below(int directory, NameVersion self, const std::string& top, dev_t device, NameVersions& out,
+                              ProgressLine& progress) {
+  progress.update({.what = "reading names", .done = out.size()});
   Result<std::vector<std::string>> names = names_in(directory, top + '/' + self.path);
   if (!names) return names.error();
   for (const std::string& name : *names) {
@@ -65,17 +66,18 @@ Result<void> read_names_below(int directory, NameVersion self, const std::string
     const OwnedFile below(::openat(directory, name.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (!below && errno == ENOENT) continue;
     if (!below) return errno_error(top + '/' + path);
-    if (Result<void> read = read_names_below(below.fd(), out.back(), top, device, out); !read) return read;
+    if (Result<void> read = read_names_below(below.fd(), out.back(), top, device, out, progress); !read) return read;
   }
   return {};
 }
 
-Result<NameVersions> read_tree_version(const std::string& top) {
+Result<NameVersions> read_tree_version(const std::string& top, const ShowProgress& show) {
+  ProgressLine progress(show);
   const OwnedFile directory(::open(top.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   struct stat st{};
   if (!directory || ::fstat(directory.fd(), &st) != 0) return errno_error(top);
   NameVersions names = {NameVersion(0, ".", st)};
-  if (Result<void> read = read_names_below(directory.fd(), names.front(), top, st.st_dev, names); !read)
+  if (Result<void> read = read_names_below(directory.fd(), names.front(), top, st.st_dev, names, progress); !read)
     return read.error();
   return names;
 }
@@ -136,9 +138,10 @@ std::string_view to_string(DifferenceKind kind) {
   return kNames[std::to_underlying(kind)];
 }
 
-Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer) {
-  std::future<Result<NameVersions>> reading = std::async(std::launch::async, read_tree_version, older);
-  Result<NameVersions> b = read_tree_version(newer), a = reading.get();
+Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer,
+                                              const ShowProgress& show) {
+  std::future<Result<NameVersions>> reading = std::async(std::launch::async, read_tree_version, older, nullptr);
+  Result<NameVersions> b = read_tree_version(newer, show), a = reading.get();
   if (!a) return a.error();
   if (!b) return b.error();
   const bool live = !in_snapshot(inode_number(older, a->front().file, Symlink::kFollow)) ||

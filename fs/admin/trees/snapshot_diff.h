@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "fs/admin/progress.h"
 
 namespace cairn {
 
@@ -29,6 +30,7 @@ struct Difference {
 
 // Each path is a snapshot of the same directory, or the directory itself. The result is sorted by path. Entries that
 // have only moved with their directory are not part of it.
-Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer);
+Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer,
+                                              const ShowProgress& show);
 
 }  // namespace cairn

@@ -60,7 +60,8 @@ Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory
     if (!name.empty() && std::ranges::count(info->snapshots, name, &SnapshotInfo::name) == 0)
       return no_such_snapshot(name);
   }
-  return compare_trees(path_of_snapshot(path, older), newer.empty() ? path : path_of_snapshot(path, newer));
+  return compare_trees(path_of_snapshot(path, older), newer.empty() ? path : path_of_snapshot(path, newer),
+                       directory.progress());
 }
 
 Result<Schedule> change_schedule(const MountedDirectory& directory, const ScheduleChanges& changes) {

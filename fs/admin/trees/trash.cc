@@ -43,7 +43,7 @@ Result<TrashPurged> empty_trash(TrashSelection selection) {
     if (purge.inodes.size() < kPurgedAtOnceMax && i + 1 < entries.size()) continue;
     if (Result<void> done = selection.base.apply(purge); !done) return done.error();
     purge.inodes.clear();
-    progress.show(fmt::format("deleted {} of {} entries", i + 1, entries.size()));
+    progress.update({.what = "deleting entries", .done = i + 1, .total = entries.size()});
   }
   return TrashPurged{.entries = entries.size(), .bytes = bytes};
 }

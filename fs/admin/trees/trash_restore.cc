@@ -24,7 +24,6 @@ namespace {
 // Each request waits for a sync of the masters' log, which parallel requests share.
 constexpr size_t kRestoreThreads = 32;
 constexpr int kRestoredNamesMax = 1000;  // NAME.restored, NAME.restored-2, ...
-constexpr uint64_t kProgressEveryFiles = 256;
 
 // One path, which may have been a file at one time and a directory at another.
 struct TrashNode {
@@ -100,8 +99,9 @@ Result<RestoreTargetPtr> open_target(int parent, const std::string& name, std::f
 class TrashRestore {
  public:
   // In its original place, a directory without an entry may have been closed to other users.
-  TrashRestore(const MountedDirectory& base, const TrashRestoreOptions& options)
+  TrashRestore(const MountedDirectory& base, size_t entries, const TrashRestoreOptions& options)
       : base_(base),
+        entries_(entries),
         attempts_(options.keep_both ? kRestoredNamesMax : 1),
         new_directory_mode_(options.to.empty() ? 0700 : 0777),
         progress_(base.progress()) {}
@@ -178,8 +178,7 @@ class TrashRestore {
     if (!done) return done.error().in((parent.path / name).string());
     const std::lock_guard lock(mutex_);
     ++(entry.directory ? report_.directories : report_.files);
-    if (!entry.directory && report_.files % kProgressEveryFiles == 0)
-      progress_.show(fmt::format("restored {} files", report_.files));
+    progress_.update({.what = "restoring entries", .done = report_.files + report_.directories, .total = entries_});
     return {};
   }
 
@@ -205,6 +204,7 @@ class TrashRestore {
   }
 
   const MountedDirectory& base_;
+  const size_t entries_;
   const int attempts_;
   const mode_t new_directory_mode_;
   std::mutex mutex_;  // guards the members below
@@ -226,7 +226,7 @@ Result<TrashRestoreReport> restore_trash(const TrashSelection& selection, const 
   Result<RestoreTargetPtr> target = open_target(AT_FDCWD, top, top, 0);
   if (!target) return target.error();
   const TrashNode root = plan_restore(selection, options);
-  return TrashRestore(selection.base, options).run(*target, root);
+  return TrashRestore(selection.base, selection.chosen.size(), options).run(*target, root);
 }
 
 }  // namespace cairn
