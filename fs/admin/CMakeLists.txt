@@ -12,6 +12,13 @@ cairn_library(admin
     cluster/revocations.cc
     cluster/servers.cc
     cluster/status.cc
+    doctor/bundle.cc
+    doctor/cluster_checks.cc
+    doctor/examination.cc
+    doctor/machine_checks.cc
+    doctor/secrets.cc
+    doctor/speed.cc
+    doctor/tool_output.cc
     files/file_info.cc
     files/goals.cc
     files/locks.cc
@@ -19,6 +26,7 @@ cairn_library(admin
     files/warm.cc
     json/activity_json.cc
     json/cluster_json.cc
+    json/doctor_json.cc
     json/json_text.cc
     json/locks_json.cc
     json/trees_json.cc

@@ -7,6 +7,7 @@ cairn_executable(cairn
     cmd_clone.cc
     cmd_cluster.cc
     cmd_completion.cc
+    cmd_doctor.cc
     cmd_export.cc
     cmd_fsck.cc
     cmd_goal.cc

@@ -26,6 +26,7 @@ int main(int argc, char** argv) {
   cairn::add_top_command(app, action);
   std::vector<std::string> traced;
   cairn::add_trace_command(app, action, traced);
+  cairn::add_doctor_command(app, action);
   cairn::add_ok_to_stop_command(app, action);
   cairn::add_info_command(app, action);
   cairn::add_clone_command(app, action);

@@ -1,0 +1,289 @@
+#include "fs/admin/doctor/cluster_checks.h"
+
+#include <algorithm>
+#include <fmt/core.h>
+#include <fmt/ranges.h>
+#include <map>
+#include <ranges>
+#include <set>
+
+#include "common/base/quantity.h"
+#include "common/tls/credentials.h"
+#include "fs/admin/cluster/health.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kCasesNamedMax = 3;
+constexpr Duration kRoundTripSlow = 5ms;
+constexpr Duration kClockOffsetMax = 2s;
+constexpr uint64_t kMasterSyncSlowUs = 20'000;        // a hard disk
+constexpr uint64_t kChunkserverSyncSlowUs = 100'000;  // an overloaded or failing one
+constexpr uint64_t kMountSilentMs = 6000;             // two renewals
+constexpr uint64_t kServerFilesMin = 16'384;
+
+using Reach = ProbedServer::Reach;
+using Cases = std::vector<std::string>;
+
+std::string text_of_error(const ProbedServer& server) {
+  return server.error->context.empty() ? server.error->message() : server.error->context;
+}
+
+std::string version_of(const std::string& program) {
+  return program.substr(program.rfind(' ') + 1);
+}
+
+class ClusterChecks {
+ public:
+  ClusterChecks(const Examination& examination, Diagnosis& diagnosis) : seen_(examination), diagnosis_(diagnosis) {
+    std::set<std::string> machines;
+    for (const ProbedServer& server : seen_.servers) {
+      if (server.examined) machines.insert(server.examined->machine);
+    }
+    any_examined_ = !machines.empty();
+    one_machine_ = machines.size() == 1;
+  }
+
+  void run() {
+    diagnosis_.has_leader = seen_.status.leader.has_value();
+    check_health();
+    check_network();
+    check_certificates();
+    check_versions();
+    if (any_examined_) check_clocks();
+    if (any_examined_) check_disks();
+    if (seen_.status.leader) check_layout(*seen_.status.leader);
+  }
+
+ private:
+  void begin(const char* area) {
+    area_ = area;
+    diagnosis_.checked.emplace_back(area);
+  }
+  // One finding for all cases, so that a thousand servers do not hide the other findings.
+  void add(const char* check, bool problem, const Cases& cases, std::string remedy) {
+    if (cases.empty()) return;
+    std::string text = fmt::format("{}", fmt::join(cases | std::views::take(kCasesNamedMax), "; "));
+    if (cases.size() > kCasesNamedMax) text += fmt::format("; and {} more", cases.size() - kCasesNamedMax);
+    diagnosis_.findings.push_back({area_, check, problem, std::move(text), std::move(remedy)});
+  }
+
+  void check_health() {
+    begin("health");
+    const ClusterStatus& status = seen_.status;
+    const Health health = health_of(status);
+    if (!status.leader) add("no_leader", true, {status.leader.error().message()}, health.advice);
+    for (const std::string& warning : status.warnings)
+      add("status", true, {warning}, "'cairn status' shows the servers and chunks");
+    if (!status.leader) return;
+    Cases silent;
+    for (const SessionStatus& session : status.leader->sessions) {
+      if (session.mountpoint.empty() || session.idle_ms < kMountSilentMs) continue;
+      silent.push_back(fmt::format("the mount {}:{} has been silent for {}, and holds {} leases", session.host,
+                                   session.mountpoint, human_duration_ms(session.idle_ms),
+                                   session.shared_leases + session.exclusive_leases));
+    }
+    add("silent_mount", true, silent,
+        "other mounts wait for its files until its session ends: check whether its process is stopped or cut off");
+  }
+
+  void check_network() {
+    begin("network");
+    Cases unreached;
+    Cases mute;
+    Cases refused;
+    Cases large;
+    Cases far;
+    for (const ProbedServer& server : seen_.servers) {
+      const bool refuses = server.error && (server.error->code == ErrorCode::kUnauthorized ||
+                                            server.error->code == ErrorCode::kWrongCluster);
+      if (server.reach == Reach::kNone) {
+        unreached.push_back(fmt::format("{} cannot be reached from here ({})", server.name(), text_of_error(server)));
+      } else if (server.reach == Reach::kConnection && refuses) {
+        refused.push_back(fmt::format("{} refuses this command ({})", server.name(), text_of_error(server)));
+      } else if (server.reach == Reach::kConnection && !server.works) {
+        mute.push_back(server.name() + " accepts connections, but does not answer");
+      } else if (server.reach != Reach::kAll) {
+        large.push_back("large messages to " + server.name() + " are lost, but small ones arrive");
+      } else if (server.round_trip > kRoundTripSlow) {
+        far.push_back(fmt::format("a round trip to {} takes {}", server.name(),
+                                  human_duration_us(to_microseconds(server.round_trip))));
+      }
+    }
+    add("unreachable", true, unreached,
+        "check that it runs, that its name resolves here, and that no firewall blocks its port");
+    add("refused", true, refused, "check the certificates and the clocks of both machines");
+    add("no_answer", true, mute, "check whether its process is stopped, and the MTU of the links to it");
+    add("large_messages", true, large,
+        "a link on the way drops full packets: use the same MTU on all links ('ip link'), or lower it on the two "
+        "machines");
+    add("round_trip", false, far,
+        "each call that needs a server takes at least this long; a disk cache (-o cache_dir) helps readers");
+  }
+
+  // Compares with the median, so that the finding names the clock that is wrong.
+  void check_clocks() {
+    begin("clocks");
+    std::vector<Duration> offsets{Duration::zero()};
+    for (const ProbedServer& server : seen_.servers) {
+      if (server.examined) offsets.push_back(server.clock_ahead);
+    }
+    std::ranges::sort(offsets);
+    const Duration usual = offsets[offsets.size() / 2];
+    Cases wrong;
+    const auto compare = [&](const std::string& whose, Duration ahead, Duration error) {
+      const Duration offset = std::chrono::abs(ahead - usual);
+      if (offset <= kClockOffsetMax + error) return;
+      wrong.push_back(fmt::format("the clock of {} is {} {} the others", whose,
+                                  human_duration_ms(to_microseconds(offset + 500ms) / 1000),
+                                  ahead > usual ? "ahead of" : "behind"));
+    };
+    Duration error_max{};
+    for (const ProbedServer& server : seen_.servers)
+      error_max = std::max(error_max, server.clock_error);
+    compare("this machine", Duration::zero(), error_max);
+    for (const ProbedServer& server : seen_.servers) {
+      if (server.examined) compare(server.name(), server.clock_ahead, error_max + server.clock_error);
+    }
+    add("clock", true, wrong,
+        "synchronize it ('timedatectl set-ntp true'): certificates, file times and schedules depend on it");
+  }
+
+  // The status warns about the certificate of this command.
+  void check_certificates() {
+    begin("certificates");
+    Cases expiring;
+    Cases unexamined;
+    for (const ProbedServer& server : seen_.servers) {
+      const WallTime expires{server.examined ? server.examined->certificate_expires : 0};
+      if (expires.ns != 0 && Duration(expires.ns - seen_.now.ns) < Credentials::kWarnBefore)
+        expiring.push_back(fmt::format("the certificate of {} expires on {}", server.name(), date_of(expires)));
+      if (server.reach == Reach::kAll && server.error && server.error->code == ErrorCode::kUnauthorized)
+        unexamined = {"the clocks, certificates and disks of the servers were not checked"};
+    }
+    add("expiry", true, expiring,
+        "issue a new one with 'cairn cluster issue', and replace the files; no restart is needed");
+    add("not_administrator", false, unexamined, "run this command with an administrator's certificate");
+  }
+
+  void check_versions() {
+    begin("versions");
+    std::map<std::string, std::string> examples{{version_of(seen_.program), "this command"}};
+    Cases unexamined;
+    for (const ProbedServer& server : seen_.servers) {
+      if (!server.program.empty()) examples.emplace(version_of(server.program), server.name());
+      if (server.error && server.error->code == ErrorCode::kNotSupported)
+        unexamined.push_back("the clock and disks of " + server.name() + " are not reported");
+    }
+    for (const SessionStatus& session :
+         seen_.status.leader ? seen_.status.leader->sessions : std::vector<SessionStatus>()) {
+      if (!session.mountpoint.empty())
+        examples.emplace(version_of(session.program), session.host + ":" + session.mountpoint);
+    }
+    Cases versions;
+    for (const auto& [version, example] : examples)
+      versions.push_back(fmt::format("{} runs {}", example, version));
+    if (versions.size() > 1)
+      add("mixed_versions", false, versions, "finish the upgrade: masters first, then chunkservers and mounts");
+    add("not_reported", false, unexamined, "upgrade it to 0.4.0 or later");
+  }
+
+  void check_disks() {
+    begin("disks");
+    Cases failing;
+    Cases slow_masters;
+    Cases slow;
+    Cases system;
+    Cases shared;
+    Cases few_files;
+    std::map<std::pair<std::string, std::string>, const ProbedServer*> users;  // by machine and device
+    for (const ProbedServer& server : seen_.servers) {
+      if (!server.examined) continue;
+      if (server.error)
+        failing.push_back(fmt::format("{} did not finish its syncs ({})", server.name(), text_of_error(server)));
+      if (!server.error && server.examined->files_max < kServerFilesMin)
+        few_files.push_back(fmt::format("{} may open only {} files", server.name(), server.examined->files_max));
+      for (const ExaminedDisk& disk : server.examined->disks) {
+        const std::string where = disk.folder + " of " + server.name();
+        if (!disk.error.empty()) failing.push_back(fmt::format("{} cannot be written ({})", where, disk.error));
+        if (disk.sync_us > (server.is_master ? kMasterSyncSlowUs : kChunkserverSyncSlowUs))
+          (server.is_master ? slow_masters : slow)
+              .push_back(fmt::format("a sync in {} takes {}", where, human_duration_us(disk.sync_us)));
+        if (server.is_master || disk.device.empty()) continue;
+        if (disk.system) system.push_back(where + " is on the system disk");
+        const ProbedServer* first = users.try_emplace({server.examined->machine, disk.device}, &server).first->second;
+        if (first != &server)
+          shared.push_back(fmt::format("{} and {} share {}", first->name(), server.name(), disk.device));
+      }
+    }
+    add("failing_disk", true, failing, "look for errors in 'dmesg' and 'smartctl -a'; drain and replace the disk");
+    add("slow_master_disk", true, slow_masters,
+        "changes of names and each fsync wait for it: move the master to an SSD of its own");
+    add("slow_disk", true, slow,
+        "find other users of the disk ('iostat -x 1'); if it has none, drain it with 'cairn server drain'");
+    add("system_disk", false, system,
+        "give the data its own disk: a full one would also stop the machine's other services");
+    add("shared_disk", !one_machine_, shared,
+        "one failure can destroy several replicas: give each chunkserver its own disks");
+    add("server_open_files", false, few_files, "each mount needs up to 9 connections: raise LimitNOFILE");
+  }
+
+  // The failure domain of a server, or else its machine. Masters have the domain of a chunkserver beside them.
+  std::string place_of(const ProbedServer& server) const {
+    if (!server.domain.empty()) return server.domain;
+    if (!server.examined) return server.address;
+    for (const ProbedServer& other : seen_.servers) {
+      if (server.is_master && !other.domain.empty() && other.examined &&
+          other.examined->machine == server.examined->machine)
+        return other.domain;
+    }
+    return server.examined->machine;
+  }
+
+  void check_layout(const StatusReply& status) {
+    begin("layout");
+    std::set<std::string> master_places;
+    std::set<std::string> data_places;
+    for (const ProbedServer& server : seen_.servers)
+      (server.is_master ? master_places : data_places).insert(place_of(server));
+    const size_t voters = seen_.status.group.voters();
+    if (one_machine_)
+      add("one_machine", false, {"all servers run on one machine"},
+          "that is enough for a trial; 'cairn join' adds machines");
+    if (voters < 3) {
+      add("few_masters", !one_machine_,
+          {voters == 1 ? "the only master can stop the cluster" : "each of the two masters can stop the cluster"},
+          "run three: 'cairn master add', or 'cairn local up --masters 3'");
+    } else if (!one_machine_ && master_places.size() < 3) {
+      add("masters_together", true,
+          {fmt::format("the masters are in only {} of the three failure domains that they need", master_places.size())},
+          "put each on its own machine, in its own rack if you have several");
+    }
+    const auto copies = static_cast<size_t>(status.default_goal.copies());
+    if (!one_machine_ && data_places.size() < copies) {
+      add("goal", true,
+          {fmt::format("the goal {} needs as many failure domains, but the chunkservers that are up have {}", copies,
+                       data_places.size())},
+          "some replicas fail together: add machines, or correct chunkserver.domain");
+    }
+    if (!status.backup_trouble.empty()) {
+      add("backup", true, {"the chunkservers have no recent backup of the metadata: " + status.backup_trouble},
+          "'cairn rescue' needs one; meanwhile use 'cairn metadata export'");
+    }
+  }
+
+  const Examination& seen_;
+  Diagnosis& diagnosis_;
+  std::string area_;
+  bool any_examined_ = false;
+  bool one_machine_ = false;  // as in a local cluster, whose layout is not meant to survive anything
+};
+
+}  // namespace
+
+void check_examination(const Examination& examination, Diagnosis& diagnosis) {
+  ClusterChecks(examination, diagnosis).run();
+}
+
+}  // namespace cairn

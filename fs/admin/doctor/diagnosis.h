@@ -1,0 +1,32 @@
+// The findings of `cairn doctor`.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace cairn {
+
+// In the order of the output.
+inline constexpr auto kDoctorAreas = std::to_array<std::string_view>(
+    {"machine", "health", "network", "clocks", "certificates", "versions", "disks", "layout"});
+
+struct DoctorFinding {
+  std::string area;
+  std::string check;     // a stable name for scripts, such as "large_messages"
+  bool problem = false;  // false: only a note
+  std::string text;
+  std::string remedy;
+};
+
+struct Diagnosis {
+  std::vector<DoctorFinding> findings;
+  std::vector<std::string> checked;  // areas
+  bool has_leader = true;
+
+  bool has_problem() const { return std::ranges::any_of(findings, &DoctorFinding::problem); }
+};
+
+}  // namespace cairn

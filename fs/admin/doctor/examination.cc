@@ -1,0 +1,121 @@
+#include "fs/admin/doctor/examination.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/version.h"
+#include "common/rpc/rpc_typed.h"
+#include "common/runtime/sync.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kProbesAtOnce = 32;
+constexpr int kPings = 3;
+constexpr Duration kPingLimit = 3s;
+constexpr Duration kDiskProbeLimit = 20s;
+constexpr size_t kLargePingBytes = 64 * kKiB;  // many packets, but only 0.1 s at 10 Mbit/s
+constexpr uint64_t kMasterSilentMs = 3000;
+
+Task<Result<void>> ping(World& world, RpcClient& client, size_t bytes) {
+  RpcMessage message;
+  if (bytes > 0) message.payload.push_back(Buffer::zeros(bytes));
+  const Result<RpcMessage> answer =
+      co_await client.call(kPingMethod, std::move(message), {.deadline = world.clock().now() + kPingLimit});
+  co_return answer ? Result<void>() : answer.error();
+}
+
+Task<Result<void>> probe_network(World& world, RpcClient& client, ProbedServer& server) {
+  server.round_trip = Duration::max();
+  for (int i = 0; i < kPings; ++i) {
+    const TimePoint began = world.clock().now();
+    const Result<void> answered = co_await ping(world, client, 0);
+    if (!answered) {
+      const auto stream = co_await world.plain_transport().connect(client.address(), world.clock().now() + kPingLimit);
+      if (stream) server.reach = ProbedServer::Reach::kConnection;
+      co_return answered;
+    }
+    server.round_trip = std::min(server.round_trip, world.clock().now() - began);
+  }
+  const Result<void> large = co_await ping(world, client, kLargePingBytes);
+  server.reach = large ? ProbedServer::Reach::kAll : ProbedServer::Reach::kSmall;
+  co_return large;
+}
+
+Task<Result<void>> probe_machine(World& world, RpcClient& client, ProbedServer& server) {
+  const WallTime asked = world.clock().wall();
+  auto quick = co_await typed_call(client, ExamineRequest{}, {.deadline = world.clock().now() + kPingLimit});
+  if (!quick) co_return quick.error();
+  server.clock_error = Duration(world.clock().wall().ns - asked.ns) / 2;
+  server.clock_ahead = Duration(quick->reply.now - asked.ns) - server.clock_error;
+  server.examined = std::move(quick->reply);
+  auto whole =
+      co_await typed_call(client, ExamineRequest{.disks = true}, {.deadline = world.clock().now() + kDiskProbeLimit});
+  if (!whole) co_return whole.error();
+  server.examined = std::move(whole->reply);
+  co_return Result<void>();
+}
+
+struct Probing {
+  std::vector<ProbedServer>& servers;
+  ProgressLine& progress;
+  size_t next = 0;
+  size_t done = 0;
+};
+
+Task<void> probe_next_servers(World& world, Probing& probing) {
+  while (probing.next < probing.servers.size()) {
+    ProbedServer& server = probing.servers[probing.next++];
+    const Result<Address> address = parse_address(server.address);
+    Result<void> probed = address ? Result<void>() : address.error();
+    if (address) {
+      // Without pings of its own, which would hide what kind of message is lost.
+      RpcClient client(world, *address,
+                       {.hello = {.program = "cairn"}, .connect_timeout = kPingLimit, .keep_alive = {}});
+      probed = co_await probe_network(world, client, server);
+      if (probed) probed = co_await probe_machine(world, client, server);
+      co_await client.stop();
+    }
+    if (!probed) server.error = probed.error();
+    probing.progress.update({.what = "examining servers", .done = ++probing.done, .total = probing.servers.size()});
+  }
+}
+
+std::vector<ProbedServer> servers_to_probe(const ClusterStatus& status) {
+  std::vector<ProbedServer> servers;
+  for (const SeenMaster& master : status.group.masters) {
+    const bool heard = master.member && master.member->silent_ms < kMasterSilentMs && status.group.leader;
+    servers.push_back({.is_master = true,
+                       .address = master.address,
+                       .program = master.says ? master.says->program : "",
+                       .works = heard || master.says});
+  }
+  if (!status.leader) return servers;
+  for (const ServerStatus& server : status.leader->servers) {
+    if (!server.alive) continue;  // the status has a warning
+    servers.push_back(
+        {.address = short_address(server.address), .domain = server.domain, .program = server.program, .works = true});
+  }
+  return servers;
+}
+
+}  // namespace
+
+Task<Examination> examine_cluster(RealWorld& world, std::vector<Address> masters, ShowProgress show) {
+  ClusterStatus status = co_await cluster_status(world, std::move(masters), true);
+  std::vector<ProbedServer> servers = servers_to_probe(status);
+  ProgressLine progress(std::move(show));
+  progress.update({.what = "examining servers", .total = servers.size()});
+  Probing probing{.servers = servers, .progress = progress};
+  TaskGroup tasks(world.executor(), world.clock());
+  for (size_t i = 0; i < kProbesAtOnce; ++i)
+    tasks.spawn(probe_next_servers(world, probing));
+  co_await tasks.stop();
+  co_return Examination{.status = std::move(status),
+                        .servers = std::move(servers),
+                        .now = world.clock().wall(),
+                        .program = "cairn " + std::string(version())};
+}
+
+}  // namespace cairn

@@ -1,0 +1,43 @@
+// Contacts every server of a cluster from this machine, and collects the facts that cluster_checks.h judges.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "fs/admin/cluster/status.h"
+#include "fs/admin/progress.h"
+
+namespace cairn {
+
+struct ProbedServer {
+  enum class Reach : uint8_t {
+    kNone,        // see `error`
+    kConnection,  // it accepts connections, but does not answer
+    kSmall,       // small messages arrive, but large ones do not
+    kAll,
+  };
+  bool is_master = false;
+  std::string address;
+  std::string domain;
+  std::string program;
+  bool works = false;  // according to the leader
+  Reach reach = Reach::kNone;
+  std::optional<Error> error;  // why it was not reached, or not examined
+  Duration round_trip{};
+  std::optional<ExamineReply> examined;
+  Duration clock_ahead{};  // of this machine's clock
+  Duration clock_error{};  // of that measurement
+
+  std::string name() const { return (is_master ? "master " : "chunkserver ") + address; }
+};
+
+struct Examination {
+  ClusterStatus status;
+  std::vector<ProbedServer> servers;
+  WallTime now;
+  std::string program;  // this command, with its version
+};
+Task<Examination> examine_cluster(RealWorld& world, std::vector<Address> masters, ShowProgress show);
+
+}  // namespace cairn

@@ -1,0 +1,30 @@
+// Measures large files, small files and fsync in a directory of a mount. A trace of its own calls shows what limits
+// each. Blocking.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/base/wait.h"
+#include "common/runtime/clock.h"
+#include "fs/admin/progress.h"
+
+namespace cairn {
+
+struct SpeedResult {
+  std::string name;  // for scripts, such as "large_write"
+  std::string unit;  // "MiB", "files" or "syncs"
+  double per_second = 0;
+  // Its time is that of all waits of this kind, and its names are those of the longest one.
+  Wait bottleneck;
+  double share = 0;  // of the time
+  std::string remedy;
+};
+
+// Removes its files at the end. Ends early with kInterrupted when `stop` returns true.
+Result<std::vector<SpeedResult>> measure_speed(const std::string& path, Duration time, const ShowProgress& show,
+                                               const std::function<bool()>& stop);
+
+}  // namespace cairn
