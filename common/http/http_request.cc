@@ -1,6 +1,9 @@
 #include "common/http/http_request.h"
 
 #include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <ranges>
 
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
@@ -23,7 +26,29 @@ std::variant<HttpRequest, HttpRefusal> parse_http_head(std::string_view head) {
   return HttpRequest{.method = parser.get().method_string(),
                      .path = std::string(target.substr(0, question)),
                      .query = std::string(target.substr(std::min(question + 1, target.size()))),
-                     .keep_alive = parser.keep_alive()};
+                     .keep_alive = parser.keep_alive(),
+                     .host = parser.get()[http::field::host],
+                     .origin = parser.get()[http::field::origin],
+                     .authorization = parser.get()[http::field::authorization]};
+}
+
+std::string query_value(std::string_view query, std::string_view name) {
+  for (const auto part : std::views::split(query, '&')) {
+    const std::string_view pair(part);
+    if (!pair.starts_with(name) || !pair.substr(name.size()).starts_with('=')) continue;
+    std::string value;
+    for (size_t i = name.size() + 1; i < pair.size(); ++i) {
+      const std::string_view digits = pair.substr(i + 1, 2);
+      uint8_t byte = 0;
+      const bool escaped = pair[i] == '%' && digits.size() == 2 &&
+                           std::from_chars(digits.begin(), digits.end(), byte, 16).ptr == digits.end();
+      const char plain = pair[i] == '+' ? ' ' : pair[i];
+      value += escaped ? static_cast<char>(byte) : plain;
+      if (escaped) i += 2;
+    }
+    return value;
+  }
+  return {};
 }
 
 std::string_view http_reason(int status) {

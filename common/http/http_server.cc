@@ -20,8 +20,8 @@ HttpResponse plain(int status) {
 std::string head_of(const HttpResponse& response, bool keep_alive) {
   return fmt::format(
       "HTTP/1.1 {} {}\r\nContent-Type: {}\r\nContent-Length: {}\r\nCache-Control: no-store\r\n"
-      "X-Content-Type-Options: nosniff\r\n{}Connection: {}\r\n\r\n",
-      response.status, http_reason(response.status), response.content_type, response.body.size(),
+      "X-Content-Type-Options: nosniff\r\n{}{}Connection: {}\r\n\r\n",
+      response.status, http_reason(response.status), response.content_type, response.body.size(), response.headers,
       response.status == 405 ? "Allow: GET, HEAD\r\n" : "", keep_alive ? "keep-alive" : "close");
 }
 
@@ -127,6 +127,13 @@ Task<HttpResponse> HttpServer::answer(Stream* stream, HttpRequest request) {
     co_return response;
   }
   auto handler = handlers_.find(request.path);
+  if (handler == handlers_.end() && rest_) {
+    request.peer = stream->peer();
+    streams_[stream] = true;
+    HttpResponse response = co_await rest_(std::move(request));
+    streams_[stream] = false;
+    co_return response;
+  }
   if (handler == handlers_.end()) {
     co_return HttpResponse{
         .status = 404, .body = fmt::format("404 Not Found. Pages: {}\n", fmt::join(std::views::keys(handlers_), " "))};

@@ -1,5 +1,6 @@
-// HttpServer serves the monitoring pages of all programs (/metrics, /health), and a mount's control socket. Requests
-// have no bodies. Requests, connections and times are limited, so that slow clients and invalid input cost little.
+// HttpServer serves the monitoring pages of all programs (/metrics, /health), a mount's control socket and the
+// dashboard. Requests have no bodies. Requests, connections and times are limited, so that slow clients and invalid
+// input cost little.
 //
 //   HttpServer server(world.executor(), world.clock(), world.transport());
 //   server.handle("/metrics", metrics_page(world.metrics()));
@@ -30,8 +31,10 @@ struct HttpResponse {
   int status = 200;
   std::string content_type = "text/plain; charset=utf-8";
   std::string body;
+  std::string headers = {};  // further ones; each ends with "\r\n"
 };
 using HttpHandler = std::function<HttpResponse(const HttpRequest&)>;
+using HttpSite = std::function<Task<HttpResponse>(HttpRequest)>;
 using HttpAction = std::function<Task<HttpResponse>()>;
 
 struct HttpServerOptions {
@@ -48,6 +51,8 @@ class HttpServer {
   void handle(std::string path, HttpHandler handler) { handlers_[std::move(path)] = std::move(handler); }
   // Adds an action for any method. It may take long: it has no time limit, and stop() waits for its answer.
   void handle_action(std::string path, HttpAction action) { actions_[std::move(path)] = std::move(action); }
+  // Answers all other requests, with any method. It may take long, like an action.
+  void handle_rest(HttpSite site) { rest_ = std::move(site); }
   // Starts serving at this address, and stops listening at the previous one. kBusy if the address is in use.
   Result<void> listen(const Address& address);
   // The address that it listens on, with the actual port.
@@ -66,6 +71,7 @@ class HttpServer {
   const HttpServerOptions options_;
   std::map<std::string, HttpHandler> handlers_;
   std::map<std::string, HttpAction> actions_;
+  HttpSite rest_;
   std::shared_ptr<Listener> listener_;  // shared with accept_connections()
   std::map<Stream*, bool> streams_;     // open connections, owned by their serve(); true while an action runs
   TaskGroup tasks_;

@@ -9,5 +9,6 @@ cairn_library(tls
     tls_session.cc
     tls_settings.cc
     tls_transport.cc
+    web_transport.cc
   DEPS cairn::base cairn::runtime
   PRIVATE_DEPS OpenSSL::SSL OpenSSL::Crypto)

@@ -1,0 +1,17 @@
+// TLS for browsers: only the server has a certificate, which need not come from the cluster's authority. Loop thread
+// only.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "common/runtime/transport.h"
+
+namespace cairn {
+
+// The result can only listen, and a stream allows one read or one write at a time. `plain` must outlive it. The files
+// are PEM, and `certificate` may be followed by its chain. Errors name the file.
+Result<std::unique_ptr<Transport>> make_web_transport(Transport& plain, const std::string& certificate,
+                                                      const std::string& key);
+
+}  // namespace cairn
