@@ -7,6 +7,7 @@ cairn_executable(cairn
     cmd_clone.cc
     cmd_cluster.cc
     cmd_completion.cc
+    cmd_dashboard.cc
     cmd_doctor.cc
     cmd_export.cc
     cmd_fsck.cc
@@ -37,4 +38,4 @@ cairn_executable(cairn
     output.cc
     trace_output.cc
     usage.cc
-  DEPS cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::dashboard cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -58,9 +58,10 @@ MAY_INCLUDE = {
     "fs/mount": ["common/*", "fs/client", "fs/fuse"],
     # `cairn fsck` checks the records itself.
     "fs/admin": ["common/*", "fs/client", "fs/fuse", "fs/mount", "master/check", "master/core/command_codec.h"],
+    "fs/dashboard": ["common/base", "common/http", "common/runtime", "common/tls", "fs/admin"],
     # The command line talks to no server. `cairn mount` belongs to it.
     "fs/cli": ["common/base", "common/dump", PLAIN_TYPES, "common/runtime", "common/tls", "fs/admin", "fs/mount",
-               "fs/fuse/kernel_mount.h"],
+               "fs/dashboard/dashboard.h", "fs/fuse/kernel_mount.h"],
     "fs": ["common/*", "fs/*"],
     "tests": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/*"],
     "bench": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/support",

@@ -46,6 +46,16 @@ std::string_view state_name(const ServerStatus& server) {
   return server.space.stores_failed > 0 ? "disk_failed" : "up";
 }
 
+RawSpace raw_space_of(const StatusReply& status) {
+  RawSpace space;
+  for (const ServerStatus& server : status.servers) {
+    if (!server.alive) continue;
+    space.total_bytes += server.space.total_bytes;
+    space.free_bytes += std::min(server.space.free_bytes, server.space.total_bytes);
+  }
+  return space;
+}
+
 std::optional<uint64_t> repair_left_ms(const RepairStatus& repair) {
   const uint64_t left = repair.last_copies + repair.under_goal + repair.misplaced + repair.running;
   if (left == 0 || repair.chunks_per_minute == 0) return std::nullopt;

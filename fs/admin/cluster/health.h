@@ -19,6 +19,12 @@ Health health_of(const ClusterStatus& status);
 
 // "up", "down", "maintenance", "draining", "emptied", or "disk_failed".
 std::string_view state_name(const ServerStatus& server);
+// Of the disks of the chunkservers that are up, so each replica counts.
+struct RawSpace {
+  uint64_t total_bytes = 0;
+  uint64_t free_bytes = 0;
+};
+RawSpace raw_space_of(const StatusReply& status);
 // None if nothing is being copied.
 std::optional<uint64_t> repair_left_ms(const RepairStatus& repair);
 

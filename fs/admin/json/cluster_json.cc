@@ -18,14 +18,8 @@ std::string domain_or_host(const ServerStatus& server) {
   return address && address->kind == Address::Kind::kTcp ? address->host_or_path : "";
 }
 
-// Of the disks of the chunkservers that are up, so each replica counts.
 boost::json::object space_json(const StatusReply& status) {
-  uint64_t total = 0;
-  uint64_t free = 0;
-  for (const ServerStatus& server : status.servers) {
-    total += server.alive ? server.space.total_bytes : 0;
-    free += server.alive ? server.space.free_bytes : 0;
-  }
+  const auto [total, free] = raw_space_of(status);
   return {{"total_bytes", total},
           {"free_bytes", free},
           {"full_in_ms", status.full_in_ms != 0 ? boost::json::value(status.full_in_ms) : nullptr}};

@@ -1,0 +1,103 @@
+#include "fs/dashboard/dashboard.h"
+
+#include <array>
+#include <climits>
+#include <cstdlib>
+#include <fmt/core.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utility>
+
+#include "common/runtime/notify_ready.h"
+#include "common/tls/tls_transport.h"
+#include "common/tls/web_transport.h"
+#include "fs/admin/cluster/masters.h"
+#include "fs/dashboard/cluster_pages.h"
+#include "fs/dashboard/history_sampler.h"
+#include "fs/dashboard/site.h"
+#include "fs/dashboard/tree_pages.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kTreeThreads = 4;
+
+std::string default_dashboard_folder() {
+  if (::geteuid() == 0) return "/var/lib/cairn-dashboard";
+  const char* home = std::getenv("HOME");
+  return std::string(home ? home : ".") + "/.local/state/cairn/dashboard";
+}
+
+Result<void> make_private_folder(Disk& disk, const std::string& folder) {
+  Result<void> made = disk.make_folder(folder);
+  struct stat found{};
+  if (made && ::stat(folder.c_str(), &found) != 0) made = errno_error(folder);
+  if (!made || (found.st_uid == ::geteuid() && (found.st_mode & (S_IWGRP | S_IWOTH)) == 0)) return made;
+  return Error(ErrorCode::kPermission, "other users can change " + folder + ": give --state a directory of your own");
+}
+
+// The token follows the '#', so browsers do not send it with the request for the page.
+std::string link_to(Address address, bool secure, const std::string& token) {
+  if (token.empty()) return {};
+  if (address.host_or_path == "0.0.0.0" || address.host_or_path == "::") {
+    std::array<char, HOST_NAME_MAX + 1> name{};
+    if (::gethostname(name.data(), HOST_NAME_MAX) == 0) address.host_or_path = name.data();
+  }
+  return fmt::format("{}://{}/#token={}", secure ? "https" : "http", short_address(to_string(address)), token);
+}
+
+Task<PageAnswer> history_page(const HistorySampler& history, std::string query) {
+  co_return history.json(query_value(query, "range"));
+}
+
+}  // namespace
+
+Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
+                            std::function<void(const DashboardLinks&)> ready) {
+  const bool secure = !options.certificate.empty();
+  if (!secure && !stays_on_this_machine(options.listen)) {
+    co_return Error(ErrorCode::kInvalid,
+                    "on " + short_address(to_string(options.listen)) +
+                        ", others could read the token: add --tls-cert and --tls-key, or use 'ssh -L'");
+  }
+  Result<std::unique_ptr<Transport>> web = std::unique_ptr<Transport>();
+  if (secure) web = make_web_transport(world.plain_transport(), options.certificate, options.key);
+  if (!web) co_return web.error();
+  if (const auto secured = use_client_tls(world, options.masters); !secured) co_return secured.error();
+  const std::string folder = options.folder.empty() ? default_dashboard_folder() : options.folder;
+  const mode_t mask = ::umask(S_IRWXG | S_IRWXO);
+  if (const Result<void> made = make_private_folder(world.disk(), folder); !made) co_return made.error();
+  const Result<PageAccess> access = PageAccess::load(world, folder + "/tokens", options.read_only);
+  if (!access) co_return access.error();
+
+  HttpServer server(world.executor(), world.clock(), secure ? **web : world.plain_transport());
+  if (Result<void> listening = server.listen(options.listen); !listening) {
+    if (listening.code() == ErrorCode::kBusy) listening.error().context += "; choose another port with --listen";
+    co_return listening.error();
+  }
+  const DashboardLinks links{.change = link_to(server.address(), secure, access->change_token()),
+                             .view = link_to(server.address(), secure, access->view_token())};
+  const std::string lines = (links.change.empty() ? "" : links.change + "\n") + links.view + "\n";
+  if (const Result<void> written = write_file(world.disk(), folder + "/links", lines); !written) {
+    co_await server.stop();
+    co_return written.error();
+  }
+  ::umask(mask);
+
+  HistorySampler history(world, options.masters, folder);
+  const std::unique_ptr<BlockingPool> pool = world.make_pool("trees", kTreeThreads);
+  ApiPages pages;
+  add_cluster_pages(pages, world, options.masters);
+  add_tree_pages(pages, *pool, options.masters, options.mountpoint);
+  pages["history"] = {.kind = ApiPage::Kind::kQuery,
+                      .answer = [&history](std::string query) { return history_page(history, std::move(query)); }};
+  Site site(world, *access, std::move(pages));
+  server.handle_rest([&site](HttpRequest request) { return site.answer(std::move(request)); });
+  ready(links);
+  notify_ready();
+  (void)co_await world.next_signal();
+  std::_Exit(0);
+}
+
+}  // namespace cairn

@@ -1,0 +1,62 @@
+// The overview: health, space, repair, and charts.
+import { chart } from "./chart.js";
+import { bar, card, choice, h, loaded } from "./dom.js";
+import { bytes, count, counted, duration, microseconds, rate, shortAddress } from "./format.js";
+
+let range = "hour";
+
+function healthBanner({ health, warnings }) {
+  return h("section", { class: `banner ${health.level}` }, h("h1", {}, health.summary), health.advice && h("p", {}, health.advice),
+    warnings.length > 0 && h("ul", {}, warnings.map((warning) => h("li", {}, shortAddress(warning)))));
+}
+
+function figure(label, value, ...details) {
+  return h("div", { class: "card figure" }, h("h2", {}, label), h("div", { class: "value" }, value), details);
+}
+
+function repairFigure({ repair, chunks }) {
+  const left = repair.last_copies + repair.under_goal + repair.misplaced + repair.running;
+  const lacking = chunks.reachable.under_goal;
+  if (left === 0) {
+    return figure("Chunks", count(chunks.total), h("p", {}, lacking > 0 ? `${count(lacking)} lack a copy` : "all have their copies"));
+  }
+  const speed = repair.left_ms === null ? "waiting" : `${rate(repair.bytes_per_second)}, about ${duration(repair.left_ms)} left`;
+  return figure(repair.balancing ? "Rebalancing" : "Repair", `${counted(left, "chunk")}${repair.more ? "+" : ""}`,
+    bar(Math.max(chunks.total - left, 0), chunks.total, "repair"), h("p", {}, speed));
+}
+
+function figures(status) {
+  const { space, servers, masters } = status;
+  const used = space.total_bytes - space.free_bytes;
+  const outOf = (part, all) => [count(part), h("small", {}, ` of ${count(all)} up`)];
+  return h("div", { class: "figures" },
+    figure("Space", [bytes(space.free_bytes), h("small", {}, " free")], bar(used, space.total_bytes, "used space"),
+      h("p", {}, space.full_in_ms === null ? `of ${bytes(space.total_bytes)} for all replicas` : `full in about ${duration(space.full_in_ms)}`)),
+    figure("Chunkservers", outOf(servers.filter((server) => server.alive).length, servers.length),
+      h("p", {}, `${masters.filter((master) => master.answers).length} of ${counted(masters.length, "master")} up`)),
+    figure("Files", count(status.inodes), h("p", {}, `on ${counted(status.sessions.filter((one) => one.mountpoint).length, "mount")}`)),
+    repairFigure(status));
+}
+
+function charts(history) {
+  const calls = history.calls_per_second;
+  const latency = history.wait_us_per_second.map((wait, i) => calls[i] ? wait / calls[i] : null);
+  const one = (values) => [{ label: "", values }];
+  return h("div", { class: "charts" },
+    chart({ title: "Throughput", history, format: rate, base: 1024,
+      series: [{ label: "read", values: history.read_bytes_per_second }, { label: "written", values: history.written_bytes_per_second }] }),
+    chart({ title: "Calls per second", history, format: count, series: one(calls) }),
+    chart({ title: "Mean time of a call", history, format: microseconds, series: one(latency) }),
+    chart({ title: "Used space", history, format: bytes, base: 1024, series: one(history.used_bytes) }));
+}
+
+export const overview = {
+  needs: () => ({ history: { range } }),
+  show({ status, history }, page) {
+    const ranges = choice("Time range", ["hour", "day", "month"], range, (chosen) => {
+      range = chosen;
+      page.refresh();
+    });
+    return [healthBanner(status), h("div", {}, !status.error && figures(status)), card("History", ranges, loaded(history, charts))];
+  },
+};

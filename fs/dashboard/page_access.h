@@ -1,0 +1,32 @@
+// PageAccess decides who may use the dashboard (docs/decisions/032-dashboard.md). Its two tokens are in a file, so that
+// links stay valid when the dashboard restarts.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "common/base/result.h"
+#include "common/http/http_request.h"
+#include "common/runtime/world.h"
+
+namespace cairn {
+
+class PageAccess {
+ public:
+  enum class Right : uint8_t { kNone, kView, kChange };
+
+  // Creates the file if it does not exist. `read_only`: only the token for viewing is valid. Blocking.
+  static Result<PageAccess> load(World& world, const std::string& path, bool read_only);
+
+  // Requests from the page of another site have no right, whatever their token.
+  Right right_of(const HttpRequest& request) const;
+  const std::string& view_token() const { return view_token_; }
+  // Empty if the dashboard is read-only.
+  const std::string& change_token() const { return change_token_; }
+
+ private:
+  std::string view_token_;
+  std::string change_token_;
+};
+
+}  // namespace cairn
