@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "common/runtime/brief_address.h"
 #include "common/runtime/scoped_timer.h"
 
 namespace cairn {
@@ -52,7 +53,7 @@ void ClientCore::name_server(std::string_view program) {
   constexpr std::string_view kPrefix = "cairn-";
   if (program.starts_with(kPrefix)) program.remove_prefix(kPrefix.size());
   name_ = std::make_shared<std::string>(
-      fmt::format("{} {}", program.substr(0, program.find(' ')), short_address(to_string(address_))));
+      fmt::format("{} {}", program.substr(0, program.find(' ')), brief_address(to_string(address_))));
 }
 
 void ClientCore::submit(PendingCall& call) {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "common/activity/load.h"
-#include "common/runtime/transport.h"
+#include "common/runtime/brief_address.h"
 
 namespace cairn {
 
@@ -89,7 +89,7 @@ class RowSum {
 
 void add_servers(ActivityReply& reply, const std::vector<ServerStatus>& servers) {
   for (const ServerStatus& server : servers) {
-    LoadRow sum{.name = limited(short_address(server.address)), .reported = false};
+    LoadRow sum{.name = limited(brief_address(server.address)), .reported = false};
     for (const DiskReport& disk : server.space.disks) {
       const bool reported = server.alive && disk.load;
       reply.disks.push_back({.name = limited(disk.folder),

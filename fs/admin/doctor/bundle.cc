@@ -7,6 +7,7 @@
 #include <fmt/core.h>
 #include <set>
 #include <spawn.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -26,6 +27,8 @@ namespace {
 
 constexpr size_t kBundledBytesMax = 2 * kMiB;  // of each file
 
+constexpr int64_t kBundledLogSeconds = int64_t{7} * 24 * 3600;  // mounts leave their logs behind
+
 using Documents = std::map<std::string, std::string>;
 
 void add_files(Documents& documents, const std::filesystem::path& folder, const std::string& as) {
@@ -33,8 +36,10 @@ void add_files(Documents& documents, const std::filesystem::path& folder, const 
   for (std::filesystem::directory_iterator it(folder, failed), end; !failed && it != end; it.increment(failed)) {
     const std::string ending = it->path().extension();
     const bool wanted = ending == ".toml" || ending == ".log" || ending == ".err" || ending == ".mount";
-    if (std::error_code ignored; wanted && it->is_regular_file(ignored))
-      documents[as + "/" + it->path().filename().string()] = file_end(it->path(), kBundledBytesMax);
+    struct stat found{};
+    if (!wanted || ::stat(it->path().c_str(), &found) != 0 || !S_ISREG(found.st_mode)) continue;
+    const bool old_log = ending == ".log" && (wall_time_now().ns / 1'000'000'000) - found.st_mtime > kBundledLogSeconds;
+    if (!old_log) documents[as + "/" + it->path().filename().string()] = file_end(it->path(), kBundledBytesMax);
   }
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "common/runtime/brief_address.h"
 #include "fs/admin/cluster/status.h"
 #include "fs/admin/progress.h"
 
@@ -29,7 +30,7 @@ struct ProbedServer {
   Duration clock_ahead{};  // of this machine's clock
   Duration clock_error{};  // of that measurement
 
-  std::string name() const { return (is_master ? "master " : "chunkserver ") + address; }
+  std::string name() const { return (is_master ? "master " : "chunkserver ") + brief_address(address); }
 };
 
 struct Examination {

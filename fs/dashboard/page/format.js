@@ -41,5 +41,5 @@ export function dateAndTime(time) {
 
 /** Local clusters have long paths as addresses. */
 export function shortAddress(address) {
-  return address.replace(/^tcp:/, "").replace(/unix:\S*\/([^/]+)\.sock/g, "$1");
+  return address.replace(/^tcp:/, "").replace(/(?:unix:\S*\/)?([\w-]+)\.sock\b/g, "$1");
 }
