@@ -267,7 +267,10 @@ Task<Error> ClientCore::receive(ConnectionPtr connection) {
                       fmt::format("a frame of kind {} from a server", static_cast<int>(header.kind)));
     }
     PendingCall* call = find(header.request_id);
-    if (!call) continue;  // it has ended
+    if (!call) {
+      note_late_answer(*frame);
+      continue;
+    }
     call->server_waits = take_waits(*frame);
     if (header.kind == FrameKind::kError) {
       finish(*call, named(decode_error(frame->message)));

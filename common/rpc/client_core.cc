@@ -13,6 +13,8 @@ namespace cairn {
 namespace {
 constexpr Duration kLinger = std::chrono::milliseconds(100);
 
+constexpr size_t kGivenUpMax = 64;
+
 uint32_t milliseconds_left(TimePoint deadline, TimePoint now) {
   if (deadline == kNever) return kNoDeadlineMs;
   auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - now).count();
@@ -209,6 +211,16 @@ void ClientCore::note_wait(PendingCall& call, TimePoint now) {
     event.reported = std::move(call.server_waits->encoded);
   }
   call.cause = world_.executor().causes().add(std::move(event));
+  if (call.server_waits) return;
+  if (given_up_.size() == kGivenUpMax) given_up_.pop_front();
+  given_up_.emplace_back(call.id, call.cause);
+}
+
+void ClientCore::note_late_answer(Frame& answer) {
+  const auto call = std::ranges::find(given_up_, answer.header.request_id, &std::pair<uint64_t, Causes::Id>::first);
+  if (call == given_up_.end() || !server_hello_->waits) return;
+  ServerWaits waits = take_waits(answer);
+  world_.executor().causes().answered_late(call->second, waits.time_us, std::move(waits.encoded));
 }
 
 void ClientCore::finish(PendingCall& call, Result<RpcMessage> result) {

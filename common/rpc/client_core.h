@@ -4,6 +4,7 @@
 #pragma once
 
 #include <coroutine>
+#include <deque>
 #include <functional>
 #include <list>
 #include <memory>
@@ -155,6 +156,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   void name_server(std::string_view program);
   // Makes the call an event of Causes.
   void note_wait(PendingCall& call, TimePoint now);
+  // Takes the server's waits from the answer to a call that has ended.
+  void note_late_answer(Frame& answer);
   // Stores the result. The waiting coroutine is resumed later, from the event loop.
   void finish(PendingCall& call, Result<RpcMessage> result);
   void leave(PendingCall& call);
@@ -166,7 +169,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
 
   World& world_;
   Address address_;
-  Causes::Name name_;  // of the server
+  Causes::Name name_;                                     // of the server
+  std::deque<std::pair<uint64_t, Causes::Id>> given_up_;  // the last calls that got no answer, and their events
   RpcClientOptions options_;
   RpcClientMetrics metrics_;
   std::unique_ptr<Random> random_;  // for trace ids: the world's generator may need a system call per number

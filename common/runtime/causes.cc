@@ -50,6 +50,14 @@ Causes::Id Causes::add(Event event) {
   return ++last_;
 }
 
+void Causes::answered_late(Id attempt, uint32_t remote_us, std::string reported) {
+  if (!find(attempt)) return;
+  Event& event = events_[(attempt - 1) % kEventsMax];
+  event.kind = WaitKind::kNetwork;
+  event.remote_us = remote_us;
+  event.reported = std::move(reported);
+}
+
 const Causes::Event* Causes::find(Id id) const {
   if (id == 0 || id > last_ || last_ - id >= kEventsMax) return nullptr;
   return &events_[(id - 1) % kEventsMax];

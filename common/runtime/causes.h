@@ -35,6 +35,8 @@ class Causes {
     std::string reported = {};  // kNetwork: the server's encode_waits()
   };
   Id add(Event event);
+  // The answer to an attempt that was given up (kNoAnswer) has arrived, and tells what the server has waited for.
+  void answered_late(Id attempt, uint32_t remote_us, std::string reported);
 
   Id current() const { return current_; }
   // The running code has also waited for this event.

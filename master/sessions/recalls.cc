@@ -96,6 +96,10 @@ Causes::Id Recalls::recall_ended(Causes::Name mount, TimePoint asked) const {
       {.begin = asked, .end = core_.world().clock().now(), .kind = WaitKind::kRecall, .name = std::move(mount)});
 }
 
+void Recalls::blame(SessionId session) const {
+  core_.world().executor().causes().follow(recall_ended(name_of(session), TimePoint()));
+}
+
 // ---------------------------------------------------------------- requests from clients
 
 Task<Result<TakeRecallsReply>> Recalls::take(TakeRecallsRequest request, TimePoint deadline) {
@@ -188,7 +192,11 @@ Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline) {
       if (!complete) complete = std::make_unique<Condition>(core_.world().executor());
       Result<void> waited = co_await complete->wait_until(core_.world().clock(), deadline);
       if (leadership != leadership_) co_return core_.not_leader();
-      if (!waited) co_return Error(ErrorCode::kOverload, "other mounts have not returned their leases yet");
+      if (waited) continue;
+      const auto silent = std::ranges::find_if(
+          asked, [this](const LeaseTable::Asked& one) { return table_.recalled(one.session, one.recall.inode); });
+      if (silent != asked.end()) blame(silent->session);
+      co_return Error(ErrorCode::kOverload, "other mounts have not returned their leases yet");
     }
   }
 }
@@ -211,7 +219,9 @@ Task<Result<void>> Recalls::wait_written(InodeId inode, SessionId reader, TimePo
     if (std::optional<LeaseTable::Asked> asked = table_.recall_for_reader(inode, reader)) tell({*asked});
     Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
     if (leadership != leadership_) co_return core_.not_leader();
-    if (!waited) co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being written");
+    if (waited) continue;
+    blame(*holder);
+    co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being written");
   }
 }
 

@@ -133,6 +133,8 @@ class Recalls {
   Causes::Name name_of(SessionId session) const;
   // The cause (causes.h) for requests that continue now, because a mount has answered or its leases have ended.
   Causes::Id recall_ended(Causes::Name mount, TimePoint asked) const;
+  // Makes this session the cause of a request that gives up waiting for it.
+  void blame(SessionId session) const;
   void tell(const std::vector<LeaseTable::Asked>& asked);
   void complete(ChangeId change);
   void end_change(ChangeId change);
