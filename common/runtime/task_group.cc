@@ -17,6 +17,11 @@ struct TaskGroup::Root {
       bool await_ready() const noexcept { return false; }
       void await_suspend(std::coroutine_handle<promise_type> finished) const noexcept {
         // The frame may own the last reference to the group's owner: do not use the group after destroying the frame.
+        if (TaskGroup& owner = *finished.promise().group; owner.all_done_.empty()) {  // the usual case, kept cheap
+          owner.running_.erase(finished.promise().id);
+          finished.destroy();
+          return;
+        }
         std::vector<Promise<void>> all_done = finished.promise().group->forget(finished.promise().id);
         finished.destroy();  // destroys `this`, too
         for (Promise<void>& waiting : all_done)
