@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <charconv>
 #include <csignal>
 #include <cstdint>
 #include <linux/capability.h>
@@ -34,9 +35,14 @@ std::vector<uint32_t> numbers_in(std::string_view status, std::string_view name)
   size_t at = status.find(name);
   if (at == std::string_view::npos) return numbers;
   std::string_view line = status.substr(at + name.size());
-  std::istringstream words{std::string(line.substr(0, line.find('\n')))};
-  for (uint32_t number = 0; words >> number;)
+  line = line.substr(0, line.find('\n'));
+  constexpr std::string_view kSpaces = " \t";
+  for (at = line.find_first_not_of(kSpaces); at != std::string_view::npos;
+       at = line.find_first_not_of(kSpaces, line.find_first_of(kSpaces, at))) {
+    uint32_t number = 0;
+    if (std::from_chars(line.data() + at, line.data() + line.size(), number).ec != std::errc()) break;
     numbers.push_back(number);
+  }
   return numbers;
 }
 
