@@ -1,6 +1,7 @@
 #include "fs/fuse/activity/programs.h"
 
 #include <algorithm>
+#include <fmt/core.h>
 #include <optional>
 #include <string_view>
 
@@ -34,6 +35,8 @@ Program Programs::read(uint32_t thread) const {
   const std::optional<CallerInfo::Identity> identity = identity_in(status);
   if (!identity) return program;
   program.uid = own_users().outside(identity->uid);
+  program.borrows_user =
+      identity->uid != 0 && status_line(status, "\nUid:\t") != fmt::format("{0}\t{0}\t{0}\t{0}", identity->uid);
   program.process = identity->process;
   program.parent = leading_number<uint32_t>(status_line(status, "\nPPid:\t"), 10);
   // Threads often have names of their own.
@@ -47,9 +50,9 @@ const ProgramRef& Programs::of(uint32_t thread, TimePoint now) {
   Known& known = threads_[thread];
   if (known.program && now < known.until) return known.program;
   Program program = read(thread);
-  const bool same = known.program && known.program->name == program.name && known.program->parent == program.parent;
+  const bool same = known.program && *known.program == program;
   known.lasts = same ? std::min(4 * known.lasts, kKnownAtMostFor) : kKnownFirstFor;
-  known.until = now + known.lasts;
+  known.until = program.borrows_user ? now : now + known.lasts;
   known.program = std::make_shared<Program>(std::move(program));
   return known.program;
 }

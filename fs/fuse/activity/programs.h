@@ -22,6 +22,9 @@ struct Program {
   uint32_t uid = kUnknownUser;  // as the cluster numbers it
   uint32_t process = 0;         // 0: the kernel itself, or a thread that /proc does not show
   uint32_t parent = 0;
+  bool borrows_user = false;  // as a thread of a file server, whose next call may be for another user
+
+  bool operator==(const Program&) const = default;
 };
 using ProgramRef = std::shared_ptr<const Program>;  // shared with the counts of its calls
 

@@ -22,7 +22,10 @@ Tallies::Sum& Tallies::new_sum(uint32_t thread, InodeId inode, TimePoint now) {
   if (sums_.size() >= kSumsMax) pass_on_sums();
   const KernelInode* known = inodes_.find(inode);
   const bool is_file = known && !known->is_directory() && known != &inodes_.root();
-  Sum sum{.load = {}, .program = programs_.of(thread, now), .directory = is_file ? known->parent() : inode};
+  Sum sum{.load = {},
+          .program = programs_.of(thread, now),
+          .directory = is_file ? known->parent() : inode,
+          .shared = is_file && has_names_elsewhere(*known)};
   return sums_.emplace(std::pair(thread, inode.value), std::move(sum)).first->second;
 }
 
@@ -45,7 +48,7 @@ void Tallies::add_sums(const Viewer& viewer, Tally& tally) {
     tally.total += sum.load;
     tally.users.add(program.uid, sum.load);
     tally.programs.add(program.name, sum.load, program.process);
-    if (sum.directory) tally.directories.add(sum.directory, sum.load);
+    if (sum.directory && (!viewer.uid || !sum.shared)) tally.directories.add(sum.directory, sum.load);
     if (key.second != sum.directory.value) tally.files.add(InodeId(key.second), sum.load);
   }
 }

@@ -34,7 +34,8 @@ class Tallies {
   struct Sum {
     Load load;
     ProgramRef program;
-    InodeId directory;  // the inode itself, or its parent
+    InodeId directory;    // the inode itself, or its parent
+    bool shared = false;  // see CallPlace
   };
   struct Tally {
     TimePoint began{};

@@ -1,5 +1,6 @@
 #include "fs/fuse/activity/viewer.h"
 
+#include <algorithm>
 #include <ranges>
 #include <vector>
 
@@ -14,6 +15,11 @@ constexpr size_t kPathDepthMax = 256;
 
 }  // namespace
 
+bool has_names_elsewhere(const KernelInode& inode) {
+  const auto is_elsewhere = [&inode](const KernelInode::Place& place) { return place.directory != inode.parent(); };
+  return inode.has_several_names() || std::ranges::any_of(inode.earlier_names(), is_elsewhere);
+}
+
 CallPlace place_of_call(KernelInodes& inodes, InodeId inode, std::string_view name) {
   CallPlace place;
   std::vector<std::string_view> names;
@@ -24,7 +30,7 @@ CallPlace place_of_call(KernelInodes& inodes, InodeId inode, std::string_view na
       place.path = "inode " + to_string(inode);
       break;
     }
-    if (known->has_several_names()) place.shared = inode;
+    if (has_names_elsewhere(*known)) place.shared = inode;
     names.push_back(known->name());
     inode = known->parent();
   }

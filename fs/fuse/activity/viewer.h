@@ -1,4 +1,4 @@
-// Which calls somebody may see, and under which names. Event-loop thread only.
+// Which calls a user may see, and under which names. Event-loop thread only.
 #pragma once
 
 #include <compare>
@@ -18,6 +18,8 @@ struct CallPlace {
   std::string path;
   InodeId shared;  // the inode, if `path` may be another hard link than the one that the caller has used
 };
+// Whether its last name may be in a directory that its caller has not used.
+bool has_names_elsewhere(const KernelInode& inode);
 // `name`: an entry of the directory `inode`; may be empty.
 CallPlace place_of_call(KernelInodes& inodes, InodeId inode, std::string_view name = {});
 
