@@ -44,6 +44,14 @@ Result<StoreIdentity> find_identity(Disk& disk, const std::vector<std::string>& 
   return found;
 }
 
+std::vector<std::string> working_folders(ChunkStore& store) {
+  std::vector<std::string> folders;
+  for (const DiskReport& disk : store.disk_reports()) {
+    if (disk.state != "failed") folders.push_back(disk.folder);
+  }
+  return folders;
+}
+
 struct Found {
   ChosenFolders folders;
   StoreIdentity identity;
@@ -193,7 +201,7 @@ Task<Result<void>> ChunkServer::start() {
   rpc.connections_max = settings_.connections_max;
   p.rpc.emplace(world_, std::move(rpc));
   p.service->add_to(*p.rpc);
-  p.examiner.emplace(world_, p.folders).add_handler_to(*p.rpc);
+  p.examiner.emplace(world_, [&p] { return working_folders(*p.store); }).add_handler_to(*p.rpc);
   Result<Address> listening = p.rpc->listen(*parse_address(settings_.listen));
   if (!listening) co_return listening.error();
   p.address = *listening;

@@ -64,7 +64,7 @@ Task<Result<ExamineReply>> Examiner::examine(ExamineRequest request, RpcRequest 
   if (!pool_) pool_ = world_.make_pool("examine", 1);
   if (pool_->pending() > 0) co_return Error(ErrorCode::kBusy, "the previous examination of its disks has not ended");
   Result<ExamineReply> whole =
-      co_await pool_->run([reply, folders = folders_, world = &world_]() mutable -> Result<ExamineReply> {
+      co_await pool_->run([reply, folders = folders_(), world = &world_]() mutable -> Result<ExamineReply> {
         reply.files_max = usable_files();
         reply.memory_bytes = usable_memory_bytes();
         for (const std::string& folder : folders)

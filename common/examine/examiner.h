@@ -3,6 +3,7 @@
 // Loop thread only. Stop the RpcServer before destroying it.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -14,15 +15,16 @@ namespace cairn {
 
 class Examiner {
  public:
-  // `folders`: the server's data directories.
-  Examiner(World& world, std::vector<std::string> folders) : world_(world), folders_(std::move(folders)) {}
+  // Returns the data directories that are in use. One that was given up might never answer.
+  using Folders = std::function<std::vector<std::string>()>;
+  Examiner(World& world, Folders folders) : world_(world), folders_(std::move(folders)) {}
   void add_handler_to(RpcServer& server) { add_handler(server, this, &Examiner::examine); }
 
  private:
   Task<Result<ExamineReply>> examine(ExamineRequest request, RpcRequest rpc);
 
   World& world_;
-  const std::vector<std::string> folders_;
+  const Folders folders_;
   std::unique_ptr<BlockingPool> pool_;  // created by the first request
 };
 

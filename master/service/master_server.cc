@@ -40,7 +40,7 @@ struct MasterServices {
         control(core, chunks, kept, sessions, trees, rights, settings.program),
         exports(core, settings.program),
         group(core, cluster, std::move(advertised), settings.program),
-        examiner(core.world(), {settings.folder}) {}
+        examiner(core.world(), [folder = settings.folder] { return std::vector{folder}; }) {}
 
   Sessions::Kept kept;
   Sessions sessions;
