@@ -68,7 +68,8 @@ Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
   const std::string folder = options.folder.empty() ? default_dashboard_folder() : options.folder;
   const mode_t mask = ::umask(S_IRWXG | S_IRWXO);
   if (const Result<void> made = make_private_folder(world.disk(), folder); !made) co_return made.error();
-  const Result<PageAccess> access = PageAccess::load(world, folder + "/tokens", options.read_only);
+  // Without TLS, an open page gives its token to the next program on this port.
+  const Result<PageAccess> access = PageAccess::load(world, secure ? folder + "/tokens" : "", options.read_only);
   if (!access) co_return access.error();
 
   HttpServer server(world.executor(), world.clock(), secure ? **web : world.plain_transport());

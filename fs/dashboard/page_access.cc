@@ -27,10 +27,11 @@ bool has_token(const HttpRequest& request, const std::string& token) {
 }  // namespace
 
 Result<PageAccess> PageAccess::load(World& world, const std::string& path, bool read_only) {
-  Result<std::string> text = read_file(world.disk(), path);
+  Result<std::string> text = path.empty() ? Result<std::string>(ErrorCode::kNotFound) : read_file(world.disk(), path);
   if (text.failed_with(ErrorCode::kNotFound)) {
     text = new_page_token(world.random()) + "\n" + new_page_token(world.random()) + "\n";
-    if (const Result<void> written = write_file(world.disk(), path, *text); !written) return written.error();
+    const Result<void> written = path.empty() ? Result<void>() : write_file(world.disk(), path, *text);
+    if (!written) return written.error();
   }
   if (!text) return text.error();
   PageAccess access;

@@ -1,5 +1,4 @@
-// PageAccess decides who may use the dashboard (docs/decisions/032-dashboard.md). Its two tokens are in a file, so that
-// links stay valid when the dashboard restarts.
+// PageAccess checks the tokens of requests to the dashboard (docs/decisions/032-dashboard.md).
 #pragma once
 
 #include <cstdint>
@@ -15,7 +14,8 @@ class PageAccess {
  public:
   enum class Right : uint8_t { kNone, kView, kChange };
 
-  // Creates the file if it does not exist. `read_only`: only the token for viewing is valid. Blocking.
+  // Creates the file of the tokens if it does not exist. Without a `path`, the tokens are new. `read_only`: only the
+  // token for viewing is valid. Blocking.
   static Result<PageAccess> load(World& world, const std::string& path, bool read_only);
 
   // Requests from the page of another site have no right, whatever their token.
