@@ -6,6 +6,7 @@
 #include "common/http/http_request.h"
 #include "fs/admin/activity/activity.h"
 #include "fs/admin/cluster/servers.h"
+#include "fs/admin/cluster/status.h"
 #include "fs/admin/files/locks.h"
 #include "fs/admin/json/activity_json.h"
 #include "fs/admin/json/cluster_json.h"
@@ -31,7 +32,10 @@ Task<PageAnswer> top_page(RealWorld& world, Masters masters, std::string /*query
 Task<PageAnswer> locks_page(RealWorld& world, Masters masters, std::string /*query*/) {
   const Result<ListLocksReply> locks = co_await list_locks(world, std::move(masters), InodeId());
   if (!locks) co_return locks.error();
-  co_return boost::json::value(locks_json(*locks));
+  boost::json::value page = locks_json(*locks);
+  for (boost::json::value& lock : page.at("locks").as_array())  // JavaScript would round the inodes of snapshots
+    lock.at("inode") = std::to_string(lock.at("inode").as_uint64());
+  co_return page;
 }
 
 Task<PageAnswer> break_lock_page(RealWorld& world, Masters masters, std::string query) {

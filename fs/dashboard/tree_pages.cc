@@ -22,11 +22,13 @@ namespace {
 
 constexpr size_t kTreesShownMax = 200;
 constexpr size_t kTrashShownMax = 200;
+constexpr size_t kTrashReadMax = 200'000;
 constexpr size_t kTreeRequestsWaitingMax = 16;
 
 struct MountChoice {
   std::vector<Address> masters;
   std::string mountpoint;
+  bool needs_path = false;  // otherwise the default is the root
 };
 
 // A directory below the root of the mount.
@@ -71,6 +73,8 @@ Result<std::filesystem::path> relative_path_in(const std::string& query, const c
 }
 
 Result<OpenTree> open_tree(const MountChoice& choice, const std::string& query) {
+  if (choice.needs_path && query_value(query, "path").empty())
+    return Error(ErrorCode::kInvalid, "name a directory; / is the whole cluster");
   const Result<std::filesystem::path> below = relative_path_in(query, "path");
   if (!below) return below.error();
   const Result<std::string> mountpoint = find_mountpoint(choice);
@@ -159,7 +163,7 @@ Result<boost::json::object> delete_tree_snapshot(const OpenTree& tree, const std
 
 // The newest entries.
 Result<boost::json::object> read_trash(const OpenTree& tree, const std::string& /*query*/) {
-  Result<TrashSelection> selection = select_trash({.directory = tree.path}, nullptr);
+  Result<TrashSelection> selection = select_trash({.directory = tree.path, .entries_max = kTrashReadMax}, nullptr);
   if (!selection) return selection.error();
   std::vector<TrashEntry>& entries = selection->chosen;
   const size_t total = entries.size();
@@ -175,7 +179,7 @@ Result<boost::json::object> restore_from_trash(const OpenTree& tree, const std::
   if (!entry) return entry.error();
   const std::optional<uint64_t> id = parse_decimal<uint64_t>(query_value(query, "id"));
   if (!id && entry->empty()) return Error(ErrorCode::kInvalid, "name an entry of the trash");
-  TrashFilter filter{.directory = tree.path, .with_older = false};
+  TrashFilter filter{.directory = tree.path, .with_older = false, .entries_max = kTrashReadMax};
   if (id) filter.ids = {*id};
   if (!id) filter.paths = {tree.path / *entry};
   const Result<TrashSelection> selection = select_trash(filter, nullptr);
@@ -195,8 +199,8 @@ Result<boost::json::object> restore_from_trash(const OpenTree& tree, const std::
 void add_tree_pages(ApiPages& pages, BlockingPool& pool, const std::vector<Address>& masters,
                     const std::string& mountpoint) {
   using enum ApiPage::Kind;
-  const MountChoice choice{.masters = masters, .mountpoint = mountpoint};
   const auto add = [&](const char* name, ApiPage::Kind kind, auto work, auto to_json) {
+    const MountChoice choice{.masters = masters, .mountpoint = mountpoint, .needs_path = kind == kAction};
     pages[name] = {.kind = kind, .answer = [&pool, choice, work, to_json](std::string query) {
                      return tree_page(pool, choice, std::move(query), work, to_json);
                    }};

@@ -160,7 +160,7 @@ Result<TreeInfoReply> MountedDirectory::subtrees() const {
   return all;
 }
 
-Result<ListTrashReply> MountedDirectory::trash() const {
+Result<ListTrashReply> MountedDirectory::trash(size_t entries_max) const {
   ListTrashReply all;
   ListTrashRequest request;
   ProgressLine progress(progress_);
@@ -170,6 +170,9 @@ Result<ListTrashReply> MountedDirectory::trash() const {
     if (!page) return page;
     std::ranges::move(page->entries, std::back_inserter(all.entries));
     std::ranges::move(page->parents, std::back_inserter(all.parents));
+    if (all.entries.size() > entries_max)
+      return Error(ErrorCode::kInvalid,
+                   "the trash has more than " + std::to_string(entries_max) + " entries: use 'cairn trash list'");
     request.from = std::move(page->next);
   } while (!request.from.empty());
   return all;

@@ -38,8 +38,8 @@ class MountedDirectory {
   Result<TreeInfoReply> settings_and_snapshots() const;
   // All directories below this one that have settings, an account or snapshots.
   Result<TreeInfoReply> subtrees() const;
-  // All pages in one.
-  Result<ListTrashReply> trash() const;
+  // All pages in one. Fails if they have more than `entries_max` entries.
+  Result<ListTrashReply> trash(size_t entries_max = SIZE_MAX) const;
   // Empty if no such account exists.
   Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
   // The mount itself answers these. Paths begin with ".".

@@ -83,7 +83,7 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
 
   Result<MountedDirectory> directory = MountedDirectory::open(base, progress);
   if (!directory) return directory.error();
-  Result<ListTrashReply> trash = directory->trash();
+  Result<ListTrashReply> trash = directory->trash(filter.entries_max);
   if (!trash) return trash.error();
   std::vector<TrashEntry>& entries = trash->entries;
   for (std::vector<TrashEntry>* list : {&entries, &trash->parents}) {

@@ -13,7 +13,7 @@ const PATH_FIELD = { name: "path", label: "Directory, from the root of the clust
 function setQuota(account) {
   const limits = [{ name: "bytes", label: "Size limit (empty: unchanged)", hint: "500G, or none" },
     { name: "files", label: "File limit (empty: unchanged)", hint: "1M, or none" }];
-  const of = (one) => one.kind === "tree" ? { path: exact(one, "name") } : { kind: one.kind, id: one.id };
+  const of = (one) => one.kind === "tree" ? { path: exact(one, "name") } : { path: "/", kind: one.kind, id: one.id };
   confirmAction({
     title: account ? `Quota of ${account.name}` : "Set a quota", text: "Programs get an error when they reach a limit.", verb: "Set quota",
     action: "set-quota", query: account ? of(account) : {}, fields: account ? limits : [PATH_FIELD, ...limits],
@@ -84,12 +84,14 @@ function restore(tree, entry) {
 async function showTrash(tree, page) {
   const place = h("div", {}, note("Loading …"));
   showDialog(`Trash of ${tree.path}`, place, h("div", { class: "buttons" }, closeButton()));
+  // A directory is restored by its path, so only its newest version can be chosen.
+  const mayRestore = (entry, entries) => !entry.directory || entry === entries.find((one) => one.path === entry.path);
   render(place, loaded(await ask("trash", { path: exact(tree, "path") }), ({ entries, total }) => [table([
     ["Entry", (entry) => entry.path + (entry.directory ? "/" : ""), "name"],
     ["Size", (entry) => entry.directory ? "–" : bytes(entry.size_bytes), "number"],
     ["Removed", (entry) => dateAndTime(entry.removed), "number"],
     ["Left", (entry) => duration(entry.left_ms), "number"],
-    ["", (entry) => page.mayChange && h("button", { onclick: () => restore(tree, entry) }, "Restore"), "actions"],
+    ["", (entry) => page.mayChange && mayRestore(entry, entries) && h("button", { onclick: () => restore(tree, entry) }, "Restore"), "actions"],
   ], entries.reverse(), "The trash is empty."),
   total > entries.length && note(`These are the newest of ${count(total)} entries. 'cairn trash list' shows all.`)]));
 }
