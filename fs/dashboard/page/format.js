@@ -41,5 +41,6 @@ export function dateAndTime(time) {
 
 /** Local clusters have long paths as addresses. */
 export function shortAddress(address) {
-  return address.replace(/^tcp:/, "").replace(/(?:unix:\S*\/)?([\w-]+)\.sock\b/g, "$1");
+  return address.replace(/^tcp:/, "").replace(/(?:unix:\S*\/)?([\w-]+)\.sock\b/g, "$1")
+    .replace(/\b(master|chunkserver) (?=\1(-\d+)?(?![\w.-]))/g, "");
 }

@@ -56,6 +56,7 @@ async function showServer(server, page) {
 
 function tile(server, small, page) {
   const name = shortAddress(server.address);
+  const figures = `${bytes(server.free_bytes)} free · ${counted(server.stores, "disk")} · ${counted(server.chunks, "chunk")}`;
   const fill = bar(usedOf(server), server.total_bytes, "used space");
   const onclick = () => showServer(server, page);
   if (small) {
@@ -63,7 +64,7 @@ function tile(server, small, page) {
     return h("button", { class: `square ${levelOf(server.state)}`, title: label, "aria-label": label, onclick }, fill);
   }
   return h("button", { class: `tile ${levelOf(server.state)}`, onclick }, h("b", {}, name), badge(levelOf(server.state), stateText(server)), fill,
-    h("small", {}, `${bytes(server.free_bytes)} free · ${counted(server.stores, "disk")} · ${counted(server.chunks, "chunk")}`));
+    h("small", {}, server.state === "down" ? "no figures" : figures));
 }
 
 function serverMap(servers, page) {
@@ -71,12 +72,14 @@ function serverMap(servers, page) {
   const order = (a, b) => a.localeCompare(b, "en", { numeric: true });
   shown.sort((a, b) => order(a.domain, b.domain) || order(a.address, b.address));
   const small = shown.length > TILES_MAX;
-  const domains = [...new Set(shown.map((server) => server.domain))].map((domain) => {
-    const members = shown.filter((server) => server.domain === domain);
+  const alone = new Set(servers.map((server) => server.domain)).size === servers.length;
+  const domainOf = (server) => alone && !server.domain.includes("/") ? "Each in its own failure domain" : server.domain;
+  const domains = [...new Set(shown.map(domainOf))].map((domain) => {
+    const members = shown.filter((server) => domainOf(server) === domain);
     return h("div", { class: "domain" }, h("h3", {}, domain || "this machine", h("small", {}, ` ${counted(members.length, "server")}`)),
       h("div", { class: small ? "squares" : "tiles" }, members.map((server) => tile(server, small, page))));
   });
-  return domains.length > 0 ? h("div", { class: small ? "domains dense" : "domains" }, domains) : note("No chunkserver matches.");
+  return domains.length > 0 ? h("div", { class: small && !alone ? "domains dense" : "domains" }, domains) : note("No chunkserver matches.");
 }
 
 function masterState(master) {
