@@ -11,6 +11,7 @@
 #include "fs/admin/cluster/servers.h"
 #include "fs/admin/doctor/bundle.h"
 #include "fs/admin/doctor/cluster_checks.h"
+#include "fs/admin/doctor/examination.h"
 #include "fs/admin/doctor/machine_checks.h"
 #include "fs/admin/json/activity_json.h"
 #include "fs/admin/json/cluster_json.h"

@@ -20,6 +20,10 @@ FORMER_NAMES = {"client revoke": "cluster revoke", "client revoked": "cluster re
 LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc", "top_directory.cc")
 # A mount sends these requests, with its own certificate.
 THROUGH_A_MOUNT = ("mounted_directory.cc",)
+# Requests that these commands do not send to a server, although a source that they use names them.
+NOT_SENT = {"cmd_trace.cc": {"activity", "trace"},
+            "cmd_doctor.cc": {"care_for_server", "remove_server", "set_balancing"},
+            "cmd_dashboard.cc": {"remove_server", "set_balancing", "why"}}
 
 
 def methods():
@@ -55,7 +59,7 @@ def sources_of(path, found):
     if path in found or not path.exists() or path.name in LOCAL_CLUSTER + THROUGH_A_MOUNT:
         return
     found.add(path)
-    for part in re.findall(r'#include "(fs/admin/[\w/]+)\.h"', path.read_text()):
+    for part in re.findall(r'#include "(fs/(?:admin|dashboard)/[\w/]+)\.h"', path.read_text()):
         sources_of(SOURCE / f"{part}.cc", found)
 
 
@@ -67,7 +71,7 @@ def sent_by(path):
     text = "".join(file.read_text() for file in files)
     known = methods()
     sent = {known[request][0] for request in re.findall(r"\b\w+Request\b", text) if request in known}
-    return sent | ({"mutate"} if "link.mutate(" in text else set())
+    return (sent - NOT_SENT.get(path.name, set())) | ({"mutate"} if "link.mutate(" in text else set())
 
 
 class CertificateTable(unittest.TestCase):
