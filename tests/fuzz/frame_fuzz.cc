@@ -23,6 +23,8 @@ void check_small_messages(std::string_view message) {
   } else {
     CHECK(hello.code() == ErrorCode::kBadMessage);
   }
+  const std::vector<Wait> waits = decode_waits(message);
+  CHECK(waits.size() <= kWaitsMax && decode_waits(encode_waits(waits)) == waits);
   Error error = decode_error(message);
   CHECK(encode_error(error).size() <= kMaxErrorContextBytes + 64);
 }

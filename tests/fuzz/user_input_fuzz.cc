@@ -1,5 +1,5 @@
 // Fuzzes the decoders of user input: configurations, metadata dumps, tokens, addresses, options, certificates, and
-// headers of HTTP requests. The first byte selects the decoder.
+// what the dashboard and `cairn doctor` read. The first byte selects the decoder.
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -13,8 +13,10 @@
 #include "common/http/http_request.h"
 #include "common/runtime/transport.h"
 #include "common/tls/certificate.h"
+#include "fs/admin/doctor/secrets.h"
 #include "fs/admin/setup/join_token.h"
 #include "fs/cli/mount_words.h"
+#include "fs/dashboard/history.h"
 #include "master/access/client_access.h"
 #include "tests/fuzz/readers.h"
 
@@ -72,6 +74,11 @@ void certificate(std::string_view pem) {
 
 void http(std::string_view head) {
   (void)parse_http_head(head);
+  CHECK(query_value(head, "a").size() <= head.size());
+  History history("cairn history 1\n" + std::string(head));
+  history.add({}, 0);
+  CHECK(history.read(0, 0).back().has_value());
+  (void)without_secrets(head);
 }
 
 constexpr std::array kReaders{Reader(configuration), Reader(dump),        Reader(token),

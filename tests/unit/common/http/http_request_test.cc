@@ -33,6 +33,12 @@ TEST(HttpRequest, ConnectionsStayOpenAsTheVersionAndTheFieldSay) {
   EXPECT_FALSE(request("GET / HTTP/1.1\r\nConnection: te, close\r\n\r\n").keep_alive);
 }
 
+TEST(HttpRequest, QueryValuesAreAnyBytes) {
+  EXPECT_EQ(query_value("paths=x&path=a%2Fb+%ff%26&c=d", "path"), "a/b \xff&");
+  EXPECT_EQ(query_value("a=100%&b=%zz%4", "b"), "%zz%4");
+  EXPECT_EQ(query_value("a&ab=1", "a"), "");
+}
+
 TEST(HttpRequest, BodiesAreRefused) {
   EXPECT_EQ(refusal("GET / HTTP/1.1\r\nContent-Length: 5\r\n\r\n"), 413);
   EXPECT_EQ(refusal("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"), 413);

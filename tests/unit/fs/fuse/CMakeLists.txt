@@ -1,5 +1,6 @@
 cairn_test(fuse_test
   SOURCES
+    activity_test.cc
     busy_openers_test.cc
     caller_state_test.cc
     command_proofs_test.cc
