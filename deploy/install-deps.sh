@@ -54,7 +54,7 @@ run_packages=(
 check_packages=(
   libgtest-dev libgmock-dev python3
   libclang-rt-19-dev llvm-19  # llvm-symbolizer: shows lines in the reports of sanitizers
-  git clang-format-19 clang-tidy-19 flake8 mypy shellcheck  # tests/style/check.py
+  git clang-format-19 clang-tidy-19 flake8 mypy shellcheck eslint node-typescript  # tests/style/check.py
   fish zsh  # run the completion scripts
 )
 package_packages=(debhelper dpkg-dev cmake git python3)
@@ -66,6 +66,7 @@ test_packages=(
   fio rsync sqlite3 "$postgresql" attr acl borgbackup restic
   iproute2 procps psmisc strace
   nodejs podman podman-compose "$container_names" runc busybox-static
+  chromium chromium-driver python3-selenium fonts-dejavu-core openssl  # the dashboard
   mmdebstrap  # a fresh Debian 12, to install Cairn on
 )
 long_packages=(liburing-dev qemu-system-x86 busybox-static cpio kmod samba samba-vfs-modules smbclient)

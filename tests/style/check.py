@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks new lines with clang-format, clang-tidy, flake8, shellcheck and mypy, and their text for unclear phrases.
+"""Checks new lines with clang-format, clang-tidy, flake8, shellcheck, ESLint, mypy and tsc, and their text for unclear phrases.
 
   check.py [--since COMMIT] [--build DIR] [--tidy-minutes N]
 
@@ -88,6 +88,12 @@ class Check:
         if files := self.files(".sh", ".ci/run"):
             self.take(run("shellcheck", "-x", "-f", "gcc", *files))
 
+    def javascript(self) -> None:
+        if files := self.files(".js"):
+            # Node.js of other origins does not look for Debian's modules.
+            self.take(run("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format", "unix", *files))
+            self.findings += run("tsc", "--project", "fs/dashboard/page").splitlines()
+
     def text(self) -> None:
         """Unclear phrases in documents, comments and messages."""
         for path, numbers in sorted(self.lines.items()):
@@ -130,11 +136,11 @@ def main() -> int:
     if not since:
         print("not checked: there is no history here that says what is new")
         return 0
-    if missing := [tool for tool in ("clang-format-diff-19", "clang-tidy-19", "flake8", "mypy", "shellcheck") if not shutil.which(tool)]:
+    if missing := [tool for tool in ("clang-format-diff-19", "clang-tidy-19", "flake8", "mypy", "shellcheck", "eslint", "tsc") if not shutil.which(tool)]:
         print(f"missing: {', '.join(missing)} (deploy/install-deps.sh)")
         return 77
     check = Check(since, arguments.build, arguments.tidy_minutes)
-    for part in (check.format, check.python, check.shell, check.text, check.tidy):
+    for part in (check.format, check.python, check.shell, check.javascript, check.text, check.tidy):
         begin = time.monotonic()
         part()
         print(f"{part.__name__}: {time.monotonic() - begin:.0f} s")
