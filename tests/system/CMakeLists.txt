@@ -161,3 +161,12 @@ cairn_system_test(trees_system_test trees_test.py READS docs)
 cairn_test_program(failing_disk SOURCES failing_disk.cc DEPS fuse3::static)
 cairn_system_test(disk_kinds_test disk_kinds_test.py NEEDS failing_disk)
 cairn_system_test(disks_test disks_test.py NEEDS failing_disk)
+
+# cairn top, trace, doctor and dashboard name problems that the tests cause (workloads.py, browser.py).
+add_library(wrong_clock MODULE wrong_clock.cc)
+set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
+target_link_libraries(wrong_clock PRIVATE cairn_warnings)
+cairn_system_test(top_test top_test.py)
+cairn_system_test(trace_test trace_test.py)
+cairn_system_test(doctor_test doctor_test.py NEEDS failing_disk wrong_clock)
+cairn_system_test(dashboard_test dashboard_test.py)

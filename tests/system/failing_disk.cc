@@ -2,7 +2,8 @@
 //
 //   failing_disk IMAGE MOUNTPOINT     runs until it is unmounted
 //
-// While the file IMAGE.fail exists, writes and syncs fail with EIO and do not change IMAGE.
+// While the file IMAGE.fail exists, writes and syncs fail with EIO and do not change IMAGE. While IMAGE.slow
+// exists, syncs take 120 ms.
 #define FUSE_USE_VERSION 314
 
 #include <cerrno>
@@ -10,6 +11,7 @@
 #include <cstring>
 #include <fcntl.h>
 #include <fuse3/fuse.h>
+#include <poll.h>
 #include <string>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -20,6 +22,7 @@ constexpr const char* kDisk = "/disk";
 
 int image = -1;
 std::string fail_file;
+std::string slow_file;
 
 bool failing() {
   return ::access(fail_file.c_str(), F_OK) == 0;
@@ -52,6 +55,7 @@ int write_disk(const char*, const char* data, size_t size, off_t offset, fuse_fi
 }
 
 int sync_disk(const char*, int, fuse_file_info*) {
+  if (::access(slow_file.c_str(), F_OK) == 0) ::poll(nullptr, 0, 120);
   return failing() ? -EIO : 0;
 }
 
@@ -65,6 +69,7 @@ int main(int argc, char** argv) {
     return 1;
   }
   fail_file = std::string(argv[1]) + ".fail";
+  slow_file = std::string(argv[1]) + ".slow";
   fuse_operations operations{};
   operations.getattr = get_attributes;
   operations.open = open_disk;

@@ -83,14 +83,23 @@ def a_server_behind_a_narrow_link(hosts):
     write(os.path.join(hosts.mnt, "after"))
 
 
+def the_doctor_names_the_narrow_link(hosts):
+    hosts.network.narrow(CLIENT)
+    done = hosts.cairn(CLIENT, "doctor", "--master", hosts.masters, "--json", check=False)
+    hosts.network.narrow(CLIENT, 1500)
+    found = [one for one in json.loads(done.stdout[done.stdout.index("{"):])["findings"] if one["check"] == "large_messages"]
+    assert found and f"master {hosts.masters}" in found[0]["text"] and "MTU" in found[0]["remedy"], done.stdout
+
+
 def main():
     network = Net()
     hosts = None
     try:
         network.make()
         hosts = Hosts(network)
-        a_server_behind_a_narrow_link(hosts)
-        print("ok      a_server_behind_a_narrow_link", flush=True)
+        for test in (a_server_behind_a_narrow_link, the_doctor_names_the_narrow_link):
+            test(hosts)
+            print(f"ok      {test.__name__}", flush=True)
     except BaseException:
         if hosts:
             hosts.logs()

@@ -17,8 +17,8 @@ from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
 from restart_test import keeps_what_is_open
 from restarts import LONG_SESSIONS, Mount
-from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, cairn, describe, fails, make_varied_tree, read, refused,
-                        trash_paths, write)
+from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, attempt, cairn, cairn_json, describe, fails, make_varied_tree,
+                        read, refused, trash_paths, write)
 from upkeep_test import HEAVY, Load
 
 
@@ -104,12 +104,26 @@ class Mixed(Cluster):
             wait_for(f"all to be well after the restart of {name}", lambda: self.leader() and self.well())
 
 
+def old_servers_are_not_reported(cluster):
+    refused("older version", "top", "--master", cluster.masters())
+    assert "are not reported" in attempt("doctor", "--master", cluster.masters()).stdout
+
+
+def an_old_mount_is_not_reported(cluster, old_mount, new_mount):
+    def reported():
+        return {row["name"].partition(":")[2]: row["reported"] for row in cairn_json("top", "--master", cluster.masters())["mounts"]}
+
+    wait_for("the mounts in top", lambda: reported() == {old_mount: False, new_mount: True})
+    refused("older version", "trace", old_mount, "--past")
+
+
 def there_and_back(cluster, old, goes_back):
     cluster.use(old)
     cluster.up()
     assert os.readlink(f"/proc/{cluster.pid('master')}/exe").startswith(os.path.realpath(old)), "it is not the release that runs"
     mnt = cluster.mount()
     make_varied_tree(f"{mnt}/tree")
+    old_servers_are_not_reported(cluster)
     os.mkdir(f"{mnt}/load")
     with Load(f"{mnt}/load", workers=2, **HEAVY) as load:
         load.wait_for_steps(6)
@@ -123,6 +137,7 @@ def there_and_back(cluster, old, goes_back):
         for writer, reader in ((mnt, other), (other, mnt)):
             write(f"{writer}/shared", writer.encode())
             assert read(f"{reader}/shared") == writer.encode()
+        an_old_mount_is_not_reported(cluster, mnt, other)
         os.mkdir(f"{other}/second")
         with Load(f"{other}/second", workers=1) as second:
             second.wait_for_steps()
