@@ -38,7 +38,7 @@ struct SimOptions {
   // One way. 1 in 64 messages takes ten times as long.
   Duration latency_min = std::chrono::microseconds(50);
   Duration latency_max = std::chrono::microseconds(500);
-  uint64_t bytes_per_second = 0;  // delays each segment by its size; zero: not at all. See also SimLink
+  uint64_t bytes_per_second = 0;       // delays each segment by its size; zero: not at all. See also SimLink
   uint64_t window_bytes = 512 * 1024;  // of a connection: what may be sent, and not yet read
   bool delays_some = true;             // see latency_min
   // The delay that a pool adds to the cost of the disk operations (DiskSpeed).

@@ -16,7 +16,7 @@ struct TrashFilter {
   std::vector<std::string> paths;  // absolute, or relative to `directory` or the working directory; empty: all
   std::vector<uint64_t> ids;       // empty: all
   int64_t since_ns = std::numeric_limits<int64_t>::min(), before_ns = std::numeric_limits<int64_t>::max();
-  bool with_older = true;  // false: without what erase_older_entries() erases, unless `ids` names it
+  bool with_older = true;         // false: without what erase_older_entries() erases, unless `ids` names it
   size_t entries_max = SIZE_MAX;  // a larger trash is refused
 };
 

@@ -35,7 +35,7 @@ constexpr Duration kRowHangs = std::chrono::milliseconds(500);
 constexpr uint64_t kWriteMessageBytesMin = 2 * kSmallTransferBytes;
 constexpr uint64_t kWriteMessageBytesMax = kMiB;
 constexpr uint64_t kFirstReadsBytes = 2 * kMiB;  // two requests: one alone does not show whether they queue
-constexpr uint64_t kMessagesPerWindow = 4;  // one on each link of a chain, and one that waits
+constexpr uint64_t kMessagesPerWindow = 4;       // one on each link of a chain, and one that waits
 constexpr Duration kClosedSentWithin = std::chrono::milliseconds(50);  // more than kCloseBeat
 constexpr size_t kSyncItemsMax = 256;  // about 200 bytes each, well below the limit for a message
 
