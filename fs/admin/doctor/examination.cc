@@ -6,6 +6,7 @@
 #include "common/base/version.h"
 #include "common/rpc/rpc_typed.h"
 #include "common/runtime/sync.h"
+#include "fs/admin/cluster/status.h"
 
 namespace cairn {
 
