@@ -195,7 +195,7 @@ Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ti
   large_ -= large;
   chained_ -= chained;
   const auto hops = static_cast<int>(route == Route::kChain ? answers.acks.size() : 1);
-  ticket.end(!answers.acks.empty(), hops * servers_.client(grant_.replicas.front().address).round_trip());
+  ticket.end(!answers.acks.empty(), hops * servers_.latency(grant_.replicas.front().address));
   const bool hangs = route == Route::kChain && answers.acks.empty() && answers.failed.empty() && servers_.in_doubt();
   if (chain == this->chain() && !hangs) {
     note_acks(answers.acks);

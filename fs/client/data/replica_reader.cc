@@ -48,7 +48,7 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   if (size > kSmallTransferBytes) options.lane = place.chunk.value + offset / kMiB;
   options.in_order = false;
   auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
-  ticket.end(answer.has_value(), servers_.client(replica.address).round_trip());
+  ticket.end(answer.has_value(), servers_.latency(replica.address));
   if (!answer) {
     ErrorCode code = answer.code();
     if (hurries && code == ErrorCode::kTimeout) {

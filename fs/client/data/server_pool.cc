@@ -114,6 +114,12 @@ void ServerPool::open_lanes(const std::vector<ReplicaAddress>& replicas) {
   }
 }
 
+Duration ServerPool::latency(const std::string& address) {
+  const Duration own = client(address).round_trip();
+  if (own > Duration::zero() && (latency_ == Duration::zero() || own < latency_)) latency_ = own;
+  return latency_;
+}
+
 uint64_t ServerPool::message_bytes() const {
   if (trial_.running(world_.clock().now())) return kWriteMessageBytesMin;
   const uint64_t share = std::bit_floor(writes_.limit_bytes() / kMessagesPerWindow);

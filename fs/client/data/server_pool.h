@@ -37,6 +37,9 @@ class ServerPool {
   RpcClient& client(const std::string& address);
   // Connects now, in parallel, so that later requests need not wait for it one after another.
   void open_lanes(const std::vector<ReplicaAddress>& replicas);
+  // The shortest round trip to this server or any earlier one; zero: unknown. The server's own time can be far too
+  // long: its connection may have begun behind the data for other servers.
+  Duration latency(const std::string& address);
 
   // The two directions of this machine's link.
   TransferWindow& writes() { return writes_; }
@@ -117,6 +120,7 @@ class ServerPool {
   SlowServers slow_;
   ChainTrial trial_;
   SyncedRoute synced_route_;
+  Duration latency_{};
   TransferWindow writes_;
   TransferWindow reads_;
   uint64_t closed_bytes_ = 0;  // reserved since `closed_since_`
