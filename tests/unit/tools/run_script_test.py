@@ -25,7 +25,8 @@ class RunScript(SmallProject):
         self.assertEqual(seconds, sorted(seconds, reverse=True))
         self.assertGreaterEqual(seconds[0], 1)
         self.assertCountEqual(re.findall(r"^(\S+) .*\d:\d\d$", phases, re.M),
-                              ["release-build", "asan-build", "asan-sim", "asan-unit", "release-seeds", "style", "total"])
+                              ["release-build", "asan-build", "asan-sim", "asan-unit", "tsan-build", "release-seeds", "style",
+                               "total"])
 
     def test_each_kind_of_failure_fails_the_run(self):
         for name, text, failed in (("small/small.cc", "int status() { return 1; }\n", {"asan-sim", "asan-unit", "release-seeds"}),
