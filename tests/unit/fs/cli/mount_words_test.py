@@ -12,7 +12,8 @@ from pathlib import Path
 PROGRAM = Path(os.environ["CAIRN_BIN_DIR"]) / "cairn"
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 PATIENCE = 180  # seconds until a wait counts as a hang
-VALUES = {"cache=": "1.5G", "subdir=": "a/b", "comment=": "text", "tls_dir=": "/tmp", "x-": "any", "X-": "any"}
+VALUES = {"cache=": "1.5G", "subdir=": "a/b", "comment=": "text", "tls_dir=": "/tmp", "x-": "any", "X-": "any",
+          "write_buffer=": "256M", "cache_dir=": "/tmp/cache", "cache_size=": "1G,cache_dir=/tmp/cache"}
 MOUNT_OPTIONS = ("rw", "ro", "defaults", "_netdev", "nofail", "noauto", "x-systemd.automount", "X-mount.mkdir", "comment=x",
                  "user,exec,suid,dev", "nosuid,nodev,noexec", "noatime", "relatime", "dirsync", "async", "owner", "users",
                  "nostrictatime", "strictatime", "nodiratime", "subdir=a/b", "allow_other", "kernel=6.1", "cache=256MiB", "mount_timeout=600", "")
