@@ -93,21 +93,40 @@ Attributes some_attributes() {
           .min_copies = 2};
 }
 
+std::string from_hex(std::string_view hex) {
+  std::string bytes;
+  for (size_t i = 0; i + 1 < hex.size(); ++i) {
+    if (hex[i] == ' ') continue;
+    bytes += static_cast<char>(std::stoi(std::string(hex.substr(i, 2)), nullptr, 16));
+    ++i;
+  }
+  return bytes;
+}
+
+// For a message that has got more fields since: the bytes of the release must still mean the same.
+template <class T>
+void expect_means(std::string_view hex, const T& value) {
+  const Result<T> decoded = decode<T>(from_hex(hex));
+  ASSERT_TRUE(decoded.has_value()) << decoded.error().message();
+  EXPECT_TRUE(same(*decoded, value));
+}
+
 // If one of these tests fails, the format has changed: other versions and existing logs can no longer be read.
 TEST(BytesStayAsTheyAre, LookupRequest) {
-  EXPECT_EQ(to_hex(encode(LookupRequest{.session = SessionId(1), .parent = InodeId(2), .name = "file"})),
-            "0000000006000000 0000000003000100 0100000000000000 0200000000000000 0000000000000000 0100000022000000 "
-            "66696c6500000000");
+  expect_means(
+      "0000000006000000 0000000003000100 0100000000000000 0200000000000000 0000000000000000 0100000022000000 "
+      "66696c6500000000",
+      LookupRequest{.session = SessionId(1), .parent = InodeId(2), .name = "file"});
 }
 
 TEST(BytesStayAsTheyAre, EntryReply) {
-  EntryReply reply{.attributes = some_attributes(), .lease = {.duration_ms = 1000, .term = 2, .sequence = 9}};
-  EXPECT_EQ(to_hex(encode(reply)),
-            "0000000018000000 0000000001000600 0000000000000000 140000000d000000 0000000000000000 4000000003000000 "
-            "4900000002000000 0000000000000000 0000000000000000 8877665544332211 03000302ed050000 e803000064000000 "
-            "0300000000000000 0700000000000000 0010000000000000 "
-            "0100000000000000 feffffffffffffff 0300000000000000 0400000000000000 0500000000000000 0600000000000000 "
-            "0000000000000000 e803000000000000 0200000000000000 0900000000000000");
+  expect_means(
+      "0000000018000000 0000000001000600 0000000000000000 140000000d000000 0000000000000000 4000000003000000 "
+      "4900000002000000 0000000000000000 0000000000000000 8877665544332211 03000302ed050000 e803000064000000 "
+      "0300000000000000 0700000000000000 0010000000000000 "
+      "0100000000000000 feffffffffffffff 0300000000000000 0400000000000000 0500000000000000 0600000000000000 "
+      "0000000000000000 e803000000000000 0200000000000000 0900000000000000",
+      EntryReply{.attributes = some_attributes(), .lease = {.duration_ms = 1000, .term = 2, .sequence = 9}});
 }
 
 TEST(BytesStayAsTheyAre, MutateRequestWithCreate) {
@@ -180,16 +199,6 @@ TEST(BytesStayAsTheyAre, HeartbeatRequest) {
 }
 
 // ---- compatibility and sizes
-
-std::string from_hex(std::string_view hex) {
-  std::string bytes;
-  for (size_t i = 0; i + 1 < hex.size(); ++i) {
-    if (hex[i] == ' ') continue;
-    bytes += static_cast<char>(std::stoi(std::string(hex.substr(i, 2)), nullptr, 16));
-    ++i;
-  }
-  return bytes;
-}
 
 TEST(Codec, ChunksInLogsFromBeforeIndexesGrewAreRead) {
   // Chunk 0xABCD at index 1, in a struct without `wideIndex`.
