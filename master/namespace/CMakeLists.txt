@@ -2,6 +2,7 @@
 cairn_library(master_namespace
   SOURCES
     accounts.cc
+    chunk_lists.cc
     chunk_table.cc
     cluster_record.cc
     command.cc

@@ -130,13 +130,18 @@ class Machine {
   // The chunks of the file in [first, first + count), by index; if there are many, only the first `max`.
   Result<std::vector<FileChunk>> layout(InodeId inode, uint64_t first, uint32_t count, ReadMode mode, size_t max = SIZE_MAX) const;
   Result<ChunkRecord> chunk(ChunkId chunk, ReadMode mode) const;                  // kNotFound
-  // These lists block. They return up to `max` items with ids above `after`, ascending.
+  // Likewise for a record that is read only once: it does not enter the cache. Blocks.
+  Result<ChunkRecord> chunk_uncached(ChunkId chunk) const;
+  // These lists block. They return up to `max` items with ids above `after`, ascending. Entries may be applied between
+  // two items.
   Result<std::vector<ChunkEntry>> chunks(ChunkId after, uint32_t max) const;
-  Result<std::vector<ChunkEntry>> chunks_on(ServerId server, ChunkId after, uint32_t max) const;
+  Result<std::vector<ChunkEntry>> chunks_on(ServerId server, ChunkId after, uint32_t max,
+                                            ChunkId up_to = ChunkId{UINT64_MAX}) const;
   // Chunks whose record needs attention: the number of copies differs from the goal, a replica is not current, or a
   // version bump is pending.
   Result<std::vector<ChunkEntry>> chunks_to_repair(ChunkId after, uint32_t max) const;
   Result<std::vector<ChunkEntry>> open_chunks(SessionId session, ChunkId after, uint32_t max) const;  // granted ones too
+  Result<std::vector<SessionId>> sessions_with_open_chunks() const;  // ascending; blocks
   // What `server` may delete at log time `now_ms`, oldest first. Looks at up to `max` entries, beginning with `from`.
   // Leaves out chunks that a record names for this server, and chunks with fewer current copies than min_copies: the
   // last copy is never deleted.

@@ -16,23 +16,6 @@ namespace {
 
 constexpr uint32_t kDirectoryEntriesMax = 4096;
 
-// The chunks in an index. Its keys are (prefix, chunk).
-Result<std::vector<ChunkEntry>> chunks_of_index(const StateReader& reader, const std::string& prefix, ChunkId after,
-                                                uint32_t max) {
-  std::vector<ChunkEntry> found;
-  if (max == 0 || after.value == UINT64_MAX) return found;
-  ByteWriter from;
-  from.bytes(prefix);
-  from.key_u64(after.value + 1);
-  reader.scan(prefix, from.str(), [&](std::string_view key, std::string_view) {
-    const ChunkId id{prefix.size() == 1 ? keys::first_id(key) : keys::second_id(key)};
-    if (std::optional<ChunkRecord> chunk = reader.chunk(id)) found.push_back({id, std::move(*chunk)});
-    return found.size() < max && !reader.failed();
-  });
-  if (reader.failed()) return reader.failure();
-  return found;
-}
-
 // `answer`, unless a record could not be read.
 template <class T>
 Result<T> checked(const RecordReader& reader, Result<T> answer) {
@@ -257,24 +240,6 @@ Result<ChunkRecord> Machine::chunk(ChunkId id, ReadMode mode) const {
   std::optional<ChunkRecord> chunk = reader.chunk(id);
   if (!chunk) return checked<ChunkRecord>(reader, Error(ErrorCode::kNotFound, "chunk " + to_string(id)));
   return std::move(*chunk);
-}
-
-Result<std::vector<ChunkEntry>> Machine::chunks(ChunkId after, uint32_t max) const {
-  return chunks_of_index(impl_->reader(ReadMode::kMayBlock), keys::prefix(keys::Kind::kChunk), after, max);
-}
-
-Result<std::vector<ChunkEntry>> Machine::chunks_on(ServerId server, ChunkId after, uint32_t max) const {
-  return chunks_of_index(impl_->reader(ReadMode::kMayBlock), keys::prefix(keys::Kind::kServerChunk, server.value),
-                         after, max);
-}
-
-Result<std::vector<ChunkEntry>> Machine::chunks_to_repair(ChunkId after, uint32_t max) const {
-  return chunks_of_index(impl_->reader(ReadMode::kMayBlock), keys::prefix(keys::Kind::kAttention), after, max);
-}
-
-Result<std::vector<ChunkEntry>> Machine::open_chunks(SessionId session, ChunkId after, uint32_t max) const {
-  return chunks_of_index(impl_->reader(ReadMode::kMayBlock), keys::prefix(keys::Kind::kOpenChunk, session.value), after,
-                         max);
 }
 
 Result<GarbageEntry> Machine::garbage(ServerId server, ChunkId chunk) const {

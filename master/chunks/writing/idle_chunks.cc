@@ -18,8 +18,11 @@ Task<void> IdleChunks::run(uint64_t leadership) {
     Result<void> slept = co_await tasks_.sleep_for(kSealPeriod);
     if (!slept || !room_.current(leadership)) co_return;
     if (room_.restoring()) continue;
-    for (const SessionEntry& entry : room_.core.machine().sessions()) {
-      if (!entry.session.ended) co_await seal_idle_of(entry.id, leadership);
+    Result<std::vector<SessionId>> writers =
+        co_await room_.look([](Machine& machine) { return machine.sessions_with_open_chunks(); });
+    if (!writers) continue;
+    for (SessionId session : *writers) {
+      if (room_.core.machine().session(session)) co_await seal_idle_of(session, leadership);
     }
   }
 }
