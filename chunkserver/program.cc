@@ -106,7 +106,7 @@ void fit_to_memory(Settings& s, size_t folders) {
   StoreOptions& store = s.server.store;
   store.unsynced_limit_bytes = part_of_memory(4 * share, 8 * kMiB, store.unsynced_limit_bytes);
   store.cache_limit_bytes = part_of_memory(8 * share, 4 * kMiB, store.cache_limit_bytes);
-  store.table_index_bytes = part_of_memory(8 * share, 8 * kMiB, store.table_index_bytes);
+  store.table_index_bytes = part_of_memory(8 * share, 8 * kMiB, UINT64_MAX);
   s.server.connection_memory_bytes = part_of_memory(16, 8 * kMiB, s.server.connection_memory_bytes);
 }
 

@@ -14,6 +14,7 @@ cairn_library(chunk_store
     disks/data_disks.cc
     disks/disk_leveller.cc
     disks/disk_watch.cc
+    disks/merged_listing.cc
     disks/move_gate.cc
     disks/scrub_position.cc
     disks/scrubber.cc

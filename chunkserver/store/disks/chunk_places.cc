@@ -60,8 +60,7 @@ void ChunkPlaces::erase(ChunkId chunk) {
 
 void ChunkPlaces::forget(ChunkId chunk) {
   erase_entry(chunk);
-  if (chunk > listed_up_to_) return;
-  forgotten_.insert(chunk);
+  forgotten_.insert(chunk);  // also above listed_up_to_: a listing may have read ahead
   if (forgotten_.size() <= kForgottenMax) return;
   forgotten_.clear();
   listed_up_to_ = ChunkId();

@@ -20,6 +20,7 @@ Error not_here(ChunkId chunk) {
 StoreSet::StoreSet(World& world)
     : world_(world),
       disks_(world, [this](uint32_t number, bool hangs) { tasks_.spawn(report_lost(number, hangs)); }),
+      listing_(world.clock(), disks_, places_),
       placed_(world.executor()),
       gate_(world),
       leveller_(world, disks_, gate_,
@@ -336,43 +337,6 @@ Task<std::vector<Result<WriteResult>>> StoreSet::sync(std::vector<SyncItem> item
     }
   }
   co_return results;
-}
-
-Task<Result<ChunkPage>> StoreSet::list(ChunkId after, size_t limit) {
-  struct Found {
-    ReplicaStatus status;
-    uint32_t number;
-  };
-  std::map<ChunkId, Found> merged;
-  ChunkId complete_up_to = ChunkPlaces::kAllChunks;
-  for (uint32_t number = 0; number < disks_.size(); ++number) {
-    if (!disks_.in_use(number)) continue;
-    Result<ChunkPage> page = co_await disks_.ask(number, disks_.store(number).list(after, limit));
-    if (!page && !disks_.in_use(number)) continue;
-    if (!page) co_return page;
-    for (const ReplicaStatus& status : page->chunks) {
-      auto [it, added] = merged.try_emplace(status.chunk, Found{status, number});
-      if (!added && is_newer(status, it->second.status)) it->second = {status, number};
-    }
-    if (!page->last && !page->chunks.empty()) complete_up_to = std::min(complete_up_to, page->chunks.back().chunk);
-  }
-  ChunkPage out;
-  out.last = complete_up_to == ChunkPlaces::kAllChunks;
-  for (const auto& [chunk, found] : merged) {
-    if (chunk > complete_up_to || out.chunks.size() == limit) {
-      out.last = false;
-      break;
-    }
-    out.chunks.push_back(found.status);
-    std::optional<uint32_t> known = places_.find(chunk);
-    if (!known || !disks_.in_use(*known)) places_.put(chunk, found.number);
-  }
-  if (out.last) {
-    places_.listed(after, ChunkPlaces::kAllChunks);
-  } else if (!out.chunks.empty()) {
-    places_.listed(after, out.chunks.back().chunk);
-  }
-  co_return out;
 }
 
 }  // namespace cairn

@@ -21,6 +21,7 @@
 #include "chunkserver/store/disks/chunk_places.h"
 #include "chunkserver/store/disks/data_disks.h"
 #include "chunkserver/store/disks/disk_leveller.h"
+#include "chunkserver/store/disks/merged_listing.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 
@@ -46,7 +47,7 @@ class StoreSet final : public ChunkStore {
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override;
   Task<Result<ReplicaStatus>> status(ChunkId chunk) override;
   // May omit a chunk that is being moved, or show the state of its copy. status() asks the directory that serves it.
-  Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override;
+  Task<Result<ChunkPage>> list(ChunkId after, size_t limit) override { return listing_.list(after, limit); }
   Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                             VerifiedBlocks* verified) override;
   Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) override;
@@ -75,6 +76,7 @@ class StoreSet final : public ChunkStore {
 
   // In the order of the configuration.
   std::vector<KnownFolder> folders() const { return disks_.folders(); }
+  const MergedListing& listing() const { return listing_; }
 
  private:
   explicit StoreSet(World& world);
@@ -94,6 +96,7 @@ class StoreSet final : public ChunkStore {
   std::function<void(ChunkId, const Error&)> bad_chunk_;
   DataDisks disks_;
   ChunkPlaces places_;
+  MergedListing listing_;
   std::set<ChunkId> removing_;  // remove() is under way, and no new copy has begun since
   Condition placed_;  // a new chunk got a directory: wakes writes that arrived before its first one
   MoveGate gate_;

@@ -88,11 +88,13 @@ class StoreSetTest : public testing::Test {
     world.drop_everything();
     set.reset();
   }
-  Result<void> open(StoreIdentity identity = kTestIdentity) {
+  Result<void> open(StoreIdentity identity = kTestIdentity, int folders = 3) {
     std::vector<StoreOptions> options;
-    for (const char* folder : {"/d1", "/d2", "/d3"}) {
-      options.push_back(
-          {.folder = folder, .open_kv = open_memory_store, .segment_size_bytes = kMiB, .reserve_bytes = 0});
+    for (int i = 1; i <= folders; ++i) {
+      options.push_back({.folder = "/d" + std::to_string(i),
+                         .open_kv = open_memory_store,
+                         .segment_size_bytes = kMiB,
+                         .reserve_bytes = 0});
     }
     Result<std::unique_ptr<ChunkStore>> opened = world.wait(StoreSet::open_set(world, options, identity));
     if (!opened) return opened.error();
@@ -118,6 +120,21 @@ class StoreSetTest : public testing::Test {
   std::unique_ptr<ChunkStore> set;
   std::vector<ChunkId> bad;
 };
+
+TEST_F(StoreSetTest, AListingOfManyDirectoriesReadsEachRecordOnce) {
+  ASSERT_TRUE(open(kTestIdentity, 36));
+  for (uint64_t i = 1; i <= 1000; ++i)
+    ASSERT_TRUE(write(ChunkId(i), 1, filled(10, 'a')));
+  uint64_t listed = 0;
+  for (bool last = false; !last;) {
+    const ChunkPage page = world.wait(set->list(ChunkId(listed), 50)).value();
+    for (const ReplicaStatus& status : page.chunks)
+      ASSERT_EQ(status.chunk.value, ++listed);
+    last = page.last;
+  }
+  EXPECT_EQ(listed, 1000U);
+  EXPECT_EQ(dynamic_cast<StoreSet&>(*set).listing().read_count(), 1000U);
+}
 
 TEST_F(StoreSetTest, ChunksSpreadOverDirectoriesAndAreFoundAgain) {
   ASSERT_TRUE(open());
