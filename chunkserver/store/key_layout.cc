@@ -61,6 +61,10 @@ std::string segment_prefix(char letter, uint32_t segment) {
 std::string store() {
   return key_of(kStoreLetter);
 }
+std::string note() {
+  return prefix(kNoteLetter);
+}
+
 std::string fence() {
   return key_of(kFenceLetter);
 }

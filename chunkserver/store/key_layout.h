@@ -22,6 +22,7 @@ namespace cairn::store_keys {
 using BodyId = Id<struct BodyTag>;
 
 inline constexpr char kStoreLetter = 'a';
+inline constexpr char kNoteLetter = 'b';
 inline constexpr char kChunkLetter = 'c';
 inline constexpr char kDoomedLetter = 'd';
 inline constexpr char kExtentsLetter = 'e';
@@ -33,6 +34,7 @@ inline constexpr char kUserLetter = 'r';
 inline constexpr char kSegmentLetter = 's';
 
 std::string store();                                              // -> StoreRecord
+std::string note();                                               // -> u64: ChunkStore::note()
 std::string chunk(ChunkId chunk);                                 // -> StoredChunkRecord
 std::string doomed(BodyId body);                                  // a removed or unfinished copy: a restart deletes it
 std::string extents(BodyId body, uint32_t group);                 // -> ExtentGroup

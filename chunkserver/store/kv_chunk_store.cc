@@ -27,10 +27,13 @@ Task<Result<std::unique_ptr<ChunkStore>>> ChunkStore::open(World& world, StoreOp
 }
 
 KvChunkStore::KvChunkStore(World& world, const StoreOptions& options, RecoveredStore recovered)
-    : world_(world), identity_(recovered.identity), parts_(world, options, std::move(recovered)) {}
+    : world_(world),
+      identity_(recovered.identity),
+      note_(recovered.note),
+      parts_(world, options, std::move(recovered)) {}
 
 Task<void> KvChunkStore::close() {
-  if (!parts_.health.closing()) co_await parts_.close();
+  if (!parts_.health.closing()) co_await parts_.close(next_note_);
 }
 
 Task<Result<void>> KvChunkStore::join_cluster(ClusterId cluster) {

@@ -30,6 +30,8 @@ class KvChunkStore final : public ChunkStore {
   const StoreIdentity& identity() const override { return identity_; }
   Task<Result<void>> join_cluster(ClusterId cluster) override;
   bool failed() const override { return parts_.health.failed(); }
+  void leave_note(uint64_t note) override { next_note_ = note; }
+  uint64_t note() const override { return note_; }
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override {
     moved_.written_bytes += write.data.size();
     return parts_.writer.write(std::move(write), deadline);
@@ -102,6 +104,8 @@ class KvChunkStore final : public ChunkStore {
 
   World& world_;
   StoreIdentity identity_;
+  const uint64_t note_;
+  uint64_t next_note_ = 0;
   Load moved_;  // only bytes, since the start
   StoreParts parts_;
 };

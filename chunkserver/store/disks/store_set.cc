@@ -64,6 +64,25 @@ bool StoreSet::failed() const {
   return true;
 }
 
+uint64_t StoreSet::members_hash() const {
+  uint64_t hash = 0;
+  for (const DataDisks::InUse& one : disks_.all_in_use())
+    hash += disks_.store(one.number).identity().store_id;  // these are random
+  return hash;
+}
+
+void StoreSet::leave_note(uint64_t note) {
+  for (const DataDisks::InUse& one : disks_.all_in_use())
+    disks_.store(one.number).leave_note(note ^ members_hash());
+}
+
+uint64_t StoreSet::note() const {
+  std::set<uint64_t> notes;
+  for (const DataDisks::InUse& one : disks_.all_in_use())
+    notes.insert(disks_.store(one.number).note());
+  return notes.size() == 1 && *notes.begin() != 0 ? *notes.begin() ^ members_hash() : 0;
+}
+
 std::vector<ChunkStore*> StoreSet::disks() {
   std::vector<ChunkStore*> disks;
   for (uint32_t number = 0; number < disks_.size(); ++number)

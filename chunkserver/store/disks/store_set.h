@@ -41,6 +41,8 @@ class StoreSet final : public ChunkStore {
   const StoreIdentity& identity() const override { return identity_; }
   Task<Result<void>> join_cluster(ClusterId cluster) override;
   bool failed() const override;  // true if all directories have failed; one that hangs does not count as failed
+  void leave_note(uint64_t note) override;
+  uint64_t note() const override;
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override;
   Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items) override;
   Task<Result<ReadResult>> read(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) override;
@@ -89,6 +91,8 @@ class StoreSet final : public ChunkStore {
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
   // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
   Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);
+  // Differs for each set of directories in use.
+  uint64_t members_hash() const;
   Task<void> report_lost(uint32_t number, bool hangs);
 
   World& world_;

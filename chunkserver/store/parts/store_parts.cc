@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/bytes.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -58,7 +59,7 @@ StoreParts::~StoreParts() {
   io.reset();
 }
 
-Task<void> StoreParts::close() {
+Task<void> StoreParts::close(uint64_t note) {
   health.begin_close();
   co_await flusher.flush_all(chunks.unsynced());
   co_await tasks->stop();
@@ -66,7 +67,11 @@ Task<void> StoreParts::close() {
   Result<void> reclaimed;
   if (!health.failed()) reclaimed = co_await segments.reclaim();
   if (!health.failed() && reclaimed) {
-    Result<void> noted = co_await batches.commit([](BatchWriter&) {});
+    Result<void> noted = co_await batches.commit([note](BatchWriter& batch) {
+      ByteWriter value;
+      value.u64(note);
+      if (note != 0) batch.put(store_keys::note(), value.str());
+    });
     if (!noted) log_error("store.close", "directory={} error={}", health.folder(), quoted(noted.error().message()));
   }
   co_await io->stop();

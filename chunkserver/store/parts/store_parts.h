@@ -36,8 +36,8 @@ struct StoreParts {
   StoreParts(World& world, const StoreOptions& options, RecoveredStore recovered);
   // Without close(), this is a crash.
   ~StoreParts();
-  // Makes everything durable, and stops the tasks.
-  Task<void> close();
+  // Makes everything durable, and stops the tasks. The last batch contains `note`, unless that is 0.
+  Task<void> close(uint64_t note = 0);
   // The pools that requests wait for.
   std::array<BlockingPool*, 3> serving_pools() const { return {log_pool.get(), commit_pool.get(), read_pool.get()}; }
 

@@ -246,6 +246,10 @@ Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, St
   Result<StoreRecord> record = recover_store_record(*out.kv, boot_id, batch);
   if (!record) return record.error();
   out.record = *record;
+  if (Result<std::string> note = out.kv->get(store_keys::note())) {
+    out.note = ByteReader(*note).u64();
+    batch.erase(store_keys::note());
+  }
   Result<std::vector<BodyId>> doomed = doomed_bodies(*out.kv);
   if (!doomed) return doomed.error();
   out.doomed = std::move(*doomed);

@@ -21,6 +21,7 @@ struct RecoveredStore {
   std::unique_ptr<FolderLock> lock;
   std::unique_ptr<KvStore> kv;
   StoreRecord record;
+  uint64_t note = 0;                                         // ChunkStore::note(); no longer on the disk
   std::vector<std::pair<uint32_t, SegmentRecord>> segments;  // of the value log, by number
   uint32_t next_segment = 1;
   std::vector<BodyId> doomed;  // to be deleted
