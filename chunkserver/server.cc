@@ -266,6 +266,7 @@ Task<void> ChunkServer::stop() {
   if (p.copier) co_await p.copier->stop();
   if (p.rpc) co_await p.rpc->stop();
   if (p.writes) co_await p.writes->stop();
+  if (p.agent) p.agent->leave_proof();
   if (p.store) co_await p.store->close();
 }
 

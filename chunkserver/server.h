@@ -72,7 +72,7 @@ class ChunkServer {
   ChunkStore& store();
   // kOverload until a master has answered; kIo if a data directory has failed.
   Result<void> health() const;
-  // Number of masters that have this server's current registration and chunk report.
+  // Number of masters that have this server's current registration.
   size_t reported_to() const;
   // Updates the gauges for /metrics.
   void export_gauges(const Labels& labels);

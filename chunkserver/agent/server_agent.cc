@@ -24,6 +24,7 @@ ServerAgent::ServerAgent(World& world, ServerAgentOptions options, ServerState s
       store_(store),
       access_(access),
       events_(std::move(events)),
+      proof_(store, state.incarnation),
       keeper_(world, options_.folders),
       learning_(world.executor()),
       kick_(world.executor()),
@@ -79,7 +80,9 @@ Task<void> ServerAgent::stop() {
 }
 
 void ServerAgent::report_bad(ChunkId chunk) {
-  if (bad_.size() < kBadChunksMax) bad_.insert(chunk);
+  const bool fits = bad_.size() < kBadChunksMax;
+  if (fits) bad_.insert(chunk);
+  proof_.found_bad(fits);
   for (auto& master : masters_)
     master->next_heartbeat = TimePoint{};
   kick_.notify_all();
@@ -127,7 +130,7 @@ void ServerAgent::note_failure(Master& master, const Error& error) {
   master.last_error = error.code;
   // The configured address is wrong: retrying does not help. After the first registration, this is harmless: the
   // address of a former master may now belong to another cluster.
-  const bool wrong_cluster = error.code == ErrorCode::kWrongCluster && !ever_known_;
+  const bool wrong_cluster = error.code == ErrorCode::kWrongCluster && !ever_accepted_;
   // kExists: the disk was moved here, and its server is still running elsewhere.
   if ((wrong_cluster || error.code == ErrorCode::kExists) && events_.cannot_serve) events_.cannot_serve(error);
 }
@@ -195,6 +198,8 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   request.labels = options_.labels;
   request.formerly = store_.identity().formerly;
   request.space = space();
+  request.proof = proof_.value();
+  master.losses = proof_.losses();
   auto answer = co_await typed_call(master.client, std::move(request), call_options());
   if (!answer) co_return answer.error();
   RegisterServerReply& reply = answer->reply;
@@ -209,11 +214,16 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   heard_leader(master);
   log_info("agent.registered", "master={} cluster={} term={} incarnation={}", to_string(master.client.address()),
            reply.cluster, reply.term, kept_.incarnation);
-  Result<void> reported = co_await send_report(master);
-  if (!reported) co_return reported;
+  proof_.heard(reply.proof, master.losses);
+  if (!reply.lists_chunks) {
+    Result<void> reported = co_await send_report(master);
+    if (!reported) co_return reported;
+    ever_accepted_ = true;
+  }
+  // Otherwise the leader's listing does it.
+  if (reply.proof != 0 && store_.disks().size() > 1 && !std::exchange(places_known_, true)) tasks_.spawn(find_places());
   master.known = true;
   master.last_error = ErrorCode{};
-  ever_known_ = true;
   co_return Result<void>();
 }
 
@@ -242,6 +252,7 @@ Task<Result<void>> ServerAgent::learn(uint64_t term, uint64_t log_time_ms, std::
   auto permit = co_await learning_.lock();
   Result<void> current = access_.check_term(term);
   if (!current) co_return current;
+  proof_.heard_time(log_time_ms, world_.clock().now());
   MastersState next{std::max(term, kept_.masters.term), std::max(log_time_ms, access_.heard().log_time_ms)};
   bool old = world_.clock().now() - kept_at_ >= kKeepLogTimeEvery;
   // Save the term before obeying it, so that older masters are refused even after a restart.
@@ -305,6 +316,14 @@ Task<Result<void>> ServerAgent::send_report(Master& master) {
   co_return Result<void>();
 }
 
+Task<void> ServerAgent::find_places() {
+  for (ChunkId after; !tasks_.stop_requested();) {
+    const Result<ChunkPage> page = co_await store_.list(after, kReportPageChunks);
+    if (!page || page->last || page->chunks.empty()) co_return;
+    after = page->chunks.back().chunk;
+  }
+}
+
 Task<Result<void>> ServerAgent::beat(Master& master) {
   while (!tasks_.stop_requested()) {
     while (!tasks_.stop_requested() && world_.clock().now() < master.next_heartbeat) {
@@ -313,7 +332,7 @@ Task<Result<void>> ServerAgent::beat(Master& master) {
     if (tasks_.stop_requested()) break;
     if (world_.clock().now() >= master.next_learning) tasks_.spawn(learn_masters(master));
     Result<bool> again = co_await beat_once(master);
-    if (again && *again) co_return Result<void>();
+    if (again && (*again || master.losses != proof_.losses())) co_return Result<void>();
     if (again || tasks_.stop_requested()) continue;
     // A slow master still knows this server. One that no longer leads, or was replaced, needs a new registration.
     if (!worth_retrying(again.code())) co_return again.error();
@@ -337,6 +356,7 @@ Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   std::vector<ChunkId> told = request.bad_chunks;
   auto answer = co_await typed_call(master.client, std::move(request), call_options());
   if (!answer) co_return answer.error().in("heartbeat");
+  if (answer->reply.register_again) told.clear();  // the master has not read them
   for (ChunkId chunk : told)
     bad_.erase(chunk);
   if (!bad_.empty()) master.next_heartbeat = world_.clock().now();
@@ -345,6 +365,8 @@ Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   learn_revoked(answer->reply.revocations, std::move(answer->reply.revoked));
   master.last_error = ErrorCode{};
   heard_leader(master);
+  if (!answer->reply.register_again) proof_.heard(answer->reply.proof, master.losses);
+  if (answer->reply.proof != 0) ever_accepted_ = places_known_ = true;
   co_return answer->reply.register_again;
 }
 

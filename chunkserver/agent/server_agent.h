@@ -1,6 +1,6 @@
-// ServerAgent connects this chunkserver to its masters. It registers with the leader, reports all chunks, and sends
-// heartbeats with free space and bad chunks. It passes the leader's answers (cluster, term, log time, keys) to
-// ChunkAccess; a new term is made durable first.
+// ServerAgent connects this chunkserver to its masters. It registers with the leader, and sends heartbeats with free
+// space and bad chunks. Leaders up to 0.3.0 also get a list of all chunks. It passes the leader's answers (cluster,
+// term, log time, keys) to ChunkAccess; a new term is made durable first.
 //
 // Each master has its own task, so a master that does not answer delays no other. Without a leader, the agent asks all
 // masters every tenth of a second, so that a new leader knows its chunkservers almost immediately. It learns the
@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "chunkserver/agent/chunks_proof.h"
 #include "chunkserver/agent/disk_facts.h"
 #include "chunkserver/agent/server_state.h"
 #include "chunkserver/agent/state_keeper.h"
@@ -48,7 +49,7 @@ inline constexpr Duration kLearnMastersEvery = std::chrono::seconds(2);
 inline constexpr size_t kMastersKnownMax = 32;     // a group has at most five
 inline constexpr size_t kReportPageChunks = 4096;  // about 300 KiB per message
 inline constexpr size_t kBadChunksPerHeartbeat = 4096;
-// More bad chunks at once mean a lost disk. The next full report shows them as missing or unverified anyway.
+// More bad chunks at once mean a lost disk. The leader then compares all chunks, and finds them missing.
 inline constexpr size_t kBadChunksMax = 65536;
 // How often the log time is saved: with each heartbeat, it would cost a sync per second. Terms are saved immediately.
 inline constexpr Duration kKeepLogTimeEvery = std::chrono::seconds(10);
@@ -84,16 +85,19 @@ class ServerAgent {
   void report_bad(ChunkId chunk);
   // Makes the term durable, for ChunkAccess::set_keeper().
   Task<Result<void>> keep_term(uint64_t term);
-  // Number of masters that know this start of the server and have its full report.
+  // Number of masters that know this start of the server.
   size_t reported_to() const;
   // Closes the connections, and saves the latest log time.
   Task<void> stop();
+  // Call this when nothing uses the store any more, before it closes.
+  void leave_proof() { proof_.leave(); }
 
  private:
   struct Master {
     Master(World& world, const Address& address, RpcClientOptions rpc) : client(world, address, rpc) {}
     RpcClient client;
-    bool known = false;  // registered and fully reported, as far as we know
+    bool known = false;    // registered, as far as we know
+    uint64_t losses = 0;   // ChunksProof::losses() at the registration
     Duration heartbeat{};  // the interval, set at the registration
     TimePoint next_heartbeat{};
     TimePoint next_learning{};  // when to ask for the other masters
@@ -109,6 +113,8 @@ class ServerAgent {
   Task<void> learn_masters(Master& master);
   Task<Result<void>> register_with(Master& master);
   Task<Result<void>> send_report(Master& master);
+  // Lists all chunks, so that a store with several directories learns where each one is.
+  Task<void> find_places();
   // Sends heartbeats until the master needs a new registration.
   Task<Result<void>> beat(Master& master);
   Task<Result<bool>> beat_once(Master& master);
@@ -130,7 +136,9 @@ class ServerAgent {
   ChunkAccess& access_;
   Events events_;
   uint64_t revocations_ = 0;  // the latest list that was received
-  bool ever_known_ = false;
+  bool ever_accepted_ = false;  // a leader has seen the chunks of this process, and not refused them
+  bool places_known_ = false;   // all chunks were listed, or are being listed
+  ChunksProof proof_;
   StateKeeper keeper_;
   std::unique_ptr<BlockingPool> facts_pool_;
   std::map<std::string, DiskFacts> facts_;  // by directory

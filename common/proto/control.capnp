@@ -57,6 +57,7 @@ struct RegisterServerRequest {
   space @7 :SpaceReport;
   labels @8 :List(Text) $omitDefault;  # of the server; files can prefer them (SetGoalOp)
   formerly @9 :List(UInt64) $as("ServerId") $omitDefault;  # servers that its data directories belonged to before
+  proof @10 :UInt64;              # the newest one from a leader, if the server has lost no chunks since; 0: none
 }
 
 struct RegisterServerReply {
@@ -67,6 +68,8 @@ struct RegisterServerReply {
   heartbeatMs @4 :UInt32;         # interval between heartbeats
   revocations @5 :UInt64;         # number of the list in `revoked`; increases with each change
   revoked @6 :List(RevokedName);
+  listsChunks @7 :Bool;           # the leader asks for the list of chunks if it needs one; false: send it now
+  proof @8 :UInt64;               # as in HeartbeatReply
 }
 
 struct HeartbeatRequest {
@@ -84,18 +87,19 @@ struct HeartbeatReply {
   term @0 :UInt64;
   logTimeMs @1 :UInt64;
   keys @2 :List(CapabilityKey);
-  registerAgain @3 :Bool;         # the master does not know this incarnation, or needs a new report
+  registerAgain @3 :Bool;         # the master does not know this incarnation; up to 0.3.0 also: it needs a new report
   revocations @4 :UInt64;         # number of the current list
   revoked @5 :List(RevokedName);  # the whole list, if the server has another one
+  proof @6 :UInt64;               # not 0: the server's chunks were compared with the records (protocol.md, "Proofs")
 }
 
 struct ChunkReportRequest {
-  # A page of the list of all chunks on the server, which it sends after registering. After the last page, the master
-  # compares the list with its records.
+  # A page of the list of all chunks on the server. Chunkservers send it after registering if they or the leader run
+  # 0.3.0 or earlier.
 
   server @0 :UInt64 $as("ServerId");
   incarnation @1 :UInt64;
   first @2 :Bool;
-  last @3 :Bool;                  # the master then compares the list with its records
+  last @3 :Bool;
   chunks @4 :List(Types.ReplicaStatus);
 }

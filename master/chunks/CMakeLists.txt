@@ -4,6 +4,10 @@ cairn_library(master_chunks
     chunk_log.cc
     chunk_room.cc
     chunks.cc
+    compare/audit.cc
+    compare/comparisons.cc
+    compare/page_comparer.cc
+    compare/reports.cc
     garbage.cc
     kept_dumps.cc
     overview.cc
@@ -19,7 +23,6 @@ cairn_library(master_chunks
     servers/held_page.cc
     servers/refused_servers.cc
     servers/remove_server.cc
-    servers/reports.cc
     servers/restored_chunks.cc
     servers/server_care.cc
     servers/server_table.cc

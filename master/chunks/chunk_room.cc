@@ -57,6 +57,16 @@ Task<Result<ChunkRecord>> ChunkRoom::record(ChunkId chunk) {
   return core.read([chunk](Machine& machine, ReadMode mode) { return machine.chunk(chunk, mode); });
 }
 
+// A recovery of the metadata leaves a huge gap below version_floor.
+ChunkId ChunkRoom::any_chunk() const {
+  Random& random = core.world().random();
+  const CounterRecord counters = core.machine().counters();
+  const uint64_t first = std::min(core.machine().cluster().version_floor, counters.next_chunk - 1);
+  const uint64_t newer = counters.next_chunk - first;
+  const uint64_t drawn = random.below(newer + (first == 0 ? 0 : counters.chunks));
+  return ChunkId{drawn < newer ? first + drawn : drawn - newer};
+}
+
 Task<Semaphore::Permit> ChunkRoom::lock(ChunkId chunk) {
   if (locks_.size() > kLocksKept)
     std::erase_if(locks_, [](const auto& entry) { return entry.second->free() == 1 && entry.second->waiting() == 0; });
@@ -100,7 +110,7 @@ void ChunkRoom::look_again(ChunkId chunk) {
 }
 
 Task<void> ChunkRoom::mark_bad(ServerId server, std::vector<MarkReplicas::Item> chunks) {
-  // If this cannot be logged, the server's next report repeats it.
+  // If this cannot be logged, the next reader or scrub finds it again.
   (void)co_await mark(server, ReplicaState::kBad, std::move(chunks));
 }
 

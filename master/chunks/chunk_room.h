@@ -40,6 +40,7 @@ struct ChunkOptions {
   uint32_t repair_list = 1024;              // chunks per page when searching for repairs
   uint32_t capability_life_ms = 3'600'000;  // log time
   uint32_t dump_interval_ms = 0;            // between metadata dumps on the chunkservers; 0: none
+  uint64_t audit_period_ms = 21'600'000;    // each replica is compared with its record once in this time; 0: never
   uint32_t restore_wait_ms = 10'000;        // after a recovery, the time for unknown chunkservers to register
 };
 
@@ -78,6 +79,8 @@ struct ChunkRoom {
     return background->run([machine = &core.machine(), ask = std::move(ask)]() mutable { return ask(*machine); });
   }
   Task<Result<ChunkRecord>> record(ChunkId chunk);
+  // A random place among the ids that are in use.
+  ChunkId any_chunk() const;
 
   // ---- orders to one server each, with a deadline; a server that cannot be reached counts as down from then on
   TimePoint order_deadline() const { return now() + std::chrono::milliseconds(options.order_deadline_ms); }

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "master/chunks/compare/audit.h"
+#include "master/chunks/compare/reports.h"
 #include "master/chunks/garbage.h"
 #include "master/chunks/kept_dumps.h"
 #include "master/chunks/overview.h"
@@ -15,7 +17,6 @@
 #include "master/chunks/servers/down_copies.h"
 #include "master/chunks/servers/fill_forecast.h"
 #include "master/chunks/servers/remove_server.h"
-#include "master/chunks/servers/reports.h"
 #include "master/chunks/servers/server_care.h"
 #include "master/chunks/writing/failed_replicas.h"
 #include "master/chunks/writing/handovers.h"
@@ -55,7 +56,10 @@ struct Chunks::Parts {
         idle(room, raises, unheld),
         restored(room),
         refused(room),
-        reports(room, restored, refused, [this] { server_came(); }),
+        pages(room, restored, refused),
+        comparisons(room, pages, restored),
+        audit(room, pages),
+        reports(room, comparisons, refused, [this] { server_came(); }),
         keys(room),
         dumps(room),
         down(room),
@@ -79,6 +83,9 @@ struct Chunks::Parts {
   IdleChunks idle;
   RestoredChunks restored;
   RefusedServers refused;
+  PageComparer pages;
+  Comparisons comparisons;
+  Audit audit;
   Reports reports;
   CapabilityKeys keys;
   KeptDumps dumps;
@@ -112,6 +119,7 @@ void Chunks::start_leading() {
   room.servers.set_labels(room.core.machine().cluster().labels);
   parts.reports.start();
   parts.restored.start();
+  if (room.options.audit_period_ms > 0) parts.audit.start();
   parts.keys.start();
   parts.recovery.start();
   parts.repair.start();
@@ -150,6 +158,8 @@ Task<void> Chunks::stop() {
   co_await parts.recovery.stop();
   co_await parts.idle.stop();
   co_await parts.reports.stop();
+  co_await parts.audit.stop();
+  co_await parts.comparisons.stop();
   co_await parts.restored.stop();
   co_await parts.keys.stop();
   co_await parts.garbage.stop();

@@ -40,6 +40,7 @@ struct Settings {
   Duration server_dead = std::chrono::seconds(3);
   Duration repair_delay = std::chrono::minutes(10);
   Duration dump_interval = std::chrono::minutes(10);
+  Duration audit_period = std::chrono::hours(6);
   int64_t repairs_at_once = 0;
   Duration poll = Duration::zero();
 };
@@ -95,6 +96,9 @@ ConfigScheme scheme_for(Settings& s) {
                   "single other copy after 15 s.");
   scheme.integer("chunks.repairs_at_once", &s.repairs_at_once, {.min = 0, .max = 100'000},
                  "Maximum number of chunks that are copied in parallel; 0: as many as client traffic allows.");
+  scheme.duration(
+      "chunks.audit_period", &s.audit_period, {.max = std::chrono::hours(24 * 365)},
+      "The leader compares each replica with its record once in this time, at most 5,000 per second; 0: off.");
   add_tls_keys(scheme, &s.tls);
   scheme.section("rescue", "Metadata backups on the chunkservers, for the loss of all masters (cairn rescue).");
   scheme.duration("rescue.interval", &s.dump_interval, {.max = std::chrono::hours(24)},
@@ -114,6 +118,7 @@ void apply(Settings& s) {
   s.master.chunks.server_dead_ms = static_cast<uint64_t>(s.server_dead / std::chrono::milliseconds(1));
   s.master.chunks.repair_delay_ms = static_cast<uint64_t>(s.repair_delay / std::chrono::milliseconds(1));
   s.master.chunks.dump_interval_ms = static_cast<uint32_t>(s.dump_interval / std::chrono::milliseconds(1));
+  s.master.chunks.audit_period_ms = static_cast<uint64_t>(s.audit_period / std::chrono::milliseconds(1));
   s.master.chunks.repairs_at_once = static_cast<uint32_t>(s.repairs_at_once);
 }
 

@@ -188,6 +188,7 @@ class CloneCrash : public Clone, public testing::WithParamInterface<int> {};
 TEST_P(CloneCrash, NothingIsLostAndNothingIsLeftBehind) {
   SimClusterOptions options;
   options.simulator.latency_max = 1ms;
+  options.master.chunks.audit_period_ms = 60'000;  // finds the clones that a dead master did not log
   SimCluster cluster(50 + static_cast<uint64_t>(GetParam()), options);
   ASSERT_TRUE(cluster.start());
   make_both(cluster);

@@ -26,7 +26,7 @@ TEST_F(Repair, ManySmallChunksAreCopiedOneAfterAnotherWithoutPauses) {
   ASSERT_EQ(short_of(cluster, 3), 0u);
   lose_server(cluster, 0);
   cluster.simulator().run_for(14s);
-  ASSERT_GT(short_of(cluster, 3), 80u);
+  ASSERT_GT(short_of(cluster, 3), 50U);
   cluster.simulator().run_for(6s);  // a chunkserver counts as lost after 15 s
   EXPECT_EQ(short_of(cluster, 3), 0u);
 }

@@ -31,6 +31,7 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
   if (options.events && options.story) cluster.simulator.trace = options.story;
   cluster.client.names_local = options.names;
   if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
+  if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
   if (options.copies) cluster.client.clone_min_bytes = 1;  // most files are smaller than the default
   cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
   if (cluster.masters == 1) return cluster;

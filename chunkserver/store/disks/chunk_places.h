@@ -1,5 +1,5 @@
 // ChunkPlaces maps each chunk of a server to its data directory (its place, a number). It also knows which chunks do
-// not exist, up to the highest id that was listed. The first report to the masters lists all chunks.
+// not exist, up to the highest id that was listed. All chunks are listed soon after the start.
 //
 // An entry takes 12 bytes, so that ten million chunks fit into memory. The entries are in sorted blocks of at most
 // kBlockEntries, so a change moves only a few kilobytes.

@@ -138,8 +138,8 @@ Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<ui
   co_return *chosen;
 }
 
-// Reports all chunks that the failed directory is known to have, or can still list. The next full report shows the
-// others as missing.
+// Reports all chunks that the failed directory is known to have, or can still list. The leader's comparison finds
+// the others.
 Task<void> StoreSet::report_lost(uint32_t number, bool hangs) {
   Error error(ErrorCode::kIo, disks_.folder(number) + " has failed");
   ChunkId after;

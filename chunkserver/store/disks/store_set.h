@@ -1,7 +1,7 @@
 // StoreSet combines several data directories, with one store per disk, into one ChunkStore. A new chunk goes to a
 // random directory, weighted by free space. If a disk fails, the set stops using its directory and reports its chunks
 // as bad, so that they are restored in other directories. If the disk hangs or is too slow (StoreOptions::watched), the
-// set reports only the chunks in ChunkPlaces. The next full report to the masters shows the others as missing.
+// set reports only the chunks in ChunkPlaces. The leader then compares all chunks, and finds the others.
 // Requests for such chunks then fail with kNotFound, not kIo, and list() omits them.
 //
 // Threads and lifetime are those of ChunkStore. Opening fails if a directory has an error of the configuration (another

@@ -1,5 +1,5 @@
 // Compares the chunks on a chunkserver with the records, for `cairn fsck`. Changes nothing: differences are resolved
-// when the server reports its chunks (Reports), which the request can trigger.
+// by Comparisons, which the request can trigger.
 #pragma once
 
 #include "common/proto/messages.h"

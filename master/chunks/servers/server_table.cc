@@ -57,8 +57,6 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.slow_until = {};
   server.since = server.heard;
   server.promised_bytes = 0;
-  server.ask_again = false;
-  server.reported = false;
   if (moved) connect(request.server, server);
 }
 
@@ -70,8 +68,8 @@ void ServerTable::expect(ServerId id, const ServerRecord& record) {
   server.place = Domain(record.domain, record.boot_id);
   // It is down from the beginning, and dead only after its full time.
   server.heard = world_.clock().now() - patience_.silent_after;
-  server.incarnation = 0;  // so it must register, and report, again
-  server.reported = false;
+  server.incarnation = 0;  // so it must register again
+  server.reported = server.proven = false;
   server.promised_bytes = 0;
   if (moved) connect(id, server);
 }

@@ -41,8 +41,9 @@ struct LiveServer {
   TimePoint back_by{};     // its maintenance ends then
   TimePoint slow_until{};  // it has delayed clients
   TimePoint since{};       // when it registered with this leader
-  bool ask_again = false;  // at its next heartbeat it must register, and report, again
-  bool reported = false;   // since it registered here, its complete chunk report was compared with the records
+  bool ask_again = false;  // its chunks are compared again from its next heartbeat on
+  bool proven = false;     // its chunks were compared with the records, perhaps by an earlier leader
+  bool reported = false;   // likewise, and this leader has checked its newest chunks
   std::unique_ptr<RpcClient> client;  // never null in a ServerTable
 };
 

@@ -1,6 +1,7 @@
 cairn_test(chunk_agent_test
   SOURCES
     ../replication/chunk_cluster.cc
+    chunks_proof_test.cc
     disk_facts_test.cc
     server_agent_test.cc
     server_state_test.cc

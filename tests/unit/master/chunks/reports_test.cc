@@ -1,16 +1,106 @@
-// Chunkservers report their chunks page by page.
+// The leader compares the chunks of servers with its records, page by page.
 #include <gtest/gtest.h>
 #include <vector>
 
-#include "tests/unit/master/service/sim_master.h"
+#include "tests/unit/master/chunks/sim_server.h"
 
 namespace cairn {
 namespace {
 
-using testing::milliseconds;
+using namespace std::chrono_literals;
 using testing::SimClient;
 using testing::SimMaster;
+using testing::SimServers;
 
+// Four servers with twelve files. Server 1 lists two chunks per page.
+class Comparison : public ::testing::Test {
+ protected:
+  explicit Comparison(uint64_t audit_period_ms = 0) : servers_(4, {.chunks = {.audit_period_ms = audit_period_ms}}) {
+    for (int i = 0; i < 12; ++i) {
+      const SimServers::File file = servers_.write("f" + std::to_string(i));
+      (std::ranges::count(file.servers, 1) > 0 ? here_ : elsewhere_).push_back(file.chunk);
+    }
+    servers_[1].page_chunks = 2;
+    servers_[1].space.chunks = here_.size();
+    servers_.run_for(2s);
+  }
+  // Server 1 loses its last chunk, and gets one that belongs elsewhere.
+  void disturb() {
+    ASSERT_FALSE(here_.size() < 5 || elsewhere_.empty());
+    servers_[1].chunks.erase(here_.back());
+    servers_[1].hold(elsewhere_.front(), 1, kMiB);
+  }
+  void expect_put_right() {
+    servers_.run_for(150s);
+    EXPECT_EQ(servers_.count("copy " + to_string(here_.back()) + " "), 1U);
+    EXPECT_EQ(servers_.count("copy"), 1U);
+    EXPECT_FALSE(servers_[1].chunks.contains(elsewhere_.front()));
+    for (const ChunkId chunk : here_)
+      EXPECT_TRUE(chunk == here_.back() || servers_[1].chunks.contains(chunk));
+  }
+
+  SimServers servers_;
+  std::vector<ChunkId> here_, elsewhere_;
+};
+
+TEST_F(Comparison, FindsWhatAServerWithoutAProofLacksAndHasTooMuch) {
+  servers_[1].kill();
+  disturb();
+  servers_[1].start(servers_.master);
+  expect_put_right();
+}
+
+TEST_F(Comparison, IsLeftOutForServersWithAProof) {
+  servers_.master.restart();
+  servers_.run_for(60s);
+  EXPECT_TRUE(servers_.master.server()->log().leading());
+  EXPECT_EQ(servers_[1].listed + servers_[2].listed, 0U);
+}
+
+TEST_F(Comparison, IsRepeatedByTheNextLeaderIfItHadNotEnded) {
+  servers_[1].kill();
+  disturb();
+  servers_[1].stat_delay = 5s;
+  servers_[1].start(servers_.master);
+  servers_.run_for(3s);  // two heartbeats
+  servers_[1].stat_delay = {};
+  servers_.master.restart();
+  expect_put_right();
+}
+
+TEST_F(Comparison, FollowsARequestOfFsckAlthoughTheServerHasAProof) {
+  disturb();
+  ASSERT_TRUE(servers_.client.ask(CheckServerRequest{.server = ServerId{1}, .report_again = true}));
+  expect_put_right();
+}
+
+class AuditTest : public Comparison {
+ protected:
+  AuditTest() : Comparison(60'000) {}
+};
+
+TEST_F(AuditTest, FindsWhatChangesUnderARunningServer) {
+  disturb();
+  expect_put_right();
+}
+
+TEST_F(AuditTest, ReadsEachReplicaOncePerPeriod) {
+  servers_[1].listed = 0;
+  servers_.run_for(600s);
+  EXPECT_GE(servers_[1].listed, 6 * here_.size());
+  EXPECT_LE(servers_[1].listed, 11 * here_.size());
+}
+
+TEST(ComparisonOfNewestChunks, KeepsAServerOfOtherMastersOut) {
+  SimServers servers(0);
+  servers.add().hold(ChunkId{7}, 1, kMiB);
+  servers.run_for(200s);
+  EXPECT_EQ(servers.count("delete"), 0U);
+  GrantChunksOp grant{.goal = 1, .min_copies = 1, .placements = std::vector<std::vector<ServerId>>(1)};
+  EXPECT_FALSE(servers.client.mutate(grant));
+}
+
+// Chunkservers up to 0.3.0 send their chunks.
 class Reports : public ::testing::Test {
  protected:
   void register_server(uint64_t id) {
@@ -18,20 +108,14 @@ class Reports : public ::testing::Test {
     request.space = {.total_bytes = 1ull << 40, .free_bytes = 1ull << 40, .stores = 1};
     ASSERT_TRUE(anna_.ask(request));
   }
-  enum Part { kFirst, kMiddle, kLast };
-  void create_chunks(size_t count) {
-    GrantChunksOp grant{.goal = 1, .min_copies = 1, .placements = std::vector<std::vector<ServerId>>(count)};
-    ASSERT_TRUE(anna_.mutate(grant));
-  }
-  Result<EmptyReply> report(uint64_t server, std::vector<uint64_t> chunks, Part part) {
-    ChunkReportRequest request{
-        .server = ServerId{server}, .incarnation = 1, .first = part == kFirst, .last = part == kLast, .chunks = {}};
+  Result<EmptyReply> report(uint64_t server, const std::vector<uint64_t>& chunks) {
+    ChunkReportRequest request{.server = ServerId{server}, .incarnation = 1, .first = true, .chunks = {}};
     for (uint64_t chunk : chunks)
       request.chunks.push_back({.chunk = ChunkId{chunk}, .version = 1});
     return anna_.ask(std::move(request));
   }
   uint64_t garbage() {
-    master_.simulator().run_for(milliseconds(100));
+    master_.simulator().run_for(100ms);
     return master_.server()->machine().counters().garbage;
   }
 
@@ -39,36 +123,11 @@ class Reports : public ::testing::Test {
   SimClient anna_{master_, "anna"};
 };
 
-TEST_F(Reports, EachPageIsComparedWithItsRangeOfTheRecords) {
-  register_server(5);
-  create_chunks(10);
-  register_server(6);
-  ASSERT_TRUE(report(6, {1, 2, 3}, kFirst));
-  create_chunks(1);
-  EXPECT_EQ(garbage(), 3u) << "garbage must be found before the report ends";
-  ASSERT_TRUE(report(6, {4, 7}, kMiddle));
-  ASSERT_TRUE(report(6, {10, 11}, kLast));
-  EXPECT_EQ(garbage(), 6u) << "chunk 11 was created after the report had begun";
-  ASSERT_TRUE(report(5, {1, 2, 3, 4, 5}, kFirst));
-  ASSERT_TRUE(report(5, {6, 7, 8, 9, 10}, kLast));
-  EXPECT_EQ(garbage(), 6u) << "these chunks belong on this server";
-}
-
-TEST_F(Reports, PagesThatGoBackOrHaveNoBeginningAreRefused) {
-  register_server(5);
-  create_chunks(12);
-  EXPECT_TRUE(report(5, {1}, kMiddle).failed_with(ErrorCode::kConflict));
-  ASSERT_TRUE(report(5, {7, 9}, kFirst));
-  EXPECT_TRUE(report(5, {8}, kMiddle).failed_with(ErrorCode::kInvalid));
-  EXPECT_TRUE(report(5, {12, 11}, kMiddle).failed_with(ErrorCode::kInvalid));
-  EXPECT_TRUE(report(5, {12}, kLast));
-}
-
 // Masters that started with empty records must neither delete the files of an earlier cluster, nor mix them with new
 // ones.
 TEST_F(Reports, AServerWithChunksThatWereNeverCreatedIsRefused) {
   register_server(5);
-  EXPECT_TRUE(report(5, {1, 7}, kFirst).failed_with(ErrorCode::kWrongCluster));
+  EXPECT_TRUE(report(5, {1, 7}).failed_with(ErrorCode::kWrongCluster));
   EXPECT_EQ(garbage(), 0u);
   EXPECT_EQ(master_.server()->machine().counters().next_chunk, 1u);
   RegisterServerRequest again{.server = ServerId{5}, .address = "nowhere:1", .incarnation = 1, .boot_id = "boot"};

@@ -54,6 +54,8 @@ class SimServer {
   bool hangs = false;                  // takes orders and never answers them
   std::optional<ErrorCode> refuses{};  // refuses all orders
   Duration stat_delay{};               // before it looks which chunks it has
+  size_t page_chunks = 4096;
+  size_t listed = 0;  // chunks in all its lists
 
  private:
   struct Program {
@@ -86,20 +88,17 @@ class SimServer {
           auto beat = co_await typed_call(
               program->client, HeartbeatRequest{.server = self.id(), .incarnation = 1, .space = self.space}, soon);
           registered = beat && !beat->reply.register_again;
+          if (registered) program->proof = beat->reply.proof;
         } else {
           RegisterServerRequest request{.server = self.id(),
                                         .address = program->host() + ":9500",
                                         .domain = self.domain_.empty() ? program->host() : self.domain_,
                                         .incarnation = 1,
                                         .boot_id = program->host(),
-                                        .space = self.space};
+                                        .space = self.space,
+                                        .proof = program->proof};
           auto known = co_await typed_call(program->client, std::move(request), soon);
-          ChunkReportRequest report{
-              .server = self.id(), .incarnation = 1, .first = true, .last = true, .chunks = self.all()};
-          if (known) {
-            auto heard = co_await typed_call(program->client, std::move(report), soon);
-            registered = heard.has_value();
-          }
+          registered = known.has_value();
         }
         Result<void> slept = co_await program->tasks.sleep_for(registered ? seconds(1) : milliseconds(100));
         if (!slept) co_return;
@@ -169,8 +168,11 @@ class SimServer {
     Task<Result<ListChunksReply>> list(ListChunksRequest request, RpcRequest) {
       ListChunksReply reply{.cluster = {}, .server = self.id(), .chunks = {}, .last = true};
       for (const auto& [chunk, status] : self.chunks) {
-        if (request.after < chunk) reply.chunks.push_back(status);
+        if (chunk <= request.after) continue;
+        reply.last = reply.chunks.size() < self.page_chunks;
+        if (reply.last) reply.chunks.push_back(status);
       }
+      self.listed += reply.chunks.size();
       co_return reply;
     }
     Task<Result<EmptyReply>> set_disk(SetDiskRequest request, RpcRequest) {
@@ -193,17 +195,11 @@ class SimServer {
 
     World& world;
     SimServer& self;
+    uint64_t proof = 0;
     RpcClient client;
     TaskGroup tasks;
     RpcServer server;  // destroyed first, because its handlers wait in `tasks`
   };
-
-  std::vector<ReplicaStatus> all() const {
-    std::vector<ReplicaStatus> held;
-    for (const auto& [chunk, status] : chunks)
-      held.push_back(status);
-    return held;
-  }
 
   const uint64_t id_;
   const std::string domain_;

@@ -1,0 +1,64 @@
+#include "master/chunks/compare/comparisons.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kPauseMin = std::chrono::milliseconds(100);  // after a failure; doubles
+constexpr Duration kPauseMax = std::chrono::seconds(30);
+constexpr Duration kPauseLogged = std::chrono::seconds(1);  // shorter trouble is normal after a server's restart
+}  // namespace
+
+void Comparisons::begin(ServerId server, bool proven) {
+  LiveServer& live = *room_.servers.find(server);
+  live.ask_again = live.reported = false;
+  live.proven = proven;
+  tasks_.spawn(run({.server = server, .incarnation = live.incarnation}, proven, ++newest_[server], room_.leadership));
+}
+
+Task<void> Comparisons::run(ChunkPass pass, bool proven, uint64_t number, uint64_t leadership) {
+  const auto matters = [&] {
+    const LiveServer* live = room_.servers.find(pass.server);
+    return room_.current(leadership) && live && live->incarnation == pass.incarnation && newest_[pass.server] == number;
+  };
+  bool checked = false;
+  Duration pause = kPauseMin;
+  while (matters() && !pass.ended) {
+    Result<void> done(ErrorCode::kUnavailable);
+    if (!checked) {
+      done = co_await pages_.check_newest(pass.server);
+      checked = done.has_value();
+      pass.ended = checked && proven;
+    } else if (room_.servers.alive(pass.server)) {
+      const Semaphore::Permit turn = co_await turns_.acquire(1);
+      if (!matters()) co_return;
+      done = co_await pages_.compare_next(&pass);
+    }
+    if (done) {
+      pause = kPauseMin;
+    } else if (matters()) {
+      if (pause >= kPauseLogged && room_.servers.alive(pass.server))
+        room_.chunk_log.failed("master.report_not_settled", done.error(), "server={}", pass.server);
+      const Result<void> slept = co_await tasks_.sleep_for(std::exchange(pause, std::min(2 * pause, kPauseMax)));
+      if (!slept) co_return;
+    }
+  }
+  if (matters()) finish(pass, proven);
+}
+
+void Comparisons::finish(ChunkPass& pass, bool proven) {
+  if (!proven) {
+    log_info("master.report", "server={} chunks={} missing={} garbage={} moved={}", pass.server, pass.chunks,
+             pass.missing, pass.garbage, pass.moved);
+  }
+  if (room_.core.machine().restore()) restored_.note_unknown(pass.server, std::move(pass.unknown));
+  LiveServer& live = *room_.servers.find(pass.server);
+  live.reported = live.proven = true;
+  room_.work.notify_all();
+}
+
+}  // namespace cairn

@@ -1,0 +1,232 @@
+#include "master/chunks/compare/page_comparer.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "master/chunks/servers/held_page.h"
+
+namespace cairn {
+
+namespace {
+// Twice a server's page. The range of a page is shortened if the server lacks more.
+constexpr uint32_t kRecordsMax = 8192;
+
+// The server whose replica this is according to the record, if the disk was moved here, or has returned after it was
+// missing. 0 if there is no such server, or the record is already right.
+ServerId back_from(const ChunkRecord& chunk, const ReplicaStatus& status, ServerId here,
+                   const std::vector<ServerId>& formerly) {
+  if (status.version != chunk.version || !status.complete || chunk.pending) return {};
+  if (const ReplicaRecord* named = chunk.replica_on(here))
+    return named->state == ReplicaState::kMissing || named->state == ReplicaState::kBad ? here : ServerId();
+  const auto named = std::ranges::find_if(
+      chunk.replicas, [&](const ReplicaRecord& replica) { return contains(formerly, replica.server); });
+  return named == chunk.replicas.end() ? ServerId() : named->server;
+}
+
+AdoptReplicas::Item adopted_item(const ReplicaStatus& status) {
+  return {.chunk = status.chunk,
+          .version = status.version,
+          .state = status.state,
+          .complete = static_cast<uint8_t>(status.complete),
+          .verified = static_cast<uint8_t>(status.verified),
+          .length = status.length};
+}
+}  // namespace
+
+// Differences between a page and the records.
+struct PageComparer::Differences {
+  // Blocks; runs concurrently with apply().
+  Result<void> find(const Machine& machine);
+  void judge(const ReplicaStatus& status, const ChunkRecord* chunk);
+  void doubt(ChunkId id, const ChunkRecord& chunk);
+
+  HeldPage page;
+  bool routine = false;
+  std::optional<RestoreRecord> restore;
+  std::vector<ServerId> formerly;  // LiveServer::formerly
+  bool knows_moves = false;        // all masters know MoveReplicas
+
+  std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
+  std::vector<AddGarbage::Item> garbage;
+  std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
+  // After a recovery of the metadata these are used instead of garbage and of outdated replicas:
+  std::vector<AdoptReplicas::Item> adopted;
+  std::vector<ReplicaStatus> unknown;
+  uint64_t stale = 0;
+};
+
+void PageComparer::Differences::doubt(ChunkId id, const ChunkRecord& chunk) {
+  if (!routine || chunk.state == ChunkState::kSealed) doubtful.push_back({.chunk = id, .version = chunk.version});
+}
+
+void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRecord* chunk) {
+  const ReplicaRecord* replica = chunk ? chunk->replica_on(page.server) : nullptr;
+  const bool pending = chunk && chunk->pending;
+  if (restore) {
+    const bool granted_before = chunk && chunk->refs == 0 && chunk->session < restore->session;
+    if (!chunk || granted_before) {
+      unknown.push_back(status);
+    } else if (!replica && !pending) {
+      ++stale;
+    }
+    const bool as_recorded = replica && replica->state == ReplicaState::kCurrent && status.version == chunk->version;
+    if (chunk && !granted_before && !restore->finished && !as_recorded) adopted.push_back(adopted_item(status));
+    if (!restore->finished || !replica) return;
+  }
+  if (routine && replica && replica->state == ReplicaState::kBad) return;
+  const ServerId former = chunk && knows_moves ? back_from(*chunk, status, page.server, formerly) : ServerId();
+  if (former) {
+    moved[former].push_back({status.chunk, status.version, static_cast<uint8_t>(status.verified)});
+  } else if (!replica && !pending) {
+    if (status.chunk < page.next_chunk) garbage.push_back({.chunk = status.chunk, .version = status.version});
+  } else if (replica && status.version < chunk->version && replica->state == ReplicaState::kCurrent) {
+    doubt(status.chunk, *chunk);
+  }
+}
+
+Result<void> PageComparer::Differences::find(const Machine& machine) {
+  const Result<std::vector<ChunkEntry>> named = machine.chunks_on(page.server, page.after, kRecordsMax, page.end);
+  if (!named) return named.error();
+  if (named->size() == kRecordsMax) {
+    page.end = named->back().id;
+    std::erase_if(page.held, [this](const ReplicaStatus& status) { return status.chunk > page.end; });
+  }
+  for (const ReplicaStatus& status : page.held) {
+    const auto entry = std::ranges::lower_bound(*named, status.chunk, {}, &ChunkEntry::id);
+    if (entry != named->end() && entry->id == status.chunk) {
+      judge(status, &entry->chunk);
+      continue;
+    }
+    const Result<ChunkRecord> chunk = machine.chunk_uncached(status.chunk);
+    if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
+    judge(status, chunk ? &*chunk : nullptr);
+  }
+  for (const ChunkEntry& entry : *named) {
+    const bool held = std::ranges::binary_search(page.held, entry.id, {}, &ReplicaStatus::chunk);
+    if (!held && entry.id < page.next_chunk && must_hold(page.server, entry.chunk)) doubt(entry.id, entry.chunk);
+  }
+  return {};
+}
+
+// Not an order: a failure must not make the server count as down, because the connection may only be pausing after the
+// server's restart.
+Task<Result<ListChunksReply>> PageComparer::list(ServerId server, ChunkId after) {
+  LiveServer* live = room_.servers.find(server);
+  if (!live || !room_.core.leading()) co_return ErrorCode::kCancelled;
+  const ListChunksRequest request{.after = after, .header = room_.header()};
+  auto answer = co_await typed_call(*live->client, request, {.deadline = room_.order_deadline()});
+  if (!answer) co_return answer.error();
+  const std::vector<ReplicaStatus>& chunks = answer->reply.chunks;
+  // Another chunkserver may have got the address.
+  if (answer->reply.server != server) co_return Error(ErrorCode::kConflict, "another chunkserver has answered");
+  if (!std::ranges::is_sorted(chunks, {}, &ReplicaStatus::chunk) || (!chunks.empty() && chunks.front().chunk <= after))
+    co_return Error(ErrorCode::kBadMessage, "the list of chunks is not in ascending order");
+  const Result<void> accepted = refused_.check_chunks(server, chunks);
+  if (!accepted) co_return accepted.error();
+  co_return std::move(answer->reply);
+}
+
+Task<Result<void>> PageComparer::check_newest(ServerId server) {
+  const Result<ListChunksReply> newest = co_await list(server, ChunkId{room_.core.machine().counters().next_chunk - 1});
+  co_return newest ? Result<void>() : newest.error();
+}
+
+Task<Result<std::vector<MarkReplicas::Item>>> PageComparer::lacking(ServerId server,
+                                                                    std::vector<MarkReplicas::Item> chunks) {
+  std::vector<MarkReplicas::Item> lacked;
+  for (const std::vector<MarkReplicas::Item>& batch : in_batches(chunks)) {
+    StatChunksRequest request;
+    for (const MarkReplicas::Item& item : batch)
+      request.chunks.push_back(item.chunk);
+    const Result<StatChunksReply> there = co_await room_.order(server, std::move(request));
+    if (!there) co_return there.error();
+    for (const MarkReplicas::Item& item : batch) {
+      const auto status = std::ranges::find(there->chunks, item.chunk, &ReplicaStatus::chunk);
+      if (status == there->chunks.end() || status->version < item.version) lacked.push_back(item);
+    }
+  }
+  co_return lacked;
+}
+
+// If the former server still has a chunk, the disk was copied, not moved: then the chunk is garbage here.
+Task<Result<void>> PageComparer::follow_moves(ChunkPass* pass, Differences* found) {
+  for (auto& [former, chunks] : found->moved) {
+    if (former != pass->server && room_.servers.alive(former)) {
+      std::vector<ChunkId> ids;
+      for (const MoveReplicas::Item& item : chunks)
+        ids.push_back(item.chunk);
+      const Result<std::vector<ChunkId>> absent = co_await room_.absent_on(former, std::move(ids));
+      if (!absent) co_return absent.error();
+      std::erase_if(chunks, [&](const MoveReplicas::Item& item) {
+        const bool stays = !std::ranges::binary_search(*absent, item.chunk);
+        if (stays) found->garbage.push_back({.chunk = item.chunk, .version = item.version});
+        return stays;
+      });
+    }
+    for (std::vector<MoveReplicas::Item>& batch : in_batches(chunks)) {
+      MoveReplicas command{
+          .from = former, .to = pass->server, .incarnation = pass->incarnation, .chunks = std::move(batch)};
+      const Result<ReplyBody> done = co_await room_.core.propose(std::move(command));
+      if (!done) co_return done.error();
+    }
+    pass->moved += chunks.size();
+  }
+  co_return Result<void>();
+}
+
+Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
+  const ServerId server = pass->server;
+  Result<std::vector<MarkReplicas::Item>> missing = co_await lacking(server, std::move(found->doubtful));
+  if (!missing) co_return missing.error();
+  Result<void> done = co_await follow_moves(pass, found);
+  if (done && !found->adopted.empty())
+    done = co_await restored_.adopt(server, pass->incarnation, std::move(found->adopted));
+  if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);
+  if (!done) co_return done;
+  // A repair logs its copy when that is complete.
+  std::erase_if(found->garbage, [&](const AddGarbage::Item& item) { return room_.running.contains(item.chunk); });
+  for (std::vector<AddGarbage::Item>& batch : in_batches(found->garbage)) {
+    const Result<ReplyBody> added =
+        co_await room_.core.propose(AddGarbage{.server = server, .chunks = std::move(batch)});
+    if (!added) co_return added.error();
+  }
+  pass->missing += missing->size();
+  pass->garbage += found->garbage.size();
+  co_return Result<void>();
+}
+
+Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
+  const Machine& machine = room_.core.machine();
+  const uint64_t leadership = room_.leadership;
+  const ChunkId next_chunk{machine.counters().next_chunk};
+  Result<ListChunksReply> listed = co_await list(pass->server, pass->after);
+  if (!listed) co_return listed.error();
+  const LiveServer* live = room_.servers.find(pass->server);
+  if (!live || live->incarnation != pass->incarnation) co_return ErrorCode::kCancelled;
+
+  const ChunkId end = listed->last || listed->chunks.empty() ? ChunkId{UINT64_MAX} : listed->chunks.back().chunk;
+  Differences asked{.page = {pass->server, pass->after, end, next_chunk, std::move(listed->chunks)},
+                    .routine = pass->routine,
+                    .restore = machine.restore(),
+                    .formerly = live->formerly,
+                    .knows_moves = room_.core.all_have(Ability::kMovedReplicas)};
+  auto find = [&machine, asked = std::move(asked)]() mutable -> Result<Differences> {
+    if (Result<void> done = asked.find(machine); !done) return done.error();
+    return std::move(asked);
+  };
+  Result<Differences> found = co_await pool_->run(std::move(find));
+  if (!found) co_return found.error();
+  if (!room_.current(leadership)) co_return ErrorCode::kNotLeader;
+  const Result<void> resolved = co_await resolve(pass, &*found);
+  if (!resolved) co_return resolved;
+
+  pass->unknown.add(found->unknown, found->stale);
+  pass->chunks += found->page.held.size();
+  pass->after = found->page.end;
+  pass->ended = pass->after.value == UINT64_MAX;
+  co_return Result<void>();
+}
+
+}  // namespace cairn

@@ -1,0 +1,151 @@
+#include "master/chunks/compare/reports.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+// A disk that was moved from a server with several disks still has that server's id. A server that only restarted at a
+// new address sends no more heartbeats from the old one.
+Task<std::optional<std::string>> Reports::lives_elsewhere(ServerId server, std::string address) {
+  const auto elsewhere = [&]() -> const LiveServer* {
+    const LiveServer* known = room_.servers.find(server);
+    return known && known->address != address && room_.servers.alive(server) ? known : nullptr;
+  };
+  const LiveServer* known = elsewhere();
+  if (!known) co_return std::nullopt;
+  const TimePoint heard = known->heard;
+  const Duration beat = std::chrono::milliseconds(room_.options.heartbeat_ms);
+  Result<void> slept = co_await tasks_.sleep_for(beat + beat / 2);
+  known = elsewhere();
+  if (!slept || !known || known->heard <= heard) co_return std::nullopt;
+  co_return known->address;
+}
+
+uint64_t Reports::proof_of(ServerId server) const {
+  const Machine& machine = room_.core.machine();
+  const Result<ServerRecord> record = machine.server(server);
+  if (!record) return 0;
+  const ClusterRecord cluster = machine.cluster();
+  uint64_t proof = server.value;
+  for (uint64_t part : {record->incarnation, record->registered_ms, uint64_t{record->boots}, cluster.version_floor,
+                        uint64_t{cluster.restore.has_value()}}) {
+    proof = (proof ^ part) * 0xBF58476D1CE4E5B9ull;
+    proof ^= proof >> 29;
+  }
+  return std::max<uint64_t>(proof, 1);
+}
+
+Task<Result<RegisterServerResult>> Reports::record(RegisterServer command, bool proven) {
+  const Result<ServerRecord> known = room_.core.machine().server(command.server);
+  const auto fields = [](const auto& of) {
+    return std::tie(of.address, of.domain, of.program, of.boot_id, of.incarnation);
+  };
+  if (proven && known && fields(*known) == fields(command)) {
+    const Result<void> leads = co_await room_.core.log().read_barrier();
+    if (!leads) co_return leads.error();
+    co_return RegisterServerResult{};
+  }
+  Result<RegisterServerResult> result = co_await room_.core.propose_for<RegisterServerResult>(std::move(command));
+  co_return result;
+}
+
+Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest request) {
+  ClusterId cluster = room_.core.cluster();
+  if (request.cluster && request.cluster != cluster) {
+    co_return Error(ErrorCode::kWrongCluster, "chunkserver " + to_string(request.server) + " belongs to cluster " +
+                                                  to_string(request.cluster) + ", but this is cluster " +
+                                                  to_string(cluster));
+  }
+  if (!request.server || request.address.empty())
+    co_return Error(ErrorCode::kInvalid, "the chunkserver's id or address is missing");
+  Result<void> accepted = refused_.check(request.server, request.incarnation);
+  if (!accepted) co_return accepted.error();
+  std::optional<std::string> elsewhere = co_await lives_elsewhere(request.server, request.address);
+  if (elsewhere)
+    co_return Error(ErrorCode::kExists,
+                    "chunkserver " + to_string(request.server) + " is still running at " + *elsewhere);
+  RegisterServer command{.server = request.server,
+                         .address = request.address,
+                         .domain = request.domain,
+                         .program = request.program,
+                         .boot_id = request.boot_id,
+                         .incarnation = request.incarnation};
+  // A delayed copy of an earlier request must not restore a proof that this one voids.
+  if (!registering_.insert(request.server).second)
+    co_return Error(ErrorCode::kOverload, "chunkserver " + to_string(request.server) + " is already registering");
+  const uint64_t leadership = room_.leadership;
+  const LiveServer* known = room_.servers.find(request.server);
+  const bool doubted = room_.core.machine().restore() || (known != nullptr && known->ask_again);
+  const bool proven = request.proof != 0 && request.proof == proof_of(request.server) && !doubted;
+  Result<RegisterServerResult> result = co_await record(std::move(command), proven);
+  registering_.erase(request.server);
+  if (!result) co_return result.error();
+  if (!room_.current(leadership)) co_return room_.core.not_leader();
+  room_.servers.registered(request);
+  comparisons_.begin(request.server, proven);
+  log_info("master.server_registered", "server={} address={} incarnation={} new={} rebooted={} proven={}",
+           request.server, request.address, request.incarnation, result->is_new, result->rebooted, proven);
+  came_();
+  ClusterRecord record = room_.core.machine().cluster();
+  co_return RegisterServerReply{.cluster = cluster,
+                                .term = room_.core.term(),
+                                .log_time_ms = room_.core.log_time_ms(),
+                                .keys = std::move(record.keys),
+                                .heartbeat_ms = room_.options.heartbeat_ms,
+                                .revocations = record.revocations,
+                                .revoked = std::move(record.revoked),
+                                .lists_chunks = true,
+                                .proof = proven ? proof_of(request.server) : 0};
+}
+
+Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
+  ClusterRecord record = room_.core.machine().cluster();
+  HeartbeatReply reply{.term = room_.core.term(),
+                       .log_time_ms = room_.core.log_time_ms(),
+                       .keys = std::move(record.keys),
+                       .revocations = record.revocations};
+  if (request.revocations != record.revocations) reply.revoked = std::move(record.revoked);
+  LiveServer* server = room_.servers.find(request.server);
+  // The server must register first if it has restarted, or only the records know it.
+  if (!server || server->incarnation != request.incarnation) {
+    reply.register_again = true;
+    co_return reply;
+  }
+  if (server->ask_again) comparisons_.begin(request.server, false);
+  if (server->proven) reply.proof = proof_of(request.server);
+  bool was_silent = !room_.servers.alive(request.server);
+  server->heard = room_.now();
+  if (was_silent) came_();
+  server->space = request.space;
+  if (server->freed.reported(request.space)) {
+    room_.need.freed(room_.now());
+    room_.full.freed(request.server, room_.now());
+  }
+  server->copy_bytes_per_second = request.copy_bytes_per_second;
+  server->promised_bytes = 0;
+  if (!request.bad_chunks.empty()) {
+    std::vector<MarkReplicas::Item> items;
+    for (ChunkId chunk : request.bad_chunks)
+      items.push_back({.chunk = chunk, .version = 0});
+    log_warning("master.bad_chunks", "server={} count={}", request.server, items.size());
+    tasks_.spawn(room_.mark_bad(request.server, std::move(items)));
+  }
+  co_return reply;
+}
+
+Task<Result<EmptyReply>> Reports::chunk_report(ChunkReportRequest request) {
+  Result<void> accepted = refused_.check(request.server, request.incarnation);
+  if (!accepted) co_return accepted.error();
+  const LiveServer* server = room_.servers.find(request.server);
+  if (!server || server->incarnation != request.incarnation)
+    co_return Error(ErrorCode::kConflict, "chunkserver " + to_string(request.server) + " is not registered");
+  accepted = refused_.check_chunks(request.server, request.chunks);
+  if (!accepted) co_return accepted.error();
+  co_return EmptyReply{};
+}
+
+}  // namespace cairn

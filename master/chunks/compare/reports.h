@@ -1,0 +1,51 @@
+// Reports processes what chunkservers send: registrations and heartbeats. It gives out proofs, and has a server's
+// chunks compared with the records unless the server shows a valid one (docs/internals/protocol.md, "Proofs").
+//
+// Event-loop thread only. Await stop() before destroying it.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "common/runtime/task_group.h"
+#include "master/chunks/compare/comparisons.h"
+#include "master/chunks/servers/refused_servers.h"
+
+namespace cairn {
+
+class Reports {
+ public:
+  // `came` is called when a chunkserver registers, and when it is heard again after it was down.
+  Reports(ChunkRoom& room, Comparisons& comparisons, RefusedServers& refused, std::function<void()> came)
+      : room_(room), comparisons_(comparisons), refused_(refused), came_(std::move(came)), tasks_(room.make_tasks()) {}
+
+  // Call this whenever this master becomes the leader.
+  void start() { refused_.clear(); }
+  Task<void> stop() { return tasks_.stop(); }
+
+  Task<Result<RegisterServerReply>> register_server(RegisterServerRequest request);
+  Task<Result<HeartbeatReply>> heartbeat(HeartbeatRequest request);
+  // Chunkservers up to 0.3.0 send their chunks without being asked. The pages are dropped, because all servers together
+  // send them faster than they can be compared.
+  Task<Result<EmptyReply>> chunk_report(ChunkReportRequest request);
+
+ private:
+  // The other address at which this server is still running, if there is one.
+  Task<std::optional<std::string>> lives_elsewhere(ServerId server, std::string address);
+  // Changes with each logged registration of the server, and with each recovery of the metadata. 0: an unknown server.
+  uint64_t proof_of(ServerId server) const;
+  // Logs the registration, unless it would change nothing and `proven` is set.
+  Task<Result<RegisterServerResult>> record(RegisterServer command, bool proven);
+
+  ChunkRoom& room_;
+  Comparisons& comparisons_;
+  RefusedServers& refused_;
+  std::function<void()> came_;
+  std::set<ServerId> registering_;
+  TaskGroup tasks_;
+};
+
+}  // namespace cairn
