@@ -13,6 +13,8 @@ constexpr int kPauseAfterPass = 10;  // times the duration of the pass
 constexpr int kPauseInAll = 3;
 constexpr Duration kAllPeriod = std::chrono::hours(1);
 constexpr int kPauseAfterAll = 100;
+constexpr uint32_t kSamples = 8;
+constexpr Duration kPerChunk = std::chrono::microseconds(2);  // until a pass has been timed
 // A changed goal reaches the chunks of a large file within this time.
 constexpr Duration kGoalsChange = std::chrono::minutes(5);
 }  // namespace
@@ -34,7 +36,11 @@ std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry
 
 void RepairSurvey::start() {
   lists_.clear();
-  placement_ = 0;
+  labels_.clear();
+  placement_changed(room_.servers.view());
+  const bool many = room_.core.machine().counters().chunks > uint64_t{kSamples} * room_.options.repair_list;
+  lists_[{.list = Kind::List::kAll, .server = {}}] = {.due = room_.now() + kSurveyPeriod,
+                                                      .samples = many ? kSamples : 0};
   tasks_.spawn(run(room_.leadership));
 }
 
@@ -46,17 +52,35 @@ std::optional<uint64_t> RepairSurvey::chunks_on(ServerId server) const {
 void RepairSurvey::goals_change() {
   goals_until_ = room_.now() + kGoalsChange;
   auto all = lists_.find({.list = Kind::List::kAll, .server = {}});
-  if (all != lists_.end()) all->second.due = std::min(all->second.due, room_.now() + kSurveyPeriod);
+  if (all == lists_.end()) return;
+  all->second.due = std::min(all->second.due, room_.now() + kSurveyPeriod);
+  all->second.samples = 0;
 }
 
 bool RepairSurvey::knows_of_more() const {
   return std::ranges::any_of(lists_, [](const auto& entry) { return entry.second.missed; });
 }
 
+// A machine counts by its first server, because its own number changes with each reboot.
+bool RepairSurvey::placement_changed(const ClusterView& view) {
+  std::map<uint64_t, ServerId> first_on;
+  size_t placement = 0;
+  bool relabelled = false;
+  for (const ServerView& server : view.servers()) {
+    const ServerId first = first_on.try_emplace(server.domain.machine(), server.server).first->second;
+    placement = (placement * 31 + server.server.value) * 31 + first.value;
+    for (uint64_t place : server.domain.places())
+      placement = placement * 31 + place;
+    if (room_.servers.find(server.server)->incarnation == 0) continue;
+    uint64_t& labels = labels_.try_emplace(server.server, server.labels).first->second;
+    relabelled = std::exchange(labels, server.labels) != server.labels || relabelled;
+  }
+  return std::exchange(placement_, placement) != placement || relabelled;
+}
+
 void RepairSurvey::update_lists() {
   lists_.try_emplace(Kind{});
   const ClusterView view = room_.servers.view();
-  size_t placement = 0;
   for (const ServerView& server : view.servers()) {
     const Kind kind{.list = Kind::List::kServer, .server = server.server};
     // Chunks that are being written leave a server in maintenance, too.
@@ -66,12 +90,8 @@ void RepairSurvey::update_lists() {
     } else {
       lists_.erase(kind);
     }
-    placement = placement * 31 + server.server.value + server.domain.machine() + server.labels;
-    for (uint64_t place : server.domain.places())
-      placement = placement * 31 + place;
   }
-  auto [all, is_new] = lists_.try_emplace(Kind{.list = Kind::List::kAll, .server = {}});
-  if (placement != std::exchange(placement_, placement) || is_new) all->second = {.due = room_.now() + kSurveyPeriod};
+  if (placement_changed(view)) lists_[{.list = Kind::List::kAll, .server = {}}] = {.due = room_.now() + kSurveyPeriod};
 }
 
 // The list that has been due for the longest time. The list of all chunks comes last.
@@ -151,7 +171,8 @@ void RepairSurvey::queue(const Page& page, List* list) {
 
 Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
   const TimePoint began = room_.now();
-  auto ask = [kind, after = lists_.at(kind).after, max = room_.options.repair_list,
+  const bool sample = lists_.at(kind).samples > 0;
+  auto ask = [kind, after = sample ? room_.any_chunk() : lists_.at(kind).after, max = room_.options.repair_list,
               view = room_.servers.view()](Machine& machine) { return read(machine, kind, after, max, view); };
   Result<Page> page = co_await room_.look(std::move(ask));
   auto found = lists_.find(kind);
@@ -159,6 +180,10 @@ Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
   List& list = found->second;
   if (!page) {
     list.due = room_.now() + kSurveyPeriod;
+    co_return;
+  }
+  if (sample) {
+    if (list.samples > 0) sampled(*page, list);
     co_return;
   }
   if (!list.after) list.missed = false;
@@ -175,6 +200,16 @@ Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
   }
   const Duration pause = pause_after(kind, list);
   list = {.due = room_.now() + pause, .counted = list.seen, .pause = pause, .missed = list.missed};
+}
+
+// One misplaced chunk begins a whole pass.
+void RepairSurvey::sampled(const Page& page, List& list) {
+  if (std::ranges::count(page.found, RepairNeed::kMove, &RepairQueue::Entry::need) > 0) {
+    list.samples = 0;
+  } else if (--list.samples == 0) {
+    const auto chunks = static_cast<int64_t>(room_.core.machine().counters().chunks);
+    list.due = room_.now() + std::max<Duration>(kAllPeriod, kPerChunk * chunks * kPauseAfterAll);
+  }
 }
 
 // A long list of chunks that cannot be repaired must not keep a processor busy.

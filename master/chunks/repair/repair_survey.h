@@ -1,6 +1,7 @@
 // RepairSurvey finds the chunks that need repair, and queues them. It reads two kinds of lists in the records: chunks
 // that are marked as needing attention, and the chunks of each server that is down for longer, drained or in
-// maintenance. Now and then it reads all chunks, to find misplaced copies.
+// maintenance. Now and then it reads all chunks, to find misplaced copies. A new leader reads only samples of them,
+// unless these show that its predecessor had work left.
 //
 // Long lists are read and judged on the pool (ChunkRoom::look). Event-loop thread only. Await stop() before destroying
 // it.
@@ -51,6 +52,7 @@ class RepairSurvey {
     uint64_t found = 0;               // chunks in this pass that need repair
     Duration pause{};                 // between the previous pass and this one
     bool missed = false;              // some chunks did not fit into the queue
+    uint32_t samples = 0;             // not 0: only so many pages are read, at random places
   };
   struct Page {
     std::vector<RepairQueue::Entry> found;
@@ -64,6 +66,9 @@ class RepairSurvey {
   Task<void> run(uint64_t leadership);
   // Determines which lists must be read, given the present state of the servers.
   void update_lists();
+  // Whether the servers have changed so that copies may be misplaced now.
+  bool placement_changed(const ClusterView& view);
+  void sampled(const Page& page, List& list);
   std::optional<Kind> next_due();
   Task<void> read_page(Kind kind, uint64_t leadership);
   Task<void> read_marked();
@@ -75,7 +80,8 @@ class RepairSurvey {
   RepairQueue& queue_;
   std::function<void()> found_;
   std::map<Kind, List> lists_;
-  size_t placement_ = 0;  // a hash of the domains and labels of all servers
+  size_t placement_ = 0;                 // a hash of the domains of all servers
+  std::map<ServerId, uint64_t> labels_;  // of the servers that have registered with this leader
   TimePoint goals_until_{};
   TaskGroup tasks_;
 };

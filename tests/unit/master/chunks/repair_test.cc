@@ -77,5 +77,21 @@ TEST(RepairTest, ACopyThatCannotBeMovedApartIsTriedAgainWithinMinutes) {
   EXPECT_NE(servers.record(file.chunk).replica_on(third_rack.id()), nullptr);
 }
 
+// The new leader reads eight pages of one chunk, and must conclude that it has to read all.
+TEST(RepairTest, ANewLeaderFindsTheMisplacedCopiesThatItsPredecessorHasLeft) {
+  SimServers servers(0, {.chunks = {.repair_list = 1}});
+  for (const char* rack : {"a", "a", "b"})
+    servers.add(rack);
+  servers.run_for(2s);
+  for (int i = 0; i < 30; ++i)
+    servers.write("f" + std::to_string(i));
+  SimServer& third_rack = servers.add("c");
+  servers.run_for(500ms);
+  ASSERT_LT(third_rack.chunks.size(), 30U);
+  servers.master.restart();
+  servers.run_for(300s);
+  EXPECT_EQ(third_rack.chunks.size(), 30U);
+}
+
 }  // namespace
 }  // namespace cairn
