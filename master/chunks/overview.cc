@@ -8,6 +8,9 @@ namespace cairn {
 
 namespace {
 constexpr size_t kDisksInAnswer = 1000;
+// From this many servers on, the space is computed only once per kSpaceKept.
+constexpr uint64_t kServersToKeepSpace = 32;
+constexpr Duration kSpaceKept = std::chrono::seconds(1);
 }  // namespace
 
 Overview::Overview(const ChunkRoom& room, const DownCopies& down, const Repair& repair, const Balancer& balancer,
@@ -140,6 +143,14 @@ std::vector<std::string> Overview::warnings() const {
 }
 
 std::pair<uint64_t, uint64_t> Overview::space(Goal goal, uint8_t min_copies) const {
+  const CounterRecord counters = room_.core.machine().counters();
+  Space& known = spaces_[{goal.byte(), min_copies}];
+  if (counters.servers < kServersToKeepSpace || room_.now() >= known.until) known = compute_space(goal, min_copies);
+  // Space that files have reserved and not written is not free for others.
+  return {known.total, known.free - std::min(known.free, counters.reserved_bytes)};
+}
+
+Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   const uint8_t label = goal.label();
   const uint8_t least = room_.least_copies(min_copies);
   const ClusterView view = room_.servers.view();
@@ -159,9 +170,7 @@ std::pair<uint64_t, uint64_t> Overview::space(Goal goal, uint8_t min_copies) con
   const uint32_t there = std::min<uint32_t>(least, static_cast<uint32_t>(total.size()));
   const uint64_t free =
       std::max(storable_bytes(std::move(room), goal, least), balancer_.storable_when_level(servers, goal, least));
-  // Space that files have reserved and not written is not free for others.
-  const uint64_t reserved = room_.core.machine().counters().reserved_bytes;
-  return {storable_bytes(std::move(total), goal, there), free - std::min(free, reserved)};
+  return {.total = storable_bytes(std::move(total), goal, there), .free = free, .until = room_.now() + kSpaceKept};
 }
 
 std::vector<ReplicaInfo> Overview::replicas(const ChunkRecord& chunk) const {

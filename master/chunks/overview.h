@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -46,6 +47,12 @@ class Overview {
   std::string label_of_goal(Goal goal) const;
 
  private:
+  struct Space {
+    uint64_t total = 0, free = 0;
+    TimePoint until{};
+  };
+
+  Space compute_space(Goal goal, uint8_t min_copies) const;
   void add_unnamed_places(std::vector<std::string>& warnings) const;
 
   const ChunkRoom& room_;
@@ -55,6 +62,7 @@ class Overview {
   const RestoredChunks& restored_;
   const RefusedServers& refused_;
   const FillForecast& forecast_;
+  mutable std::map<std::pair<uint8_t, uint8_t>, Space> spaces_;  // by goal and min_copies
 };
 
 }  // namespace cairn
