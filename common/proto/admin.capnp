@@ -239,6 +239,7 @@ struct MasterStatusReply {
   members @16 :List(MasterMember) $itemsMax("kMaxReplicaItems");
   diskFreeBytes @17 :UInt64;      # of the disk with the log
   diskTotalBytes @18 :UInt64;     # 0: unknown
+  probeMs @19 :UInt32;            # a mount should ask the leader at most this often; 0: no limit
 }
 
 struct AddMasterRequest {

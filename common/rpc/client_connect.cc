@@ -108,7 +108,8 @@ Task<void> ClientCore::keep_alive(ConnectionPtr connection) {
       retire(*connection, Error(ErrorCode::kAgain, "the lane is not used"));
       co_return;
     }
-    if (!somebody_waits && !full) continue;
+    const bool pings = std::ranges::any_of(slots_, [](const PendingCall* call) { return call && call->options.pings; });
+    if (!pings && !full) continue;
     PendingCall ping(shared_from_this(), kPingMethod, full ? full_packet_ping() : RpcMessage(),
                      RpcClient::CallOptions{.deadline = now + 2 * options_.keep_alive});
     submit(ping);

@@ -139,6 +139,8 @@ class RpcClient {
     std::optional<uint64_t> lane = std::nullopt;
     // False: do not wait while the lane connects, although this call may then overtake others in it.
     bool in_order = true;
+    // False: the server keeps this request until it has news, and its wait causes no pings (see keep_alive).
+    bool pings = true;
   };
   Task<Result<RpcMessage>> call(MethodId method, RpcMessage request, CallOptions options);
   // Connects all lanes now, because many calls will follow.

@@ -11,6 +11,9 @@ namespace cairn {
 namespace {
 constexpr Duration kInviteTimeout = std::chrono::seconds(5);
 constexpr Duration kInviteAgain = std::chrono::milliseconds(200);
+// With this many sessions, each client asks once per second who leads. The pause grows with the square of their number,
+// because the renewals alone load the leader then, and also show that it leads.
+constexpr uint64_t kProbingSessions = 2000;
 constexpr Duration kChangeMax = std::chrono::minutes(10);
 
 MasterRole role_of(GroupRole role) {
@@ -77,6 +80,8 @@ Task<Result<MasterStatusReply>> GroupService::master_status(MasterStatusRequest,
   reply.disk_low = log.disk_low;
   reply.disk_free_bytes = log.disk_free_bytes;
   reply.disk_total_bytes = log.disk_total_bytes;
+  const uint64_t sessions = std::min(core_.machine().counters().sessions, 100 * kProbingSessions);
+  reply.probe_ms = static_cast<uint32_t>(1000 * sessions * sessions / (kProbingSessions * kProbingSessions));
   for (const GroupMember& member : core_.log().members()) {
     reply.members.push_back({.master = member.master,
                              .address = member.address,

@@ -15,6 +15,11 @@ constexpr Duration kTickPeriod = std::chrono::seconds(1);
 // If this process did not run for so long (it or its machine was stopped), it could not receive renewals. All sessions
 // then get their full time again.
 constexpr Duration kStall = std::chrono::seconds(1);
+// The pause between two entries with renewals grows with the number of sessions. Shorter ones than the minimum are left
+// out.
+constexpr Duration kGatherPerSession = std::chrono::microseconds(5);
+constexpr Duration kGatherMin = std::chrono::milliseconds(1);
+constexpr Duration kGatherMax = std::chrono::milliseconds(50);
 constexpr size_t kConfirmedMax = 10'000;
 constexpr Duration kBusyTickPeriod = std::chrono::milliseconds(20);  // while the machine has deferred work
 }  // namespace
@@ -335,7 +340,8 @@ Task<Result<void>> Sessions::count_created(SessionId session, std::vector<uint64
   co_return Result<void>();
 }
 
-// Renewals that arrive while an entry is being logged share the next one, so many sessions need few entries.
+// Renewals that arrive while an entry is being logged, or in the pause after it, share the next one. So many sessions
+// need few entries.
 Task<void> Sessions::renew_batches() {
   while (!renewals_.empty()) {
     // After a change of leaders, all sessions renew at the same time.
@@ -356,6 +362,8 @@ Task<void> Sessions::renew_batches() {
         renewal.promise.set({});
       }
     }
+    const Duration pause = kGatherPerSession * static_cast<int64_t>(core_.machine().counters().sessions);
+    if (pause >= kGatherMin && all_reclaimed()) (void)co_await tasks_.sleep_for(std::min(pause, kGatherMax));
   }
   renewing_ = false;
 }

@@ -9,6 +9,7 @@ namespace cairn {
 namespace {
 constexpr Duration kCheckPeriod = std::chrono::milliseconds(250);
 constexpr Duration kStatusDeadline = std::chrono::milliseconds(500);
+constexpr Duration kProbePeriodMax = std::chrono::seconds(30);
 constexpr Duration kLongSeek = std::chrono::seconds(3);  // an election takes about a second
 
 // The error's text without the address, which errors of connections repeat.
@@ -190,6 +191,7 @@ void LeaderFinder::heard(Master& master, const MasterStatusReply& status) {
   bool newer = status.term > term_ || (!leader_ && status.term == term_);
   if (status.leading && (newer || leader_ == &master)) {
     members_ = std::move(members);
+    probe_pause_ = std::clamp<Duration>(std::chrono::milliseconds(status.probe_ms), kLeaderProbe, kProbePeriodMax);
     return lead(master, status.term);
   }
   if (!status.leading && leader_ == &master) {
@@ -268,7 +270,7 @@ Task<void> LeaderFinder::watch() {
     TimePoint now = world_.clock().now();
     if (!waiting_.empty() && now - waiting_.front() > kLeaderDoubt) doubt();
     if (now < next_probe_) continue;
-    next_probe_ = now + kLeaderProbe;
+    next_probe_ = now + probe_pause_;
     tasks_.spawn(ask_status(*leader_));
   }
 }

@@ -36,7 +36,8 @@ inline constexpr Duration kLeaderDoubt = std::chrono::milliseconds(500);
 // At the start, the other masters are also asked after this time: the first one may be down, or lead an abandoned
 // group.
 inline constexpr Duration kHeadStart = std::chrono::milliseconds(50);
-// How often the leader is asked whether it still leads.
+// How often the leader is asked whether it still leads. A leader with thousands of mounts asks for longer pauses. Idle
+// mounts then send no pings either, and notice a silent leader with their next renewal.
 inline constexpr Duration kLeaderProbe = std::chrono::seconds(1);
 // Pause between two rounds of asking all masters while no leader is known. It doubles up to the maximum, because
 // thousands of clients lose their leader at the same moment, and the masters are busy with the election.
@@ -140,6 +141,7 @@ class LeaderFinder {
   bool seeking_ = false;
   TimePoint next_doubt_{};
   TimePoint next_probe_{};
+  Duration probe_pause_ = kLeaderProbe;
   std::list<TimePoint> waiting_;  // start times, the oldest first
   std::function<void()> found_;
   std::function<void()> before_sending_;
@@ -162,7 +164,8 @@ Task<Result<typename Method<Request>::Reply>> LeaderFinder::ask_once(Request req
   {
     std::optional<Waiting> waiting;
     if (attempt) waiting.emplace(*this);
-    RpcClient::CallOptions options{.deadline = attempt ? std::min(deadline, began + *attempt) : deadline};
+    RpcClient::CallOptions options{.deadline = attempt ? std::min(deadline, began + *attempt) : deadline,
+                                   .pings = attempt || probe_pause_ == kLeaderProbe};
     if (before_sending_) before_sending_();
     auto answer = co_await typed_call(master->client, std::move(request), options);
     if (answer) {

@@ -21,6 +21,7 @@ struct Script {
   bool cut_off = false;  // accepts requests, but cannot answer them
   std::vector<uint64_t> asked;
   size_t status_asked = 0;
+  uint32_t probe_ms = 0;
 };
 
 struct FakeMaster {
@@ -39,6 +40,7 @@ struct FakeMaster {
     reply.leader = script.leader;
     reply.leader_address = script.leader_address;
     reply.members = script.members;
+    reply.probe_ms = script.probe_ms;
     co_return reply;
   }
   Task<Result<AttributesReply>> work(GetAttributesRequest request, RpcRequest) {
@@ -329,6 +331,18 @@ TEST(LeaderHint, IsParsed) {
   for (const char* bad : {"", "x", "a1 10.0.0.1:9400", "a1 nowhere 17", "g1 10.0.0.1:9400 17", "a1 10.0.0.1:9400 17x",
                           "0 10.0.0.1:9400 17", "a1  17", "a1 10.0.0.1:9400 "})
     EXPECT_FALSE(parse_leader_hint(bad)) << bad;
+}
+
+TEST_F(LeaderFinderTest, AnIdleClientAsksLessOftenIfTheLeaderSaysSo) {
+  elect("m0", 7);
+  script("m0").probe_ms = 5000;
+  begin({"m0", "m1", "m2"});
+  ASSERT_EQ(ask(1), 7U);
+  sim_.run_for(10s);
+  const size_t before = script("m0").status_asked;
+  sim_.run_for(60s);
+  EXPECT_GE(script("m0").status_asked - before, 10U);
+  EXPECT_LE(script("m0").status_asked - before, 13U);
 }
 
 }  // namespace
