@@ -31,7 +31,7 @@ constexpr uint32_t kRequestsPerConnectionMax = 16 * 1024;
 // The parts of a master that exist while its log is open. Each may use those above it.
 struct MasterServices {
   MasterServices(MasterCore& core, const MasterSettings& settings, ClusterId cluster, std::string advertised)
-      : kept(core),
+      : kept(core, {.leases_max = settings.leases_max}),
         sessions(core, kept),
         chunks(core, kept.unheld, settings.chunks),
         trees(core, kept, sessions, chunks),

@@ -30,6 +30,7 @@ struct MasterSettings {
   Duration session_time = std::chrono::seconds(10);
   Duration delete_grace = std::chrono::seconds(60);
   uint64_t inodes_max = uint64_t{1} << 40;  // in practice, the masters' disks are the limit
+  uint64_t leases_max = 10'000'000;         // shared ones, of all mounts together
   uint64_t log_reserve_bytes = 256ull << 20;
   uint64_t checkpoint_log_bytes = 64ull << 20;  // the most that must be applied again after a reboot
   uint64_t log_segment_bytes = 64ull << 20;

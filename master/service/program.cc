@@ -216,6 +216,8 @@ int run_master_program(int argc, char** argv) {
   MachineAdapterOptions& state = settings.master.state;
   state.cache_bytes = part_of_memory(4, 8 * kMiB, state.cache_bytes);
   state.block_cache_bytes = part_of_memory(16, 4 * kMiB, state.block_cache_bytes);
+  constexpr uint64_t kLeaseBytes = 45;  // see lease_table.h
+  settings.master.leases_max = part_of_memory(16, settings.master.leases_max * kLeaseBytes, UINT64_MAX) / kLeaseBytes;
   Result<void> loaded = scheme.load(config, assignments);
   if (loaded) loaded = check_data_place(settings.master.folder);
   if (!loaded) {

@@ -32,7 +32,8 @@ class Sessions {
  public:
   // What is known of sessions apart from the log. All of it is empty when a leadership begins.
   struct Kept {
-    explicit Kept(MasterCore& core) : unheld(leases), turns(core), recalls(core, leases), locks(core, recalls) {}
+    explicit Kept(MasterCore& core, LeaseTableOptions limits = {})
+        : leases(limits), unheld(leases), turns(core), recalls(core, leases), locks(core, recalls) {}
 
     LeaseTable leases;
     OpenFiles open_files;
