@@ -21,6 +21,7 @@ MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& session
       turns_(kept.turns),
       recalls_(kept.recalls),
       locks_(kept.locks),
+      writers_(kept.writers),
       sessions_(sessions),
       chunks_(chunks),
       clones_(clones),
@@ -78,6 +79,8 @@ bool MetaLeases::all_lend(InodeId directory) const {
 Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, TimePoint deadline) {
   bool takes = turns_.due(session, directory) && sessions_.may_have_directories(session) && all_lend(directory);
   if (!takes || leases_.exclusive_of(session, directory).duration_ms != 0) co_return Result<void>();
+  const Result<Writers::Ticket> ticket = co_await writers_.enter(session, deadline);
+  if (!ticket) co_return ticket.error();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
   co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
 }
@@ -172,6 +175,8 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
 
 Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request, TimePoint deadline) {
   if (in_snapshot(request.inode)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
+  const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, deadline);
+  if (!ticket) co_return ticket.error();
   Result<void> able = co_await sessions_.wait_known(request.session, deadline);
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from

@@ -65,6 +65,7 @@ class MetaLeases {
   NameTurns& turns_;
   Recalls& recalls_;
   LockRequests& locks_;
+  Writers& writers_;
   Sessions& sessions_;
   Chunks& chunks_;
   CloneFiller& clones_;

@@ -25,6 +25,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       open_files_(kept.open_files),
       turns_(kept.turns),
       recalls_(kept.recalls),
+      writers_(kept.writers),
       sessions_(sessions),
       chunks_(chunks),
       trees_(trees),
@@ -85,7 +86,7 @@ void MetaService::add_handlers(RpcServer& server) {
   add(server, &MetaService::get_layout);
   add<WriteLeaseRequest>(server, [this](auto request, auto rpc) { return leases_.write_lease(request, rpc.deadline); });
   add(server, &MetaService::release_write_lease);
-  add<OpenChunkRequest>(server, [this](auto request, auto) { return chunks_.open_for_writing(request); });
+  add(server, &MetaService::open_chunk);
   add<ReplicaFailedRequest>(server, [this](auto request, auto) { return chunks_.replica_failed(std::move(request)); });
   add<RenewGrantRequest>(server,
                          [this](auto request, auto) { return chunks_.renew_grant(request.session, request.chunk); });
@@ -231,6 +232,11 @@ Task<Result<void>> MetaService::adapt(ClientRights::ClientRef client, MutateRequ
 }
 
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
+  Result<Writers::Ticket> ticket = Writers::Ticket();
+  // Readers report access times.
+  if (!std::holds_alternative<SetAccessTimesOp>(request.op))
+    ticket = co_await writers_.enter(request.session, rpc.deadline);
+  if (!ticket) co_return ticket.error();
   Result<void> able;
   std::map<size_t, Error> refused;
   if (ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
@@ -531,6 +537,13 @@ Task<Result<void>> MetaService::release_orphans(CloseInodes command) {
 }
 
 // ---------------------------------------------------------------- writing
+
+Task<Result<OpenChunkReply>> MetaService::open_chunk(OpenChunkRequest request, RpcRequest rpc) {
+  const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, rpc.deadline);
+  if (!ticket) co_return ticket.error();
+  Result<OpenChunkReply> reply = co_await chunks_.open_for_writing(request);
+  co_return reply;
+}
 
 Task<Result<GetLayoutReply>> MetaService::get_layout(GetLayoutRequest request, RpcRequest rpc) {
   uint32_t count = std::max<uint32_t>(request.count, 1);

@@ -82,6 +82,7 @@ class MetaService {
   Task<Result<ListXattrReply>> list_xattr(ListXattrRequest request, RpcRequest rpc);
   Task<Result<StatFsReply>> stat_fs(StatFsRequest request, RpcRequest rpc);
 
+  Task<Result<OpenChunkReply>> open_chunk(OpenChunkRequest request, RpcRequest rpc);
   Task<Result<GetLayoutReply>> get_layout(GetLayoutRequest request, RpcRequest rpc);
   Task<Result<LeaseNumberReply>> release_write_lease(ReleaseWriteLeaseRequest request, RpcRequest) {
     co_return leases_.release_write_lease(request);
@@ -110,6 +111,7 @@ class MetaService {
   OpenFiles& open_files_;
   NameTurns& turns_;
   Recalls& recalls_;
+  Writers& writers_;
   Sessions& sessions_;
   Chunks& chunks_;
   Trees& trees_;

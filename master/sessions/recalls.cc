@@ -294,6 +294,14 @@ Task<Result<void>> Recalls::wait_page_slot(SessionId session, InodeId inode, Tim
   }
 }
 
+std::vector<SessionId> Recalls::page_writers() const {
+  std::vector<SessionId> sessions;
+  for (const auto& [inode, session] : page_slots_) {
+    if (table_.recalled(session, inode)) sessions.push_back(session);
+  }
+  return sessions;
+}
+
 void Recalls::go_on(SessionId session, InodeId inode) {
   page_slots_.try_emplace(inode, session);
   tasks_.spawn(ask_again(inode));

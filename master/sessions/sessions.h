@@ -25,6 +25,7 @@
 #include "master/sessions/name_turns.h"
 #include "master/sessions/recalls.h"
 #include "master/sessions/restart_reports.h"
+#include "master/sessions/writers.h"
 
 namespace cairn {
 
@@ -33,7 +34,7 @@ class Sessions {
   // What is known of sessions apart from the log. All of it is empty when a leadership begins.
   struct Kept {
     explicit Kept(MasterCore& core, LeaseTableOptions limits = {})
-        : leases(limits), unheld(leases), turns(core), recalls(core, leases), locks(core, recalls) {}
+        : leases(limits), unheld(leases), turns(core), recalls(core, leases), locks(core, recalls), writers(core) {}
 
     LeaseTable leases;
     OpenFiles open_files;
@@ -42,6 +43,7 @@ class Sessions {
     NameTurns turns;
     Recalls recalls;
     LockRequests locks;
+    Writers writers;
   };
   Sessions(MasterCore& core, Kept& kept);
 

@@ -1,6 +1,8 @@
 #include "master/trees/freezer.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
 namespace cairn {
 
@@ -11,8 +13,9 @@ constexpr Duration kAnnounceWait = std::chrono::seconds(1);
 constexpr uint32_t kOpenChunksLookedAt = 1024;
 }  // namespace
 
-Freezer::Freezer(MasterCore& core, Sessions& sessions, Chunks& chunks, Orders& orders)
+Freezer::Freezer(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Orders& orders)
     : core_(core),
+      kept_(kept),
       sessions_(sessions),
       chunks_(chunks),
       orders_(orders),
@@ -23,7 +26,7 @@ Freezer::Freezer(MasterCore& core, Sessions& sessions, Chunks& chunks, Orders& o
 
 // A mount's version is unknown while its session is being opened, or if another master has taken over and opened it.
 // Such a mount must be neither refused nor left out, so the attempt fails, and freeze() repeats it.
-Result<std::vector<SessionId>> Freezer::mounts(bool all) const {
+Result<std::vector<SessionId>> Freezer::mounts(For purpose) const {
   std::vector<SessionId> found;
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (entry.session.ended || entry.session.mountpoint.empty()) continue;
@@ -31,7 +34,7 @@ Result<std::vector<SessionId>> Freezer::mounts(bool all) const {
       return Error(ErrorCode::kOverload, "the mount " + orders_.name_of(entry.id) + " is still starting");
     if (sessions_.takes_orders(entry.id)) {
       found.push_back(entry.id);
-    } else if (all) {
+    } else if (purpose == For::kSnapshot) {
       return Error(ErrorCode::kNotSupported, "the mount " + orders_.name_of(entry.id) +
                                                  " runs an older version than 0.3.0 (" + entry.session.program +
                                                  "): upgrade it, and mount again");
@@ -68,31 +71,79 @@ Task<Result<void>> Freezer::wait_recovered(TimePoint deadline) {
   co_return Result<void>();
 }
 
-Task<Result<uint64_t>> Freezer::try_freeze(bool all, Duration pause_max, TimePoint deadline) {
+// Granted chunks do not count: a mount writes them only under a lease.
+Task<Result<bool>> Freezer::has_open_chunk(SessionId session) {
+  return core_.read_blocking([session](Machine& machine) -> Result<bool> {
+    for (ChunkId after;;) {
+      const Result<std::vector<ChunkEntry>> open = machine.open_chunks(session, after, kOpenChunksLookedAt);
+      if (!open) return open.error();
+      if (std::ranges::any_of(*open, [](const ChunkEntry& entry) { return entry.chunk.refs > 0; })) return true;
+      if (open->size() < kOpenChunksLookedAt) return false;
+      after = open->back().id;
+    }
+  });
+}
+
+// A mount keeps its chunks open for a while after it has lowered its lease, and would continue in them.
+Task<Result<void>> Freezer::find_writers(std::vector<SessionId> mounts, For purpose) {
+  Writers& writers = kept_.writers;
+  writers.watch();
+  for (SessionId session : mounts) {
+    if (purpose == For::kRules || kept_.leases.exclusive_of(session) > 0) writers.add(session);
+  }
+  for (SessionId session : kept_.recalls.page_writers())
+    writers.add(session);
+  const Result<std::vector<SessionId>> holders =
+      co_await core_.read_blocking([](Machine& machine) { return machine.sessions_with_open_chunks(); });
+  if (!holders) co_return holders.error();
+  for (SessionId session : *holders) {
+    if (writers.members().contains(session) || !std::ranges::binary_search(mounts, session)) continue;
+    const Result<bool> writes = co_await has_open_chunk(session);
+    if (!writes) co_return writes.error();
+    if (*writes) writers.add(session);
+  }
+  co_return Result<void>();
+}
+
+std::vector<SessionId> Freezer::writers_among(const std::vector<SessionId>& mounts) const {
+  std::vector<SessionId> found;
+  std::ranges::set_intersection(mounts, kept_.writers.members(), std::back_inserter(found));
+  return found;
+}
+
+Task<Result<uint64_t>> Freezer::try_freeze(For purpose, Duration pause_max, TimePoint deadline) {
   Result<void> done = co_await sessions_.wait_reclaimed(deadline);
   if (!done) co_return done.error();
+  const uint64_t term = core_.term();
   const uint64_t sessions_below = core_.machine().counters().next_session;
-  Result<std::vector<SessionId>> sessions = mounts(all);
-  if (!sessions) co_return sessions.error();
-  orders_.give(OrderKind::kFlush);
-  done = co_await orders_.wait_done(*sessions, deadline);
-  std::erase_if(*sessions, [this](SessionId session) { return !core_.machine().session(session); });
-  if (done) done = co_await wait_recovered(deadline);
+  Result<std::vector<SessionId>> all = mounts(purpose);
+  if (!all) co_return all.error();
+  done = co_await find_writers(*all, purpose);
   if (!done) co_return done.error();
 
+  orders_.give(OrderKind::kFlush, writers_among(*all));
+  done = co_await orders_.wait_done(writers_among(*all), deadline);
+  std::erase_if(*all, [this](SessionId session) { return !core_.machine().session(session); });
+  if (done) done = co_await wait_recovered(deadline);
+  if (!done) co_return done.error();
+  if (!core_.leading() || core_.term() != term) co_return core_.not_leader();
+
   frozen_at_ = core_.world().clock().now();
-  orders_.give(OrderKind::kFreeze);
-  done = co_await orders_.wait_done(*sessions, std::min(deadline, frozen_at_ + pause_max));
-  if (done && !std::ranges::all_of(*sessions, [this](SessionId session) { return orders_.is_done(session); }))
+  kept_.writers.close();
+  frozen_ = writers_among(*all);
+  orders_.give(OrderKind::kFreeze, frozen_);
+  done = co_await orders_.wait_done(frozen_, std::min(deadline, frozen_at_ + pause_max));
+  if (done && !std::ranges::all_of(frozen_, [this](SessionId session) { return orders_.is_done(session); }))
     done = Error(ErrorCode::kOverload, "a mount has ended meanwhile");
   if (done) co_return sessions_below;
   thaw();
   co_return done.error();
 }
 
-Task<Result<uint64_t>> Freezer::freeze(bool all, TimePoint deadline) {
+Task<Result<uint64_t>> Freezer::freeze(For purpose, TimePoint deadline) {
   for (Duration pause_max = kFreezeMax;; pause_max = 2 * kFreezeMax) {
-    Result<uint64_t> frozen = co_await try_freeze(all, pause_max, deadline);
+    Result<uint64_t> frozen = co_await try_freeze(purpose, pause_max, deadline);
+    if (!frozen) kept_.writers.release();
     if (!frozen.failed_with(ErrorCode::kOverload)) co_return frozen;
     co_await pause();
     if (!core_.leading()) co_return core_.not_leader();
@@ -102,11 +153,12 @@ Task<Result<uint64_t>> Freezer::freeze(bool all, TimePoint deadline) {
 
 void Freezer::thaw() {
   pauses_.observe(std::chrono::duration<double>(core_.world().clock().now() - frozen_at_).count());
-  orders_.give(OrderKind::kRun);
+  orders_.give(OrderKind::kRun, std::exchange(frozen_, {}));
+  kept_.writers.release();
 }
 
 Task<void> Freezer::announce() {
-  orders_.give(OrderKind::kRun);
+  orders_.run_all();
   std::vector<SessionId> sessions;
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (sessions_.may_hold(entry.id) && sessions_.takes_orders(entry.id)) sessions.push_back(entry.id);

@@ -1,4 +1,4 @@
-// Freezer: brings all mounts to one instant at which the masters know everything that they have confirmed, and no chunk
+// Freezer: brings the mounts to one instant at which the masters know everything that they have confirmed, and no chunk
 // is being written (docs/decisions/020-snapshots.md).
 //
 // First the mounts flush while they go on working, so a slow one delays only the caller. Then they freeze. If one is
@@ -17,26 +17,35 @@ namespace cairn {
 
 class Freezer {
  public:
-  Freezer(MasterCore& core, Sessions& sessions, Chunks& chunks, Orders& orders);
+  Freezer(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Orders& orders);
 
-  // On success the mounts stay frozen until thaw(). Returns the number for SnapshotOp::sessions_below. `all`: fail with
-  // kNotSupported if a mount of an older version is connected; otherwise these go on working. kOverload names the mount
-  // that has held it up.
-  Task<Result<uint64_t>> freeze(bool all, TimePoint deadline);
+  // A snapshot needs only the mounts that write, but fails with kNotSupported if one of an older version than 0.3.0 is
+  // connected. New rules must reach all mounts before they write; those of older versions go on working.
+  enum class For : uint8_t { kSnapshot, kRules };
+  // On success the mounts stay frozen until thaw(). Returns the number for SnapshotOp::sessions_below. kOverload names
+  // the mount that has held it up.
+  Task<Result<uint64_t>> freeze(For purpose, TimePoint deadline);
   void thaw();
   // Gives the mounts the present TreeRules, and waits a moment until they have them.
   Task<void> announce();
 
  private:
-  Result<std::vector<SessionId>> mounts(bool all) const;
+  Result<std::vector<SessionId>> mounts(For purpose) const;
+  // Makes each of the mounts that may have unreported changes a member of Writers.
+  Task<Result<void>> find_writers(std::vector<SessionId> mounts, For purpose);
+  Task<Result<bool>> has_open_chunk(SessionId session);
+  // Those of the mounts that are members of Writers, and have not ended.
+  std::vector<SessionId> writers_among(const std::vector<SessionId>& mounts) const;
   Task<Result<void>> wait_recovered(TimePoint deadline);
-  Task<Result<uint64_t>> try_freeze(bool all, Duration pause_max, TimePoint deadline);
+  Task<Result<uint64_t>> try_freeze(For purpose, Duration pause_max, TimePoint deadline);
   Task<void> pause();
 
   MasterCore& core_;
+  Sessions::Kept& kept_;
   Sessions& sessions_;
   Chunks& chunks_;
   Orders& orders_;
+  std::vector<SessionId> frozen_;
   TimePoint frozen_at_{};
   Histogram& pauses_;
   Condition never_;  // its waits end at their deadlines

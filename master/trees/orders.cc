@@ -1,6 +1,7 @@
 #include "master/trees/orders.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace cairn {
 
@@ -13,45 +14,60 @@ constexpr size_t kFailureBytesMax = 300;
 
 void Orders::reset() {
   ++leadership_;
-  number_ = 1;
-  kind_ = OrderKind::kRun;
-  mounts_.clear();
-  changed_.notify_all();
+  for (const auto& [session, mount] : std::exchange(mounts_, {}))
+    mount->changed.notify_all();
   reported_.notify_all();
+}
+
+std::shared_ptr<Orders::Mount> Orders::mount_of(SessionId session) {
+  if (const auto known = mounts_.find(session); known != mounts_.end()) return known->second;
+  if (mounts_.size() > 2 * core_.machine().counters().sessions)
+    std::erase_if(mounts_, [this](const auto& mount) { return !core_.machine().session(mount.first); });
+  return mounts_[session] = std::make_shared<Mount>(core_.world().executor());
 }
 
 Task<Result<Order>> Orders::take(TakeOrderRequest request, TimePoint deadline) {
   const uint64_t leadership = leadership_;
   Clock& clock = core_.world().clock();
-  auto is_current = [&] { return request.term == core_.term() && request.number == number_; };
+  const std::shared_ptr<Mount> mount = mount_of(request.session);
+  auto is_current = [&] { return request.term == core_.term() && request.number == mount->number; };
   if (request.done && is_current()) {
-    Mount& mount = mounts_[request.session];
-    mount.done = number_;
-    mount.failure = request.failure.substr(0, kFailureBytesMax);
+    mount->done = true;
+    mount->failure = request.failure.substr(0, kFailureBytesMax);
     reported_.notify_all();
   }
+
   const TimePoint until = std::min(clock.now() + kOrderWait, deadline - kOrderMargin);
   for (bool waits = !request.done;;) {
-    auto mount = mounts_.find(request.session);
-    const uint64_t reclaims = mount == mounts_.end() ? 0 : mount->second.reclaims;
-    if (!waits || !is_current() || reclaims != request.reclaims)
-      co_return Order{core_.term(), number_, kind_, reclaims, core_.machine().counters().trees.rules()};
-    Result<void> woken = co_await changed_.wait_until(clock, until);
+    if (!waits || !is_current() || mount->reclaims != request.reclaims)
+      co_return Order{core_.term(), mount->number, mount->kind, mount->reclaims,
+                      core_.machine().counters().trees.rules()};
+    Result<void> woken = co_await mount->changed.wait_until(clock, until);
     if (leadership != leadership_ || !core_.leading()) co_return core_.not_leader();
     waits = woken.has_value();
   }
 }
 
-void Orders::give(OrderKind kind) {
-  ++number_;
-  kind_ = kind;
-  std::erase_if(mounts_, [this](const auto& mount) { return !core_.machine().session(mount.first); });
-  changed_.notify_all();
+void Orders::give(OrderKind kind, Mount& mount) {
+  ++mount.number;
+  mount.kind = kind;
+  mount.done = false;
+  mount.changed.notify_all();
+}
+
+void Orders::give(OrderKind kind, const std::vector<SessionId>& sessions) {
+  for (SessionId session : sessions)
+    give(kind, *mount_of(session));
+}
+
+void Orders::run_all() {
+  for (const auto& [session, mount] : mounts_)
+    give(OrderKind::kRun, *mount);
 }
 
 bool Orders::is_done(SessionId session) const {
   auto mount = mounts_.find(session);
-  return mount != mounts_.end() && mount->second.done == number_;
+  return mount != mounts_.end() && mount->second->done;
 }
 
 Task<Result<void>> Orders::wait_done(std::vector<SessionId> sessions, TimePoint deadline) {
@@ -64,17 +80,18 @@ Task<Result<void>> Orders::wait_done(std::vector<SessionId> sessions, TimePoint 
       (void)co_await reported_.wait_until(clock, std::min(deadline, clock.now() + kEndedLook));
       if (leadership != leadership_) co_return core_.not_leader();
     }
-    if (is_done(session) && !mounts_.at(session).failure.empty()) {
+    if (is_done(session) && !mounts_.at(session)->failure.empty()) {
       co_return Error(ErrorCode::kOverload,
-                      "the mount " + name_of(session) + " cannot write its data back: " + mounts_.at(session).failure);
+                      "the mount " + name_of(session) + " cannot write its data back: " + mounts_.at(session)->failure);
     }
   }
   co_return Result<void>();
 }
 
 void Orders::reclaim_escrow(SessionId session) {
-  ++mounts_[session].reclaims;
-  changed_.notify_all();
+  const std::shared_ptr<Mount> mount = mount_of(session);
+  ++mount->reclaims;
+  mount->changed.notify_all();
 }
 
 std::string Orders::name_of(SessionId session) const {

@@ -1,10 +1,11 @@
-// Orders: tells all mounts to flush, freeze or run, and single mounts to return their escrow. Each mount always has a
-// request waiting here. There is one current order; a mount that has missed earlier ones only carries out this one.
+// Orders: tells mounts to flush, freeze or run, and to return their escrow. Each mount always has a request waiting
+// here, and one current order. A mount that has missed earlier ones only carries out this one.
 //
 // Loop thread only. Waits end with kNotLeader when this master stops leading.
 #pragma once
 
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -16,15 +17,16 @@ namespace cairn {
 
 class Orders {
  public:
-  explicit Orders(MasterCore& core)
-      : core_(core), changed_(core.world().executor()), reported_(core.world().executor()) {}
+  explicit Orders(MasterCore& core) : core_(core), reported_(core.world().executor()) {}
   // Call this when leadership begins or ends. A new leader's first order is kRun.
   void reset();
 
   Task<Result<Order>> take(TakeOrderRequest request, TimePoint deadline);
 
-  void give(OrderKind kind);
-  // Waits until these sessions have carried out the current order, or have ended. kOverload, with the mount and the
+  void give(OrderKind kind, const std::vector<SessionId>& sessions);
+  // Gives kRun to each mount that has asked for an order.
+  void run_all();
+  // Waits until these sessions have carried out their current order, or have ended. kOverload, with the mount and the
   // reason, if one has failed or is late.
   Task<Result<void>> wait_done(std::vector<SessionId> sessions, TimePoint deadline);
   bool is_done(SessionId session) const;
@@ -35,17 +37,22 @@ class Orders {
 
  private:
   struct Mount {
-    uint64_t done = 0;  // the number of an order
+    explicit Mount(Executor& executor) : changed(executor) {}
+    uint64_t number = 1;  // of its current order
+    OrderKind kind = OrderKind::kRun;
+    bool done = false;
     std::string failure;
     uint64_t reclaims = 0;
+    Condition changed;
   };
+
+  std::shared_ptr<Mount> mount_of(SessionId session);
+  static void give(OrderKind kind, Mount& mount);
 
   MasterCore& core_;
   uint64_t leadership_ = 0;
-  uint64_t number_ = 1;
-  OrderKind kind_ = OrderKind::kRun;
-  std::map<SessionId, Mount> mounts_;
-  Condition changed_, reported_;
+  std::map<SessionId, std::shared_ptr<Mount>> mounts_;  // shared with the requests that wait
+  Condition reported_;
 };
 
 }  // namespace cairn

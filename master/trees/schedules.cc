@@ -46,7 +46,7 @@ Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories) {
   Clock& clock = core_.world().clock();
   SnapshotGate::Pass pass;
   Result<void> entered =
-      co_await gate_.enter(pass, directories, SnapshotGate::Freeze::kAllMounts, clock.now() + kScheduleAttempt);
+      co_await gate_.enter(pass, directories, Freezer::For::kSnapshot, clock.now() + kScheduleAttempt);
   if (!entered) co_return entered.error();
   MakeSnapshots command{std::move(directories), scheduled_name(clock.wall().ns), pass.sessions_below()};
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(command));
@@ -81,8 +81,8 @@ Task<void> Schedules::run() {
   }
   if (due.expired.empty()) co_return;
   SnapshotGate::Pass pass;
-  Result<void> entered = co_await gate_.enter(pass, std::move(due.to_thin), SnapshotGate::Freeze::kNo,
-                                              core_.world().clock().now() + kScheduleAttempt);
+  Result<void> entered =
+      co_await gate_.enter(pass, std::move(due.to_thin), std::nullopt, core_.world().clock().now() + kScheduleAttempt);
   if (entered) (void)co_await core_.propose(DeleteSnapshots{std::move(due.expired)}, true);  // or with the next call
 }
 

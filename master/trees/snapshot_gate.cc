@@ -19,7 +19,7 @@ std::vector<Touched> touched_by_snapshots(const RecordReader& records, const std
 }
 }  // namespace
 
-Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, Freeze freeze,
+Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, std::optional<Freezer::For> freeze,
                                        TimePoint deadline) {
   const uint64_t term = core_.term();
   Result<Semaphore::Permit> lock = co_await mutex_.acquire_until(1, core_.world().clock(), deadline);
@@ -33,8 +33,8 @@ Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> director
   pass.change_ = recalls_.begin({}, *core_.machine().read(ReadMode::kMemoryOnly, find));
   done = co_await recalls_.ask_all(pass.change_.id(), deadline);
   if (!done) co_return done;
-  if (freeze != Freeze::kNo) {
-    Result<uint64_t> frozen = co_await freezer_.freeze(freeze == Freeze::kAllMounts, deadline);
+  if (freeze) {
+    Result<uint64_t> frozen = co_await freezer_.freeze(*freeze, deadline);
     if (!frozen) co_return frozen.error();
     pass.frozen_ = &freezer_;
     pass.sessions_below_ = *frozen;

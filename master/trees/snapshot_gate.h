@@ -4,6 +4,7 @@
 // Loop thread only.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "common/runtime/sync.h"
@@ -17,7 +18,6 @@ class SnapshotGate {
   SnapshotGate(MasterCore& core, Sessions& sessions, Recalls& recalls, Freezer& freezer)
       : core_(core), sessions_(sessions), recalls_(recalls), freezer_(freezer), mutex_(core.world().executor()) {}
 
-  enum class Freeze : uint8_t { kNo, kNewMounts, kAllMounts };
   // Keep it until the command is applied, or has failed. Its end thaws the mounts.
   class Pass {
    public:
@@ -37,7 +37,8 @@ class SnapshotGate {
     uint64_t sessions_below_ = 0;
   };
   // `directories`: those whose list of snapshots changes.
-  Task<Result<void>> enter(Pass& pass, std::vector<InodeId> directories, Freeze freeze, TimePoint deadline);
+  Task<Result<void>> enter(Pass& pass, std::vector<InodeId> directories, std::optional<Freezer::For> freeze,
+                           TimePoint deadline);
   // If the TreeRules have changed since the last call, gives them to the mounts.
   Task<void> announce_rules();
 

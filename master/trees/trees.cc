@@ -29,7 +29,7 @@ Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks&
     : core_(core),
       chunks_(chunks),
       orders_(core),
-      freezer_(core, sessions, chunks, orders_),
+      freezer_(core, kept, sessions, chunks, orders_),
       gate_(core, sessions, kept.recalls, freezer_),
       schedules_(core, gate_),
       clones_(core, sessions, kept.recalls),
@@ -119,10 +119,8 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
     Result<bool> possible = co_await clone_needs_count(core_, *clone);  // do not freeze the mounts in vain
     if (!possible) co_return possible.error();
   }
-  using Freeze = SnapshotGate::Freeze;
-  const Freeze freeze = !freezes                                 ? Freeze::kNo
-                        : std::holds_alternative<SetQuotaOp>(op) ? Freeze::kNewMounts
-                                                                 : Freeze::kAllMounts;
+  std::optional<Freezer::For> freeze;
+  if (freezes) freeze = std::holds_alternative<SetQuotaOp>(op) ? Freezer::For::kRules : Freezer::For::kSnapshot;
   std::vector<InodeId> directories;
   if (snapshot) directories.push_back(snapshot->directory);
   done = co_await gate_.enter(pass, std::move(directories), freeze, deadline - kAnswerMargin);

@@ -110,8 +110,33 @@ TEST_F(Trees, ASnapshotHasUnsyncedDataOfAllMountsAndNothingLater) {
   EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"a", "first"}, {"b", "second"}}));
 }
 
-TEST_F(Trees, AStoppedMountDelaysOnlyTheSnapshot) {
+TEST_F(Trees, AStoppedMountThatDoesNotWriteDoesNotDelayASnapshot) {
   start();
+  cluster_->mount_node(2).pause();
+  ASSERT_TRUE(write_unsynced(1, "a", "x"));
+  const auto made = begin_change(SnapshotOp{.name = "s"});
+  simulator().run_for(200ms);
+  EXPECT_EQ(*made, true);
+  EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"a", "x"}}));
+}
+
+// The mount has lowered its lease by then, but could still write to the chunk.
+TEST_F(Trees, ASnapshotSealsTheOpenChunkOfAMountThatHasPausedWriting) {
+  start();
+  const Result<HandleId> open = write_unsynced(1, "a", "first");
+  ASSERT_TRUE(open);
+  ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.fsync(*open, false); }));
+  EXPECT_EQ(read("t"), (TreeState{{"a", "first"}}));
+  simulator().run_for(7s);
+  change(SnapshotOp{.name = "s"});
+  ASSERT_TRUE(on<void>(1, [&](FS& fs) { return write_and_close(fs, *open, "LATER"); }));
+  EXPECT_EQ(read("t"), (TreeState{{"a", "LATER"}}));
+  EXPECT_EQ(read("t/.snapshots/s"), (TreeState{{"a", "first"}}));
+}
+
+TEST_F(Trees, AStoppedWriterDelaysOnlyTheSnapshot) {
+  start();
+  ASSERT_TRUE(on<HandleId>(2, [](FS& fs) { return start_file(fs, kRootInode, "elsewhere", "x"); }));
   cluster_->mount_node(2).pause();
   const auto made = begin_change(SnapshotOp{.name = "s"});
   simulator().run_for(2s);
@@ -125,6 +150,7 @@ TEST_F(Trees, AStoppedMountDelaysOnlyTheSnapshot) {
 // A freeze would wait for the stopped mount.
 TEST_F(Trees, AUserWithoutTheRightCannotFreezeTheMounts) {
   start();
+  ASSERT_TRUE(on<HandleId>(2, [](FS& fs) { return start_file(fs, kRootInode, "elsewhere", "x"); }));
   cluster_->mount_node(2).pause();
   for (const MetaOp& op : {MetaOp(SnapshotOp{.name = "s"}), MetaOp(SetQuotaOp{})}) {
     auto as_other_user = [&](FS& fs) {

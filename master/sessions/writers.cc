@@ -1,0 +1,39 @@
+#include "master/sessions/writers.h"
+
+#include "common/runtime/causes.h"
+
+namespace cairn {
+
+void Writers::Leave::operator()(Writers* writers) const {
+  const auto found = writers->under_way_.find(session);
+  if (--found->second == 0) writers->under_way_.erase(found);
+}
+
+Task<Result<Writers::Ticket>> Writers::enter(SessionId session, TimePoint deadline) {
+  const uint64_t term = core_.term();
+  while (closed_ && !members_.contains(session)) {
+    const NamedWait wait(core_.world().executor().causes(), core_.world().clock());
+    const Result<void> released = co_await released_.wait_until(core_.world().clock(), deadline);
+    wait.end(WaitKind::kFreeze);
+    if (!core_.leading() || core_.term() != term) co_return core_.not_leader();
+    if (!released) co_return Error(ErrorCode::kOverload, "a snapshot is being made");
+  }
+  ++under_way_[session];
+  if (watching_) members_.insert(session);
+  co_return Ticket(this, Leave{session});
+}
+
+void Writers::watch() {
+  release();
+  watching_ = true;
+  for (const auto& [session, requests] : under_way_)
+    members_.insert(session);
+}
+
+void Writers::release() {
+  watching_ = closed_ = false;
+  members_.clear();
+  released_.notify_all();
+}
+
+}  // namespace cairn
