@@ -115,9 +115,9 @@ struct LevelDbStore::Impl {
     leveldb_options.write_buffer_size = options.write_buffer_bytes;
     leveldb_options.max_open_files = open_files_for(options, usable_files());
     leveldb_options.block_cache = cache.get();
-    leveldb_options.block_size = 4 * kKiB;
+    leveldb_options.block_size = options.compressed ? 8 * kKiB : 4 * kKiB;
     leveldb_options.max_file_size = options.table_bytes;
-    leveldb_options.compression = leveldb::kNoCompression;  // our values are mostly small or already compressed
+    leveldb_options.compression = options.compressed ? leveldb::kSnappyCompression : leveldb::kNoCompression;
     leveldb_options.filter_policy = filter.get();
   }
 
@@ -253,10 +253,10 @@ struct LevelDbStore::Impl {
 };
 
 int LevelDbStore::open_files_for(const LevelDbOptions& options, uint64_t files_allowed) {
-  constexpr uint64_t kIndexPart = 32;              // index and filter are 1/32 of a table
+  const uint64_t index_part = options.compressed ? 8 : 32;  // of a table, for its index and filter
   constexpr uint64_t kFilesPart = 4;               // 1/4 of the files; connections and other stores need some, too
   constexpr uint64_t kLeast = 74, kMost = 50'000;  // LevelDB's own limits
-  const uint64_t by_memory = options.table_index_bytes / std::max<uint64_t>(options.table_bytes / kIndexPart, 1);
+  const uint64_t by_memory = options.table_index_bytes / std::max<uint64_t>(options.table_bytes / index_part, 1);
   return static_cast<int>(std::clamp(std::min(by_memory, files_allowed / kFilesPart), kLeast, kMost));
 }
 

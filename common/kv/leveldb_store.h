@@ -23,6 +23,9 @@ struct LevelDbOptions {
   // The index and filter of each open table stay in memory; they take about 1/32 of its size. For tables beyond this
   // limit, or beyond the store's share of the process's open files, they are read again for each access.
   uint64_t table_index_bytes = 128 * kMiB;
+  // New tables use Snappy and larger blocks. Their index and filter then take about 1/14 of their size. Every release
+  // can read both kinds of tables.
+  bool compressed = false;
   // Zeros are written ahead in the log, so that a sync changes no metadata. 0: off. Then the store fails permanently if
   // the disk becomes full during a write.
   uint64_t log_fill_bytes = 256 * kKiB;

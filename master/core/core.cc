@@ -5,8 +5,12 @@
 
 namespace cairn {
 
+namespace {
+constexpr size_t kReadThreads = 16;  // reads of cold records in flight
+}  // namespace
+
 MasterCore::MasterCore(World& world, Machine& machine, ReplicatedLog& log)
-    : world_(world), machine_(machine), log_(log), pool_(world.make_pool("read", 2)) {
+    : world_(world), machine_(machine), log_(log), pool_(world.make_pool("read", kReadThreads)) {
   pool_->wait_for_disk(world.clock(), "of the metadata");
 }
 

@@ -24,8 +24,9 @@ Result<std::unique_ptr<KvStore>> open_state(Disk& disk, const std::string& folde
   LevelDbOptions leveldb;
   leveldb.block_cache_bytes = options.block_cache_bytes;
   leveldb.write_buffer_bytes = 32 * kMiB;
-  // 128 MiB are enough for 4 GiB of tables. Lookups in further tables read the index from disk each time.
-  leveldb.table_index_bytes = part_of_memory(8, 16 * kMiB, UINT64_MAX);
+  leveldb.compressed = true;
+  // About 11 bytes per file. Lookups in further tables read the index from disk each time.
+  leveldb.table_index_bytes = part_of_memory(3, 16 * kMiB, UINT64_MAX);
   leveldb.lost_with_machine = true;  // after a reboot, recovery.cc starts from a checkpoint instead
   Result<std::unique_ptr<LevelDbStore>> opened = LevelDbStore::open(disk, folder, leveldb);
   if (!opened) return opened.error();
