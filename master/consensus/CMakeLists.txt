@@ -22,6 +22,7 @@ cairn_library(master_consensus
           log_space.cc
           checkpoint_maker.cc
           checkpoint_exchange.cc
+          state_verifier.cc
           raft_log.cc
   DEPS cairn::base cairn::runtime cairn::kv cairn::master_proto
   PRIVATE_DEPS raft::core)

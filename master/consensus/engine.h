@@ -101,6 +101,8 @@ struct ReplicatedLogOptions {
   Duration checkpoint_interval = std::chrono::minutes(5);  // or this long after the first change since the last one
   uint64_t trailing_entries = 10'000;    // entries from before the newest checkpoint to keep (design.md 3.5, M6),
   uint64_t trailing_bytes = 256 * kMiB;  // up to this size
+  // After a reboot, the tables of a larger state are verified while the master runs (state_verifier.h).
+  uint64_t verify_first_bytes = UINT64_MAX;
   uint64_t reserve_bytes = 256 * kMiB;   // with less free disk space, only proposals with may_use_reserve are accepted
   Duration tick_interval = 1s;
   Duration election_timeout = 500ms;
@@ -115,7 +117,8 @@ struct ReplicatedLogOptions {
   // process: after a failed sync, the contents of the disk are unknown. Default: log the error and abort().
   std::function<void(const Error& error)> on_fatal;
   // Called once on the loop when this master lacked entries that the others no longer have, and has fetched a
-  // checkpoint instead. The master does nothing more until it is stopped and opened again.
+  // checkpoint instead. The master does nothing more until it is stopped and opened again. Also called when its state
+  // turns out to come from a damaged checkpoint.
   std::function<void()> on_reopen;
 };
 

@@ -77,6 +77,8 @@ RaftLog::RaftLog(World& world, ReplicatedLogOptions options, StateMachine& machi
                    [this] { return exchange_.pinned(); }),
       exchange_(world.clock(), folder_.identity(), peers, steps_, *snapshots_, *files_,
                 [this](Checkpoint checkpoint) { return start_anew(std::move(checkpoint)); }),
+      verifier_(world, *snapshots_, folder_, checkpoints_,
+                [this](const Error& error) { options_.on_reopen ? options_.on_reopen() : fail(error); }),
       tasks_(world.executor(), world.clock()) {
   log_info("master.log_recovered", "term={} first={} last={} state={} checkpoint={} cut_bytes={} state_rebuilt={}",
            recovered.entries.term, store_->first_index(), store_->last_index(), recovered.state_index,
@@ -85,6 +87,7 @@ RaftLog::RaftLog(World& world, ReplicatedLogOptions options, StateMachine& machi
   steps_.start(recovered.entries, std::move(recovered.changes), snapshots_->newest());
   tasks_.spawn(tick());
   space_.start();
+  if (recovered.unverified) verifier_.start(std::move(*recovered.unverified));
   checkpoints_.start();
 }
 
@@ -115,8 +118,10 @@ Task<void> RaftLog::stop() {
   co_await group_.stop();
   co_await reads_.stop();
   co_await outbox_.stop();
-  co_await exchange_.stop();
+  // In this order: a checkpoint that waits for the verifier must not begin, and a fetched one waits for it, too.
   steps_.stop();  // ignore messages that still arrive
+  co_await verifier_.stop();
+  co_await exchange_.stop();
   co_await checkpoints_.stop();
   {
     // Wait for a running checkpoint.

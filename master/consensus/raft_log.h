@@ -4,7 +4,7 @@
 //   proposals       entry_batcher -> raft_steps -> entry_pipeline (log_writer, applier) -> replies
 //   other masters   outbox (recent_entries), other_masters, group_changes
 //   reads           read_rounds
-//   files           log_space, checkpoint_maker, checkpoint_exchange
+//   files           log_space, checkpoint_maker, checkpoint_exchange, state_verifier
 //
 // See engine.h for threading and lifetime.
 #pragma once
@@ -32,6 +32,7 @@
 #include "master/consensus/read_rounds.h"
 #include "master/consensus/recent_entries.h"
 #include "master/consensus/recovery.h"
+#include "master/consensus/state_verifier.h"
 
 namespace cairn {
 
@@ -123,6 +124,7 @@ class RaftLog final : public ReplicatedLog {
   LogSpace space_;
   CheckpointMaker checkpoints_;
   CheckpointExchange exchange_;
+  StateVerifier verifier_;
   TaskGroup tasks_;
 };
 

@@ -54,6 +54,7 @@ class Recovery {
   const std::string& boot_id_;
   StateMachine& machine_;
   RecoveredMaster& out_;
+  bool rebooted_ = false;  // the state was complete and verified before the machine restarted
 };
 
 Result<void> Recovery::open_stores() {
@@ -160,7 +161,8 @@ Result<void> Recovery::check_state(LogIndex index) const {
 Result<bool> Recovery::open_state_in_place() {
   Result<std::optional<std::string>> boot_id = out_.folder.state_boot_id();
   if (!boot_id) return boot_id.error();
-  if (!boot_id->has_value() || **boot_id != boot_id_) return false;
+  rebooted_ = boot_id->has_value() && **boot_id != boot_id_;
+  if (!boot_id->has_value() || rebooted_) return false;
   Result<LogIndex> index = machine_.open(out_.folder.state_folder());
   if (!index) {
     log_warning("state.unusable", "directory={} error={}", out_.folder.state_folder(), quoted(index.error().message()));
@@ -185,8 +187,11 @@ Result<bool> Recovery::open_state_in_place() {
 Result<bool> Recovery::open_state_from(const Checkpoint* checkpoint) {
   Result<void> cleared = disk_.remove_tree(out_.folder.state_folder());
   if (!cleared) return cleared.error();
+  // Only for the first attempt: two checkpoints share most tables.
+  const bool later =
+      std::exchange(rebooted_, false) && checkpoint != nullptr && checkpoint->bytes() > options_.verify_first_bytes;
   if (checkpoint != nullptr) {
-    Result<void> restored = out_.checkpoints->restore(*checkpoint, out_.folder.state_folder());
+    Result<void> restored = out_.checkpoints->restore(*checkpoint, out_.folder.state_folder(), !later);
     if (restored.failed_with(ErrorCode::kCorrupt)) {
       log_error("checkpoint.damaged", "directory={} error={}", checkpoint->folder, quoted(restored.error().message()));
       return false;
@@ -200,7 +205,8 @@ Result<bool> Recovery::open_state_from(const Checkpoint* checkpoint) {
   }
   if (!index) return index.error();
   Result<void> checked = check_state(*index);
-  if (checked) checked = out_.folder.set_state_boot_id(boot_id_);
+  if (checked && !later) checked = out_.folder.set_state_boot_id(boot_id_);
+  if (later) out_.unverified = *checkpoint;
   if (!checked) {
     machine_.close();
     return checked.error();

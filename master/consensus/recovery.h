@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,8 @@ struct RecoveredMaster {
   CheckpointMeta position;           // the log's position at state_index
   uint64_t last_log_time_ms = 0;     // of the newest entry
   bool state_rebuilt = false;        // from a checkpoint or the log alone, instead of opened in place
+  // The checkpoint of the state, if its tables have not been read. The state counts as incomplete until they are.
+  std::optional<Checkpoint> unverified;
 };
 
 // Closes the machine after an error.

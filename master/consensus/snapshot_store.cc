@@ -53,6 +53,13 @@ Result<CheckpointFile> read_through(Disk& disk, const std::string& folder, const
 }
 }  // namespace
 
+uint64_t Checkpoint::bytes() const {
+  uint64_t sum = 0;
+  for (const CheckpointFile& file : files)
+    sum += file.size;
+  return sum;
+}
+
 Result<std::unique_ptr<SnapshotStore>> SnapshotStore::open(Disk& disk, std::string folder, ClusterId cluster) {
   std::unique_ptr<SnapshotStore> store(new SnapshotStore(disk, std::move(folder), cluster));
   Result<void> made = make_durable_folder(disk, store->folder_);
@@ -349,7 +356,19 @@ uint64_t SnapshotStore::log_not_needed_upto() const {
   return checkpoints_.size() < kKept ? 0 : checkpoints_.back().meta.index;
 }
 
-Result<void> SnapshotStore::restore(const Checkpoint& checkpoint, const std::string& target) {
+Result<void> SnapshotStore::verify(const std::string& checkpoint_folder, const CheckpointFile& expected,
+                                   File* copy) const {
+  const std::string source = checkpoint_folder + "/state";
+  const Result<CheckpointFile> read = read_through(disk_, source, expected.name, copy);
+  if (read.failed_with(ErrorCode::kNotFound))
+    return Error(ErrorCode::kCorrupt, source + "/" + expected.name + " is missing");
+  if (!read) return read.error();
+  if (read->size != expected.size || read->crc != expected.crc)
+    return Error(ErrorCode::kCorrupt, source + "/" + expected.name + " is damaged (size or checksum do not match)");
+  return {};
+}
+
+Result<void> SnapshotStore::restore(const Checkpoint& checkpoint, const std::string& target, bool read_tables) {
   Result<void> made = disk_.make_folder(target);
   if (!made) return made;
   const std::string source = checkpoint.folder + "/state";
@@ -361,13 +380,10 @@ Result<void> SnapshotStore::restore(const Checkpoint& checkpoint, const std::str
       if (!made_file) return made_file.error();
       file = std::move(*made_file);
     }
-    Result<CheckpointFile> read = read_through(disk_, source, expected.name, file.get());
-    if (!read && read.code() == ErrorCode::kNotFound)
-      return Error(ErrorCode::kCorrupt, source + "/" + expected.name + " is missing");
-    if (!read) return read.error();
-    if (read->size != expected.size || read->crc != expected.crc) {
-      return Error(ErrorCode::kCorrupt, source + "/" + expected.name + " is damaged (size or checksum do not match)");
-    }
+    const bool later =
+        !file && !read_tables && disk_.file_size(source + "/" + expected.name).value_or(0) == expected.size;
+    Result<void> intact = later ? Result<void>() : verify(checkpoint.folder, expected, file.get());
+    if (!intact) return intact;
     Result<void> kept = file ? file->sync() : disk_.link(source + "/" + expected.name, copy);
     if (!kept) return kept;
   }

@@ -40,6 +40,8 @@ struct Checkpoint {
   std::string boot_id;  // of the machine when it was created; for diagnosis only
   std::vector<CheckpointFile> files;
   std::string folder;  // where it is stored
+
+  uint64_t bytes() const;
 };
 
 class SnapshotStore {
@@ -86,8 +88,11 @@ class SnapshotStore {
   uint64_t log_not_needed_upto() const;
 
   // Puts the state's files into the new directory `target`, verifies their checksums, and makes them durable. Tables
-  // are linked, other files copied. kCorrupt: this checkpoint is damaged.
-  Result<void> restore(const Checkpoint& checkpoint, const std::string& target);
+  // are linked, other files copied. kCorrupt: this checkpoint is damaged. Without `read_tables`, only their sizes are
+  // verified: call verify() for each one later.
+  Result<void> restore(const Checkpoint& checkpoint, const std::string& target, bool read_tables = true);
+  // Reads one file of a checkpoint, and writes it to `copy` unless that is null. kCorrupt: it is damaged. Thread-safe.
+  Result<void> verify(const std::string& checkpoint_folder, const CheckpointFile& expected, File* copy = nullptr) const;
 
  private:
   SnapshotStore(Disk& disk, std::string folder, ClusterId cluster)

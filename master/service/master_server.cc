@@ -151,6 +151,7 @@ Task<Result<void>> MasterServer::Impl::open() {
   options.checkpoint_log_bytes = settings.checkpoint_log_bytes;
   options.segment_size_bytes = settings.log_segment_bytes;
   options.trailing_entries = settings.log_trailing_entries;
+  options.verify_first_bytes = settings.verify_first_bytes;
   options.election_timeout = settings.election_timeout;
   options.heartbeat = settings.heartbeat;
   options.ticks_wanted = [this] { return core && core->machine().wants_ticks(); };

@@ -35,6 +35,7 @@ struct MasterSettings {
   uint64_t checkpoint_log_bytes = 64ull << 20;  // the most that must be applied again after a reboot
   uint64_t log_segment_bytes = 64ull << 20;
   uint64_t log_trailing_entries = 10'000;  // kept from before a checkpoint, for masters that have fallen behind
+  uint64_t verify_first_bytes = 128ull << 20;  // see ReplicatedLogOptions
   MachineAdapterOptions state;
   ChunkOptions chunks;
   std::string program;

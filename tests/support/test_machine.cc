@@ -70,7 +70,9 @@ Result<std::vector<std::unique_ptr<CommandReply>>> TestMachine::apply(const Entr
 }
 
 Result<void> TestMachine::checkpoint(const std::string& target, const std::function<void(LogIndex)>& freeze) {
-  return store_->checkpoint(target, [&] { freeze(number("last")); });
+  Result<void> made = store_->checkpoint(target, [&] { freeze(number("last")); });
+  if (!made || table_bytes == 0) return made;
+  return write_file(disk_, target + "/000001.ldb", std::string(table_bytes, 't'));
 }
 
 std::vector<std::string> TestMachine::commands() const {

@@ -48,6 +48,7 @@ class TestMachine final : public StateMachine {
   uint64_t count() const { return count_; }  // number of commands
   uint64_t hash() const { return hash_; }    // equal after equal entries in the same order
 
+  size_t table_bytes = 0;             // not 0: checkpoints have a file of this size that looks like a table of LevelDB
   LogIndex opened_at = 0;             // the result of open()
   std::vector<EntryContext> applied;  // since open()
   uint64_t decoded_commands = 0;      // passed in decoded form, since open()

@@ -396,6 +396,50 @@ TEST_F(Restart, DamagedNewestCheckpointIsReplacedByTheOneBeforeAndTheLog) {
   EXPECT_EQ(cluster.master().machine.commands(), expected);
 }
 
+// Two checkpoints with a large table each. Then the machine stops.
+class LargeState : public testing::Test {
+ protected:
+  static ReplicatedLogOptions verified_later() {
+    ReplicatedLogOptions options = TestCluster::small_options();
+    options.verify_first_bytes = kMiB;
+    return options;
+  }
+  void SetUp() override {
+    ASSERT_TRUE(cluster.start());
+    cluster.master().machine.table_bytes = 2 * kMiB;
+    cluster.propose("a");
+    older = cluster.checkpoint().value();
+    cluster.propose("b");
+    newer = cluster.checkpoint().value();
+    cluster.node.crash(Crash::kPower);
+    cluster.node.memory_disk().set_speed({.bytes_per_second = kMiB});
+  }
+
+  TestCluster cluster{1, verified_later()};
+  LogIndex older = 0, newer = 0;
+};
+
+TEST_F(LargeState, IsUsedBeforeItsTablesAreRead) {
+  ASSERT_TRUE(cluster.start());
+  EXPECT_EQ(cluster.master().machine.opened_at, newer);
+  EXPECT_FALSE(*cluster.node.memory_disk().exists("/master/state-origin"));
+  EXPECT_TRUE(cluster.wait([&] { return *cluster.node.memory_disk().exists("/master/state-origin"); }));
+  EXPECT_FALSE(cluster.master().fatal);
+}
+
+TEST_F(LargeState, IsReplacedByTheOlderCheckpointIfATableTurnsOutDamaged) {
+  MemoryDisk& disk = cluster.node.memory_disk();
+  const std::string newest = std::ranges::max(disk.list("/master/checkpoints").value());
+  ASSERT_TRUE(disk.flip_byte("/master/checkpoints/" + newest + "/state/000001.ldb", 20));
+  ASSERT_TRUE(cluster.start());
+  EXPECT_EQ(cluster.master().machine.opened_at, newer);
+  ASSERT_TRUE(cluster.wait([&] { return cluster.master().fatal.has_value(); }));
+  cluster.node.crash(Crash::kProcess);
+  ASSERT_TRUE(cluster.start());
+  EXPECT_EQ(cluster.master().machine.opened_at, older);
+  EXPECT_EQ(cluster.master().machine.commands(), (std::vector<std::string>{"a", "b"}));
+}
+
 TEST_F(Restart, WithoutAnyUsableCheckpointAndWithAPurgedLogSaysSo) {
   ASSERT_TRUE(cluster.start());
   for (int round = 0; round < 6; ++round) {
