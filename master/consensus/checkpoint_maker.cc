@@ -9,11 +9,16 @@ namespace cairn {
 
 namespace {
 constexpr Duration kDueInterval = 1s;
-}
+// For a master that is behind, the log is kept while it is much cheaper to send than the state. The limits bound the
+// leader's memory, and its next start.
+constexpr uint64_t kBehindStatePart = 4;
+constexpr uint64_t kBehindBytesMax = 2 * kGiB;
+constexpr uint64_t kBehindEntriesMax = 2'000'000;
+}  // namespace
 
 CheckpointMaker::CheckpointMaker(World& world, const ReplicatedLogOptions& options, StateMachine& machine,
                                  const Applier& applier, SnapshotStore& snapshots, LogStore& log, BlockingPool& files,
-                                 RaftSteps& steps, std::function<LogIndex()> pinned)
+                                 RaftSteps& steps, std::function<LogIndex()> pinned, std::function<LogIndex()> slowest)
     : clock_(world.clock()),
       boot_id_(world.boot_id()),
       options_(options),
@@ -24,6 +29,7 @@ CheckpointMaker::CheckpointMaker(World& world, const ReplicatedLogOptions& optio
       files_(files),
       steps_(steps),
       pinned_(std::move(pinned)),
+      slowest_(std::move(slowest)),
       mutex_(world.executor()),
       pool_(world.make_pool("checkpoint", 1)),
       tasks_(world.executor(), world.clock()) {
@@ -79,16 +85,22 @@ Task<Result<LogIndex>> CheckpointMaker::make() {
     co_return made.error();
   }
   logged_bytes_ = bytes;
-  Result<void> purged = co_await purge_log(made->meta, pinned);
+  Result<void> purged = co_await purge_log(*made, pinned);
   if (!purged) co_return purged.error();
   log_info("checkpoint.made", "index={} files={} ms={} log_first={}", made->meta.index, made->files.size(),
            (clock_.now() - started) / 1ms, log_.first_index());
   co_return made->meta.index;
 }
 
-Task<Result<void>> CheckpointMaker::purge_log(const CheckpointMeta& meta, LogIndex pinned) {
+Task<Result<void>> CheckpointMaker::purge_log(Checkpoint checkpoint, LogIndex pinned) {
+  const CheckpointMeta& meta = checkpoint.meta;
   LogIndex upto = std::min(snapshots_.log_not_needed_upto(),
                            log_.trailing_index(meta.index, options_.trailing_entries, options_.trailing_bytes));
+  if (const LogIndex slowest = slowest_(); slowest <= upto) {
+    const uint64_t bytes = std::min(checkpoint.bytes() / kBehindStatePart, kBehindBytesMax);
+    const LogIndex needed = std::max<LogIndex>(slowest, 1) - 1;  // the leader sends the term of the last common entry
+    upto = std::min(upto, std::max(needed, log_.trailing_index(meta.index, kBehindEntriesMax, bytes)));
+  }
   if (pinned != 0) upto = std::min(upto, pinned);
   if (meta.index > newest_) {
     newest_ = meta.index;

@@ -23,10 +23,11 @@ namespace cairn {
 
 class CheckpointMaker {
  public:
-  // `files`: the thread that removes parts of the log. `pinned`: see CheckpointExchange::pinned().
+  // `files`: the thread that removes parts of the log. `pinned`: see CheckpointExchange::pinned(). `slowest`: the
+  // newest entry that all other masters have, if this one leads; UINT64_MAX otherwise.
   CheckpointMaker(World& world, const ReplicatedLogOptions& options, StateMachine& machine, const Applier& applier,
                   SnapshotStore& snapshots, LogStore& log, BlockingPool& files, RaftSteps& steps,
-                  std::function<LogIndex()> pinned);
+                  std::function<LogIndex()> pinned, std::function<LogIndex()> slowest);
 
   // Creates checkpoints from now on, when they are due.
   void start() { tasks_.spawn(run()); }
@@ -44,7 +45,7 @@ class CheckpointMaker {
  private:
   Task<void> run();
   bool is_due() const;
-  Task<Result<void>> purge_log(const CheckpointMeta& meta, LogIndex pinned);
+  Task<Result<void>> purge_log(Checkpoint checkpoint, LogIndex pinned);
 
   Clock& clock_;
   const std::string boot_id_;
@@ -56,6 +57,7 @@ class CheckpointMaker {
   BlockingPool& files_;
   RaftSteps& steps_;
   const std::function<LogIndex()> pinned_;
+  const std::function<LogIndex()> slowest_;
   LogIndex newest_ = 0;
   LogIndex applied_ = 0;
   uint64_t logged_bytes_ = 0;              // LogStore::appended_bytes() at the last checkpoint

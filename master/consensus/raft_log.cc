@@ -73,8 +73,9 @@ RaftLog::RaftLog(World& world, ReplicatedLogOptions options, StateMachine& machi
                     if (space_.low()) group_.step_aside(space_.disk().free_bytes, [this] { return space_.low(); });
                   },
               .failed = [this](const Error& error) { fail(error); }}),
-      checkpoints_(world, options_, machine, applier_, *snapshots_, *store_, *files_, steps_,
-                   [this] { return exchange_.pinned(); }),
+      checkpoints_(
+          world, options_, machine, applier_, *snapshots_, *store_, *files_, steps_,
+          [this] { return exchange_.pinned(); }, [this] { return slowest_match(); }),
       exchange_(world.clock(), folder_.identity(), peers, steps_, *snapshots_, *files_,
                 [this](Checkpoint checkpoint) { return start_anew(std::move(checkpoint)); }),
       verifier_(world, *snapshots_, folder_, checkpoints_,
@@ -374,6 +375,15 @@ void RaftLog::on_offer(const RaftMessage& message) {
   result.core.features = 1;  // capacity_kib is valid
   result.core.capacity_kib = room_kib();
   outbox_.send(message.from, message.from_address, std::move(result));
+}
+
+// See CheckpointMaker. A nearly full disk keeps no log for others.
+LogIndex RaftLog::slowest_match() const {
+  LogIndex slowest = UINT64_MAX;
+  for (const GroupMember& member : members()) {
+    if (leading_ && !space_.low() && member.master != steps_.self()) slowest = std::min(slowest, member.match);
+  }
+  return slowest;
 }
 
 // Starts this master again with a checkpoint that it has fetched, as after a crash. Until then it ignores all messages:

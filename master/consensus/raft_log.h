@@ -92,6 +92,7 @@ class RaftLog final : public ReplicatedLog {
   void on_offer(const RaftMessage& message);
   void on_probe(const RaftMessage& message);
   bool can_take(const RaftMessage& message) const;
+  LogIndex slowest_match() const;
   Task<void> start_anew(Checkpoint checkpoint);
   void fail(const Error& error);
 

@@ -49,6 +49,7 @@ class CheckpointMakerTest : public testing::Test {
   TestSteps test{1};
   LogIndex applied = 0;
   LogIndex pinned = 0;
+  LogIndex slowest = UINT64_MAX;
   Applier applier{node,
                   files.machine,
                   files.log,
@@ -60,9 +61,16 @@ class CheckpointMakerTest : public testing::Test {
                          maker.on_applied(applied, true);
                        },
                    .failed = [](const Error& error) { ADD_FAILURE() << error.message(); }}};
-  CheckpointMaker maker{node,           files.options,     files.machine,
-                        applier,        files.checkpoints, files.log,
-                        *files.threads, test.steps,        [this] { return pinned; }};
+  CheckpointMaker maker{node,
+                        files.options,
+                        files.machine,
+                        applier,
+                        files.checkpoints,
+                        files.log,
+                        *files.threads,
+                        test.steps,
+                        [this] { return pinned; },
+                        [this] { return slowest; }};
 };
 
 TEST_F(CheckpointMakerTest, OneIsMadeSomeTimeAfterAChange) {
@@ -92,6 +100,19 @@ TEST_F(CheckpointMakerTest, LogIsPurgedExceptForWhatAnotherMasterIsFetching) {
   ASSERT_EQ(*make(), 121u);
   EXPECT_EQ(files.checkpoints.all().size(), 2u);
   EXPECT_GT(files.log.first_index(), 41u);
+}
+
+TEST_F(CheckpointMakerTest, LogIsKeptForAMasterThatIsAwayUpToAQuarterOfTheState) {
+  files.machine.table_bytes = 32 * kMiB;  // a quarter is 80 entries
+  slowest = 15;
+  for (const LogIndex last : {LogIndex{40}, LogIndex{60}, LogIndex{80}}) {
+    apply(last);
+    ASSERT_EQ(*make(), last);
+  }
+  EXPECT_LE(files.log.first_index(), 15U);
+  apply(120);
+  ASSERT_EQ(*make(), 120U);
+  EXPECT_GT(files.log.first_index(), 16U);
 }
 
 }  // namespace
