@@ -10,17 +10,6 @@ namespace cairn {
 namespace {
 
 using Kind = RepairMetadata::Kind;
-constexpr auto kServerList = static_cast<uint64_t>(keys::Kind::kServerChunk);
-constexpr auto kSessionList = static_cast<uint64_t>(keys::Kind::kOpenChunk);
-
-// The lists that must contain the chunk: kind, and id of the server or session.
-std::vector<std::pair<uint64_t, uint64_t>> lists_of(const ChunkRecord& chunk) {
-  std::vector<std::pair<uint64_t, uint64_t>> lists;
-  for (const ReplicaRecord& replica : chunk.replicas)
-    lists.emplace_back(kServerList, replica.server.value);
-  if (chunk.state == ChunkState::kOpen && chunk.session) lists.emplace_back(kSessionList, chunk.session.value);
-  return lists;
-}
 
 RepairMetadata repair_list(uint64_t kind, uint64_t whose, ChunkId chunk) {
   RepairMetadata repair{.kind = Kind::kChunkIndex, .chunk = chunk};
@@ -107,8 +96,7 @@ void ChunkCheck::count_attention(std::string_view key) {
 }
 
 void ChunkCheck::count_listed(keys::Kind kind, std::string_view key) {
-  if (CountedChunk* chunk = objects_.chunks.find(keys::second_id(key)))
-    chunk->lists += mixed(static_cast<uint64_t>(kind), keys::first_id(key));
+  list_sums_.add_listed(static_cast<uint64_t>(kind), keys::first_id(key), ChunkId{keys::second_id(key)});
 }
 
 // ---------------------------------------------------------------- third pass
@@ -143,11 +131,7 @@ void ChunkCheck::judge_chunk(std::string_view key, std::string_view value) {
   count_chunk(totals_, record, 1);
   totals_.next_chunk = std::max(totals_.next_chunk, id.value + 1);
 
-  uint64_t lists = 0;
-  for (const auto& [kind, whose] : lists_of(record))
-    lists += mixed(kind, whose);
-  if (lists != state->lists) {
-    doubtful_.insert(id);
+  if (list_sums_.in_doubt(id)) {
     for (const auto& [kind, whose] : lists_of(record))
       expected_.insert({kind, whose, id.value});
   }
@@ -195,8 +179,7 @@ void ChunkCheck::judge_listed(keys::Kind kind, std::string_view key) {
   const auto list = static_cast<uint64_t>(kind);
   const uint64_t whose = keys::first_id(key);
   const ChunkId chunk{keys::second_id(key)};
-  const bool expected = !doubtful_.contains(chunk) || expected_.erase({list, whose, chunk.value}) > 0;
-  if (expected && objects_.chunks.find(chunk.value)) return;
+  if (!list_sums_.in_doubt(chunk) || expected_.erase({list, whose, chunk.value}) > 0) return;
   findings_.add(
       {.what = "chunk-list",
        .text = whose_list(list, whose) + " contains chunk " + to_string(chunk) + ", which does not belong there",

@@ -10,14 +10,16 @@
 
 #include "master/check/counted_objects.h"
 #include "master/check/findings.h"
+#include "master/check/list_sums.h"
 #include "master/check/placement_audit.h"
 
 namespace cairn {
 
 class ChunkCheck {
  public:
-  ChunkCheck(CountedObjects& objects, Findings& findings, CounterRecord& totals, const PlacementAudit& audit)
-      : objects_(objects), findings_(findings), totals_(totals), audit_(audit) {}
+  ChunkCheck(CountedObjects& objects, ListSums& list_sums, Findings& findings, CounterRecord& totals,
+             const PlacementAudit& audit)
+      : objects_(objects), list_sums_(list_sums), findings_(findings), totals_(totals), audit_(audit) {}
 
   // Second pass.
   void count_ref(std::string_view key, std::string_view value);
@@ -45,12 +47,12 @@ class ChunkCheck {
   void judge_copies(ChunkId id, const ChunkRecord& chunk);
 
   CountedObjects& objects_;
+  ListSums& list_sums_;  // has the records already
   Findings& findings_;
   CounterRecord& totals_;
   const PlacementAudit& audit_;
   std::map<InodeId, std::vector<LooseChunk>> loose_;  // by file
-  std::set<TwoLists::Item> expected_;  // lists that should have the chunks in doubtful_: kind, server or session, chunk
-  std::set<ChunkId> doubtful_;         // chunks whose list entries do not match their records
+  std::set<TwoLists::Item> expected_;  // lists that should have the chunks in doubt: kind, server or session, chunk
   std::map<ChunkId, std::string> misplaced_;  // their records name another place than the one that refers to them
 };
 

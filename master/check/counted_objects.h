@@ -86,7 +86,6 @@ struct TrashedInode {
 
 struct CountedChunk {
   uint64_t id = 0;
-  uint64_t lists = 0;  // checksum of its entries in the lists of servers and sessions
   uint64_t where = 0;  // checksum of the places that refer to it
   uint32_t refs = 0;
   uint32_t length = 0;

@@ -133,6 +133,7 @@ class Checker {
   CheckReport report_;
   Findings findings_;
   CountedObjects objects_;
+  ListSums list_sums_;
   CounterRecord counters_;  // as recorded
   std::string counters_seen_;
   bool has_cluster_ = false;
@@ -155,6 +156,7 @@ void Checker::gather(keys::Kind kind, std::string_view key, std::string_view val
       return;
     case keys::Kind::kCounters:
       if (findings_.read(key, value, counters_)) counters_seen_ = value;
+      list_sums_ = ListSums(counters_.chunks);
       return;
     case keys::Kind::kInode: {
       InodeRecord record;
@@ -173,7 +175,9 @@ void Checker::gather(keys::Kind kind, std::string_view key, std::string_view val
     }
     case keys::Kind::kChunk: {
       ChunkRecord record;
-      if (findings_.read(key, value, record)) objects_.chunks.add(id).length = record.length;
+      if (!findings_.read(key, value, record)) return;
+      objects_.chunks.add(id).length = record.length;
+      list_sums_.add_record(ChunkId{id}, record);
       return;
     }
     case keys::Kind::kSession: {
@@ -284,7 +288,7 @@ Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answerin
   objects_.has_name_index = counters_.trees.name_index == NameIndex::kComplete;
 
   const PlacementAudit audit(report_.servers, report_.cluster.labels, answering);
-  ChunkCheck chunks(objects_, findings_, report_.counted, audit);
+  ChunkCheck chunks(objects_, list_sums_, findings_, report_.counted, audit);
   TreeCheck tree(objects_, chunks, findings_, report_);
   HolderCheck holders(objects_, findings_);
   TrashIndexCheck trash_index(objects_);
