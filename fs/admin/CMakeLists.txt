@@ -35,6 +35,7 @@ cairn_library(admin
     local/top_directory.cc
     metadata/fsck.cc
     metadata/fsck_report.cc
+    metadata/scratch_memory.cc
     metadata/metadata_export.cc
     metadata/restored_metadata.cc
     mounts/mount_copies.cc

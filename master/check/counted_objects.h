@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory_resource>
 #include <set>
 #include <string_view>
 #include <vector>
@@ -19,9 +20,11 @@ namespace cairn {
 template <class Entry>
 class SortedTable {
  public:
+  explicit SortedTable(std::pmr::memory_resource* memory = std::pmr::get_default_resource()) : memory_(memory) {}
+
   Entry& add(uint64_t id) {
     if (blocks_.empty() || blocks_.back().size() == kBlockEntries) {
-      blocks_.emplace_back().reserve(kBlockEntries);
+      blocks_.emplace_back(memory_).reserve(kBlockEntries);
       first_.push_back(id);
     }
     Entry& entry = blocks_.back().emplace_back();
@@ -31,13 +34,13 @@ class SortedTable {
   Entry* find(uint64_t id) {
     auto behind = std::upper_bound(first_.begin(), first_.end(), id);
     if (behind == first_.begin()) return nullptr;
-    std::vector<Entry>& block = blocks_[static_cast<size_t>(behind - first_.begin()) - 1];
+    std::pmr::vector<Entry>& block = blocks_[static_cast<size_t>(behind - first_.begin()) - 1];
     auto found = std::ranges::lower_bound(block, id, {}, &Entry::id);
     return found == block.end() || found->id != id ? nullptr : &*found;
   }
   template <class Visit>
   void for_each(Visit visit) {
-    for (std::vector<Entry>& block : blocks_) {
+    for (std::pmr::vector<Entry>& block : blocks_) {
       for (Entry& entry : block)
         visit(entry);
     }
@@ -45,7 +48,8 @@ class SortedTable {
 
  private:
   static constexpr size_t kBlockEntries = 4096;
-  std::vector<std::vector<Entry>> blocks_;
+  std::pmr::memory_resource* memory_;
+  std::vector<std::pmr::vector<Entry>> blocks_;
   std::vector<uint64_t> first_;  // first id of each block
 };
 
@@ -105,6 +109,9 @@ struct CountedObjects {
     uint64_t end = 0;
     SessionId session;
   };
+  // `memory`: for the tables with an entry per file.
+  explicit CountedObjects(std::pmr::memory_resource* memory) : inodes(memory), chunks(memory), trashed(memory) {}
+
   SortedTable<CountedInode> inodes;
   SortedTable<CountedChunk> chunks;
   SortedTable<TrashedInode> trashed;  // according to their own records

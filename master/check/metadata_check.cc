@@ -120,7 +120,8 @@ void correct_tree_totals(const TreeCounters& counted, TreeCounters& recorded, st
 
 class Checker {
  public:
-  Checker(const RecordSource& records, size_t findings_max) : records_(records), findings_(report_, findings_max) {}
+  Checker(const RecordSource& records, size_t findings_max, std::pmr::memory_resource* tables)
+      : records_(records), findings_(report_, findings_max), objects_(tables) {}
   Result<CheckReport> run(const std::optional<AnsweringServers>& answering);
 
  private:
@@ -338,8 +339,9 @@ Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answerin
 }  // namespace
 
 Result<CheckReport> check_metadata(const RecordSource& records, size_t findings_max,
-                                   const std::optional<AnsweringServers>& answering) {
-  return Checker(records, findings_max).run(answering);
+                                   const std::optional<AnsweringServers>& answering,
+                                   std::pmr::memory_resource* tables) {
+  return Checker(records, findings_max, tables).run(answering);
 }
 
 }  // namespace cairn

@@ -2,13 +2,14 @@
 // chunkservers, snapshots, the trash, accounts and totals. Each problem becomes a Finding, with a repair
 // (ops/repair.cc) if there is a safe one.
 //
-// Pure: reads the records of one moment several times, in order. Needs about 60 bytes of memory per inode and 40 per
+// Pure: reads the records of one moment several times, in order. Needs 48 bytes of `tables` per inode and 32 per
 // chunk. Lists at most `findings_max` errors and as many notes. Not thread-safe.
 #pragma once
 
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory_resource>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -66,6 +67,7 @@ inline constexpr size_t kFindingsMax = 10'000;
 
 // kNotFound: the records contain no cluster.
 Result<CheckReport> check_metadata(const RecordSource& records, size_t findings_max = kFindingsMax,
-                                   const std::optional<AnsweringServers>& answering = std::nullopt);
+                                   const std::optional<AnsweringServers>& answering = std::nullopt,
+                                   std::pmr::memory_resource* tables = std::pmr::get_default_resource());
 
 }  // namespace cairn

@@ -11,6 +11,7 @@
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/metadata/metadata_export.h"
+#include "fs/admin/metadata/scratch_memory.h"
 #include "master/core/command_codec.h"
 
 namespace cairn {
@@ -27,8 +28,7 @@ constexpr Duration kReportWait = std::chrono::seconds(30);
 constexpr Duration kReportPause = std::chrono::seconds(1);
 
 Task<Result<FsckReport>> look(RealWorld& world, std::vector<Address> masters, ProgressLine& progress) {
-  const char* folder = std::getenv("TMPDIR");
-  std::string name = std::string(folder != nullptr && folder[0] != '\0' ? folder : "/tmp") + "/cairn-fsck-XXXXXX";
+  std::string name = scratch_folder() + "/cairn-fsck-XXXXXX";
   const OwnedFile scratch(::mkstemp(name.data()));
   if (!scratch) co_return errno_error(name + " (set TMPDIR to a directory with free space for a metadata dump)");
   // The dump contains names and owners of files. Without a name, the kernel deletes it when the process ends.

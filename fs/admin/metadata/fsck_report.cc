@@ -5,6 +5,7 @@
 
 #include "common/dump/dump_format.h"
 #include "fs/admin/metadata/metadata_export.h"
+#include "fs/admin/metadata/scratch_memory.h"
 
 namespace cairn {
 
@@ -25,7 +26,8 @@ Result<FsckReport> check_export(const std::string& path, ProgressLine& progress,
     header = read->header;
     return {};
   };
-  Result<CheckReport> checked = check_metadata(records, kFindingsMax, answering);
+  ScratchMemory tables;
+  Result<CheckReport> checked = check_metadata(records, kFindingsMax, answering, &tables);
   if (!checked) return checked.error();
   return FsckReport{std::move(*checked), header.cluster};
 }
