@@ -92,6 +92,7 @@ struct StatusReply {
                                   # total 0: a master up to 0.2.0
   fullInMs @17 :UInt64;           # until the chunkservers are full at the current growth; 0: not soon
   backupTrouble @18 :Text;        # why the chunkservers have no recent metadata backup; empty: none is known
+  backupAgeMs @19 :UInt64;        # a rescue would lose the changes of this time, at least 1; 0: no backup is known
 }
 
 struct InfoRequest {

@@ -112,6 +112,8 @@ void print(const StatusReply& status, const SeenGroup& group, const std::vector<
   servers.print();
   print_chunks(status);
   print_repair(status.repair);
+  if (status.backup_age_ms == 1) print_line("metadata backup: up to date");
+  if (status.backup_age_ms > 1) print_line("metadata backup: {} old", rough_duration_text(status.backup_age_ms));
   if (status.sessions_total > kSessionsShown) {
     print_line("\n{} sessions ('cairn status --json' lists them)", status.sessions_total);
   } else if (!status.sessions.empty()) {

@@ -1,6 +1,9 @@
 # The leader's work on chunks: servers, version bumps, recovery, repair, reports, deletion.
 cairn_library(master_chunks
   SOURCES
+    backup/backup_file.cc
+    backup/backup_plan.cc
+    backup/backups.cc
     chunk_log.cc
     chunk_room.cc
     chunks.cc
@@ -9,7 +12,6 @@ cairn_library(master_chunks
     compare/page_comparer.cc
     compare/reports.cc
     garbage.cc
-    kept_dumps.cc
     overview.cc
     repair/balancer.cc
     repair/families.cc

@@ -39,7 +39,8 @@ struct ChunkOptions {
   uint32_t repairs_at_once = 0;             // repair steps in the whole cluster; 0: as many as the servers tolerate
   uint32_t repair_list = 1024;              // chunks per page when searching for repairs
   uint32_t capability_life_ms = 3'600'000;  // log time
-  uint32_t dump_interval_ms = 0;            // between metadata dumps on the chunkservers; 0: none
+  uint32_t dump_interval_ms = 0;            // between metadata backups on the chunkservers; 0: none
+  uint32_t dump_rate = 10'000;              // dumps cover this many inodes and chunks per second, on average
   uint64_t audit_period_ms = 21'600'000;    // each replica is compared with its record once in this time; 0: never
   uint32_t restore_wait_ms = 10'000;        // after a recovery, the time for unknown chunkservers to register
 };

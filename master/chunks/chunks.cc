@@ -4,10 +4,10 @@
 #include <iterator>
 #include <utility>
 
+#include "master/chunks/backup/backups.h"
 #include "master/chunks/compare/audit.h"
 #include "master/chunks/compare/reports.h"
 #include "master/chunks/garbage.h"
-#include "master/chunks/kept_dumps.h"
 #include "master/chunks/overview.h"
 #include "master/chunks/repair/balancer.h"
 #include "master/chunks/repair/repair.h"
@@ -61,9 +61,9 @@ struct Chunks::Parts {
         audit(room, pages),
         reports(room, comparisons, refused, [this] { server_came(); }),
         keys(room),
-        dumps(room),
+        backups(room),
         down(room),
-        overview(room, down, repair, balancer, restored, refused, forecast),
+        overview(room, down, repair, balancer, restored, refused, forecast, backups),
         tasks(room.make_tasks()) {}
   // Retries what failed while a chunkserver was missing.
   void server_came();
@@ -88,7 +88,7 @@ struct Chunks::Parts {
   Audit audit;
   Reports reports;
   CapabilityKeys keys;
-  KeptDumps dumps;
+  Backups backups;
   DownCopies down;
   FillForecast forecast;
   Overview overview;
@@ -127,7 +127,7 @@ void Chunks::start_leading() {
   parts.garbage.start();
   parts.idle.start();
   parts.down.start();
-  if (room.options.dump_interval_ms > 0) parts.dumps.start();
+  if (room.options.dump_interval_ms > 0) parts.backups.start();
   parts.tasks.spawn(parts.tell_sums(room.leadership));
 }
 
@@ -143,7 +143,7 @@ void Chunks::stop_leading() {
   room.recovered.notify_all();
   room.repaired.notify_all();
   room.marked_some.notify_all();
-  parts_->dumps.stop_leading();
+  parts_->backups.stop_leading();
 }
 
 Task<void> Chunks::stop() {
@@ -163,7 +163,7 @@ Task<void> Chunks::stop() {
   co_await parts.restored.stop();
   co_await parts.keys.stop();
   co_await parts.garbage.stop();
-  co_await parts.dumps.stop();
+  co_await parts.backups.stop();
   co_await parts.down.stop();
   co_await parts.unsharing.stop();
   co_await parts.raises.stop();
@@ -433,12 +433,12 @@ Task<Result<void>> Chunks::resolve_label(SetGoalOp& op) {
 Task<Result<RemoveServerReply>> Chunks::remove_server(RemoveServerRequest request) {
   co_await wait_for_servers();
   Result<RemoveServerReply> removed = co_await cairn::remove_server(parts_->room, request);
-  if (removed) parts_->dumps.keep_soon();
+  if (removed) parts_->backups.keep_soon();
   co_return removed;
 }
 
 std::string Chunks::backup_trouble() const {
-  return parts_->room.options.dump_interval_ms == 0 ? "rescue.interval is 0" : parts_->dumps.failure();
+  return parts_->room.options.dump_interval_ms == 0 ? "rescue.interval is 0" : parts_->backups.failure();
 }
 
 const Overview& Chunks::overview() const {

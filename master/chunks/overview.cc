@@ -14,14 +14,16 @@ constexpr Duration kSpaceKept = std::chrono::seconds(1);
 }  // namespace
 
 Overview::Overview(const ChunkRoom& room, const DownCopies& down, const Repair& repair, const Balancer& balancer,
-                   const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast)
+                   const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast,
+                   const Backups& backups)
     : room_(room),
       down_(down),
       repair_(repair),
       balancer_(balancer),
       restored_(restored),
       refused_(refused),
-      forecast_(forecast) {}
+      forecast_(forecast),
+      backups_(backups) {}
 
 std::string Overview::label_of_goal(Goal goal) const {
   const std::vector<std::string> labels = room_.core.machine().cluster().labels;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/proto/messages.h"
+#include "master/chunks/backup/backups.h"
 #include "master/chunks/chunk_room.h"
 #include "master/chunks/repair/balancer.h"
 #include "master/chunks/repair/repair.h"
@@ -25,7 +26,8 @@ namespace cairn {
 class Overview {
  public:
   Overview(const ChunkRoom& room, const DownCopies& down, const Repair& repair, const Balancer& balancer,
-           const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast);
+           const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast,
+           const Backups& backups);
 
   std::vector<ServerStatus> servers() const;
   std::vector<ServerStatus> servers_with_disks() const;
@@ -43,6 +45,7 @@ class Overview {
   std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;
   // The time until the cluster is full, if files keep growing as they do now. Nullopt if that is not soon.
   std::optional<Duration> full_in() const { return forecast_.full_in(); }
+  std::optional<Duration> backup_age() const { return backups_.age(); }
   // The label that files with this goal prefer; empty if there is none.
   std::string label_of_goal(Goal goal) const;
 
@@ -62,6 +65,7 @@ class Overview {
   const RestoredChunks& restored_;
   const RefusedServers& refused_;
   const FillForecast& forecast_;
+  const Backups& backups_;
   mutable std::map<std::pair<uint8_t, uint8_t>, Space> spaces_;  // by goal and min_copies
 };
 

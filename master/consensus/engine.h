@@ -88,7 +88,7 @@ class StateMachine {
 //      SetServerCare, SetBalancing, NameLabel, RevokeName, SetExport, KnowParents
 //   8: MoveReplicas
 //   9: trash, snapshots and quotas
-//   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees
+//   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
 inline constexpr uint8_t kApplyLevel = 10;  // at most 15: messages have 4 bits for it
 
 class Peers;
@@ -137,6 +137,16 @@ struct Committed {
   Term term = 0;
   uint64_t log_time_ms = 0;
   std::unique_ptr<CommandReply> reply;
+};
+
+struct LogPart {
+  struct Entry {
+    LogIndex index = 0;
+    Term term = 0;
+    std::string payload;  // see master/proto/log_entry.h
+  };
+  std::vector<Entry> entries;
+  LogIndex next = 0;  // where the next part begins
 };
 
 struct LogStatus {
@@ -203,6 +213,10 @@ class ReplicatedLog {
   // Handle what other masters send with Peers::send() and Peers::ask(). Invalid messages are dropped.
   virtual void receive(std::string_view message) = 0;
   virtual Task<Result<std::string>> serve(std::string question) = 0;
+
+  // Returns some entries from index `from` on, up to `last`, which must be applied. Leaves out entries that are not for
+  // the state machine. kNotFound: the log no longer has `from`.
+  virtual Task<Result<LogPart>> read(LogIndex from, LogIndex last) = 0;
 
   virtual bool leading() const = 0;
   virtual Term term() const = 0;

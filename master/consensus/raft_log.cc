@@ -411,6 +411,20 @@ Task<void> RaftLog::start_anew(Checkpoint checkpoint) {
 
 // ---------------------------------------------------------------- status
 
+Task<Result<LogPart>> RaftLog::read(LogIndex from, LogIndex last) {
+  Result<std::vector<StoredEntry>> stored =
+      co_await files_->run([&store = *store_, from] { return store.read(from, kMiB); });
+  if (!stored) co_return stored.error();
+  LogPart part{.next = from};
+  for (StoredEntry& entry : *stored) {
+    if (entry.index > last) break;
+    part.next = entry.index + 1;
+    if (entry.type == CAIRN_RAFT_COMMAND)
+      part.entries.push_back({.index = entry.index, .term = entry.term, .payload = std::move(entry.payload)});
+  }
+  co_return part;
+}
+
 LogStatus RaftLog::status() const {
   RaftSteps::Leader leader = steps_.leader();
   const std::optional<OtherMasters::Removal>& removal = others_.removal();

@@ -59,6 +59,7 @@ class RaftLog final : public ReplicatedLog {
   }
   void receive(std::string_view bytes) override;
   Task<Result<std::string>> serve(std::string question) override { return exchange_.serve(std::move(question)); }
+  Task<Result<LogPart>> read(LogIndex from, LogIndex last) override;
   bool leading() const override { return leading_; }
   Term term() const override { return steps_.term(); }
   uint64_t log_time_ms() const override { return time_.now_ms(); }

@@ -6,5 +6,6 @@ cairn_library(master_core
   SOURCES
     core.cc
     dump_maker.cc
+    log_backup.cc
     machine_adapter.cc
-  DEPS cairn::locks cairn::master_commands cairn::master_namespace cairn::master_consensus cairn::kv cairn::dump cairn::proto cairn::runtime cairn::base)
+  DEPS cairn::locks cairn::master_commands cairn::master_namespace cairn::master_consensus cairn::master_proto cairn::kv cairn::dump cairn::proto cairn::runtime cairn::base)

@@ -1,5 +1,7 @@
 #include "master/core/command_codec.h"
 
+#include <algorithm>
+#include <array>
 #include <type_traits>
 #include <utility>
 
@@ -141,6 +143,9 @@ static void visit(auto& io, GrantKeptDumpChunk& v) {
 static void visit(auto& io, FinishKeptDump& v) {
   io(v.inode, v.size);
 }
+static void visit(auto& io, FinishKeptLog& v) {
+  io(v.inode, v.size, v.first_index);
+}
 static void visit(auto&, FinishRestore&) {}
 static void visit(auto&, AcceptRestore&) {}
 static void visit(auto& io, AttachFound& v) {
@@ -206,6 +211,11 @@ std::string encode_command(const Command& command) {
       },
       command);
   return out;
+}
+
+bool holds_secret(std::string_view bytes) {
+  static const std::array kNumbers = {Command(MakeCluster{}).index(), Command(RotateKeys{}).index()};
+  return bytes.size() >= 2 && std::ranges::count(kNumbers, static_cast<uint8_t>(bytes[1])) > 0;
 }
 
 Result<Command> decode_command(std::string_view bytes) {

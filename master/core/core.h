@@ -26,6 +26,7 @@ enum class Ability : uint8_t {
   kMovedReplicas = 8,  // MoveReplicas
   kTrees = 9,          // trash, snapshots and quotas
   kIndexedTrees = 10,  // UpgradeTrees, and the fields that need it
+  kLogBackups = 10,    // FinishKeptLog
 };
 
 // kNotSupported. Names the first version with the ability.

@@ -26,6 +26,19 @@ Result<std::string> DumpMaker::next() {
   return std::string();
 }
 
+Result<void> DumpMaker::write_to(Disk& disk, const std::string& path) {
+  Result<std::unique_ptr<File>> file = disk.open(path, OpenFlags{.create = true, .truncate = true});
+  if (!file) return file.error();
+  for (uint64_t size = 0; !ended();) {
+    Result<std::string> part = next();
+    if (!part) return part.error();
+    Result<void> written = (*file)->write(size, std::as_bytes(std::span(*part)));
+    if (!written) return written;
+    size += part->size();
+  }
+  return {};
+}
+
 Result<std::string> DumpMaker::header() {
   DumpHeader header{.wall_ns = wall_ns_, .program = program_};
   ClusterRecord cluster;

@@ -19,6 +19,8 @@ class DumpMaker {
   DumpMaker(std::unique_ptr<KvIterator> records, std::string program, int64_t wall_ns, bool locks = false);
   // Returns the next part of the file, beginning with the header. Empty after the end.
   Result<std::string> next();
+  // Writes all parts to a file, without a sync.
+  Result<void> write_to(Disk& disk, const std::string& path);
   bool ended() const { return state_ == State::kEnded; }
 
  private:

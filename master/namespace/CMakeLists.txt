@@ -7,6 +7,7 @@ cairn_library(master_namespace
     cluster_record.cc
     command.cc
     history.cc
+    kept_files.cc
     keys.cc
     machine.cc
     name_places.cc

@@ -222,6 +222,13 @@ struct FinishKeptDump {
   InodeId inode;
   uint64_t size = 0;
 };
+// Like FinishKeptDump, for a file with the log entries from `first_index` up to its BeginKeptDump. The file stays until
+// all dumps from before it are removed.
+struct FinishKeptLog {
+  InodeId inode;
+  uint64_t size = 0;
+  uint64_t first_index = 0;
+};
 
 // ---------------------------------------------------------------- file locks (ops/locks.cc)
 
@@ -368,7 +375,7 @@ using CommandVariant =
                  AcceptRestore, AttachFound, BeginKeptDump, GrantKeptDumpChunk, FinishKeptDump, BreakLocks,
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
-                 FillDirectory, UpgradeTrees>;
+                 FillDirectory, UpgradeTrees, FinishKeptLog>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -69,6 +69,7 @@ Result<void> Machine::Impl::load() {
     if (!read) return read;
     if (!decoded) return decoded;
   }
+  tables.files_changed_at = tables.counters.applied_index;  // any earlier entry may have changed a file
   return {};
 }
 

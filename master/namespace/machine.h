@@ -87,8 +87,8 @@ class Machine {
 
   // ------------------------------------------------------------ always in memory
   uint64_t applied_index() const;
-  // The last entry that changed files, names, servers or the cluster's settings, as far as this process knows. A
-  // metadata dump from after it is up to date.
+  // No later entry has changed files, names, servers or the cluster's settings. A metadata backup from after this
+  // entry is up to date.
   uint64_t files_changed_at() const;
   // Grows with each command that frees space of files. It is not stored.
   uint64_t removals() const;

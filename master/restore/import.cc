@@ -8,6 +8,7 @@
 #include "common/kv/folder.h"
 #include "common/kv/leveldb_store.h"
 #include "master/consensus/restored_folder.h"
+#include "master/core/log_backup.h"
 #include "master/namespace/keys.h"
 #include "master/namespace/records.h"
 
@@ -19,11 +20,13 @@ constexpr int64_t kMsNs = 1'000'000;
 constexpr int64_t kClockBehindMaxNs = 24 * 3600 * 1000 * kMsNs;
 constexpr std::string_view kScratch = "importing";  // the state while it is being created
 // What a failed attempt may leave behind.
-constexpr std::string_view kLeftovers[] = {kScratch, "checkpoints", "log", "LOCK", "rescued-dump"};
+constexpr std::string_view kLeftovers[] = {kScratch, "checkpoints", "log", "LOCK", "rescued-dump", "rescued-logs"};
 
 Result<std::unique_ptr<KvStore>> open_store(Disk& disk, const std::string& folder, OpenKv open_kv) {
   if (open_kv) return open_kv(disk, folder);
-  Result<std::unique_ptr<LevelDbStore>> store = LevelDbStore::open(disk, folder);
+  LevelDbOptions options;
+  options.compressed = true;
+  Result<std::unique_ptr<LevelDbStore>> store = LevelDbStore::open(disk, folder, options);
   if (!store) return store.error();
   return std::unique_ptr<KvStore>(std::move(*store));
 }
@@ -185,6 +188,8 @@ Result<ImportResult> import_dump(Disk& disk, const ImportOptions& options) {
   // Verify the whole dump before writing anything.
   Result<DumpSummary> whole = read_dump(disk, options.dump);
   if (!whole) return whole.error();
+  if (is_log_backup(whole->header))
+    return Error(ErrorCode::kCorrupt, options.dump + " is a backup of the log, not a metadata dump");
   if (options.wall_ns + kClockBehindMaxNs < whole->header.wall_ns)
     return Error(ErrorCode::kInvalid,
                  "this machine's clock is days behind the creation time of the dump: set it first, because the time of "

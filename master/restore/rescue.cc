@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -12,6 +13,8 @@
 #include "common/proto/methods.h"
 #include "common/rpc/retry.h"
 #include "common/rpc/rpc_typed.h"
+#include "master/core/log_backup.h"
+#include "master/restore/replay.h"
 
 namespace cairn {
 namespace {
@@ -89,10 +92,14 @@ Task<Result<void>> fetch(World& world, TaskGroup& tasks, BlockingPool& pool, con
     if (index != next++) co_return Error(ErrorCode::kCorrupt, "no chunkserver has a part of the metadata backup");
     Result<std::string> bytes =
         Error(ErrorCode::kCorrupt, "all replicas of a part of the metadata backup are unreadable");
+    std::optional<Error> silence;
     for (const Holder& holder : holders) {
       bytes = co_await read_replica(world, tasks, holder, kChunkSizeBytes);
       if (bytes) break;
+      if (worth_retrying(bytes.code()))
+        silence = bytes.error().in("chunkserver " + to_string(holder.server->client->address()));
     }
+    if (!bytes && silence) co_return *silence;  // a second attempt may get a newer backup
     if (!bytes) co_return Error(ErrorCode::kCorrupt, bytes.error().message());
     Result<void> kept = co_await pool.run([&disk, path, size, data = std::move(*bytes)]() -> Result<void> {
       Result<std::unique_ptr<File>> file = disk.open(path, OpenFlags{.create = true});
@@ -107,18 +114,17 @@ Task<Result<void>> fetch(World& world, TaskGroup& tasks, BlockingPool& pool, con
   co_return whole ? Result<void>() : Result<void>(whole.error());
 }
 
-// The term and log index of a dump; zeros if they cannot be read. The term comes first, because an earlier group of
-// masters may have had a longer log than the one after it.
-Task<std::pair<uint64_t, uint64_t>> moment_of(World& world, TaskGroup& tasks, const DumpParts& parts) {
+// Empty if no replica has a readable header.
+Task<std::optional<DumpHeader>> header_of(World& world, TaskGroup& tasks, const DumpParts& parts) {
   for (const Holder& holder : parts.begin()->second) {
     Result<std::string> head = co_await read_replica(world, tasks, holder, 1);
     if (!head) continue;
     Result<DumpHeader> header = read_dump_header([&head](uint64_t offset, size_t bytes) -> Result<std::string> {
       return head->substr(std::min<size_t>(offset, head->size()), bytes);
     });
-    if (header) co_return std::pair(header->applied_term, header->applied_index);
+    if (header) co_return std::move(*header);
   }
-  co_return std::pair<uint64_t, uint64_t>();
+  co_return std::nullopt;
 }
 
 // Finds the dumps on the chunkservers. The longest replica of each part comes first, because a shorter one may be
@@ -207,6 +213,7 @@ class Rescue {
   Task<Result<RescueResult>> all();
   Task<Result<void>> hear();
   Task<Result<void>> find_dump();
+  Task<Result<void>> add_logs(std::vector<const DumpParts*> logs, std::string dump);
 
   World& world_;
   RescueOptions options_;
@@ -239,17 +246,53 @@ Task<Result<void>> Rescue::find_dump() {
       [&disk = world_.disk(), folder = options_.folder] { return make_durable_folder(disk, folder); });
   if (!made) co_return made;
   std::map<InodeId, DumpParts> found = kept_dumps(servers_);
-  std::set<std::pair<std::pair<uint64_t, uint64_t>, InodeId>, std::greater<>> newest_first;
+  // By term and index. The term comes first, because an earlier group of masters may have had a longer log.
+  std::set<std::tuple<uint64_t, uint64_t, InodeId>, std::greater<>> newest_first;
+  std::vector<InodeId> logs;
   for (const auto& [inode, parts] : found) {
-    std::pair<uint64_t, uint64_t> moment = co_await moment_of(world_, tasks_, parts);
-    newest_first.emplace(moment, inode);
+    const std::optional<DumpHeader> header = co_await header_of(world_, tasks_, parts);
+    if (header && is_log_backup(*header)) {
+      logs.push_back(inode);
+    } else {
+      newest_first.emplace(header ? header->applied_term : 0, header ? header->applied_index : 0, inode);
+    }
   }
-  for (const auto& [moment, inode] : newest_first) {
+  for (const auto& [term, index, inode] : newest_first) {
     Result<void> fetched = co_await fetch(world_, tasks_, *pool_, found[inode], path);
-    if (!fetched.failed_with(ErrorCode::kCorrupt)) co_return fetched;
-    ++result_.dumps_passed_over;
+    if (fetched.failed_with(ErrorCode::kCorrupt)) {
+      ++result_.dumps_passed_over;
+      continue;
+    }
+    std::vector<const DumpParts*> later;
+    for (const InodeId log : logs) {
+      if (log.value - kKeptDumpInodeBase > index) later.push_back(&found[log]);
+    }
+    if (fetched && !later.empty()) fetched = co_await add_logs(std::move(later), path);
+    co_return fetched;
   }
   co_return Error(ErrorCode::kNotFound, "these chunkservers have no complete metadata backup");
+}
+
+// Applies the readable ones of these backups of the log to the dump.
+Task<Result<void>> Rescue::add_logs(std::vector<const DumpParts*> logs, std::string dump) {
+  Disk& disk = world_.disk();
+  Replay replay{.dump = std::move(dump), .scratch = options_.folder + "/rescued-logs"};
+  Result<void> step = co_await pool_->run([&disk, &replay] {
+    Result<void> cleared = disk.remove_tree(replay.scratch);
+    return cleared ? make_durable_folder(disk, replay.scratch) : cleared;
+  });
+  if (!step) co_return step;
+  for (const DumpParts* log : logs) {
+    const std::string path = replay.scratch + "/" + std::to_string(replay.logs.size());
+    step = co_await fetch(world_, tasks_, *pool_, *log, path);
+    if (step) replay.logs.push_back(path);
+    if (!step && !step.failed_with(ErrorCode::kCorrupt)) co_return step;
+  }
+  Result<Replayed> replayed = co_await pool_->run([&disk, &replay] { return replay_logs(disk, replay); });
+  step = co_await pool_->run([&disk, &replay] { return disk.remove_tree(replay.scratch); });
+  if (!replayed) co_return replayed.error();
+  result_.logs = *replayed;
+  co_return step;
 }
 
 Task<Result<RescueResult>> Rescue::all() {

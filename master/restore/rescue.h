@@ -1,5 +1,5 @@
 // rescue() creates a new master's directory when all masters are lost: from a metadata dump, or from the chunkservers.
-// These have the dumps that leaders have stored there (master/chunks/kept_dumps.cc), and records of newer data.
+// These have the backups that leaders have stored there (master/chunks/backup), and records of newer data.
 //
 // Runs on a World; uses the disk on a pool thread.
 #pragma once
@@ -13,6 +13,7 @@
 #include "common/runtime/task.h"
 #include "common/runtime/world.h"
 #include "master/restore/import.h"
+#include "master/restore/replay.h"
 
 namespace cairn {
 
@@ -33,6 +34,7 @@ struct FoundChunk {
 struct RescueResult {
   ImportResult imported;
   uint32_t dumps_passed_over = 0;    // newer ones that were incomplete
+  Replayed logs;
   uint64_t servers = 0, chunks = 0;  // that answered; replicas on them
   std::vector<FoundChunk> attached;  // added to files in the dump
   std::vector<FoundChunk> unnamed;   // belong to files that the dump lacks: /lost+found/inode-N

@@ -45,6 +45,8 @@ void print_json(const RescueResult& rescued) {
                           {"dump_made", utc_text(header.wall_ns)},
                           {"dump_index", header.applied_index},
                           {"dumps_passed_over", rescued.dumps_passed_over},
+                          {"logs_applied", rescued.logs.logs},
+                          {"logs_missed", rescued.logs.missed_ns != 0},
                           {"servers", rescued.servers},
                           {"chunks_on_servers", rescued.chunks},
                           {"inodes", rescued.imported.inodes},
@@ -63,6 +65,13 @@ void print_chunks(const std::vector<FoundChunk>& chunks, std::string_view what) 
 void print_newer_data(const RescueResult& rescued) {
   if (rescued.dumps_passed_over > 0)
     fmt::print("{} newer metadata backups were incomplete\n", rescued.dumps_passed_over);
+  if (rescued.logs.logs > 0) fmt::print("Applied {} backups of the log to the last dump\n", rescued.logs.logs);
+  if (rescued.logs.missed_ns != 0) {
+    fmt::print(
+        "warning: backups of the log reach to {}, but a part is missing or damaged. If you have left out a "
+        "chunkserver, rescue again with it.\n",
+        utc_text(rescued.logs.missed_ns));
+  }
   fmt::print("Compared with {} chunkservers and {} replicas. Data that is newer than the metadata backup:\n",
              rescued.servers, rescued.chunks);
   print_chunks(rescued.attached, "were added to known files, which may now be longer than they were");

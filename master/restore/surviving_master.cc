@@ -152,26 +152,12 @@ Result<void> SurvivingMaster::apply_log() {
   return {};
 }
 
-Result<void> SurvivingMaster::dump_to(const std::string& path) {
-  Result<std::unique_ptr<File>> file = disk_.open(path, OpenFlags{.create = true, .truncate = true});
-  if (!file) return file.error();
-  DumpMaker maker(machine_.machine().records(), "cairn-master", newest_ns_);
-  for (uint64_t size = 0; !maker.ended();) {
-    Result<std::string> part = maker.next();
-    if (!part) return part.error();
-    Result<void> written = (*file)->write(size, std::as_bytes(std::span(*part)));
-    if (!written) return written;
-    size += part->size();
-  }
-  return {};
-}
-
 Result<ImportResult> SurvivingMaster::import_state(MasterId master, const std::string& address, int64_t wall_ns) {
   const std::string forming = at(folder_, kForming), dump = forming + "/dump";
   Result<void> step = disk_.remove_tree(forming);
   if (step) step = make_durable_folder(disk_, forming);
   if (step) step = apply_log();
-  if (step) step = dump_to(dump);
+  if (step) step = DumpMaker(machine_.machine().records(), "cairn-master", newest_ns_).write_to(disk_, dump);
   machine_.close();
   // The cached state now includes entries that the old group could still discard.
   Result<void> forgotten = recovered_->folder.forget_state();

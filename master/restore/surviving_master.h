@@ -47,7 +47,6 @@ class SurvivingMaster {
   Result<void> look();
   Result<void> find_group();
   Result<void> apply_log();
-  Result<void> dump_to(const std::string& path);
   Result<ImportResult> import_state(MasterId master, const std::string& address, int64_t wall_ns);
 
   Disk& disk_;

@@ -78,6 +78,9 @@ void update_cluster_metrics(Metrics& metrics, MasterCore* core, const Overview* 
       : moves      ? static_cast<double>(waiting) * 60 / static_cast<double>(repair.chunks_per_minute)
                    : kUnknown);
 
+  const std::optional<Duration> backup_age = leads ? overview->backup_age() : std::nullopt;
+  set("cairn_cluster_backup_age_seconds", "If all masters were lost now, a rescue would lose the changes of this time",
+      backup_age ? std::chrono::duration<double>(*backup_age).count() : kUnknown);
   set("cairn_cluster_inodes", "Files and directories", told(leads ? core->machine().counters().inodes : 0));
   set("cairn_cluster_sessions", "Mounts", told(leads ? core->machine().counters().sessions : 0));
 }

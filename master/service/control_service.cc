@@ -130,6 +130,8 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   reply.repair = chunks_.overview().repair_status();
   reply.full_in_ms = static_cast<uint64_t>(chunks_.overview().full_in().value_or(Duration()) / 1ms);
   reply.backup_trouble = chunks_.backup_trouble();
+  if (const std::optional<Duration> age = chunks_.overview().backup_age())
+    reply.backup_age_ms = std::max<uint64_t>(static_cast<uint64_t>(*age / 1ms), 1);
   add_sessions(reply, request);
   reply.warnings = chunks_.overview().warnings();
   std::ranges::move(of_trees, std::back_inserter(reply.warnings));

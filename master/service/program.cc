@@ -40,6 +40,7 @@ struct Settings {
   Duration server_dead = std::chrono::seconds(3);
   Duration repair_delay = std::chrono::minutes(10);
   Duration dump_interval = std::chrono::minutes(10);
+  int64_t dump_rate = ChunkOptions().dump_rate;
   Duration audit_period = std::chrono::hours(6);
   int64_t repairs_at_once = 0;
   Duration poll = Duration::zero();
@@ -103,6 +104,9 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.section("rescue", "Metadata backups on the chunkservers, for the loss of all masters (cairn rescue).");
   scheme.duration("rescue.interval", &s.dump_interval, {.max = std::chrono::hours(24)},
                   "Interval between metadata backups; 0: off.");
+  scheme.integer("rescue.dump_rate", &s.dump_rate, {.min = 1, .max = 100'000'000},
+                 "Full backups cover this many files and chunks per second on average; between them the leader stores "
+                 "its log. A higher rate costs processor time, and shortens a rescue.");
   scheme.section("log", "Logging.");
   scheme.text("log.level", &s.log_level, {.one_of = {"debug", "info", "warning", "error"}},
               "Lowest level that is logged.");
@@ -118,6 +122,7 @@ void apply(Settings& s) {
   s.master.chunks.server_dead_ms = static_cast<uint64_t>(s.server_dead / std::chrono::milliseconds(1));
   s.master.chunks.repair_delay_ms = static_cast<uint64_t>(s.repair_delay / std::chrono::milliseconds(1));
   s.master.chunks.dump_interval_ms = static_cast<uint32_t>(s.dump_interval / std::chrono::milliseconds(1));
+  s.master.chunks.dump_rate = static_cast<uint32_t>(s.dump_rate);
   s.master.chunks.audit_period_ms = static_cast<uint64_t>(s.audit_period / std::chrono::milliseconds(1));
   s.master.chunks.repairs_at_once = static_cast<uint32_t>(s.repairs_at_once);
 }

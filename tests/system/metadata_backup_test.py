@@ -265,22 +265,22 @@ def a_damaged_export_is_refused_and_nothing_is_made(cluster):
     cluster.umount(mnt)
 
 
-def dumps_kept(cluster):
+def dumps_kept(cluster, event="master.dump_kept"):
     with open(os.path.join(cluster.dir, "log", "master.log")) as f:
-        return sum("master.dump_kept" in line for line in f)
+        return sum(event in line for line in f)
 
 
-def wait_for_dumps(cluster, mnt, more):
+def wait_for_dumps(cluster, mnt, more, event="master.dump_kept"):
     """Waits for this many more dumps. Makes changes in the meantime, because an unchanged state is stored only once.
     The second dump began after the call."""
-    count = dumps_kept(cluster)
+    count = dumps_kept(cluster, event)
 
     def busy():
         for _ in range(5):
             with open(f"{mnt}/busy", "w"):
                 pass
             os.unlink(f"{mnt}/busy")
-        return dumps_kept(cluster) >= count + more
+        return dumps_kept(cluster, event) >= count + more
 
     wait_for("the metadata to be kept", busy)
 
@@ -373,6 +373,32 @@ def every_master_and_every_export_lost(cluster):
     cluster.umount(again)
 
 
+def a_large_cluster_is_rescued_from_a_dump_and_the_log(cluster):
+    cluster.configure({"master": {"rescue": {"interval": '"1s"', "dump_rate": "1"}}})
+    cluster.up()
+    mnt = cluster.mount()
+    wait_for("the first dump", lambda: dumps_kept(cluster))
+    make_tree(f"{mnt}/first", 8, 150)  # the next dump is due in minutes
+    wait_for_dumps(cluster, mnt, 1, "master.log_kept")
+    cluster.kill("master")
+    cluster.up()
+    os.rename(f"{mnt}/first", f"{mnt}/tree")
+    shutil.rmtree(f"{mnt}/tree/d0/d1", ignore_errors=True)
+    make_tree(f"{mnt}/tree/more", 9, 20)
+    run([CAIRN, "sync", mnt])
+    before = snapshot(f"{mnt}/tree")
+    wait_for_dumps(cluster, mnt, 2, "master.log_kept")
+    assert cluster.status()["backup_age_ms"] is not None
+    cluster.kill("master")
+    shutil.rmtree(os.path.join(cluster.dir, "master"))
+
+    found = json.loads(rescue(cluster, "--json").stdout)
+    assert found["logs_applied"] >= 2 and not found["logs_missed"] and not found["lost_and_found"], found
+    cluster.up()
+    wait_for("every chunkserver to be heard", lambda: restore_finished(cluster))
+    assert uncached_snapshot(cluster, "tree") == before
+
+
 def a_chunkserver_is_lost_with_the_masters(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -406,4 +432,5 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
 
 if __name__ == "__main__":
     main([all_masters_lost_last_export_at_hand, a_chunkserver_is_lost_with_the_masters, mounts_live_through_several_recoveries_from_one_export,
-          a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost], only_by_name=[mounts_live_through_five_recoveries])
+          a_damaged_export_is_refused_and_nothing_is_made, every_master_and_every_export_lost,
+          a_large_cluster_is_rescued_from_a_dump_and_the_log], only_by_name=[mounts_live_through_five_recoveries])

@@ -84,6 +84,7 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
           {"term", status.term},
           {"inodes", status.inodes},
           {"applied_index", status.applied_index},
+          {"backup_age_ms", status.backup_age_ms != 0 ? boost::json::value(status.backup_age_ms) : nullptr},
           {"default_goal", status.default_goal.copies()},
           {"chunks", std::move(chunks)},
           {"repair",

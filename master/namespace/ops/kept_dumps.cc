@@ -1,9 +1,11 @@
-// Metadata dumps that the leader stores on the chunkservers, for the case that all masters are lost. Each consists of
+// Dumps and logs that the leader stores on the chunkservers, for the case that all masters are lost. Each consists of
 // the chunks of an inode without a name, so repair, scrubbing and deletion treat them like those of any file.
+#include <ranges>
 #include <vector>
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/kept_files.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -17,6 +19,27 @@ Result<InodeRecord> unfinished(const Transaction& tx, InodeId id) {
   if (!is_kept_dump(id)) return Error(ErrorCode::kInvalid, "inode " + to_string(id) + " is not a metadata backup");
   Result<InodeRecord> dump = find_inode(tx, id);
   if (dump && dump->attributes.size != 0) return Error(ErrorCode::kConflict, "the metadata backup is already complete");
+  return dump;
+}
+
+// Seals the chunks of a backup. Returns its record with the size; the caller stores the record.
+Result<InodeRecord> seal(Transaction& tx, InodeId id, uint64_t size) {
+  Result<InodeRecord> dump = unfinished(tx, id);
+  if (!dump) return dump;
+  const uint64_t chunks = chunks_in(size);
+  if (size == 0 || chunks != dump->chunk_count) return Error(ErrorCode::kInvalid, "invalid size of a metadata backup");
+  for (uint64_t index = 0; index < chunks; ++index) {
+    std::optional<ChunkRef> ref = tx.ref(id, index);
+    std::optional<ChunkRecord> before;
+    if (ref) before = tx.chunk(ref->chunk);
+    if (!ref || !before || before->version != kFirstVersion)
+      return Error(ErrorCode::kConflict, "a chunk of the metadata backup has changed");
+    ChunkRecord after = *before;
+    after.state = ChunkState::kSealed;
+    after.length = static_cast<uint32_t>(std::min(kChunkSizeBytes, size - (index * kChunkSizeBytes)));
+    write_chunk(tx, ref->chunk, &*before, after);
+  }
+  dump->attributes.size = size;
   return dump;
 }
 
@@ -54,39 +77,31 @@ Reply apply_command(Transaction& tx, const GrantKeptDumpChunk& grant) {
 }
 
 Reply apply_command(Transaction& tx, const FinishKeptDump& finish) {
-  Result<InodeRecord> dump = unfinished(tx, finish.inode);
+  Result<InodeRecord> dump = seal(tx, finish.inode, finish.size);
   if (!dump) return dump.error();
-  const uint64_t chunks = chunks_in(finish.size);
-  if (finish.size == 0 || chunks != dump->chunk_count)
-    return Error(ErrorCode::kInvalid, "invalid size of a metadata backup");
-  for (uint64_t index = 0; index < chunks; ++index) {
-    std::optional<ChunkRef> ref = tx.ref(finish.inode, index);
-    std::optional<ChunkRecord> before;
-    if (ref) before = tx.chunk(ref->chunk);
-    if (!before || before->version != kFirstVersion)
-      return Error(ErrorCode::kConflict, "a chunk of the metadata backup has changed");
-    ChunkRecord after = *before;
-    after.state = ChunkState::kSealed;
-    after.length = static_cast<uint32_t>(std::min(kChunkSizeBytes, finish.size - index * kChunkSizeBytes));
-    write_chunk(tx, ref->chunk, &*before, after);
-  }
-  dump->attributes.size = finish.size;
   tx.put_inode(*dump);
-  // Remove older dumps, and what unfinished attempts have left.
+
+  // Remove older dumps, the logs from before the oldest dump that stays, and what unfinished attempts have left. A log
+  // that was begun after this dump may still be finished.
   size_t kept = 0;
-  const std::vector<std::string> dumps =
-      tx.keys_from(keys::prefix(keys::Kind::kInode), keys::prefix(keys::Kind::kInode, kKeptDumpInodeBase));
-  for (auto key = dumps.rbegin(); key != dumps.rend(); ++key) {  // the newest first
-    const InodeId id{keys::first_id(*key)};
-    std::optional<InodeRecord> record = tx.inode(id);
-    const bool whole = record && record->attributes.size != 0;
-    if (whole && kept < kKept) {
-      ++kept;
-    } else {
-      tx.erase(keys::inode(id));
-      push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id});
+  for (const KeptFile& file : kept_files(tx) | std::views::reverse) {
+    if (file.whole && kept < kKept) {
+      kept += !file.is_log();
+    } else if (file.whole || file.inode() < finish.inode || !tx.counters().trees.needs_level_10) {
+      tx.erase(keys::inode(file.inode()));
+      push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = file.inode()});
     }
   }
+  return ReplyBody{EmptyReply{}};
+}
+
+Reply apply_command(Transaction& tx, const FinishKeptLog& finish) {
+  if (finish.first_index == 0) return ErrorCode::kInvalid;
+  Result<InodeRecord> log = seal(tx, finish.inode, finish.size);
+  if (!log) return log.error();
+  log->attributes.data_change = finish.first_index;
+  tx.put_inode(*log);
+  tx.counters().trees.needs_level_10 = true;  // older masters would take the log for a dump, and remove the dumps
   return ReplyBody{EmptyReply{}};
 }
 

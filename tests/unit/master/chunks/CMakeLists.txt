@@ -1,5 +1,6 @@
 cairn_test(master_chunks_test
   SOURCES
+    backups_test.cc
     balancer_test.cc
     check_server_test.cc
     check_stop_test.cc
@@ -10,7 +11,6 @@ cairn_test(master_chunks_test
     garbage_test.cc
     handovers_test.cc
     idle_chunks_test.cc
-    kept_dumps_test.cc
     placement_test.cc
     raises_test.cc
     recovery_list_test.cc

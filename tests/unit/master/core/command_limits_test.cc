@@ -46,7 +46,8 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
       {MakeSnapshots{{InodeId{3}, InodeId{4}}, "n", 5}, {1, 41, 2, 3, 4, 1, 'n', 5}},
       {DeleteSnapshots{{3, 4}}, {1, 42, 2, 3, 4}},
       {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}},
-      {UpgradeTrees{}, {1, 44}}};
+      {UpgradeTrees{}, {1, 44}},
+      {FinishKeptLog{InodeId{3}, 4, 5}, {1, 45, 3, 4, 5}}};
   for (const auto& [command, bytes] : cases) {
     const std::string text(bytes.begin(), bytes.end());
     EXPECT_EQ(encode_command(command), text);

@@ -247,6 +247,28 @@ TEST_F(KeptDumpTest, TheNewestTwoStayAndTheRestIsGarbage) {
   EXPECT_EQ(machine().counters().inodes, 1u) << "dumps do not count as files";
 }
 
+TEST_F(KeptDumpTest, ALogStaysWhileADumpFromBeforeItDoes) {
+  const auto finish_log = [this](InodeId log) {
+    EXPECT_TRUE(next_chunk(log));
+    EXPECT_TRUE(leader.command(FinishKeptLog{.inode = log, .size = 5, .first_index = 1}));
+    return log;
+  };
+  const InodeId one = keep();
+  const InodeId after_one = finish_log(begin());
+  const InodeId two = keep();
+  const InodeId after_two = finish_log(begin());
+  EXPECT_TRUE(there(one) && there(after_one));
+  EXPECT_TRUE(machine().counters().trees.needs_level_10);
+
+  const InodeId three = begin();
+  const InodeId under_way = begin();
+  EXPECT_TRUE(next_chunk(three));
+  EXPECT_TRUE(leader.command(FinishKeptDump{.inode = three, .size = 5}));
+  EXPECT_FALSE(there(one) || there(after_one));
+  EXPECT_TRUE(there(two) && there(after_two));
+  finish_log(under_way);
+}
+
 TEST_F(KeptDumpTest, ItsChunksAreSealedWithItAndSayWhatTheyAre) {
   const InodeId dump = keep(kChunkSizeBytes + 5);
   EXPECT_TRUE(is_kept_dump(dump));

@@ -1,0 +1,157 @@
+#include "master/chunks/backup/backups.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "common/base/log.h"
+#include "master/chunks/backup/backup_file.h"
+#include "master/core/dump_maker.h"
+#include "master/core/log_backup.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kDumpPause = std::chrono::seconds(60);  // after an election, and after a failure
+constexpr Duration kLogPause = std::chrono::seconds(10);
+constexpr int kLooksPerInterval = 100;
+constexpr Duration kLookPauseMin = std::chrono::milliseconds(100);
+}  // namespace
+
+void Backups::start() {
+  dumps_ = {.not_before = room_.now() + std::min(interval(), kDumpPause)};
+  logs_ = {.not_before = room_.now() + std::min(interval(), kLogPause)};
+  tasks_.spawn(run(room_.leadership));
+}
+
+void Backups::keep_soon() {
+  Series& series = plan().log_continues() ? logs_ : dumps_;
+  series.wanted = true;
+  series.not_before = room_.now();
+  due_.notify_all();
+}
+
+BackupPlan Backups::plan() const {
+  const Machine& machine = room_.core.machine();
+  const CounterRecord counters = machine.counters();
+  const LogStatus log = room_.core.log().status();
+  const uint64_t period_ms = (counters.inodes + counters.chunks) * 1000 / room_.options.dump_rate;
+  return BackupPlan({.files = files_,
+                     .interval = interval(),
+                     .dump_period = std::chrono::milliseconds(period_ms),
+                     .may_keep_logs = counters.trees.needs_level_10 || room_.core.all_have(Ability::kLogBackups),
+                     .now_ns = room_.clock().wall().ns,
+                     .files_changed_at = machine.files_changed_at(),
+                     .first = log.first,
+                     .checkpoint = log.checkpoint,
+                     .applied = log.applied});
+}
+
+Task<Result<void>> Backups::read_files() {
+  Result<std::vector<KeptFile>> files = co_await room_.look([](Machine& machine) {
+    return machine.read(ReadMode::kMayBlock, [](const RecordReader& records) -> Result<std::vector<KeptFile>> {
+      std::vector<KeptFile> all = kept_files(records);
+      std::erase_if(all, [&records](const KeptFile& file) { return !is_readable(records, file); });
+      return all;
+    });
+  });
+  if (!files) co_return files.error();
+  files_ = std::move(*files);
+  co_return Result<void>();
+}
+
+Task<void> Backups::run(uint64_t leadership) {
+  Result<void> read = co_await read_files();
+  if (!room_.current(leadership)) co_return;
+  if (!read) files_.clear();  // so a dump is due, which reports the damage
+  // A recovered state lists the backups of the lost masters, which do not lead to this state.
+  if (room_.core.machine().restore()) files_.clear();
+  tasks_.spawn(keep_series(leadership, false));
+  tasks_.spawn(keep_series(leadership, true));
+  // A backup can lose its chunks like any file.
+  for (;;) {
+    const Result<void> slept = co_await tasks_.sleep_for(interval());
+    if (!slept || !room_.current(leadership)) co_return;
+    if (!files_.empty()) (void)co_await read_files();
+  }
+}
+
+Task<void> Backups::keep_series(uint64_t leadership, bool logs) {
+  Series& series = logs ? logs_ : dumps_;
+  const Duration first_pause = logs ? kLogPause : kDumpPause;
+  Duration pause = first_pause;  // doubles, because each failure leaves chunks until the next dump
+  while (room_.current(leadership)) {
+    const bool may = !room_.restoring() && room_.now() >= series.not_before;
+    if (!may || !(series.wanted || (logs ? plan().log_is_due() : plan().dump_is_due()))) {
+      (void)co_await due_.wait_until(room_.clock(),
+                                     room_.now() + std::max(interval() / kLooksPerInterval, kLookPauseMin));
+      continue;
+    }
+    const bool wanted = std::exchange(series.wanted, false);
+    Result<uint64_t> bytes = co_await (logs ? keep_log() : keep_dump());
+    Result<void> done = bytes ? Result<void>() : bytes.error();
+    if (done) done = co_await read_files();
+    if (!room_.current(leadership)) co_return;
+    series.failure = done ? "" : done.error().message();
+    if (done) {
+      if (logs) log_info("master.log_kept", "bytes={}", *bytes);
+      if (!logs) log_info("master.dump_kept", "bytes={}", *bytes);
+      if (!logs && !plan().log_continues()) logs_.failure.clear();
+      pause = first_pause;
+      continue;
+    }
+    series.wanted |= wanted;
+    series.not_before = room_.now() + std::min(interval(), pause);
+    if (logs) pause = std::min(interval(), 2 * pause);
+    log_warning("master.dump_not_kept", "error={}", quoted(series.failure));
+  }
+}
+
+Task<Result<uint64_t>> Backups::keep_dump() {
+  BackupFile file(room_);
+  Result<void> step = co_await file.begin();
+  if (!step) co_return step.error();
+  const std::unique_ptr<BlockingPool> pool = room_.core.world().make_pool("dump", 1);
+  // With the locks, so that later log entries have the same effect as they had here.
+  DumpMaker maker(room_.core.machine().records(), "cairn-master", room_.clock().wall().ns, true);
+  while (!maker.ended()) {
+    Result<std::string> part = co_await pool->run([&maker] { return maker.next(); });
+    if (!part) co_return part.error();
+    step = co_await file.append(std::move(*part));
+    if (!step) co_return step.error();
+  }
+  Result<uint64_t> size = co_await file.close();
+  if (!size) co_return size;
+  Result<ReplyBody> finished = co_await room_.core.propose(FinishKeptDump{.inode = file.inode(), .size = *size});
+  co_return finished ? size : finished.error();
+}
+
+Task<Result<uint64_t>> Backups::keep_log() {
+  BackupFile file(room_);
+  Result<void> step = co_await file.begin();
+  if (!step) co_return step.error();
+  const LogIndex first = plan().next_log_from();
+  const std::unique_ptr<BlockingPool> pool = room_.core.world().make_pool("dump", 1);
+  LogBackupWriter writer;
+  Result<std::string> bytes = writer.header(room_.core.cluster(), room_.clock().wall().ns);
+  for (LogIndex next = first; next <= file.index();) {
+    step = co_await file.append(std::move(*bytes));
+    if (!step) co_return step.error();
+    Result<LogPart> part = co_await room_.core.log().read(next, file.index());
+    if (!part) co_return part.error().in("reading the log for its backup");
+    next = part->next;
+    bytes = co_await pool->run([&writer, &part] { return writer.add(*part); });
+    if (!bytes) co_return bytes.error();
+  }
+  Result<std::string> end = co_await pool->run([&writer] { return writer.end(); });
+  if (!end) co_return end.error();
+  step = co_await file.append(*bytes + *end);
+  if (!step) co_return step.error();
+  Result<uint64_t> size = co_await file.close();
+  if (!size) co_return size;
+  Result<ReplyBody> finished =
+      co_await room_.core.propose(FinishKeptLog{.inode = file.inode(), .size = *size, .first_index = first});
+  co_return finished ? size : finished.error();
+}
+
+}  // namespace cairn
