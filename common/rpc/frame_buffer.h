@@ -53,7 +53,9 @@ class FrameBuffer {
     std::span<const std::byte, kFrameHeaderBytes> header(bytes_.get() + begin_, kFrameHeaderBytes);
     begin_ += kFrameHeaderBytes;
     Result<FrameHeader> decoded = decode_header(header);
-    if (decoded) short_reads_ = decoded->payload_bytes >= kLargePayloadBytes;
+    if (!decoded) return decoded;
+    short_reads_ = decoded->payload_bytes >= kLargePayloadBytes;
+    if (decoded->frame_bytes() > kCapacityBytes) was_full_ = false;  // a larger buffer would not hold it either
     return decoded;
   }
   // Moves up to out.size() bytes to `out`, and returns their number.
