@@ -35,6 +35,7 @@ endif()
 if(CAIRN_BENCHMARKS)
   add_subdirectory(bench/cluster)
   add_subdirectory(bench/micro)
+  add_subdirectory(bench/scale)
 endif()
 
 include(CairnInstall)

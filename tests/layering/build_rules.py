@@ -11,6 +11,7 @@ from source_text import CODE_FOLDERS, Finding, files, read
 NAMED_IS_ENOUGH = {
     "bench/cluster/": "bench/cluster/CMakeLists.txt",
     "bench/micro/": "bench/micro/CMakeLists.txt",
+    "bench/scale/": "bench/scale/CMakeLists.txt",
 }
 
 
