@@ -110,12 +110,12 @@ class Bench:
 
     def next_leader(self) -> None:
         """A restarted master knows as little about the servers as a newly elected one."""
-        with self.master() as master:
+        with self.master() as master, Watch(master.pid) as watch:
             cpu = cpu_seconds(master.pid)
             took = wait_for("the servers", lambda: len(self.logged("master.server_registered")) >= self.arguments.servers)
             time.sleep(5)
             say("election", registered_s=took, cpu_s=cpu_seconds(master.pid) - cpu,
-                compared=len(self.logged("master.report")))
+                compared=len(self.logged("master.report")), memory_mb=watch.most_mb)
 
     def changes(self) -> None:
         with self.master() as master, Watch(master.pid) as watch:

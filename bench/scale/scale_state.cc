@@ -111,6 +111,7 @@ class Generator {
   // Calls visit(parent, entries) for each directory, in the order of the inodes.
   void each_directory(auto visit) {
     std::vector<CookieRecord> entries;
+    entries.reserve(cluster_.directories());
     for (uint64_t number = 0; number < cluster_.directories(); ++number) {
       entries.push_back(
           {.inode = LargeCluster::directory(number), .type = FileType::kDirectory, .name = std::to_string(number)});
