@@ -243,6 +243,16 @@ std::string DumpWriter::end() {
   return sealed(out.take());
 }
 
+DumpSource file_source(File& file) {
+  return [&file](uint64_t offset, size_t bytes) -> Result<std::string> {
+    std::string out(bytes, '\0');
+    const Result<size_t> got = file.read(offset, std::as_writable_bytes(std::span(out)));
+    if (!got) return got.error();
+    out.resize(*got);
+    return out;
+  };
+}
+
 Result<DumpSummary> read_dump(const DumpSource& source, const DumpVisit& visit) {
   return Reader(source, visit).all();
 }
@@ -250,14 +260,7 @@ Result<DumpSummary> read_dump(const DumpSource& source, const DumpVisit& visit) 
 Result<DumpSummary> read_dump(Disk& disk, const std::string& path, const DumpVisit& visit) {
   Result<std::unique_ptr<File>> file = disk.open(path, OpenFlags{.read_only = true});
   if (!file) return file.error();
-  const DumpSource source = [&file](uint64_t offset, size_t bytes) -> Result<std::string> {
-    std::string out(bytes, '\0');
-    Result<size_t> got = (*file)->read(offset, std::as_writable_bytes(std::span(out)));
-    if (!got) return got.error();
-    out.resize(*got);
-    return out;
-  };
-  Result<DumpSummary> read = read_dump(source, visit);
+  Result<DumpSummary> read = read_dump(file_source(**file), visit);
   if (!read) return read.error().in(path);
   return read;
 }

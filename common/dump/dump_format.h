@@ -63,6 +63,8 @@ struct DumpSummary {
 
 // Returns up to `bytes` bytes at `offset`; fewer only at the end.
 using DumpSource = std::function<Result<std::string>(uint64_t offset, size_t bytes)>;
+// The file must outlive the result.
+DumpSource file_source(File& file);
 using DumpVisit = std::function<Result<void>(std::string_view key, std::string_view value)>;
 
 // Reads and verifies the whole dump. kCorrupt: truncated, changed, or not a dump; kNotSupported: written by a newer

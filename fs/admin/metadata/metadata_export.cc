@@ -85,16 +85,13 @@ Result<DumpSummary> read_export(const std::string& path, ProgressLine& progress,
   const uint64_t size = disk->file_size(path).value_or(0);
   Result<std::unique_ptr<File>> file = disk->open(path, {.read_only = true});
   if (!file) return file.error();
+  const DumpSource plain = file_source(**file);
   const DumpSource source = [&](uint64_t offset, size_t bytes) -> Result<std::string> {
     progress.update({.what = "checking the metadata",
                      .done = (pass.index * size) + offset,
                      .total = pass.count * size,
                      .unit = Progress::Unit::kPercent});
-    std::string out(bytes, '\0');
-    const Result<size_t> got = (*file)->read(offset, std::as_writable_bytes(std::span(out)));
-    if (!got) return got.error();
-    out.resize(*got);
-    return out;
+    return plain(offset, bytes);
   };
   Result<DumpSummary> read = read_dump(source, visit);
   if (!read) return read.error().in(path);
