@@ -50,10 +50,11 @@ class Mapping:
 
 
 class Tester:
-    """A process that makes calls alternately on the mounts. `crash(mount)` kills a mount and mounts it again."""
+    """A process that makes calls alternately on the mounts. `crash(mount)` kills a mount and mounts it again.
+    While servers fail, st_blocks may include holes (docs/consistency.md)."""
 
-    def __init__(self, mounts, seed, log, crash=None):
-        self.mounts, self.log, self.crash = mounts, log, crash
+    def __init__(self, mounts, seed, log, crash=None, servers_fail=False):
+        self.mounts, self.log, self.crash, self.servers_fail = mounts, log, crash, servers_fail
         self.random = random.Random(seed)
         self.models = {name: FileModel() for name in FILES}
         self.last_mount = dict.fromkeys(FILES)
@@ -349,7 +350,9 @@ class Tester:
             self.expect(end == self.model.size, f"SEEK_END: {end}")
         if self.counted and not ARGUMENTS["local"]:
             least, most = self.model.data_pages() * 8, len(self.model.stored) * 8
-            self.expect(least <= seen.st_blocks and (seen.st_blocks <= most or self.model.guessed), f"{seen.st_blocks} blocks, and not {least} to {most}")
+            estimated = self.model.guessed or self.servers_fail
+            self.expect(least <= seen.st_blocks and (seen.st_blocks <= most or estimated),
+                        f"{seen.st_blocks} blocks, and not {least} to {most}")
 
     def check_all(self):
         """Checks the whole file: data in the reported ranges, zeros elsewhere."""
@@ -488,7 +491,8 @@ def random_calls(cluster, mounts, steps, faults=None, crash=None, seeds=1):
         folders = [f"{mount}/{seed}" for mount in mounts]
         os.mkdir(folders[0])
         begin = time.monotonic()
-        in_a_child(lambda log, seed=seed, folders=folders: Tester(folders, seed, log, crash).run(steps), f"{cluster.folder}/calls", faults)
+        in_a_child(lambda log, seed=seed, folders=folders: Tester(folders, seed, log, crash, bool(faults)).run(steps),
+                   f"{cluster.folder}/calls", faults)
         if time.monotonic() - begin > 30:
             print(f"        {time.monotonic() - begin:.0f} s", flush=True)
         run(["rm", "-r", folders[0]])

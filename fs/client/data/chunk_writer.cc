@@ -526,6 +526,7 @@ Task<Result<void>> ChunkWriter::wait_accepted_up_to(uint64_t sequence, TimePoint
   co_return Result<void>();
 }
 
+// A repair makes writes durable, but does not report their space. So the replicas are asked again after it.
 Task<Result<void>> ChunkWriter::sync(TimePoint deadline) {
   uint64_t target = writes_.last();
   bool ask = !allocated_;  // also if nothing was written since it was opened
@@ -567,7 +568,6 @@ Task<Result<void>> ChunkWriter::sync(TimePoint deadline) {
     if (broken_) co_return *broken_;
     if (chain != this->chain()) continue;
     note_acks(answers.acks);
-    ask = false;
     if (writes_.synced() >= target) break;
     if (all_accepted(chain, answers)) continue;
     const bool needs_repair = co_await catch_up_all(chain, &answers);
