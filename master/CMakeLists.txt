@@ -11,6 +11,7 @@ add_subdirectory(access)
 add_subdirectory(activity)
 add_subdirectory(sessions)
 add_subdirectory(trees)
+add_subdirectory(claims)
 add_subdirectory(service)
 add_subdirectory(restore)
 

@@ -119,6 +119,10 @@ Description describe_one(const CloneRangeOp& op) {
 Description describe_one(const SetTreeOp& op) {
   return {.rights = {{op.directory, Need::kManage}}, .about_trees = true};
 }
+Description describe_one(const ClaimOp& op) {
+  return {.rights = {{op.directory, Need::kManage}}, .frees_space = true, .about_trees = true};
+}
+
 // The leader also recalls the directory's `.snapshots`, whose number only the masters know.
 Description describe_one(const SnapshotOp& op) {
   return {

@@ -319,6 +319,7 @@ struct MetaOp $message {
     purgeTrash @25 :Trees.PurgeTrashOp;
     setQuota @26 :Trees.SetQuotaOp;
     escrow @27 :Trees.EscrowOp;
+    claim @28 :Trees.ClaimOp;
   }
 }
 

@@ -48,6 +48,30 @@ struct SetTreeOp {
   trashLimitMs @8 :UInt64;        # the longest trash time; 0: remove the directory's own limit
 }
 
+# ---------------------------------------------------------------- claims
+
+enum ClaimChange {
+  unset @0;
+  take @1;                        # the session's mount becomes the only one that may change the tree
+  offer @2;                       # it stays the only one, but any other mount may take the claim
+  release @3;                     # all mounts may change the tree again
+}
+
+struct ClaimOp {
+  directory @0 :UInt64 $as("InodeId");
+  change @1 :ClaimChange = take;
+  force @2 :Bool;                 # even if another mount has the claim
+  user @3 :User;
+}
+
+struct ClaimInfo {
+  host @0 :Text;                  # this and the next: of the mount that has the claim
+  mountpoint @1 :Text;
+  offered @2 :Bool;
+  own @3 :Bool;                   # it is the mount that asks
+  path @4 :Data;                  # of the claimed directory, from the root of the cluster
+}
+
 # ---------------------------------------------------------------- snapshots and clones
 
 struct SnapshotOp {
@@ -98,6 +122,7 @@ struct TreeInfoReply {
   next @9 :UInt64;                # 0: this is the last page
   listsSubtrees @10 :Bool;        # false: the master or the mount is of 0.3.0, and has ignored `subtrees`
   admin @11 :Bool;                # the user is an administrator
+  claim @12 :ClaimInfo $optional;  # of the nearest directory that has one, from this one up
 }
 
 # ---------------------------------------------------------------- trash

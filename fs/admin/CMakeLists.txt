@@ -48,6 +48,7 @@ cairn_library(admin
     setup/join.cc
     setup/join_token.cc
     trees/carried_settings.cc
+    trees/claims.cc
     trees/clones.cc
     trees/mounted_directory.cc
     trees/owners.cc

@@ -3,6 +3,7 @@ cairn_library(typed_values SOURCES typed_values.cc DEPS cairn::messages cairn::b
 # The command line, which includes `cairn mount`.
 cairn_executable(cairn
   SOURCES
+    cmd_claim.cc
     cmd_client.cc
     cmd_clone.cc
     cmd_cluster.cc

@@ -35,6 +35,7 @@ int main(int argc, char** argv) {
   cairn::add_trash_commands(app, action);
   cairn::add_snapshot_commands(app, action);
   cairn::add_quota_commands(app, action);
+  cairn::add_claim_commands(app, action);
   cairn::add_goal_commands(app, action);
   cairn::add_server_commands(app, action);
   cairn::add_master_commands(app, action);

@@ -189,6 +189,15 @@ std::optional<SessionId> LeaseTable::exclusive_holder(InodeId inode) const {
   return found->second;
 }
 
+std::vector<std::pair<SessionId, InodeId>> LeaseTable::exclusive_of_others(SessionId session) const {
+  std::vector<std::pair<SessionId, InodeId>> leases;
+  for (const auto& [inode, holder] : exclusive_) {
+    if (holder != session) leases.emplace_back(holder, inode);
+  }
+  std::ranges::sort(leases);
+  return leases;
+}
+
 bool LeaseTable::holds(SessionId session, InodeId inode) const {
   const Session* known = find_session(session);
   return known && (known->shared.contains(inode) || known->exclusive.contains(inode));

@@ -79,6 +79,8 @@ class LeaseTable {
   Lease share(SessionId session, InodeId inode, Mark mark, bool may_hold);
   // The session with the exclusive lease.
   std::optional<SessionId> exclusive_holder(InodeId inode) const;
+  // All exclusive leases of other sessions, in order.
+  std::vector<std::pair<SessionId, InodeId>> exclusive_of_others(SessionId session) const;
   bool holds(SessionId session, InodeId inode) const;  // shared or exclusively
 
   // ---- changes

@@ -4,6 +4,7 @@ cairn_library(master_namespace
     accounts.cc
     chunk_lists.cc
     chunk_table.cc
+    claims.cc
     cluster_record.cc
     command.cc
     history.cc
@@ -13,6 +14,7 @@ cairn_library(master_namespace
     name_places.cc
     ops/clone.cc
     ops/access_times.cc
+    ops/claim.cc
     ops/clone_tree.cc
     ops/cluster.cc
     ops/commit.cc

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "master/namespace/accounts.h"
+#include "master/namespace/claims.h"
 #include "master/namespace/snapshot_view.h"
 #include "master/namespace/trash.h"
 #include "master/namespace/trash_walk.h"
@@ -111,13 +112,16 @@ Result<TermsReply> read_terms(const RecordReader& records, InodeId id) {
                     .reserved_to = records.counters().trees.upgraded ? reserved_to(*inode) : 0};
 }
 
-Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request) {
+Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request,
+                                     const SessionRecord& asker) {
   if (Result<InodeRecord> directory = find_directory(records, request.directory); !directory) return directory.error();
   TreeInfoReply reply;
   reply.trash_ms = trash_time(records, request.directory).ms;
   reply.trash_limit_ms = trash_limit_ms(records, request.directory);
   reply.owner_snapshots = owners_may_snapshot(records, request.directory);
   reply.unfilled = records.counters().trees.unfilled;
+  reply.claim = nearest_claim(records, asker, request.directory);
+  if (reply.claim) reply.claim->path = shortened(std::move(reply.claim->path));
   const TreeRecord* tree = records.trees.find(request.directory);
   if (!tree) return reply;
   reply.schedule = tree->schedule;

@@ -8,7 +8,8 @@
 namespace cairn {
 
 Result<TermsReply> read_terms(const RecordReader& records, InodeId inode);
-Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request);
+Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfoRequest& request,
+                                     const SessionRecord& asker = {});
 Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRequest& request, uint64_t log_time_ms);
 Result<AccountsReply> read_accounts(const RecordReader& records, const AccountsRequest& request, uint64_t log_time_ms);
 // Lowers the sizes of `space` to the limits of the trees that contain the inode.

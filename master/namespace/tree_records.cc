@@ -23,13 +23,19 @@ static void visit(auto& io, TreeCounters& v) {
      v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
      v.clone_links);
   if (io.has_more(v.upgraded)) io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
+  if (io.has_more(v.had_claims)) io(v.had_claims);
 }
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);
 }
+static void visit(auto& io, Claim& v) {
+  io(v.host, v.mountpoint, v.offered);
+}
+
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
-  if (io.has_more(v.trash_limit_ms || v.schedule.by_admin)) io(v.trash_limit_ms, v.schedule.by_admin);
+  if (io.has_more(v.trash_limit_ms || v.schedule.by_admin || v.claim)) io(v.trash_limit_ms, v.schedule.by_admin);
+  if (io.has_more(v.claim.has_value())) io(v.claim);
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);

@@ -70,13 +70,21 @@ struct TreeCounters {
   std::string trash_index_next;   // kClearing, kBuilding: the key with which the task continues
   uint64_t trash_from_index = 0;  // no entry has a lower TrashRecord::removed_index
   bool upgraded = false;          // UpgradeTrees was applied
+  bool had_claims = false;        // a directory has had a claim
 
   bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
   bool operator==(const TreeCounters&) const = default;
 };
 
-// Key: a directory. Exists only while it has settings or snapshots.
+// The only mount that may change a tree. The name outlasts the mount's sessions and processes.
+struct Claim {
+  std::string host, mountpoint;
+  bool offered = false;  // any other mount may take it
+  bool operator==(const Claim&) const = default;
+};
+
+// Key: a directory. Exists only while it has settings, a claim or snapshots.
 struct TreeRecord {
   std::optional<uint64_t> trash_ms;  // no value: inherited
   std::optional<bool> owner_snapshots;
@@ -86,6 +94,7 @@ struct TreeRecord {
   uint32_t named = 0;            // how many of them have a name
   uint64_t change = 0;           // Attributes::change of its `.snapshots`
   std::optional<uint64_t> trash_limit_ms;
+  std::optional<Claim> claim;
   bool operator==(const TreeRecord&) const = default;
 };
 

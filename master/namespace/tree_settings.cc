@@ -59,7 +59,7 @@ void put_tree(Transaction& tx, InodeId directory, TreeRecord tree) {
   TreeCounters& counters = tx.counters().trees;
   if (before && before->trash_ms.value_or(0) > 0) --counters.trash_trees;
   if (tree.trash_ms.value_or(0) > 0) ++counters.trash_trees;
-  if (tree.trash_ms || tree.trash_limit_ms || tree.owner_snapshots || tree.schedule.every_ms != 0 ||
+  if (tree.trash_ms || tree.trash_limit_ms || tree.owner_snapshots || tree.schedule.every_ms != 0 || tree.claim ||
       !tree.epochs.empty()) {
     tx.trees.put(directory, std::move(tree));
   } else {

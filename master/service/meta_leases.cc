@@ -12,7 +12,7 @@ constexpr Duration kRecoveryWait = std::chrono::seconds(3);
 }  // namespace
 
 MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones,
-                       ObjectLocks& objects)
+                       ObjectLocks& objects, ClaimGuard& claims)
     : core_(core),
       leases_(kept.leases),
       open_files_(kept.open_files),
@@ -25,7 +25,8 @@ MetaLeases::MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& session
       sessions_(sessions),
       chunks_(chunks),
       clones_(clones),
-      objects_(objects) {}
+      objects_(objects),
+      claims_(claims) {}
 
 Lease MetaLeases::share(SessionId session, const Attributes& attributes, LeaseTable::Mark mark, bool may_hold) {
   // A new leader knows all exclusive leases once every session that may hold one has reported.
@@ -41,7 +42,7 @@ Lease MetaLeases::take_exclusive(SessionId session, InodeId inode, Lease lease) 
   if (lease.duration_ms == 0 || lease.exclusive || !sessions_.all_reclaimed()) return lease;
   if (in_snapshot(inode) || offers_.is_shared(inode, sessions_.now_ms())) return lease;
   bool is_open = std::ranges::any_of(open_files_.holders(inode), [&](SessionId holder) { return holder != session; });
-  if (is_open) return lease;
+  if (is_open || !claims_.allows_now(session, inode)) return lease;
   Lease exclusive = leases_.make_exclusive_new(session, inode);
   if (exclusive.duration_ms == 0) return lease;
   unheld_.taken(inode);
@@ -81,6 +82,7 @@ Task<Result<void>> MetaLeases::take_turn(SessionId session, InodeId directory, T
   if (!takes || leases_.exclusive_of(session, directory).duration_ms != 0) co_return Result<void>();
   const Result<Writers::Ticket> ticket = co_await writers_.enter(session, deadline);
   if (!ticket) co_return ticket.error();
+  if (!claims_.allows_now(session, directory)) co_return Result<void>();
   Result<Lease> lease = co_await acquire(session, directory, deadline, true);
   co_return lease || lease.failed_with(ErrorCode::kNotSupported) ? Result<void>() : Result<void>(lease.error());
 }
@@ -178,6 +180,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, deadline);
   if (!ticket) co_return ticket.error();
   Result<void> able = co_await sessions_.wait_known(request.session, deadline);
+  if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.inode);
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from
   // it, the page slot. (The session may not know whether it had an exclusive lease, because the recall can overtake

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "master/chunks/chunks.h"
+#include "master/claims/claim_guard.h"
 #include "master/core/core.h"
 #include "master/service/object_locks.h"
 #include "master/sessions/sessions.h"
@@ -15,7 +16,7 @@ namespace cairn {
 class MetaLeases {
  public:
   MetaLeases(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, CloneFiller& clones,
-             ObjectLocks& objects);
+             ObjectLocks& objects, ClaimGuard& claims);
 
   // ---- requests of clients
   Task<Result<WriteLeaseReply>> write_lease(WriteLeaseRequest request, TimePoint deadline);
@@ -70,6 +71,7 @@ class MetaLeases {
   Chunks& chunks_;
   CloneFiller& clones_;
   ObjectLocks& objects_;
+  ClaimGuard& claims_;
 };
 
 }  // namespace cairn

@@ -31,7 +31,8 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       trees_(trees),
       removals_(core.world(), open_files_),
       objects_(core, sessions),
-      leases_(core, kept, sessions, chunks, trees.clones(), objects_),
+      claims_(core, kept, sessions),
+      leases_(core, kept, sessions, chunks, trees.clones(), objects_, claims_),
       locks_(core, kept, sessions),
       decisions_(core, kept.leases, sessions, chunks, inodes_max),
       mutations_(core, kept, sessions, chunks, trees, removals_, objects_, leases_, decisions_),
@@ -241,7 +242,11 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   std::map<size_t, Error> refused;
   if (ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
     able = co_await adapt(client, request, refused);
+  if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.op);
   if (!able) co_return able.error();
+  const SessionId session = request.session;
+  const auto* claim = std::get_if<ClaimOp>(&request.op);
+  const InodeId claimed = claim && claim->change == ClaimChange::kTake ? claim->directory : InodeId();
   Result<MutationReply> reply(ErrorCode::kUnavailable);
   if (std::holds_alternative<JournalOp>(request.op)) {
     reply = co_await journals_.take(std::move(request), rpc.deadline);
@@ -251,6 +256,10 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   } else {
     reply = co_await mutations_.apply(std::move(request), rpc.deadline);
   }
+  if (!reply || !claimed) co_return reply;
+  ticket->reset();
+  able = co_await claims_.recall_others(session, claimed, rpc.deadline);
+  if (!able) co_return able.error();
   co_return reply;
 }
 
@@ -422,8 +431,9 @@ Task<Result<TermsReply>> MetaService::terms(TermsRequest request, RpcRequest) {
 Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcRequest rpc) {
   if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
     ClientRights::limit(*client, request.user);
-  return read_records(core_, [request](const RecordReader& records) {
-    return request.subtrees ? read_subtrees(records, request) : read_tree_info(records, request);
+  SessionRecord asker = core_.machine().session(request.session).value_or(SessionRecord());
+  return read_records(core_, [request, asker = std::move(asker)](const RecordReader& records) {
+    return request.subtrees ? read_subtrees(records, request) : read_tree_info(records, request, asker);
   });
 }
 

@@ -117,6 +117,7 @@ class MetaService {
   Trees& trees_;
   Removals removals_;
   ObjectLocks objects_;
+  ClaimGuard claims_;
   MetaLeases leases_;
   MetaLocks locks_;
   MetaDecisions decisions_;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <set>
 #include <unordered_map>
@@ -18,11 +19,13 @@ namespace cairn {
 class Writers {
   struct Leave {
     SessionId session;
+    uint64_t round = 0;
     void operator()(Writers* writers) const;
   };
 
  public:
-  explicit Writers(MasterCore& core) : core_(core), released_(core.world().executor()) {}
+  explicit Writers(MasterCore& core)
+      : core_(core), released_(core.world().executor()), round_ended_(core.world().executor()) {}
 
   // ---- for requests
 
@@ -30,6 +33,9 @@ class Writers {
   using Ticket = std::unique_ptr<Writers, Leave>;
   // kOverload at the deadline; kNotLeader.
   Task<Result<Ticket>> enter(SessionId session, TimePoint deadline);
+
+  // Waits until the requests that are under way now have ended. The caller must have no ticket.
+  Task<Result<void>> wait_for_earlier(TimePoint deadline);
 
   // ---- for the Freezer
 
@@ -45,10 +51,13 @@ class Writers {
  private:
   MasterCore& core_;
   std::unordered_map<SessionId, uint32_t> under_way_;
+  std::map<uint64_t, uint32_t> by_round_;  // the same requests; each wait_for_earlier() begins a round
+  uint64_t round_ = 0;
   std::set<SessionId> members_;
   bool watching_ = false;
   bool closed_ = false;
   Condition released_;
+  Condition round_ended_;
 };
 
 }  // namespace cairn

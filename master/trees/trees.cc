@@ -101,8 +101,8 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   if (done) done = co_await upgrade();
   if (!done) co_return done;
   const auto* settings = std::get_if<SetTreeOp>(&op);
-  if (settings && settings->trash_limit_ms && !core_.machine().counters().trees.upgraded)
-    co_return missing_ability(Ability::kIndexedTrees);
+  const bool needs_upgrade = (settings && settings->trash_limit_ms) || std::holds_alternative<ClaimOp>(op);
+  if (needs_upgrade && !core_.machine().counters().trees.upgraded) co_return missing_ability(Ability::kIndexedTrees);
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
     escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;

@@ -26,6 +26,7 @@ cairn_library(random_workload
 cairn_test(sim_test
   SOURCES
     alternating_writers_test.cc
+    claims_test.cc
     clone_test.cc
     crowded_directory_test.cc
     data_sync_test.cc

@@ -43,6 +43,7 @@ Result<MutationReply> apply_op(OpContext& op, const SetAccessTimesOp& set);
 Result<MutationReply> apply_op(OpContext& op, const GrantInodesOp& grant);
 Result<MutationReply> apply_op(OpContext& op, const JournalOp& journal);
 Result<MutationReply> apply_op(OpContext& op, const SetTreeOp& set);
+Result<MutationReply> apply_op(OpContext& op, const ClaimOp& change);
 Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot);
 Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone);
 Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore);

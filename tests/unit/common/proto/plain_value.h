@@ -75,6 +75,9 @@ inline void randomize(AccountKind& value, Random& random) {
 inline void randomize(AccountChoice& value, Random& random) {
   value = static_cast<AccountChoice>(1 + random.below(3));
 }
+inline void randomize(ClaimChange& value, Random& random) {
+  value = static_cast<ClaimChange>(1 + random.below(3));
+}
 inline void randomize(OrderKind& value, Random& random) {
   value = static_cast<OrderKind>(random.below(3));
 }

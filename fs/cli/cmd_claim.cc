@@ -1,0 +1,76 @@
+// cairn claim take|offer|release|show (docs/claims.md).
+#include <memory>
+#include <string>
+
+#include "fs/admin/trees/claims.h"
+#include "fs/cli/commands.h"
+#include "fs/cli/exit_status.h"
+#include "fs/cli/output.h"
+
+namespace cairn {
+
+namespace {
+
+struct ClaimArguments {
+  std::string path;
+  bool force = false;
+  bool json = false;
+};
+
+int show_claim(const ClaimArguments& arguments) {
+  const Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
+  const Result<TreeInfoReply> settings = directory ? directory->settings() : directory.error();
+  if (!settings) return complain_about("claim show", arguments.path, settings.error());
+  const std::optional<ClaimInfo>& claim = settings->claim;
+  if (arguments.json) {
+    boost::json::object document{{"claim", nullptr}};
+    if (claim) {
+      document["claim"] = {{"directory", claim->path},
+                           {"host", claim->host},
+                           {"mountpoint", claim->mountpoint},
+                           {"this_mount", claim->own},
+                           {"offered", claim->offered}};
+    }
+    print_json(std::move(document));
+  } else if (claim) {
+    print_line("{}: only the mount {}:{}{} may change {}{}", arguments.path, claim->host, claim->mountpoint,
+               claim->own ? " (this one)" : "", claim->path, claim->offered ? "; any mount may take the claim" : "");
+  } else {
+    print_line("{}: all mounts may change it", arguments.path);
+  }
+  return kExitOk;
+}
+
+int set_claim(const std::string& command, ClaimChange change, const ClaimArguments& arguments) {
+  const Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
+  Result<void> done = directory ? change_claim(*directory, change, arguments.force) : directory.error();
+  if (done.failed_with(ErrorCode::kBusy))
+    done = Error(done.code(), done.error().context + ": release it there, or use --force");
+  return done ? show_claim(arguments) : complain_about(command, arguments.path, done.error());
+}
+
+}  // namespace
+
+void add_claim_commands(CLI::App& app, Action& action) {
+  auto arguments = std::make_shared<ClaimArguments>();
+  CLI::App* claim = app.add_subcommand("claim", "Make one mount the only one that may change a directory");
+  claim->require_subcommand(1);
+  const auto add = [&](const std::string& name, const std::string& help) {
+    CLI::App* command = claim->add_subcommand(name, help);
+    command->add_option("directory", arguments->path, "A directory on a mount")->required();
+    command->add_flag("--json", arguments->json, "Print JSON");
+    command->footer("Example:\n  cairn claim " + name + " /mnt/cairn/db");
+    return command;
+  };
+  const auto add_change = [&](const std::string& name, ClaimChange change, const std::string& help) {
+    CLI::App* command = add(name, help);
+    command->add_flag("--force", arguments->force, "Even if another mount has the claim");
+    set_action(*command, action, [=] { return set_claim("claim " + name, change, *arguments); });
+  };
+  add_change("take", ClaimChange::kTake, "Refuse the changes of all other mounts");
+  add_change("offer", ClaimChange::kOffer, "Keep the claim only until another mount takes it");
+  add_change("release", ClaimChange::kRelease, "Let all mounts change the directory again");
+  set_action(*add("show", "Show which mount has the claim"), action, [arguments] { return show_claim(*arguments); });
+}
+
+}  // namespace cairn

@@ -1,0 +1,102 @@
+#include "master/claims/claim_guard.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/namespace/operations.h"
+#include "master/namespace/claims.h"
+
+namespace cairn {
+namespace {
+
+constexpr size_t kLeasesAtOnce = 1000;  // on the loop, if the records are in memory
+
+// A commit only completes a write that had a lease. Settings, snapshots and goals do not change the tree's content.
+std::vector<InodeId> changed_inodes(const MetaOp& op) {
+  const Description what = describe(op);
+  std::vector<InodeId> inodes;
+  for (const NameUse& name : what.names)
+    inodes.push_back(name.directory);
+  if (const auto* purge = std::get_if<PurgeTrashOp>(&op)) return purge->inodes;
+  if (const auto* restore = std::get_if<RestoreTrashOp>(&op)) inodes.push_back(restore->inode);
+  if (what.commits || what.about_trees || std::holds_alternative<SetGoalOp>(op)) return inodes;
+  for (const Want& want : what.rights) {
+    if (want.inode && changes(want.need) && std::ranges::count(inodes, want.inode) == 0) inodes.push_back(want.inode);
+  }
+  return inodes;
+}
+
+}  // namespace
+
+// Reads this master's own state: if it no longer leads, the rest of the request fails.
+Task<Result<void>> ClaimGuard::check(SessionId session, InodeId inode) {
+  if (!is_needed() || kept_.leases.exclusive_holder(inode) == session) co_return Result<void>();
+  const Result<SessionRecord> record = core_.machine().session(session);
+  if (!record) co_return sessions_.check(session);
+  auto ask = [record = *record, inode](const RecordReader& records) { return check_claims(records, record, inode); };
+  Result<void> allowed = core_.machine().read(ReadMode::kMemoryOnly, ask);
+  if (!allowed.failed_with(ErrorCode::kNotCached)) co_return allowed;
+  auto ask_disk = [ask](Machine& machine) { return machine.read(ReadMode::kMayBlock, ask); };
+  allowed = co_await core_.read_blocking(std::move(ask_disk));
+  co_return allowed;
+}
+
+Task<Result<void>> ClaimGuard::check(SessionId session, const MetaOp& op) {
+  for (InodeId inode : changed_inodes(op)) {
+    Result<void> allowed = co_await check(session, inode);
+    if (!allowed) co_return allowed;
+  }
+  co_return Result<void>();
+}
+
+bool ClaimGuard::allows_now(SessionId session, InodeId inode) const {
+  if (!is_needed()) return true;
+  const Result<SessionRecord> record = core_.machine().session(session);
+  auto ask = [&](const RecordReader& records) { return check_claims(records, *record, inode); };
+  return record && core_.machine().read(ReadMode::kMemoryOnly, ask);
+}
+
+Task<Result<std::vector<Recalls::Holding>>> ClaimGuard::find_others(SessionId session, InodeId top) {
+  using Leases = std::vector<std::pair<SessionId, InodeId>>;
+  const Leases all = kept_.leases.exclusive_of_others(session);
+  std::vector<Recalls::Holding> holdings;
+  for (auto begin = all.begin(); begin != all.end();) {
+    const auto end = begin + std::min<ptrdiff_t>(kLeasesAtOnce, all.end() - begin);
+    auto ask = [page = Leases(std::exchange(begin, end), end), top](Machine& machine, ReadMode mode) {
+      return machine.read(mode, [&](const RecordReader& records) -> Result<Leases> {
+        Leases within = page;
+        std::erase_if(within, [&](const auto& lease) { return !lies_within(records, lease.second, top); });
+        return within;
+      });
+    };
+    const Result<Leases> within = co_await core_.read(std::move(ask));
+    if (!within) co_return within.error();
+    for (const auto& [holder, inode] : *within) {
+      if (holdings.empty() || holdings.back().session != holder) holdings.push_back({holder, {}});
+      holdings.back().inodes.push_back(inode);
+    }
+  }
+  co_return holdings;
+}
+
+// A recalled mount reports the files that it has created, and so gets their leases. This is why there are rounds. A
+// request that has passed the check under a lease may get a new one after that has ended, so two rounds must be empty.
+Task<Result<void>> ClaimGuard::recall_others(SessionId session, InodeId top, TimePoint deadline) {
+  const uint64_t term = core_.term();
+  Result<void> done = co_await sessions_.wait_reclaimed(deadline);
+  for (int empty_rounds = 0; done && empty_rounds < 2;) {
+    done = co_await kept_.writers.wait_for_earlier(deadline);
+    if (!done) break;
+    Result<std::vector<Recalls::Holding>> holdings = co_await find_others(session, top);
+    if (!holdings) co_return holdings.error();
+    if (!core_.leading() || core_.term() != term) co_return core_.not_leader();
+    empty_rounds = holdings->empty() ? empty_rounds + 1 : 0;
+    if (holdings->empty()) continue;
+    if (core_.world().clock().now() >= deadline)
+      co_return Error(ErrorCode::kOverload, "other mounts are still writing their data back");
+    co_await kept_.recalls.take_back(std::move(*holdings), deadline);
+  }
+  co_return done;
+}
+
+}  // namespace cairn

@@ -1,0 +1,40 @@
+// ClaimGuard keeps other mounts from changing a claimed tree (docs/decisions/036-claims.md). It refuses their changes
+// and their requests for exclusive leases. Leases from before a claim are recalled, so no written data is lost.
+//
+// Loop thread only.
+#pragma once
+
+#include <vector>
+
+#include "master/core/core.h"
+#include "master/sessions/sessions.h"
+
+namespace cairn {
+
+class ClaimGuard {
+ public:
+  ClaimGuard(MasterCore& core, Sessions::Kept& kept, Sessions& sessions)
+      : core_(core), kept_(kept), sessions_(sessions) {}
+
+  // False in a cluster that never had a claim. The checks then always succeed.
+  bool is_needed() const { return core_.machine().counters().trees.had_claims; }
+
+  // kReadOnly if another mount has claimed the inode, unless the session still has its exclusive lease. The caller has
+  // a ticket of Writers, and keeps it until it has granted the lease.
+  Task<Result<void>> check(SessionId session, InodeId inode);
+  Task<Result<void>> check(SessionId session, const MetaOp& op);
+  // For a caller without a ticket, which grants the lease immediately. False if the answer is not in memory.
+  bool allows_now(SessionId session, InodeId inode) const;
+
+  // Call this when the session has taken the claim, without a ticket. Afterwards no other session can change the tree.
+  Task<Result<void>> recall_others(SessionId session, InodeId top, TimePoint deadline);
+
+ private:
+  Task<Result<std::vector<Recalls::Holding>>> find_others(SessionId session, InodeId top);
+
+  MasterCore& core_;
+  Sessions::Kept& kept_;
+  Sessions& sessions_;
+};
+
+}  // namespace cairn
