@@ -50,6 +50,7 @@ constexpr uint64_t kWriteBufferPart = 8;
 constexpr uint64_t kWriteBufferMinBytes = 8 * kMiB;
 constexpr uint64_t kWriteBufferMaxBytes = 32 * kGiB;  // see StateMemory::create()
 constexpr uint64_t kReadAheadPart = 16;
+constexpr size_t kHostBytesMax = 253;
 
 uint64_t cache_entries_for(uint64_t memory_bytes) {
   return std::max(memory_bytes, kCacheMinBytes) / kBytesPerEntry;
@@ -153,6 +154,12 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     (option.starts_with("mount") ? mount.client.connect_timeout : mount.client.request_timeout) = *seconds;
   } else if (option == "names=local" || option == "names=sync" || option == "dirsync") {
     mount.client.names_local = option == "names=local";
+  } else if (option == "admin" || option == "noadmin") {
+    mount.client.no_admin = option == "noadmin";
+  } else if (option.starts_with("host=")) {
+    mount.client.host = option.substr(5);
+    if (mount.client.host.empty() || mount.client.host.size() > kHostBytesMax)
+      return bad_option(option, "use a name of 1 to 253 bytes");
   } else if (option == "restart" || option == "norestart") {
     mount.restart = option == "restart";
   } else if (option == "acl" || option == "noacl") {

@@ -44,6 +44,7 @@ struct ClientOptions {
   std::string mountpoint;  // likewise; empty: a command, not a mount
   std::string program;
   bool read_only = false;
+  bool no_admin = false;     // commands cannot change settings, quotas or snapshots, even for root
   bool names_local = false;  // change names under an exclusive lease without asking the masters first
   AccessTimeRule access_times = AccessTimeRule::kNever;
   bool directory_access_times = true;                   // nodiratime: false

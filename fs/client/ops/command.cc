@@ -13,6 +13,7 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   Result<Request> request = decode<Request>(message);
   if (!request) co_return request.error();
   request->directory = directory;
+  user.admin = user.admin && !client.options.no_admin;
   if constexpr (requires { request->user; }) request->user = std::move(user);
   // The answer must include what programs on this mount have just done.
   if constexpr (std::is_same_v<Request, AccountsRequest>)
@@ -23,12 +24,23 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   co_return encode(*reply);
 }
 
+// A claim affects only a directory that the caller has open, and the owner of a file may use its trash.
+Result<void> limit_without_admin(const MetaOp& op, User& user) {
+  if (std::holds_alternative<ClaimOp>(op)) return {};
+  user.admin = false;
+  if (std::holds_alternative<RestoreTrashOp>(op) || std::holds_alternative<PurgeTrashOp>(op)) return {};
+  return Error(ErrorCode::kPermission, "this mount has the option noadmin: use another mount");
+}
+
 Task<Result<std::string>> change_for_user(Client& client, InodeId directory, User user, std::string message,
                                           RequestId request) {
   Result<MetaOp> op = decode<MetaOp>(message);
   if (!op) co_return op.error();
   if (!user_in(*op)) co_return Error(ErrorCode::kInvalid, "commands cannot ask for this operation");
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly, "the mount is read-only");
+  if (client.options.no_admin) {
+    if (Result<void> allowed = limit_without_admin(*op, user); !allowed) co_return allowed.error();
+  }
   *user_in(*op) = std::move(user);
   auto set_directory = [directory](auto& one) {
     if constexpr (requires { one.directory; }) one.directory = directory;
