@@ -14,6 +14,7 @@
 #include "fs/admin/mounts/mount_namespace.h"
 #include "fs/admin/mounts/unmount.h"
 #include "fs/admin/setup/cluster_files.h"
+#include "fs/admin/trees/mounted_directory.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/mount_words.h"
@@ -128,6 +129,12 @@ int sync(const std::string& path) {
   return status;
 }
 
+int sync_directory(const std::string& path) {
+  const Result<MountedDirectory> directory = MountedDirectory::open(path, nullptr);
+  const Result<void> synced = directory ? directory->sync() : directory.error();
+  return synced ? kExitOk : complain_about("sync", path, synced.error());
+}
+
 }  // namespace
 
 int unmount(const std::string& mountpoint) {
@@ -185,8 +192,12 @@ void add_mount_commands(CLI::App& app, Action& action) {
 
   auto synced = std::make_shared<std::string>();
   CLI::App* sync_command = app.add_subcommand("sync", "Make all data written through a mount durable");
-  sync_command->add_option("mountpoint", *synced, "Directory of the mount (default: all mounts of this machine)");
-  set_action(*sync_command, action, [synced] { return sync(*synced); });
+  CLI::Option* place =
+      sync_command->add_option("mountpoint", *synced, "Directory of the mount (default: all mounts of this machine)");
+  const CLI::Option* tree = sync_command->add_flag("--tree")
+                                ->description("Only this directory; for any user, also in a container")
+                                ->needs(place);
+  set_action(*sync_command, action, [synced, tree] { return *tree ? sync_directory(*synced) : sync(*synced); });
 }
 
 }  // namespace cairn

@@ -159,6 +159,7 @@ class Client final : public FileSystem {
   Task<Result<void>> fsync(HandleId handle, bool data_only) override { return ops::fsync(*this, handle, data_only); }
   Task<Result<void>> fsync_directory(InodeId directory) override { return ops::fsync_directory(*this, directory); }
   Task<Result<void>> sync_all(TimePoint deadline) override { return ops::sync_all(*this, deadline); }
+  Task<Result<void>> sync_tree(InodeId directory) override { return ops::sync_tree(*this, directory); }
   Task<Result<void>> drain(TimePoint deadline) override { return ops::drain(*this, deadline); }
   std::vector<Unsynced> unsynced() const override { return files.unsynced(); }
 

@@ -311,6 +311,8 @@ class FileSystem {
 
   // Makes everything that this mount has written durable. `deadline` kNever: waits as long as necessary.
   virtual Task<Result<void>> sync_all(TimePoint deadline) = 0;
+  // The same, but may skip files outside the directory.
+  virtual Task<Result<void>> sync_tree(InodeId /*directory*/) { return sync_all(kNever); }
   // Prepares the end of this process while programs go on: slows down writes for good, and syncs until little is left.
   virtual Task<Result<void>> drain(TimePoint deadline) = 0;
   // Files with data that is not yet durable, for the message when a mount ends.

@@ -369,6 +369,8 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
     } else if (command == kWarmIoctl && (how & FUSE_IOCTL_DIR) == 0 && std::min(in_bytes, out_bytes) >= sizeof warm) {
       std::memcpy(&warm, in, sizeof warm);
       own.start(fuse_ops::warm(own.mount_, std::move(reply), file->fh, warm));
+    } else if (command == kSyncTreeIoctl) {
+      own.start(fuse_ops::sync_tree(own.mount_, std::move(reply), InodeId(inode)));
     } else if (command == kTreeIoctl && std::min(in_bytes, out_bytes) >= sizeof(TreeIoctl)) {
       own.start(fuse_ops::command(own.mount_, std::move(reply), InodeId(inode), caller_of(request),
                                   std::string(static_cast<const char*>(in), sizeof(TreeIoctl))));

@@ -28,6 +28,9 @@ struct TreeIoctl {
 };
 inline constexpr unsigned kTreeIoctl = _IOWR('C', 0xa1, TreeIoctl);
 
+// Makes what this mount has written below the directory durable.
+inline constexpr unsigned kSyncTreeIoctl = _IO('C', 0xa3);
+
 // Commands of release 0.3.0 send zeros.
 struct ProofTicket {
   uint64_t number = 0;  // random

@@ -134,6 +134,12 @@ Result<void> MountedDirectory::apply(const MetaOp& op, int target) const {
   return {};
 }
 
+Result<void> MountedDirectory::sync() const {
+  if (::ioctl(descriptor(), kSyncTreeIoctl) == 0) return {};
+  if (errno != ENOTTY) return errno_error("the mount");
+  return Error(ErrorCode::kNotSupported, "the mount runs an older version than 0.4.0: upgrade it with 'cairn remount'");
+}
+
 Result<TreeInfoReply> MountedDirectory::settings() const {
   return ask(TreeInfoRequest{});
 }

@@ -32,6 +32,9 @@ class MountedDirectory {
   // `target`: a descriptor of the other directory that it changes, if any.
   Result<void> apply(const MetaOp& op, int target = -1) const;
 
+  // Makes what this mount has written below the directory durable.
+  Result<void> sync() const;
+
   // The settings, without the complete list of snapshots.
   Result<TreeInfoReply> settings() const;
   // The settings and all snapshots.

@@ -89,6 +89,7 @@ Task<Result<void>> flush(Client& client, HandleId handle);
 Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only);
 Task<Result<void>> fsync_directory(Client& client, InodeId directory);
 Task<Result<void>> sync_all(Client& client, TimePoint deadline);
+Task<Result<void>> sync_tree(Client& client, InodeId directory);
 Task<Result<void>> drain(Client& client, TimePoint deadline);
 // locks.cc
 Task<Result<void>> set_lock(Client& client, HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait);

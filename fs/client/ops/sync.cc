@@ -34,6 +34,34 @@ bool may_be_left(Client& client, const Inode& inode) {
   if (client.free_space.ask(now)) client.tasks.spawn(ask_free_space(client, inode.id()));
   return client.servers.reserve_for_closed(bytes) && client.free_space.take(bytes, now);
 }
+// Whether the file is certainly outside one of these trees with quotas.
+Task<bool> is_outside(Client& client, const Inode& file, const std::vector<InodeId>& trees) {
+  if (trees.empty()) co_return false;
+  if (const std::vector<InodeId>* known = client.escrow.trees_of(file.attributes))
+    co_return !std::ranges::includes(*known, trees);
+  const Result<TermsReply> terms = co_await client.master.ask(TermsRequest{.session = {}, .inode = file.id()});
+  co_return terms && !std::ranges::includes(terms->limited, trees);
+}
+
+// Skips the files that are outside one of `trees`. Continues after an error.
+Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
+  const std::vector<FileSystem::Unsynced> dirty = client.files.unsynced();
+  Result<void> result;
+  for (const FileSystem::Unsynced& file : dirty) {
+    Inode* inode = client.inodes.find(file.inode);
+    if (!inode || !inode->writer() || !inode->writer()->uncommitted()) continue;
+    if (client.world.clock().now() >= deadline)
+      co_return Error(ErrorCode::kIo, std::to_string(client.unsynced().size()) + " files are not on disk yet");
+    const Using use(*inode);
+    const bool skipped = co_await is_outside(client, *inode, trees);
+    if (skipped) continue;
+    Result<void> synced = co_await inode->writer()->sync();
+    if (!synced && result) result = synced;
+  }
+  const Result<void> told = co_await client.journal.wait_told({}, deadline);
+  co_return result ? told : result;
+}
+
 }  // namespace
 
 Task<Result<void>> flush(Client& client, HandleId id) {
@@ -74,21 +102,22 @@ Task<Result<void>> fsync_directory(Client& client, InodeId directory) {
 }
 
 Task<Result<void>> sync_all(Client& client, TimePoint deadline) {
-  const std::vector<FileSystem::Unsynced> dirty = client.files.unsynced();
-  Result<void> result;
-  for (const FileSystem::Unsynced& file : dirty) {
-    Inode* inode = client.inodes.find(file.inode);
-    if (!inode || !inode->writer() || !inode->writer()->uncommitted()) continue;
-    if (client.world.clock().now() >= deadline)
-      co_return Error(ErrorCode::kIo, std::to_string(client.unsynced().size()) + " files are not on disk yet");
-    Using use(*inode);
-    Result<void> synced = co_await inode->writer()->sync();
-    if (!synced && result) result = synced;
-  }
-  Result<void> told = co_await client.journal.wait_told({}, deadline);
-  if (!told && result) result = told;
+  Result<void> result = co_await sync_files(client, {}, deadline);
   if (result) co_await client.access_times.tell(std::min(deadline, client.world.clock().now() + kAccessTimePeriod));
   co_return result;
+}
+
+// A mount does not know the paths of its files, but it knows which quotas they count for.
+Task<Result<void>> sync_tree(Client& client, InodeId directory) {
+  const TimePoint deadline = client.for_writers.deadline();
+  Result<void> done = co_await client.journal.wait_told({}, deadline);
+  if (!done) co_return done;
+  Result<TermsReply> terms = TermsReply();
+  if (client.escrow.rules().tree_limits)
+    terms = co_await client.master.ask_until(TermsRequest{.session = {}, .inode = directory}, deadline);
+  if (!terms) co_return terms.error();
+  done = co_await sync_files(client, std::move(terms->limited), deadline);
+  co_return done;
 }
 
 // The first sync may be long. The second one takes what the slowed writers have added meanwhile.

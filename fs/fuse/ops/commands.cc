@@ -96,6 +96,15 @@ void get_unknown_caller(Mount& mount, Reply reply, const Caller& caller, size_t 
   }
 }
 
+Task<void> sync_tree(Mount& mount, Reply reply, InodeId directory) {
+  const Result<void> synced = co_await mount.file_system.sync_tree(directory);
+  if (synced) {
+    reply.ioctl(nullptr, 0);
+  } else {
+    reply.error(synced.error());
+  }
+}
+
 Task<void> warm(Mount& mount, Reply reply, uint64_t handle, WarmIoctl request) {
   const Result<Warmed> warmed = co_await mount.file_system.warm(handle, request.offset, WallTime{request.began_ns});
   if (warmed) {

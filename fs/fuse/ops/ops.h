@@ -142,6 +142,7 @@ Task<void> test_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock);
 
 // ---------------------------------------------------------------- commands.cc
 
+Task<void> sync_tree(Mount& mount, Reply reply, InodeId directory);
 Task<void> warm(Mount& mount, Reply reply, uint64_t handle, WarmIoctl request);
 // Passes the request of a command to the file system, with the user who calls. `argument`: the bytes of a TreeIoctl.
 Task<void> command(Mount& mount, Reply reply, InodeId directory, Caller caller, std::string argument);
