@@ -60,7 +60,7 @@ ConfigScheme scheme_for(Settings& s) {
               "Failure domain of this server, such as room-1/rack-2. Set it on all chunkservers or on none.");
   scheme.list("chunkserver.labels", &s.server.labels, {.example = {"flash"}},
               "Labels that files can prefer (cairn goal set PATH 3@flash). For single disks, see store.labels.");
-  scheme.text("chunkserver.http", &s.http_listen, {}, "Address for /metrics and /health; empty: off.");
+  scheme.text("chunkserver.http", &s.http_listen, {}, "Address for /metrics, /health and /ready; empty: off.");
   scheme.duration("chunkserver.poll", &s.poll, {.max = std::chrono::milliseconds(10)},
                   "How long the event loop polls for more work before it sleeps.");
   scheme.integer("chunkserver.threads", &s.threads, {.max = kIoThreadsMax},

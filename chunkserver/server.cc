@@ -299,6 +299,11 @@ Result<void> ChunkServer::health() const {
   return {};
 }
 
+Result<void> ChunkServer::readiness() const {
+  Result<void> well = health();
+  return well ? parts_->agent->check_caught_up() : well;
+}
+
 void ChunkServer::export_gauges(const Labels& labels) {
   Metrics& metrics = world_.metrics();
   StoreSpace space = parts_->store->space();

@@ -72,6 +72,8 @@ class ChunkServer {
   ChunkStore& store();
   // kOverload until a master has answered; kIo if a data directory has failed.
   Result<void> health() const;
+  // Like health(), and the server has caught up: another one may stop now.
+  Result<void> readiness() const;
   // Number of masters that have this server's current registration.
   size_t reported_to() const;
   // Updates the gauges for /metrics.

@@ -161,13 +161,14 @@ Result<void> ServersByLabel::serve_pages() {
     }
   };
   http_->handle("/metrics", metrics_page(world_.metrics(), update_gauges));
-  http_->handle("/health", health_page([this] { return health(); }));
+  http_->handle("/health", health_page([this] { return check_all(&ChunkServer::health); }));
+  http_->handle("/ready", health_page([this] { return check_all(&ChunkServer::readiness); }));
   return http_->listen(*address);
 }
 
-Result<void> ServersByLabel::health() const {
+Result<void> ServersByLabel::check_all(Result<void> (ChunkServer::*check)() const) const {
   for (const auto& part : parts_) {
-    Result<void> well = part->server ? part->server->health() : Result<void>(part->why_not);
+    Result<void> well = part->server ? (*part->server.*check)() : Result<void>(part->why_not);
     if (!well) return well;
   }
   return {};

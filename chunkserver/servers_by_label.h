@@ -55,7 +55,7 @@ class ServersByLabel {
   Task<void> start_again(Part& part, Error why);
   void failed(Part& part, const Error& error);
   Result<void> serve_pages();
-  Result<void> health() const;
+  Result<void> check_all(Result<void> (ChunkServer::*check)() const) const;
 
   World& world_;
   std::string http_listen_;

@@ -88,6 +88,13 @@ void ServerAgent::report_bad(ChunkId chunk) {
   kick_.notify_all();
 }
 
+Result<void> ServerAgent::check_caught_up() const {
+  const TimePoint now = world_.clock().now();
+  if (now < caught_up_until_) return {};
+  if (now > heard_at_ + kCaughtUpFor) return Error(ErrorCode::kUnavailable, "no leading master answers");
+  return Error(ErrorCode::kUnavailable, "the leader is checking this server's chunks, or restoring missing copies");
+}
+
 size_t ServerAgent::reported_to() const {
   return static_cast<size_t>(std::ranges::count_if(masters_, [](const auto& master) { return master->known; }));
 }
@@ -366,6 +373,7 @@ Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   master.last_error = ErrorCode{};
   heard_leader(master);
   if (!answer->reply.register_again) proof_.heard(answer->reply.proof, master.losses);
+  if (!answer->reply.catching_up || check_caught_up()) caught_up_until_ = world_.clock().now() + kCaughtUpFor;
   if (answer->reply.proof != 0) ever_accepted_ = places_known_ = true;
   co_return answer->reply.register_again;
 }

@@ -46,6 +46,8 @@ inline constexpr Duration kLongNoLeader = std::chrono::seconds(60);
 inline constexpr Duration kHeartbeatGrace = std::chrono::milliseconds(250);
 // Short, because the configured masters may be removed soon after others have been added.
 inline constexpr Duration kLearnMastersEvery = std::chrono::seconds(2);
+// After this long without a leader, writers may have continued without the server.
+inline constexpr Duration kCaughtUpFor = std::chrono::seconds(5);
 inline constexpr size_t kMastersKnownMax = 32;     // a group has at most five
 inline constexpr size_t kReportPageChunks = 4096;  // about 300 KiB per message
 inline constexpr size_t kBadChunksPerHeartbeat = 4096;
@@ -87,6 +89,8 @@ class ServerAgent {
   Task<Result<void>> keep_term(uint64_t term);
   // Number of masters that know this start of the server.
   size_t reported_to() const;
+  // Whether a leader has reported that this server has caught up, and the server has not been cut off since.
+  Result<void> check_caught_up() const;
   // Closes the connections, and saves the latest log time.
   Task<void> stop();
   // Call this when nothing uses the store any more, before it closes.
@@ -147,6 +151,7 @@ class ServerAgent {
   std::vector<std::unique_ptr<Master>> masters_;
   std::set<ChunkId> bad_;    // not reported yet
   TimePoint heard_at_{};     // last answer of a leader
+  TimePoint caught_up_until_{};  // each heartbeat extends it
   TimePoint heard_until_{};  // deadline for the leader's next answer
   Mutex learning_;           // processes the answers of several masters one at a time
   Condition kick_;           // something to report immediately, or stopping

@@ -249,6 +249,7 @@ struct AddMasterRequest {
   # master is a voter.
 
   address @0 :Text;               # of a master that was started with --join
+  replace @1 :Bool;               # first remove the member with this address, if another master answers there now
 }
 
 struct AddMasterReply {

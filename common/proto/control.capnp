@@ -91,6 +91,7 @@ struct HeartbeatReply {
   revocations @4 :UInt64;         # number of the current list
   revoked @5 :List(RevokedName);  # the whole list, if the server has another one
   proof @6 :UInt64;               # not 0: the server's chunks were compared with the records (protocol.md, "Proofs")
+  catchingUp @7 :Bool;            # its chunks are still being compared, or chunks are still getting their copies
 }
 
 struct ChunkReportRequest {

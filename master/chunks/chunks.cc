@@ -388,7 +388,10 @@ Task<Result<RegisterServerReply>> Chunks::register_server(RegisterServerRequest 
 }
 
 Task<Result<HeartbeatReply>> Chunks::heartbeat(HeartbeatRequest request) {
-  return parts_->reports.heartbeat(std::move(request));
+  const ServerId server = request.server;
+  Result<HeartbeatReply> reply = co_await parts_->reports.heartbeat(std::move(request));
+  if (reply) reply->catching_up = overview().is_catching_up(server);
+  co_return reply;
 }
 
 Task<Result<EmptyReply>> Chunks::chunk_report(ChunkReportRequest request) {

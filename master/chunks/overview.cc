@@ -31,6 +31,17 @@ std::string Overview::label_of_goal(Goal goal) const {
   return number == 0 || number > labels.size() ? std::string() : labels[number - 1];
 }
 
+// The records do not say which server a chunk has lost, so all chunks count. Some goals cannot be met. The server is
+// done if repair is idle although it has had time to find such chunks.
+bool Overview::is_catching_up(ServerId server) const {
+  constexpr Duration kRepairBegun = std::chrono::minutes(1);
+  const LiveServer* live = room_.servers.find(server);
+  if (!live || !live->reported) return true;
+  const CounterRecord counters = room_.core.machine().counters();
+  if (counters.under_goal + counters.one_copy == 0) return false;
+  return room_.now() < live->since + kRepairBegun || repair_.is_short() || repair_.status().running > 0;
+}
+
 RepairStatus Overview::repair_status() const {
   RepairStatus status = repair_.status();
   status.balancing = balancer_.active();

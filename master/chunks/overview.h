@@ -35,6 +35,8 @@ class Overview {
   ServerDisksReply server_disks(const ServerDisksRequest& request) const;
   std::vector<ReplicaInfo> replicas(const ChunkRecord& chunk) const;
   RepairStatus repair_status() const;
+  // See HeartbeatReply::catching_up.
+  bool is_catching_up(ServerId server) const;
   // Chunks by their number of copies: health() counts all copies in the records, reachable() only those that can be
   // read now.
   ChunkHealth health() const { return health_of(room_.core.machine().counters()); }

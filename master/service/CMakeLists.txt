@@ -18,6 +18,7 @@ cairn_library(master_service
     meta_service.cc
     object_locks.cc
     only_chunks.cc
+    own_group.cc
     prepare_folder.cc
     raft_peers.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_access cairn::master_trees cairn::locks cairn::master_namespace cairn::master_leases

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/proto/codec.h"
+#include "master/service/own_group.h"
 
 namespace cairn {
 
@@ -151,11 +152,26 @@ Result<void> GroupService::check_own_address() const {
                    "the old address, or move it with 'cairn metadata export' and 'cairn metadata import'");
 }
 
+// A master that has lost its disk returns with another id.
+Task<Result<void>> GroupService::remove_predecessor(std::string address, TimePoint deadline) {
+  const Result<MasterStatusReply> successor = co_await ask_status(core_.world(), address, program_);
+  if (!successor) co_return Error(ErrorCode::kNotFound, successor.error().message());
+  for (const GroupMember& member : core_.log().members()) {
+    if (member.address != successor->address || member.master == successor->master || !successor->joining) continue;
+    log_warning("master.replacing", "master={} address={}", member.master, member.address);
+    Result<void> removed = co_await core_.log().remove_member(member.master, deadline);
+    co_return removed;
+  }
+  co_return Result<void>();
+}
+
 Task<Result<AddMasterReply>> GroupService::add_master(AddMasterRequest request, RpcRequest rpc) {
   if (!core_.leading()) co_return core_.not_leader();
   Result<void> reachable = check_own_address();
   if (!reachable) co_return reachable.error();
   TimePoint deadline = bounded(rpc.deadline);
+  if (request.replace) reachable = co_await remove_predecessor(request.address, deadline);
+  if (!reachable) co_return reachable.error();
   Result<JoinAnswer> invited = co_await invite(request.address, deadline);
   if (!invited) co_return invited.error();
   log_info("master.adding", "master={} address={}", invited->master, invited->address);

@@ -27,6 +27,7 @@ class GroupService {
   // Invites the master at `address`. A master that was waiting then belongs to this cluster.
   Task<Result<JoinAnswer>> invite(std::string address, TimePoint deadline);
   Result<void> check_own_address() const;
+  Task<Result<void>> remove_predecessor(std::string address, TimePoint deadline);
   // Limits a deadline to kChangeMax from now.
   TimePoint bounded(TimePoint deadline) const;
 

@@ -1,5 +1,6 @@
 #include "master/service/master_server.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -15,6 +16,7 @@
 #include "master/service/export_service.h"
 #include "master/service/group_service.h"
 #include "master/service/meta_service.h"
+#include "master/service/own_group.h"
 #include "master/service/raft_peers.h"
 #include "master/sessions/sessions.h"
 
@@ -22,6 +24,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kRevokedPeriod = std::chrono::milliseconds(500);
+constexpr Duration kEnterGroupPause = std::chrono::milliseconds(500);
 constexpr Duration kHandingOver = std::chrono::seconds(1);
 constexpr Duration kBeforeOpeningAgain = std::chrono::milliseconds(50);
 // Many, because requests that wait for other mounts' answers must not keep a mount's own answers from being read.
@@ -62,13 +65,18 @@ struct MasterServer::Impl {
         life(world.executor(), world.clock()) {}
 
   Task<Result<void>> begin();
+  Result<void> create_folder();
   Task<Result<void>> open();
   Result<void> check_address(const MasterIdentity& identity) const;
   Task<Result<void>> ensure_cluster();
   void serve();
   Result<void> wait_to_join();
   Task<Result<RpcMessage>> join(RpcRequest request);
+  bool must_enter_group() const;
+  Task<void> become_voter();
   Result<void> listen();
+  Result<void> health() const;
+  Task<HttpResponse> answer_ready();
   void leadership(bool leading, Term term);
   Task<void> start_serving(Term term);
   Task<void> open_again();
@@ -106,12 +114,8 @@ Task<Result<void>> MasterServer::Impl::begin() {
                                                   to_string(settings.cluster));
   }
   if (!identity && settings.make_cluster) {
-    ClusterId made = settings.cluster ? settings.cluster : ClusterId(world.random().next_id());
-    MasterId self(world.random().next_id());
-    Result<void> initialised = initialise_master_folder(world.disk(), settings.folder, made, self, advertised());
-    if (!initialised) co_return initialised;
-    log_info("master.cluster_made", "cluster={} directory={}", made, quoted(settings.folder));
-  } else if (!identity && settings.join) {
+    if (Result<void> created = create_folder(); !created) co_return created;
+  } else if (!identity && (settings.join || !settings.group.empty())) {
     co_return wait_to_join();
   } else if (!identity) {
     co_return Error(
@@ -122,6 +126,14 @@ Task<Result<void>> MasterServer::Impl::begin() {
   Result<void> opened = co_await open();
   if (opened && identity) opened = check_address(*identity);
   co_return opened;
+}
+
+Result<void> MasterServer::Impl::create_folder() {
+  const ClusterId made = settings.cluster ? settings.cluster : ClusterId(world.random().next_id());
+  const MasterId self(world.random().next_id());
+  Result<void> initialised = initialise_master_folder(world.disk(), settings.folder, made, self, advertised());
+  if (initialised) log_info("master.cluster_made", "cluster={} directory={}", made, quoted(settings.folder));
+  return initialised;
 }
 
 // The other masters of a group only know the address at which this one was added. At another address they would not
@@ -237,6 +249,36 @@ Task<Result<RpcMessage>> MasterServer::Impl::join(RpcRequest request) {
   co_return RpcMessage{.message = encode_join_answer(answer)};
 }
 
+// A master that an administrator has removed stays outside.
+bool MasterServer::Impl::must_enter_group() const {
+  if (log->status().removed) return false;
+  return std::ranges::none_of(log->members(), [self = log->status().master](const GroupMember& member) {
+    return member.master == self && member.role == GroupRole::kVoter;
+  });
+}
+
+// For master.group. Ends when this master is a voter.
+Task<void> MasterServer::Impl::become_voter() {
+  std::string logged;
+  while (!serving || must_enter_group()) {
+    const OwnMaster self{.address = advertised(), .program = settings.program};
+    Result<bool> creates = co_await enter_group(world, self, settings.group);
+    // A leader may have invited this master meanwhile.
+    const bool empty = read_master_identity(world.disk(), settings.folder).failed_with(ErrorCode::kNotFound);
+    if (creates && *creates && empty) {
+      const Result<void> created = create_folder();
+      if (created) co_return life.spawn(open_again());
+      creates = created.error();
+    }
+    if (!creates && creates.error().message() != logged) {
+      logged = creates.error().message();
+      log_info("master.waits_for_group", "reason={}", quoted(logged));
+    }
+    const Result<void> slept = co_await life.sleep_for(kEnterGroupPause);
+    if (!slept) co_return;
+  }
+}
+
 void MasterServer::Impl::leadership(bool leading, Term term) {
   if (!serving) return;
   log_info("master.leadership", "leading={} term={}", leading, term);
@@ -342,16 +384,29 @@ Result<void> MasterServer::Impl::listen() {
   http->handle("/metrics", metrics_page(world.metrics(), [this] {
                  update_cluster_metrics(world.metrics(), core.get(), leads ? &services->chunks.overview() : nullptr);
                }));
-  http->handle("/health", health_page([this]() -> Result<void> {
-                 if (!log) return Error(ErrorCode::kUnavailable, "waiting to be added to a group ('cairn master add')");
-                 const LogStatus status = log->status();
-                 if (status.removed)
-                   return Error(ErrorCode::kConflict,
-                                "this master was removed from its group, whose leader is at " + status.leader_address);
-                 if (status.leading || status.leader) return {};
-                 return Error(ErrorCode::kNotLeader, "this master knows of no leading master");
-               }));
+  http->handle("/health", health_page([this] { return health(); }));
+  http->handle_action("/ready", [this] { return answer_ready(); });
   return http->listen(*http_wanted);
+}
+
+Result<void> MasterServer::Impl::health() const {
+  if (!log) return Error(ErrorCode::kUnavailable, "waiting to be added to a group ('cairn master add')");
+  const LogStatus status = log->status();
+  if (status.removed)
+    return Error(ErrorCode::kConflict,
+                 "this master was removed from its group, whose leader is at " + status.leader_address);
+  if (status.leading || status.leader) return {};
+  return Error(ErrorCode::kNotLeader, "this master knows of no leading master");
+}
+
+// A follower cannot tell how far behind it is, so it asks the leader.
+Task<HttpResponse> MasterServer::Impl::answer_ready() {
+  Result<void> ready = health();
+  if (ready && !log->leading()) {
+    const LogStatus status = log->status();
+    ready = co_await check_caught_up(world, status.leader_address, status.master, settings.program);
+  }
+  co_return health_page([&ready] { return ready; })({});
 }
 
 Task<Result<std::unique_ptr<MasterServer>>> MasterServer::start(World& world, MasterSettings settings) {
@@ -366,6 +421,7 @@ Task<Result<std::unique_ptr<MasterServer>>> MasterServer::start(World& world, Ma
   }
   log_info("master.ready", "address={} cluster={} directory={}", to_string(master.address), master.cluster,
            quoted(master.settings.folder));
+  if (!master.settings.group.empty()) master.life.spawn(master.become_voter());
   co_return server;
 }
 

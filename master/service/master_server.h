@@ -22,6 +22,7 @@ struct MasterSettings {
   bool make_cluster = false;  // create a cluster if the directory is empty
   ClusterId cluster;          // of this master's certificate; zero without one: a new cluster gets a random id
   bool join = false;          // if the directory is empty, wait to be added to a group
+  std::vector<std::string> group;  // all masters: this one joins them, or creates the cluster; empty: it does neither
   Duration election_timeout = std::chrono::milliseconds(500);
   Duration heartbeat = std::chrono::milliseconds(50);
   uint32_t expected_servers = 0;

@@ -22,6 +22,7 @@
 #include "common/runtime/task_group.h"
 #include "common/tls/tls_settings.h"
 #include "master/service/master_server.h"
+#include "master/service/own_group.h"
 #include "master/service/prepare_folder.h"
 
 namespace cairn {
@@ -54,7 +55,10 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.text("master.listen", &s.master.listen, {}, "Address for clients and chunkservers: HOST:PORT, or unix:/PATH.");
   scheme.text("master.advertise", &s.master.advertise, {},
               "Address that other machines use, if it differs from master.listen.");
-  scheme.text("master.http", &s.master.http_listen, {}, "Address for /metrics and /health; empty: off.");
+  scheme.list("master.group", &s.master.group, {},
+              "Addresses of all masters, in the same order on each. With an empty directory, this master joins them; "
+              "the first one creates the cluster if all are empty.");
+  scheme.text("master.http", &s.master.http_listen, {}, "Address for /metrics, /health and /ready; empty: off.");
   scheme.duration("master.poll", &s.poll, {.max = std::chrono::milliseconds(10)},
                   "How long the event loop polls for more work before it sleeps.");
   scheme.section("consensus", "Replication of the log between several masters (Raft).");
@@ -225,6 +229,11 @@ int run_master_program(int argc, char** argv) {
   settings.master.leases_max = part_of_memory(16, settings.master.leases_max * kLeaseBytes, UINT64_MAX) / kLeaseBytes;
   Result<void> loaded = scheme.load(config, assignments);
   if (loaded) loaded = check_data_place(settings.master.folder);
+  const MasterSettings& master = settings.master;
+  if (loaded && !master.group.empty())
+    loaded = check_group(master.group, master.advertise.empty() ? master.listen : master.advertise);
+  if (loaded && !master.group.empty() && (init || join))
+    loaded = Error(ErrorCode::kInvalid, "with master.group, start the master without --init and --join");
   if (!loaded) {
     std::fprintf(stderr, "cairn-master: %s\n", loaded.error().context.c_str());
     return 2;
