@@ -31,6 +31,7 @@ struct MountArguments {
   std::vector<std::string> option_lists;  // of -o
   std::string log_level = "info";
   std::string mount_namespace, take_over;
+  uint32_t stay_s = 0;
   bool sloppy = false;
   bool fake = false;
 };
@@ -107,6 +108,9 @@ int mount(const MountArguments& arguments) {
   make_absolute(options.tls_folders);
   options.arguments = repeated_options(arguments);
   if (!options.restart) options.hold.clear();
+  options.stay = std::chrono::seconds(arguments.stay_s);
+  if (arguments.stay_s > 0 && (options.hold.empty() || options.hold == "systemd"))
+    return complain("mount: --stay needs the socket of 'cairn hold', and a mount that can restart", kExitUsage);
   if (!arguments.take_over.empty()) {
     Result<Succession> succession = parse_succession(arguments.take_over);
     if (!succession) return complain("mount", succession.error(), kExitUsage);
@@ -167,10 +171,19 @@ void add_mount_commands(CLI::App& app, Action& action) {
       ->add_option("-N,--namespace", arguments->mount_namespace,
                    "Mount in this mount namespace: the id of a process in it, or its file")
       ->excludes(foreground);
+  CLI::Option* hold =
+      command
+          ->add_option("--hold", options.hold,
+                       "Keep the mount when this command ends: the socket of 'cairn hold', or 'systemd'")
+          ->needs(foreground);
   command
-      ->add_option("--hold", options.hold,
-                   "Keep the mount when this command ends: the socket of 'cairn hold', or 'systemd'")
-      ->needs(foreground);
+      ->add_option(
+          "--stay", arguments->stay_s,
+          "Wait this many seconds for 'cairn hold', at the start and after SIGTERM; keep running after a handover")
+      ->check(CLI::Range(1, 86'400))
+      ->needs(hold);
+  command->add_flag("--idle", options.is_idle)->needs(hold)->group("");        // for the watchdog
+  command->add_flag("--standby", options.is_standby)->needs(hold)->group("");  // for `cairn hold`
   command->add_flag("--mkdir", options.makes_mountpoint, "Create the mountpoint if it does not exist");
   CLI::Option* take_over = command->add_option("--take-over", arguments->take_over)->group("");  // for the watchdog
   command->add_flag("--only-check", options.only_check)->needs(take_over)->group("");

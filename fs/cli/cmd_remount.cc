@@ -51,11 +51,16 @@ int remount_all() {
 struct HoldArguments {
   std::string socket;
   uint32_t timeout_s = 600;
+  uint32_t stay_s = 0;
+  bool standby = false;
 };
 
 int hold(const HoldArguments& arguments) {
   start_logging("cairn-hold", LogLevel::kInfo, "");
-  Result<void> held = run_holder(arguments.socket, std::chrono::seconds(arguments.timeout_s));
+  Result<void> held = run_holder({.socket = arguments.socket,
+                                  .patience = std::chrono::seconds(arguments.timeout_s),
+                                  .standby = arguments.standby,
+                                  .stay = std::chrono::seconds(arguments.stay_s)});
   return held ? kExitOk : complain("hold", held.error());
 }
 
@@ -82,6 +87,11 @@ void add_remount_commands(CLI::App& app, Action& action) {
   command->add_option("--timeout", arguments->timeout_s, "End a mount after this many seconds without a process")
       ->check(CLI::Range(1, 86'400))
       ->capture_default_str();
+  command->add_flag("--standby", arguments->standby, "Serve a mount from here while no 'cairn mount' runs for it");
+  command
+      ->add_option("--stay", arguments->stay_s,
+                   "After SIGTERM, wait this many seconds until a 'cairn mount' serves each mount")
+      ->check(CLI::Range(1, 86'400));
   command->footer(
       "Example:\n"
       "  cairn hold /run/cairn-hold/socket\n"

@@ -19,6 +19,8 @@ cairn_library(mount
     restart/process_lock.cc
     restart/remounts.cc
     restart/socket_messages.cc
+    restart/standby.cc
     restart/succession.cc
     restart/successor.cc
+    restart/supervised_start.cc
   DEPS cairn::fuse cairn::client cairn::http cairn::tls cairn::runtime cairn::base)

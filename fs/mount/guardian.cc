@@ -78,6 +78,8 @@ class Guardian {
       if (heard_.unmounted) let_go();
       if ((exiting || heard_.handed_over) && !heard_.ended_cleanly && !cleared_) {
         if (leaving_ && has_keeper()) return leave();
+        // Repeated failures would give up the state, although a regular `cairn mount` may still succeed.
+        if (mount_.is_standby && !heard_.ready && is_replaceable() && has_keeper()) return 1;
         if (!status && !heard_.handed_over) status = reap_soon();
         replace_process(status);
         clear_away(status);
@@ -123,7 +125,10 @@ class Guardian {
       const int signal = static_cast<int>(info.ssi_signo);
       if (signal == SIGCHLD) continue;
       if (signal == SIGHUP && mount_.reopens_log) reopen_log();  // no effect if the log is standard error
-      if (signal != SIGHUP && mount_.keeper && mount_.keeper->outlasts_stop() && is_replaceable()) {
+      const bool may_leave = signal != SIGHUP && mount_.keeper && is_replaceable();
+      if (may_leave && mount_.stay > Duration::zero()) {
+        stop_by_ = stop_by_.value_or(boot_time_now() + mount_.stay);
+      } else if (may_leave && mount_.keeper->outlasts_stop()) {
         hand_to_keeper();
         deferred_signals_.push_back(signal);  // in case the keeper ends first
       } else if ((mount_.succession && !heard_.ready) || (remount_.program && is_replaceable())) {
@@ -169,12 +174,19 @@ class Guardian {
 
   void take_requests() {
     if (mount_.keeper && mount_.keeper->is_claimed()) hand_to_keeper();
+    if (stop_by_ && ready_since_) stop_if_possible();
     if (ready_since_ && boot_time_now() > *ready_since_ + kProbation) previous_program_ = {};
     std::optional<Remounts::Request> request = remounts_ ? remounts_->step() : std::nullopt;
     if (!request) return;
     remounts_.reset();
     remount_ = std::move(*request);
     ear_.ask_to_hand_over();
+  }
+
+  // With --stay, SIGTERM unmounts only if no keeper appears in time.
+  void stop_if_possible() {
+    if (mount_.keeper->outlasts_stop()) return hand_to_keeper();
+    if (!leaving_ && !asked_to_end_ && boot_time_now() >= *stop_by_) pass_on(SIGTERM);
   }
 
   void look_at_loop() {
@@ -203,6 +215,7 @@ class Guardian {
       pass_on(signal);
     if (!restarts()) return;
     if (mount_.keeper) mount_.keeper->keep(files(), !mount_.succession);
+    if (mount_.keeper) mount_.keeper->set_standby(mount_.standby_arguments);
     const std::string path = watchdog_socket(::getpid());
     Result<OwnedFile> listener = listen_for_messages(path);
     if (listener) remounts_.emplace(std::move(*listener), path, mount_.arguments, files());
@@ -274,6 +287,7 @@ class Guardian {
     remounts_.reset();
     for (int signal : std::exchange(deferred_signals_, {}))
       ::kill(::getpid(), signal);
+    if (stop_by_) ::kill(::getpid(), SIGTERM);
     for (int fd : next.descriptors())
       ::fcntl(fd, F_SETFD, 0);
     std::vector<std::string> arguments = mount_.arguments;
@@ -299,6 +313,13 @@ class Guardian {
   int leave() {
     if (heard_.handed_over) mount_.keeper->leave();
     log_info("mount.left", "mountpoint={}", quoted(mount_.mountpoint));
+    if (mount_.stay == Duration::zero() || stop_by_) return 0;
+    // If it exited, its supervisor would restart it, and it would take the mount back.
+    std::vector<std::string> arguments = mount_.arguments;
+    arguments.emplace_back("--idle");
+    flush_log(kLogWait);
+    ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
+    ::execv("/proc/self/exe", argument_pointers(arguments).data());
     return 0;
   }
 
@@ -334,6 +355,7 @@ class Guardian {
   Remounts::Request remount_;  // under way
   OwnedFile previous_program_;
   std::vector<int> deferred_signals_;
+  std::optional<TimePoint> stop_by_;  // with --stay, after SIGTERM
   bool asked_to_end_ = false;
   bool leaving_ = false;  // the mount stays with the keeper
   bool hung_ = false;

@@ -35,6 +35,9 @@ struct GuardedMount {
   std::vector<std::string> arguments;    // of `cairn mount`, with the program's name
   std::optional<Succession> succession;  // the mount exists already
   MountKeeper* keeper = nullptr;
+  std::vector<std::string> standby_arguments = {};  // see MountKeeper::set_standby()
+  bool is_standby = false;
+  Duration stay{};  // as in MountOptions
 };
 
 // Forks, and runs `child` in the new process, which exits with the result. Returns the exit status for the watchdog:

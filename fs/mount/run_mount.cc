@@ -23,6 +23,7 @@
 #include "fs/mount/mount_registry.h"
 #include "fs/mount/restart/kept_credentials.h"
 #include "fs/mount/restart/successor.h"
+#include "fs/mount/restart/supervised_start.h"
 #include "fs/mount/user_mount.h"
 
 namespace cairn {
@@ -194,9 +195,16 @@ GuardedMount guarded(MountOptions& options, MountKeeper* keeper) {
   const int inherited = options.succession ? options.succession->credentials : -1;
   options.kept_credentials = mount.credentials = inherited >= 0 ? inherited : create_kept_credentials();
   mount.keeper = keeper;
+  mount.is_standby = options.is_standby;
   mount.reopens_log = !logs_to_mount(options);
   mount.arguments.insert(mount.arguments.end(), options.arguments.begin(), options.arguments.end());
+  mount.standby_arguments.assign(mount.arguments.begin() + 2, mount.arguments.end());
   if (!options.log_file.empty()) mount.arguments.push_back("--log-file=" + options.log_file);
+  if (keeper && options.stay > Duration::zero()) {
+    mount.stay = options.stay;
+    mount.arguments.push_back(fmt::format("--stay={}", options.stay / std::chrono::seconds(1)));
+    if (options.makes_mountpoint) mount.arguments.emplace_back("--mkdir");
+  }
   return mount;
 }
 
@@ -288,6 +296,26 @@ int run_in_place(MountOptions options, MountKeeper* keeper) {
   });
 }
 
+// Sets `succession` if the keeper has the mount. Otherwise prepares a new one.
+Result<void> find_or_prepare(MountOptions& options, MountKeeper* keeper) {
+  if (keeper) {
+    Result<std::optional<Succession>> held = take_held_mount(options, *keeper);
+    if (!held) return held.error();
+    options.succession = std::move(*held);
+    if (options.succession) return {};
+  }
+  if (options.is_standby) return Error(ErrorCode::kNotFound, options.mountpoint + ": the mount has ended");
+  const std::string held_as = options.mountpoint;
+  if (Result<void> prepared = prepare(options); !prepared) return prepared;
+  // Resolving it would access the mount while no process serves it.
+  if (keeper && held_as != options.mountpoint) {
+    const std::string real = std::exchange(options.mountpoint, held_as);
+    return Error(ErrorCode::kInvalid, "with --hold, use " + real + " instead of a symlink to it");
+  }
+  warn_of_request_timeout();
+  return {};
+}
+
 }  // namespace
 
 int run_mount(MountOptions options) {
@@ -297,8 +325,9 @@ int run_mount(MountOptions options) {
     return able ? 0 : complain(able.error().context);
   }
   std::unique_ptr<MountKeeper> keeper;
+  // The kernel has named the process after the descriptor or link that was executed.
+  if (options.succession || options.is_idle || options.is_standby) ::prctl(PR_SET_NAME, "cairn");
   if (options.succession) {
-    ::prctl(PR_SET_NAME, "cairn");  // instead of the number of the descriptor that was executed
     for (int fd : options.succession->descriptors())
       ::fcntl(fd, F_SETFD, FD_CLOEXEC);
     if (!options.hold.empty()) keeper = MountKeeper::make(options.hold, options.mountpoint, options.succession->keeper);
@@ -307,18 +336,16 @@ int run_mount(MountOptions options) {
   if (!options.hold.empty()) {
     options.mountpoint = absolute_mountpoint(options.mountpoint);
     keeper = MountKeeper::make(options.hold, options.mountpoint, -1);
-    Result<std::optional<Succession>> held = take_held_mount(options, *keeper);
-    if (!held) return complain(held.error().context);
-    options.succession = std::move(*held);
-    if (options.succession) return run_in_place(std::move(options), keeper.get());
+    if (options.is_idle && !wait_until_needed(*keeper)) return 0;
   }
-  const std::string held_as = options.mountpoint;
-  Result<void> prepared = prepare(options);
-  if (!prepared) return complain(prepared.error().context);
-  // Resolving it would access the mount while no process serves it.
-  if (keeper && held_as != options.mountpoint)
-    return complain("with --hold, use " + options.mountpoint + " instead of a symlink to it");
-  warn_of_request_timeout();
+  const TimePoint until = boot_time_now() + options.stay;
+  for (std::string reported;;) {
+    const Result<void> found = find_or_prepare(options, keeper.get());
+    if (found) break;
+    if (std::exchange(reported, found.error().context) != found.error().context) complain(reported);
+    if (boot_time_now() >= until) return 1;
+    if (!pause_before_retry()) return 0;
+  }
   return options.foreground ? run_in_place(std::move(options), keeper.get()) : run_in_background(std::move(options));
 }
 

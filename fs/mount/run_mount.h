@@ -56,6 +56,9 @@ struct MountOptions {
   std::string source;
   std::vector<std::string> arguments;
   std::string hold;                      // the MountKeeper; empty: none
+  Duration stay{};                       // how long to wait for `cairn hold`, at the start and after SIGTERM
+  bool is_idle = false;                  // it has handed the mount over, and starts again when it is needed
+  bool is_standby = false;               // `cairn hold` has started it
   bool makes_mountpoint = false;         // if it does not exist
   std::optional<Succession> succession;  // the watchdog has executed this program
   int kept_credentials = -1;             // Succession::credentials; run_mount() sets it

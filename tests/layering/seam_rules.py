@@ -58,6 +58,7 @@ OFF_THE_LOOP = {
     "fs/mount/restart/holder.cc": "another process",
     "fs/mount/restart/remounts.cc": "in the watchdog, and for a command",
     "fs/mount/restart/socket_messages.cc": "only the watchdog and commands use paths",
+    "fs/mount/restart/supervised_start.cc": "before there is a mount",
     "fs/mount/restart/successor.cc": "before the loop exists",
 }
 

@@ -14,6 +14,7 @@ import signal
 import subprocess
 import threading
 import time
+import unittest.mock
 
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for
 from restarts import LONG_SESSIONS, Mount, cached_mount
@@ -415,14 +416,14 @@ def quotas_and_snapshots_stay_exact(cluster):
 class Node:
     """`cairn hold`, and the mounts that use it, like the pods of one machine."""
 
-    def __init__(self, cluster, *options, settings=LONG_SESSIONS):
+    def __init__(self, cluster, *options, settings=LONG_SESSIONS, mount_options=()):
         start(cluster, settings)
         self.cluster, self.path, self.processes = cluster, f"{cluster.folder}/mnt", []
         cluster.mounts.append(self.path)
         socket = f"{cluster.folder}/hold.sock"
-        self.holders = [self.prepare("hold", socket, *options) for _ in range(2)]
+        self.holders = [self.prepare("hold", socket, *options) for _ in range(3)]
         mount = ["mount", cluster.masters(), self.path, "--foreground", "--mkdir", "--hold", socket, "-o", cluster.with_disk_cache("mnt")]
-        self.pods = [self.prepare(*mount) for _ in range(4)]
+        self.pods = [self.prepare(*mount, *mount_options) for _ in range(4)]
         self.hold()
 
     def prepare(self, *words):
@@ -548,6 +549,75 @@ def a_holder_does_not_wait_forever(cluster):
         cluster.umount(node.path)
 
 
+def a_standby_serves_between_pods_that_stay(cluster):
+    stay = ("--stay", str(PATIENCE))
+    with Node(cluster, "--standby", *stay, mount_options=stay) as node:
+        other = cluster.mount("other")
+        pods = [node.pod()[0]]
+
+        def kill_pod():
+            pods[-1].kill()
+            wait_for("the standby", lambda: b"mount.ready" in get(node.holder_log))
+
+        def stop_hold_while_its_standby_serves():
+            node.holder.terminate()
+            pods.append(node.start("mount.ready", *node.pods.pop(0))[0])
+            assert node.holder.wait(PATIENCE) == 0
+
+        def stop_pod_before_the_next_hold():
+            pods[-1].terminate()
+            waiting, log = node.start("cairn hold", *node.pods.pop(0))
+            node.hold()
+            assert pods[-1].wait(PATIENCE) == 0
+            wait_for("the next pod", lambda: b"mount.ready" in get(log))
+            pods.append(waiting)
+
+        def hand_over_and_take_back():
+            newer, _ = node.pod()
+            wait_for("the old pod to idle", lambda: b"--idle" in get(f"/proc/{pods[-1].pid}/cmdline"))
+            newer.kill()
+            wait_for("the old pod to return", lambda: cluster.mount_pids(node.path)["guardian_pid"] == str(pods[-1].pid))
+
+        for count, way in enumerate((kill_pod, stop_hold_while_its_standby_serves, stop_pod_before_the_next_hold,
+                                     hand_over_and_take_back)):
+            keeps_what_is_open(f"{node.path}/{count}", f"{other}/{count}", way)
+        cluster.umount(node.path)
+        assert pods[-1].wait(PATIENCE) == 0
+
+
+def a_failing_standby_leaves_the_mount_to_the_next_pod(cluster):
+    with Node(cluster, "--standby") as node:
+        other, (pod, _) = cluster.mount("other"), node.pod()
+        node.holder.kill()
+        with unittest.mock.patch.dict(os.environ, CAIRN_TLS="on"):  # without a certificate
+            node.holders[0] = node.prepare("hold", f"{cluster.folder}/hold.sock", "--standby")
+        node.hold()
+        node.wait_until_held()
+
+        def fail_then_succeed():
+            pod.kill()
+            wait_for("two failed standbys", lambda: get(node.holder_log).count(b"standby=true") > 2)
+            assert b"mount.ready" not in get(node.holder_log)
+            node.pod()
+
+        keeps_what_is_open(f"{node.path}/d", f"{other}/d", fail_then_succeed)
+
+
+def the_last_of_pod_and_hold_unmounts(cluster):
+    with Node(cluster, "--standby", "--stay", "1", mount_options=("--stay", "1")) as node:
+        other = cluster.mount("other")
+        for name in ("hold first", "pod first"):
+            pod, _ = node.pod()
+            write(f"{node.path}/{name}")
+            for process in (node.holder, pod) if name == "hold first" else (pod, node.holder):
+                process.terminate()
+                assert process.wait(PATIENCE) == 0
+                if process is pod and name == "pod first":
+                    wait_for("the standby", lambda: b"mount.ready" in get(node.holder_log))
+            assert node.path.encode() + b" " not in get("/proc/self/mountinfo") and get(f"{other}/{name}") == b"data"
+            node.hold()
+
+
 if __name__ == "__main__":
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     main([open_files_stay, accepted_writes_stay_while_no_server_has_them, a_hanging_process_is_replaced,
@@ -556,4 +626,5 @@ if __name__ == "__main__":
           remounts_that_cannot_work_are_refused, a_full_cluster_loses_nothing_silently, quotas_and_snapshots_stay_exact,
           a_mount_fits_into_its_memory_limit_and_survives_a_neighbor_that_does_not,
           a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,
-          a_holder_does_not_wait_forever])
+          a_holder_does_not_wait_forever, a_standby_serves_between_pods_that_stay, a_failing_standby_leaves_the_mount_to_the_next_pod,
+          the_last_of_pod_and_hold_unmounts])

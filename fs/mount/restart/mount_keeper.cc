@@ -82,11 +82,12 @@ class HoldKeeper final : public MountKeeper {
     if (answer->verb == "none") return std::optional<Offer>();
     return std::optional(
         Offer{.files = MountFiles::take(std::move(answer->files), leading_number<uint32_t>(answer->rest)),
-              .served = answer->verb == "served"});
+              .served = answer->verb == "served",
+              .standby = answer->rest.ends_with(" standby")});
   }
 
-  Result<bool> claim() override {
-    Result<SocketMessage> answer = ask("claim " + mountpoint_, kClaimWait);
+  Result<bool> claim(bool as_standby) override {
+    Result<SocketMessage> answer = ask((as_standby ? "adopt " : "claim ") + mountpoint_, kClaimWait);
     if (answer.failed_with(ErrorCode::kTimeout))
       return Error(ErrorCode::kBusy, "the previous 'cairn mount' of " + mountpoint_ + " does not leave: kill it");
     if (!answer) return answer.error();
@@ -99,6 +100,12 @@ class HoldKeeper final : public MountKeeper {
     if (is_new) send_files();
   }
 
+  void set_standby(const std::vector<std::string>& arguments) override {
+    ready_ = "ready ";
+    for (const std::string& argument : arguments)
+      ready_ += argument + '\0';
+    send_message(connection_.fd(), ready_);
+  }
   void release(const MountFiles&) override {
     files_.reset();
     send_message(connection_.fd(), "release");
@@ -108,12 +115,16 @@ class HoldKeeper final : public MountKeeper {
   int connection() const override { return connection_.fd(); }
 
   bool is_claimed() override {
-    if (!connection_ && files_) {  // `cairn hold` may have been restarted
+    if (!connection_ && files_ && boot_time_now() >= reconnect_at_) {  // `cairn hold` may have been restarted
       connection_ = connect_for_messages(socket_).value_or(OwnedFile());
       send_files();
+      send_message(connection_.fd(), ready_);
     }
     std::optional<SocketMessage> message = connection_ ? receive_message(connection_.fd()) : std::nullopt;
-    if (message && message->verb.empty()) connection_ = {};
+    const bool stopping = message && message->verb == "stopping";
+    if (stopping) send_message(connection_.fd(), "bye");
+    if (stopping || (message && message->verb.empty())) connection_ = {};
+    if (stopping) reconnect_at_ = boot_time_now() + kReconnectPause;
     return message && message->verb == "yield";
   }
 
@@ -121,6 +132,7 @@ class HoldKeeper final : public MountKeeper {
 
  private:
   static constexpr Duration kLookWait = std::chrono::seconds(5);
+  static constexpr Duration kReconnectPause = std::chrono::milliseconds(900);  // it may be waiting for other mounts
   static constexpr Duration kClaimWait = std::chrono::seconds(30);
 
   Result<SocketMessage> ask(const std::string& text, Duration wait) {
@@ -140,6 +152,8 @@ class HoldKeeper final : public MountKeeper {
   const std::string mountpoint_;
   OwnedFile connection_;
   std::optional<MountFiles> files_;
+  std::string ready_;  // the message
+  TimePoint reconnect_at_{};
 };
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "fs/mount/restart/succession.h"
 
@@ -21,14 +22,18 @@ class MountKeeper {
   struct Offer {
     MountFiles files;     // belong to the caller
     bool served = false;  // another watchdog still has the mount
+    bool standby = false;  // that is the standby of `cairn hold`
   };
   // No value: it has no mount for this mountpoint.
   virtual Result<std::optional<Offer>> look() = 0;
-  // Waits until no other watchdog has the mount. Returns whether the previous one has handed it over.
-  virtual Result<bool> claim() { return false; }
+  // Waits until no other watchdog has the mount. Returns whether the previous one has handed it over. A
+  // standby does not wait, and displaces no watchdog.
+  virtual Result<bool> claim(bool /*as_standby*/) { return false; }
 
   // `is_new`: the keeper does not have them yet. They must stay open until release().
   virtual void keep(const MountFiles& files, bool is_new) = 0;
+  // The mount's process is ready. `arguments`: with which a standby can continue the mount.
+  virtual void set_standby(const std::vector<std::string>& /*arguments*/) {}
   // The mount has ended.
   virtual void release(const MountFiles& files) = 0;
 

@@ -48,6 +48,14 @@ bool previous_process_ends(int memory) {
   }
   return true;
 }
+// Returns whether the previous watchdog has handed the mount over.
+Result<bool> claim_mount(const MountOptions& options, MountKeeper& keeper, const MountKeeper::Offer& offer) {
+  if (Result<void> readable = StateMemory::check(offer.files.memory); !readable) return readable.error();
+  if (offer.served && !options.is_standby && !passes_check(options, offer.files.memory))
+    return Error(ErrorCode::kIo, options.mountpoint + " stays with its previous process");
+  return keeper.claim(options.is_standby);
+}
+
 }  // namespace
 
 Result<void> check_successor(const MountOptions& options, int memory) {
@@ -78,15 +86,14 @@ Result<std::optional<Succession>> take_held_mount(const MountOptions& options, M
     files.close();
     return std::optional<Succession>();
   }
-  Result<void> readable = StateMemory::check(files.memory);
-  if (!readable) return readable.error();
-  if (offer->served && !passes_check(options, files.memory))
-    return Error(ErrorCode::kIo, options.mountpoint + " stays with its previous process");
-  Result<bool> handed_over = keeper.claim();
-  if (!handed_over) return handed_over.error();
+  Result<bool> handed_over = claim_mount(options, keeper, *offer);
   const TimePoint since = boot_time_now();
-  if (!previous_process_ends(files.memory))
-    return Error(ErrorCode::kBusy, "the previous process of " + options.mountpoint + " still exists: kill it");
+  if (handed_over && !previous_process_ends(files.memory))
+    handed_over = Error(ErrorCode::kBusy, "the previous process of " + options.mountpoint + " still exists: kill it");
+  if (!handed_over) {
+    files.close();
+    return handed_over.error();
+  }
   return std::optional(
       Succession{.files = files,
                  .reason = *handed_over ? "handed over to a new 'cairn mount'" : "killed: its watchdog",
