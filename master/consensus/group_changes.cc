@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/check.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -29,11 +30,10 @@ Task<Result<void>> GroupChanges::wait_a_moment(TimePoint deadline) {
   co_return slept;
 }
 
+// `members` must come from the present group, with no change under way. An older list would undo another change, and
+// could differ from the group by two voters.
 Task<Result<void>> GroupChanges::change_to(std::vector<GroupMember> members, TimePoint deadline) {
-  while (steps_.is_changing()) {
-    Result<void> waited = co_await wait_a_moment(deadline);
-    if (!waited) co_return waited;
-  }
+  CHECK(!steps_.is_changing());
   Result<void> leads = check_leading();
   if (!leads) co_return leads;
   Result<std::string> payload = encode_group(members);
@@ -65,26 +65,25 @@ Task<Result<void>> GroupChanges::add_member(MasterId master, std::string address
     if (!leads) co_return leads;
     std::vector<GroupMember> group = steps_.members();
     auto found = std::ranges::find(group, master, &GroupMember::master);
-    if (found == group.end()) {
-      auto same = std::ranges::find(group, address, &GroupMember::address);
-      if (same != group.end())
-        co_return Error(ErrorCode::kExists, "master " + to_string(same->master) + " already has the address " +
-                                                address + ": remove it first");
+    auto same = std::ranges::find(group, address, &GroupMember::address);
+    if (found == group.end() && same != group.end())
+      co_return Error(ErrorCode::kExists, "master " + to_string(same->master) + " already has the address " + address +
+                                              ": remove it first");
+    if (steps_.is_changing()) {
+      // Wait below. A promotion, too, counts only when it is committed.
+    } else if (found == group.end()) {
       group.push_back({.master = master, .address = address, .role = GroupRole::kSpare});
       Result<void> added = co_await change_to(std::move(group), deadline);
       if (!added) co_return added;
       continue;
-    }
-    const int caught_up = steps_.catch_up_status(master);
-    if (found->role == GroupRole::kVoter) {
-      // The promotion counts when it is committed.
-      if (!steps_.is_changing()) co_return Result<void>();
-    } else if (caught_up == CAIRN_RAFT_CATCH_UP_FINISHED) {
+    } else if (found->role == GroupRole::kVoter) {
+      co_return Result<void>();
+    } else if (const int caught_up = steps_.catch_up_status(master); caught_up == CAIRN_RAFT_CATCH_UP_FINISHED) {
       found->role = GroupRole::kVoter;
       Result<void> promoted = co_await change_to(std::move(group), deadline);
       if (!promoted) co_return promoted;
       continue;
-    } else if (caught_up != CAIRN_RAFT_CATCH_UP_RUNNING && !steps_.is_changing()) {
+    } else if (caught_up != CAIRN_RAFT_CATCH_UP_RUNNING) {
       // Not started yet, or given up because the master was too slow (it may be fetching a checkpoint): start again.
       steps_.catch_up(master);
     }
@@ -94,24 +93,29 @@ Task<Result<void>> GroupChanges::add_member(MasterId master, std::string address
 }
 
 Task<Result<void>> GroupChanges::remove_member(MasterId master, TimePoint deadline) {
-  Result<void> leads = check_leading();
-  if (!leads) co_return leads;
-  std::vector<GroupMember> group = steps_.members();
-  auto found = std::ranges::find(group, master, &GroupMember::master);
-  if (found == group.end()) co_return Result<void>();
-  auto voters = std::ranges::count(group, GroupRole::kVoter, &GroupMember::role);
-  if (found->role == GroupRole::kVoter && voters == 1)
-    co_return Error(ErrorCode::kInvalid,
-                    "master " + to_string(master) + " is the group's last voter: add another master first");
-  if (master == steps_.self()) {
-    Result<void> handed = co_await transfer_leadership(MasterId(), deadline);
-    if (!handed) co_return handed;
-    co_return steps_.not_leader();
+  for (;;) {
+    Result<void> leads = check_leading();
+    if (!leads) co_return leads;
+    std::vector<GroupMember> group = steps_.members();
+    auto found = std::ranges::find(group, master, &GroupMember::master);
+    if (found == group.end()) co_return Result<void>();
+    auto voters = std::ranges::count(group, GroupRole::kVoter, &GroupMember::role);
+    if (found->role == GroupRole::kVoter && voters == 1)
+      co_return Error(ErrorCode::kInvalid,
+                      "master " + to_string(master) + " is the group's last voter: add another master first");
+    if (master == steps_.self()) {
+      Result<void> handed = co_await transfer_leadership(MasterId(), deadline);
+      co_return handed ? steps_.not_leader() : handed;
+    }
+    if (!steps_.is_changing()) {
+      group.erase(found);
+      Result<void> removed = co_await change_to(std::move(group), deadline);
+      if (removed) others_.forget(master);
+      co_return removed;
+    }
+    Result<void> waited = co_await wait_a_moment(deadline);
+    if (!waited) co_return waited;
   }
-  group.erase(found);
-  Result<void> removed = co_await change_to(std::move(group), deadline);
-  if (removed) others_.forget(master);
-  co_return removed;
 }
 
 Task<Result<void>> GroupChanges::transfer_leadership(MasterId to, TimePoint deadline) {

@@ -81,6 +81,25 @@ TEST(GroupChange, AddressOfAnotherMemberIsRefused) {
   EXPECT_EQ(group.log(0)->members().size(), 2u);
 }
 
+TEST(GroupChange, MastersThatAreAddedTogetherAllStay) {
+  TestGroup group(6);
+  ASSERT_TRUE(group.make(1));
+  const std::vector<size_t> added{group.prepare(), group.prepare(), group.prepare()};
+  for (size_t master : added)
+    group.start(master);
+  std::vector<TestGroup::Answer> answers;
+  for (size_t master : added)
+    answers.push_back(group.begin_add(0, master));
+  size_t members = 0;
+  ASSERT_TRUE(group.wait([&] {
+    EXPECT_GE(group.log(0)->members().size(), members);
+    members = group.log(0)->members().size();
+    return std::ranges::all_of(answers, [](const TestGroup::Answer& answer) { return answer->has_value(); });
+  }));
+  for (size_t master : added)
+    EXPECT_TRUE(group.is_voter(0, master));
+}
+
 // The leader already counts the vote of the new voter. But this one does not know that it has a vote, and still
 // believes in the crashed leader (design.md 3.5, M3 and M4).
 TEST(GroupChange, PromotionThatOnlyTheLeaderKnowsGoesOnAfterItsCrash) {
