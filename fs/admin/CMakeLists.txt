@@ -50,8 +50,10 @@ cairn_library(admin
     trees/carried_settings.cc
     trees/claims.cc
     trees/clones.cc
+    trees/directory_walk.cc
     trees/mounted_directory.cc
     trees/owners.cc
+    trees/purge.cc
     trees/quotas.cc
     trees/snapshot_restore.cc
     trees/snapshots.cc

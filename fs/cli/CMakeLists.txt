@@ -21,6 +21,7 @@ cairn_executable(cairn
     cmd_metadata.cc
     cmd_mount.cc
     cmd_ok_to_stop.cc
+    cmd_purge.cc
     cmd_quota.cc
     cmd_remount.cc
     cmd_server.cc

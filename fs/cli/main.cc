@@ -33,6 +33,7 @@ int main(int argc, char** argv) {
   cairn::add_clone_command(app, action);
   cairn::add_warm_command(app, action);
   cairn::add_trash_commands(app, action);
+  cairn::add_purge_command(app, action);
   cairn::add_snapshot_commands(app, action);
   cairn::add_quota_commands(app, action);
   cairn::add_claim_commands(app, action);

@@ -1,0 +1,84 @@
+#include "fs/admin/trees/purge.h"
+
+#include <cerrno>
+#include <fcntl.h>
+#include <filesystem>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <utility>
+
+#include "fs/admin/trees/claims.h"
+#include "fs/admin/trees/directory_walk.h"
+#include "fs/admin/trees/mounted_directory.h"
+#include "fs/admin/trees/trash.h"
+#include "fs/admin/trees/trash_selection.h"
+
+namespace cairn {
+namespace {
+
+Error keeps_snapshots(const std::string& path) {
+  return Error(ErrorCode::kBusy, path + " has snapshots: delete them first");
+}
+
+// Turns the trash off everywhere in the tree, and ends the claims below its top.
+Result<void> clear_obstacles(const MountedDirectory& top, const std::vector<Subtree>& subtrees) {
+  const Result<TreeInfoReply> settings = top.settings();
+  if (!settings) return settings.error();
+  Result<void> done = settings->trash_ms > 0 ? set_trash_time(top, 0) : Result<void>();
+  for (const Subtree& subtree : subtrees) {
+    if (!done) break;
+    const Result<MountedDirectory> directory = top.below(subtree.path);
+    done = directory ? change_claim(*directory, ClaimChange::kRelease, true) : directory.error();
+    if (done && subtree.settings.trash_ms.value_or(0) > 0) done = set_trash_time(*directory, 0);
+  }
+  return done;
+}
+
+Result<void> remove_entries(const MountedDirectory& top, const std::string& path) {
+  Result<TrashSelection> trash = select_trash({.directory = path}, top.progress());
+  const Result<TrashPurged> emptied = trash ? empty_trash(std::move(*trash)) : trash.error();
+  if (!emptied) return emptied.error();
+  ProgressLine progress(top.progress());
+  uint64_t removed = 0;
+  Result<void> done = walk_directory(top.descriptor(), [&](int directory, const std::string& name, bool is_directory) {
+    progress.update({.what = "removing entries", .done = ++removed});
+    const bool gone = ::unlinkat(directory, name.c_str(), is_directory ? AT_REMOVEDIR : 0) == 0 || errno == ENOENT;
+    return gone ? Result<void>() : errno_error(name);
+  });
+  return done ? top.sync() : done;
+}
+
+}  // namespace
+
+Result<void> purge_below(const std::string& path, const ShowProgress& progress) {
+  const Result<MountedDirectory> top = MountedDirectory::open(path, progress);
+  const Result<TreeInfoReply> below = top ? top->subtrees() : top.error();
+  if (!below) return below.error();
+  for (const Subtree& subtree : below->subtrees) {
+    if (subtree.snapshots > 0) return keeps_snapshots(path + '/' + subtree.path);
+  }
+  Result<void> done = change_claim(*top, ClaimChange::kTake, true);
+  if (!done) return done;
+  done = clear_obstacles(*top, below->subtrees);
+  if (done) done = remove_entries(*top, path);
+  Result<void> released = change_claim(*top, ClaimChange::kRelease);
+  if (done) return released;
+  return Error(done.code(), done.error().context + "; the tree's trash is now off, and its claims have ended");
+}
+
+Result<void> purge_tree(const std::string& path, const ShowProgress& progress) {
+  const std::filesystem::path plain = without_trailing_slashes(path);
+  struct statx found{};
+  if (::statx(AT_FDCWD, plain.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE, &found) != 0) return errno_error(path);
+  if (!S_ISDIR(found.stx_mode)) return Error(ErrorCode::kNotDirectory, path + " is not a directory");
+  if ((found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 || plain.filename() == "." || plain.filename() == "..")
+    return Error(ErrorCode::kInvalid, "a mountpoint, '.' and '..' cannot be purged: name a directory below them");
+  const Result<MountedDirectory> top = MountedDirectory::open(plain, progress);
+  const Result<TreeInfoReply> settings = top ? top->settings() : top.error();
+  if (!settings) return settings.error();
+  if (!settings->snapshots.empty()) return keeps_snapshots(path);
+  if (Result<void> emptied = purge_below(plain, progress); !emptied) return emptied;
+  return ::rmdir(plain.c_str()) == 0 ? Result<void>() : errno_error(path);
+}
+
+}  // namespace cairn
