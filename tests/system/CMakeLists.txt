@@ -55,6 +55,7 @@ cairn_system_test(faults_test faults_test.py)
 # Mostly waits: for elections, and for a log that is long enough to be truncated.
 cairn_system_test(group_test group_test.py)
 cairn_system_test(group_long_test group_test.py LABELS long ARGS a_master_with_a_full_disk_misses_many_changes)
+cairn_system_test(self_start_test self_start_test.py)
 cairn_system_test(group_cut_off_test group_cut_off_test.py)
 cairn_system_test(group_cut_off_long_test group_cut_off_test.py LABELS long ARGS --rounds 4)
 cairn_system_test(status_test status_test.py)
@@ -153,6 +154,7 @@ cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
 cairn_system_test(snapshot_programs_test snapshot_programs_test.py)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
   ARGS postgresql_starts_from_a_snapshot)
+cairn_system_test(claims_system_test claims_test.py)
 cairn_system_test(quota_system_test quota_test.py)
 cairn_system_test(trees_system_test trees_test.py READS docs)
 
