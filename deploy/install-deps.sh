@@ -5,7 +5,8 @@ set -euo pipefail
 
 usage() {
   cat <<'USAGE'
-usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [--databases] [--long] [--bench] [--list]
+usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [--databases] [--csi] [--kubernetes]
+                              [--long] [--bench] [--list]
 
   --build   compiler, build tools and libraries with their headers, for the programs alone
   --run     what the finished programs need at run time
@@ -13,6 +14,8 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
   --check   for contributors: GoogleTest, sanitizers, formatters and linters
   --test    tools that the system tests use (fio, rsync, sqlite3, podman, ...)
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
+  --csi     gRPC and protobuf, to build cairn-csi; --test has them too
+  --kubernetes  what `tests/run.sh --kubernetes` installs from Debian
   --long    what `tests/run.sh --long` needs beyond that: QEMU, for Debian's own kernel, and Samba
   --bench   Google Benchmark, and MooseFS for the comparison in bench/
   --list    print the chosen packages and stop
@@ -60,8 +63,13 @@ check_packages=(
 package_packages=(debhelper dpkg-dev cmake git python3)
 # Only the programs: the packages mariadb-server and redis-server also install services and start them.
 database_packages=(mariadb-server-core mariadb-client-core redis-tools python3 python3-pymysql python3-redis procps)
+csi_packages=(libgrpc++-dev libprotobuf-dev protobuf-compiler protobuf-compiler-grpc)
+csi_test_packages=("${csi_packages[@]}" python3-grpcio python3-protobuf)
+kubernetes_packages=(
+  "${csi_test_packages[@]}" runc containernetworking-plugins dnsmasq-base busybox-static iproute2 curl openssl strace
+)
 test_packages=(
-  "${database_packages[@]}" "${package_packages[@]}"
+  "${database_packages[@]}" "${package_packages[@]}" "${csi_test_packages[@]}"
   python3 git make curl ca-certificates xz-utils
   fio rsync sqlite3 "$postgresql" attr acl borgbackup restic
   iproute2 procps psmisc strace
@@ -240,6 +248,8 @@ main() {
       --check) packages+=("${check_packages[@]}") ;;
       --test) packages+=("${test_packages[@]}") ;;
       --databases) packages+=("${database_packages[@]}") ;;
+      --csi) packages+=("${csi_packages[@]}") ;;
+      --kubernetes) packages+=("${kubernetes_packages[@]}") ;;
       --long) packages+=("${long_packages[@]}") ;;
       --bench) packages+=("${bench_packages[@]}") ;;
       --list) list_only=true ;;

@@ -12,6 +12,7 @@ NAMED_IS_ENOUGH = {
     "bench/cluster/": "bench/cluster/CMakeLists.txt",
     "bench/micro/": "bench/micro/CMakeLists.txt",
     "bench/scale/": "bench/scale/CMakeLists.txt",
+    "fs/csi/": "fs/csi/CMakeLists.txt",
 }
 
 

@@ -63,6 +63,8 @@ MAY_INCLUDE = {
     # The command line talks to no server. `cairn mount` belongs to it.
     "fs/cli": ["common/base", "common/dump", PLAIN_TYPES, "common/runtime", "common/tls", "fs/admin", "fs/mount",
                "fs/dashboard/dashboard.h", "fs/fuse/kernel_mount.h"],
+    "fs/csi": ["common/base", "common/runtime", PLAIN_TYPES, "fs/admin", "fs/fuse/kernel_mount.h",
+               "fs/mount/mount_registry.h"],
     "fs": ["common/*", "fs/*"],
     "tests": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/*"],
     "bench": ["common/*", "master", "master/*", "chunkserver", "chunkserver/*", "fs", "fs/*", "tests/support",
@@ -113,6 +115,7 @@ LIBRARY_HOMES = {
     "boost/beast*": ["common/http"],
     "boost/asio*": ["common/runtime", "common/rpc", "common/http"],
     "fuse*": ["fs/fuse"],
+    "grpcpp/*": ["fs/csi"],
     "raft*": ["master/consensus"],
 }
 

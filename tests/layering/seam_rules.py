@@ -10,9 +10,9 @@ RUNTIME = ["common/runtime/*", "common/sim/*", "tests/unit/common/runtime/*"]
 # Tests of thread-safe code need threads. Logging uses one, so that no code waits for the log file.
 THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/unit/common/*", "bench/*"]
 RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
-# These commands only make blocking calls on a mount, like any other program. They have no event loop, and never run in
+# These programs only make blocking calls on a mount, like any other program. They have no event loop, and never run in
 # the simulator.
-ON_A_MOUNT = ["fs/cli/cmd_trash.cc", "fs/admin/files/warm.cc"] + [
+ON_A_MOUNT = ["fs/csi/*", "tests/kubernetes/*", "fs/cli/cmd_trash.cc", "fs/admin/files/warm.cc"] + [
     f"fs/admin/trees/{name}.cc" for name in ("mounted_directory", "quotas", "snapshot_diff", "snapshots", "trash_restore")]
 
 # Pattern in code without comments and literals -> reason, and the files that may use it.
@@ -22,7 +22,7 @@ RAW_SEAMS = [
     (r"\b(?:steady|system|high_resolution|utc|file)_clock\b",
      "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + ["bench/*", "common/base/log.cc"]),
     (r"\b(?:clock_gettime|gettimeofday|std\s*::\s*time|timerfd_create)\s*\(",
-     "a raw clock: use the Clock of common/runtime", RUNTIME + ["bench/*"]),
+     "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + ["bench/*"]),
     (r"\bstd\s*::\s*(?:jthread|thread|async)\b(?!\s*::\s*(?:id|hardware_concurrency))|\bpthread_create\b",
      "a raw thread: use the pools of common/runtime", THREADS + ON_A_MOUNT),
     (r"\b(?:random_device|getrandom|getentropy|RAND_bytes|arc4random)\b|\bs?rand\s*\(",

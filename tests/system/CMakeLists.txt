@@ -5,6 +5,11 @@ function(cairn_system_test NAME SCRIPT)
   cairn_script_test(NAME ${NAME} SCRIPT ${SCRIPT} ${ARGN} LABELS system NEEDS cairn cairn-master cairn-chunkserver)
 endfunction()
 
+# It exists only if gRPC is installed.
+if(TARGET cairn-csi)
+  set(csi_program cairn-csi)
+endif()
+
 # A test program, not installed: an in-memory file system with the real FUSE side.
 cairn_test_program(memory_mount SOURCES memory_mount.cc DEPS cairn::mount cairn::memory_file_system)
 
@@ -32,7 +37,7 @@ cairn_system_test(local_long_test local_test.py LABELS long ARGS a_hung_master_e
 cairn_system_test(upkeep_system_test upkeep_test.py NEEDS failing_disk)
 cairn_system_test(upkeep_long_test upkeep_test.py LABELS long ARGS for_long NEEDS failing_disk)
 cairn_system_test(transport_security_test tls_test.py)
-cairn_system_test(image_test image_test.py READS deploy)
+cairn_system_test(image_test image_test.py NEEDS ${csi_program} READS deploy)
 cairn_system_test(exports_system_test export_test.py)
 cairn_system_test(sanitizer_test sanitizer_test.py LABELS asan)
 cairn_system_test(fsck_test fsck_test.py NEEDS damage_dump)
@@ -172,3 +177,7 @@ cairn_system_test(top_test top_test.py)
 cairn_system_test(trace_test trace_test.py)
 cairn_system_test(doctor_test doctor_test.py NEEDS failing_disk wrong_clock)
 cairn_system_test(dashboard_test dashboard_test.py)
+
+# The driver for Kubernetes, through a gRPC client. Without gRPC, the test fails and names the packages.
+cairn_script_test(NAME csi_test SCRIPT csi_test.py LABELS system
+  NEEDS cairn cairn-master cairn-chunkserver ${csi_program} READS deploy/install-deps.sh)

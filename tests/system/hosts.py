@@ -115,6 +115,7 @@ def fresh_system(release="bookworm"):
 def package_inputs():
     """The size and time of each file from which the packages are made."""
     paths = [os.path.join(BUILD, name) for name in ("bin/cairn", "bin/cairn-master", "bin/cairn-chunkserver", "cmake_install.cmake")]
+    paths += glob.glob(os.path.join(BUILD, "bin", "cairn-csi"))
     paths += [os.path.join(SOURCE, name) for name in ("README.md", "CHANGELOG.md", "LICENSE")]
     for top in ("deploy", "docs"):
         paths += [os.path.join(folder, name) for folder, _, names in os.walk(os.path.join(SOURCE, top)) for name in names if not name.endswith(".pyc")]
@@ -132,7 +133,8 @@ def package_folder():
 
 def packages():
     """The paths of the three packages that users install."""
-    return [path for path in sorted(glob.glob(f"{package_folder()}/*.deb")) if "dbgsym" not in os.path.basename(path)]
+    names = ("cairn-chunkserver", "cairn-master", "cairn")
+    return [path for name in names for path in glob.glob(f"{package_folder()}/{name}_*.deb")]
 
 
 def installed_system(release="bookworm"):

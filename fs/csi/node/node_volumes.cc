@@ -1,0 +1,118 @@
+#include "fs/csi/node/node_volumes.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <sys/statvfs.h>
+
+#include "common/base/log.h"
+#include "fs/admin/trees/claims.h"
+#include "fs/csi/node/volume_group.h"
+
+namespace cairn::csi_driver {
+namespace {
+
+constexpr std::chrono::milliseconds kSyncWait(10'000), kProbeWait(1800);
+
+VolumeState probe_volume(const std::string& target, bool writes) {
+  struct statvfs space{};
+  if (::statvfs(target.c_str(), &space) != 0) {
+    if (errno == ENOTCONN)
+      return {.trouble = "the node has lost its Cairn mount: delete the pod, so that it gets a new one"};
+    if (errno == ESTALE || errno == ENOENT) return {.trouble = "the volume's directory was removed"};
+    return {.trouble = errno_error("the volume").context + ": see the log of the node's mount"};
+  }
+  const uint64_t block = space.f_frsize;
+  VolumeState state{.bytes = {space.f_blocks * block, (space.f_blocks - space.f_bfree) * block, space.f_bavail * block},
+                    .inodes = {space.f_files, space.f_files - space.f_ffree, space.f_favail}};
+  const Result<MountedDirectory> directory = MountedDirectory::open(target, nullptr);
+  const Result<TreeInfoReply> settings = directory ? directory->settings() : directory.error();
+  if (!settings) {
+    state.trouble = settings.error().context + ": see the log of the node's mount";
+  } else if (writes && settings->claim && !settings->claim->own) {
+    state.trouble = "the volume has moved to " + settings->claim->host + ", so this pod cannot write: delete it";
+  }
+  return state;
+}
+
+}  // namespace
+
+Result<void> NodeVolumes::prepare_writing(const std::string& volume, const MountedDirectory& content,
+                                          const VolumeUse& use) const {
+  if (use.writers != Writers::kAll) {
+    const Result<void> claimed = change_claim(content, ClaimChange::kTake);
+    if (claimed.failed_with(ErrorCode::kBusy)) {
+      return Error(ErrorCode::kBusy, "only one node may write to the volume, and " + claimed.error().context +
+                                         ": stop the pod there, or use ReadWriteMany");
+    }
+    if (!claimed) return claimed;
+  }
+  if (!use.group || is_static(volume)) return {};
+  const Result<MountedDirectory> directory = layout_.open_volume(volume);
+  return directory ? give_to_group(*directory, *use.group) : directory.error();
+}
+
+// The claim is taken here, and not when the volume is staged: a node that was cut off may have lost it since.
+Result<void> NodeVolumes::publish(const std::string& volume, const std::string& target, const VolumeUse& use) {
+  const Result<OperationLocks::Lock> lock = locks_.take({"volume " + volume, target});
+  const Result<MountedDirectory> content = lock ? layout_.open_content(volume) : lock.error();
+  if (!content) return content.error();
+  BindOptions options = use.options;
+  options.read_only = options.read_only || use.writers == Writers::kNone;
+
+  std::vector<KernelMount> others = binds_of(content->descriptor());
+  const std::optional<KernelMount> there = mount_at(target);
+  const bool published =
+      there && std::erase_if(others, [&](const KernelMount& bind) { return bind.id == there->id; }) > 0;
+  if (there && !published && is_dead_mount(target)) {
+    if (Result<void> removed = remove_bind(target); !removed) return removed;
+  } else if (there && (!published || there->read_only != options.read_only)) {
+    return Error(ErrorCode::kExists, target + " has another volume, or other options");
+  }
+  std::erase_if(others, [this](const KernelMount& bind) { return layout_.is_mountpoint(bind.mountpoint); });
+  if (use.writers == Writers::kOnePod && !others.empty())
+    return Error(ErrorCode::kBusy,
+                 "only one pod may use the volume, and it is published at " + others.front().mountpoint);
+
+  Result<void> done = options.read_only ? Result<void>() : prepare_writing(volume, *content, use);
+  return done && !published ? bind_directory(content->descriptor(), target, options) : done;
+}
+
+// The node may be switched off next, so the data should be durable.
+Result<void> NodeVolumes::unpublish(const std::string& target) {
+  const Result<OperationLocks::Lock> lock = locks_.take({target});
+  if (!lock) return lock.error();
+  if (const std::optional<KernelMount> bind = mount_at(target); bind && !bind->read_only) {
+    const auto sync = [target] {
+      const Result<MountedDirectory> directory = MountedDirectory::open(target, nullptr);
+      return directory ? directory->sync() : directory.error();
+    };
+    const Result<void> synced =
+        syncs_.run(target, kSyncWait, sync).value_or(Error(ErrorCode::kTimeout, "the mount keeps the data"));
+    if (!synced)
+      log_warning("csi.not_synced", "path={} error={}", cairn::quoted(target), cairn::quoted(synced.error().message()));
+  }
+  return remove_bind(target);
+}
+
+// An offered claim still excludes a node that has lost the volume earlier. Other mounts may need a static volume.
+Result<void> NodeVolumes::leave(const std::string& volume) {
+  const Result<OperationLocks::Lock> lock = locks_.take({"volume " + volume});
+  const Result<MountedDirectory> content = lock ? layout_.open_content(volume) : lock.error();
+  if (content.failed_with(ErrorCode::kNotFound) || content.failed_with(ErrorCode::kInvalid)) return {};
+  const Result<TreeInfoReply> settings = content ? content->settings() : content.error();
+  if (!settings) return settings.error();
+  if (!settings->claim || !settings->claim->own) return {};
+  const Result<void> done = change_claim(*content, is_static(volume) ? ClaimChange::kRelease : ClaimChange::kOffer);
+  return done.failed_with(ErrorCode::kBusy) ? Result<void>() : done;
+}
+
+Result<VolumeState> NodeVolumes::state_of(const std::string& target) {
+  const std::optional<KernelMount> bind = mount_at(target);
+  if (!bind) return Error(ErrorCode::kNotFound, "no volume is published at " + target);
+  const auto probe = [target, writes = !bind->read_only] { return probe_volume(target, writes); };
+  return probes_.run(target, kProbeWait, probe)
+      .value_or(VolumeState{.trouble = "the masters or the node's mount do not answer: see 'cairn status'"});
+}
+
+}  // namespace cairn::csi_driver

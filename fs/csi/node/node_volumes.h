@@ -1,0 +1,57 @@
+// NodeVolumes gives the pods of one node their volumes, as bind mounts of the node's Cairn mount. It has no state but
+// the kernel's list of mounts, and the claims at the masters.
+//
+// Any thread. Blocking. It must live until the process ends, like `layout`.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "fs/csi/layout.h"
+#include "fs/csi/node/bind_mount.h"
+#include "fs/csi/node/bounded_calls.h"
+#include "fs/csi/operation_locks.h"
+
+namespace cairn::csi_driver {
+
+// The pods that may write to a volume at the same time. Later values allow more.
+enum class Writers : uint8_t { kNone, kOnePod, kOneNode, kAll };
+
+struct VolumeUse {
+  Writers writers = Writers::kAll;
+  BindOptions options;
+  std::optional<uint32_t> group;  // the pod's fsGroup
+};
+
+struct VolumeState {
+  struct Amount {
+    uint64_t total = 0, used = 0, available = 0;
+  };
+  Amount bytes, inodes;
+  std::string trouble;  // with the remedy; empty: none
+};
+
+class NodeVolumes {
+ public:
+  explicit NodeVolumes(const Layout& layout) : layout_(layout) {}
+
+  // kBusy if another node or pod is the volume's only writer; kExists if `target` has another volume or other options.
+  Result<void> publish(const std::string& volume, const std::string& target, const VolumeUse& use);
+  // Succeeds within seconds even if no master answers. The mount then keeps the unwritten data.
+  Result<void> unpublish(const std::string& target);
+  // No pod of this node uses the volume any more. Another node may become its writer.
+  Result<void> leave(const std::string& volume);
+  // Answers within 2 s. kNotFound if nothing is published there.
+  Result<VolumeState> state_of(const std::string& target);
+
+ private:
+  Result<void> prepare_writing(const std::string& volume, const MountedDirectory& content, const VolumeUse& use) const;
+
+  const Layout& layout_;
+  OperationLocks locks_;
+  BoundedCalls<Result<void>> syncs_;
+  BoundedCalls<VolumeState> probes_;
+};
+
+}  // namespace cairn::csi_driver
