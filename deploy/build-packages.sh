@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Builds the Debian packages cairn, cairn-master and cairn-chunkserver. They run on Debian 12 and later, and on Ubuntu
-# 24.04 and later.
+# Builds the Debian packages cairn, cairn-master, cairn-chunkserver and, if it was built, cairn-csi. They run on Debian
+# 12 and later, and on Ubuntu 24.04 and later.
 set -euo pipefail
 
 usage() {
@@ -29,10 +29,10 @@ done
 
 "$root/deploy/install-deps.sh" --package >&2
 if [ -z "$build" ]; then
-  "$root/deploy/install-deps.sh" --build >&2
+  "$root/deploy/install-deps.sh" --build --csi >&2
   build=$root/build/release
   cmake -S "$root" --preset release >&2
-  cmake --build "$build" --target cairn cairn-master cairn-chunkserver >&2
+  cmake --build "$build" --target cairn cairn-master cairn-chunkserver cairn-csi >&2
 elif [ ! -x "$build/bin/cairn" ]; then
   echo "build-packages: $build has no programs: cmake --preset release && cmake --build --preset release" >&2
   exit 1
@@ -57,6 +57,6 @@ cairn ($version) unstable; urgency=medium
 CHANGELOG
 rm -f "$out"/cairn*.deb
 (cd "$staging" && CAIRN_SOURCE=$root CAIRN_BUILD=$build CAIRN_OUT=$out debian/rules binary >&2)
-for package in cairn cairn-master cairn-chunkserver; do
-  echo "$out/${package}_${version}_$(dpkg --print-architecture).deb"
+for package in cairn cairn-master cairn-chunkserver cairn-csi; do
+  [ ! -e "$build/bin/$package" ] || echo "$out/${package}_${version}_$(dpkg --print-architecture).deb"
 done

@@ -1,0 +1,6 @@
+apiVersion: v2
+name: cairn
+description: Volumes on the distributed filesystem Cairn, and optionally its servers
+version: 0.4.0
+appVersion: 0.4.0
+kubeVersion: ">=1.26.0-0"

@@ -1,0 +1,68 @@
+{{/* The labels of a part. Takes (list $ "PART"). */}}
+{{- define "cairn.labels" -}}
+app.kubernetes.io/name: cairn
+app.kubernetes.io/instance: {{ (first .).Release.Name }}
+app.kubernetes.io/component: {{ last . }}
+{{- end }}
+
+{{- define "cairn.image" -}}
+image: {{ required "set image to the Cairn image in your registry (docs/kubernetes.md)" .Values.image | quote }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+{{- end }}
+
+{{/* Where a part runs. Takes (list $ VALUES_OF_THE_PART). */}}
+{{- define "cairn.placement" -}}
+imagePullSecrets: {{ toJson (first .).Values.imagePullSecrets }}
+nodeSelector: {{ toJson (merge (dict "kubernetes.io/os" "linux") (last .).nodeSelector) }}
+enableServiceLinks: false
+{{- end }}
+
+{{/* The domain of the pods of a StatefulSet. Takes (list $ "ROLE"). */}}
+{{- define "cairn.domain" -}}
+{{- $ := first . }}
+{{- printf "%s-%s.%s.svc.%s" $.Release.Name (last .) $.Release.Namespace $.Values.clusterDomain }}
+{{- end }}
+
+{{- define "cairn.masters" -}}
+{{- if and .Values.servers.enabled .Values.cluster.masters }}
+{{- fail "set either cluster.masters or servers.enabled" }}
+{{- else if .Values.servers.enabled }}
+{{- $all := list }}
+{{- range until (int .Values.servers.masters.replicas) }}
+{{- $all = append $all (printf "%s-master-%d.%s:9400" $.Release.Name . (include "cairn.domain" (list $ "master"))) }}
+{{- end }}
+{{- join "," $all }}
+{{- else }}
+{{- required "set cluster.masters to the addresses of an existing cluster, or servers.enabled=true" .Values.cluster.masters | join "," }}
+{{- end }}
+{{- end }}
+
+{{/* The volume with a client's certificate. It is empty without TLS. */}}
+{{- define "cairn.clientCertificate" -}}
+name: tls
+{{- if .Values.servers.enabled }}
+secret: {secretName: {{ .Release.Name }}-client, defaultMode: 0440}
+{{- else if .Values.cluster.tls }}
+secret:
+  secretName: {{ required "set cluster.secret to the Secret with a client's certificate, or cluster.tls=false" .Values.cluster.secret }}
+  defaultMode: 0440
+{{- else }}
+emptyDir: {}
+{{- end }}
+{{- end }}
+
+{{/* For mounts, and for commands that an administrator runs in their containers. */}}
+{{- define "cairn.clientEnvironment" -}}
+- {name: CAIRN_MASTERS, value: {{ include "cairn.masters" . | quote }}}
+- {name: CAIRN_TLS, value: {{ ternary "on" "off" (or .Values.servers.enabled .Values.cluster.tls) | quote }}}
+- {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+{{- end }}
+
+{{- define "cairn.mountNetwork" -}}
+hostNetwork: {{ .Values.mount.hostNetwork }}
+dnsPolicy: {{ ternary "ClusterFirstWithHostNet" "ClusterFirst" .Values.mount.hostNetwork }}
+{{- end }}
+
+{{- define "cairn.hasSnapshots" -}}
+{{- if .Capabilities.APIVersions.Has "snapshot.storage.k8s.io/v1" }}yes{{ end }}
+{{- end }}

@@ -1,0 +1,72 @@
+{{- define "cairn.certificatesJob" -}}
+ttlSecondsAfterFinished: 86400
+template:
+  metadata:
+    labels: {{- include "cairn.labels" (list $ "certificates") | nindent 6 }}
+  spec:
+    {{- include "cairn.placement" (list $ .Values.controller) | nindent 4 }}
+    tolerations: {{ toJson .Values.controller.tolerations }}
+    serviceAccountName: {{ .Release.Name }}-certificates
+    restartPolicy: Never  # only a new pod sees an authority that the previous attempt has stored
+    securityContext: {runAsUser: 9400, runAsGroup: 9400, fsGroup: 9400}
+    containers:
+    - name: certificates
+      {{- include "cairn.image" $ | nindent 6 }}
+      command: [cairn-secrets, {{ .Release.Name }}, /authority]
+      securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+      volumeMounts: [{name: authority, mountPath: /authority, readOnly: true}, {name: tmp, mountPath: /tmp}]
+    volumes:
+    - {name: authority, secret: {secretName: {{ .Release.Name }}-authority, optional: true, defaultMode: 0440}}
+    - {name: tmp, emptyDir: {medium: Memory}}
+{{- end }}
+
+{{- if .Values.servers.enabled }}
+# The Secrets do not belong to the release, so they stay after `helm uninstall`, like the servers' disks.
+{{- $name := printf "%s-certificates" .Release.Name }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
+rules:
+- {apiGroups: [""], resources: [secrets], verbs: [create]}
+- apiGroups: [""]
+  resources: [secrets]
+  resourceNames:
+  {{- range list "master" "chunkserver" "client" "admin" }}
+  - {{ $.Release.Name }}-{{ . }}
+  {{- end }}
+  verbs: [get, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects: [{kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }}}]
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-{{ .Release.Revision }}-{{ .Values.image | sha256sum | trunc 6 }}  # a Job cannot be changed
+  labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
+spec: {{- include "cairn.certificatesJob" $ | nindent 2 }}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ "certificates") | nindent 4 }}
+spec:
+  schedule: "17 3 1 * *"  # each month; certificates are valid for two years
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec: {{- include "cairn.certificatesJob" $ | nindent 6 }}
+{{- end }}

@@ -1,0 +1,65 @@
+# The mount of each node, and the hold that keeps it while the mount's pod is replaced (docs/mount.md). The hold may
+# have to serve the mount, so both pods have the same rights and volumes.
+{{- $parent := printf "/var/lib/cairn-csi/%s" .Values.driver }}
+{{- $cache := .Values.mount.cacheDirectory }}
+{{- range $part := list "mount" "hold" }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ $.Release.Name }}-{{ $part }}
+  labels: {{- include "cairn.labels" (list $ $part) | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "cairn.labels" (list $ $part) | nindent 6 }}
+  {{- if eq $part "mount" }}
+  updateStrategy:  # the new pod takes the mount over before the old one stops
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0}
+  {{- end }}
+  template:
+    metadata:
+      labels: {{- include "cairn.labels" (list $ $part) | nindent 8 }}
+    spec:
+      {{- include "cairn.placement" (list $ $.Values.mount) | nindent 6 }}
+      {{- include "cairn.mountNetwork" $ | nindent 6 }}
+      tolerations: {{ toJson $.Values.mount.tolerations }}
+      priorityClassName: system-node-critical
+      automountServiceAccountToken: false
+      hostPID: true  # the kernel names callers by their process ids, also to later pods
+      terminationGracePeriodSeconds: {{ add $.Values.mount.staySeconds 300 }}
+      containers:
+      - name: {{ $part }}
+        {{- include "cairn.image" $ | nindent 8 }}
+        {{- if eq $part "mount" }}
+        command: [cairn, mount, $(CAIRN_MASTERS), {{ $parent }}/mnt, --foreground, --mkdir]
+        args:
+        - --hold=/run/cairn-hold/socket
+        - --stay={{ $.Values.mount.staySeconds }}
+        - -onoadmin,nosuid,nodev,host=$(NODE),mount_timeout=600{{ if $cache }},cache_dir=/var/cache/cairn{{ end }}
+        - {{ printf "-o,%s" $.Values.mount.options | quote }}
+        readinessProbe:
+          exec: {command: [sh, -c, "test -e /run/cairn/mounts/*.mount"]}
+          periodSeconds: 2
+          timeoutSeconds: 10
+        resources: {{ toJson $.Values.mount.resources }}
+        {{- else }}
+        command: [cairn, hold, /run/cairn-hold/socket, --standby, --stay={{ $.Values.mount.staySeconds }}]
+        resources: {requests: {cpu: 10m, memory: 32Mi}}
+        {{- end }}
+        env: {{- include "cairn.clientEnvironment" $ | nindent 8 }}
+        securityContext: {privileged: true, runAsUser: 0}
+        volumeMounts:
+        - {name: hold, mountPath: /run/cairn-hold}
+        - {name: parent, mountPath: {{ $parent }}, mountPropagation: Bidirectional}
+        - {name: tls, mountPath: /etc/cairn/tls, readOnly: true}
+        {{- if $cache }}
+        - {name: cache, mountPath: /var/cache/cairn}
+        {{- end }}
+      volumes:
+      - {name: hold, hostPath: {path: /run/cairn-csi/{{ $.Values.driver }}, type: DirectoryOrCreate}}
+      - {name: parent, hostPath: {path: {{ $parent }}, type: DirectoryOrCreate}}
+      - {{ include "cairn.clientCertificate" $ | indent 8 | trim }}
+      {{- if $cache }}
+      - {name: cache, hostPath: {path: {{ $cache | quote }}, type: DirectoryOrCreate}}
+      {{- end }}
+{{- end }}

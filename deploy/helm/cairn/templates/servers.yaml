@@ -1,0 +1,115 @@
+{{- if .Values.servers.enabled }}
+{{- range $role, $port := dict "master" 9400 "chunkserver" 9410 }}
+{{- $name := printf "%s-%s" $.Release.Name $role }}
+{{- $values := get $.Values.servers (printf "%ss" $role) }}
+---
+# Gives each server a name that outlasts its address. Servers must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ $role) | nindent 4 }}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {{- include "cairn.labels" (list $ $role) | nindent 4 }}
+  ports: [{name: cairn, port: {{ $port }}}, {name: metrics, port: {{ add1 $port }}}]
+---
+# A server is ready only when it has caught up, so the next one waits until then.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ $role) | nindent 4 }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {{- include "cairn.labels" (list $ $role) | nindent 6 }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{- include "cairn.labels" (list $ $role) | nindent 4 }}
+spec:
+  serviceName: {{ $name }}
+  replicas: {{ $values.replicas }}
+  podManagementPolicy: Parallel  # no master is ready until most of them run
+  selector:
+    matchLabels: {{- include "cairn.labels" (list $ $role) | nindent 6 }}
+  template:
+    metadata:
+      labels: {{- include "cairn.labels" (list $ $role) | nindent 8 }}
+    spec:
+      {{- include "cairn.placement" (list $ $values) | nindent 6 }}
+      tolerations: {{ toJson $values.tolerations }}
+      priorityClassName: system-cluster-critical
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 120
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {{- include "cairn.labels" (list $ $role) | nindent 16 }}
+      securityContext: {runAsUser: 9400, runAsGroup: 9400, fsGroup: 9400, fsGroupChangePolicy: OnRootMismatch}
+      containers:
+      - name: {{ $role }}
+        {{- include "cairn.image" $ | nindent 8 }}
+        {{- if eq $role "master" }}
+        command: [cairn-master]
+        args:
+        - --set=master.folder=/data/master
+        - --set=master.group={{ include "cairn.masters" $ }}
+        {{- else }}
+        command: [sh, -c, 'mkdir -p /data/chunks && exec cairn-chunkserver "$@"', sh]
+        args:
+        - --set=store.directories=/data/chunks
+        - --set=chunkserver.masters={{ include "cairn.masters" $ }}
+        - --set=chunkserver.domain=$(NODE)
+        {{- end }}
+        - --set={{ $role }}.listen=$(ANY):{{ $port }}
+        - --set={{ $role }}.http=$(ANY):{{ add1 $port }}
+        - --set={{ $role }}.advertise=$(POD).{{ include "cairn.domain" (list $ $role) }}:{{ $port }}
+        - --set=tls.mode=on
+        {{- range $key, $value := $values.settings }}
+        - {{ printf "--set=%s=%v" $key (kindIs "float64" $value | ternary (int64 $value) $value) | quote }}
+        {{- end }}
+        env:
+        - {name: ANY, value: {{ ternary "[::]" "0.0.0.0" $.Values.servers.ipv6 | quote }}}
+        - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+        - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+        {{- if eq $role "master" }}
+        # For an administrator's commands.
+        - {name: CAIRN_MASTERS, value: {{ include "cairn.masters" $ | quote }}}
+        - {name: CAIRN_TLS_DIR, value: /etc/cairn/admin}
+        - {name: TMPDIR, value: /data}
+        {{- end }}
+        ports: [{name: cairn, containerPort: {{ $port }}}, {name: metrics, containerPort: {{ add1 $port }}}]
+        readinessProbe:
+          httpGet: {path: /ready, port: metrics}
+          periodSeconds: 2
+          timeoutSeconds: 3
+        resources: {{ toJson $values.resources }}
+        securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+        volumeMounts:
+        - {name: data, mountPath: /data}
+        - {name: tls, mountPath: /etc/cairn/tls, readOnly: true}
+        {{- if eq $role "master" }}
+        - {name: admin, mountPath: /etc/cairn/admin, readOnly: true}
+        {{- end }}
+      volumes:
+      {{- if eq $role "master" }}
+      - {name: admin, secret: {secretName: {{ $.Release.Name }}-admin, defaultMode: 0440}}
+      {{- end }}
+      - {name: tls, secret: {secretName: {{ $name }}, defaultMode: 0440}}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec:
+      accessModes: [ReadWriteOnce]
+      {{- with $.Values.servers.storageClass }}
+      storageClassName: {{ . }}
+      {{- end }}
+      resources: {requests: {storage: {{ $values.size }}}}
+{{- end }}
+{{- end }}

@@ -1,0 +1,63 @@
+# See docs/kubernetes.md.
+
+image: ""  # required: the image of deploy/container/Containerfile, in a registry that the nodes can reach
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []  # such as [{name: my-registry}]
+
+driver: cairn.csi  # each installation in one Kubernetes cluster needs its own
+kubeletDirectory: /var/lib/kubelet
+clusterDomain: cluster.local
+
+# An existing Cairn cluster. Leave `masters` and `secret` empty with servers.enabled.
+cluster:
+  masters: ""     # HOST:PORT,HOST:PORT,...
+  secret: ""      # a Secret with ca.crt, client.crt and client.key
+  tls: true       # false: the cluster runs without certificates, and needs no Secret
+  directory: csi  # for new volumes, from the root of the cluster
+
+storageClass:
+  create: true
+  name: cairn  # also of the VolumeSnapshotClass, which is created if Kubernetes knows snapshots
+  default: false
+  reclaimPolicy: Delete
+  parameters: {}  # goal, maxFiles, trashTime
+
+# The mount on each node, which serves all its volumes.
+mount:
+  options: ""         # as in docs/mount.md, such as "cache=1GiB,write_buffer=1GiB"
+  cacheDirectory: ""  # a directory on each node, for a disk cache; set its size with the option cache_size
+  hostNetwork: false  # for a cluster that pods cannot reach, or whose exports name the nodes' networks
+  staySeconds: 60     # how long the mount and its hold wait for each other when they are stopped
+  nodeSelector: {}
+  tolerations: [{operator: Exists}]
+  # Set no memory limit: at the limit, the kernel also kills the watchdog.
+  resources: {requests: {cpu: 100m, memory: 512Mi}}
+
+controller:
+  nodeSelector: {}
+  tolerations: []
+  resources: {requests: {cpu: 50m, memory: 256Mi}}
+  provisionerImage: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+  resizerImage: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
+  snapshotterImage: registry.k8s.io/sig-storage/csi-snapshotter:v8.6.0
+
+# Run the masters and chunkservers in Kubernetes, too. Each server of a kind needs its own node.
+servers:
+  enabled: false
+  force: false      # true: upgrade even if a server is not ready, or if there will be fewer servers
+  ipv6: false       # true: pods have IPv6 addresses only
+  storageClass: ""  # of their disks, preferably local ones; empty: the default class
+  masters:
+    replicas: 3
+    size: 20Gi
+    settings: {}  # keys of master.toml, such as {"cluster.default_goal": 2}
+    nodeSelector: {}
+    tolerations: []
+    resources: {requests: {cpu: 250m, memory: 1Gi}}
+  chunkservers:
+    replicas: 3
+    size: 100Gi
+    settings: {}  # keys of chunkserver.toml
+    nodeSelector: {}
+    tolerations: []
+    resources: {requests: {cpu: 250m, memory: 1Gi}}
