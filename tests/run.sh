@@ -11,6 +11,7 @@ usage: tests/run.sh [options]
                       and tsan for the label threads
   -R REGEX            only tests whose name matches
   --long              the tests labelled 'long' too
+  --kubernetes [CHECK...]  instead, the checks with real kubelets (tests/kubernetes); the last option
   --no-install        do not look for missing packages
   --no-system         leave out the tests that mount (they need root and /dev/fuse)
   -h, --help
@@ -43,6 +44,7 @@ while [ $# -gt 0 ]; do
     --preset) preset=${2:?--preset needs a name}; shift ;;
     -R) name_filter=${2:?-R needs a regular expression}; shift ;;
     --long) long=true ;;
+    --kubernetes) exec tests/kubernetes/run.sh "${@:2}" ;;
     --no-install) install=false ;;
     --no-system) system=false ;;
     -h | --help) usage; exit 0 ;;
