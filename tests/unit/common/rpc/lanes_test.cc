@@ -47,6 +47,7 @@ class Lanes : public RpcTest {
 
   enum class End : uint8_t { kDrop, kStop, kServerDies };
   Task<void> ends_during_calls(End end) {
+    co_await echo(0, 1);  // a lane that is dropped while it connects refuses calls for a moment
     TaskGroup calls(world.executor(), world.clock());
     for (uint64_t lane = 0; lane < 16; ++lane)
       calls.spawn(hold(lane, end == End::kStop ? ErrorCode::kCancelled : ErrorCode::kUnavailable));
