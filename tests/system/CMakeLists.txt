@@ -52,6 +52,7 @@ add_library(faulty_process MODULE faulty_process.cc)
 set_target_properties(faulty_process PROPERTIES LIBRARY_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}/tests")
 target_link_libraries(faulty_process PRIVATE cairn_warnings)
 cairn_system_test(restart_test restart_test.py NEEDS faulty_process)
+cairn_system_test(hold_test hold_test.py)
 cairn_system_test(restart_programs_test restart_programs_test.py READS deploy/examples)
 cairn_system_test(restart_programs_long_test restart_programs_test.py LABELS long
   ARGS --seconds 120 READS deploy/examples)

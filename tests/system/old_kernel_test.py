@@ -1,4 +1,4 @@
-"""Runs coherence_test and a part of restart_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
+"""Runs coherence_test and parts of restart_test and hold_test on Debian 12's own kernel (6.1) in a virtual machine: QEMU with the
 kernel from its package, and this machine's files, read-only, below a layer in memory. Needs `deploy/install-deps.sh
 --long`. It is slow, because the processor is emulated. CAIRN_KVM=1 uses hardware virtualization, which does not work
 inside every virtual machine.
@@ -24,7 +24,8 @@ LONGEST = 5400  # seconds until the virtual machine counts as hanging
 COMMANDS = [
     ["python3", f"{SYSTEM}/coherence_test.py"],
     ["python3", f"{SYSTEM}/restart_test.py", "open_files_stay", "accepted_writes_stay_while_no_server_has_them",
-     "a_hanging_process_is_replaced", "a_request_that_crashes_two_processes_is_dropped", "a_held_mount_survives_its_pods"],
+     "a_hanging_process_is_replaced", "a_request_that_crashes_two_processes_is_dropped"],
+    ["python3", f"{SYSTEM}/hold_test.py", "a_held_mount_survives_its_pods"],
 ]
 INIT = """#!/bin/busybox sh
 export PATH=/bin

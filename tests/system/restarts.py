@@ -1,4 +1,4 @@
-"""Replaces the process of a mount, for restart_test and restart_programs_test.
+"""Replaces the process of a mount, for restart_test, hold_test and restart_programs_test.
 
 Starting a command closes the inherited files, which waits for their mount. So nothing here starts one during a pause.
 """

@@ -1,0 +1,223 @@
+"""`cairn hold` keeps a mount while its container is replaced."""
+
+import errno
+import os
+import signal
+import subprocess
+import unittest.mock
+
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from restart_test import error_of, get, keeps_what_is_open, start
+from restarts import LONG_SESSIONS, Mount
+from tree_tools import write
+
+
+class Node:
+    """`cairn hold`, and the mounts that use it, like the pods of one machine."""
+
+    def __init__(self, cluster, *options, settings=LONG_SESSIONS, mount_options=()):
+        start(cluster, settings)
+        self.cluster, self.path, self.processes = cluster, f"{cluster.folder}/mnt", []
+        cluster.mounts.append(self.path)
+        socket = f"{cluster.folder}/hold.sock"
+        self.holders = [self.prepare("hold", socket, *options) for _ in range(3)]
+        mount = ["mount", cluster.masters(), self.path, "--foreground", "--mkdir", "--hold", socket, "-o", cluster.with_disk_cache("mnt")]
+        self.pods = [self.prepare(*mount, *mount_options) for _ in range(4)]
+        self.hold()
+
+    def prepare(self, *words):
+        """The command waits for start(), and inherits no file of the mount (see restarts.py)."""
+        log = f"{os.environ['CAIRN_RUN_DIR']}/{words[0]}{len(self.processes)}.log"
+        with open(log, "w") as out:
+            self.processes.append(subprocess.Popen(["sh", "-c", 'read go && exec "$@"', "sh", CAIRN, *words], stdin=subprocess.PIPE, stdout=out, stderr=out))
+        return self.processes[-1], log
+
+    @staticmethod
+    def start(event, process, log):
+        os.write(process.stdin.fileno(), b"\n")
+        wait_for(event, lambda: event.encode() in get(log))
+        return process, log
+
+    def hold(self):
+        self.holder, self.holder_log = self.start("hold.ready", *self.holders.pop(0))
+
+    def wait_until_held(self):
+        wait_for("the holder to have the mount", lambda: b"hold.keeping" in get(self.holder_log))
+
+    def pod(self):
+        process, log = self.start("mount.ready", *self.pods.pop(0))
+        self.wait_until_held()
+        return process, Mount(self.cluster, watchdog=process.pid, log=log)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+
+def a_held_mount_survives_its_pods(cluster):
+    with Node(cluster) as node:
+        other = cluster.mount("other")
+        pods = [node.pod()[0]]
+
+        def replace(number):
+            if number:
+                pods[-1].send_signal(number)
+                pods[-1].wait(PATIENCE)
+            pods.append(node.pod()[0])
+            assert pods[-2].wait(PATIENCE) == (-number if number == signal.SIGKILL else 0)
+
+        def with_new_holder():
+            node.holder.kill()
+            node.holder.wait()
+            node.hold()
+            node.wait_until_held()
+            replace(signal.SIGKILL)
+
+        for count, way in enumerate((lambda: replace(None), lambda: replace(signal.SIGTERM), with_new_holder)):
+            keeps_what_is_open(f"{node.path}/{count}", f"{other}/{count}", way)
+        cluster.umount(node.path)
+        assert pods[-1].wait(PATIENCE) == 0 and not os.path.ismount(node.path)
+
+
+def a_pod_that_comes_too_late_reports_the_losses(cluster):
+    with Node(cluster, settings={}) as node:
+        servers, _ = node.prepare("local", "up", "--dir", cluster.dir)
+        pod, mount = node.pod()
+        synced, unsynced = (os.open(f"{node.path}/{name}", os.O_RDWR | os.O_CREAT) for name in ("synced", "unsynced"))
+        inode = os.fstat(unsynced).st_ino
+        os.write(synced, b"safe")
+        run([CAIRN, "sync", node.path])
+        process = mount.process()
+        for i in (1, 2, 3):  # so that the mount cannot write the data back before it is stopped
+            cluster.kill(f"chunkserver-{i}")
+        os.write(unsynced, b"lost")
+        os.kill(process, signal.SIGSTOP)
+        pod.kill()
+        os.write(servers.stdin.fileno(), b"\n")
+        assert servers.wait(PATIENCE) == 0
+        master_log = os.path.join(cluster.dir, "log", "master.log")
+        wait_for("the end of the session", lambda: b"master.session_expired" in get(master_log))
+        _, mount = node.pod()
+        assert [error_of(os.fsync, fd) for fd in (unsynced, unsynced, synced)] == [errno.EIO, 0, 0]
+        assert [f"inode={inode} " in line for line in wait_for("the report", lambda: mount.events("client.writes_lost"))] == [True]
+        assert (os.pread(synced, 10, 0), os.pread(unsynced, 10, 0)) == (b"safe", b"")
+        for fd in (synced, unsynced):
+            os.close(fd)
+        cluster.umount(node.path)
+
+
+def signals_during_a_handover_lose_nothing(cluster):
+    """Stopped chunkservers keep the process from syncing, so it hands over with unwritten data."""
+    def stop_with_unwritten_data(mount, name, begin, meanwhile):
+        servers = cluster.stopped = {cluster.pid(f"chunkserver-{i}") for i in (1, 2, 3)}
+        fd = os.open(f"{mount.path}/{name}", os.O_WRONLY | os.O_CREAT)
+        for pid in servers:
+            os.kill(pid, signal.SIGSTOP)
+        os.write(fd, b"accepted")
+        begin()
+        wait_for("the handover", lambda: mount.events("mount.handing_over"))
+        meanwhile()
+        wait_for("the next process", mount.pauses)
+        for pid in servers:
+            os.kill(pid, signal.SIGCONT)
+        assert error_of(os.close, fd) in (0, errno.ENOTCONN, errno.ECONNABORTED)  # the mount waits only 3 s for open files
+        wait_for("a clean end", lambda: "clean=true" in "".join(mount.events("mount.ended")))
+        assert get(f"{other}/{name}") == b"accepted"
+
+    with Node(cluster) as node:
+        other, plain = cluster.mount("other"), Mount(cluster, "plain")
+        remount, _ = node.prepare("remount", plain.path)
+        stop_with_unwritten_data(plain, "remounted", lambda: os.write(remount.stdin.fileno(), b"\n"),
+                                 lambda: os.kill(plain.watchdog, signal.SIGTERM))
+        pod, held = node.pod()
+        stop_with_unwritten_data(held, "held", pod.terminate, node.holder.kill)
+        assert pod.wait(PATIENCE) == 0
+
+
+def a_holder_does_not_wait_forever(cluster):
+    with Node(cluster, "--timeout", "1") as node:
+        pod, _ = node.pod()
+        pod.kill()
+        wait_for("errors", lambda: error_of(os.statvfs, node.path) in (errno.ENOTCONN, errno.ECONNABORTED))
+        node.pod()
+        assert os.listdir(node.path) == []
+        cluster.umount(node.path)
+
+
+def a_standby_serves_between_pods_that_stay(cluster):
+    stay = ("--stay", str(PATIENCE))
+    with Node(cluster, "--standby", *stay, mount_options=stay) as node:
+        other = cluster.mount("other")
+        pods = [node.pod()[0]]
+
+        def kill_pod():
+            pods[-1].kill()
+            wait_for("the standby", lambda: b"mount.ready" in get(node.holder_log))
+
+        def stop_hold_while_its_standby_serves():
+            node.holder.terminate()
+            pods.append(node.start("mount.ready", *node.pods.pop(0))[0])
+            assert node.holder.wait(PATIENCE) == 0
+
+        def stop_pod_before_the_next_hold():
+            pods[-1].terminate()
+            waiting, log = node.start("cairn hold", *node.pods.pop(0))
+            node.hold()
+            assert pods[-1].wait(PATIENCE) == 0
+            wait_for("the next pod", lambda: b"mount.ready" in get(log))
+            pods.append(waiting)
+
+        def hand_over_and_take_back():
+            newer, _ = node.pod()
+            wait_for("the old pod to idle", lambda: b"--idle" in get(f"/proc/{pods[-1].pid}/cmdline"))
+            newer.kill()
+            wait_for("the old pod to return", lambda: cluster.mount_pids(node.path)["guardian_pid"] == str(pods[-1].pid))
+
+        for count, way in enumerate((kill_pod, stop_hold_while_its_standby_serves, stop_pod_before_the_next_hold,
+                                     hand_over_and_take_back)):
+            keeps_what_is_open(f"{node.path}/{count}", f"{other}/{count}", way)
+        cluster.umount(node.path)
+        assert pods[-1].wait(PATIENCE) == 0
+
+
+def a_failing_standby_leaves_the_mount_to_the_next_pod(cluster):
+    with Node(cluster, "--standby") as node:
+        other, (pod, _) = cluster.mount("other"), node.pod()
+        node.holder.kill()
+        with unittest.mock.patch.dict(os.environ, CAIRN_TLS="on"):  # without a certificate
+            node.holders[0] = node.prepare("hold", f"{cluster.folder}/hold.sock", "--standby")
+        node.hold()
+        node.wait_until_held()
+
+        def fail_then_succeed():
+            pod.kill()
+            wait_for("two failed standbys", lambda: get(node.holder_log).count(b"standby=true") > 2)
+            assert b"mount.ready" not in get(node.holder_log)
+            node.pod()
+
+        keeps_what_is_open(f"{node.path}/d", f"{other}/d", fail_then_succeed)
+
+
+def the_last_of_pod_and_hold_unmounts(cluster):
+    with Node(cluster, "--standby", "--stay", "1", mount_options=("--stay", "1")) as node:
+        other = cluster.mount("other")
+        for name in ("hold first", "pod first"):
+            pod, _ = node.pod()
+            write(f"{node.path}/{name}")
+            for process in (node.holder, pod) if name == "hold first" else (pod, node.holder):
+                process.terminate()
+                assert process.wait(PATIENCE) == 0
+                if process is pod and name == "pod first":
+                    wait_for("the standby", lambda: b"mount.ready" in get(node.holder_log))
+            assert node.path.encode() + b" " not in get("/proc/self/mountinfo") and get(f"{other}/{name}") == b"data"
+            node.hold()
+
+
+if __name__ == "__main__":
+    main([a_held_mount_survives_its_pods, a_pod_that_comes_too_late_reports_the_losses, signals_during_a_handover_lose_nothing,
+          a_holder_does_not_wait_forever, a_standby_serves_between_pods_that_stay, a_failing_standby_leaves_the_mount_to_the_next_pod,
+          the_last_of_pod_and_hold_unmounts])
