@@ -278,7 +278,8 @@ def servers_return_and_move(lab, cairn):
                             {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
                 raise AssertionError(f"a second {part} may be evicted")
         assert "is not ready" in cairn.refusal()
-        time.sleep(10)
+        reports = len(writer.lines())
+        until("writes without the node", lambda: len(writer.lines()) > reports + 10)
         kubectl("uncordon", "node3")
 
     def renew():
