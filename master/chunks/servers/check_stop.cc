@@ -13,6 +13,7 @@ constexpr size_t kNamedMax = 10;
 
 struct Servers {
   std::vector<ServerId> stopping;
+  std::vector<ServerId> up;       // records may still name a server that was removed
   std::vector<ServerId> missing;  // their copies do not count: they are down, or have not reported all chunks yet
   std::vector<ServerId> takers;   // new copies can go there when the others have stopped
 };
@@ -23,19 +24,20 @@ void name(std::vector<Id>& named, Id id) {
 }
 
 Servers servers_without(const ServerTable& table, std::vector<ServerId> stopping) {
-  Servers servers{.stopping = std::move(stopping), .missing = {}, .takers = {}};
+  Servers servers{.stopping = std::move(stopping), .up = {}, .missing = {}, .takers = {}};
   for (ServerId id : table.ids()) {
     if (!table.alive(id) || !table.find(id)->reported) {
       servers.missing.push_back(id);
-    } else if (!contains(servers.stopping, id) && table.takes(id, ChooseRequest{}.room_bytes)) {
-      servers.takers.push_back(id);
+      continue;
     }
+    servers.up.push_back(id);
+    if (!contains(servers.stopping, id) && table.takes(id, ChooseRequest{}.room_bytes)) servers.takers.push_back(id);
   }
   return servers;
 }
 
 void judge(const ChunkRecord& chunk, const Servers& servers, ServerId of, CheckStopReply& reply) {
-  auto is_up = [&](ServerId id) { return !contains(servers.missing, id); };
+  auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
   const auto first = std::ranges::find_if(chunk.replicas, [&](const ReplicaRecord& replica) {
     return replica.state == ReplicaState::kCurrent && is_up(replica.server) &&
            contains(servers.stopping, replica.server);

@@ -51,6 +51,14 @@ TEST_F(CheckStopTest, OneOfThreeCopiesMayGoAndNoneAfterIt) {
   EXPECT_EQ(check({file.servers[0]}).chunks, 0u) << "it is already down";
 }
 
+TEST_F(CheckStopTest, ACopyOnAServerThatWasJustRemovedDoesNotCount) {
+  const SimServers::File file = servers_.write("f");
+  servers_[file.servers[0]].kill();
+  servers_.run_for(20s);
+  ASSERT_TRUE(servers_.client.ask(RemoveServerRequest{.server = ServerId{file.servers[0]}}));
+  EXPECT_EQ(check({file.servers[1], file.servers[2]}).unreadable, 1U);
+}
+
 TEST_F(CheckStopTest, OnlyCopiesKeepTheirServerRunning) {
   const SimServers::File file = servers_.write("f", true, 1);
   EXPECT_EQ(check({file.servers[0]}).unreadable, 1u);
