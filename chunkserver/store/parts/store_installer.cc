@@ -194,12 +194,12 @@ Task<Result<ReplicaStatus>> StoreInstaller::finish_now(ChunkId id, uint64_t vers
     Result<std::string> record = co_await chunks_.raw_record(id);
     has_record = record.has_value();
   }
-  ChunkPtr old = chunks_.cached(id);
+  const ChunkPtr locked = chunks_.cached(id);  // outlives the permit, also if it is removed meanwhile
   Semaphore::Permit old_permit;
-  if (old) old_permit = co_await old->commit_mutex.lock();
+  if (locked) old_permit = co_await locked->commit_mutex.lock();
   Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
   if (chunk->removed || !chunk->install) co_return cancelled(id);
-  if (old && old->removed) old.reset();
+  const ChunkPtr old = locked && !locked->removed ? locked : nullptr;
   if (old && old->lowest_version > chunk->version) co_return old->check_version(chunk->version).error();
   fill_rest(chunk, length_bytes);
   uint64_t sequence = chunk->sequence;
