@@ -10,6 +10,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/check.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
@@ -134,7 +135,8 @@ Result<Capability> CapabilityVerifier::verify(std::string_view bytes, uint64_t l
                                               uint64_t version, CapabilityRights rights) {
   Result<Capability> capability = verify(bytes, log_time_ms);
   if (!capability) return capability;
-  if (capability->chunk != chunk) return refused("the capability is for chunk " + to_string(capability->chunk));
+  if (whole_of(capability->chunk) != whole_of(chunk))
+    return refused("the capability is for chunk " + to_string(capability->chunk));
   if (capability->version != version) {
     return refused("the capability is for version " + std::to_string(capability->version));
   }

@@ -60,7 +60,7 @@ class CapabilityVerifier {
 
   // kUnauthorized, with the reason: missing, malformed, signed with an unknown key, a wrong signature, or expired.
   Result<Capability> verify(std::string_view bytes, uint64_t log_time_ms);
-  // Also checks that the capability grants `rights` for this version of this chunk.
+  // Also checks that the capability grants `rights` for this version of this chunk. Parts count as their chunk.
   Result<Capability> verify(std::string_view bytes, uint64_t log_time_ms, ChunkId chunk, uint64_t version,
                             CapabilityRights rights);
 

@@ -5,16 +5,19 @@ using Cxx = import "/capnp/c++.capnp";
 using Types = import "/common/proto/types.capnp";
 using Meta = import "/common/proto/meta.capnp";
 using Sessions = import "/common/proto/sessions.capnp";
+using Cold = import "/common/proto/cold.capnp";
 using Control = import "/common/proto/control.capnp";
 using Types.as;
 using Types.defined;
 using Types.itemsMax;
 using Types.omitDefault;
+using Types.optional;
 $Cxx.namespace("cairn::wire");
 
 struct StatusRequest {
   sessionsAfter @0 :UInt64 $as("SessionId");  # return sessions with higher ids
   sessionsMax @1 :UInt32;         # at most; 0: from a command of 0.1.0, which expects all sessions in one answer
+  coldLabel @2 :Text $omitDefault;  # for which ColdStatus describes the placement of parts
 }
 
 struct ServerStatus {
@@ -93,6 +96,7 @@ struct StatusReply {
   fullInMs @17 :UInt64;           # until the chunkservers are full at the current growth; 0: not soon
   backupTrouble @18 :Text;        # why the chunkservers have no recent metadata backup; empty: none is known
   backupAgeMs @19 :UInt64;        # a rescue would lose the changes of this time, at least 1; 0: no backup is known
+  cold @20 :Cold.ColdStatus $optional;  # null: a master up to 0.3.0
 }
 
 struct InfoRequest {
@@ -118,6 +122,8 @@ struct ChunkInfo {
   replicas @5 :List(ReplicaInfo) $itemsMax("kMaxReplicaItems");
   places @6 :UInt32;              # number of references from files
   wideIndex @7 :UInt64;           # see types.capnp
+  code @8 :UInt8;                 # Code::number; `replicas` are then its parts, in order. 0: it is stored in copies
+  cold @9 :Text $omitDefault;     # "warm", "waiting", "coded", ...; empty: it has no cold goal
 }
 
 struct InfoReply {
@@ -125,6 +131,8 @@ struct InfoReply {
   chunks @1 :List(ChunkInfo);
   chunksTotal @2 :UInt64;         # in the whole file
   label @3 :Text $omitDefault;  # of the preferred chunkservers; empty: any
+  coldGoal @4 :UInt8 $as("Goal"); # as in SetGoalOp
+  coldLabel @5 :Text $omitDefault;
 }
 
 struct RemoveServerRequest {

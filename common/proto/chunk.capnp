@@ -106,6 +106,7 @@ struct ChunkReadRequest {
   offset @3 :UInt32;              # in the chunk, in bytes
   length @4 :UInt32;              # bytes
   sequence @5 :UInt64;            # the reader's own last write; kMissingWrites if a restart lost it; 0: no check
+  verify @6 :Bool;                # the reader got wrong checksums: check the disk, and report damage to the masters
 }
 
 struct ChunkReadReply {
@@ -266,6 +267,7 @@ struct ListChunksRequest {
   cluster @0 :UInt64 $as("ClusterId");  # 0: any; the answer contains it
   after @1 :UInt64 $as("ChunkId");  # return chunks with higher ids
   header @2 :OrderHeader;         # of the asking leader; term 0: from `cairn rescue`, refused while a master is running
+  countMax @3 :UInt32;            # 0: a whole page, which chunkservers up to 0.3.0 always return
 }
 
 struct ListChunksReply {

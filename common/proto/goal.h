@@ -12,6 +12,7 @@ inline constexpr size_t kLabelsMax = 15;
 
 // A number of copies, and a label that their chunkservers should have. Records and messages store both in one byte
 // (docs/internals/formats.md, "Goal"). Every byte is decoded unchanged, so check is_valid() before accepting a goal.
+// A cold goal may have the number of a code instead of the copies (common/coding/code.h).
 class Goal {
  public:
   // No goal. In a request, this means "the default" or "unchanged".

@@ -178,6 +178,10 @@ struct SetGoalOp {
   goal @1 :UInt8 $as("Goal");     # 1 to kMaxGoal; 0: unchanged
   minCopies @2 :UInt8;            # 0: unchanged; never above the goal
   label @3 :Text $omitDefault;  # of preferred chunkservers; empty with a goal: any chunkserver
+  setsCold @4 :Bool;              # false: the cold goal stays as it is
+  coldGoal @5 :UInt8 $as("Goal"); # copies, or Code::number; 0: cold data is stored like other data
+  coldLabel @6 :Text $omitDefault;  # like `label`
+  coldNow @7 :Bool;               # the file's present chunks count as cold at once
 }
 
 struct ReleaseOrphansOp {
@@ -379,6 +383,7 @@ struct ChunkLocation {
   capability @6 :Data;            # signed by the master, for reading
   wideIndex @7 :UInt64;           # see types.capnp
   lineage @8 :UInt64;             # changes with each recovery of the metadata; 0: the chunk's data must not be cached
+  parts @9 :Types.ChunkParts $optional;  # of a coded chunk, which has no `replicas`; null: it is stored in copies
 }
 
 struct LookupRequest {

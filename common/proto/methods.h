@@ -67,6 +67,8 @@ CAIRN_METHOD(104, "chunk_write_many", ChunkWriteManyRequest, ChunkWriteReply, kA
 CAIRN_METHOD(105, "write_files", WriteFilesRequest, WriteFilesReply, kAnybody)
 CAIRN_METHOD(106, "chunk_relatives", ChunkRelativesRequest, ChunkRelativesReply, kAnybody)
 CAIRN_METHOD(107, "shared_blocks", SharedBlocksRequest, SharedBlocksReply, kAnybody)
+CAIRN_METHOD(108, "coded_read", CodedReadRequest, ChunkReadReply, kAnybody)
+CAIRN_METHOD(109, "coded_map", CodedMapRequest, ChunkMapReply, kAnybody)
 // master to chunkserver
 CAIRN_METHOD(150, "raise_version", RaiseVersionRequest, RaiseVersionReply, kMasters)
 CAIRN_METHOD(151, "copy_chunk", CopyChunkRequest, RaiseVersionReply, kMasters)
@@ -75,6 +77,9 @@ CAIRN_METHOD(153, "delete_chunks", DeleteChunksRequest, EmptyReply, kMasters)
 CAIRN_METHOD(154, "clone_chunk", CloneChunkRequest, RaiseVersionReply, kMasters)
 CAIRN_METHOD(155, "stat_chunks", StatChunksRequest, StatChunksReply, kMasters)
 CAIRN_METHOD(156, "set_disk", SetDiskRequest, EmptyReply, kMasters)
+CAIRN_METHOD(157, "build_chunk", BuildChunkRequest, RaiseVersionReply, kMasters)
+CAIRN_METHOD(158, "check_parts", CheckPartsRequest, EmptyReply, kMasters)
+CAIRN_METHOD(159, "measure_chunk", MeasureChunkRequest, MeasureChunkReply, kMasters)
 // chunkserver to master
 CAIRN_METHOD(200, "register_server", RegisterServerRequest, RegisterServerReply, kChunkservers)
 CAIRN_METHOD(201, "heartbeat", HeartbeatRequest, HeartbeatReply, kChunkservers)

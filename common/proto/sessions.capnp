@@ -18,6 +18,7 @@ struct OpenSessionRequest {
   obsoleteKeepsJournal @3 :Bool;
   lendsDirectories @4 :Bool;      # it can drop all names of a directory from its own and its kernel's cache
   takesOrders @5 :Bool;           # it sends TakeOrderRequest, and uses escrow
+  readsParts @6 :Bool;            # it can read coded chunks
 }
 
 struct ActsAs $defined {
@@ -133,6 +134,7 @@ struct RenewSessionRequest {
   takesOrders @8 :Bool;           # as in OpenSessionRequest
   restarts @9 :MountRestarts $omitDefault;
   load @10 :Activities.Load $optional;  # since the previous renewal; null: a command, or a mount up to 0.3.0
+  readsParts @11 :Bool;           # as in OpenSessionRequest
 }
 
 struct RenewSessionReply {

@@ -246,6 +246,7 @@ struct AccountInfo {
   trashFiles @11 :UInt64;
   trashBytes @12 :UInt64;
   heldBytes @13 :UInt64;          # count against the limits beside `usage`: reservations, and growth of removed files
+  countingCold @14 :Bool;         # `usage.storedBytes` may not show recent changes of cold data yet
 }
 
 enum AccountChoice {

@@ -90,6 +90,14 @@ struct ReplicaAddress {
   address @1 :Text;               # where it listens (common/runtime/transport.h); empty: currently unknown
 }
 
+struct ChunkParts {
+  # Where the parts of a coded chunk are (common/coding/part_layout.h).
+  code @0 :UInt8;                 # Code::number
+  length @1 :UInt32;              # end of the last byte in the chunk
+  servers @2 :List(ReplicaAddress) $itemsMax("kMaxReplicaItems");  # by the number of the part; server 0: it is lost
+  doubtful @3 :UInt16;            # bit i: part i is damaged, or its server is down or slow, so use it last
+}
+
 struct ReplicaStatus {
   # One replica, as its chunkserver reports it.
 

@@ -1,0 +1,7 @@
+# Erasure codes: the layout of parts, and the arithmetic.
+cairn_library(coding
+  SOURCES
+    compute_part.cc
+    part_layout.cc
+  DEPS cairn::messages
+  PRIVATE_DEPS PkgConfig::ISAL)
