@@ -1,5 +1,6 @@
 add_subdirectory(store)
 add_subdirectory(replication)
+add_subdirectory(coding)
 add_subdirectory(service)
 add_subdirectory(agent)
 
@@ -9,7 +10,7 @@ cairn_library(chunkserver
     server.cc
     servers_by_label.cc
   DEPS cairn::examine cairn::base cairn::chunk_agent cairn::chunk_replication cairn::chunk_service cairn::chunk_store cairn::http
-    cairn::rpc cairn::runtime)
+    cairn::chunk_coding cairn::rpc cairn::runtime)
 
 cairn_executable(cairn-chunkserver
   SOURCES

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "chunkserver/agent/server_agent.h"
+#include "chunkserver/coding/coding_service.h"
 #include "chunkserver/replication/chunk_access.h"
 #include "chunkserver/replication/chunk_copier.h"
 #include "chunkserver/replication/chunk_peers.h"
@@ -111,6 +112,7 @@ struct ChunkServer::Parts {
   std::optional<ChunkAccess> access;
   std::optional<ChunkPeers> peers;
   std::optional<WritePath> writes;
+  std::optional<CodingService> coding;  // outlives the copier, whose tasks read through it
   std::optional<ChunkCopier> copier;
   CopyBudget budget;
   std::vector<std::unique_ptr<Scrubber>> scrubbers;  // one per directory
@@ -201,6 +203,7 @@ Task<Result<void>> ChunkServer::start() {
   rpc.connections_max = settings_.connections_max;
   p.rpc.emplace(world_, std::move(rpc));
   p.service->add_to(*p.rpc);
+  p.coding.emplace(world_, *p.store, *p.access, *p.peers, *p.copier, p.self).add_to(*p.rpc);
   p.examiner.emplace(world_, [&p] { return working_folders(*p.store); }).add_handler_to(*p.rpc);
   Result<Address> listening = p.rpc->listen(*parse_address(settings_.listen));
   if (!listening) co_return listening.error();
@@ -265,6 +268,7 @@ Task<void> ChunkServer::stop() {
   if (p.peers) co_await p.peers->stop();
   if (p.copier) co_await p.copier->stop();
   if (p.rpc) co_await p.rpc->stop();
+  if (p.coding) co_await p.coding->stop();
   if (p.writes) co_await p.writes->stop();
   if (p.agent) p.agent->leave_proof();
   if (p.store) co_await p.store->close();

@@ -206,6 +206,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   request.formerly = store_.identity().formerly;
   request.space = space();
   request.proof = proof_.value();
+  request.builds_parts = true;
   master.losses = proof_.losses();
   auto answer = co_await typed_call(master.client, std::move(request), call_options());
   if (!answer) co_return answer.error();

@@ -78,6 +78,15 @@ Result<void> ChunkAccess::check_order(const OrderHeader& header) {
   return {};
 }
 
+Task<Result<void>> ChunkAccess::admit_order(OrderHeader header, TimePoint deadline) {
+  Result<void> ready = co_await wait_ready(deadline);
+  if (!ready) co_return ready;
+  Result<void> kept;
+  if (header.cluster == cluster_) kept = co_await keep_term(header.term);
+  if (!kept) co_return kept;
+  co_return check_order(header);
+}
+
 void ChunkAccess::stop() {
   stopping_ = true;
   changed_.notify_all();

@@ -67,6 +67,9 @@ class ChunkAccess {
   // kWrongCluster; kNotLeader if a newer leader is known; kOverload before ready(). After an order with a newer term,
   // older terms are refused.
   Result<void> check_order(const OrderHeader& header);
+  // wait_ready(), keep_term() and check_order() together. The RPC server has already checked that the sender's
+  // certificate is a master's (common/proto/methods.h).
+  Task<Result<void>> admit_order(OrderHeader header, TimePoint deadline);
 
   // Waiting callers get kCancelled.
   void stop();

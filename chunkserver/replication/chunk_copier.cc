@@ -52,7 +52,8 @@ ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, Ch
       window_(world),
       tasks_(world.executor(), world.clock()) {}
 
-Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id) {
+Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id,
+                                              std::unique_ptr<CopySource> computed) {
   deadline -= (deadline - world_.clock().now()) / 10;  // so that the answer arrives in time
   for (;;) {
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled, "the chunkserver is shutting down");
@@ -62,6 +63,7 @@ Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint 
     if (!running) {
       running = std::make_shared<Run>(world_.executor(), order);
       running->trace_id = trace_id;
+      running->computed.swap(computed);
       runs_.emplace(order.chunk, running);
       tasks_.spawn(run(running));
     } else if (order.version > running->order.version && !running->error) {
@@ -81,7 +83,8 @@ Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint 
 Task<void> ChunkCopier::run(RunPtr run) {
   ChunkId chunk = run->order.chunk;
   uint64_t version = run->order.version;
-  Result<ReplicaStatus> result = co_await do_copy(run);
+  Task<Result<ReplicaStatus>> work = run->computed ? store_computed(run) : do_copy(run);
+  Result<ReplicaStatus> result = co_await std::move(work);
   if (!result && run->began) {
     Result<void> abandoned = co_await store_.abandon_install(chunk, version);
     if (!abandoned && abandoned.code() != ErrorCode::kNotFound) {
@@ -103,28 +106,62 @@ Task<void> ChunkCopier::run(RunPtr run) {
   run->changed.notify_all();
 }
 
-Task<Result<ReplicaStatus>> ChunkCopier::do_copy(RunPtr run) {
+// From here on, writes of this version go to the copy. Their numbers continue the source's, and writes that the source
+// accepts while it is read also arrive here.
+Task<Result<void>> ChunkCopier::begin(RunPtr run, ReplicaStatus source, ChunkId nearest) {
   const CopyChunkRequest& order = run->order;
+  const uint64_t taken = view_of(source).taken;
+  const OwnerHint owner{.inode = source.inode, .index = source.index};
+  Result<void> began = co_await store_.begin_install(order.chunk, order.version, taken, owner, nearest);
+  if (!began) co_return began;
+  run->began = true;
+  chunks_.copy_began(order.chunk, order.version, taken);
+  co_return began;
+}
+
+Task<Result<ReplicaStatus>> ChunkCopier::finish(RunPtr run, uint32_t length_bytes) {
+  const CopyChunkRequest& order = run->order;
+  return store_.finish_install(order.chunk, order.version, length_bytes,
+                               order.seal ? Installed::kSealed : Installed::kOpen);
+}
+
+Task<Result<ReplicaStatus>> ChunkCopier::do_copy(RunPtr run) {
   Result<ChunkMapReply> map = co_await fetch_map(run);
   if (!map) co_return map.error();
-  ReplicaView source = view_of(map->status);
-  OwnerHint owner{.inode = map->status.inode, .index = map->status.index};
   std::vector<ChunkId> relatives;
   if (bytes_of(map->data) > kCopiedWholeBytes) relatives = co_await common_relatives(run);
   const ChunkId nearest = relatives.empty() ? ChunkId{} : relatives.front();
-  // From here on, writes of this version go to the copy. Their numbers continue the source's, and writes that the
-  // source accepts while it is read also arrive here.
-  Result<void> began = co_await store_.begin_install(order.chunk, order.version, source.taken, owner, nearest);
+  Result<void> began = co_await begin(run, map->status, nearest);
   if (!began) co_return began.error();
-  run->began = true;
-  chunks_.copy_began(order.chunk, order.version, source.taken);
+
   if (nearest) map->data = co_await share(run, std::move(relatives), std::move(map->data));
-  if (order.seal) map->data = co_await keep_equal_blocks(run, std::move(map->data));
+  if (run->order.seal) map->data = co_await keep_equal_blocks(run, std::move(map->data));
   run->pieces = split_into_pieces(map->data);
   Result<void> fetched = co_await fetch_pieces(run);
   if (!fetched) co_return fetched.error();
-  Result<ReplicaStatus> finished = co_await store_.finish_install(order.chunk, order.version, map->status.length,
-                                                                  order.seal ? Installed::kSealed : Installed::kOpen);
+  Result<ReplicaStatus> finished = co_await finish(run, map->status.length);
+  co_return finished;
+}
+
+Task<Result<ReplicaStatus>> ChunkCopier::store_computed(RunPtr run) {
+  const Result<ChunkMap> map = co_await run->computed->map();
+  if (!map) co_return map.error();
+  run->pieces = split_into_pieces(map->data);
+  // The parts of a chunk are ordered together, at the same pace. In step, they would load their source in bursts.
+  if (const uint64_t pace = run->order.bytes_per_second; pace > 0 && run->pieces.size() > 1) {
+    const uint64_t piece_us = uint64_t{kCopyPieceBytes} * 1'000'000 / pace;
+    run->next_at = world_.clock().now() + std::chrono::microseconds(world_.random().below(piece_us + 1));
+  }
+  Result<void> done = co_await begin(run, map->status, ChunkId{});
+  if (done) done = co_await fetch_pieces(run);
+  if (!done) co_return done.error();
+  ReadResult trailer = run->computed->trailer();
+  if (trailer.length > 0) {
+    done = co_await store_.fill(run->order.chunk, run->order.version, trailer.offset, std::move(trailer.data),
+                                std::move(trailer.checksums));
+  }
+  if (!done) co_return done.error();
+  Result<ReplicaStatus> finished = co_await finish(run, map->status.length);
   co_return finished;
 }
 
@@ -263,10 +300,12 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
 Task<Result<void>> ChunkCopier::fetch_once(RunPtr run, Piece piece) {
   const CopyChunkRequest& order = run->order;
   Semaphore::Permit room = co_await memory_.acquire(piece.length);
-  std::string at =
-      "chunk " + to_string(order.chunk) + " at " + std::to_string(piece.offset) + " from " + order.source.address;
-  Result<ReadResult> read = co_await read_source(run, piece);
+  std::string at = "chunk " + to_string(order.chunk) + " at " + std::to_string(piece.offset);
+  if (!run->computed) at += " from " + order.source.address;
+  Task<Result<ReadResult>> reading = run->computed ? run->computed->read(piece) : read_source(run, piece);
+  Result<ReadResult> read = co_await std::move(reading);
   if (!read) co_return read.error().in(at);
+  if (run->computed) ++pieces_read_;
   // The chunk was truncated after the map was made. The copy receives the truncation as a write.
   if (read->length == 0) co_return Result<void>();
   // The store verifies the checksums before it accepts any data.

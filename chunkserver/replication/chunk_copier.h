@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "chunkserver/replication/chunk_peers.h"
+#include "chunkserver/replication/copy_source.h"
 #include "chunkserver/replication/open_chunks.h"
 #include "chunkserver/store/chunk_store.h"
 #include "common/base/units.h"
@@ -41,7 +42,9 @@ class ChunkCopier {
   // kOldVersion if the existing replica is newer; kCorrupt if the source's data is damaged; the source's errors, with
   // its address. A copy that is not finished shortly before the deadline continues. The result is then kWait
   // if any copy has advanced, because they share the link, and otherwise kTimeout.
-  Task<Result<ReplicaStatus>> copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id);
+  // `computed` replaces the source and the capability of the order.
+  Task<Result<ReplicaStatus>> copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id,
+                                   std::unique_ptr<CopySource> computed = nullptr);
 
   size_t running() const { return runs_.size(); }
   Task<void> stop() { return tasks_.stop(); }
@@ -54,6 +57,7 @@ class ChunkCopier {
       return order.version == other.version && order.source == other.source && order.seal == other.seal;
     }
     CopyChunkRequest order;
+    std::unique_ptr<CopySource> computed;
     bool began = false;  // begin_install() has succeeded
     uint64_t trace_id = 0;
     std::vector<Piece> pieces;
@@ -69,6 +73,9 @@ class ChunkCopier {
 
   Task<void> run(RunPtr run);
   Task<Result<ReplicaStatus>> do_copy(RunPtr run);
+  Task<Result<ReplicaStatus>> store_computed(RunPtr run);
+  Task<Result<void>> begin(RunPtr run, ReplicaStatus source, ChunkId nearest);
+  Task<Result<ReplicaStatus>> finish(RunPtr run, uint32_t length_bytes);
   Task<Result<ChunkMapReply>> fetch_map(RunPtr run);
   // The chunk's relatives on the source that this server has, too. None after an error: the chunk is then copied whole.
   Task<std::vector<ChunkId>> common_relatives(RunPtr run);

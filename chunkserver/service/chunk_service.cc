@@ -96,6 +96,10 @@ Task<Result<Answer<ChunkReadReply>>> ChunkService::read(ChunkReadRequest request
       co_return Error(ErrorCode::kMissingWrites,
                       "this replica has only writes up to " + std::to_string(status->sequence) + " so far");
   }
+  if (request.verify) {
+    Result<void> intact = co_await parts_.store.verify(request.chunk, request.version, request.offset, request.length);
+    if (!intact) co_return intact.error();
+  }
   Result<ReadResult> data = co_await parts_.store.read(request.chunk, request.version, request.offset, request.length);
   if (!data) co_return data.error();
   read_bytes_.add(data->length);
@@ -141,22 +145,13 @@ Task<Result<SharedBlocksReply>> ChunkService::shared_blocks(SharedBlocksRequest 
 
 // ---- orders from masters
 
-Task<Result<void>> ChunkService::admit_order(OrderHeader header, TimePoint deadline) {
-  Result<void> ready = co_await parts_.access.wait_ready(deadline);
-  if (!ready) co_return ready;
-  Result<void> kept;
-  if (header.cluster == parts_.access.cluster()) kept = co_await parts_.access.keep_term(header.term);
-  if (!kept) co_return kept;
-  co_return parts_.access.check_order(header);
-}
-
 Result<RaiseVersionReply> ChunkService::reply_with(Result<ReplicaStatus> status) const {
   if (!status) return status.error();
   return RaiseVersionReply{.status = *status, .incarnation = self_.incarnation};
 }
 
 Task<Result<RaiseVersionReply>> ChunkService::raise(RaiseVersionRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   if (request.to_version < request.from_version || request.from_version == 0) {
     co_return Error(ErrorCode::kInvalid, "cannot raise version " + std::to_string(request.from_version) + " to " +
@@ -169,7 +164,7 @@ Task<Result<RaiseVersionReply>> ChunkService::raise(RaiseVersionRequest request,
 }
 
 Task<Result<RaiseVersionReply>> ChunkService::copy(CopyChunkRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   if (request.source.server == self_.server) {
     co_return Error(ErrorCode::kInvalid,
@@ -180,7 +175,7 @@ Task<Result<RaiseVersionReply>> ChunkService::copy(CopyChunkRequest request, Rpc
 }
 
 Task<Result<RaiseVersionReply>> ChunkService::seal(SealChunkRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   Result<ReplicaStatus> status = co_await parts_.store.seal(request.chunk, request.version, request.sequence);
   parts_.chunks.forget(request.chunk);
@@ -195,7 +190,7 @@ struct ChunkService::Removing {
 // Deletes in parallel, because deletions share the store's batches, each of which waits for the disk. Continues after
 // an error and returns the first one; the master then repeats the order.
 Task<Result<EmptyReply>> ChunkService::remove(DeleteChunksRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   auto work = std::make_shared<Removing>();  // shared by the workers
   work->left = std::move(request.chunks);
@@ -221,7 +216,7 @@ Task<void> ChunkService::remove_next(std::shared_ptr<Removing> work) {
 }
 
 Task<Result<EmptyReply>> ChunkService::set_disk(SetDiskRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   Result<void> done = co_await parts_.store.drain_disk(request.folder, request.draining);
   if (!done) co_return done.error();
@@ -229,7 +224,7 @@ Task<Result<EmptyReply>> ChunkService::set_disk(SetDiskRequest request, RpcReque
 }
 
 Task<Result<RaiseVersionReply>> ChunkService::clone(CloneChunkRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   Result<ReplicaStatus> source = co_await parts_.store.status(request.source);
   if (!source) co_return source.error();
@@ -242,7 +237,7 @@ Task<Result<RaiseVersionReply>> ChunkService::clone(CloneChunkRequest request, R
 }
 
 Task<Result<StatChunksReply>> ChunkService::stat(StatChunksRequest request, RpcRequest raw) {
-  Result<void> admitted = co_await admit_order(request.header, raw.deadline);
+  Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   if (request.chunks.size() > kStatChunksMax) co_return Error(ErrorCode::kInvalid, "too many chunks in one request");
   StatChunksReply reply;
@@ -266,7 +261,7 @@ Result<void> ChunkService::admit_rescue() const {
 Task<Result<ListChunksReply>> ChunkService::list(ListChunksRequest request, RpcRequest raw) {
   Result<void> admitted;
   if (request.header.term != 0) {
-    admitted = co_await admit_order(request.header, raw.deadline);
+    admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   } else {
     admitted = admit_rescue();
   }
@@ -274,7 +269,8 @@ Task<Result<ListChunksReply>> ChunkService::list(ListChunksRequest request, RpcR
   ClusterId cluster = parts_.access.cluster();
   if (request.cluster && request.cluster != cluster)
     co_return Error(ErrorCode::kWrongCluster, "this chunkserver belongs to cluster " + to_string(cluster));
-  Result<ChunkPage> page = co_await parts_.store.list(request.after, kStatChunksMax);
+  const size_t count = request.count_max == 0 ? kStatChunksMax : std::min<size_t>(request.count_max, kStatChunksMax);
+  Result<ChunkPage> page = co_await parts_.store.list(request.after, count);
   if (!page) co_return page.error();
   co_return ListChunksReply{
       .cluster = cluster, .server = self_.server, .chunks = std::move(page->chunks), .last = page->last};

@@ -64,9 +64,6 @@ class ChunkService {
 
   // For `cairn rescue`: when all masters are lost, no capabilities can be signed. kBusy if one was heard recently.
   Result<void> admit_rescue() const;
-  // Accepts an order if its cluster and term are right. The RPC server has already checked that the sender's
-  // certificate is a master's (common/proto/methods.h).
-  Task<Result<void>> admit_order(OrderHeader header, TimePoint deadline);
   Result<RaiseVersionReply> reply_with(Result<ReplicaStatus> status) const;
 
   World& world_;

@@ -198,6 +198,8 @@ class ChunkStore {
   // The blocks that the chunk shares with these relatives, each listed for the first one that has it. Reads no data.
   virtual Task<Result<std::vector<SharedBlocks>>> shared_blocks(ChunkId chunk, uint64_t version,
                                                                 std::vector<ChunkId> relatives) = 0;
+  // The size of the blocks that the chunk shares with any relative. Errors are those of map().
+  virtual Task<Result<uint32_t>> shared_bytes(ChunkId chunk, uint64_t version) = 0;
 
   // ---- orders from the master
 

@@ -78,7 +78,7 @@ inline constexpr BodyId kUnknownBody{};
 
 struct StoreRecord {
   uint64_t next_body = 1;
-  uint64_t highest_chunk = 0;  // no chunk with a higher id was ever here
+  uint64_t highest_chunk = 0;  // no chunk with a higher id was ever here, except for parts
   uint64_t chunks = 0;         // number of chunk records
   uint32_t boot = 0;           // number of restarts of the machine that this store has seen
   std::string boot_id;

@@ -53,6 +53,9 @@ class KvChunkStore final : public ChunkStore {
   Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) override {
     return parts_.relatives.find(chunk, version);
   }
+  Task<Result<uint32_t>> shared_bytes(ChunkId chunk, uint64_t version) override {
+    return parts_.relatives.shared_bytes(chunk, version);
+  }
   Task<Result<std::vector<SharedBlocks>>> shared_blocks(ChunkId chunk, uint64_t version,
                                                         std::vector<ChunkId> relatives) override {
     return parts_.relatives.compare(chunk, version, std::move(relatives));

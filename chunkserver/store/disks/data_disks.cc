@@ -93,14 +93,14 @@ bool DataDisks::accepts_chunks(uint32_t number) const {
 
 // Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
 // everything.
-std::optional<uint32_t> DataDisks::choose() {
+std::optional<uint32_t> DataDisks::choose(const std::vector<uint32_t>& except) {
   uint64_t total = 0;
   std::optional<uint32_t> emptiest;
   uint64_t most = 0;
   std::vector<uint64_t> free(members_.size(), 0);
   for (uint32_t number = 0; number < size(); ++number) {
     const Member& member = *members_[number];
-    if (member.out || member.draining) continue;
+    if (member.out || member.draining || std::ranges::count(except, number) > 0) continue;
     free[number] = member.store->space().free_bytes / kMiB;
     total += free[number];
     if (!emptiest || free[number] > most) {

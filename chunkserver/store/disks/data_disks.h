@@ -54,8 +54,8 @@ class DataDisks {
   template <class T>
   Task<Result<T>> ask(uint32_t number, Task<Result<T>> request);
   // Draws a directory for a new chunk, weighted by free space. Unlike accepts_chunks(), it allows a full one. None: all
-  // are out of use or being drained.
-  std::optional<uint32_t> choose();
+  // are out of use, being drained, or in `except`.
+  std::optional<uint32_t> choose(const std::vector<uint32_t>& except = {});
   // True if the directory is in use, is not being drained, and has space for a whole chunk.
   bool accepts_chunks(uint32_t number) const;
 

@@ -12,6 +12,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kPeriod = std::chrono::seconds(10);
+constexpr Duration kPauseForParts = std::chrono::minutes(30);  // after a pass that had to leave parts where they are
 constexpr size_t kChunksAPart = 32;
 constexpr uint32_t kPieceBytes = kMiB;
 // Rebalancing begins when one disk is this much fuller than another, and ends when the difference is kEndPercent.
@@ -68,7 +69,7 @@ std::vector<uint32_t> DiskLeveller::others_with_room(uint32_t except) const {
 Task<bool> DiskLeveller::move_some() {
   for (const DataDisks::InUse& disk : disks_.all_in_use()) {
     if (!disk.draining || store(disk.number).space().chunks == 0) continue;
-    bool moved = co_await move_from(disk.number, kChunksAPart);
+    bool moved = co_await move_from(disk.number, kChunksAPart, /*draining=*/true);
     if (moved) co_return true;
   }
   std::optional<uint32_t> fullest;
@@ -83,24 +84,32 @@ Task<bool> DiskLeveller::move_some() {
     }
   }
   levelling_ = most - least > (levelling_ ? kEndPercent : kBeginPercent);
-  if (!fullest || !levelling_) co_return false;
-  bool moved = co_await move_from(*fullest, 1);
+  if (!fullest || !levelling_ || world_.clock().now() < paused_until_) co_return false;
+  bool moved = co_await move_from(*fullest, 1, /*draining=*/false);
   co_return moved;
 }
 
-Task<bool> DiskLeveller::move_from(uint32_t from, size_t count) {
+Task<bool> DiskLeveller::move_from(uint32_t from, size_t count, bool draining) {
   if (after_.size() <= from) after_.resize(from + 1);
   const ChunkId after = after_[from];
   Result<ChunkPage> page = co_await disks_.ask(from, store(from).list(after, std::max<size_t>(count, kChunksAPart)));
   if (!page) co_return false;
-  bool moved = false;
+  bool moved = false, left_parts = false;
   for (const ReplicaStatus& chunk : page->chunks) {
     if (count == 0 || tasks_.stop_requested()) co_return moved;
     after_[from] = chunk.chunk;
+    const std::vector<uint32_t> siblings = co_await routing_.locate_siblings(chunk.chunk);
     const std::vector<uint32_t> others = others_with_room(from);
-    if (others.empty() || !usable(from) || !usable(others.front())) co_return false;
-    if (!chunk.complete) continue;
-    Result<void> done = co_await move_family(chunk.chunk, from, others.front());
+    const auto apart =
+        std::ranges::find_if(others, [&](uint32_t one) { return std::ranges::count(siblings, one) == 0; });
+    if (others.empty()) co_return false;
+    const uint32_t to = apart == others.end() ? others.front() : *apart;
+    if (!usable(from) || !usable(to)) co_return false;
+    const double gain = percent_used(store(from).space()) - percent_used(store(to).space());
+    const bool stays = !draining && !siblings.empty() && (apart == others.end() || gain <= kEndPercent);
+    left_parts |= stays;
+    if (!chunk.complete || stays) continue;
+    Result<void> done = co_await move_family(chunk.chunk, from, to);
     if (done) {
       moved = true;
       --count;
@@ -109,6 +118,7 @@ Task<bool> DiskLeveller::move_from(uint32_t from, size_t count) {
     }
   }
   if (page->last) after_[from] = ChunkId{};
+  if (page->last && left_parts && !moved) paused_until_ = world_.clock().now() + kPauseForParts;
   co_return moved || !page->last;
 }
 

@@ -31,6 +31,7 @@ class DiskLeveller {
  public:
   struct Routing {
     std::function<Task<Result<std::optional<uint32_t>>>(ChunkId)> locate;  // the directory that serves the chunk
+    std::function<Task<std::vector<uint32_t>>(ChunkId)> locate_siblings;   // those with other parts of its chunk
     std::function<void(ChunkId, uint32_t number)> redirect;
   };
   DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing);
@@ -47,7 +48,8 @@ class DiskLeveller {
   // Does a part of the work. Returns false if there is none, or if it is not possible now.
   Task<bool> move_some();
   // Moves up to `count` chunks, continuing after after_. Returns false if there is nothing more to move now.
-  Task<bool> move_from(uint32_t from, size_t count);
+  // Only `draining` puts two parts of a chunk on one disk.
+  Task<bool> move_from(uint32_t from, size_t count, bool draining);
   // The other directories with space for a chunk, the one with the lowest percentage in use first.
   std::vector<uint32_t> others_with_room(uint32_t except) const;
   // Moves the chunk and its relatives, which then share their blocks in the new directory.
@@ -72,6 +74,7 @@ class DiskLeveller {
   MoveGate& gate_;
   Routing routing_;
   bool levelling_ = false;
+  TimePoint paused_until_{};    // for levelling, not for draining
   std::vector<ChunkId> after_;  // by directory number: the last chunk that was looked at
   Condition wanted_;
   TaskGroup tasks_;

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "chunkserver/store/owned_task.h"
+#include "common/base/part_id.h"
+#include "common/coding/code.h"
 
 namespace cairn {
 namespace {
@@ -25,6 +27,7 @@ StoreSet::StoreSet(World& world)
       gate_(world),
       leveller_(world, disks_, gate_,
                 {.locate = [this](ChunkId chunk) { return locate(chunk); },
+                 .locate_siblings = [this](ChunkId chunk) { return locate_siblings(chunk); },
                  .redirect = [this](ChunkId chunk, uint32_t number) { places_.put(chunk, number); }}),
       tasks_(world.executor(), world.clock()) {}
 
@@ -124,14 +127,32 @@ Task<Result<std::optional<uint32_t>>> StoreSet::locate(ChunkId chunk) {
   co_return best;
 }
 
+Task<std::vector<uint32_t>> StoreSet::locate_siblings(ChunkId chunk) {
+  std::vector<ChunkId> siblings;
+  for (uint8_t number = 0; number < kPartsMax && is_part(chunk); ++number) {
+    if (number != part_number(chunk)) siblings.push_back(part_id(whole_of(chunk), number));
+  }
+  for (const ChunkId sibling : siblings)
+    (void)co_await locate(sibling);  // a part on a failing disk needs no distance
+  // Only now, because the parts of a chunk arrive at the same time.
+  std::vector<uint32_t> numbers;
+  for (const ChunkId sibling : siblings) {
+    if (const std::optional<uint32_t> number = places_.find(sibling)) numbers.push_back(*number);
+  }
+  co_return numbers;
+}
+
 Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred) {
   Result<std::optional<uint32_t>> found = co_await locate(chunk);
   if (!found) co_return found.error();
   if (*found) co_return **found;
+  std::vector<uint32_t> avoided;
+  if (is_part(chunk)) avoided = co_await locate_siblings(chunk);
   // Another request may have placed it in the meantime.
   std::optional<uint32_t> known = places_.find(chunk);
   if (known && disks_.in_use(*known)) co_return *known;
-  std::optional<uint32_t> chosen = preferred && disks_.accepts_chunks(*preferred) ? preferred : disks_.choose();
+  std::optional<uint32_t> chosen = preferred && disks_.accepts_chunks(*preferred) ? preferred : disks_.choose(avoided);
+  if (!avoided.empty() && !(chosen && disks_.accepts_chunks(*chosen))) chosen = disks_.choose();
   if (!chosen) co_return Error(ErrorCode::kIo, "all data directories have failed or are being drained");
   places_.put(chunk, *chosen);
   placed_.notify_all();
@@ -228,6 +249,10 @@ Task<Result<void>> StoreSet::verify(ChunkId chunk, uint64_t version, uint32_t of
 
 Task<Result<std::vector<ChunkId>>> StoreSet::relatives(ChunkId chunk, uint64_t version) {
   return ask(chunk, [=](ChunkStore& store) { return store.relatives(chunk, version); });
+}
+
+Task<Result<uint32_t>> StoreSet::shared_bytes(ChunkId chunk, uint64_t version) {
+  return ask(chunk, [=](ChunkStore& store) { return store.shared_bytes(chunk, version); });
 }
 
 Task<Result<std::vector<SharedBlocks>>> StoreSet::shared_blocks(ChunkId chunk, uint64_t version,

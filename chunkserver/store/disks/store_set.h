@@ -53,6 +53,7 @@ class StoreSet final : public ChunkStore {
   Task<Result<void>> verify(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length,
                             VerifiedBlocks* verified) override;
   Task<Result<std::vector<ChunkId>>> relatives(ChunkId chunk, uint64_t version) override;
+  Task<Result<uint32_t>> shared_bytes(ChunkId chunk, uint64_t version) override;
   Task<Result<std::vector<SharedBlocks>>> shared_blocks(ChunkId chunk, uint64_t version,
                                                         std::vector<ChunkId> relatives) override;
   Task<Result<std::vector<ChunkMapReply::Range>>> share(ChunkId chunk, uint64_t version, SharedBlocks blocks) override;
@@ -91,6 +92,8 @@ class StoreSet final : public ChunkStore {
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
   // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
   Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);
+  // The directories with other parts of the same chunk. None if `chunk` is not a part.
+  Task<std::vector<uint32_t>> locate_siblings(ChunkId chunk);
   // Differs for each set of directories in use.
   uint64_t members_hash() const;
   Task<void> report_lost(uint32_t number, bool hangs);

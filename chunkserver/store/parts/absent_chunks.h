@@ -2,13 +2,16 @@
 // them the key-value store would otherwise be asked on another thread.
 //
 // It knows all ids above the highest one, and remembers which ones were skipped: at most kGapsMax ranges, and none from
-// before a restart. Pure. Owned by the store, on the event loop.
+// before a restart. It knows nothing about parts, whose high ids would hide those of new chunks.
+//
+// Pure. Owned by the store, on the event loop.
 #pragma once
 
 #include <cstdint>
 #include <map>
 
 #include "common/base/ids.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
@@ -20,12 +23,14 @@ class AbsentChunks {
   explicit AbsentChunks(uint64_t highest = 0) : highest_(highest) {}
 
   bool contains(ChunkId chunk) const {
+    if (is_part(chunk)) return false;
     if (chunk.value > highest_) return true;
     auto gap = gaps_.upper_bound(chunk.value);
     return gap != gaps_.begin() && chunk.value < std::prev(gap)->second;
   }
   // Call it when a chunk is created.
   void created(ChunkId chunk) {
+    if (is_part(chunk)) return;
     const uint64_t id = chunk.value;
     if (id > highest_) {
       add(highest_ + 1, id);

@@ -2,12 +2,15 @@
 
 #include "chunkserver/store/owned_task.h"
 #include "common/base/log.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 namespace {
 
 constexpr Duration kFlushAge = 4s;                // leaves a second of kMaxUnsyncedAge for the disk
 constexpr uint64_t kChunkFlushBytes = 16 * kMiB;  // per chunk: made durable without waiting for kFlushAge
+// All parts of a chunk are complete at the same moment. Syncing them only then would delay the clients of their disks.
+constexpr uint64_t kPartFlushBytes = kMiB;
 constexpr size_t kFlushesMax = 256;               // concurrent commits: they share batches
 constexpr Duration kRetryDelay = 1s;
 
@@ -54,7 +57,8 @@ void StoreFlusher::mark_dirty(const ChunkPtr& chunk) {
       tasks_.spawn(run());
     }
   }
-  if (uint64_t{chunk->map.overlay_blocks()} * kBlockSizeBytes >= kChunkFlushBytes) start(chunk);
+  const uint64_t flush_bytes = is_part(chunk->id) ? kPartFlushBytes : kChunkFlushBytes;
+  if (uint64_t{chunk->map.overlay_blocks()} * kBlockSizeBytes >= flush_bytes) start(chunk);
   if (pressed()) kick_.notify_all();
 }
 

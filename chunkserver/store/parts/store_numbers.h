@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "chunkserver/store/key_layout.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
@@ -19,7 +20,7 @@ class StoreNumbers {
   // Returns the body of a new copy of this chunk.
   BodyId new_body(ChunkId chunk) {
     changed_ = true;
-    record_.highest_chunk = std::max(record_.highest_chunk, chunk.value);
+    if (!is_part(chunk)) record_.highest_chunk = std::max(record_.highest_chunk, chunk.value);
     return BodyId(record_.next_body++);
   }
   // Call these in the batch that adds or erases the chunk's record.

@@ -184,6 +184,14 @@ Task<Result<std::vector<ChunkId>>> StoreRelatives::find(ChunkId id, uint64_t ver
   co_return nearest_first(id, *sharers);
 }
 
+Task<Result<uint32_t>> StoreRelatives::shared_bytes(ChunkId id, uint64_t version) {
+  Result<ChunkPtr> chunk = co_await chunks_.find_version(id, version);
+  if (!chunk) co_return chunk.error();
+  Result<BlockSet> shared = co_await shared_with_any(*chunk);
+  if (!shared) co_return shared.error();
+  co_return static_cast<uint32_t>(shared->count() * kBlockSizeBytes);
+}
+
 Task<Result<std::vector<SharedBlocks>>> StoreRelatives::compare(ChunkId id, uint64_t version,
                                                                 std::vector<ChunkId> relatives) {
   std::vector<SharedBlocks> all;

@@ -31,8 +31,9 @@ class StoreRelatives {
   using Ranges = std::vector<ChunkMapReply::Range>;
   using BlockSet = std::bitset<kBlocksPerChunk>;
 
-  // These are relatives(), shared_blocks() and share() of ChunkStore.
+  // These are relatives(), shared_bytes(), shared_blocks() and share() of ChunkStore.
   Task<Result<std::vector<ChunkId>>> find(ChunkId id, uint64_t version);
+  Task<Result<uint32_t>> shared_bytes(ChunkId id, uint64_t version);
   Task<Result<std::vector<SharedBlocks>>> compare(ChunkId id, uint64_t version, std::vector<ChunkId> relatives);
   Task<Result<Ranges>> share(ChunkId id, uint64_t version, SharedBlocks blocks);
 

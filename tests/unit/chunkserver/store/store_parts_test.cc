@@ -11,6 +11,7 @@
 #include "chunkserver/store/space/erased_bodies.h"
 #include "chunkserver/store/space_account.h"
 #include "common/base/crc32c.h"
+#include "common/base/part_id.h"
 #include "common/base/random.h"
 
 namespace cairn {
@@ -183,6 +184,14 @@ TEST(ErasedBodies, WhatWasThereAtTheStartIsLookedThroughOnce) {
   EXPECT_EQ(erased.take_unknown().first, BodyId{0});
   EXPECT_EQ(erased.take_unknown().end, BodyId{2 * ErasedBodies::kTogether});
   EXPECT_FALSE(erased.has_unknown());
+}
+
+TEST(AbsentChunks, PartsDoNotHideNewChunks) {
+  AbsentChunks absent(5);
+  for (uint64_t id = 1; id <= 2 * AbsentChunks::kGapsMax; ++id)
+    absent.created(part_id(ChunkId(id), 0));
+  EXPECT_TRUE(absent.contains(ChunkId(6)));
+  EXPECT_FALSE(absent.contains(part_id(ChunkId(1), 0)));
 }
 
 TEST(AbsentChunks, SkippedIdsAreAbsentUntilTheyAreCreated) {

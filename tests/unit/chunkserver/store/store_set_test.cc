@@ -4,6 +4,7 @@
 #include <map>
 
 #include "common/base/log.h"
+#include "common/base/part_id.h"
 #include "tests/unit/chunkserver/store/parts_fixture.h"
 
 namespace cairn {
@@ -458,6 +459,34 @@ TEST_F(StoreSetTest, RebalancingFillsANewDiskThatIsSmallerThanTheOthers) {
   ASSERT_TRUE(world.wait(set->disks()[0]->seal(ChunkId(1), 1, 1)));
   world.run_for(30s);
   EXPECT_EQ(set->disks()[2]->space().chunks, 1u);
+}
+
+TEST_F(StoreSetTest, ThePartsOfAChunkLieOnDifferentDisks) {
+  ASSERT_TRUE(open(kTestIdentity, 2));
+  for (uint64_t id = 1; id <= 20; ++id) {
+    for (const uint8_t number : {uint8_t{1}, uint8_t{4}})
+      ASSERT_TRUE(world.wait(set->begin_install(part_id(ChunkId(id), number), 2, 0, {})));
+    const auto on_first = [&](uint8_t number) {
+      return world.wait(set->disks()[0]->status(part_id(ChunkId(id), number))).has_value();
+    };
+    EXPECT_NE(on_first(1), on_first(4));
+  }
+}
+
+TEST_F(StoreSetTest, RebalancingKeepsPartsApartAndDoesNotSwapThemForEver) {
+  disk.report_space("/d1", {.total_bytes = 100 * kGiB, .free_bytes = 40 * kGiB});
+  disk.report_space("/d2", {.total_bytes = 100 * kGiB, .free_bytes = 41 * kGiB});
+  disk.report_space("/d3", {.total_bytes = 100 * kGiB, .free_bytes = 90 * kGiB});
+  ASSERT_TRUE(open());
+  for (const uint8_t number : {uint8_t{0}, uint8_t{2}}) {
+    ASSERT_TRUE(world.wait(create_empty(*set->disks()[number], part_id(ChunkId(1), number), 1)));
+    ASSERT_TRUE(world.wait(set->disks()[number]->seal(part_id(ChunkId(1), number), 1, 1)));
+  }
+  world.run_for(30s);
+  EXPECT_EQ(set->disks()[0]->space().chunks, 1U);
+  ASSERT_TRUE(world.wait(set->drain_disk("/d1", true)));
+  world.run_for(30s);
+  EXPECT_EQ(set->disks()[1]->space().chunks, 1U);
 }
 
 TEST_F(StoreSetTest, ALeftoverOfAMoveDoesNotReplaceTheChunk) {

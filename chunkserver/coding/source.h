@@ -1,0 +1,36 @@
+// Source: a valid ChunkSource, with its layout. A plain value.
+#pragma once
+
+#include <memory>
+
+#include "chunkserver/coding/stored_reads.h"
+#include "common/base/part_id.h"
+#include "common/coding/part_layout.h"
+
+namespace cairn {
+
+struct Source {
+  ChunkSource where;
+  PartLayout layout;
+
+  bool is_copy() const { return static_cast<bool>(where.copy.server); }
+  Stored copy() const { return {where.copy, where.capability, where.chunk, where.version, layout.chunk_bytes()}; }
+  Stored part(uint8_t number) const {
+    return {where.parts.servers.at(number), where.capability, part_id(where.chunk, number), where.version,
+            layout.part_bytes(number)};
+  }
+  bool doubts(uint8_t number) const { return (where.parts.doubtful >> number & 1) != 0; }
+};
+
+// Shared by a request and its reads, some of which may end after it.
+using SourcePtr = std::shared_ptr<const Source>;
+
+// kInvalid.
+inline Result<SourcePtr> check_source(ChunkSource where) {
+  const std::optional<PartLayout> layout = layout_of(where.parts);
+  if (!layout || !where.chunk || where.chunk > kLastCodableChunk || where.version == kAnyVersion)
+    return Error(ErrorCode::kInvalid, "chunk " + to_string(where.chunk) + ": an unknown code, or a wrong length");
+  return std::make_shared<const Source>(std::move(where), *layout);
+}
+
+}  // namespace cairn
