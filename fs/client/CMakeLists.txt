@@ -26,6 +26,7 @@ cairn_library(client
     cache/disk_cache.cc
     data/chain_trial.cc
     data/chunk_writer.cc
+    data/part_reads.cc
     data/piece_checksums.cc
     data/replica_reader.cc
     data/replica_round.cc
@@ -88,4 +89,4 @@ cairn_library(client
     write/unsent_writes.cc
     write/write_back.cc
     write/written_chunks.cc
-  DEPS cairn::namespace_rules cairn::locks cairn::rpc cairn::proto cairn::runtime cairn::base)
+  DEPS cairn::coding cairn::namespace_rules cairn::locks cairn::rpc cairn::proto cairn::runtime cairn::base)

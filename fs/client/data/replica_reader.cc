@@ -22,7 +22,22 @@ Payload cut(const Buffer& data, uint32_t begin, uint32_t from, uint32_t size, ui
   if (have < size) out.push_back(Buffer::zeros(static_cast<size_t>(size - have)));
   return out;
 }
+ChunkSource source_of(const ChunkPlace& place) {
+  return {.capability = place.capability, .chunk = place.chunk, .version = place.version, .parts = *place.parts};
+}
+
 }  // namespace
+
+Result<Payload> ReplicaReader::take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size,
+                                           uint32_t limit) {
+  const ChunkReadReply& reply = answer.reply;
+  const Buffer data = flatten(answer.payload);
+  const bool shape = reply.length == data.size() && reply.offset <= offset && offset - reply.offset < kBlockSizeBytes;
+  if (!shape) return Error(ErrorCode::kBadMessage, "the reply is for a different range");
+  if (answer.checksums.empty()) answer.checksums = block_checksums(data.span());
+  if (answer.checksums != reply.checksums) return Error(ErrorCode::kCorrupt, "wrong checksum");
+  return cut(data, reply.offset, offset, size, limit);
+}
 
 Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size,
                                        Payload* out, ReadKind kind) {
@@ -61,25 +76,55 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   }
   servers_.note_success(replica);
   servers_.note_read(replica.address, asked, size);
-  const ChunkReadReply& reply = answer->reply;
-  Buffer data = flatten(answer->payload);
-  bool shape = reply.length == data.size() && reply.offset <= offset && offset - reply.offset < kBlockSizeBytes;
-  if (!shape) co_return Error(ErrorCode::kBadMessage, replica.address + ": the reply is for a different range");
-  if (answer->checksums.empty()) answer->checksums = block_checksums(data.span());
-  if (answer->checksums != reply.checksums) {
-    co_await report_bad(place.chunk, place.version, replica.server);
-    co_return Error(ErrorCode::kCorrupt,
-                    "chunk " + to_string(place.chunk) + " from " + replica.address + ": wrong checksum");
-  }
-  *out = cut(data, reply.offset, offset, size, place.limit);
+  Result<Payload> data = take_answer(*answer, offset, size, place.limit);
+  if (data.failed_with(ErrorCode::kCorrupt)) co_await report_bad(place.chunk, place.version, replica.server);
+  if (!data) co_return data.error().in("chunk " + to_string(place.chunk) + " from " + replica.address);
+  *out = std::move(*data);
   co_return Result<void>();
 }
 
-Task<Result<void>> ReplicaReader::read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out) {
-  ChunkMapRequest request{.capability = place.capability, .chunk = place.chunk, .version = place.version};
-  TimePoint asked = world_.clock().now();
+uint16_t ReplicaReader::avoided_parts(const ChunkParts& parts) const {
+  uint16_t bits = parts.doubtful;
+  for (size_t number = 0; number < parts.servers.size(); ++number) {
+    const ReplicaAddress& server = parts.servers[number];
+    if (!server.server || avoids(server)) bits |= static_cast<uint16_t>(1 << number);
+  }
+  return bits;
+}
+
+// The decoder waits for other servers, so it gets the full time, and its time says nothing about its speed.
+Task<Result<void>> ReplicaReader::read_decoded(ReplicaAddress decoder, ChunkPlace place, uint32_t offset, uint32_t size,
+                                               Payload* out, ReadKind kind) {
+  TransferWindow::Ticket ticket;
+  if (size > kSmallTransferBytes || kind == ReadKind::kAhead) ticket = co_await servers_.reads().enter(size);
+  const TimePoint asked = world_.clock().now();
   RpcClient::CallOptions options{.deadline = asked + kChunkReadDeadline};
-  auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
+  if (size > kSmallTransferBytes) options.lane = place.chunk.value + offset / kMiB;
+  options.in_order = false;
+  CodedReadRequest request{.source = source_of(place), .offset = offset, .length = size};
+  auto answer = co_await typed_call(servers_.client(decoder.address), std::move(request), options);
+  ticket.end(answer.has_value(), servers_.latency(decoder.address));
+  if (answer.failed_with(ErrorCode::kUnavailable) || answer.failed_with(ErrorCode::kTimeout))
+    servers_.note_failure(decoder, asked);
+  Result<Payload> data = answer ? take_answer(*answer, offset, size, place.limit) : answer.error();
+  if (!data) co_return data.error().in("decoding " + to_string(place.chunk) + " on " + decoder.address);
+  *out = std::move(*data);
+  co_return Result<void>();
+}
+
+Task<Result<Answer<ChunkMapReply>>> ReplicaReader::ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
+                                                           TimePoint deadline) {
+  RpcClient& client = servers_.client(replica.address);
+  if (!place.parts)
+    return typed_call(client, ChunkMapRequest{place.capability, place.chunk, place.version}, {.deadline = deadline});
+  CodedMapRequest request{source_of(place)};
+  request.source.parts.doubtful = avoided_parts(*place.parts);
+  return typed_call(client, std::move(request), {.deadline = deadline});
+}
+
+Task<Result<void>> ReplicaReader::read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out) {
+  TimePoint asked = world_.clock().now();
+  auto answer = co_await ask_map(replica, place, asked + kChunkReadDeadline);
   if (!answer) {
     ErrorCode code = answer.error().code;
     if (code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout) servers_.note_failure(replica, asked);

@@ -9,6 +9,7 @@
 
 #include "common/base/buffer.h"
 #include "common/proto/messages.h"
+#include "common/rpc/rpc_typed.h"
 #include "common/runtime/task.h"
 #include "common/runtime/world.h"
 #include "fs/client/data/chunk_master.h"
@@ -39,10 +40,21 @@ class ReplicaReader {
   // checksum is wrong. After an error, `out` is unchanged.
   Task<Result<void>> read(ReplicaAddress replica, ChunkPlace place, uint32_t offset, uint32_t size, Payload* out,
                           ReadKind kind = ReadKind::kAwaited);
+  // Likewise for a coded chunk: `decoder` gets the range from the other servers.
+  Task<Result<void>> read_decoded(ReplicaAddress decoder, ChunkPlace place, uint32_t offset, uint32_t size,
+                                  Payload* out, ReadKind kind);
+  // The server has recently failed or been slow.
+  bool avoids(const ReplicaAddress& server) const { return servers_.avoid(server.address); }
+  // ChunkParts::doubtful, and the parts on such servers.
+  uint16_t avoided_parts(const ChunkParts& parts) const;
   // Asks one replica which ranges contain data. They end at multiples of 4 KiB.
   Task<Result<void>> read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out);
 
  private:
+  // Verifies the answer, and cuts the range out of it.
+  static Result<Payload> take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size, uint32_t limit);
+  Task<Result<Answer<ChunkMapReply>>> ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
+                                              TimePoint deadline);
   Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server);
 
   World& world_;

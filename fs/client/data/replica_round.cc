@@ -9,7 +9,7 @@ bool chunk_has_moved(ErrorCode code) {
 // Each mount reads a chunk from one replica, and another mount from the next one, so that the servers' page caches do
 // not all hold the same data. Servers that failed recently come last.
 ReplicaRound::ReplicaRound(const ServerPool& servers, const ChunkPlace& place, uint64_t reader, bool first)
-    : servers_(servers), first_(first) {
+    : servers_(servers), first_(first), coded_(place.parts.has_value()) {
   std::vector<ReplicaAddress> avoided;
   size_t count = place.replicas.size();
   for (size_t i = 0; i < count; ++i) {
@@ -28,9 +28,12 @@ const ReplicaAddress* ReplicaRound::next() {
 
 void ReplicaRound::failed(const Error& error) {
   // A server that does not answer, and is therefore asked last, must not hide what the others have reported.
-  if (!error_ || chunk_has_moved(error.code) || !chunk_has_moved(error_->code)) error_ = error;
+  const bool explained = error_ && (chunk_has_moved(error_->code) || (coded_ && error_->code == ErrorCode::kIo));
+  if (!explained || chunk_has_moved(error.code)) error_ = error;
   // Another replica may have missed the version bump, and would return outdated data. So ask the master first.
-  if (first_ && error.code == ErrorCode::kOldVersion) next_ = order_.size();
+  // If a part has moved, reading it in its new place is cheaper than decoding it.
+  if (first_ && (error.code == ErrorCode::kOldVersion || (coded_ && chunk_has_moved(error.code))))
+    next_ = order_.size();
 }
 
 }  // namespace cairn

@@ -25,6 +25,9 @@ struct ChunkPlace {  // where one chunk is, for one read
   std::vector<ReplicaAddress> replicas;
   std::string capability;
   uint64_t lineage = 0;  // as in ChunkLocation
+  // Of a coded chunk. `replicas` are then the servers of the parts: each can decode any range.
+  std::optional<ChunkParts> parts;
+  bool renewed = false;  // the masters were asked again after this read had failed
 };
 
 // Whether the replica has another version than the ChunkPlace, or no longer has the chunk.
@@ -45,6 +48,7 @@ class ReplicaRound {
  private:
   const ServerPool& servers_;
   const bool first_;
+  const bool coded_;
   std::vector<ReplicaAddress> order_;
   size_t next_ = 0;
   std::optional<Error> error_;

@@ -137,7 +137,8 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
                                .mountpoint = options_.mountpoint,
                                .program = options_.program,
                                .lends_directories = true,
-                               .takes_orders = true};
+                               .takes_orders = true,
+                               .reads_parts = true};
     auto reply = co_await masters_.ask_once(std::move(request), deadline);
     if (reply) {
       session_ = reply->session;
@@ -370,8 +371,11 @@ Task<Result<RenewSessionReply>> MasterLink::renew(RenewSessionRequest request) {
 }
 
 Task<void> MasterLink::renew_once() {
-  RenewSessionRequest request{
-      .known_term = term_, .lends_directories = true, .takes_orders = true, .restarts = options_.restarts};
+  RenewSessionRequest request{.known_term = term_,
+                              .lends_directories = true,
+                              .takes_orders = true,
+                              .restarts = options_.restarts,
+                              .reads_parts = true};
   if (request.restarts.count > 0)
     request.restarts.ago_ms += static_cast<uint64_t>((world_.clock().now() - started_) / std::chrono::milliseconds(1));
   if (const auto activity = activity_.lock()) request.load = activity->load();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/client/data/part_reads.h"
 #include "fs/client/write/file_writer.h"
 
 namespace cairn {
@@ -17,14 +18,16 @@ constexpr uint64_t kStripeBytes = 16 * kMiB;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end.
 constexpr Duration kRaiseWait = std::chrono::seconds(20);
+constexpr Duration kNoticeRepairsEvery = std::chrono::seconds(30);
 
 ChunkPlace place_of(const ChunkLocation& location) {
   return {.chunk = location.chunk,
           .version = location.version,
           .limit = location.limit,
-          .replicas = location.replicas,
+          .replicas = location.parts ? servers_of_parts(*location.parts) : location.replicas,
           .capability = location.capability,
-          .lineage = location.lineage};
+          .lineage = location.lineage,
+          .parts = location.parts};
 }
 }  // namespace
 
@@ -100,6 +103,13 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
   co_return found == layout->end() ? ChunkPlace() : place_of(*found);
 }
 
+void ChunkFinder::notice_repairs(const ChunkParts& parts) {
+  const TimePoint now = shared_.world.clock().now();
+  if (now < notice_repairs_at_ || shared_.replicas.avoided_parts(parts) == 0) return;
+  notice_repairs_at_ = now + kNoticeRepairsEvery;
+  forget();
+}
+
 Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask) {
   Clock& clock = shared_.world.clock();
   Error last(ErrorCode::kIo);
@@ -109,6 +119,8 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
+    place->renewed = round > 0;
+    if (place->parts) notice_repairs(*place->parts);
     const uint64_t choice = shared_.master.session().value + offset / kStripeBytes;
     ReplicaRound replicas = shared_.replicas.begin_round(*place, choice, round == 0);
     while (const ReplicaAddress* replica = replicas.next()) {
@@ -119,7 +131,9 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     if (replicas.error()) last = *replicas.error();
     forget();
     FileWriter* writer = inode_.writer();
-    if (writer && last.code == ErrorCode::kOldVersion && writer->superseded(index)) continue;
+    // The masters may have sealed the writer's chunk, and then coded it.
+    const bool outdated = last.code == ErrorCode::kOldVersion || last.code == ErrorCode::kNotFound;
+    if (writer && outdated && writer->superseded(index)) continue;
     std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
     if (last.code == ErrorCode::kOldVersion && open)
       co_await open->refused_as_old(place->version, shared_.master.request_deadline());

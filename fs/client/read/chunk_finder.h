@@ -56,6 +56,8 @@ class ChunkFinder {
   Task<Result<ChunkPlace>> find(uint64_t index);
   // Drops the cached layout of chunks that the writer no longer has open: the masters' records of them are newer.
   void forget_let_go();
+  // While a part must be decoded, drops the cached layout now and then: no recall announces the part's new place.
+  void notice_repairs(const ChunkParts& parts);
   // Requests the chunks of the window that contains `index`.
   Task<Result<std::vector<ChunkLocation>>> ask_layout(uint64_t index);
 
@@ -63,6 +65,7 @@ class ChunkFinder {
   Inode& inode_;
   LayoutCache layout_;  // valid under the inode's lease
   uint64_t forgotten_ = 0;
+  TimePoint notice_repairs_at_{};
 };
 
 }  // namespace cairn

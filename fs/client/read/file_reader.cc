@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "fs/client/data/part_reads.h"
 #include "fs/client/inode.h"
 #include "fs/client/write/file_writer.h"
 
@@ -24,6 +25,12 @@ Task<Result<void>> without_retry(Task<Result<void>> read, bool* failed) {
   const Result<void> done = co_await std::move(read);
   *failed = !done;
   co_return Result<void>();
+}
+
+Task<Result<void>> read_chunk(ReaderShared& shared, ReplicaAddress replica, ChunkPlace place, uint32_t offset,
+                              uint32_t size, Payload* out, ReadKind kind) {
+  if (!place.parts) return shared.replicas.read(std::move(replica), std::move(place), offset, size, out, kind);
+  return read_parts(shared.world, shared.replicas, std::move(replica), std::move(place), offset, size, out, kind);
 }
 
 Task<Result<void>> nothing() {
@@ -108,7 +115,7 @@ Task<Result<void>> FileReader::read_from(ReplicaAddress replica, ChunkPlace plac
   }
   if (block && in_block + size <= block->size) return shared_.cache.read(std::move(*block), in_block, size, out);
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
-  return shared_.replicas.read(std::move(replica), std::move(place), in_chunk, size, out, kind);
+  return read_chunk(shared_, std::move(replica), std::move(place), in_chunk, size, out, kind);
 }
 
 // ---------------------------------------------------------------- the disk cache
@@ -123,7 +130,7 @@ std::optional<DiskCache::Block> FileReader::cached_block(const ReplicaAddress& r
   const uint64_t begin = offset - offset % kCacheBlockBytes;
   const auto in_chunk = static_cast<uint32_t>(begin % kChunkSizeBytes);
   auto fetch = [this, replica, place, in_chunk, kind](uint32_t from, uint32_t size, Payload* out) {
-    return shared_.replicas.read(replica, place, in_chunk + from, size, out, kind);
+    return read_chunk(shared_, replica, place, in_chunk + from, size, out, kind);
   };
   return DiskCache::Block{.key = {.cluster = shared_.master.cluster().value,
                                   .lineage = place.lineage,

@@ -154,8 +154,8 @@ class FileWriter {
   std::optional<Payload> read_back(uint64_t offset, uint64_t size) const;
   // Whether some of [offset, offset + size) has been written, but not sent yet. Always true during a replay.
   bool unsent(uint64_t offset, uint64_t size) const { return replaying_ || unsent_.overlaps(offset, offset + size); }
-  // A replica reports that another session has opened this chunk since. Retires it if all its writes are committed,
-  // and returns whether it did.
+  // The replicas have a newer version of this chunk, or none. Retires it if all its writes are committed, and returns
+  // whether it did.
   bool superseded(uint64_t index) { return chunks_.retire_if_committed(index); }
 
   // ---- losses and shutdown
