@@ -106,8 +106,13 @@ void ChunkCheck::judge_copies(ChunkId id, const ChunkRecord& chunk) {
   const Redundancy redundancy = chunk.redundancy();
   const std::string from = "the data from byte " + std::to_string(chunk.index * kChunkSizeBytes) + " on";
   if (!redundancy.is_readable()) {
-    findings_.add(
-        {.what = "no-copy", .text = from + " is on no chunkserver: chunk " + to_string(id), .inode = chunk.owner});
+    const char* fault = chunk.is_coded() ? " has lost too many parts: chunk " : " is on no chunkserver: chunk ";
+    findings_.add({.what = "no-copy", .text = from + fault + to_string(id), .inode = chunk.owner});
+  } else if (redundancy.is_under_minimum() && chunk.is_coded()) {
+    findings_.add({.weight = Finding::Weight::kNote,
+                   .what = "few-copies",
+                   .text = from + " lacks parts; the master rebuilds them when it can",
+                   .inode = chunk.owner});
   } else if (redundancy.is_under_minimum()) {
     findings_.add({.weight = Finding::Weight::kNote,
                    .what = "few-copies",

@@ -19,9 +19,11 @@ inline constexpr auto kSessionList = static_cast<uint64_t>(keys::Kind::kOpenChun
 // The lists that must contain the chunk: kind, and id of the server or session.
 inline std::vector<std::pair<uint64_t, uint64_t>> lists_of(const ChunkRecord& chunk) {
   std::vector<std::pair<uint64_t, uint64_t>> lists;
-  lists.reserve(chunk.replicas.size() + 1);
-  for (const ReplicaRecord& replica : chunk.replicas)
-    lists.emplace_back(kServerList, replica.server.value);
+  lists.reserve(chunk.pieces().size() + 1);
+  for (const ReplicaRecord& piece : chunk.pieces()) {
+    const std::pair list(kServerList, piece.server.value);
+    if (piece.server && std::ranges::find(lists, list) == lists.end()) lists.push_back(list);
+  }
   if (chunk.state == ChunkState::kOpen && chunk.session) lists.emplace_back(kSessionList, chunk.session.value);
   return lists;
 }

@@ -264,6 +264,8 @@ void Checker::judge_totals(const TrashIndexCheck& trash_index) {
       add_difference(text, fmt::format("the next {} would get the number of an existing one", next.name));
     wanted.*next.at = std::max(counters_.*next.at, least);
   }
+  if (counters_.cold != report_.counted.cold) add_difference(text, "the sums of cold data differ from its chunks");
+  wanted.cold = report_.counted.cold;
   correct_tree_totals(report_.counted.trees, wanted.trees, text);
   if (counters_.trees.trash_index == TrashIndex::kComplete && !trash_index.matches()) {
     add_difference(text, "the index of the trash differs from its entries");

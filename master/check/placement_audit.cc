@@ -46,8 +46,22 @@ PlacementAudit::PlacementAudit(const std::vector<std::pair<ServerId, ServerRecor
       knows_labels_(answering.has_value()),
       rules_(view_of(servers, labels, answering)) {}
 
+std::string PlacementAudit::fault_of_parts(const ChunkRecord& chunk) const {
+  std::map<uint64_t, int> parts_on;
+  for (const ReplicaRecord& part : chunk.pieces()) {
+    const ServerView* server = rules_.view().find(part.server);
+    if (server == nullptr) continue;
+    const int count = ++parts_on[rules_.view().machine_of(*server)];
+    if (count > chunk.parts.value().layout().code().parity)
+      return std::to_string(count) + " parts on the machine of " + servers_.at(part.server).address;
+  }
+  return {};
+}
+
 std::string PlacementAudit::fault_of(const ChunkRecord& chunk) const {
-  if (chunk.goal.label() != 0 && !knows_labels_) return {};
+  if (chunk.is_coded()) return fault_of_parts(chunk);
+  const Goal goal = chunk.goal_now();
+  if (goal.label() != 0 && !knows_labels_) return {};
   auto is_up = [this](ServerId id) { return rules_.view().is_alive(id); };
   if (chunk.redundancy(is_up).is_under_goal()) return {};  // the missing copies come first
   std::vector<const ServerView*> copies;
@@ -55,9 +69,9 @@ std::string PlacementAudit::fault_of(const ChunkRecord& chunk) const {
     if (replica.state == ReplicaState::kCurrent && is_up(replica.server))
       copies.push_back(rules_.view().find(replica.server));
   }
-  const std::optional<Objection> worst = rules_.avoidable(copies, chunk.goal);
+  const std::optional<Objection> worst = rules_.avoidable(copies, goal);
   if (!worst) return {};
-  const Objection unavoidable = rules_.unavoidable(chunk.goal);
+  const Objection unavoidable = rules_.unavoidable(goal);
   if (worst->lacks_label && worst->same_machine == unavoidable.same_machine) return {};  // the label is the only fault
   std::pair<const ServerView*, const ServerView*> nearest;
   Objection most;

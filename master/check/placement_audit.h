@@ -24,6 +24,8 @@ class PlacementAudit {
   std::string fault_of(const ChunkRecord& chunk) const;
 
  private:
+  std::string fault_of_parts(const ChunkRecord& chunk) const;
+
   std::map<ServerId, ServerRecord> servers_;
   const bool knows_labels_;
   RepairRules rules_;

@@ -7,6 +7,12 @@ cairn_library(master_chunks
     chunk_log.cc
     chunk_room.cc
     chunks.cc
+    cold/cold_scan.cc
+    cold/cold_status.cc
+    cold/decoder.cc
+    cold/encoder.cc
+    cold/part_orders.cc
+    cold/part_repair.cc
     compare/audit.cc
     compare/comparisons.cc
     compare/page_comparer.cc

@@ -15,8 +15,8 @@ void ChunkLog::note(Kind kind, std::string fields) {
 }
 
 void ChunkLog::tell() {
-  static constexpr std::array<const char*, kSums> kNames{"raised", "recovered", "repaired",
-                                                         "sealed", "unshared",  "deleted"};
+  static constexpr std::array<const char*, kSums> kNames{"raised",   "recovered", "repaired", "sealed",
+                                                         "unshared", "deleted",   "coded",    "decoded"};
   const auto seconds = (clock_.now() - since_) / std::chrono::seconds(1);
   std::string sums;
   for (size_t i = 0; i < kSums; ++i) {

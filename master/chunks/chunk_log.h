@@ -21,7 +21,7 @@ namespace cairn {
 
 class ChunkLog {
  public:
-  enum class Done : uint8_t { kRaised, kRecovered, kRepaired, kSealed, kUnshared, kDeleted };
+  enum class Done : uint8_t { kRaised, kRecovered, kRepaired, kSealed, kUnshared, kDeleted, kCoded, kDecoded };
 
   explicit ChunkLog(Clock& clock) : clock_(clock), since_(clock.now()) {}
 
@@ -45,7 +45,7 @@ class ChunkLog {
   void tell();
 
  private:
-  static constexpr size_t kSums = 6;
+  static constexpr size_t kSums = 8;
   struct Failing {
     uint64_t untold = 0;
     std::string last;  // fields and error

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/base/part_id.h"
+
 namespace cairn {
 
 namespace {
@@ -51,6 +53,16 @@ uint8_t ChunkRoom::least_copies(uint8_t min_copies) const {
 ReplicaAddress ChunkRoom::address_of(ServerId server) const {
   const LiveServer* live = servers.find(server);
   return {.server = server, .address = live ? live->address : std::string()};
+}
+
+uint64_t ChunkRoom::copy_budget(std::span<const ServerId> on) const {
+  uint64_t least = 0;
+  for (const ServerId server : on) {
+    const LiveServer* live = servers.find(server);
+    const uint64_t pace = live != nullptr ? live->copy_bytes_per_second : 0;
+    if (pace > 0 && (least == 0 || pace < least)) least = pace;
+  }
+  return least;
 }
 
 Task<Result<ChunkRecord>> ChunkRoom::record(ChunkId chunk) {
@@ -105,7 +117,7 @@ Task<Result<void>> ChunkRoom::mark(ServerId server, ReplicaState state, std::vec
 }
 
 void ChunkRoom::look_again(ChunkId chunk) {
-  if (marked.size() < kMarkedMax) marked.push_back(chunk);
+  if (marked.size() < kMarkedMax) marked.push_back(whole_of(chunk));
   marked_some.notify_all();
 }
 

@@ -43,6 +43,8 @@ struct ChunkOptions {
   uint32_t dump_rate = 10'000;              // dumps cover this many inodes and chunks per second, on average
   uint64_t audit_period_ms = 21'600'000;    // each replica is compared with its record once in this time; 0: never
   uint32_t restore_wait_ms = 10'000;        // after a recovery, the time for unknown chunkservers to register
+  uint64_t cold_after_ms = 604'800'000;     // a chunk is cold this long after it was sealed
+  bool codes_any_chunk = false;             // also small and sparse ones, for which a code does not pay
 };
 
 inline constexpr uint32_t kListedAtOnce = 1024;  // records per page of a long list
@@ -97,6 +99,9 @@ struct ChunkRoom {
   // Lowers min_copies to the number of servers for which the cluster was created.
   uint8_t least_copies(uint8_t min_copies) const;
 
+  // Bytes per second that copies may use on each of these servers. 0: no limit.
+  uint64_t copy_budget(std::span<const ServerId> on) const;
+
   // ---- bad and missing replicas
   // Asks the server about these chunks, and returns those that it does not have, in the same order.
   Task<Result<std::vector<ChunkId>>> absent_on(ServerId server, std::vector<ChunkId> chunks);
@@ -124,6 +129,8 @@ struct ChunkRoom {
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries
   RoomNeed need;
   FullReplicas full;
+  // Describes a mount that may be unable to read coded chunks; empty: there is none.
+  std::function<std::string()> older_mount;
 
  private:
   std::map<ChunkId, std::unique_ptr<Mutex>> locks_;

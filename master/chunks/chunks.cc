@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "master/chunks/backup/backups.h"
+#include "master/chunks/cold/cold_scan.h"
 #include "master/chunks/compare/audit.h"
 #include "master/chunks/compare/reports.h"
 #include "master/chunks/garbage.h"
@@ -45,12 +46,14 @@ struct Chunks::Parts {
       : room(core, options),
         raises(room),
         handovers(room),
-        unsharing(room, raises),
+        decoder(room),
+        unsharing(room, raises, decoder),
         recovery(room, raises),
         garbage(room),
         steps(room, raises, garbage),
         repair(room, raises, steps),
         balancer(room, steps, repair, garbage),
+        cold(room, decoder, repair),
         new_chunks(room, balancer, garbage),
         failed_replicas(room, raises, new_chunks),
         idle(room, raises, unheld),
@@ -72,12 +75,14 @@ struct Chunks::Parts {
   ChunkRoom room;
   Raises raises;
   Handovers handovers;
+  Decoder decoder;
   Unsharing unsharing;
   Recovery recovery;
   Garbage garbage;
   RepairSteps steps;
   Repair repair;
   Balancer balancer;
+  ColdScan cold;
   NewChunks new_chunks;
   FailedReplicas failed_replicas;
   IdleChunks idle;
@@ -97,8 +102,10 @@ struct Chunks::Parts {
   TaskGroup tasks;
 };
 
-Chunks::Chunks(MasterCore& core, UnheldFiles& unheld, ChunkOptions options)
-    : parts_(std::make_unique<Parts>(core, unheld, options)) {}
+Chunks::Chunks(MasterCore& core, UnheldFiles& unheld, ChunkOptions options, std::function<std::string()> older_mount)
+    : parts_(std::make_unique<Parts>(core, unheld, options)) {
+  parts_->room.older_mount = std::move(older_mount);
+}
 Chunks::~Chunks() = default;
 
 void Chunks::start_leading() {
@@ -124,6 +131,7 @@ void Chunks::start_leading() {
   parts.recovery.start();
   parts.repair.start();
   parts.balancer.start();
+  parts.cold.start();
   parts.garbage.start();
   parts.idle.start();
   parts.down.start();
@@ -152,6 +160,7 @@ Task<void> Chunks::stop() {
   co_await parts.room.servers.stop();  // pending orders end now
   parts.room.work.notify_all();
   // Stop each part before those that it uses.
+  co_await parts.cold.stop();
   co_await parts.balancer.stop();
   co_await parts.repair.stop();
   co_await parts.steps.stop();
@@ -244,7 +253,10 @@ Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request, const Ne
   ChunkId chunk = own->id;
   const Semaphore::Permit lock = co_await parts.room.lock(chunk);
   if (open->superseded()) co_return Error(ErrorCode::kOverload, "a later request opens chunk " + to_string(chunk));
-  Result<Raises::Raised> raised = co_await parts.handovers.take(chunk, session, request.released);
+  const bool coded = own->chunk.is_coded();
+  Task<Result<Raises::Raised>> taking =
+      coded ? parts.decoder.open(chunk, session) : parts.handovers.take(chunk, session, request.released);
+  Result<Raises::Raised> raised = co_await std::move(taking);
   if (!raised && own->chunk.state == ChunkState::kOpen) {
     // The chunk was left open, by another session that has no lease any more, or by this one when it gave up its
     // writes. Recover it first: replicas may have accepted writes that the new writer does not know. It would use the
@@ -252,7 +264,7 @@ Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request, const Ne
     Result<void> recovered = co_await parts.raises.recover_locked(chunk);
     if (!recovered) co_return recovered.error();
   }
-  if (!raised) raised = co_await parts.raises.raise(chunk, session);
+  if (!raised && !coded) raised = co_await parts.raises.raise(chunk, session);
   if (!raised) co_return raised.error();
   Result<OpenChunkReply> reply = co_await parts.raises.open_reply(chunk, session, std::move(*raised));
   if (!reply) co_return reply;
@@ -330,6 +342,7 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   if (!location.open && !parts.room.restoring())
     location.lineage = parts.room.core.machine().cluster().version_floor + 1;
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);
+  if (chunk.chunk.is_coded()) location.parts = locate_parts(parts.room, chunk.chunk.parts.value());
   std::vector<ReplicaAddress> doubtful;
   for (const ReplicaRecord& replica : chunk.chunk.replicas) {
     if (replica.state != ReplicaState::kCurrent) continue;
@@ -424,12 +437,22 @@ Task<Result<EmptyReply>> Chunks::set_balancing(SetBalancingRequest request) {
   return cairn::set_balancing(parts_->room, request.off);
 }
 
-Task<Result<void>> Chunks::resolve_label(SetGoalOp& op) {
-  if (op.label.empty()) co_return Result<void>();
-  Result<uint8_t> number = co_await number_of_label(parts_->room, std::exchange(op.label, {}));
-  if (!number) co_return number.error();
-  op.goal = op.goal.with_label(*number);
-  parts_->repair.goals_change();
+Task<Result<void>> Chunks::prepare_goals(SetGoalOp& op) {
+  ChunkRoom& room = parts_->room;
+  const bool cold = op.sets_cold || op.cold_now;
+  if (cold && !room.core.machine().counters().trees.needs_level_10) {
+    const Result<void> able = room.core.require(Ability::kColdData);
+    if (!able) co_return able;
+    const Result<ReplyBody> marked = co_await room.core.propose(MarkCold{});
+    if (!marked) co_return marked.error();
+  }
+  if (cold || !op.label.empty()) parts_->repair.goals_change();
+  for (auto [label, goal] : {std::tie(op.label, op.goal), std::tie(op.cold_label, op.cold_goal)}) {
+    if (label.empty()) continue;
+    const Result<uint8_t> number = co_await number_of_label(room, std::exchange(label, {}));
+    if (!number) co_return number.error();
+    goal = goal.with_label(*number);
+  }
   co_return Result<void>();
 }
 

@@ -22,7 +22,8 @@ class NewestOpen;
 class Chunks {
  public:
   // `unheld` knows since when each file has had no exclusive lease. It must outlive this object.
-  Chunks(MasterCore& core, UnheldFiles& unheld, ChunkOptions options);
+  // `older_mount`: see ChunkRoom.
+  Chunks(MasterCore& core, UnheldFiles& unheld, ChunkOptions options, std::function<std::string()> older_mount);
   ~Chunks();
   // Call these when this master becomes the leader, and when it stops leading. Repair, recovery, deletion, sealing of
   // idle chunks and key rotation run only in between.
@@ -86,8 +87,9 @@ class Chunks {
   Task<Result<CareForServerReply>> care_for_server(CareForServerRequest request);
   Task<Result<CheckStopReply>> check_stop(CheckStopRequest request);
   Task<Result<EmptyReply>> set_balancing(SetBalancingRequest request);
-  // Replaces the label's name by its number, which becomes part of the goal.
-  Task<Result<void>> resolve_label(SetGoalOp& op);
+  // Replaces the names of labels by their numbers, which become part of the goals. kNotSupported for a cold goal that
+  // some masters do not know.
+  Task<Result<void>> prepare_goals(SetGoalOp& op);
   const Overview& overview() const;
   // See StatusReply::backup_trouble.
   std::string backup_trouble() const;

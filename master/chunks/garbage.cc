@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/part_id.h"
 #include "master/core/command_limits.h"
 
 namespace cairn {
@@ -85,7 +86,7 @@ Task<Result<bool>> Garbage::hold(ServerId server, ChunkId chunk, uint64_t versio
 
 // Sends one order. True if another one can follow immediately.
 Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
-  std::erase_if(deleting_[server].held, [this](ChunkId chunk) { return !room_.running.contains(chunk); });
+  std::erase_if(deleting_[server].held, [this](ChunkId chunk) { return !room_.running.contains(whole_of(chunk)); });
   auto ask = [server, batch_size = deleting_[server].batch_size, place = deleting_[server].place,
               time = due_time(server)](Machine& machine) {
     return machine.due_garbage(server, time, batch_size, place);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "master/chunks/cold/cold_status.h"
 #include "master/placement/storable.h"
 
 namespace cairn {
@@ -47,6 +48,10 @@ RepairStatus Overview::repair_status() const {
   status.balancing = balancer_.active();
   status.balance_off = room_.core.machine().cluster().balance_off;
   return status;
+}
+
+ColdStatus Overview::cold(const std::string& label) const {
+  return cold_status(room_, label);
 }
 
 std::vector<ServerStatus> Overview::servers() const {
@@ -142,16 +147,25 @@ std::vector<std::string> Overview::warnings() const {
   } else if (alive == cluster.default_min_copies) {
     out.push_back("if one more chunkserver fails, new data cannot be written");
   }
+  const ColdCounters cold = room_.core.machine().counters().cold;
+  if (const std::string obstacle = cold.chunks_in(ColdForm::kWaiting) > 0 ? coding_obstacle(room_) : "";
+      !obstacle.empty())
+    out.push_back("cold data stays in copies, because " + obstacle);
+  const bool coded = cold.coded_chunks() > 0;
   const ChunkHealth chunks = health();
   const ChunkHealth now = reachable();
-  if (chunks.lost > 0) out.push_back(std::to_string(chunks.lost) + " chunks have no copy left");
+  if (chunks.lost > 0)
+    out.push_back(std::to_string(chunks.lost) + " chunks have no copy left" + (coded ? ", or too few parts" : ""));
   if (now.lost > chunks.lost)
     out.push_back(std::to_string(now.lost - chunks.lost) +
                   " chunks are unreadable until a chunkserver that is down returns");
-  if (now.at_risk > 0) out.push_back(std::to_string(now.at_risk) + " chunks have only one reachable copy");
+  if (now.at_risk > 0)
+    out.push_back(std::to_string(now.at_risk) + " chunks have only one reachable copy" +
+                  (coded ? ", or no spare part" : ""));
   // Only the records cause this warning, so that maintenance does not. The number includes servers that are down.
   if (chunks.under_goal > 0 && now.under_goal > 0)
-    out.push_back(std::to_string(now.under_goal) + " chunks have fewer copies than their goal");
+    out.push_back(std::to_string(now.under_goal) + " chunks have fewer copies " + (coded ? "or parts " : "") +
+                  "than their goal");
   return out;
 }
 
@@ -183,12 +197,17 @@ Overview::Space Overview::compute_space(Goal goal, uint8_t min_copies) const {
   const uint32_t there = std::min<uint32_t>(least, static_cast<uint32_t>(total.size()));
   const uint64_t free =
       std::max(storable_bytes(std::move(room), goal, least), balancer_.storable_when_level(servers, goal, least));
-  return {.total = storable_bytes(std::move(total), goal, there), .free = free, .until = room_.now() + kSpaceKept};
+  // So `df` shows as used what the files hold, however their cold chunks are stored.
+  const auto saved =
+      by_label && label != 0 ? 0 : static_cast<int64_t>(room_.core.machine().counters().cold.saved_bytes);
+  const uint64_t gained = goal.data_bytes(static_cast<uint64_t>(std::max<int64_t>(saved, 0)));
+  return {
+      .total = storable_bytes(std::move(total), goal, there) + gained, .free = free, .until = room_.now() + kSpaceKept};
 }
 
 std::vector<ReplicaInfo> Overview::replicas(const ChunkRecord& chunk) const {
   std::vector<ReplicaInfo> out;
-  for (const ReplicaRecord& replica : chunk.replicas) {
+  for (const ReplicaRecord& replica : chunk.pieces()) {
     ReplicaInfo info{.server = replica.server,
                      .address = room_.address_of(replica.server).address,
                      .alive = room_.servers.alive(replica.server)};

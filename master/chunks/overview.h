@@ -33,8 +33,10 @@ class Overview {
   std::vector<ServerStatus> servers_with_disks() const;
   // One page of them.
   ServerDisksReply server_disks(const ServerDisksRequest& request) const;
+  // The replicas, or the parts.
   std::vector<ReplicaInfo> replicas(const ChunkRecord& chunk) const;
   RepairStatus repair_status() const;
+  ColdStatus cold(const std::string& label = {}) const;
   // See HeartbeatReply::catching_up.
   bool is_catching_up(ServerId server) const;
   // Chunks by their number of copies: health() counts all copies in the records, reachable() only those that can be
@@ -43,7 +45,7 @@ class Overview {
   ChunkHealth reachable() const { return down_.reachable(); }
   std::vector<std::string> warnings() const;
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
-  // servers that have it, and once they are full on all.
+  // servers that have it, and once they are full on all. The total grows by what cold goals save.
   std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;
   // The time until the cluster is full, if files keep growing as they do now. Nullopt if that is not soon.
   std::optional<Duration> full_in() const { return forecast_.full_in(); }

@@ -165,6 +165,30 @@ static void visit(auto& io, FillDirectory& v) {
   io(v.directory, v.recalled);
 }
 static void visit(auto&, UpgradeTrees&) {}
+static void visit(auto& io, MarkCold::Item& v) {
+  io(v.chunk, v.version, v.since_s);
+}
+static void visit(auto& io, MarkCold& v) {
+  io(v.stage, v.chunks);
+}
+static void visit(auto& io, BeginParts& v) {
+  io(v.chunk, v.expected_version, v.code, v.length, v.servers);
+}
+static void visit(auto& io, FinishParts& v) {
+  io(v.chunk, v.version);
+}
+static void visit(auto& io, AbandonParts& v) {
+  io(v.chunk, v.version);
+}
+static void visit(auto& io, SetPart& v) {
+  io(v.chunk, v.version, v.number, v.server);
+}
+static void visit(auto& io, AdoptParts::Item& v) {
+  io(v.part, v.version, v.sequence);
+}
+static void visit(auto& io, AdoptParts& v) {
+  io(v.server, v.parts);
+}
 
 namespace {
 

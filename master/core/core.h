@@ -27,6 +27,7 @@ enum class Ability : uint8_t {
   kTrees = 9,          // trash, snapshots and quotas
   kIndexedTrees = 10,  // UpgradeTrees, and the fields that need it
   kLogBackups = 10,    // FinishKeptLog
+  kColdData = 10,      // cold goals and parts
 };
 
 // kNotSupported. Names the first version with the ability.

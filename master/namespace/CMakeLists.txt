@@ -6,6 +6,8 @@ cairn_library(master_namespace
     chunk_table.cc
     claims.cc
     cluster_record.cc
+    cold/cold_goals.cc
+    cold/part_records.cc
     command.cc
     history.cc
     kept_files.cc
@@ -14,6 +16,7 @@ cairn_library(master_namespace
     name_places.cc
     ops/clone.cc
     ops/access_times.cc
+    ops/adopt_parts.cc
     ops/claim.cc
     ops/clone_tree.cc
     ops/cluster.cc
@@ -27,6 +30,7 @@ cairn_library(master_namespace
     ops/link.cc
     ops/locks.cc
     ops/mutation.cc
+    ops/parts.cc
     ops/quota.cc
     ops/raise.cc
     ops/remove.cc

@@ -1,6 +1,9 @@
 // Machine's lists of chunks. They can be long and cold, so they neither fill the cache nor keep apply() waiting.
+#include <algorithm>
+
 #include "common/base/bytes.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/keys.h"
 #include "master/namespace/machine.h"
 #include "master/namespace/machine_impl.h"
@@ -78,7 +81,39 @@ Result<std::vector<ChunkEntry>> Machine::chunks(ChunkId after, uint32_t max) con
 
 Result<std::vector<ChunkEntry>> Machine::chunks_on(ServerId server, ChunkId after, uint32_t max, ChunkId up_to) const {
   return chunks_of_index(*this, {keys::prefix(keys::Kind::kServerChunk, server.value), after, max, up_to},
-                         [server](const ChunkRecord& chunk) { return chunk.replica_on(server) != nullptr; });
+                         [server](const ChunkRecord& chunk) { return chunk.is_on(server); });
+}
+
+Result<ChunkRecord> Machine::stored(ChunkId id) const {
+  const Result<ChunkRecord> whole = chunk_uncached(whole_of(id));
+  if (!whole) return whole;
+  std::optional<ChunkRecord> record = stored_as(id, *whole);
+  if (!record) return ErrorCode::kNotFound;
+  return std::move(*record);
+}
+
+// The server's index has each chunk once, under its own id. So it is read for the copies, and again for the parts.
+Result<std::vector<ChunkEntry>> Machine::stored_on(ServerId server, ChunkId after, uint32_t max, ChunkId up_to) const {
+  const std::string prefix = keys::prefix(keys::Kind::kServerChunk, server.value);
+  Result<std::vector<ChunkEntry>> found = std::vector<ChunkEntry>();
+  const auto has_copy = [server](const ChunkRecord& chunk) { return chunk.replica_on(server) != nullptr; };
+  if (!is_part(after)) found = chunks_of_index(*this, {prefix, after, max, up_to}, has_copy);
+  if (!found || found->size() == max || !is_part(up_to) || counters().cold.coded_chunks() == 0) return found;
+
+  const ChunkId before_first{is_part(after) ? std::max<uint64_t>(whole_of(after).value, 1) - 1 : 0};
+  const auto has_part = [server](const ChunkRecord& chunk) { return chunk.is_coded() && chunk.is_on(server); };
+  // The first chunk may have no further part.
+  const Result<std::vector<ChunkEntry>> coded =
+      chunks_of_index(*this, {prefix, before_first, max + 1, whole_of(up_to)}, has_part);
+  if (!coded) return coded;
+  for (const ChunkEntry& entry : *coded) {
+    for (size_t number = 0; number < entry.chunk.pieces().size() && found->size() < max; ++number) {
+      const ChunkId id = part_id(entry.id, static_cast<uint8_t>(number));
+      if (entry.chunk.pieces()[number].server == server && id > after && id <= up_to)
+        found->push_back({id, stored_as(id, entry.chunk).value()});
+    }
+  }
+  return found;
 }
 
 Result<std::vector<ChunkEntry>> Machine::chunks_to_repair(ChunkId after, uint32_t max) const {

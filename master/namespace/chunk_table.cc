@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "master/namespace/cold/cold_goals.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/history.h"
 
 namespace cairn {
@@ -49,6 +51,7 @@ void count_chunk(CounterRecord& counters, const ChunkRecord& chunk, int64_t by) 
   add(counters.chunks);
   if (chunk.state == ChunkState::kOpen) add(counters.open);
   add(counter_of(counters, chunk.redundancy().level()));
+  if (chunk.parts || !chunk.cold.wishes.empty()) counters.cold.add(cold_counters_of(chunk), by);
 }
 
 Error chunk_conflict(ChunkId chunk, const char* what) {
@@ -61,19 +64,19 @@ bool needs_attention(const ChunkRecord& chunk) {
   return !chunk.redundancy().is_in_order();
 }
 
-void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
+static void write_as_it_is(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
   if (before != nullptr) {
     count_chunk(tx.counters(), *before, -1);
-    for (const ReplicaRecord& replica : before->replicas) {
-      if (after.replica_on(replica.server) == nullptr) tx.erase(keys::server_chunk(replica.server, id));
+    for (const ReplicaRecord& piece : before->pieces()) {
+      if (piece.server && !after.is_on(piece.server)) tx.erase(keys::server_chunk(piece.server, id));
     }
   }
   count_chunk(tx.counters(), after, 1);
-  for (const ReplicaRecord& replica : after.replicas) {
-    if (before == nullptr || before->replica_on(replica.server) == nullptr) {
-      tx.put(keys::server_chunk(replica.server, id), {});
-    }
+  for (const ReplicaRecord& piece : after.pieces()) {
+    if (piece.server && (before == nullptr || !before->is_on(piece.server)))
+      tx.put(keys::server_chunk(piece.server, id), {});
   }
+  if (after.parts || (before != nullptr && before->parts)) settle_part_garbage(tx, id, before, &after);
 
   const bool attention_before = before != nullptr && needs_attention(*before);
   if (needs_attention(after) != attention_before) tx.set_present(keys::attention(id), !attention_before);
@@ -86,6 +89,16 @@ void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const C
     if (opened_after) tx.put(keys::open_chunk(opened_after, id), {});
   }
   tx.put(keys::chunk(id), encode(after));
+}
+
+// A chunk that was made cold while it was open stays so.
+void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
+  if (after.cold.wishes.empty() || before == nullptr || before->state == after.state)
+    return write_as_it_is(tx, id, before, after);
+  ChunkRecord aged = after;
+  aged.cold.since_s = cold_seconds(tx.context().wall_ns);
+  if (after.state == ChunkState::kOpen) aged.cold.stage = ColdStage::kWarm;
+  write_as_it_is(tx, id, before, aged);
 }
 
 Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::vector<ServerId>& servers) {
@@ -105,8 +118,8 @@ Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::ve
 
 void forget_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk) {
   count_chunk(tx.counters(), chunk, -1);
-  for (const ReplicaRecord& replica : chunk.replicas)
-    tx.erase(keys::server_chunk(replica.server, id));
+  for (const ReplicaRecord& piece : chunk.pieces())
+    tx.erase(keys::server_chunk(piece.server, id));
   if (needs_attention(chunk)) tx.erase(keys::attention(id));
   if (chunk.state == ChunkState::kOpen) tx.erase(keys::open_chunk(chunk.session, id));
   tx.erase(keys::chunk(id));
@@ -120,19 +133,23 @@ void remove_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk) {
     for (ServerId joiner : chunk.pending->joiners)
       add_garbage(tx, joiner, id, version);
   }
+  if (chunk.parts) settle_part_garbage(tx, id, &chunk, nullptr);
   forget_chunk(tx, id, chunk);
 }
 
-void reference_chunk(Transaction& tx, ChunkId id) {
+void reference_chunk(Transaction& tx, const ChunkRef& ref) {
+  const ChunkId id = ref.chunk;
   const std::optional<ChunkRecord> before = tx.chunk(id);
   if (!before) return;  // damaged
   ChunkRecord after = *before;
   ++after.refs;
   after.shared = true;
+  add_wish(after, ref.cold_goal, tx.context().wall_ns);
   write_chunk(tx, id, &*before, after);
 }
 
-void unreference_chunk(Transaction& tx, ChunkId id) {
+void unreference_chunk(Transaction& tx, const ChunkRef& ref) {
+  const ChunkId id = ref.chunk;
   std::optional<ChunkRecord> chunk = tx.chunk(id);
   if (!chunk) return;
   if (chunk->refs <= 1) {  // 0: damaged
@@ -141,13 +158,14 @@ void unreference_chunk(Transaction& tx, ChunkId id) {
   }
   ChunkRecord after = *chunk;
   --after.refs;
+  drop_wish(after, ref.cold_goal);
   write_chunk(tx, id, &*chunk, after);
 }
 
 void drop_ref(Transaction& tx, InodeId id, InodeRecord* inode, uint64_t index, const ChunkRef& ref) {
   keep_ref(tx, id, index, ref);
   tx.erase(keys::ref(id, index));
-  unreference_chunk(tx, ref.chunk);
+  unreference_chunk(tx, ref);
   if (inode == nullptr) return;
   // Wrong counts are for `cairn fsck` to correct. A CHECK would end every master, and again at each start.
   if (inode->chunk_count > 0) --inode->chunk_count;

@@ -14,7 +14,8 @@ namespace cairn {
 
 inline constexpr uint64_t kFirstVersion = 1;  // of a chunk
 
-// Writes a new chunk (`before` is null), or a changed one.
+// Writes a new chunk (`before` is null), or a changed one. Parts that it no longer names become garbage. Opening
+// makes it warm.
 void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after);
 // Writes `chunk` as a new one, with the next id, the first version, and a replica on each server.
 Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::vector<ServerId>& servers);
@@ -23,9 +24,9 @@ void remove_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk);
 // Removes the record, and leaves the data on the servers, because it may still be needed.
 void forget_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk);
 // Adds a reference. The chunk becomes shared, and is never written again.
-void reference_chunk(Transaction& tx, ChunkId id);
+void reference_chunk(Transaction& tx, const ChunkRef& ref);
 // Removes one reference of a file, and with the last one the chunk.
-void unreference_chunk(Transaction& tx, ChunkId id);
+void unreference_chunk(Transaction& tx, const ChunkRef& ref);
 
 // Erases the ref, and its reference to the chunk. `inode`: its counts are updated, but it is not written; null if the
 // inode no longer exists.

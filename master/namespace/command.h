@@ -19,6 +19,7 @@
 #include "common/base/result.h"
 #include "common/base/revoked_name.h"
 #include "common/proto/messages.h"
+#include "master/namespace/cold/cold_records.h"
 #include "master/redundancy/redundancy.h"
 
 namespace cairn {
@@ -90,7 +91,8 @@ struct ReplicaSpec {
 // Rule 5, first half of a version bump: `survivors` (existing replicas) and `joiners` (new servers) are asked to record
 // a new version. The machine chooses it, above every version ever begun. Compare-and-swap on (version, state, pending).
 // With a session, this session writes afterwards: the set must reach min_copies (kTooFewReplicas), and the chunk must
-// be sealed or already belong to the session (kBusy). Without one, it is a recovery or repair. -> RaiseBegun
+// be sealed or already belong to the session (kBusy). Without one, it is a recovery or repair. A coded chunk
+// has only joiners, which decode its parts. -> RaiseBegun
 struct BeginRaise {
   ChunkId chunk;
   uint64_t expected_version = 0;
@@ -364,6 +366,62 @@ struct FillDirectory {
 // (TreeCounters::upgraded).
 struct UpgradeTrees {};
 
+// ---------------------------------------------------------------- cold data (ops/parts.cc, ops/adopt_parts.cc)
+
+// Sets the stage of sealed chunks. Skips those whose version or ColdState::since_s has changed. An empty one precedes
+// the first cold goal, because masters up to 0.3.0 would ignore that.
+struct MarkCold {
+  struct Item {
+    ChunkId chunk;
+    uint64_t version = 0;
+    uint32_t since_s = 0;
+  };
+  ColdStage stage = ColdStage::kCold;
+  std::vector<Item> chunks;
+};
+
+// Names the servers that are to build the parts of a waiting chunk, by number. The machine chooses the parts' version,
+// above every version ever begun. The copies still count, and a version bump drops the parts. -> RaiseBegun
+struct BeginParts {
+  ChunkId chunk;
+  uint64_t expected_version = 0;
+  uint8_t code = 0;
+  uint32_t length = 0;
+  std::vector<ServerId> servers;
+};
+
+// All parts of this version are on disk, and were checked. They replace the copies, which become garbage. kConflict if
+// the chunk was opened meanwhile, if it no longer waits for this code, or if a part was reported as bad.
+struct FinishParts {
+  ChunkId chunk;
+  uint64_t version = 0;
+};
+
+// The unfinished parts become garbage.
+struct AbandonParts {
+  ChunkId chunk;
+  uint64_t version = 0;
+};
+
+// One part of a coded chunk was rebuilt on this server, or has moved there. The previous one becomes garbage.
+struct SetPart {
+  ChunkId chunk;
+  uint64_t version = 0;
+  uint8_t number = 0;
+  ServerId server;
+};
+
+// Like AdoptReplicas, for complete parts.
+struct AdoptParts {
+  struct Item {
+    ChunkId part;
+    uint64_t version = 0;
+    uint64_t sequence = 0;  // PartLayout::as_sequence()
+  };
+  ServerId server;
+  std::vector<Item> parts;
+};
+
 // An unused command number.
 template <int kNumber>
 struct ReservedCommand {};
@@ -375,7 +433,8 @@ using CommandVariant =
                  AcceptRestore, AttachFound, BeginKeptDump, GrantKeptDumpChunk, FinishKeptDump, BreakLocks,
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
-                 FillDirectory, UpgradeTrees, FinishKeptLog>;
+                 FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
+                 AdoptParts>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -183,7 +183,7 @@ void keep_ref(Transaction& tx, InodeId inode, uint64_t index, const ChunkRef& st
   Spans spans = living_spans(tx, spans_of_file(tx, inode), stored.since);
   if (spans.empty()) return;
   put_version(tx, keys::ref(inode, index), {stored.since, std::move(spans), encode(stored)}, stored.allocated_bytes);
-  reference_chunk(tx, stored.chunk);
+  reference_chunk(tx, stored);
 }
 
 void keep_xattrs(Transaction& tx, InodeRecord& inode) {
@@ -247,7 +247,7 @@ void drop_versions(Transaction& tx, uint64_t slot, uint32_t budget) {
       continue;
     }
     tx.erase(key);
-    if (is_ref) unreference_chunk(tx, ref.chunk);
+    if (is_ref) unreference_chunk(tx, ref);
   }
   if (listed.size() == budget) {
     tx.snapshots.edit(slot).deleted_to = listed.back();

@@ -132,11 +132,15 @@ class Machine {
   Result<ChunkRecord> chunk(ChunkId chunk, ReadMode mode) const;                  // kNotFound
   // Likewise for a record that is read only once: it does not enter the cache. Blocks.
   Result<ChunkRecord> chunk_uncached(ChunkId chunk) const;
+  // Likewise for what servers store under this id, which may be that of a part (cold/part_records.h).
+  Result<ChunkRecord> stored(ChunkId id) const;
   // These lists block. They return up to `max` items with ids above `after`, ascending. Entries may be applied between
   // two items.
   Result<std::vector<ChunkEntry>> chunks(ChunkId after, uint32_t max) const;
   Result<std::vector<ChunkEntry>> chunks_on(ServerId server, ChunkId after, uint32_t max,
                                             ChunkId up_to = ChunkId{UINT64_MAX}) const;
+  // The server's copies, and then its parts as stored() has them: what its own list should contain.
+  Result<std::vector<ChunkEntry>> stored_on(ServerId server, ChunkId after, uint32_t max, ChunkId up_to) const;
   // Chunks whose record needs attention: the number of copies differs from the goal, a replica is not current, or a
   // version bump is pending.
   Result<std::vector<ChunkEntry>> chunks_to_repair(ChunkId after, uint32_t max) const;

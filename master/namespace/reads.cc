@@ -5,6 +5,7 @@
 
 #include "common/base/bytes.h"
 #include "common/base/units.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/history.h"
 #include "master/namespace/machine_impl.h"
 #include "master/namespace/reply_codec.h"
@@ -260,9 +261,10 @@ Result<GarbagePage> Machine::due_garbage(ServerId server, uint64_t now_ms, uint3
                 if (!page.end) return false;
                 const ChunkId id{keys::third_id(key)};
                 page.next = {.due_ms = keys::second_id(key), .chunk = ChunkId{id.value + 1}};
-                std::optional<ChunkRecord> chunk = reader.chunk(id);
-                const bool kept =
-                    chunk && (chunk->replica_on(server) || chunk->pending || chunk->redundancy().is_under_minimum());
+                const std::optional<ChunkRecord> whole = reader.chunk(whole_of(id));
+                const std::optional<ChunkRecord> chunk = stored_as(id, whole);
+                const bool kept = (whole && whole->redundancy().is_under_minimum()) ||
+                                  (chunk && (chunk->replica_on(server) || chunk->pending));
                 std::optional<GarbageRecord> garbage = reader.garbage(server, id);
                 if (garbage && !kept) page.chunks.push_back({id, garbage->version, garbage->due_ms});
                 return true;

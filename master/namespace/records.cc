@@ -1,6 +1,7 @@
 #include "master/namespace/records.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "common/base/units.h"
@@ -31,6 +32,11 @@ constexpr uint8_t kLevel10Format = 4;
 // Names and refs with a stamp, and work items with spans, after the fields of version 1.
 constexpr uint8_t kStampedFormat = 2;
 
+// Counters with the fields of version 4 and ColdCounters.
+constexpr uint8_t kColdCountersFormat = 5;
+// Refs with a stamp and a cold goal. Chunk records with `shared`, ColdState and parts.
+constexpr uint8_t kColdFormat = 3;
+
 }  // namespace
 
 const ReplicaRecord* ChunkRecord::replica_on(ServerId server) const {
@@ -38,6 +44,36 @@ const ReplicaRecord* ChunkRecord::replica_on(ServerId server) const {
     if (replica.server == server) return &replica;
   }
   return nullptr;
+}
+
+bool ChunkRecord::is_on(ServerId server) const {
+  return server && std::ranges::count(pieces(), server, &ReplicaRecord::server) > 0;
+}
+
+// Of two goals that survive equally many disks, copies survive more machines in a small cluster.
+Goal ChunkRecord::cold_goal() const {
+  const auto care = [](const ColdWish& wish) {
+    const std::optional<Code> code = code_of(wish.goal);
+    return std::tuple(code ? code->parity + 1 : wish.goal.copies(), !code, -wish.goal.label());
+  };
+  uint64_t wishing = 0;
+  for (const ColdWish& wish : cold.wishes)
+    wishing += wish.refs;
+  return wishing == 0 || wishing < refs ? Goal() : std::ranges::max(cold.wishes, {}, care).goal;
+}
+
+Goal ChunkRecord::goal_now() const {
+  const bool applies = is_coded() || (cold.stage != ColdStage::kWarm && state == ChunkState::kSealed);
+  const Goal wanted = applies ? cold_goal() : Goal();
+  if (!wanted.is_set()) return goal;
+  return code_of(wanted) ? goal.with_label(wanted.label()) : wanted;
+}
+
+// A cold goal may be below min_copies, which only writers need.
+Redundancy ChunkRecord::without_pieces() const {
+  if (is_coded()) return {parts.value().layout().code(), min_copies};
+  const Goal now = goal_now();
+  return {now, now == goal ? min_copies : std::min(min_copies, now.copies())};
 }
 
 Redundancy ChunkRecord::redundancy() const {
@@ -69,7 +105,7 @@ static void visit_reserved(FieldDecoder& io, ReservedRanges& reserved) {
 }
 
 static void visit_extras(FieldEncoder& io, const InodeRecord& v) {
-  io.nested(InodeExtras{v.stamps, v.names, v.trash_due_ms, v.nameless});
+  io.nested(InodeExtras{v.stamps, v.names, v.trash_due_ms, v.nameless, v.cold_goal});
 }
 static void visit_extras(FieldDecoder& io, InodeRecord& v) {
   InodeExtras extras;
@@ -78,6 +114,7 @@ static void visit_extras(FieldDecoder& io, InodeRecord& v) {
   v.names = std::move(extras.names);
   v.trash_due_ms = extras.trash_due_ms;
   v.nameless = std::move(extras.nameless);
+  v.cold_goal = extras.cold_goal;
 }
 
 static void visit(auto& io, InodeRecord& v, uint8_t format) {
@@ -97,7 +134,8 @@ static void visit(auto& io, InodeRecord& v, uint8_t format) {
 std::string encode(const InodeRecord& r) {
   const size_t ranges = r.reserved.all().size();
   uint8_t format = r.attributes.writer_ahead ? kWriterAheadFormat : ranges == 0 ? kFormat : kReservedFormat;
-  if (r.stamps != Stamps() || !r.names.empty() || r.trash_due_ms != 0 || r.nameless) format = kExtrasFormat;
+  if (r.stamps != Stamps() || !r.names.empty() || r.trash_due_ms != 0 || r.nameless || r.cold_goal.is_set())
+    format = kExtrasFormat;
   return encode_record(r, format, 128 + r.symlink_target.size() + 8 * ranges);
 }
 Result<void> decode(std::string_view bytes, InodeRecord& r) {
@@ -129,13 +167,15 @@ Result<void> decode(std::string_view bytes, CookieRecord& r) {
 static void visit(auto& io, ChunkRef& v, uint8_t format) {
   io.fixed(v.chunk.value, v.limit);
   io(v.allocated_bytes, v.epoch);
-  if (format == kStampedFormat) io(v.since);
+  if (format >= kStampedFormat) io(v.since);
+  if (format == kColdFormat) io.fixed(v.cold_goal);
 }
 std::string encode(const ChunkRef& r) {
+  if (r.cold_goal.is_set()) return encode_record(r, kColdFormat, 24);
   return encode_record(r, r.since == 0 ? kFormat : kStampedFormat, 24);
 }
 Result<void> decode(std::string_view bytes, ChunkRef& r) {
-  return decode_record(bytes, r, "chunk ref", kStampedFormat);
+  return decode_record(bytes, r, "chunk ref", kColdFormat);
 }
 
 static void visit(auto& io, ReplicaRecord& v) {
@@ -147,17 +187,35 @@ static void visit(auto& io, PendingRaise& v) {
   visit_ids(io, v.survivors);
   visit_ids(io, v.joiners);
 }
+static void visit(auto& io, ColdWish& v) {
+  io.fixed(v.goal);
+  io(v.refs);
+}
+
+static void visit(auto& io, PartSet& v) {
+  io(v.code, v.version, v.length, v.parts);
+}
+
 static void visit(auto& io, ChunkRecord& v, uint8_t format) {
   io.implied(v.shared, format == kSharedChunkFormat);
   io(v.kind, v.state, v.version, v.highest_version, v.session, v.refs);
   io.fixed(v.goal, v.min_copies);
   io(v.length, v.allocated_bytes, v.owner, v.index, v.replicas, v.pending);
+  if (format == kColdFormat) io(v.shared, v.cold.wishes, v.cold.stage, v.cold.since_s, v.parts);
 }
+
 std::string encode(const ChunkRecord& r) {
+  if (r.parts || r.cold != ColdState()) return encode_record(r, kColdFormat, 160);
   return encode_record(r, r.shared ? kSharedChunkFormat : kFormat, 128);
 }
+
 Result<void> decode(std::string_view bytes, ChunkRecord& r) {
-  return decode_record(bytes, r, "chunk record", kSharedChunkFormat);
+  const Result<void> decoded = decode_record(bytes, r, "chunk record", kColdFormat);
+  if (!decoded || (!r.parts && !r.is_coded())) return decoded;
+  const std::optional<PartLayout> layout = r.parts ? PartLayout::of(r.parts->code, r.parts->length) : std::nullopt;
+  if (layout && r.parts->parts.size() == layout->code().parts()) return {};
+  r = {};
+  return Error(ErrorCode::kCorrupt, "chunk record: invalid parts");
 }
 
 static void visit_numbers(FieldEncoder& io, const InodeNumbers& numbers) {
@@ -246,9 +304,14 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
      v.under_goal, v.one_copy, v.lost, v.over_goal, v.open, v.granted, v.garbage);
   if (format >= kReservedFormat) io(v.reserved_bytes);
   if (format >= kTreeCountersFormat) io.nested(v.trees);
-  io.implied(v.trees.needs_level_10, format == kLevel10Format);
+  io.implied(v.trees.needs_level_10, format >= kLevel10Format);
+  if (format < kColdCountersFormat) return;
+  for (size_t form = 0; form < kColdForms; ++form)
+    io(v.cold.chunks.at(form), v.cold.bytes.at(form));
+  io(v.cold.parts_bytes, v.cold.saved_bytes, v.cold.begun);
 }
 static uint8_t format_of(const CounterRecord& r) {
+  if (r.cold != ColdCounters()) return kColdCountersFormat;
   if (r.trees.needs_level_10) return kLevel10Format;
   if (r.trees != TreeCounters()) return kTreeCountersFormat;
   return r.reserved_bytes != 0 ? kReservedFormat : kFormat;
@@ -257,7 +320,7 @@ std::string encode(const CounterRecord& r) {
   return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kLevel10Format);
+  return decode_record(bytes, r, "counter record", kColdCountersFormat);
 }
 
 }  // namespace cairn

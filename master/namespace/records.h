@@ -13,8 +13,10 @@
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/base/revoked_name.h"
+#include "common/coding/part_layout.h"
 #include "common/namespace/inode_numbers.h"
 #include "common/proto/messages.h"
+#include "master/namespace/cold/cold_records.h"
 #include "master/namespace/command.h"
 #include "master/namespace/reserved_ranges.h"
 #include "master/namespace/tree_records.h"
@@ -51,6 +53,7 @@ struct InodeRecord {
   Stamps stamps;
   uint64_t trash_due_ms = 0;  // log time; not 0: it is in the trash
   std::optional<Nameless> nameless;
+  Goal cold_goal = {};  // as in SetGoalOp; new entries of a directory inherit it
 
   bool operator==(const InodeRecord&) const = default;
 };
@@ -77,10 +80,11 @@ struct ChunkRef {
   uint32_t allocated_bytes = 0;  // as last committed
   uint32_t epoch = 0;            // the inode's epoch when the ref was added
   uint64_t since = 0;            // as in Stamps
+  Goal cold_goal = {};           // the one that the chunk's record counts for this ref (ColdWish)
   bool operator==(const ChunkRef&) const = default;
 };
 
-enum class ChunkKind : uint8_t { kReplicated = 1 };
+enum class ChunkKind : uint8_t { kReplicated = 1, kCoded = 2 };
 
 struct ReplicaRecord {
   ServerId server;
@@ -96,6 +100,17 @@ struct PendingRaise {
   std::vector<ServerId> survivors, joiners;
   bool operator==(const PendingRaise&) const = default;
 };
+// The parts of a chunk. Equal versions mean equal bytes: each attempt to code a chunk gets a version of its own.
+struct PartSet {
+  uint8_t code = 0;  // Code::number
+  uint64_t version = 0;
+  uint32_t length = 0;               // of the chunk
+  std::vector<ReplicaRecord> parts;  // by number; server 0: it is lost with its server
+  // Decoding a record makes sure that it exists.
+  PartLayout layout() const { return PartLayout::of(code, length).value(); }
+  bool operator==(const PartSet&) const = default;
+};
+
 struct ChunkRecord {
   ChunkKind kind = ChunkKind::kReplicated;
   ChunkState state = ChunkState::kOpen;
@@ -113,14 +128,28 @@ struct ChunkRecord {
   uint64_t index = 0;                   // position in the owner
   std::vector<ReplicaRecord> replicas;  // in the order of the chain
   std::optional<PendingRaise> pending;
+  ColdState cold;
+  // kCoded: the chunk's only data, at its version. It is sealed, and has no replicas. kReplicated: unfinished parts.
+  std::optional<PartSet> parts;
+
+  bool is_coded() const { return kind == ChunkKind::kCoded; }
+  // The replicas, or the parts of a coded chunk.
+  const std::vector<ReplicaRecord>& pieces() const { return is_coded() ? parts.value().parts : replicas; }
+  // The server has one of the pieces. Then its list contains the chunk.
+  bool is_on(ServerId server) const;
+  // The most careful of the wishes. Not set if a reference has none.
+  Goal cold_goal() const;
+  // `goal`, or the copies and the label of the cold goal when that applies.
+  Goal goal_now() const;
 
   const ReplicaRecord* replica_on(ServerId server) const;
   // According to the record alone, as if all servers were alive.
   Redundancy redundancy() const;
+  Redundancy without_pieces() const;
   // As if the servers for which `is_up(ServerId)` is false were dead.
   Redundancy redundancy(const auto& is_up) const {
-    Redundancy judged(goal, min_copies);
-    for (const ReplicaRecord& replica : replicas)
+    Redundancy judged = without_pieces();
+    for (const ReplicaRecord& replica : pieces())
       judged.add(replica.state, is_up(replica.server) ? ServerHealth::kAlive : ServerHealth::kDead);
     return judged;
   }
@@ -164,9 +193,10 @@ struct WorkRecord {
   enum class Kind : uint8_t {
     kRemoveInode = 1,   // remove the ChunkRefs and xattrs of a removed inode
     kCut = 2,           // remove the dead ChunkRefs of an existing inode
-    kSetGoal = 3,       // copy the inode's goal to its chunks
+    kSetGoal = 3,       // copy the inode's goals to its chunks
     kEndSession = 4,    // remove the replies, locks, orphans and grants of an ended session
     kForgetServer = 5,  // remove the replicas and the garbage of a removed server
+    kMakeCold = 6,      // like kSetGoal; the chunks also become cold
   };
   Kind kind = Kind::kRemoveInode;
   InodeId inode;
@@ -225,6 +255,7 @@ struct CounterRecord {
   uint64_t garbage = 0;         // GarbageRecords
   uint64_t reserved_bytes = 0;  // of all inodes, one copy; a part of allocated_bytes
   TreeCounters trees;
+  ColdCounters cold;
   bool operator==(const CounterRecord&) const = default;
 };
 

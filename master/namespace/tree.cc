@@ -110,6 +110,7 @@ InodeRecord empty_copy(Transaction& tx, const InodeRecord& source) {
   a.writer_ahead = a.has_snapshots = false;
   a.shown_slot = 0;
   copy.symlink_target = source.symlink_target;
+  copy.cold_goal = source.cold_goal;
   copy.xattr_count = source.xattr_count;
   copy.xattr_bytes = source.xattr_bytes;
   copy.xattr_name_bytes = source.xattr_name_bytes;

@@ -16,7 +16,8 @@ static void visit(auto& io, Nameless& v) {
 }
 static void visit(auto& io, InodeExtras& v) {
   io(v.stamps.since, v.stamps.xattrs_since, v.stamps.placed, v.stamps.was_in, v.names, v.trash_due_ms);
-  if (io.has_more(v.nameless.has_value())) io(v.nameless);
+  if (io.has_more(v.nameless || v.cold_goal.is_set())) io(v.nameless);
+  if (io.has_more(v.cold_goal.is_set())) io.fixed(v.cold_goal);
 }
 static void visit(auto& io, TreeCounters& v) {
   io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,

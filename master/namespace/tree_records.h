@@ -217,6 +217,7 @@ struct InodeExtras {
   std::vector<NamePlace> names;
   uint64_t trash_due_ms = 0;
   std::optional<Nameless> nameless;
+  Goal cold_goal = {};
 };
 
 // decode() returns kCorrupt if the bytes cannot be decoded.

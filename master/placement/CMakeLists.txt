@@ -7,6 +7,7 @@ cairn_library(master_placement
     domain.cc
     fallen_together.cc
     levelled.cc
+    parts_plan.cc
     repair_plan.cc
     repair_queue.cc
     server_lottery.cc

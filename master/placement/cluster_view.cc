@@ -12,6 +12,16 @@ uint32_t label_bits(const std::vector<std::string>& known, const std::vector<std
   return bits;
 }
 
+bool are_on_one_machine(const std::vector<ServerView>& servers) {
+  const ServerView* first = nullptr;
+  for (const ServerView& server : servers) {
+    if (server.health == ServerHealth::kDead) continue;
+    if (first == nullptr) first = &server;
+    if (!one_machine(first->domain, server.domain)) return false;
+  }
+  return true;
+}
+
 void place_unnamed(std::vector<ServerView>& servers) {
   auto unnamed = [](const ServerView& server) { return server.domain.places().empty(); };
   if (std::ranges::none_of(servers, unnamed)) return;

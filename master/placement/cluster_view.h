@@ -35,6 +35,8 @@ struct ServerView {
   uint64_t copying_bytes = 0;        // their size
   uint32_t copies_max = UINT32_MAX;  // the number of repairs that its clients tolerate
 
+  bool builds_parts = true;  // false: it runs 0.3.0 or earlier
+
   uint64_t room_bytes() const { return free_bytes > promised_bytes ? free_bytes - promised_bytes : 0; }
   bool is_alive() const { return health == ServerHealth::kAlive; }
   bool takes_chunks() const { return is_alive() && accepts_chunks; }
@@ -48,6 +50,9 @@ uint32_t label_bits(const std::vector<std::string>& known, const std::vector<std
 // Domain::may_be_anywhere(). Otherwise it would count as far from all others, and get a copy of every chunk.
 void place_unnamed(std::vector<ServerView>& servers);
 
+// Ignores dead servers.
+bool are_on_one_machine(const std::vector<ServerView>& servers);
+
 class ClusterView {
  public:
   // `fallen_together`: the number of servers that get more time to return (fallen_together.h).
@@ -55,6 +60,7 @@ class ClusterView {
       : servers_(std::move(servers)), fallen_together_(fallen_together) {
     std::ranges::sort(servers_, {}, &ServerView::server);
     place_unnamed(servers_);
+    one_machine_ = are_on_one_machine(servers_);
   }
   const std::vector<ServerView>& servers() const { return servers_; }  // sorted by id
   size_t fallen_together() const { return fallen_together_; }
@@ -68,9 +74,16 @@ class ClusterView {
     return found != nullptr && found->is_alive();
   }
 
+  bool is_one_machine() const { return one_machine_; }
+  // The unit of failure for parts. In a cluster on one machine, each chunkserver counts as a machine.
+  uint64_t machine_of(const ServerView& server) const {
+    return one_machine_ || server.domain.machine() == 0 ? server.server.value : server.domain.machine();
+  }
+
  private:
   std::vector<ServerView> servers_;
   size_t fallen_together_;
+  bool one_machine_ = false;
 };
 
 }  // namespace cairn

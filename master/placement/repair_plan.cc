@@ -23,7 +23,7 @@ struct Standing {
 };
 
 Standing stand(const ClusterView& view, const RepairChunk& chunk) {
-  Standing s{.chunk = &chunk, .redundancy = Redundancy(chunk.goal, /*min_copies=*/0)};
+  Standing s{.chunk = &chunk, .redundancy = chunk.code ? Redundancy(*chunk.code, 0) : Redundancy(chunk.goal, 0)};
   for (const RepairReplica& replica : chunk.replicas) {
     s.named.push_back(replica.server);
     const ServerView* server = view.find(replica.server);
@@ -89,7 +89,9 @@ class Planner {
     need_ = need;
     busy_ = false;
     const size_t before = plan_.steps.size();
-    if (s.chunk->open) {
+    if (s.chunk->code) {
+      plan_coded(s);
+    } else if (s.chunk->open) {
       plan_open(s);
     } else {
       plan_sealed(s);
@@ -159,11 +161,7 @@ class Planner {
     planned.source = from->server;
     planned.target = to;
     planned.replaced = replaced;
-    for (ServerId server : {from->server, to}) {
-      ++load_[server].copies;
-      load_[server].bytes += s.chunk->bytes;
-    }
-    plan_.steps.push_back(planned);
+    add(planned);
   }
 
   void copy_to_another(RepairStep::Kind kind, const Standing& s, std::optional<ServerId> replaced) {
@@ -171,6 +169,32 @@ class Planner {
     if (from == nullptr) return;
     std::optional<Choice> to = target(s, replaced);
     if (to) copy(kind, s, from, to->server->server, replaced);
+  }
+
+  // A rebuilt part counts as a whole chunk, because its target reads as much.
+  void plan_coded(const Standing& s) {
+    std::optional<PartStep> next = rules_.part_step(*s.chunk);
+    if (!next) return;
+    RepairStep planned = step(RepairStep::Kind::kPart, s);
+    planned.part = next->number;
+    if (next->holder != nullptr) {
+      planned.source = next->holder->server;
+      planned.bytes /= s.chunk->code.value().data;
+    }
+    std::erase_if(next->targets, [&](const ServerView* server) { return !is_free(server->server, planned.bytes); });
+    busy_ = next->targets.empty() || (planned.source && !is_free(planned.source, planned.bytes));
+    if (busy_) return;
+    planned.target = draw_by_room(next->targets, seed_ ^ s.chunk->chunk.value)->server;
+    add(planned);
+  }
+
+  void add(const RepairStep& planned) {
+    for (ServerId server : {planned.source, planned.target}) {
+      if (!server) continue;
+      ++load_[server].copies;
+      load_[server].bytes += planned.bytes;
+    }
+    plan_.steps.push_back(planned);
   }
 
   void plan_open(const Standing& s) {
@@ -267,7 +291,18 @@ std::optional<Objection> RepairRules::avoidable(const std::vector<const ServerVi
   return objection > unavoidable(goal) ? std::optional(objection) : std::nullopt;
 }
 
+std::optional<PartStep> RepairRules::part_step(const RepairChunk& chunk) const {
+  const Code code = chunk.code.value();
+  auto [known, is_new] = unavoidable_for_parts_.try_emplace(Goal(code.number, chunk.goal.label()).byte());
+  if (is_new) known->second = unavoidable_for_parts(view_, code, chunk.goal.label());
+  return next_part_step(view_, chunk, known->second);
+}
+
 std::optional<RepairNeed> RepairRules::need(const RepairChunk& chunk) const {
+  if (chunk.code) {
+    const std::optional<PartStep> step = part_step(chunk);
+    return step ? std::optional(step->need) : std::nullopt;
+  }
   const Standing s = stand(view_, chunk);
   if (!s.redundancy.is_readable()) return std::nullopt;
   const bool another_takes = takers_ > s.takers;

@@ -13,34 +13,15 @@
 #include <vector>
 
 #include "common/base/ids.h"
+#include "common/base/part_id.h"
 #include "common/base/units.h"
 #include "common/proto/messages.h"
 #include "master/placement/choose.h"
 #include "master/placement/cluster_view.h"
+#include "master/placement/parts_plan.h"
 #include "master/redundancy/redundancy.h"
 
 namespace cairn {
-
-struct RepairReplica {
-  ServerId server;
-  ReplicaState state = ReplicaState::kCurrent;
-};
-struct RepairChunk {
-  ChunkId chunk;
-  uint64_t version = 0;
-  bool open = false;   // being written by a session
-  Goal goal = {};
-  uint32_t bytes = 0;  // size of a copy
-  std::vector<RepairReplica> replicas;
-};
-
-// The most urgent need comes first.
-enum class RepairNeed : uint8_t {
-  kLastCopy,  // only one copy can be reached, and the goal is higher
-  kCopies,    // fewer copies than the goal
-  kMove,      // enough copies, but too many, or not where they should be
-};
-inline constexpr size_t kRepairNeeds = 3;
 
 // Judges chunks by one view of the servers. Not thread-safe.
 class RepairRules {
@@ -53,11 +34,14 @@ class RepairRules {
   Objection unavoidable(Goal goal) const;
   // The worst objection to one of these copies if other servers would be better, otherwise nullopt.
   std::optional<Objection> avoidable(const std::vector<const ServerView*>& copies, Goal goal) const;
+  // next_part_step() for a coded chunk.
+  std::optional<PartStep> part_step(const RepairChunk& chunk) const;
 
  private:
   ClusterView view_;
   size_t takers_ = 0;  // servers that accept chunks, whatever their free space
-  mutable std::map<uint8_t, Objection> unavoidable_;  // by Goal::byte()
+  mutable std::map<uint8_t, Objection> unavoidable_;                // by Goal::byte()
+  mutable std::map<uint8_t, PartObjection> unavoidable_for_parts_;  // likewise, with the code's number
 };
 
 struct RepairStep {
@@ -65,6 +49,7 @@ struct RepairStep {
     kCopy,  // sealed: copy from source to target, which then replaces `replaced` (if set)
     kJoin,  // open: bump the version with `target` joining, and without `replaced` (if set)
     kDrop,  // sealed: remove `replaced` from the record; its data becomes garbage
+    kPart,  // coded: the target gets `part`, copied from the source, or rebuilt if there is none
   };
   Kind kind = Kind::kCopy;
   ChunkId chunk;
@@ -74,6 +59,10 @@ struct RepairStep {
   RepairNeed need = RepairNeed::kMove;
   uint32_t copies = 0;  // before the step
   uint32_t bytes = 0;
+  uint8_t part = 0;
+
+  // The id under which servers store what the step copies.
+  ChunkId stored() const { return kind == Kind::kPart ? part_id(chunk, part) : chunk; }
 };
 
 struct RepairLimits {
@@ -96,6 +85,7 @@ struct RepairPlan {
 // - Then copies move to a better place: from a server that is being drained, from one that is too close to the others,
 //   or from one without the file's label.
 // - The source is a live server with a current replica: the one that takes part in the fewest copies.
+// - Coded chunks follow parts_plan.h.
 RepairPlan plan_repair(const RepairRules& rules, std::span<const RepairChunk> chunks, const RepairLimits& limits,
                        uint64_t seed);
 

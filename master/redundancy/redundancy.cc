@@ -7,7 +7,7 @@ namespace cairn {
 void Redundancy::add(ReplicaState state, ServerHealth server) {
   ++replicas_;
   if (state != ReplicaState::kCurrent) return;
-  if (server == ServerHealth::kAlive) ++copies_;
+  if (server == ServerHealth::kAlive && ++usable_ > bare_) ++copies_;
   if (server == ServerHealth::kSilent) ++silent_;
   if (server == ServerHealth::kGone) ++gone_;
 }
@@ -20,8 +20,9 @@ Redundancy::Level Redundancy::level() const {
 }
 
 uint32_t Redundancy::expected_copies() const {
-  const bool waits = survivable_losses() > 0 || (gone_ == 0 && silent_ == 1);
-  return copies_ + (waits ? silent_ + gone_ : 0);
+  const uint32_t on_one_machine = bare_ == 0 ? 1 : goal_.copies() - 1;
+  const bool waits = survivable_losses() > 0 || (gone_ == 0 && silent_ <= on_one_machine);
+  return std::max(usable_ + (waits ? silent_ + gone_ : 0), bare_) - bare_;
 }
 
 uint32_t Redundancy::copies_to_add() const {
@@ -40,6 +41,7 @@ uint32_t Redundancy::copies_to_keep() const {
 // If the goal leaves no copy to spare (goal 2 and min_copies 2), one copy may be missing as long as writers can use
 // another chunkserver instead. Otherwise such files would never let a server stop.
 bool Redundancy::is_writable(uint64_t other_servers) const {
+  if (bare_ > 0) return is_readable() && other_servers >= min_copies_;  // a writer gets new copies
   const uint32_t least = std::min<uint32_t>(min_copies_, std::max<uint32_t>(goal_.copies(), 2) - 1);
   return is_readable() && copies_ >= least && copies_ + other_servers >= min_copies_;
 }

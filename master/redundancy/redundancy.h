@@ -5,8 +5,10 @@
 // So the answers for existing records must never change.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
+#include "common/coding/code.h"
 #include "common/proto/messages.h"
 
 namespace cairn {
@@ -25,7 +27,8 @@ enum class ServerHealth : uint8_t {
   kDead = 4,    // out: down for so long that its chunks are copied elsewhere
 };
 
-// A copy is a current replica on a server that is alive.
+// A copy is a current replica on a server that is alive. A coded chunk counts as having so many copies that it
+// survives the same number of losses: with 4+2, six parts are three copies, and four are one.
 class Redundancy {
  public:
   enum class Level : uint8_t {
@@ -38,6 +41,9 @@ class Redundancy {
 
   // A chunk without replicas. Call add() for each replica in its record, in any order.
   Redundancy(Goal goal, uint8_t min_copies) : goal_(goal), min_copies_(min_copies) {}
+  // Likewise for a coded chunk, and its parts.
+  Redundancy(const Code& code, uint8_t min_copies)
+      : goal_(code.parity + 1), min_copies_(std::min(min_copies, goal_.copies())), bare_(code.data - 1u) {}
   void add(ReplicaState state, ServerHealth server);
 
   // ---- what it has
@@ -48,7 +54,7 @@ class Redundancy {
   uint32_t survivable_losses() const { return is_readable() ? copies_ - 1 : 0; }
   Level level() const;
   // Every replica is a copy: none is joining, bad, missing, or on a server that is down.
-  bool all_usable() const { return copies_ == replicas_; }
+  bool all_usable() const { return usable_ == replicas_; }
   // It has exactly the copies of its goal, and no other replica. They may still be badly placed.
   bool is_in_order() const { return copies_ == goal_.copies() && all_usable(); }
 
@@ -77,7 +83,9 @@ class Redundancy {
  private:
   Goal goal_;
   uint8_t min_copies_;
+  uint32_t bare_ = 0;  // so many parts are not worth a copy yet
   uint32_t replicas_ = 0;
+  uint32_t usable_ = 0;
   uint32_t copies_ = 0;
   uint32_t silent_ = 0, gone_ = 0;  // current replicas on servers with this health
 };

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/part_id.h"
 #include "common/kv/folder.h"
 #include "common/kv/leveldb_store.h"
 #include "master/consensus/restored_folder.h"
@@ -48,10 +49,11 @@ class Loader {
   Result<void> take(std::string_view key, std::string_view value) {
     switch (static_cast<keys::Kind>(key.front())) {
       case keys::Kind::kGarbage:
+        return take_garbage(key, value);
       case keys::Kind::kGarbageDue:
-        // Drop pending deletions: the chunkserver may have the only copy of the chunk by now. If the chunk is still not
-        // needed, the chunkserver will report it.
-        return {};
+        return key.size() == keys::garbage_due({}, 0, {}).size() && is_part(ChunkId{keys::third_id(key)})
+                   ? put(key, value)
+                   : Result<void>();
       case keys::Kind::kLocks:
       case keys::Kind::kSessionLocks:
         return {};  // a restored cluster starts without locks
@@ -78,12 +80,19 @@ class Loader {
 
  private:
   Result<void> take_counters(std::string_view value) {
-    CounterRecord counters;
-    if (Result<void> read = decode(value, counters); !read) return read;
-    counters.garbage = 0;
-    if (counters.trees.trash_entries > 0 && counters.trees.trash_from_ms != UINT64_MAX)
-      counters.trees.trash_from_ms += jump_ms_;
-    return put(keys::counters(), encode(counters));
+    if (Result<void> read = decode(value, counters_); !read) return read;
+    counters_.garbage = 0;
+    if (counters_.trees.trash_entries > 0 && counters_.trees.trash_from_ms != UINT64_MAX)
+      counters_.trees.trash_from_ms += jump_ms_;
+    return put(keys::counters(), encode(counters_));
+  }
+  // Drops pending deletions: the chunkserver may have the only copy of the chunk by now. If the chunk is still not
+  // needed, the chunkserver will report it. Those of parts stay, because a discarded part may be damaged.
+  Result<void> take_garbage(std::string_view key, std::string_view value) {
+    if (key.size() != keys::garbage({}, {}).size() || !is_part(ChunkId{keys::second_id(key)})) return {};
+    ++counters_.garbage;
+    const Result<void> counted = put(keys::counters(), encode(counters_));
+    return counted ? put(key, value) : counted;
   }
   Result<void> take_inode(std::string_view key, std::string_view value) {
     InodeRecord inode;
@@ -107,6 +116,7 @@ class Loader {
 
   KvStore& store_;
   const uint64_t jump_ms_;
+  CounterRecord counters_;  // its key comes before those of garbage
   bool has_trash_ = false;  // its keys come before those of inodes
   WriteBatch batch_;
   size_t bytes_ = 0;

@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "common/base/crc32c.h"
+#include "common/base/part_id.h"
+#include "common/coding/part_layout.h"
 #include "common/kv/folder.h"
 #include "common/proto/methods.h"
 #include "common/rpc/retry.h"
@@ -146,12 +148,31 @@ std::map<InodeId, DumpParts> kept_dumps(std::vector<Server>& servers) {
   return found;
 }
 
+// One status for each version of a chunk that has enough parts. Parts do not tell how much of it is holes.
+std::vector<ReplicaStatus> coded_chunks(const std::vector<Server>& servers) {
+  std::map<std::pair<ChunkId, uint64_t>, std::set<uint8_t>> numbers;
+  std::vector<ReplicaStatus> chunks;
+  for (const Server& server : servers) {
+    for (const ReplicaStatus& part : server.chunks) {
+      const std::optional<PartLayout> layout = PartLayout::from_sequence(part.sequence);
+      if (!is_part(part.chunk) || !part.complete || !layout) continue;
+      std::set<uint8_t>& found = numbers[{whole_of(part.chunk), part.version}];
+      if (!found.insert(part_number(part.chunk)).second || found.size() != layout->code().data) continue;
+      ReplicaStatus& whole = chunks.emplace_back(part);
+      whole.chunk = whole_of(part.chunk);
+      whole.length = layout->chunk_bytes();
+      whole.allocated_bytes = static_cast<uint32_t>(layout->chunk_blocks() * kBlockSizeBytes);
+    }
+  }
+  return chunks;
+}
+
 // Lists the chunks that belong to files, each once, oldest first.
 std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
   std::map<ChunkId, std::pair<uint64_t, FoundChunk>> newest;  // by version
-  for (const Server& server : servers) {
-    for (const ReplicaStatus& status : server.chunks) {
-      if (is_kept_dump(status.inode) || !status.inode || !status.complete) continue;
+  const auto add = [&newest](const std::vector<ReplicaStatus>& chunks) {
+    for (const ReplicaStatus& status : chunks) {
+      if (is_kept_dump(status.inode) || !status.inode || !status.complete || is_part(status.chunk)) continue;
       auto& [version, chunk] = newest[status.chunk];
       if (status.version < version) continue;
       version = status.version;
@@ -161,7 +182,10 @@ std::vector<FoundChunk> files_chunks(const std::vector<Server>& servers) {
                .length = std::max(status.length, chunk.length),
                .allocated_bytes = status.allocated_bytes};
     }
-  }
+  };
+  for (const Server& server : servers)
+    add(server.chunks);
+  add(coded_chunks(servers));
   std::vector<FoundChunk> out;
   for (auto& [id, chunk] : newest)
     out.push_back(chunk.second);

@@ -3,6 +3,8 @@
 #include <limits>
 #include <optional>
 
+#include "common/coding/cold_states.h"
+
 namespace cairn {
 
 namespace {
@@ -77,6 +79,14 @@ void update_cluster_metrics(Metrics& metrics, MasterCore* core, const Overview* 
       waiting == 0 ? told(0)
       : moves      ? static_cast<double>(waiting) * 60 / static_cast<double>(repair.chunks_per_minute)
                    : kUnknown);
+
+  const ColdStatus cold = leads ? overview->cold() : ColdStatus{};
+  const char* by_state = "Data of files with a cold goal by its state, counting one copy";
+  for (const auto& [name, bytes] : cold_bytes_by_state(cold))
+    set("cairn_cluster_cold_bytes", by_state, told(bytes), {{"state", std::string(name)}});
+  set("cairn_cluster_parts_bytes", "Space that the parts of coded chunks take", told(cold.parts_bytes));
+  set("cairn_cluster_coding_blocked", "1 if cold data waits and cannot be coded; 'cairn status' names the reason",
+      told(cold.waiting_bytes > 0 && !cold.obstacle.empty()));
 
   const std::optional<Duration> backup_age = leads ? overview->backup_age() : std::nullopt;
   set("cairn_cluster_backup_age_seconds", "If all masters were lost now, a rescue would lose the changes of this time",

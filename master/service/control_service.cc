@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "master/namespace/cold/cold_goals.h"
 #include "master/service/disk_warnings.h"
 
 namespace cairn {
@@ -128,6 +129,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   reply.reachable = chunks_.overview().reachable();
   reply.servers = chunks_.overview().servers();
   reply.repair = chunks_.overview().repair_status();
+  reply.cold = chunks_.overview().cold(request.cold_label);
   reply.full_in_ms = static_cast<uint64_t>(chunks_.overview().full_in().value_or(Duration()) / 1ms);
   reply.backup_trouble = chunks_.backup_trouble();
   if (const std::optional<Duration> age = chunks_.overview().backup_age())
@@ -201,14 +203,19 @@ Task<Result<InfoReply>> ControlService::info(InfoRequest request, RpcRequest rpc
   reply.attributes = record->attributes;
   reply.chunks_total = record->chunk_count;
   reply.label = chunks_.overview().label_of_goal(record->attributes.goal);
+  reply.cold_goal = record->cold_goal;
+  reply.cold_label = chunks_.overview().label_of_goal(record->cold_goal);
   for (FileChunk& chunk : *chunks) {
+    const std::optional<ColdForm> form = cold_form(chunk.chunk);
     reply.chunks.push_back({.index = chunk.index,
                             .chunk = chunk.id,
                             .version = chunk.chunk.version,
                             .state = chunk.chunk.state,
                             .length = chunk.chunk.length,
                             .replicas = chunks_.overview().replicas(chunk.chunk),
-                            .places = chunk.chunk.refs});
+                            .places = chunk.chunk.refs,
+                            .code = chunk.chunk.is_coded() ? chunk.chunk.parts.value().code : uint8_t{0},
+                            .cold = form ? std::string(to_string(*form)) : ""});
   }
   co_return reply;
 }

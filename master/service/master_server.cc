@@ -36,7 +36,7 @@ struct MasterServices {
   MasterServices(MasterCore& core, const MasterSettings& settings, ClusterId cluster, std::string advertised)
       : kept(core, {.leases_max = settings.leases_max}),
         sessions(core, kept),
-        chunks(core, kept.unheld, settings.chunks),
+        chunks(core, kept.unheld, settings.chunks, [this] { return sessions.older_mount(); }),
         trees(core, kept, sessions, chunks),
         rights(core, kept.leases, kept.open_files),
         meta(core, kept, sessions, chunks, trees, rights, settings.inodes_max),

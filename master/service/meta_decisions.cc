@@ -22,7 +22,7 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
     co_await chunks_.wait_for_servers();
     done = co_await chunks_.place(*grant);
   } else if (auto* goal = std::get_if<SetGoalOp>(&op)) {
-    done = co_await chunks_.resolve_label(*goal);
+    done = co_await chunks_.prepare_goals(*goal);
   } else if (auto* rename = std::get_if<RenameOp>(&op)) {
     rename->keeps_place = core_.all_have(Ability::kJournals);  // masters of 0.1.0 lack this field
   } else if (auto* commit = std::get_if<CommitOp>(&op)) {

@@ -450,9 +450,12 @@ Task<Result<AccountsReply>> MetaService::accounts(AccountsRequest request, RpcRe
     ClientRights::limit(*client, request.user);
     request.user.admin = false;  // the accounts are those of the whole cluster
   }
-  return read_records(core_, [request, now_ms = core_.log_time_ms()](const RecordReader& records) {
+  auto ask = [request, now_ms = core_.log_time_ms()](const RecordReader& records) {
     return read_accounts(records, request, now_ms);
-  });
+  };
+  Result<AccountsReply> reply = co_await read_records(core_, std::move(ask));
+  if (reply) reply = co_await trees_.savings().apply(std::move(*reply));
+  co_return reply;
 }
 
 // ---------------------------------------------------------------- open files

@@ -14,8 +14,8 @@ constexpr size_t kLocationsBytesMax = kMaxMessageBytes / 2;
 
 // An upper limit.
 size_t encoded_bytes(const ChunkLocation& location) {
-  size_t bytes = 96 + location.capability.size();
-  for (const ReplicaAddress& replica : location.replicas)
+  size_t bytes = 128 + location.capability.size();
+  for (const ReplicaAddress& replica : location.parts ? location.parts->servers : location.replicas)
     bytes += 32 + replica.address.size();
   return bytes;
 }

@@ -44,6 +44,7 @@ struct Settings {
   int64_t dump_rate = ChunkOptions().dump_rate;
   Duration audit_period = std::chrono::hours(6);
   int64_t repairs_at_once = 0;
+  Duration cold_after = std::chrono::milliseconds(ChunkOptions().cold_after_ms);
   Duration poll = Duration::zero();
 };
 
@@ -104,6 +105,8 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.duration(
       "chunks.audit_period", &s.audit_period, {.max = std::chrono::hours(24 * 365)},
       "The leader compares each replica with its record once in this time, at most 5,000 per second; 0: off.");
+  scheme.duration("chunks.cold_after", &s.cold_after, {.max = std::chrono::hours(24 * 3650)},
+                  "A chunk gets its cold goal this long after its last write; after an hour if space is short.");
   add_tls_keys(scheme, &s.tls);
   scheme.section("rescue", "Metadata backups on the chunkservers, for the loss of all masters (cairn rescue).");
   scheme.duration("rescue.interval", &s.dump_interval, {.max = std::chrono::hours(24)},
@@ -128,6 +131,7 @@ void apply(Settings& s) {
   s.master.chunks.dump_interval_ms = static_cast<uint32_t>(s.dump_interval / std::chrono::milliseconds(1));
   s.master.chunks.dump_rate = static_cast<uint32_t>(s.dump_rate);
   s.master.chunks.audit_period_ms = static_cast<uint64_t>(s.audit_period / std::chrono::milliseconds(1));
+  s.master.chunks.cold_after_ms = static_cast<uint64_t>(s.cold_after / std::chrono::milliseconds(1));
   s.master.chunks.repairs_at_once = static_cast<uint32_t>(s.repairs_at_once);
 }
 

@@ -44,9 +44,11 @@ void Sessions::start_leading() {
   unclaimed_.clear();
   unclaimed_journals_.clear();
   writing_.clear();
+  older_mounts_.clear();
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (entry.session.ended) continue;
     unclaimed_.insert(entry.id);
+    if (!entry.session.mountpoint.empty()) older_mounts_.insert(entry.id);
     if (entry.session.keeps_journal) unclaimed_journals_.insert(entry.id);
   }
   std::erase_if(owners_, [this](const auto& entry) { return !core_.machine().session(entry.first); });
@@ -119,6 +121,7 @@ void Sessions::forget(SessionId session, bool by_itself) {
   owners_.erase(session);
   lending_.erase(session);
   ordered_.erase(session);
+  older_mounts_.erase(session);
   unaware_.erase(session);
   restarts_.forget(session);
   activity_.forget(session);
@@ -250,7 +253,24 @@ Task<Result<void>> Sessions::wait_claims(const std::set<SessionId>* missing, Tim
   co_return Result<void>();
 }
 
+std::string Sessions::older_mount() const {
+  for (const SessionId id : older_mounts_) {
+    const Result<SessionRecord> session = core_.machine().session(id);
+    if (!session) continue;
+    const std::string mount = "the mount " + session->host + ":" + session->mountpoint;
+    if (!knows_version(id)) return mount + " has not contacted this leader yet";
+    return mount + " runs " + session->program + ": upgrade it";
+  }
+  return {};
+}
+
 Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
+  const ColdCounters cold = core_.machine().counters().cold;
+  if (!request.reads_parts && !request.mountpoint.empty() && cold.coded_chunks() + cold.begun > 0) {
+    log_warning("master.mount_too_old", "host={} program={}", quoted(request.host), quoted(request.program));
+    co_return Error(ErrorCode::kNotSupported, "this cluster has coded files, which " + request.program +
+                                                  " cannot read: upgrade it to 0.4.0 or later");
+  }
   const std::string who = " host=" + quoted(request.host) + " mountpoint=" + quoted(request.mountpoint);
   const LogLevel level = request.mountpoint.empty() ? LogLevel::kDebug : LogLevel::kInfo;  // a command
   OpenSession command{.host = std::move(request.host),
@@ -260,6 +280,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   if (!reply) co_return reply;
   if (request.lends_directories) lending_.insert(reply->session);
   ordered_[reply->session] = request.takes_orders;
+  if (!request.reads_parts && may_hold(reply->session)) older_mounts_.insert(reply->session);
   reply->term = core_.term();
   reply->duration_ms = kept_.recalls.grant_time(reply->session);
   reply->now = core_.world().clock().wall().ns;
@@ -299,6 +320,7 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
   ordered_[request.session] |= request.takes_orders;
+  if (request.reads_parts) older_mounts_.erase(request.session);
   // A dead process cannot cancel its waits for locks, which would look like parts of deadlocks. The new one asks again.
   if (request.restarts.count > restarts_.of(request.session).count) kept_.locks.session_ended(request.session);
   restarts_.hear(request.session, std::move(request.restarts));

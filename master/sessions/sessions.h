@@ -99,6 +99,8 @@ class Sessions {
   bool knows_version(SessionId session) const { return ordered_.contains(session); }
   // False for mounts up to 0.2.0, which neither freeze nor use escrow, and until knows_version().
   bool takes_orders(SessionId session) const { return knows_version(session) && ordered_.at(session); }
+  // Describes a mount that may be unable to read coded chunks, with the remedy. Empty: there is none.
+  std::string older_mount() const;
   // Its journals can be logged: every master of the group can apply them.
   bool takes_journals(SessionId session) const;
   // Like all_reclaimed(), but only for sessions that keep a journal, which may have changed names without asking.
@@ -132,6 +134,7 @@ class Sessions {
   std::set<SessionId> unaware_;  // has_other_name()
   std::set<SessionId> unclaimed_, unclaimed_journals_;
   std::unordered_map<SessionId, bool> ordered_;      // takes_orders()
+  std::set<SessionId> older_mounts_;                 // have not said that they read parts
   std::set<std::pair<SessionId, InodeId>> writing_;  // HeldLease::writing; handled when all sessions have reported
   Condition reclaimed_;
   struct Renewal {

@@ -3,6 +3,7 @@ cairn_library(master_trees
   SOURCES
     clone_filler.cc
     clone_limits.cc
+    cold_savings.cc
     freezer.cc
     orders.cc
     retention.cc

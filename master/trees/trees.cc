@@ -54,6 +54,7 @@ void Trees::stop_leading() {
 
 Task<void> Trees::stop() {
   stop_leading();
+  co_await savings_.stop();
   co_await tasks_.stop();
 }
 

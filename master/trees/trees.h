@@ -11,6 +11,7 @@
 #include "common/namespace/operations.h"
 #include "common/runtime/task_group.h"
 #include "master/trees/clone_filler.h"
+#include "master/trees/cold_savings.h"
 #include "master/trees/schedules.h"
 #include "master/trees/tending.h"
 
@@ -25,6 +26,7 @@ class Trees {
 
   Orders& orders() { return orders_; }
   CloneFiller& clones() { return clones_; }
+  ColdSavings& savings() { return savings_; }
 
   // ---- operations of sessions
   // For those with Description::about_trees, just before they are proposed. Completes the operation, and prepares the
@@ -57,6 +59,7 @@ class Trees {
   Schedules schedules_;
   CloneFiller clones_;
   Tending tending_;
+  ColdSavings savings_{core_};
   uint64_t leadership_ = 0;
   std::map<AccountId, TimePoint> reclaimed_;  // when escrow of these accounts was last reclaimed
   Condition work_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
@@ -14,6 +15,16 @@ constexpr uint64_t kPageReplicas = 4096;  // as chunkservers list them
 constexpr int kFirstPausePart = 36;       // of the period: a new leader has other work
 constexpr int kLookPart = 1000;           // of the period
 constexpr Duration kLookMin = std::chrono::milliseconds(100);
+
+// Parts come after all chunks in a server's list.
+ChunkId any_place(const ChunkRoom& room) {
+  const ChunkId chunk = room.any_chunk();
+  const CounterRecord counters = room.core.machine().counters();
+  const uint64_t coded = counters.cold.coded_chunks();
+  const bool part =
+      coded > 0 && chunk <= kLastCodableChunk && room.core.world().random().chance(coded, counters.chunks);
+  return part ? part_id(chunk, 0) : chunk;
+}
 }  // namespace
 
 Duration Audit::share(const LiveServer& server, uint64_t replicas) const {
@@ -31,7 +42,7 @@ std::optional<ServerId> Audit::next_due(Places& places) {
     if (is_new) {
       const auto spread = static_cast<uint64_t>(share(server, kPageReplicas).count());
       place->second.due = room_.now() + Duration(room_.core.world().random().below(spread + 1));
-      if (server.space.chunks > kPageReplicas) place->second.after = room_.any_chunk();
+      if (server.space.chunks > kPageReplicas) place->second.after = any_place(room_);
     }
     if (place->second.due <= room_.now() && (!next || place->second.due < places.at(*next).due)) next = id;
   }
@@ -47,7 +58,7 @@ Task<uint64_t> Audit::audit_page(ServerId server, Place* place) {
   if (!done) {
     room_.chunk_log.failed("master.audit_failed", done.error(), "server={}", server);
     // One page that always fails must not hide the others.
-    if (live->space.chunks > kPageReplicas) place->after = room_.any_chunk();
+    if (live->space.chunks > kPageReplicas) place->after = any_place(room_);
     place->due = room_.now() + share(*live, kPageReplicas) / kFirstPausePart;
     co_return kPageReplicas;
   }

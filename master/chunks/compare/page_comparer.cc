@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "common/base/part_id.h"
 #include "master/chunks/servers/held_page.h"
 
 namespace cairn {
@@ -41,6 +42,9 @@ struct PageComparer::Differences {
   Result<void> find(const Machine& machine);
   void judge(const ReplicaStatus& status, const ChunkRecord* chunk);
   void doubt(ChunkId id, const ChunkRecord& chunk);
+  void adopt(const ReplicaStatus& status);
+  // For a part, or a copy of a coded chunk. False if it is to be judged like any other.
+  bool take_newer(const Machine& machine, const ReplicaStatus& status);
 
   HeldPage page;
   bool routine = false;
@@ -51,14 +55,43 @@ struct PageComparer::Differences {
   std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
   std::vector<AddGarbage::Item> garbage;
   std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
+  ChunkId newer;                                              // than the records: the masters have old metadata
   // After a recovery of the metadata these are used instead of garbage and of outdated replicas:
   std::vector<AdoptReplicas::Item> adopted;
+  std::vector<AdoptParts::Item> adopted_parts;
   std::vector<ReplicaStatus> unknown;
   uint64_t stale = 0;
 };
 
 void PageComparer::Differences::doubt(ChunkId id, const ChunkRecord& chunk) {
   if (!routine || chunk.state == ChunkState::kSealed) doubtful.push_back({.chunk = id, .version = chunk.version});
+}
+
+void PageComparer::Differences::adopt(const ReplicaStatus& status) {
+  if (restore.value().finished) return;
+  if (!is_part(status.chunk)) {
+    adopted.push_back(adopted_item(status));
+  } else if (status.complete) {
+    adopted_parts.push_back({status.chunk, status.version, status.sequence});
+  }
+}
+
+// Coding replaces all data of a chunk without a new id, so only the version shows that the records are outdated.
+bool PageComparer::Differences::take_newer(const Machine& machine, const ReplicaStatus& status) {
+  const bool part = is_part(status.chunk);
+  if (!part && machine.counters().cold.coded_chunks() == 0) return false;
+  const Result<ChunkRecord> whole = machine.chunk_uncached(whole_of(status.chunk));
+  if (!whole || whole->refs == 0 || (!part && !whole->is_coded())) return false;
+  if (restore) {
+    if (whole->parts) return false;
+    if (restore->finished) ++stale;
+    adopt(status);
+    return true;
+  }
+  if (status.version <= std::max({whole->version, whole->highest_version, machine.cluster().version_floor}))
+    return false;
+  newer = status.chunk;
+  return true;
 }
 
 void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRecord* chunk) {
@@ -72,7 +105,7 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
       ++stale;
     }
     const bool as_recorded = replica && replica->state == ReplicaState::kCurrent && status.version == chunk->version;
-    if (chunk && !granted_before && !restore->finished && !as_recorded) adopted.push_back(adopted_item(status));
+    if (chunk && !granted_before && !as_recorded) adopt(status);
     if (!restore->finished || !replica) return;
   }
   if (routine && replica && replica->state == ReplicaState::kBad) return;
@@ -80,14 +113,14 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
   if (former) {
     moved[former].push_back({status.chunk, status.version, static_cast<uint8_t>(status.verified)});
   } else if (!replica && !pending) {
-    if (status.chunk < page.next_chunk) garbage.push_back({.chunk = status.chunk, .version = status.version});
+    if (whole_of(status.chunk) < page.next_chunk) garbage.push_back({.chunk = status.chunk, .version = status.version});
   } else if (replica && status.version < chunk->version && replica->state == ReplicaState::kCurrent) {
     doubt(status.chunk, *chunk);
   }
 }
 
 Result<void> PageComparer::Differences::find(const Machine& machine) {
-  const Result<std::vector<ChunkEntry>> named = machine.chunks_on(page.server, page.after, kRecordsMax, page.end);
+  const Result<std::vector<ChunkEntry>> named = machine.stored_on(page.server, page.after, kRecordsMax, page.end);
   if (!named) return named.error();
   if (named->size() == kRecordsMax) {
     page.end = named->back().id;
@@ -95,27 +128,30 @@ Result<void> PageComparer::Differences::find(const Machine& machine) {
   }
   for (const ReplicaStatus& status : page.held) {
     const auto entry = std::ranges::lower_bound(*named, status.chunk, {}, &ChunkEntry::id);
-    if (entry != named->end() && entry->id == status.chunk) {
+    const bool is_named = entry != named->end() && entry->id == status.chunk;
+    if ((!is_named || status.version > entry->chunk.version) && take_newer(machine, status)) continue;
+    if (is_named) {
       judge(status, &entry->chunk);
       continue;
     }
-    const Result<ChunkRecord> chunk = machine.chunk_uncached(status.chunk);
+    const Result<ChunkRecord> chunk = machine.stored(status.chunk);
     if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
     judge(status, chunk ? &*chunk : nullptr);
   }
   for (const ChunkEntry& entry : *named) {
     const bool held = std::ranges::binary_search(page.held, entry.id, {}, &ReplicaStatus::chunk);
-    if (!held && entry.id < page.next_chunk && must_hold(page.server, entry.chunk)) doubt(entry.id, entry.chunk);
+    if (!held && whole_of(entry.id) < page.next_chunk && must_hold(page.server, entry.chunk))
+      doubt(entry.id, entry.chunk);
   }
   return {};
 }
 
 // Not an order: a failure must not make the server count as down, because the connection may only be pausing after the
 // server's restart.
-Task<Result<ListChunksReply>> PageComparer::list(ServerId server, ChunkId after) {
+Task<Result<ListChunksReply>> PageComparer::list(ServerId server, ChunkId after, uint32_t count_max) {
   LiveServer* live = room_.servers.find(server);
   if (!live || !room_.core.leading()) co_return ErrorCode::kCancelled;
-  const ListChunksRequest request{.after = after, .header = room_.header()};
+  const ListChunksRequest request{.after = after, .header = room_.header(), .count_max = count_max};
   auto answer = co_await typed_call(*live->client, request, {.deadline = room_.order_deadline()});
   if (!answer) co_return answer.error();
   const std::vector<ReplicaStatus>& chunks = answer->reply.chunks;
@@ -128,8 +164,12 @@ Task<Result<ListChunksReply>> PageComparer::list(ServerId server, ChunkId after)
   co_return std::move(answer->reply);
 }
 
+// One entry is enough: all further ones are newer, or are parts.
 Task<Result<void>> PageComparer::check_newest(ServerId server) {
-  const Result<ListChunksReply> newest = co_await list(server, ChunkId{room_.core.machine().counters().next_chunk - 1});
+  const ChunkId last{room_.core.machine().counters().next_chunk - 1};
+  Result<ListChunksReply> newest = co_await list(server, last, 1);
+  if (newest && !newest->chunks.empty() && last <= kLastCodableChunk)
+    newest = co_await list(server, part_id(last, kPartNumberMax), 1);
   co_return newest ? Result<void>() : newest.error();
 }
 
@@ -178,15 +218,19 @@ Task<Result<void>> PageComparer::follow_moves(ChunkPass* pass, Differences* foun
 
 Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   const ServerId server = pass->server;
+  if (found->newer) co_return refused_.refuse(server, found->newer);
   Result<std::vector<MarkReplicas::Item>> missing = co_await lacking(server, std::move(found->doubtful));
   if (!missing) co_return missing.error();
   Result<void> done = co_await follow_moves(pass, found);
   if (done && !found->adopted.empty())
     done = co_await restored_.adopt(server, pass->incarnation, std::move(found->adopted));
+  if (done && !found->adopted_parts.empty())
+    done = co_await restored_.adopt_parts(server, std::move(found->adopted_parts));
   if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);
   if (!done) co_return done;
   // A repair logs its copy when that is complete.
-  std::erase_if(found->garbage, [&](const AddGarbage::Item& item) { return room_.running.contains(item.chunk); });
+  std::erase_if(found->garbage,
+                [&](const AddGarbage::Item& item) { return room_.running.contains(whole_of(item.chunk)); });
   for (std::vector<AddGarbage::Item>& batch : in_batches(found->garbage)) {
     const Result<ReplyBody> added =
         co_await room_.core.propose(AddGarbage{.server = server, .chunks = std::move(batch)});

@@ -41,7 +41,7 @@ class PageComparer {
 
  private:
   struct Differences;
-  Task<Result<ListChunksReply>> list(ServerId server, ChunkId after);
+  Task<Result<ListChunksReply>> list(ServerId server, ChunkId after, uint32_t count_max = 0);
   // Those of the chunks that the server lacks now, or has in a lower version.
   Task<Result<std::vector<MarkReplicas::Item>>> lacking(ServerId server, std::vector<MarkReplicas::Item> chunks);
   Task<Result<void>> follow_moves(ChunkPass* pass, Differences* found);

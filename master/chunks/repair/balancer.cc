@@ -4,6 +4,7 @@
 #include <functional>
 #include <set>
 
+#include "master/chunks/repair/repair_survey.h"
 #include "master/placement/levelled.h"
 #include "master/placement/storable.h"
 
@@ -24,6 +25,23 @@ constexpr uint64_t kMovedOfAServer = 2 * kChunkSizeBytes;  // moving at a time
 constexpr size_t kMovesInNeed = 16;                        // even if clients notice
 constexpr size_t kPairsMax = 256;                          // of servers, per pass
 constexpr uint32_t kCandidatesMax = 256;                   // chunks read to find some that can move
+
+// The step that moves a part of the coded chunk, if the part would be placed as well on `to`.
+std::optional<RepairStep> part_move(const ClusterView& view, const RepairChunk& chunk, const ServerView& from,
+                                    const ServerView& to) {
+  const auto held = std::ranges::find(chunk.replicas, from.server, &RepairReplica::server);
+  const auto number = static_cast<uint8_t>(held - chunk.replicas.begin());
+  const PartObjection against = objection_to_part(view, chunk, number, to);
+  if (!to.builds_parts || against.crowded || against > objection_to_part(view, chunk, number, from))
+    return std::nullopt;
+  return RepairStep{.kind = RepairStep::Kind::kPart,
+                    .chunk = chunk.chunk,
+                    .version = chunk.version,
+                    .source = from.server,
+                    .target = to.server,
+                    .bytes = chunk.bytes / chunk.code.value().data,
+                    .part = number};
+}
 }  // namespace
 
 void Balancer::start() {
@@ -216,8 +234,8 @@ void Balancer::begin(const RepairStep& step, uint64_t leadership) {
     note(to.came, now, step.bytes);
     to.got = from.gave = now;
     from.leaving += step.bytes;
-    leaving_[{step.source, step.chunk}] += step.bytes;
-    left_.push_back({.at = now, .server = step.source, .chunk = step.chunk});
+    leaving_[{step.source, step.stored()}] += step.bytes;
+    left_.push_back({.at = now, .server = step.source, .chunk = step.stored()});
   });
 }
 
@@ -241,11 +259,15 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
       if (!at_rest || chunk.replica_on(move.to) || running.contains(entry.id)) continue;
       const Redundancy redundancy = chunk.redundancy(is_up);
       if (!redundancy.is_in_order()) continue;
+      if (chunk.is_coded()) {
+        if (const auto step = part_move(view, repair_chunk(machine, entry).value(), *from, *to)) found.push_back(*step);
+        continue;
+      }
       std::vector<const ServerView*> others;
       for (const ReplicaRecord& replica : chunk.replicas) {
         if (replica.server != move.from) others.push_back(view.find(replica.server));
       }
-      const uint8_t label = chunk.goal.label();
+      const uint8_t label = chunk.goal_now().label();
       if (objection_to(*to, others, label) > objection_to(*from, others, label)) continue;
       if (chunk.shared) shared.insert(entry.id);
       found.push_back({.chunk = entry.id,

@@ -23,7 +23,7 @@ bool is_as_good(const ClusterView& view, const ChunkRecord& chunk, const RepairS
     const ServerView* member = view.find(replica.server);
     if (member && replica.server != step.replaced) staying.push_back(member);
   }
-  const uint8_t label = chunk.goal.label();
+  const uint8_t label = chunk.goal_now().label();
   return beside(*server, staying, label).against() <= beside(*other, staying, label).against();
 }
 
@@ -58,7 +58,8 @@ Task<Result<ChunkRelativesReply>> Families::ask(ServerId server, RepairStep step
 }
 
 Task<std::vector<ChunkId>> Families::relatives(RepairStep step) {
-  if (step.kind == RepairStep::Kind::kDrop || step.bytes <= kCopiedWholeBytes) co_return std::vector<ChunkId>();
+  if (step.kind == RepairStep::Kind::kDrop || step.kind == RepairStep::Kind::kPart || step.bytes <= kCopiedWholeBytes)
+    co_return std::vector<ChunkId>();
   Result<ChunkRelativesReply> reply = co_await ask(step.source, step);
   co_return reply ? std::move(reply->relatives) : std::vector<ChunkId>();
 }

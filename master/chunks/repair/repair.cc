@@ -39,7 +39,9 @@ Task<void> Repair::finish_pending(ChunkId chunk) {
   {
     Semaphore::Permit lock = co_await room_.lock(chunk);
     Result<ChunkRecord> found = co_await room_.record(chunk);
-    if (found && found->pending) {
+    if (found && found->is_coded()) {
+      (void)co_await raises_.abandon_decoding(chunk, *found);  // the survey finds it again
+    } else if (found && found->pending) {
       SessionId session = found->pending->session;
       bool lives = session && room_.core.machine().session(session).has_value();
       Result<Raises::Raised> raised = co_await raises_.raise(chunk, lives ? session : SessionId{});

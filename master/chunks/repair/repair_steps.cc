@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "master/chunks/cold/part_repair.h"
+
 namespace cairn {
 
 namespace {
@@ -35,12 +37,7 @@ void RepairSteps::count(const RepairStep& step, bool begins) {
 
 uint64_t RepairSteps::pace_of(const RepairStep& step) const {
   if (step.need == RepairNeed::kLastCopy) return 0;
-  uint64_t least = 0;
-  for (ServerId server : {step.source, step.target}) {
-    const LiveServer* live = room_.servers.find(server);
-    const uint64_t pace = live ? live->copy_bytes_per_second : 0;
-    if (pace > 0 && (least == 0 || pace < least)) least = pace;
-  }
+  const uint64_t least = room_.copy_budget(std::array{step.source, step.target});
   return least == 0 ? 0 : std::max(least / kShares, kPaceMin);
 }
 
@@ -91,6 +88,9 @@ Task<bool> RepairSteps::carry_out(RepairStep step) {
     case RepairStep::Kind::kJoin:
       done = co_await join(step);
       break;
+    case RepairStep::Kind::kPart:
+      done = co_await place_part(room_, raises_, garbage_, step, pace_of(step));
+      break;
   }
   if (done) {
     room_.retry.succeeded(chunk);
@@ -100,8 +100,8 @@ Task<bool> RepairSteps::carry_out(RepairStep step) {
     room_.retry.failed(chunk, room_.now());
   }
   room_.running.erase(chunk);
-  // Another of its copies may be misplaced, too.
-  if (done && step.need == RepairNeed::kMove) room_.look_again(chunk);
+  // Another of its copies may be misplaced, too, or another part lost.
+  if (done && (step.need == RepairNeed::kMove || step.kind == RepairStep::Kind::kPart)) room_.look_again(chunk);
   co_return done.has_value();
 }
 

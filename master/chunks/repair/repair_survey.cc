@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "master/namespace/cold/cold_goals.h"
+
 namespace cairn {
 
 namespace {
@@ -26,10 +28,12 @@ std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry
   RepairChunk repair{.chunk = entry.id,
                      .version = chunk.version,
                      .open = open,
-                     .goal = chunk.goal,
+                     .goal = chunk.goal_now(),
                      .bytes = chunk.allocated_bytes,
                      .replicas = {}};
-  for (const ReplicaRecord& replica : chunk.replicas)
+  if (chunk.is_coded()) repair.code = chunk.parts.value().layout().code();
+  if (cold_form(chunk) == ColdForm::kWaiting) repair.goal = repair.goal.with_label(0);  // its copies are about to go
+  for (const ReplicaRecord& replica : chunk.pieces())
     repair.replicas.push_back({.server = replica.server, .state = replica.state});
   return repair;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/part_id.h"
 #include "master/chunks/servers/held_page.h"
 #include "master/namespace/keys.h"
 
@@ -47,13 +48,13 @@ Result<CheckServerReply> compare_page(const Machine& machine, const Page& page) 
     return records->valid() && records->key() == key;
   };
   for (const ReplicaStatus& status : page.held) {
-    Result<ChunkRecord> chunk = machine.chunk(status.chunk, ReadMode::kMayBlock);
+    Result<ChunkRecord> chunk = machine.stored(status.chunk);
     if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
     const ReplicaRecord* replica = chunk ? chunk->replica_on(page.server) : nullptr;
     if (replica) {
       const bool old = replica->state == ReplicaState::kCurrent && status.version < chunk->version;
       if (old && !chunk->pending) reply.old.push_back(told(status));
-    } else if (!(chunk && chunk->pending) && status.chunk < page.next_chunk && !page.copying &&
+    } else if (!(chunk && chunk->pending) && whole_of(status.chunk) < page.next_chunk && !page.copying &&
                !to_be_deleted(status.chunk)) {
       reply.unknown.push_back(told(status));
     }
@@ -85,7 +86,7 @@ Result<std::vector<UnknownChunk>> still_expected(const Machine& machine, ServerI
                                                  const std::vector<UnknownChunk>& absent) {
   std::vector<UnknownChunk> missing;
   for (const UnknownChunk& one : absent) {
-    Result<ChunkRecord> chunk = machine.chunk(one.chunk, ReadMode::kMayBlock);
+    Result<ChunkRecord> chunk = machine.stored(one.chunk);
     if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
     if (chunk && must_hold(server, *chunk)) missing.push_back(one);
   }

@@ -38,18 +38,18 @@ Servers servers_without(const ServerTable& table, std::vector<ServerId> stopping
 
 void judge(const ChunkRecord& chunk, const Servers& servers, ServerId of, CheckStopReply& reply) {
   auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
-  const auto first = std::ranges::find_if(chunk.replicas, [&](const ReplicaRecord& replica) {
+  const auto first = std::ranges::find_if(chunk.pieces(), [&](const ReplicaRecord& replica) {
     return replica.state == ReplicaState::kCurrent && is_up(replica.server) &&
            contains(servers.stopping, replica.server);
   });
-  if (chunk.refs == 0 || first == chunk.replicas.end() || first->server != of) return;
+  if (chunk.refs == 0 || first == chunk.pieces().end() || first->server != of) return;
   ++reply.chunks;
   const Redundancy after = chunk.redundancy([&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); });
   const auto others = std::ranges::count_if(servers.takers, [&](ServerId id) { return !chunk.replica_on(id); });
   if (after.is_writable(static_cast<uint64_t>(others))) return;
   ++(after.is_readable() ? reply.unwritable : reply.unreadable);
   name(reply.inodes, chunk.owner);
-  for (const ReplicaRecord& replica : chunk.replicas) {
+  for (const ReplicaRecord& replica : chunk.pieces()) {
     if (replica.state == ReplicaState::kCurrent && contains(servers.missing, replica.server))
       name(reply.missing, replica.server);
   }

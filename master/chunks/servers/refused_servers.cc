@@ -1,6 +1,9 @@
 #include "master/chunks/servers/refused_servers.h"
 
+#include <algorithm>
+
 #include "common/base/log.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
@@ -21,14 +24,19 @@ Result<void> RefusedServers::check(ServerId server, uint64_t incarnation) {
 }
 
 Result<void> RefusedServers::check_chunks(ServerId server, const std::vector<ReplicaStatus>& chunks) {
-  const Machine& machine = room_.core.machine();
-  // The masters create a chunk before any chunkserver gets it. After a recovery RestoredChunks decides.
-  if (chunks.empty() || chunks.back().chunk.value < machine.counters().next_chunk || machine.restore()) return {};
+  // The masters create a chunk before any chunkserver gets it.
+  const ChunkId next{room_.core.machine().counters().next_chunk};
+  const auto newer =
+      std::ranges::find_if(chunks, [next](const ReplicaStatus& one) { return whole_of(one.chunk) >= next; });
+  return newer == chunks.end() ? Result<void>() : refuse(server, newer->chunk);
+}
+
+Result<void> RefusedServers::refuse(ServerId server, ChunkId unknown) {
+  if (room_.core.machine().restore()) return {};
   const LiveServer* known = room_.servers.find(server);
   const uint64_t incarnation = known ? known->incarnation : 0;
   servers_[server] = {.incarnation = incarnation, .address = known ? known->address : to_string(server)};
-  log_error("master.server_refused", "server={} address={} chunk={}", server, servers_[server].address,
-            chunks.back().chunk);
+  log_error("master.server_refused", "server={} address={} chunk={}", server, servers_[server].address, unknown);
   room_.servers.forget(server);
   return check(server, incarnation);
 }

@@ -26,6 +26,9 @@ class RefusedServers {
   // Looks at the chunks that a registered chunkserver reports, in ascending order. Forgets and refuses the chunkserver
   // if it has one that was never created.
   Result<void> check_chunks(ServerId server, const std::vector<ReplicaStatus>& chunks);
+  // The server has a chunk or part that the masters have never made. After a recovery of the metadata this does
+  // nothing, because RestoredChunks decides.
+  Result<void> refuse(ServerId server, ChunkId unknown);
   void add_warnings(std::vector<std::string>& warnings) const;
 
  private:

@@ -15,11 +15,17 @@ std::string loss_of(const RemoveServerReply& found) {
     text += " " + to_string(found.lost_inodes[i]);
   return text + (found.lost_inodes.size() > 5 ? " ...)" : ")");
 }
-// Only copies that can be read now count, because other servers may be lost, too.
+// Only copies and parts that can be read now count, because other servers may be lost, too.
 bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
-  const Redundancy with = chunk.redundancy([&](ServerId id) { return id == server || servers.alive(id); });
-  const Redundancy without = chunk.redundancy([&](ServerId id) { return id != server && servers.alive(id); });
-  return with.is_readable() && !without.is_readable();
+  // The intact blocks of a damaged part still count, because decoding needs them.
+  const auto counts = [&chunk](const ReplicaRecord& piece) {
+    return piece.state == ReplicaState::kCurrent || (chunk.is_coded() && piece.server);
+  };
+  const bool needed =
+      std::ranges::any_of(chunk.pieces(),
+                          [&](const ReplicaRecord& piece) { return piece.server == server && counts(piece); }) &&
+      (!chunk.is_coded() || std::ranges::count_if(chunk.pieces(), counts) >= chunk.parts.value().layout().code().data);
+  return needed && !chunk.redundancy([&](ServerId id) { return id != server && servers.alive(id); }).is_readable();
 }
 }  // namespace
 

@@ -79,6 +79,14 @@ Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
   co_return Result<void>();
 }
 
+Task<Result<void>> RestoredChunks::adopt_parts(ServerId server, std::vector<AdoptParts::Item> items) {
+  for (std::vector<AdoptParts::Item>& batch : in_batches(items)) {
+    const Result<ReplyBody> adopted = co_await room_.core.propose(AdoptParts{server, std::move(batch)});
+    if (!adopted) co_return adopted.error().in("adopting parts");
+  }
+  co_return Result<void>();
+}
+
 void RestoredChunks::Unknown::add(std::vector<ReplicaStatus>& found, uint64_t stale_too) {
   const size_t kept = std::min(found.size(), kUnknownKeptMax - chunks.size());
   std::move(found.begin(), found.begin() + static_cast<ptrdiff_t>(kept), std::back_inserter(chunks));

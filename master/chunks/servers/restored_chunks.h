@@ -28,6 +28,7 @@ class RestoredChunks {
   // Waits a few seconds until the chunks may be used, then fails with kOverload.
   Task<Result<void>> wait_restored();
   Task<Result<void>> adopt(ServerId server, uint64_t incarnation, std::vector<AdoptReplicas::Item> items);
+  Task<Result<void>> adopt_parts(ServerId server, std::vector<AdoptParts::Item> items);
   // Chunks on a server that belong to no file. `stale`: replicas of other chunks that their records do not name.
   struct Unknown {
     std::vector<ReplicaStatus> chunks;  // ascending, at most kUnknownKeptMax

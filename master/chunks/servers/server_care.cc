@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "master/placement/parts_plan.h"
 
 namespace cairn {
 
@@ -13,7 +14,7 @@ namespace {
 constexpr size_t kLabelBytesMax = 32;
 
 // The reason why the server's chunks cannot all move to other servers; empty if they can.
-std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal) {
+std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, bool has_parts) {
   uint64_t room = 0;
   size_t others = 0;
   uint64_t used = 0;
@@ -28,6 +29,10 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal) {
   if (others < goal.servers_needed()) {
     return fmt::format("only {} other chunkservers accept chunks: files with goal {} stay on it until there are more",
                        others, goal.copies());
+  }
+  if (has_parts && machines_for_parts(view, leaving) < kFourPlusTwo.machines_needed()) {
+    return fmt::format("coded files need {} machines: their parts stay on it until another machine accepts chunks",
+                       kFourPlusTwo.machines_needed());
   }
   if (room < used)
     return "the other chunkservers have too little free space for its chunks: add chunkservers or disks, or delete "
@@ -67,7 +72,8 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerR
            request.for_ms);
   if (drains) {
     const Goal goal = room.core.machine().cluster().default_goal;
-    reply.warning = what_hinders(room.servers.view(), request.server, goal);
+    const bool has_parts = room.core.machine().counters().cold.coded_chunks() > 0;
+    reply.warning = what_hinders(room.servers.view(), request.server, goal, has_parts);
   }
   room.marked_some.notify_all();
   co_return reply;

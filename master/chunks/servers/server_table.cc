@@ -50,6 +50,7 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.labels = request.labels;
   server.formerly = request.formerly;
   server.program = request.program;
+  server.builds_parts = request.builds_parts;
   server.incarnation = request.incarnation;
   server.space = request.space;
   server.freed.reported(request.space);
@@ -151,6 +152,12 @@ std::vector<ServerId> ServerTable::ids() const {
   return ids;
 }
 
+std::vector<ServerId> ServerTable::alive_ids() const {
+  std::vector<ServerId> found = ids();
+  std::erase_if(found, [this](ServerId id) { return !alive(id); });
+  return found;
+}
+
 bool ServerTable::knows_label(const std::string& label) const {
   return std::ranges::any_of(servers_, [&](const auto& entry) {
     return std::ranges::find(entry.second.labels, label) != entry.second.labels.end();
@@ -174,7 +181,8 @@ ClusterView ServerTable::view() const {
                      .promised_bytes = server.promised_bytes,
                      .copies_running = server.copies_running,
                      .copying_bytes = server.copying_bytes,
-                     .copies_max = copies_tolerated(server)});
+                     .copies_max = copies_tolerated(server),
+                     .builds_parts = server.builds_parts});
   }
   const size_t fallen = wait_for_fallen(views);
   return ClusterView(std::move(views), fallen);

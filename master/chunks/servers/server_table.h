@@ -38,6 +38,7 @@ struct LiveServer {
   uint64_t copying_bytes = 0;          // their size
   uint64_t copy_bytes_per_second = 0;  // for repairs, without delaying its clients; 0: unknown
   bool draining = false;
+  bool builds_parts = true;  // false: it has registered as a chunkserver up to 0.3.0
   TimePoint back_by{};     // its maintenance ends then
   TimePoint slow_until{};  // it has delayed clients
   TimePoint since{};       // when it registered with this leader
@@ -90,6 +91,7 @@ class ServerTable {
   // No server could be heard for a while: each gets its full time again before it counts as dead.
   void excuse_silence();
   std::vector<ServerId> ids() const;  // ascending
+  std::vector<ServerId> alive_ids() const;
   ClusterView view() const;
   // True if it is alive, accepts chunks, and has this much free space.
   bool takes(ServerId server, uint64_t room_bytes) const;

@@ -133,11 +133,21 @@ Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t v
   co_return std::move(round->answers);
 }
 
+Task<Result<void>> Raises::abandon_decoding(ChunkId chunk, ChunkRecord record) {
+  if (!record.pending) co_return Result<void>();
+  const Result<ReplyBody> done = co_await room_.core.propose(AbandonRaise{chunk, record.pending->version}, true);
+  co_return done ? Result<void>() : done.error();
+}
+
 Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std::vector<ServerId> without, bool full,
                                            std::vector<ServerId> joiners) {
   Result<ChunkRecord> found = co_await room_.record(chunk);
   if (!found) co_return found.error();
   ChunkRecord record = std::move(*found);
+  if (record.is_coded()) {
+    const Result<void> abandoned = co_await abandon_decoding(chunk, record);
+    co_return abandoned ? Error(ErrorCode::kConflict, "chunk " + to_string(chunk) + " is coded") : abandoned.error();
+  }
   BeginRaise begin{.chunk = chunk,
                    .expected_version = record.version,
                    .expected_state = record.state,

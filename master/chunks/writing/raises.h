@@ -39,9 +39,12 @@ class Raises {
   };
   // Bumps the chunk's version. With a session, this session can then write. Without one, the chunk is recovered and
   // sealed. The caller holds the chunk's lock. `without`: servers to leave out. `full`: a live writer has met servers
-  // without free space (found_full()); kNoSpace if too few others have some.
+  // without free space (found_full()); kNoSpace if too few others have some. kConflict for a coded chunk, which needs
+  // a Decoder.
   Task<Result<Raised>> raise(ChunkId chunk, SessionId session, std::vector<ServerId> without = {}, bool full = false,
                              std::vector<ServerId> joiners = {});
+  // Gives up the pending version bump of a coded chunk, if it has one. The parts have not recorded the version.
+  Task<Result<void>> abandon_decoding(ChunkId chunk, ChunkRecord record);
   // The server had no space for what was written to the chunk under this version.
   void found_full(ChunkId chunk, ServerId server, uint64_t version) {
     room_.full.refused(chunk, server, version, room_.now());

@@ -115,16 +115,34 @@ Task<void> Unsharing::give_up_at(ServerId server, ChunkId chunk, uint64_t versio
   if (!added) room_.chunk_log.failed("master.garbage_unsaid", added.error(), "chunk={} server={}", chunk, server);
 }
 
+Task<Result<void>> Unsharing::clone_copies(size_t wanted, std::shared_ptr<Copy> unsharing) {
+  co_await clone_on(live_holders(room_.servers, unsharing->part.chunk), unsharing);
+  Result<void> done;
+  if (unsharing->made.size() < wanted) done = co_await clone_elsewhere(wanted - unsharing->made.size(), unsharing);
+  co_return done;
+}
+
+Task<Result<void>> Unsharing::decode_parts(std::shared_ptr<Copy> unsharing) {
+  const Result<std::vector<BuildOrder>> orders =
+      co_await decoder_.copy(unsharing->part, unsharing->inode, unsharing->copy);
+  if (!orders) co_return orders.error();
+  for (const BuildOrder& order : *orders) {
+    unsharing->asked.push_back(order.server);
+    if (order.result) unsharing->made.push_back(*order.result);
+    if (order.result.failed_with(ErrorCode::kNoSpace)) unsharing->lack = ErrorCode::kNoSpace;
+  }
+  co_return Result<void>();
+}
+
 Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   UnshareChunk command{.inode = inode, .index = part.index, .chunk = part.id};
   Result<MutationReply> begun = co_await room_.core.propose_for<MutationReply>(command);
   if (!begun) co_return begun.error();
   command.copy = begun->grants.front().chunk;
   auto unsharing = std::make_shared<Copy>(room_.core.world().executor(), part, inode, command.copy);
-  co_await clone_on(live_holders(room_.servers, part.chunk), unsharing);
-  Result<void> done;
-  size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
-  if (unsharing->made.size() < wanted) done = co_await clone_elsewhere(wanted - unsharing->made.size(), unsharing);
+  const size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
+  Task<Result<void>> copying = part.chunk.is_coded() ? decode_parts(unsharing) : clone_copies(wanted, unsharing);
+  Result<void> done = co_await std::move(copying);
   if (done && unsharing->made.size() < wanted) {
     done = Error(unsharing->lack, "chunk " + to_string(part.id) + " cannot be copied for its writer");
   }

@@ -1,7 +1,8 @@
 // Unsharing: chunks that several files share (master/namespace/ops/clone.cc) are never written. Before a file is
 // written, it gets its own copy of such a chunk, which the servers make without moving data. The order is always the
 // same: the log assigns an id; the servers clone the chunk, durably; the log adds the copy to the file. Whatever fails
-// in between, the file has one of the two, and unused clones are garbage.
+// in between, the file has one of the two, and unused clones are garbage. The copy of a coded chunk is
+// decoded from its parts instead.
 //
 // Event-loop thread only. Await stop() before destroying it.
 #pragma once
@@ -11,13 +12,15 @@
 #include <vector>
 
 #include "common/runtime/task_group.h"
+#include "master/chunks/cold/decoder.h"
 #include "master/chunks/writing/raises.h"
 
 namespace cairn {
 
 class Unsharing {
  public:
-  Unsharing(ChunkRoom& room, Raises& raises) : room_(room), raises_(raises), tasks_(room.make_tasks()) {}
+  Unsharing(ChunkRoom& room, Raises& raises, Decoder& decoder)
+      : room_(room), raises_(raises), decoder_(decoder), tasks_(room.make_tasks()) {}
   Task<void> stop() { return tasks_.stop(); }
   // The file's chunk at this index. If it is shared, also with a snapshot, the file first gets its own copy. kNotFound
   // if there is none.
@@ -29,11 +32,14 @@ class Unsharing {
   Task<void> clone_on(std::vector<ServerId> targets, std::shared_ptr<Copy> unsharing);
   Task<void> clone_at(ServerId server, std::shared_ptr<Copy> unsharing);
   Task<Result<void>> clone_elsewhere(size_t missing, std::shared_ptr<Copy> unsharing);
+  Task<Result<void>> clone_copies(size_t wanted, std::shared_ptr<Copy> unsharing);
+  Task<Result<void>> decode_parts(std::shared_ptr<Copy> unsharing);
   Task<Result<void>> seal_at(ServerId server, ChunkId chunk, uint64_t version);
   Task<void> give_up_at(ServerId server, ChunkId chunk, uint64_t version);
 
   ChunkRoom& room_;
   Raises& raises_;
+  Decoder& decoder_;
   TaskGroup tasks_;
 };
 

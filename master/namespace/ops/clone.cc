@@ -10,6 +10,7 @@
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
@@ -37,15 +38,17 @@ Result<void> check_range(const CloneRangeOp& clone, const Attributes& from, cons
 }
 
 // Adds a reference from another file.
-Result<void> share_chunk(Transaction& tx, ChunkId id, Goal goal) {
+Result<void> share_chunk(Transaction& tx, ChunkId id, const InodeRecord& file) {
   std::optional<ChunkRecord> before = tx.chunk(id);
   if (!before) return Error(ErrorCode::kCorrupt, "chunk " + to_string(id) + " does not exist");
-  if (before->state != ChunkState::kSealed || before->pending)
+  const bool only_decoding = before->is_coded() && before->pending && !before->pending->session;
+  if (before->state != ChunkState::kSealed || (before->pending && !only_decoding))
     return Error(ErrorCode::kBusy, "chunk " + to_string(id) + " is being written");
   ChunkRecord after = *before;
   ++after.refs;
   after.shared = true;
-  after.goal = after.goal.at_least(goal);
+  after.goal = after.goal.at_least(file.attributes.goal);
+  add_wish(after, file.cold_goal, tx.context().wall_ns);
   write_chunk(tx, id, &*before, after);
   return {};
 }
@@ -58,11 +61,11 @@ Result<void> clone_part(Transaction& tx, const InodeRecord& from, uint64_t from_
   std::optional<ChunkRef> source = tx.ref(from.attributes.inode, from_index);
   if (source && !alive(from, from_index, *source)) source.reset();
   if (source) {  // before the old ref is dropped: it may refer to the same chunk
-    if (Result<void> shared = share_chunk(tx, source->chunk, to.attributes.goal); !shared) return shared;
+    if (Result<void> shared = share_chunk(tx, source->chunk, to); !shared) return shared;
   }
   if (std::optional<ChunkRef> old = tx.ref(target, to_index)) drop_ref(tx, target, &to, to_index, *old);
   if (!source) return {};
-  ChunkRef ref{.chunk = source->chunk, .limit = source->limit, .epoch = to.epoch};
+  ChunkRef ref{.chunk = source->chunk, .limit = source->limit, .epoch = to.epoch, .cold_goal = to.cold_goal};
   if (bytes < kChunkSizeBytes) ref.limit = std::min(ref.limit, bytes);
   ref.allocated_bytes = visible_allocation(source->allocated_bytes, ref.limit);
   ++to.chunk_count;
@@ -143,21 +146,24 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare) {
   // The copy may not have fewer replicas than the shared chunk, but min_copies are always enough.
   const uint32_t wanted = shared->redundancy().copies_to_keep();
   if (replicas->size() < std::max(wanted, 1u)) return ErrorCode::kTooFewReplicas;
-  write_chunk(tx, unshare.copy, nullptr,
-              ChunkRecord{.state = ChunkState::kSealed,
-                          .version = kFirstVersion,
-                          .highest_version = kFirstVersion,
-                          .refs = 1,
-                          .goal = inode->attributes.goal,
-                          .min_copies = shared->min_copies,
-                          .length = unshare.length,
-                          .allocated_bytes = unshare.allocated_bytes,
-                          .owner = unshare.inode,
-                          .index = unshare.index,
-                          .replicas = std::move(*replicas)});
-  ref->chunk = unshare.copy;
-  tx.put_ref(unshare.inode, unshare.index, *ref);
-  unreference_chunk(tx, unshare.chunk);
+  ChunkRecord copy{.state = ChunkState::kSealed,
+                   .version = kFirstVersion,
+                   .highest_version = kFirstVersion,
+                   .refs = 1,
+                   .goal = inode->attributes.goal,
+                   .min_copies = shared->min_copies,
+                   .length = unshare.length,
+                   .allocated_bytes = unshare.allocated_bytes,
+                   .owner = unshare.inode,
+                   .index = unshare.index,
+                   .replicas = std::move(*replicas)};
+  add_wish(copy, inode->cold_goal, tx.context().wall_ns);
+  write_chunk(tx, unshare.copy, nullptr, copy);
+  ChunkRef own = *ref;
+  own.chunk = unshare.copy;
+  own.cold_goal = inode->cold_goal;
+  tx.put_ref(unshare.inode, unshare.index, own);
+  unreference_chunk(tx, *ref);
   return ReplyBody{EmptyReply{}};
 }
 

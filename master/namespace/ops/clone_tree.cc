@@ -69,7 +69,8 @@ void copy_refs(Transaction& tx, const InodeRecord& source, InodeRecord& copy) {
   for (auto& [index, ref] : refs) {
     ref.epoch = 0;
     ref.since = copy.stamps.since;
-    reference_chunk(tx, ref.chunk);
+    ref.cold_goal = copy.cold_goal;
+    reference_chunk(tx, ref);
     tx.put(keys::ref(copy.attributes.inode, index), encode(ref));
     ++copy.chunk_count;
     copy.attributes.allocated_bytes += ref.allocated_bytes;

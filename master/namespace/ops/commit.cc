@@ -3,6 +3,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
@@ -49,12 +50,13 @@ Result<bool> commit_chunk(OpContext& op, InodeRecord& inode, const CommitOp::Chu
   } else {
     // The chunk's ref was cut off by a truncate, or belongs to another file: a chunk becomes part of a file only once.
     if (chunk.refs > 0) return ErrorCode::kStale;
-    ref = ChunkRef{.chunk = c.chunk, .epoch = inode.epoch};
+    ref = ChunkRef{.chunk = c.chunk, .epoch = inode.epoch, .cold_goal = inode.cold_goal};
     ++inode.chunk_count;
     chunk.refs = 1;
     chunk.owner = id;
     chunk.index = c.index;
     chunk.goal = inode.attributes.goal;
+    add_wish(chunk, inode.cold_goal, op.tx.context().wall_ns);
   }
   const uint32_t allocated_before = ref->allocated_bytes;
   allocate_ref(tx, inode, *ref, c.allocated_bytes);

@@ -52,6 +52,7 @@ Result<InodeRecord> make_inode(OpContext& op, const CreateOp& create, const Inod
   if (!id) return id.error();
   InodeRecord inode{.attributes = created(create, *id, parent.attributes, op.now)};
   gain_name(op.tx, inode, {create.parent, parent.next_cookie});
+  if (create.type == FileType::kRegular || create.type == FileType::kDirectory) inode.cold_goal = parent.cold_goal;
   if (create.type == FileType::kSymlink) inode.symlink_target = create.symlink_target;
   if (Result<void> inherited = inherit_acl(op, create, parent, inode); !inherited) return inherited.error();
   return inode;

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/ops/ops.h"
 
 namespace cairn {
@@ -16,8 +17,9 @@ Reply apply_command(Transaction& tx, const AddGarbage& add) {
   // After a recovery, the chunk may belong to a file that was created after the dump.
   if (std::optional<ClusterRecord> cluster = tx.cluster(); cluster && cluster->restore) return ErrorCode::kConflict;
   for (const AddGarbage::Item& item : add.chunks) {
-    if (item.chunk.value == 0 || item.chunk.value >= tx.counters().next_chunk) continue;
-    std::optional<ChunkRecord> chunk = tx.chunk(item.chunk);
+    const ChunkId whole = whole_of(item.chunk);
+    if (!whole || whole.value >= tx.counters().next_chunk) continue;
+    const std::optional<ChunkRecord> chunk = stored_as(item.chunk, tx.chunk(whole));
     if (chunk && names(*chunk, add.server)) continue;
     add_garbage(tx, add.server, item.chunk, item.version);
   }

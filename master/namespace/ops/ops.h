@@ -99,6 +99,12 @@ Reply apply_command(Transaction& tx, const MakeSnapshots& make);
 Reply apply_command(Transaction& tx, const DeleteSnapshots& remove);
 Reply apply_command(Transaction& tx, const FillDirectory& fill);
 Reply apply_command(Transaction& tx, const UpgradeTrees& upgrade);
+Reply apply_command(Transaction& tx, const MarkCold& mark);
+Reply apply_command(Transaction& tx, const BeginParts& begin);
+Reply apply_command(Transaction& tx, const FinishParts& finish);
+Reply apply_command(Transaction& tx, const AbandonParts& abandon);
+Reply apply_command(Transaction& tx, const SetPart& set);
+Reply apply_command(Transaction& tx, const AdoptParts& adopt);
 template <int kNumber>
 Reply apply_command(Transaction&, const ReservedCommand<kNumber>&) {
   return ErrorCode::kNotSupported;
@@ -126,6 +132,12 @@ InodeLocks living_locks(const Transaction& tx, InodeId inode);
 Result<InodeRecord> lost_and_found(Transaction& tx);
 // A new inode that only root may access, with this name in `directory`. Writes the directory, but not the inode.
 InodeRecord add_found(Transaction& tx, InodeRecord& directory, std::string_view name, InodeId id, FileType type);
+
+// ---------------------------------------------------------------- raise.cc, restore.cc
+// Updates the file of a chunk that was open (`before`), and has now been sealed without its writer.
+void recover_ref(Transaction& tx, ChunkId id, const ChunkRecord& before, uint32_t length, uint32_t allocated_bytes);
+// The cluster's record, while chunkservers are still reporting after a recovery of the metadata. Otherwise kConflict.
+Result<ClusterRecord> restoring_cluster(const Transaction& tx);
 
 // ---------------------------------------------------------------- snapshots.cc
 // Returns the epoch. An empty name makes a hidden snapshot.

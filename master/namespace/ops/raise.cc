@@ -5,6 +5,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
@@ -22,7 +23,7 @@ bool holds_bytes(const ReplicaRecord& replica) {
 
 Result<void> check_members(const Transaction& tx, const BeginRaise& raise, const ChunkRecord& chunk) {
   std::set<ServerId> seen;
-  bool has_copy = false;
+  bool has_copy = chunk.is_coded() && !raise.joiners.empty();
   for (ServerId server : raise.survivors) {
     const ReplicaRecord* replica = chunk.replica_on(server);
     if (replica == nullptr || !holds_bytes(*replica))
@@ -77,6 +78,9 @@ Result<void> check_finish(const Transaction& tx, const FinishRaise& raise, const
     copies += replica.state == ReplicaState::kCurrent;
   }
   if (copies == 0) return ErrorCode::kTooFewReplicas;
+  // The parts are deleted next.
+  if (chunk.is_coded() && copies < std::min(chunk.min_copies, chunk.goal_now().copies()))
+    return ErrorCode::kTooFewReplicas;
   if (raise.seal) return {};
   if (!chunk.pending->session) return Error(ErrorCode::kInvalid, "the chunk has no writer, so it must be sealed");
   if (!tx.is_alive(chunk.pending->session)) return Error(ErrorCode::kSessionEnded, to_string(chunk.pending->session));
@@ -98,6 +102,8 @@ void take_unsaid(InodeRecord& inode, uint64_t end) {
   ++a.change;
 }
 
+}  // namespace
+
 // Data that a writer has left within the committed size belongs to the file, and counts as allocated. Data past that
 // size does not, unless the writer was ahead of its commits: it reads as zeros if the file grows. This also holds if
 // the session is still alive, because it can no longer commit the data (check_ownership in commit.cc).
@@ -118,8 +124,6 @@ void recover_ref(Transaction& tx, ChunkId id, const ChunkRecord& before, uint32_
   count_reserved(tx, *inode, bytes);
   tx.put_inode(*inode);
 }
-
-}  // namespace
 
 Reply apply_command(Transaction& tx, const BeginRaise& raise) {
   std::optional<ChunkRecord> before = tx.chunk(raise.chunk);
@@ -143,6 +147,7 @@ Reply apply_command(Transaction& tx, const BeginRaise& raise) {
   const uint64_t floor = cluster ? cluster->version_floor : 0;
   after.highest_version = std::max({before->version, before->highest_version, floor}) + 1;
   after.pending = PendingRaise{after.highest_version, raise.session, raise.survivors, raise.joiners};
+  if (!before->is_coded()) become_replicated(after);  // a writer does not wait for unfinished parts
   write_chunk(tx, raise.chunk, &*before, after);
   // A joiner of the version bump that this one replaces may already have data.
   if (before->pending) {
@@ -161,6 +166,7 @@ Reply apply_command(Transaction& tx, const FinishRaise& raise) {
   ChunkRecord after = *before;
   after.version = raise.version;
   after.pending.reset();
+  become_replicated(after);
   after.replicas.clear();
   for (const ReplicaSpec& replica : raise.replicas) {
     std::optional<ServerRecord> server = tx.server(replica.server);
@@ -210,6 +216,7 @@ Reply apply_command(Transaction& tx, const PassChunk& pass) {
   if (!before) return ErrorCode::kNotFound;
   const bool same = before->version == pass.version && before->session == pass.from && !before->pending;
   if (!same || before->refs == 0) return chunk_conflict(pass.chunk, "version, writer or state has changed");
+  if (before->goal_now().copies() < before->goal.copies()) return chunk_conflict(pass.chunk, "it has its cold goal");
   if (is_read_only(tx, pass.chunk, *before)) return chunk_conflict(pass.chunk, "several files share it");
   if (!before->redundancy().all_usable()) return chunk_conflict(pass.chunk, "a replica is not a complete copy");
   if (before->redundancy().is_under_minimum()) return ErrorCode::kTooFewReplicas;

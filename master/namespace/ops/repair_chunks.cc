@@ -26,7 +26,11 @@ Result<void> put_back(Transaction& tx, const RepairMetadata& repair, const Chunk
   const bool free = inode && inode->attributes.type == FileType::kRegular && !tx.ref(repair.inode, index) &&
                     index * kChunkSizeBytes < inode->attributes.size;
   if (!free) return changed_meanwhile();
-  const ChunkRef ref{.chunk = repair.chunk, .allocated_bytes = chunk.allocated_bytes, .epoch = inode->epoch};
+  // The chunk still counts the lost ref's wish.
+  const ChunkRef ref{.chunk = repair.chunk,
+                     .allocated_bytes = chunk.allocated_bytes,
+                     .epoch = inode->epoch,
+                     .cold_goal = chunk.cold_goal()};
   tx.put_ref(repair.inode, index, ref);
   touch(*inode, tx.context().wall_ns);
   tx.put_inode(*inode);
@@ -52,6 +56,7 @@ Result<void> give_file(Transaction& tx, const RepairMetadata& repair, const Chun
   after.refs = 1;
   after.owner = a.inode;
   after.index = 0;
+  after.cold = {};
   write_chunk(tx, repair.chunk, &before, after);
   return {};
 }
@@ -80,6 +85,7 @@ Result<void> repair_chunk(Transaction& tx, const RepairMetadata& repair) {
   if (!read || wanted.refs == 0)
     return Error(ErrorCode::kInvalid, "invalid repair of chunk " + to_string(repair.chunk));
   ChunkRecord after = *before;
+  if (wanted.refs < before->refs) after.cold = {};  // it is unknown whose wishes are left, so it gets its copies back
   after.refs = wanted.refs;
   after.shared = before->shared || wanted.refs > 1;  // shared by several files: it must not be written
   after.owner = wanted.owner;
@@ -101,7 +107,7 @@ Result<void> repair_chunk_index(Transaction& tx, const RepairMetadata& repair) {
   const std::optional<ChunkRecord> chunk = tx.chunk(repair.chunk);
   tx.set_present(keys::attention(repair.chunk), chunk && needs_attention(*chunk));
   if (repair.server)
-    tx.set_present(keys::server_chunk(repair.server, repair.chunk), chunk && chunk->replica_on(repair.server));
+    tx.set_present(keys::server_chunk(repair.server, repair.chunk), chunk && chunk->is_on(repair.server));
   const bool open = chunk && chunk->state == ChunkState::kOpen && chunk->session == repair.session;
   if (repair.session) tx.set_present(keys::open_chunk(repair.session, repair.chunk), open);
   return {};
@@ -132,6 +138,8 @@ Result<void> repair_totals(Transaction& tx, const RepairMetadata& repair) {
   for (uint64_t CounterRecord::* next : {&CounterRecord::next_inode, &CounterRecord::next_chunk,
                                          &CounterRecord::next_session, &CounterRecord::next_work})
     now.*next = std::max(now.*next, wanted.*next);
+  now.cold.add(wanted.cold, 1);
+  now.cold.add(seen.cold, -1);
   repair_tree_totals(now.trees, seen.trees, wanted.trees);
   cluster->totals_index = tx.context().index;
   tx.put(keys::cluster(), encode(*cluster));

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/ops/ops.h"
 
 namespace cairn {
@@ -30,12 +31,36 @@ Result<std::vector<ReplicaRecord>> new_set(const Transaction& tx, const SetRepli
   return replicas;
 }
 
+// Also an unfinished part, which then never counts.
+void mark_part(Transaction& tx, const MarkReplicas& mark, const MarkReplicas::Item& item) {
+  const std::optional<ChunkRecord> before = tx.chunk(whole_of(item.chunk));
+  if (!before) return;
+  ChunkRecord after = *before;
+  if (ReplicaRecord* part = find_part(after, item.chunk, mark.server, item.version)) part->state = mark.state;
+  if (after != *before) write_chunk(tx, whole_of(item.chunk), &*before, after);
+}
+
+// A bad part stays bad, because readers and repairs still use its intact blocks.
+void move_part(Transaction& tx, const MoveReplicas& move, const MoveReplicas::Item& item) {
+  const std::optional<ChunkRecord> before = tx.chunk(whole_of(item.chunk));
+  if (!before || !before->is_coded() || tx.garbage(move.to, item.chunk)) return;
+  ChunkRecord after = *before;
+  ReplicaRecord* part = find_part(after, item.chunk, move.from, item.version);
+  if (part == nullptr) return;
+  part->server = move.to;
+  if (part->state == ReplicaState::kMissing) part->state = ReplicaState::kCurrent;
+  if (after == *before) return;
+  write_chunk(tx, whole_of(item.chunk), &*before, after);
+  remove_garbage(tx, move.from, item.chunk);  // the part has left with its disk, and may return with it
+}
+
 }  // namespace
 
 Reply apply_command(Transaction& tx, const SetReplicas& set) {
   std::optional<ChunkRecord> before = tx.chunk(set.chunk);
   if (!before) return ErrorCode::kNotFound;
-  if (before->version != set.expected_version || before->state != ChunkState::kSealed || before->pending) {
+  if (before->version != set.expected_version || before->state != ChunkState::kSealed || before->pending ||
+      before->is_coded()) {
     return chunk_conflict(set.chunk, "version or state has changed");
   }
   Result<std::vector<ReplicaRecord>> replicas = new_set(tx, set, *before);
@@ -73,6 +98,10 @@ Reply apply_command(Transaction& tx, const MarkReplica& mark) {
 Reply apply_command(Transaction& tx, const MarkReplicas& mark) {
   if (mark.state != ReplicaState::kBad && mark.state != ReplicaState::kMissing) return ErrorCode::kInvalid;
   for (const MarkReplicas::Item& item : mark.chunks) {
+    if (is_part(item.chunk)) {
+      mark_part(tx, mark, item);
+      continue;
+    }
     std::optional<ChunkRecord> before = tx.chunk(item.chunk);
     if (!before || (item.version != 0 && item.version != before->version)) continue;
     ChunkRecord after = *before;
@@ -88,6 +117,10 @@ Reply apply_command(Transaction& tx, const MoveReplicas& move) {
   const std::optional<ServerRecord> server = tx.server(move.to);
   if (!server) return Error(ErrorCode::kNotFound, "server " + to_string(move.to));
   for (const MoveReplicas::Item& item : move.chunks) {
+    if (is_part(item.chunk)) {
+      move_part(tx, move, item);
+      continue;
+    }
     const std::optional<ChunkRecord> before = tx.chunk(item.chunk);
     if (!before || before->version != item.version || before->pending) continue;
     // If the new server has garbage of this chunk, that is an older replica of its own.

@@ -5,20 +5,14 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/cold_goals.h"
+#include "master/namespace/cold/part_records.h"
 #include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
 namespace cairn {
 namespace {
-
-// The cluster's record, while chunkservers are still reporting.
-Result<ClusterRecord> restoring(const Transaction& tx) {
-  std::optional<ClusterRecord> cluster = tx.cluster();
-  if (!cluster || !cluster->restore || cluster->restore->finished)
-    return Error(ErrorCode::kConflict, "no restored metadata is being compared with the chunkservers");
-  return std::move(*cluster);
-}
 
 ReplicaRecord replica_of(const AdoptReplicas& adopt, const AdoptReplicas::Item& item, const ServerRecord& server) {
   ReplicaRecord replica = make_replica({adopt.server, ReplicaState::kCurrent, adopt.incarnation}, server);
@@ -29,6 +23,7 @@ ReplicaRecord replica_of(const AdoptReplicas& adopt, const AdoptReplicas::Item& 
 // These records do not contain the version bump that made this version, nor which replicas took part. Recovery
 // determines the right data.
 void adopt_newer(ChunkRecord& chunk, const AdoptReplicas::Item& item, ReplicaRecord replica, SessionId session) {
+  if (chunk.parts && chunk.parts->version < item.version) become_replicated(chunk);
   chunk.version = item.version;
   chunk.highest_version = std::max(chunk.highest_version, item.version);
   chunk.pending.reset();
@@ -44,7 +39,7 @@ void adopt_equal(ChunkRecord& chunk, const AdoptReplicas::Item& item, ReplicaRec
   auto named = std::ranges::find(chunk.replicas, replica.server, &ReplicaRecord::server);
   const bool whole = chunk.state == ChunkState::kOpen ||
                      (item.state == ChunkState::kSealed && (chunk.length == 0 || chunk.length == item.length));
-  if (!whole) return;
+  if (!whole || chunk.is_coded()) return;
   if (named == chunk.replicas.end()) {
     if (chunk.replicas.size() < kMaxGoal) chunk.replicas.push_back(replica);
   } else if (named->state != ReplicaState::kCurrent && named->state != ReplicaState::kBad) {
@@ -89,12 +84,19 @@ Result<void> clear_place(Transaction& tx, InodeRecord& inode, uint64_t index, Ch
   if (chunk->refs == 1) {
     forget_chunk(tx, ref->chunk, *chunk);
   } else {
-    unreference_chunk(tx, ref->chunk);
+    unreference_chunk(tx, *ref);
   }
   return {};
 }
 
 }  // namespace
+
+Result<ClusterRecord> restoring_cluster(const Transaction& tx) {
+  std::optional<ClusterRecord> cluster = tx.cluster();
+  if (!cluster || !cluster->restore || cluster->restore->finished)
+    return Error(ErrorCode::kConflict, "no restored metadata is being compared with the chunkservers");
+  return std::move(*cluster);
+}
 
 Reply apply_command(Transaction& tx, const BeginRestore& begin) {
   std::optional<ClusterRecord> cluster = tx.cluster();
@@ -125,7 +127,7 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
 }
 
 Reply apply_command(Transaction& tx, const AdoptReplicas& adopt) {
-  Result<ClusterRecord> cluster = restoring(tx);
+  Result<ClusterRecord> cluster = restoring_cluster(tx);
   if (!cluster) return cluster.error();
   std::optional<ServerRecord> server = tx.server(adopt.server);
   if (!server) return Error(ErrorCode::kNotFound, "server " + to_string(adopt.server));
@@ -151,7 +153,7 @@ Reply apply_command(Transaction& tx, const AdoptReplicas& adopt) {
 }
 
 Reply apply_command(Transaction& tx, const FinishRestore&) {
-  Result<ClusterRecord> cluster = restoring(tx);
+  Result<ClusterRecord> cluster = restoring_cluster(tx);
   if (!cluster) return cluster.error();
   cluster->restore->finished = true;
   tx.put(keys::cluster(), encode(*cluster));
@@ -171,7 +173,7 @@ Reply apply_command(Transaction& tx, const AcceptRestore&) {
 }
 
 Reply apply_command(Transaction& tx, const AttachFound& found) {
-  Result<ClusterRecord> cluster = restoring(tx);
+  Result<ClusterRecord> cluster = restoring_cluster(tx);
   if (!cluster) return cluster.error();
   if (!found.chunk || found.chunk.value >= tx.counters().next_chunk || found.length > kChunkSizeBytes ||
       found.index >= chunks_in(kMaxFileSizeBytes))
@@ -191,18 +193,22 @@ Reply apply_command(Transaction& tx, const AttachFound& found) {
   if (Result<void> cleared = clear_place(tx, *inode, found.index, found.chunk); !cleared) return cleared.error();
   if (known) forget_chunk(tx, found.chunk, *known);  // it was only granted when the dump was made
   // The version is 0, below all existing ones, so the reports of the servers replace it.
-  write_chunk(tx, found.chunk, nullptr,
-              ChunkRecord{.state = ChunkState::kOpen,
-                          .session = cluster->restore->session,
-                          .refs = 1,
-                          .goal = a.goal,
-                          .min_copies = a.min_copies,
-                          .length = found.length,
-                          .allocated_bytes = found.allocated_bytes,
-                          .owner = found.inode,
-                          .index = found.index});
+  ChunkRecord chunk{.state = ChunkState::kOpen,
+                    .session = cluster->restore->session,
+                    .refs = 1,
+                    .goal = a.goal,
+                    .min_copies = a.min_copies,
+                    .length = found.length,
+                    .allocated_bytes = found.allocated_bytes,
+                    .owner = found.inode,
+                    .index = found.index};
+  add_wish(chunk, inode->cold_goal, tx.context().wall_ns);
+  write_chunk(tx, found.chunk, nullptr, chunk);
   tx.put_ref(found.inode, found.index,
-             {.chunk = found.chunk, .allocated_bytes = found.allocated_bytes, .epoch = inode->epoch});
+             {.chunk = found.chunk,
+              .allocated_bytes = found.allocated_bytes,
+              .epoch = inode->epoch,
+              .cold_goal = inode->cold_goal});
   ++inode->chunk_count;
   a.allocated_bytes += found.allocated_bytes;
   tx.counters().allocated_bytes += found.allocated_bytes;

@@ -6,21 +6,25 @@
 namespace cairn {
 
 Result<MutationReply> apply_op(OpContext& op, const SetGoalOp& set) {
-  const bool known = set.goal.label() <= op.cluster.labels.size();
+  const bool known = std::max(set.goal.label(), set.cold_goal.label()) <= op.cluster.labels.size();
+  const Goal cold = set.cold_goal;
+  if (cold.is_set() && !code_of(cold) && (!cold.is_valid() || cold.copies() == 0)) return ErrorCode::kInvalid;
   if (!set.goal.is_valid() || set.min_copies > kMaxGoal || !known) return ErrorCode::kInvalid;
   Result<InodeRecord> inode = find_inode(op.tx, set.inode);
   if (!inode) return inode.error();
   Attributes& a = inode->attributes;
-  const Goal goal_before = a.goal;
+  const std::pair before(a.goal, inode->cold_goal);
+  if (set.sets_cold) inode->cold_goal = cold;
   if (set.goal.is_set()) a.goal = set.goal;
   if (set.min_copies != 0) a.min_copies = set.min_copies;
   a.min_copies = std::min(a.min_copies, a.goal.copies());
   touch(*inode, op.now);
   op.tx.put_inode(*inode);
-  // Tick copies the goal to the chunks. Their min_copies stays as it was when they were granted, or is lowered to the
+  // Tick copies the goals to the chunks. Their min_copies stays as it was when they were granted, or is lowered to the
   // goal.
-  if (a.goal != goal_before && inode->chunk_count > 0) {
-    push_work(op.tx, {.kind = WorkRecord::Kind::kSetGoal, .inode = set.inode});
+  if ((before != std::pair(a.goal, inode->cold_goal) || set.cold_now) && inode->chunk_count > 0) {
+    push_work(op.tx,
+              {.kind = set.cold_now ? WorkRecord::Kind::kMakeCold : WorkRecord::Kind::kSetGoal, .inode = set.inode});
   }
   return MutationReply{.attributes = a};
 }

@@ -5,6 +5,7 @@
 
 #include "common/base/bytes.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -76,16 +77,27 @@ bool cut_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
   return finished;
 }
 
+// Gives the ref the cold goal of its file. No version is kept, because the data stays the same.
+void follow_cold_goal(Transaction& tx, const InodeRecord& inode, uint64_t index, ChunkRef ref, ChunkRecord& chunk) {
+  if (ref.cold_goal == inode.cold_goal) return;
+  add_wish(chunk, inode.cold_goal, std::min(inode.attributes.mtime, tx.context().wall_ns));
+  drop_wish(chunk, std::exchange(ref.cold_goal, inode.cold_goal));
+  if (chunk.cold.stage != ColdStage::kWarm) chunk.cold.stage = ColdStage::kCold;
+  tx.put(keys::ref(inode.attributes.inode, index), encode(ref));
+}
+
 bool set_goal_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
   std::optional<InodeRecord> inode = tx.inode(work.inode);
   if (!inode) return true;
-  return for_refs(tx, work, budget, [&](uint64_t, const ChunkRef& ref) {
+  return for_refs(tx, work, budget, [&](uint64_t index, const ChunkRef& ref) {
     std::optional<ChunkRecord> before = tx.chunk(ref.chunk);
     if (!before || (before->owner != work.inode && !before->shared)) return;
     ChunkRecord after = *before;
     after.goal = inode->attributes.goal;
     if (before->refs > 1) after.goal = after.goal.at_least(before->goal);  // the other files may need more
     after.min_copies = std::min(after.min_copies, after.goal.copies());
+    follow_cold_goal(tx, *inode, index, ref, after);
+    if (work.kind == WorkRecord::Kind::kMakeCold && inode->cold_goal.is_set()) after.cold.stage = ColdStage::kCold;
     write_chunk(tx, ref.chunk, &*before, after);
   });
 }
@@ -167,6 +179,10 @@ bool forget_server_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
     }
     ChunkRecord after = *before;
     std::erase_if(after.replicas, [&](const ReplicaRecord& replica) { return replica.server == work.server; });
+    for (size_t number = 0; after.parts && number < after.parts->parts.size(); ++number) {
+      ReplicaRecord& part = after.parts->parts[number];
+      if (part.server == work.server) part = {.state = ReplicaState::kMissing};
+    }
     write_chunk(tx, id, &*before, after);
   }
   if (!spend(budget, held.size())) return false;
@@ -184,6 +200,7 @@ bool do_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
     case WorkRecord::Kind::kCut:
       return cut_step(tx, work, budget);
     case WorkRecord::Kind::kSetGoal:
+    case WorkRecord::Kind::kMakeCold:
       return set_goal_step(tx, work, budget);
     case WorkRecord::Kind::kEndSession:
       return end_session_step(tx, work, budget);

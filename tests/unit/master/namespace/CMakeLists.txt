@@ -10,6 +10,7 @@ cairn_test(master_namespace_test
     locks_test.cc
     machine_test.cc
     parents_test.cc
+    parts_test.cc
     pass_chunk_test.cc
     posix_acl_test.cc
     quota_test.cc

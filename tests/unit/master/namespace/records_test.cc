@@ -178,6 +178,30 @@ TEST(Records, OfTreesHaveTheirDocumentedBytes) {
       {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18});
 }
 
+TEST(Records, GetANewFormatOnlyWithColdData) {
+  const Goal code = kFourPlusTwo.number;
+  expect_bytes(ChunkRef{ChunkId{3}, 4, 5, 6, 7, code}, {3, 3, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 5, 6, 7, 10});
+  EXPECT_EQ(encode(InodeExtras{.cold_goal = code}), std::string("\1\0\0\0\0\0\0\0\12", 9));
+
+  ChunkRecord chunk = full_chunk();
+  const std::string released = encode(chunk);
+  chunk.cold = {{{code, 2}}, ColdStage::kCold, 4};
+  EXPECT_EQ(encode(chunk), "\3" + released.substr(1) + std::string("\0\1\12\2\1\4\0", 7));
+  chunk.parts = PartSet{kFourPlusTwo.number, 9, 100, std::vector<ReplicaRecord>(6)};
+  EXPECT_EQ(round_trip(chunk), chunk);
+  expect_damage_is_refused(chunk);
+  ChunkRecord again = chunk;
+  ASSERT_TRUE(decode(released, again));
+  EXPECT_EQ(again, full_chunk());
+  chunk.parts->parts.pop_back();
+  EXPECT_TRUE(decode(encode(chunk), again).failed_with(ErrorCode::kCorrupt));
+
+  const CounterRecord counters{.trees = {.needs_level_10 = true}, .cold = {.chunks = {1}, .bytes = {2}, .begun = 3}};
+  EXPECT_EQ(encode(counters).front(), 5);
+  EXPECT_EQ(round_trip(counters), counters);
+  expect_damage_is_refused(counters);
+}
+
 TEST(Records, GetANewFormatOnlyWithStampsOrTrees) {
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4}, {1, 3, 1, 4});
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4, 5}, {2, 3, 1, 4, 5});

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/part_id.h"
 #include "common/sim/memory_disk.h"
 #include "common/sim/memory_store.h"
 #include "master/consensus/master_folder.h"
@@ -106,6 +107,24 @@ TEST_F(ImportTest, AMasterRecoversWhatWasExported) {
   EXPECT_EQ((machine.session(session_)).code(), ErrorCode::kSessionEnded);
   EXPECT_FALSE(machine.restore()->finished);
   EXPECT_EQ(recovered->folder.identity().master, MasterId{9});
+}
+
+TEST_F(ImportTest, OnlyTheDeletionsOfPartsStayPending) {
+  const GrantChunksOp grant{.goal = 1, .placements = {{ServerId{1}}}};
+  const ChunkId chunk =
+      std::get<MutationReply>(
+          apply(MutateRequest{.session = session_, .sequence = 51, .first_unacknowledged = 51, .op = grant}))
+          .grants.at(0)
+          .chunk;
+  const ServerId other{2};
+  apply(RegisterServer{.server = other, .address = "t:1", .boot_id = "b", .incarnation = 1});
+  apply(AddGarbage{other, {{chunk, 1}, {part_id(chunk, 0), 2}}});
+  ASSERT_EQ(machine_->counters().garbage, 2U);
+  ASSERT_TRUE(import(dump()));
+  MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
+  ASSERT_TRUE(recover_master(disk_, {.folder = "/restored", .cluster = kCluster}, "boot", adapter));
+  EXPECT_EQ(adapter.machine().counters().garbage, 1U);
+  EXPECT_EQ(adapter.machine().due_garbage(other, UINT64_MAX, 10).value().chunks.at(0).chunk, part_id(chunk, 0));
 }
 
 TEST_F(ImportTest, SnapshotsTrashAndQuotasSurviveWithTheirTimes) {

@@ -1,0 +1,163 @@
+#include "master/chunks/cold/cold_scan.h"
+
+#include <algorithm>
+
+#include "master/chunks/cold/cold_status.h"
+#include "master/chunks/cold/part_orders.h"
+#include "master/namespace/cold/cold_goals.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr Duration kColdLookEvery = std::chrono::milliseconds(500);
+constexpr Duration kRetryPauseMax = std::chrono::minutes(5);  // for chunks that wait, and could not be converted
+constexpr Duration kAgingPauseMax = std::chrono::hours(1);    // for chunks that may become cold
+constexpr Duration kPostponedMax = std::chrono::hours(24);
+constexpr Duration kSlotPause = std::chrono::milliseconds(100);
+// Pauses, in multiples of the time that the reading took.
+constexpr int kAfterColdPage = 3, kBeforeWaiting = 10, kBeforeAging = 100;
+constexpr size_t kServersPerConversion = 3;  // each takes six, so a server takes part in two on average
+constexpr uint64_t kBytesMovedPerByte = 3;
+
+}  // namespace
+
+void ColdScan::judge(const Rules& rules, const ChunkEntry& entry, Page& page) {
+  const ChunkRecord& chunk = entry.chunk;
+  if (chunk.parts && !chunk.is_coded()) page.unfinished.push_back({entry.id, chunk.parts->version});
+  const std::optional<ColdForm> form = cold_form(chunk);
+  if (!form || chunk.refs == 0 || chunk.state != ChunkState::kSealed || chunk.pending) return;
+  if (form == ColdForm::kDecoding) page.work.push_back({entry.id, chunk.allocated_bytes, true});
+  const int64_t since_s = chunk.cold.since_s;
+  const bool cools = form == ColdForm::kWarm && since_s < rules.cold_before_s;
+  const bool due = form == ColdForm::kPostponed && since_s < rules.retry_before_s;
+  if (!cools && !due && form != ColdForm::kWaiting) return;
+  const Goal goal = chunk.cold_goal();
+  const bool small = code_of(goal) && !is_worth_coding(rules.options, entry);
+  const ColdStage stage = small ? ColdStage::kSmall : ColdStage::kCold;
+  if (stage != chunk.cold.stage) page.marks[stage].push_back({entry.id, chunk.version, chunk.cold.since_s});
+  if (code_of(goal) && !small) {
+    page.work.push_back({entry.id, chunk.allocated_bytes, false});
+  } else if (!small || goal.label() != 0) {
+    page.to_repair.push_back(entry.id);
+  }
+}
+
+Task<Result<ColdScan::Page>> ColdScan::read_page(ChunkId after) {
+  const auto before_s = [this](Duration age) {
+    return (room_.clock().wall().ns - age / std::chrono::nanoseconds(1)) / 1'000'000'000;
+  };
+  const Duration age = cold_after(room_);
+  const Rules rules{room_.options, before_s(age), before_s(std::min(age, kPostponedMax))};
+  return room_.look([after, rules](Machine& machine) -> Result<Page> {
+    const Result<std::vector<ChunkEntry>> entries = machine.chunks(after, rules.options.repair_list);
+    if (!entries) return entries.error();
+    Page page;
+    for (const ChunkEntry& entry : *entries)
+      judge(rules, entry, page);
+    if (entries->size() == rules.options.repair_list) page.last = entries->back().id;
+    return page;
+  });
+}
+
+size_t ColdScan::running_max() const {
+  const size_t most = std::max<size_t>(room_.servers.alive_count() / kServersPerConversion, 1);
+  return room_.options.repairs_at_once > 0 ? std::min<size_t>(most, room_.options.repairs_at_once) : most;
+}
+
+// The servers keep their pace only within a part, so the leader keeps it between small chunks.
+Task<void> ColdScan::convert(Work work) {
+  const uint64_t budget = conversion_budget(room_, room_.servers.alive_ids());
+  const uint64_t least_us = budget == 0 ? 0 : kBytesMovedPerByte * work.bytes * 1'000'000 / budget;
+  const TimePoint until = room_.now() + std::chrono::microseconds(least_us);
+  Task<Result<bool>> conversion = work.decode ? decoder_.decode(work.chunk) : encoder_.encode(work.chunk);
+  const Result<bool> moved = co_await std::move(conversion);
+  room_.running.erase(work.chunk);
+  if (moved) {
+    ++converted_;
+  } else if (!moved.failed_with(ErrorCode::kConflict) && !moved.failed_with(ErrorCode::kNotFound)) {
+    room_.chunk_log.failed("master.conversion_failed", moved.error(), "chunk={}", work.chunk);
+  }
+  room_.look_again(work.chunk);  // repair has left it alone meanwhile
+  if (moved.value_or(false)) (void)co_await tasks_.sleep_until(until);
+  --running_;
+  room_.repaired.notify_all();
+}
+
+// What cannot be logged is found again by the next pass.
+Task<void> ColdScan::handle(Page page, uint64_t leadership) {
+  for (const AbandonParts& parts : page.unfinished) {
+    if (!room_.running.contains(parts.chunk)) (void)co_await room_.core.propose(parts, true);
+  }
+  for (const auto& [stage, items] : page.marks) {
+    for (std::vector<MarkCold::Item>& batch : in_batches(items))
+      (void)co_await room_.core.propose(MarkCold{stage, std::move(batch)});
+  }
+  for (const ChunkId chunk : page.to_repair)
+    room_.look_again(chunk);
+  if (!page.to_repair.empty()) repair_.goals_change();  // look_again() forgets chunks if they are too many
+  const bool may_code = !page.work.empty() && coding_obstacle(room_).empty();
+  for (const Work& work : page.work) {
+    if (!work.decode && !may_code) continue;
+    while (room_.current(leadership) && (running_ >= running_max() || repair_.is_short()))
+      (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kSlotPause);
+    if (!room_.current(leadership)) co_return;
+    if (!room_.running.insert(work.chunk).second) continue;
+    ++running_;
+    tasks_.spawn(convert(work));
+  }
+}
+
+// If every pass began at the first chunk, frequent elections would keep the last ones waiting.
+Task<Duration> ColdScan::pass(uint64_t leadership) {
+  const ChunkId begin = room_.any_chunk();
+  Duration reading{};
+  bool wrapped = false;
+  for (ChunkId after = begin; room_.current(leadership) && !(wrapped && after >= begin);) {
+    const TimePoint asked = room_.now();
+    Result<Page> page = co_await read_page(after);
+    if (!page || !room_.current(leadership)) break;
+    const Duration took = room_.now() - asked;
+    reading += took;
+    after = page->last;
+    co_await handle(std::move(*page), leadership);
+    if (!after && std::exchange(wrapped, true)) break;
+    (void)co_await tasks_.sleep_until(asked + took * (1 + kAfterColdPage));
+  }
+  while (running_ > 0 && room_.current(leadership))
+    (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kSlotPause);
+  co_return reading;
+}
+
+uint64_t ColdScan::waiting() const {
+  const ColdCounters cold = room_.core.machine().counters().cold;
+  const uint64_t to_code = cold.chunks_in(ColdForm::kWaiting);
+  return cold.chunks_in(ColdForm::kDecoding) + cold.begun +
+         (to_code > 0 && coding_obstacle(room_).empty() ? to_code : 0);
+}
+
+Task<void> ColdScan::run(uint64_t leadership) {
+  TimePoint ended = room_.now() - kAgingPauseMax;
+  Duration took{}, retry_pause{};
+  uint64_t left = 0;  // waiting() after the last pass
+  for (;;) {
+    const Result<void> slept = co_await tasks_.sleep_for(kColdLookEvery);
+    if (!slept || !room_.current(leadership)) co_return;
+    const ColdCounters cold = room_.core.machine().counters().cold;
+    if (cold == ColdCounters() || room_.core.machine().restore()) continue;
+    const uint64_t now_waiting = waiting();
+    if (now_waiting > left) retry_pause = {};
+    left = now_waiting;
+    const Duration idle = room_.now() - ended;
+    const bool ages = cold.chunks_in(ColdForm::kWarm) + cold.chunks_in(ColdForm::kPostponed) > 0 &&
+                      idle >= std::max(std::min(cold_after(room_) / 4, kAgingPauseMax), took * kBeforeAging);
+    if (!ages && (left == 0 || idle < std::max(retry_pause, took * kBeforeWaiting))) continue;
+    const uint64_t converted = converted_;
+    took = co_await pass(leadership);
+    ended = room_.now();
+    left = waiting();
+    retry_pause = converted_ > converted ? Duration() : std::min(2 * retry_pause + kColdLookEvery, kRetryPauseMax);
+  }
+}
+
+}  // namespace cairn

@@ -1,0 +1,64 @@
+// ColdScan finds the chunks that have become cold, and has them coded or decoded. It reads all chunks, but only while
+// the counters show work: soon for chunks that wait, and rarely for those that may become cold. Chunks that lack copies
+// come first. Copies for a cold goal are a matter for repair.
+//
+// Event-loop thread only. Await stop() before destroying it.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "master/chunks/cold/decoder.h"
+#include "master/chunks/cold/encoder.h"
+#include "master/chunks/repair/repair.h"
+
+namespace cairn {
+
+class ColdScan {
+ public:
+  ColdScan(ChunkRoom& room, Decoder& decoder, Repair& repair)
+      : room_(room), encoder_(room), decoder_(decoder), repair_(repair), tasks_(room.make_tasks()) {}
+
+  // Call this whenever this master becomes the leader.
+  void start() { tasks_.spawn(run(room_.leadership)); }
+  Task<void> stop() { return tasks_.stop(); }
+
+ private:
+  struct Work {
+    ChunkId chunk;
+    uint32_t bytes = 0;
+    bool decode = false;
+  };
+  struct Page {
+    std::map<ColdStage, std::vector<MarkCold::Item>> marks;
+    std::vector<ChunkId> to_repair;  // their copies follow the cold goal from now on
+    std::vector<AbandonParts> unfinished;
+    std::vector<Work> work;
+    ChunkId last;  // 0: the list has ended
+  };
+  struct Rules {
+    ChunkOptions options;
+    int64_t cold_before_s = 0, retry_before_s = 0;  // for ColdState::since_s
+  };
+  static void judge(const Rules& rules, const ChunkEntry& entry, Page& page);
+
+  Task<void> run(uint64_t leadership);
+  // The number of chunks for which a pass can do something now.
+  uint64_t waiting() const;
+  // Reads all chunks once, beginning anywhere. Returns the time that the reading took.
+  Task<Duration> pass(uint64_t leadership);
+  Task<Result<Page>> read_page(ChunkId after);
+  Task<void> handle(Page page, uint64_t leadership);
+  Task<void> convert(Work work);
+  size_t running_max() const;
+
+  ChunkRoom& room_;
+  Encoder encoder_;
+  Decoder& decoder_;
+  Repair& repair_;
+  size_t running_ = 0;
+  uint64_t converted_ = 0;
+  TaskGroup tasks_;
+};
+
+}  // namespace cairn

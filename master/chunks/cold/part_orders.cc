@@ -1,0 +1,64 @@
+#include "master/chunks/cold/part_orders.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr uint64_t kConversionShare = 4;
+
+// `order` outlives the task.
+Task<void> run_build(ChunkRoom* room, BuildOrder* order) {
+  const BuildChunkRequest& request = order->request;
+  const ServerId server = order->server;
+  Duration patience = std::chrono::milliseconds(room->options.order_deadline_ms) * 3;
+  if (request.bytes_per_second > 0) patience += std::chrono::seconds(kChunkSizeBytes / request.bytes_per_second);
+  const uint64_t leadership = room->leadership;
+  if (LiveServer* live = room->servers.find(server)) ++live->copies_running;
+  Result<RaiseVersionReply> reply(ErrorCode::kWait);
+  while (reply.failed_with(ErrorCode::kWait) && room->current(leadership))
+    reply = co_await room->order(server, request, room->now() + patience);
+  if (LiveServer* live = room->servers.find(server))
+    live->copies_running -= std::min<uint32_t>(live->copies_running, 1);
+  if (reply) {
+    order->result = Raises::Answer{.server = server, .incarnation = reply->incarnation, .status = reply->status};
+    co_return;
+  }
+  room->chunk_log.failed("master.build_failed", reply.error(), "chunk={} version={} server={}", request.target,
+                         request.version, server);
+  order->result = reply.error().in("chunkserver " + room->address_of(server).address);
+}
+
+}  // namespace
+
+ChunkParts locate_parts(const ChunkRoom& room, const PartSet& parts) {
+  ChunkParts located{.code = parts.code, .length = parts.length};
+  for (const ReplicaRecord& part : parts.parts) {
+    if (part.state == ReplicaState::kBad || !room.servers.alive(part.server))
+      located.doubtful |= static_cast<uint16_t>(1 << located.servers.size());
+    const bool lost = part.state == ReplicaState::kMissing || room.servers.find(part.server) == nullptr;
+    located.servers.push_back(lost ? ReplicaAddress() : room.address_of(part.server));
+  }
+  return located;
+}
+
+ChunkSource parts_as_source(const ChunkRoom& room, ChunkId id, const PartSet& parts) {
+  return {.capability = room.sign(id, parts.version, SessionId{}, CapabilityRights::kCopy),
+          .chunk = id,
+          .version = parts.version,
+          .parts = locate_parts(room, parts)};
+}
+
+// Conversions are not urgent, and each ends with six syncs at the same time.
+uint64_t conversion_budget(const ChunkRoom& room, std::span<const ServerId> on) {
+  return room.copy_budget(on) / kConversionShare;
+}
+
+Task<std::vector<BuildOrder>> run_builds(ChunkRoom& room, std::vector<BuildOrder> orders) {
+  TaskGroup tasks = room.make_tasks();
+  for (BuildOrder& order : orders)
+    tasks.spawn(run_build(&room, &order));
+  co_await tasks.stop();
+  co_return orders;
+}
+
+}  // namespace cairn
