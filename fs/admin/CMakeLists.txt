@@ -20,12 +20,14 @@ cairn_library(admin
     doctor/speed.cc
     doctor/tool_output.cc
     files/file_info.cc
+    files/goal_text.cc
     files/goals.cc
     files/locks.cc
     files/mounted_file.cc
     files/warm.cc
     json/activity_json.cc
     json/cluster_json.cc
+    json/cold_json.cc
     json/doctor_json.cc
     json/json_text.cc
     json/locks_json.cc

@@ -1,14 +1,17 @@
-// cairn goal get|set: the number of replicas of a file, or of new files in a directory.
+// cairn goal get|set: how a file, or new files in a directory, are stored.
 #include <algorithm>
-#include <charconv>
+#include <filesystem>
 #include <memory>
+#include <ranges>
 #include <string>
 #include <vector>
 
 #include <boost/json.hpp>
 
+#include "common/coding/code.h"
 #include "fs/admin/files/goals.h"
 #include "fs/admin/files/mounted_file.h"
+#include "fs/admin/json/cold_json.h"
 #include "fs/admin/run_on_loop.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -20,10 +23,10 @@ namespace {
 
 struct GoalArguments {
   std::vector<std::string> paths;
-  std::string wanted;  // "3", or "3@flash"
-  int goal = 0;
-  std::string label;
+  std::string wanted;  // "3", "3@flash" or "4+2"
+  std::string cold;
   int min_copies = 0;
+  bool now = false;
   bool recursive = false;
   bool json = false;
 };
@@ -34,25 +37,52 @@ int show_goal(const std::string& path, bool json) {
   Result<FileGoal> goal = run_on_loop(get_goal, *file);
   if (!goal) return complain("goal get " + path, goal.error());
   if (json) {
-    print_json({{"path", path}, {"goal", goal->copies}, {"label", goal->label}, {"min_copies", goal->min_copies}});
+    boost::json::object out{
+        {"path", path}, {"goal", goal->copies}, {"label", goal->label}, {"min_copies", goal->min_copies}};
+    add_cold_goal(out, *goal);
+    print_json(std::move(out));
   } else {
-    const std::string label = goal->label.empty() ? "" : "@" + goal->label;
-    print_line("{}: goal {}{}, at least {}", path, goal->copies, label, goal->min_copies);
+    print_line("{}: {}", path, describe_goal(*goal));
   }
   return kExitOk;
 }
 
-// Returns an error message, or an empty string.
-std::string read_goal(const std::string& text, GoalArguments& arguments) {
-  const size_t at = std::min(text.find('@'), text.size());
-  auto [end, failed] = std::from_chars(text.data(), text.data() + at, arguments.goal);
-  arguments.label = text.substr(std::min(at + 1, text.size()));
-  const bool sound =
-      failed == std::errc() && end == text.data() + at && arguments.goal >= 1 && arguments.goal <= kMaxGoal;
-  if (!sound || (at < text.size() && arguments.label.empty()))
-    return "'" + text + "' is not a valid goal: use 1 to " + std::to_string(kMaxGoal) +
-           ", optionally with a label, as in 3@flash";
-  return {};
+// Throws CLI::ParseError.
+FileGoal wanted_goal(const GoalArguments& arguments) {
+  FileGoal goal = arguments.wanted.empty() ? FileGoal() : *parse_goal(arguments.wanted);
+  if (goal.cold && !arguments.cold.empty())
+    throw CLI::ValidationError("--cold",
+                               arguments.wanted + " is a cold goal already; use a number of copies as the goal");
+  if (!arguments.cold.empty()) goal.cold = *parse_cold_goal(arguments.cold);
+  if (goal.copies > 0 && arguments.min_copies > goal.copies)
+    throw CLI::ValidationError("--min-copies", "it may not be more than the goal");
+  if (arguments.now && goal.cold && !goal.cold->form.is_set())
+    throw CLI::ValidationError("--now", "it needs a cold goal other than none");
+  goal.min_copies = arguments.min_copies;
+  goal.now = arguments.now;
+  return goal;
+}
+
+std::string changed_text(const GoalArguments& arguments) {
+  if (arguments.wanted.empty()) return arguments.cold.empty() ? "--now" : "cold goal " + arguments.cold;
+  return "goal " + arguments.wanted + (arguments.cold.empty() ? "" : " and cold goal " + arguments.cold);
+}
+
+// Explains the cold goal that the target has now. The change has succeeded, so errors only leave this out.
+void explain_cold_goal(const GoalTarget& target, const FileGoal& changed) {
+  const MountedFile top{.inode = target.inodes.front(), .cluster = target.cluster};
+  const Result<FileGoal> goal = changed.cold ? changed : run_on_loop(get_goal, top);
+  if (!goal) return;
+  const ColdGoal cold = goal->cold.value();
+  if (!cold.form.is_set()) {
+    if (changed.now) print_line("{} has no cold goal, so --now only affects files below it that have one", target.path);
+  } else if (!changed.cold && !changed.now) {
+    print_line("the cold goal {} stays; '--cold none' removes it", to_string(cold));
+  } else if (code_of(cold.form)) {
+    const Result<ColdStatus> cluster = run_on_loop(get_cold_status, target.cluster, cold.label);
+    for (const auto line : std::views::split(cluster ? describe_coding(*cluster, changed.now) : "", '\n'))
+      print_line("{}", std::string_view(line));
+  }
 }
 
 int show_goals(const GoalArguments& arguments) {
@@ -62,7 +92,7 @@ int show_goals(const GoalArguments& arguments) {
   return status;
 }
 
-int change_goals(const GoalArguments& arguments) {
+int change_goals(const GoalArguments& arguments, const FileGoal& goal) {
   int status = kExitOk;
   std::vector<std::vector<GoalTarget>> clusters;
   for (const std::string& path : arguments.paths) {
@@ -84,12 +114,12 @@ int change_goals(const GoalArguments& arguments) {
       return;
     }
     const char* unit = *changed == 1 ? "file or directory" : "files and directories";
-    print_line("{}: goal {} set on {} {}", target.path, arguments.wanted, *changed, unit);
+    print_line("{}: {} set on {} {}", target.path, changed_text(arguments), *changed, unit);
   };
-  const FileGoal goal{.copies = arguments.goal, .label = arguments.label, .min_copies = arguments.min_copies};
   for (const std::vector<GoalTarget>& targets : clusters) {
     Result<void> opened = run_on_loop(set_goals, targets, goal, report, ShowProgress(show_progress));
     if (!opened) status = complain("goal set", opened.error());
+    if (status == kExitOk) explain_cold_goal(targets.front(), goal);
   }
   return status;
 }
@@ -98,7 +128,8 @@ int change_goals(const GoalArguments& arguments) {
 
 void add_goal_commands(CLI::App& app, Action& action) {
   auto arguments = std::make_shared<GoalArguments>();
-  CLI::App* goal = app.add_subcommand("goal", "Show or change the number of replicas of files");
+  CLI::App* goal =
+      app.add_subcommand("goal", "Show or change the number of replicas of files, and how cold data is stored");
   goal->require_subcommand(1);
   CLI::App* get = goal->add_subcommand("get", "Show the goal of files, or of new files in a directory");
   get->add_option("path", arguments->paths, "Files and directories on a Cairn mount")->required();
@@ -106,30 +137,48 @@ void add_goal_commands(CLI::App& app, Action& action) {
   set_action(*get, action, [arguments] { return show_goals(*arguments); });
   CLI::App* set = goal->add_subcommand("set", "Set the goal of files, or of new files in a directory");
   set->add_flag("-r,--recursive", arguments->recursive, "Include everything below a directory");
-  // The parser gives all words to the first option; the last one is the goal.
+  // The parser gives all words to the first option. The last one is the goal, unless only the cold goal changes.
   auto take_paths = [arguments, set](const std::vector<std::string>& words) {
     arguments->paths = words;
+    const bool optional = set->count("--cold") + set->count("--now") > 0;
+    set->get_option("goal")->required(!optional);
+    std::error_code ignored;
+    const std::string& last = words.back();
     if (words.size() < 2) return;
+    if (optional && std::filesystem::exists(last, ignored)) {
+      if (!parse_goal(last)) return;
+      throw CLI::ValidationError(last, "this is both a goal and a path: write ./" + last +
+                                           " for the path, or run the command in another directory");
+    }
     set->get_option("goal")->add_result(words.back());
     arguments->paths.pop_back();
   };
   set->add_option_function<std::vector<std::string>>("path", take_paths, "Files and directories on a Cairn mount")
       ->required();
-  set->add_option("goal", arguments->wanted, "Number of replicas, optionally with a preferred label: 3 or 3@flash")
-      ->required()
-      ->check([arguments](const std::string& text) { return read_goal(text, *arguments); });
+  const auto checked_by = [](auto parse) {
+    return [parse](const std::string& text) {
+      const auto parsed = parse(text);
+      return parsed ? std::string() : parsed.error().context;
+    };
+  };
+  set->add_option("goal", arguments->wanted,
+                  "Number of replicas, optionally with a preferred label: 3 or 3@flash; 4+2 is short for --cold 4+2")
+      ->check(checked_by(parse_goal));
+  set->add_option("--cold", arguments->cold, "Goal of data that is no longer written: 2, 4+2, 4+2@disk or none")
+      ->check(checked_by(parse_cold_goal));
+  set->add_flag("--now", arguments->now, "Apply the cold goal to the present data at once");
   set->add_option("--min-copies", arguments->min_copies, "Number of replicas that fsync requires")
       ->check(CLI::Range(1, static_cast<int>(kMaxGoal)));
   set->callback([arguments, &action] {
-    if (arguments->min_copies > arguments->goal)
-      throw CLI::ValidationError("--min-copies", "it may not be more than the goal");
-    action = [arguments] { return change_goals(*arguments); };
+    action = [arguments, wanted = wanted_goal(*arguments)] { return change_goals(*arguments, wanted); };
   });
   set->footer(
       "Examples:\n"
       "  cairn goal set /mnt/cairn/scratch 1               # one replica for new files in this directory\n"
       "  cairn goal set -r /mnt/cairn/a /mnt/cairn/b 3     # also for existing files\n"
-      "  cairn goal set /mnt/cairn/db 3@flash              # prefer disks with the label 'flash'");
+      "  cairn goal set /mnt/cairn/db 3@flash              # prefer disks with the label 'flash'\n"
+      "  cairn goal set -r /mnt/cairn/archive 4+2          # cold files take 1.5 times their size\n"
+      "  cairn goal set -r /mnt/cairn/logs 3 --cold 2      # cold files keep two replicas");
 }
 
 }  // namespace cairn

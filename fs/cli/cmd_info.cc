@@ -6,8 +6,10 @@
 
 #include <boost/json.hpp>
 
+#include "common/coding/code.h"
 #include "fs/admin/files/file_info.h"
 #include "fs/admin/files/mounted_file.h"
+#include "fs/admin/json/cold_json.h"
 #include "fs/admin/run_on_loop.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -43,6 +45,19 @@ const char* type_name(FileType type) {
   return "?";
 }
 
+// "4+2"; empty for a chunk in copies.
+std::string code_name(const ChunkInfo& chunk) {
+  const std::optional<Code> code = code_numbered(chunk.code);
+  return code ? code->name() : chunk.code != 0 ? "an unknown code" : "";
+}
+
+std::string state_of(const ChunkInfo& chunk) {
+  std::string state = chunk.code != 0 ? code_name(chunk) : chunk.state == ChunkState::kSealed ? "sealed" : "open";
+  if (!chunk.cold.empty() && chunk.cold != "coded") state += ", " + (chunk.cold == "copies" ? "cold" : chunk.cold);
+  if (chunk.places > 1) state += ", shared by " + std::to_string(chunk.places) + " files";
+  return state;
+}
+
 boost::json::object json_of(const std::string& path, const InfoReply& info) {
   boost::json::array chunks;
   for (const ChunkInfo& chunk : info.chunks) {
@@ -59,26 +74,29 @@ boost::json::object json_of(const std::string& path, const InfoReply& info) {
                       {"state", chunk.state == ChunkState::kSealed ? "sealed" : "open"},
                       {"length", chunk.length},
                       {"places", chunk.places},
+                      {"code", chunk.code != 0 ? boost::json::value(code_name(chunk)) : nullptr},
+                      {"cold", !chunk.cold.empty() ? boost::json::value(chunk.cold) : nullptr},
                       {"replicas", std::move(replicas)}});
   }
   const Attributes& a = info.attributes;
-  return {{"path", path},
-          {"inode", a.inode.value},
-          {"type", type_name(a.type)},
-          {"size", a.size},
-          {"allocated_bytes", a.allocated_bytes},
-          {"goal", a.goal.copies()},
-          {"label", info.label},
-          {"min_copies", a.min_copies},
-          {"chunks_total", info.chunks_total},
-          {"chunks", std::move(chunks)}};
+  boost::json::object out{{"path", path},
+                          {"inode", a.inode.value},
+                          {"type", type_name(a.type)},
+                          {"size", a.size},
+                          {"allocated_bytes", a.allocated_bytes},
+                          {"goal", a.goal.copies()},
+                          {"label", info.label},
+                          {"min_copies", a.min_copies},
+                          {"chunks_total", info.chunks_total},
+                          {"chunks", std::move(chunks)}};
+  add_cold_goal(out, goal_of(info));
+  return out;
 }
 
 void print(const std::string& path, const InfoReply& info, bool incomplete) {
   const Attributes& a = info.attributes;
-  const std::string label = info.label.empty() ? "" : "@" + info.label;
-  print_line("{}: {}, inode {}, {} ({} bytes), goal {}{}, at least {}", path, type_name(a.type), a.inode,
-             human_bytes(a.size), a.size, a.goal.copies(), label, a.min_copies);
+  print_line("{}: {}, inode {}, {} ({} bytes), {}", path, type_name(a.type), a.inode, human_bytes(a.size), a.size,
+             describe_goal(goal_of(info)));
   if (incomplete) print_line("the file was just written: the list of chunks may be incomplete");
   if (info.chunks_total == 0) return;
   TextTable table({"CHUNK", "ID", "VERSION", "STATE", "REPLICAS"});
@@ -86,12 +104,10 @@ void print(const std::string& path, const InfoReply& info, bool incomplete) {
     Text replicas;
     for (const ReplicaInfo& replica : chunk.replicas) {
       Colour colour = replica.state == "ok" ? Colour::kGood : Colour::kBad;
-      replicas += (replicas.shown().empty() ? "" : ", ") + replica.address + " ";
+      replicas += (replicas.shown().empty() ? "" : ", ") + (replica.server ? replica.address + " " : "");
       replicas += in_colour(replica.state, colour);
     }
-    std::string state = chunk.state == ChunkState::kSealed ? "sealed" : "open";
-    if (chunk.places > 1) state += ", shared by " + std::to_string(chunk.places) + " files";
-    table.add({std::to_string(chunk.index), to_string(chunk.chunk), std::to_string(chunk.version), state,
+    table.add({std::to_string(chunk.index), to_string(chunk.chunk), std::to_string(chunk.version), state_of(chunk),
                chunk.replicas.empty() ? "none" : replicas});
   }
   table.print();

@@ -106,7 +106,8 @@ Result<void> print_usage(const Result<AccountInfo>& info, const QuotaArguments& 
   print_line("  files          {}", info->usage.files);
   print_line("  directories    {}", info->usage.directories);
   print_line("  size           {}", human_bytes(info->usage.bytes));
-  print_line("  with replicas  {}", human_bytes(info->usage.stored_bytes));
+  print_line("  with replicas  {}{}", human_bytes(info->usage.stored_bytes),
+             info->counting_cold ? " (cold data is still being counted)" : "");
   print_line("  snapshots      {}", human_bytes(info->snapshot_bytes));
   print_line("  trash          {} in {}", human_bytes(info->trash_bytes), counted(info->trash_files, "file", "files"));
   return {};

@@ -63,6 +63,22 @@ void print_chunks(const StatusReply& status) {
   print_line("\n{}", line);
 }
 
+// Nothing if no file has a cold goal.
+void print_cold(const ColdStatus& cold) {
+  std::vector<std::string> items;
+  const auto add = [&items](uint64_t bytes, const std::string& what) {
+    if (bytes > 0) items.push_back(human_bytes(bytes) + " " + what);
+  };
+  add(cold.coded_bytes + cold.decoding_bytes, "coded, in " + human_bytes(cold.parts_bytes) + " of parts");
+  add(cold.decoding_bytes, "to be decoded");
+  add(cold.waiting_bytes, "waiting");
+  add(cold.copies_bytes, "in copies");
+  add(cold.small_bytes, "too small or sparse for a code");
+  add(cold.postponed_bytes, "postponed (shared blocks, or in the trash)");
+  add(cold.warm_bytes, "not cold yet");
+  if (!items.empty()) print_line("cold: {}", fmt::format("{}", fmt::join(items, "; ")));
+}
+
 // Lists the versions of all programs if they differ, as during an upgrade: "0.1.0 (masters 2, mounts 5); 0.2.0 (...)".
 void print_versions(const StatusReply& status, const SeenGroup& group) {
   std::map<std::string, std::map<std::string_view, size_t>> counts;  // by version and kind
@@ -112,6 +128,7 @@ void print(const StatusReply& status, const SeenGroup& group, const std::vector<
   servers.print();
   print_chunks(status);
   print_repair(status.repair);
+  print_cold(status.cold.value_or(ColdStatus()));
   if (status.backup_age_ms == 1) print_line("metadata backup: up to date");
   if (status.backup_age_ms > 1) print_line("metadata backup: {} old", rough_duration_text(status.backup_age_ms));
   if (status.sessions_total > kSessionsShown) {

@@ -10,6 +10,6 @@ cairn_fuzzer(chunk_disk_fuzz SOURCES chunk_disk_fuzz.cc CORPUS corpus/chunk_disk
 cairn_fuzzer(cache_disk_fuzz SOURCES cache_disk_fuzz.cc CORPUS corpus/cache_disk DEPS cairn::client cairn::sim_world)
 cairn_fuzzer(user_input_fuzz
   SOURCES user_input_fuzz.cc ${PROJECT_SOURCE_DIR}/fs/admin/setup/join_token.cc ${PROJECT_SOURCE_DIR}/fs/cli/mount_words.cc
-    ${PROJECT_SOURCE_DIR}/fs/admin/doctor/secrets.cc
+    ${PROJECT_SOURCE_DIR}/fs/admin/doctor/secrets.cc ${PROJECT_SOURCE_DIR}/fs/admin/files/goal_text.cc
   CORPUS corpus/user_input
   DEPS cairn::history cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls)

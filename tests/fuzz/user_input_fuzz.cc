@@ -14,6 +14,7 @@
 #include "common/runtime/transport.h"
 #include "common/tls/certificate.h"
 #include "fs/admin/doctor/secrets.h"
+#include "fs/admin/files/goal_text.h"
 #include "fs/admin/setup/join_token.h"
 #include "fs/cli/mount_words.h"
 #include "fs/dashboard/history.h"
@@ -60,6 +61,8 @@ void words(std::string_view text) {
     Result<Address> again = parse_address(to_string(*address));
     CHECK(again && *again == *address);
   }
+  if (const Result<ColdGoal> goal = parse_cold_goal(text)) CHECK(parse_cold_goal(to_string(*goal)).value() == *goal);
+  (void)parse_goal(text);
   (void)parse_size(text);
   (void)parse_duration(text);
   (void)parse_identity(text);

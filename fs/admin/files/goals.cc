@@ -12,23 +12,70 @@ namespace cairn {
 
 namespace {
 
-Task<Result<size_t>> change_target(MasterLink& link, const GoalTarget& target, const FileGoal& goal,
-                                   ShowProgress show) {
-  size_t changed = 0;
-  ProgressLine progress(std::move(show));
-  for (InodeId inode : target.inodes) {
-    progress.update({.what = "setting goals", .done = changed, .total = target.inodes.size()});
-    const SetGoalOp op{.inode = inode,
-                       .goal = static_cast<uint8_t>(goal.copies),
-                       .min_copies = static_cast<uint8_t>(goal.min_copies),
-                       .label = goal.label};
-    Result<MutationReply> reply = co_await link.mutate(op);
-    const bool only = target.inodes.size() == 1;
-    const bool gone = reply.failed_with(ErrorCode::kStale) && !only;  // removed since the directory was read
-    if (!reply && !gone) co_return only ? reply.error() : reply.error().in("inode " + to_string(inode));
-    if (reply) ++changed;
+constexpr size_t kGoalsAtOnce = 64;  // they share log entries
+
+bool has_goal(const FileGoal& have, const FileGoal& wanted) {
+  return (wanted.copies == 0 || (have.copies == wanted.copies && have.label == wanted.label)) &&
+         (wanted.min_copies == 0 || have.min_copies == wanted.min_copies) && (!wanted.cold || have.cold == wanted.cold);
+}
+
+// The work on one target, which several tasks share.
+struct GoalChange {
+  MasterLink& link;
+  const GoalTarget& target;
+  const FileGoal& goal;
+  ProgressLine progress;
+  bool resuming = false;  // all inodes so far already had the goal
+  size_t next = 0, changed = 0;
+  std::optional<Error> error;
+};
+
+Task<Result<void>> change_inode(GoalChange* change, InodeId inode) {
+  const FileGoal& goal = change->goal;
+  if (change->resuming) {
+    const Result<InfoReply> info = co_await change->link.ask(InfoRequest{.inode = inode, .count = 1});
+    if (info && has_goal(goal_of(*info), goal)) co_return Result<void>();
+    change->resuming = false;
   }
-  co_return changed;
+  const ColdGoal cold = goal.cold.value_or(ColdGoal());
+  const SetGoalOp op{.inode = inode,
+                     .goal = static_cast<uint8_t>(goal.copies),
+                     .min_copies = static_cast<uint8_t>(goal.min_copies),
+                     .label = goal.label,
+                     .sets_cold = goal.cold.has_value(),
+                     .cold_goal = cold.form,
+                     .cold_label = cold.label,
+                     .cold_now = goal.now};
+  const Result<MutationReply> reply = co_await change->link.mutate(op);
+  co_return reply ? Result<void>() : reply.error();
+}
+
+Task<void> change_up_to(GoalChange* change, size_t end) {
+  const std::vector<InodeId>& inodes = change->target.inodes;
+  while (change->next < end && !change->error) {
+    change->progress.update({.what = "setting goals", .done = change->next, .total = inodes.size()});
+    const InodeId inode = inodes[change->next++];
+    const Result<void> done = co_await change_inode(change, inode);
+    const bool only = inodes.size() == 1;
+    const bool gone = done.failed_with(ErrorCode::kStale) && !only;  // removed since the directory was read
+    if (!done && !gone && !change->error)
+      change->error = only ? done.error() : done.error().in("inode " + to_string(inode));
+    if (done) ++change->changed;
+  }
+}
+
+// The top comes first and alone: it checks the rights, and registers new labels.
+Task<Result<size_t>> change_target(World& world, MasterLink& link, const GoalTarget& target, const FileGoal& goal,
+                                   ShowProgress show) {
+  GoalChange change{.link = link, .target = target, .goal = goal, .progress = ProgressLine(std::move(show))};
+  co_await change_up_to(&change, 1);
+  change.resuming = !goal.now;
+  TaskGroup tasks(world.executor(), world.clock());
+  for (size_t i = 0; i < kGoalsAtOnce; ++i)
+    tasks.spawn(change_up_to(&change, target.inodes.size()));
+  co_await tasks.stop();
+  if (change.error) co_return *change.error;
+  co_return change.changed;
 }
 
 Result<std::vector<InodeId>> inodes_of(const MountedFile& file, const std::string& path, bool recursive,
@@ -63,8 +110,17 @@ Task<Result<FileGoal>> get_goal(RealWorld& world, MountedFile file) {
   InfoRequest request{.inode = file.inode, .count = 1};
   Result<InfoReply> info = co_await ask_masters(world, file.cluster, request, kAskLimit);
   if (!info) co_return info.error();
-  co_return FileGoal{
-      .copies = info->attributes.goal.copies(), .label = info->label, .min_copies = info->attributes.min_copies};
+  co_return goal_of(*info);
+}
+
+Task<Result<ColdStatus>> get_cold_status(RealWorld& world, Cluster cluster, std::string label) {
+  const StatusRequest request{.sessions_max = 1, .cold_label = std::move(label)};
+  Result<StatusReply> status = co_await ask_masters(world, std::move(cluster), request, kAskLimit);
+  if (!status) co_return status.error();
+  if (!status->cold)
+    co_return Error(ErrorCode::kNotSupported,
+                    "cold goals need masters of 0.4.0 or later, but the leader is " + status->program);
+  co_return std::move(*status->cold);
 }
 
 Result<GoalTarget> find_goal_target(const std::string& path, bool recursive, const ShowProgress& show) {
@@ -81,13 +137,17 @@ Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, 
   const Cluster& cluster = targets.front().cluster;
   Result<std::shared_ptr<Credentials>> secured = use_client_tls(world, cluster.masters);
   if (!secured) co_return secured.error();
+  if (goal.cold || goal.now) {  // an earlier master would ignore them
+    const Result<ColdStatus> known = co_await get_cold_status(world, cluster, {});
+    if (!known) co_return known.error();
+  }
   const ClientOptions options{.masters = cluster.masters, .program = "cairn goal " + std::string(version())};
   MasterLink link(world, options);
   link.set_cluster(cluster.id);
   Result<void> opened = co_await link.open_session();
   for (const GoalTarget& target : targets) {
     if (!opened) break;
-    Result<size_t> changed = co_await change_target(link, target, goal, show);
+    Result<size_t> changed = co_await change_target(world, link, target, goal, show);
     report(target, changed);
     if (!changed && is_masters_trouble(changed.code())) break;
   }

@@ -1,21 +1,19 @@
-// The number of replicas of files, and of new files in directories.
+// The goals of files, and of new files in directories.
 #pragma once
 
 #include <functional>
 #include <string>
 #include <vector>
 
+#include "fs/admin/files/goal_text.h"
 #include "fs/admin/files/mounted_file.h"
 #include "fs/admin/progress.h"
 
 namespace cairn {
 
-struct FileGoal {
-  int copies = 0;
-  std::string label;   // of the preferred disks; empty: none
-  int min_copies = 0;  // that fsync requires
-};
 Task<Result<FileGoal>> get_goal(RealWorld& world, MountedFile file);
+// kNotSupported if the masters know no cold goals. `label`: as in StatusRequest::cold_label.
+Task<Result<ColdStatus>> get_cold_status(RealWorld& world, Cluster cluster, std::string label);
 
 struct GoalTarget {
   std::string path;
@@ -30,7 +28,8 @@ Result<GoalTarget> find_goal_target(const std::string& path, bool recursive, con
 // Receives the number of inodes of a target that have changed.
 using ReportGoalSet = std::function<void(const GoalTarget& target, const Result<size_t>& changed)>;
 // All targets must be on one cluster. They share a session; the result tells whether it could be opened. Skips the
-// remaining targets if the masters stop answering.
+// remaining targets if the masters stop answering. Called again after an interruption, it only reads the files
+// that already have the goal, up to the first one that does not.
 Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, FileGoal goal, ReportGoalSet report,
                              ShowProgress show);
 

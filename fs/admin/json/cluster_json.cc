@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "fs/admin/cluster/health.h"
+#include "fs/admin/json/cold_json.h"
 
 namespace cairn {
 
@@ -99,6 +100,7 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
             {"balancing", repair.balancing},
             {"balance_off", repair.balance_off}}},
           {"space", space_json(status)},
+          {"cold", cold_json(status.cold.value_or(ColdStatus()))},
           {"exports", {{"rules", status.exports}, {"restricted", status.restricted}}},
           {"masters", json_of_masters(group)},
           {"servers", std::move(servers)},

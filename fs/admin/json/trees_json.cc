@@ -21,6 +21,7 @@ boost::json::object account_json(const AccountInfo& info) {
                           {"directories", info.usage.directories},
                           {"bytes", info.usage.bytes},
                           {"stored_bytes", info.usage.stored_bytes},
+                          {"counting_cold", info.counting_cold},
                           {"held_bytes", info.held_bytes},
                           {"hard_bytes", info.limits.hard.bytes},
                           {"soft_bytes", info.limits.soft.bytes},

@@ -12,11 +12,10 @@ Result<void> take_parameter(ClassParameters& parsed, const std::string& key, con
   if (key == "csi.storage.k8s.io/pvc/namespace") {
     parsed.tenant = plain_name(value);
   } else if (key == "goal") {
-    const size_t at = value.find('@');
-    const int copies = parse_decimal<int>(std::string_view(value).substr(0, at)).value_or(0);
-    if (copies < 1 || copies > kMaxGoal || value.ends_with('@'))
-      return refuse_text(value, fmt::format("is not a goal: use 1 to {} copies, as in 3 or 3@flash", kMaxGoal));
-    parsed.goal = {.copies = copies, .label = at == std::string::npos ? "" : value.substr(at + 1)};
+    Result<FileGoal> goal = parse_goal(value);
+    if (!goal)
+      return refuse_text(value, fmt::format("is not a goal: use 1 to {} copies, as in 3 or 3@flash, or 4+2", kMaxGoal));
+    parsed.goal = std::move(*goal);
   } else if (key == "maxFiles") {
     const Result<uint64_t> files = parse_typed_count(value);
     if (!files) return files.error();

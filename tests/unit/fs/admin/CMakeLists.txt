@@ -1,2 +1,3 @@
-cairn_test(admin_test SOURCES doctor_test.cc progress_test.cc scratch_memory_test.cc trash_removals_test.cc
+cairn_test(admin_test
+  SOURCES doctor_test.cc goal_text_test.cc progress_test.cc scratch_memory_test.cc trash_removals_test.cc
   DEPS cairn::admin cairn::trash_removals)

@@ -1,0 +1,40 @@
+// Goals as people write them.
+#include "fs/admin/files/goal_text.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace cairn {
+namespace {
+
+TEST(GoalText, ACodeSetsOnlyTheColdGoal) {
+  const FileGoal coded = parse_goal("4+2@disk").value();
+  EXPECT_EQ(coded.copies, 0);
+  EXPECT_EQ(to_string(coded.cold.value()), "4+2@disk");
+  const FileGoal copies = parse_goal("3@flash").value();
+  EXPECT_EQ(describe_goal(copies), "goal 3@flash, at least 0");
+  EXPECT_FALSE(copies.cold);
+}
+
+TEST(GoalText, ColdGoalsAreShownAsTheyWereTyped) {
+  for (const char* text : {"none", "1", "9@disk", "4+2"})
+    EXPECT_EQ(to_string(parse_cold_goal(text).value()), text);
+}
+
+TEST(GoalText, OtherWordsAreRefusedWithTheValidForms) {
+  for (const char* text : {"", "0", "10", "6+3", "4+", "4+2@", "@disk", "-1", "none@disk", "4 + 2"}) {
+    EXPECT_THAT(parse_goal(text).error().context, ::testing::HasSubstr("4+2")) << text;
+    EXPECT_THAT(parse_cold_goal(text).error().context, ::testing::HasSubstr("or none")) << text;
+  }
+}
+
+TEST(GoalText, SaysWhatTheClusterSurvives) {
+  using ::testing::HasSubstr;
+  EXPECT_THAT(describe_coding({.parts_per_machine = 1}, true), HasSubstr("any two machines"));
+  EXPECT_THAT(describe_coding({.parts_per_machine = 2}, true), HasSubstr("any one machine;"));
+  EXPECT_THAT(describe_coding({.parts_per_machine = 2, .disks_apart = true}, true), HasSubstr("any two disks"));
+  EXPECT_THAT(describe_coding({.obstacle = "it rains"}, true), HasSubstr("stay in copies for now, because it rains"));
+}
+
+}  // namespace
+}  // namespace cairn
