@@ -2,6 +2,7 @@
 cairn_library(random_workload
   SOURCES
     clone_user.cc
+    cold_user.cc
     file_model.cc
     kernel_history.cc
     kernel_locks.cc
@@ -28,6 +29,9 @@ cairn_test(sim_test
     alternating_writers_test.cc
     claims_test.cc
     clone_test.cc
+    coded_conversion_test.cc
+    coded_files_test.cc
+    coded_repair_test.cc
     crowded_directory_test.cc
     data_sync_test.cc
     dead_writer_test.cc
@@ -74,6 +78,8 @@ cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 40 ARGS --copies)
 # With one, three and five masters.
 cairn_seeds_test(sim_masters_seeds_a PROGRAM cairn_sim SEED 1001 COUNT 100)
 cairn_seeds_test(sim_masters_seeds_b PROGRAM cairn_sim SEED 1101 COUNT 100)
+# A copy is finished while its previous version is being deleted.
+cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 # Mounts change names locally.
 cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --names)
 cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --kernel --names)

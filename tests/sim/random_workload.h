@@ -78,6 +78,7 @@ struct RunResult {
   uint64_t changes = 0;  // of the group of masters
   uint64_t copies = 0;   // copies that moved no data
   uint64_t restarts = 0;  // of the mounts' processes
+  uint64_t coded = 0;     // chunks, at the end
   size_t masters = 0;
   Duration simulated{};
   Duration longest{};  // the longest operation

@@ -47,11 +47,12 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   bool ok = result.failure.empty();
   if (!ok || !arguments.quiet) {
     fmt::print(
-        "seed {} {} masters={} operations={} copies={} restarts={} faults={} errors={} longest={:.2f}s "
+        "seed {} {} masters={} operations={} copies={} coded={} restarts={} faults={} errors={} longest={:.2f}s "
         "simulated={:.0f}s events={} "
         "trace={:016x}\n",
-        seed, ok ? "ok" : "FAILED", result.masters, result.operations, result.copies, result.restarts, result.faults,
-        result.errors, seconds(result.longest), seconds(result.simulated), result.events, result.trace_hash);
+        seed, ok ? "ok" : "FAILED", result.masters, result.operations, result.copies, result.coded, result.restarts,
+        result.faults, result.errors, seconds(result.longest), seconds(result.simulated), result.events,
+        result.trace_hash);
   }
   if (!ok) {
     fmt::print("  {}\n  again: cairn_sim {}{}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "tests/sim/clone_user.h"
+#include "tests/sim/cold_user.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/tree_writer.h"
 #include "tests/support/check_machine.h"
@@ -30,10 +31,13 @@ class TreeRun {
       : options_(options), random_(make_seeded_random(seed)), cluster_(seed, cluster_options(seed, options)) {
     result_.masters = cluster_.masters();
     uses_clones_ = seed % 2 == 1;
+    if (codes_chunks(seed)) cold_.emplace(cluster_);
   }
 
   RunResult run() {
     if (!cluster_.start()) fail("the cluster did not start");
+    if (cold_ && ok() && !cold_->set_cold_goal(kRootInode, kFourPlusTwo.number)) fail("the cold goal was refused");
+    if (cold_ && ok()) cold_->change_goals(random_->next_u64());
     observe(&TreeRun::prepare);
     for (size_t i = 0; i < 2 * kWritingMounts && ok(); ++i)
       start_writer(1 + i % kWritingMounts);
@@ -48,6 +52,7 @@ class TreeRun {
     if (!simulator().run_until([this] { return !ok() || (!is_working() && copier_done_); }, kRunMax))
       fail("the programs did not end");
     simulator().run_for(seconds(15));  // dead sessions end
+    check_parts();
     observe(&TreeRun::check_copies);
     observe(&TreeRun::check_quota);
     observe(&TreeRun::check_trash);
@@ -80,6 +85,7 @@ class TreeRun {
     cluster.chunkservers = 4;
     cluster.mounts = 1 + kWritingMounts;
     cluster.client.names_local = seed % 4 != 0;
+    if (codes_chunks(seed)) code_quickly(cluster);
     return cluster;
   }
   Simulator& simulator() { return cluster_.simulator(); }
@@ -317,6 +323,12 @@ class TreeRun {
     co_return Result<void>();
   }
 
+  void check_parts() {
+    const Result<uint64_t> coded = cold_ && ok() ? cold_->check_parts(false) : 0;
+    if (!coded) return fail("the parts of " + coded.error().message());
+    result_.coded = *coded;
+  }
+
   void check_masters() {
     if (!cluster_.fatal().empty()) fail(cluster_.fatal());
     if (!ok()) return;
@@ -334,7 +346,8 @@ class TreeRun {
   std::deque<Program> programs_;
   std::vector<Copy> copies_;
   bool ending_ = false, copier_done_ = false, uses_clones_ = false;
-  SimCluster cluster_;  // last: its tasks use the other members
+  SimCluster cluster_;  // its tasks use the members above
+  std::optional<ColdUser> cold_;
 };
 
 }  // namespace

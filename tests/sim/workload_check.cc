@@ -5,6 +5,7 @@
 #include "common/base/units.h"
 #include "fs/client/master/leader_finder.h"
 #include "tests/sim/workload_run.h"
+#include "tests/support/check_machine.h"
 
 namespace cairn {
 
@@ -170,6 +171,17 @@ Task<Result<void>> WorkloadRun::verify_file(FileSystem& fs, ObjectPtr object, st
   }
   co_await fs.release(opened->handle);
   co_return Result<void>();
+}
+
+void WorkloadRun::verify_parts() {
+  if (!cold_ || !run_for(2s)) return;  // the last files become cold
+  const Result<uint64_t> coded = cold_->check_parts(rotten_);
+  if (!coded) return fail("the parts of " + coded.error().message());
+  result_.coded = *coded;
+  const std::optional<size_t> leader = cluster_.leading_master();
+  const std::string errors =
+      leader ? testing::errors_of(testing::check_machine(cluster_.master_server(*leader)->machine())) : "";
+  if (!errors.empty()) fail("fsck: " + errors);
 }
 
 Task<Result<void>> WorkloadRun::verify_all(FileSystem& fs) {

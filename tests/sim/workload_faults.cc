@@ -134,6 +134,7 @@ void WorkloadRun::flip_byte(SimNode& node) {
     tell(fmt::format("fault: rot {} {} at {}", node.name(), path, offset));
     Result<void> flipped = disk.flip_byte(path, offset);
     if (flipped) ++result_.faults;
+    rotten_ = true;
     return;
   }
 }
@@ -188,8 +189,8 @@ void WorkloadRun::next_fault() {
   uint32_t kind = 1u << (drawn < kKindsOfFaults ? drawn : drawn + 1);  // kRough is in between
   if ((options_.faults & kind) == 0) return;
   if (kind == kRot) {
-    // While servers are down, it could be the last copy.
-    if (!rough_) flip_byte(cluster_.server(seed_ % cluster_.servers()));
+    // While servers are down, it could be the last copy. Three servers with parts survive only one fault.
+    if (!rough_ && !(cold_ && cluster_.servers() < kPartsMax)) flip_byte(cluster_.server(seed_ % cluster_.servers()));
     return;
   }
   Duration most = rough_ ? Duration(12s) : Duration(5s);

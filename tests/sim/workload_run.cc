@@ -33,6 +33,10 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
   if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
   if (options.copies) cluster.client.clone_min_bytes = 1;  // most files are smaller than the default
+  if (codes_chunks(seed)) {
+    code_quickly(cluster);
+    cluster.chunkservers = seed % 5 < 2 ? 6 : 3;
+  }
   cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
   if (cluster.masters == 1) return cluster;
   cluster.spare_masters = 1;
@@ -239,6 +243,11 @@ std::string WorkloadRun::at_end() {
   tell(fmt::format("started with {} mounts{}{}", cluster_.mounts(),
                    group() ? fmt::format(", {} masters", cluster_.wanted_masters().size()) : "",
                    rough_ ? ", rough" : ""));
+  if (codes_chunks(seed_)) {
+    const Result<void> set = cold_.emplace(cluster_).set_cold_goal(kRootInode, kFourPlusTwo.number);
+    if (!set) return "setting the cold goal: " + set.error().message();
+    cold_->change_goals(seed_);
+  }
   bool made = do_on(0, "creating directories", [this](FileSystem& fs) { return make_folders(fs); });
   if (!made) return failure_;
   TimePoint deadline = cluster_.simulator().now() + 600s;
@@ -266,6 +275,7 @@ std::string WorkloadRun::at_end() {
     heal_all();
     if (!run_for(1ms) || !wait_ready("the last power cut")) return failure_;
   }
+  verify_parts();
   for (size_t mount = 0; mount < cluster_.mounts(); ++mount)
     do_on(mount, "verifying", [this](FileSystem& fs) { return verify_all(fs); });
   if (!failed() && group() && !masters_become_equal()) fail("the masters do not become equal:" + masters_said());

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/sim/cold_user.h"
 #include "tests/sim/dead_sessions.h"
 #include "tests/sim/lost_names.h"
 #include "tests/sim/random_workload.h"
@@ -151,6 +152,7 @@ class WorkloadRun {
   Task<Result<void>> learn_file(FileSystem& fs, ObjectPtr object);
   Task<Result<void>> read_and_adopt(FileSystem& fs, FileSystem::HandleId handle, ObjectPtr object);
   Task<Result<void>> resolve_all(FileSystem& fs, size_t mount);
+  void verify_parts();
   Task<Result<void>> verify_all(FileSystem& fs);
   Task<Result<void>> verify_file(FileSystem& fs, ObjectPtr object, std::string name);
   bool do_on(size_t mount, const std::string& what, std::function<Task<Result<void>>(FileSystem&)> operation);
@@ -183,7 +185,9 @@ class WorkloadRun {
   std::set<SimNode*> stopping_;          // got SIGTERM; must be killed if still running
   bool changing_ = false;                // a change of the group is in progress
   std::map<uint64_t, uint64_t> states_;  // hash of the masters' state after each log entry
+  bool rotten_ = false;                  // a byte has flipped
   SimCluster cluster_;
+  std::optional<ColdUser> cold_;
 };
 
 }  // namespace cairn

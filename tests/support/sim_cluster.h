@@ -87,6 +87,7 @@ class SimCluster {
   // addresses of all wanted masters.
   bool wanted(size_t i) const { return masters_[i].wanted; }
   std::vector<size_t> wanted_masters() const;
+  std::vector<Address> addresses() const;  // of the wanted masters
   std::optional<size_t> leading_master();  // the one with the highest term, if there are two
   // Like `cairn master add` and `cairn master remove`, from a separate machine: asks the leader again until it has
   // succeeded. An added master starts with an empty directory.
@@ -128,7 +129,6 @@ class SimCluster {
   }
   SimNodeOptions node_options(SimNodeOptions options = {});  // adds errors of the clocks
   Address address_of(size_t i) const;
-  std::vector<Address> addresses() const;  // of the wanted masters
   bool make_group();
   Task<void> add_all_masters(std::shared_ptr<bool> done);
 
