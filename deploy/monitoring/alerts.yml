@@ -50,6 +50,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The chunkservers are nearly full, or will be within a week
+      - alert: CairnCodingBlocked
+        expr: max without (instance) (last_over_time(cairn_cluster_coding_blocked[2m])) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: Cold data stays in copies; 'cairn status' gives the reason
       - alert: CairnCertificateExpires
         expr: cairn_tls_certificate_expires_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

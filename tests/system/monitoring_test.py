@@ -230,7 +230,12 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         all_well()
         print("        servers are gone, and started again", flush=True)
         cluster.kill("chunkserver-2")
-        comes("CairnChunkserverSilent", "CairnServerDown")
+        with open(f"{mnt}/cold", "wb") as f:
+            f.write(os.urandom(2 << 20))
+        run([CAIRN, "sync", mnt])
+        run([CAIRN, "goal", "set", "--now", f"{mnt}/cold", "4+2"])
+        comes("CairnChunkserverSilent", "CairnServerDown", "CairnCodingBlocked")
+        os.unlink(f"{mnt}/cold")
         cluster.start("chunkserver-2")
         all_well()
         cluster.kill("master")
