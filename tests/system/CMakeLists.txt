@@ -160,6 +160,8 @@ cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
 cairn_system_test(snapshot_programs_test snapshot_programs_test.py)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
   ARGS postgresql_starts_from_a_snapshot)
+cairn_system_test(cold_data_test cold_data_test.py)
+cairn_system_test(cold_data_long_test cold_data_test.py LABELS long ARGS with_two_gigabytes)
 cairn_system_test(claims_system_test claims_test.py)
 cairn_system_test(quota_system_test quota_test.py)
 cairn_system_test(trees_system_test trees_test.py READS docs)

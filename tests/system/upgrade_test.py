@@ -239,6 +239,28 @@ def old_trees_survive(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
+def coding_waits_for_the_upgrade(cluster, old, old_mount):
+    """All servers are new. `old_mount` may still run the earlier release."""
+    if old_mount not in cluster.mounts:
+        cluster.use(old)
+        cluster.mount(os.path.basename(old_mount))
+    cluster.use(NEW)
+    path = cluster.mount("coding") + "/cold"
+    data = os.urandom(2 * MIB)
+    write(f"{old_mount}/cold", data)
+    cluster.restart(["chunkserver-1"], old)
+    cluster.use(NEW)
+    assert f"{cluster.programs()['chunkserver-1']['address']} runs" in cairn("goal", "set", "--now", path, "4+2")
+    cluster.restart(["chunkserver-1"], NEW)
+    wait_for("the old mount to be named", lambda: any(f"{old_mount} runs" in warning for warning in cluster.status()["warnings"]))
+    assert read(f"{old_mount}/cold") == data and not cluster.status()["cold"]["coded_bytes"]
+    cluster.umount(old_mount)
+    wait_for("the file to be coded", lambda: cluster.status()["cold"]["coded_bytes"])
+    assert read(path) == data
+    done = run([os.path.join(old, "cairn"), "mount", cluster.masters(), old_mount], check=False)
+    assert done.returncode != 0 and "coded files" in done.stdout, done.stdout
+
+
 def a_remount_keeps_open_files(old):
     """The last step of an upgrade: the servers are new, and this release takes over a mount of the earlier one."""
     cluster = Mixed()
@@ -278,6 +300,7 @@ def main():
         try:
             old_mount = there_and_back(cluster, old, release.goes_back)
             (old_trees_survive if release.has_trees else new_features_cover_old_files)(cluster, old, old_mount)
+            coding_waits_for_the_upgrade(cluster, old, old_mount)
             cluster.check_logs()
             print(f"ok      from {name}{', and back' if release.goes_back else ''}", flush=True)
         except BaseException:
