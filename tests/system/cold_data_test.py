@@ -17,10 +17,12 @@ from tree_tools import KIB, MIB, assert_consistent, attempt, cairn, cairn_json, 
 from upkeep_test import Load, care, server, wait_all_well
 
 
-def set_up(cluster, servers=6, cold_after="1h", more=None, **master):
+def set_up(cluster, servers=6, cold_after="1h", more=None, disk=None, **master):
     cluster.chunkservers = servers
     chunks = {"repair_delay": '"5s"', "cold_after": f'"{cold_after}"', "audit_period": '"5s"'}
     cluster.configure({"master": {"chunks": chunks, "cluster": {"delete_grace": '"2s"'}, **master}, **(more or {})})
+    for number in range(1, servers + 1) if disk else []:
+        cluster.give_disk(f"chunkserver-{number}", disk)
     return start(cluster)[0]
 
 
@@ -207,6 +209,31 @@ def cold_data_moves_to_other_disks(cluster):
         assert uncached(f"{mnt}/f") == data
 
 
+def a_full_cluster_refuses_writes_to_coded_files_until_there_is_space(cluster):
+    mnt = set_up(cluster, servers=3, more={"chunkserver": {"store": {"reserve": '"1MiB"'}}}, disk="150m")
+    data = os.urandom(20 * MIB)
+    write(f"{mnt}/cold", data)
+    code(cluster, f"{mnt}/cold")
+
+    def change():
+        with open(f"{mnt}/cold", "r+b", buffering=0) as f:
+            f.write(b"new")
+            os.fsync(f.fileno())
+
+    with fails(errno.ENOSPC), open(f"{mnt}/filler", "wb", buffering=0) as f:
+        while True:
+            f.write(bytes(MIB))
+            os.fsync(f.fileno())
+    with fails(errno.ENOSPC):
+        change()
+    assert uncached(f"{mnt}/cold") == data and forms(f"{mnt}/cold") == {"coded"}
+    os.unlink(f"{mnt}/filler")
+    cairn("sync", mnt)
+    wait_for("free space", lambda: shutil.disk_usage(mnt).free > 100 * MIB)
+    change()
+    assert uncached(f"{mnt}/cold") == b"new" + data[3:]
+
+
 def the_command_explains_itself(cluster):
     mnt = set_up(cluster, servers=2)
     home = make_directory(f"{mnt}/home")
@@ -290,5 +317,6 @@ def a_rescue_finds_coded_files_that_no_backup_knows(cluster):
 
 if __name__ == "__main__":
     main([the_command_explains_itself, programs_notice_nothing, cold_data_moves_to_other_disks,
+          a_full_cluster_refuses_writes_to_coded_files_until_there_is_space,
           two_lost_servers_are_survived_twice_and_a_third_is_reported, conversions_survive_killed_servers_beside_programs,
           an_older_export_finds_the_parts, a_rescue_finds_coded_files_that_no_backup_knows], only_by_name=[with_two_gigabytes])
