@@ -76,7 +76,7 @@ TEST_F(CodedRepair, OneOfThreeMachinesMayBeLostAndGetsItsPartsBack) {
   expect_sound_parts();
 }
 
-TEST_F(CodedRepair, AThirdLossFailsReadsAndWritesUntilAServerReturns) {
+TEST_F(CodedRepair, AThirdLossFailsReadsUntilAServerReturns) {
   start(quickly(6));
   make("f");
   ASSERT_NO_FATAL_FAILURE(code_all());
@@ -85,7 +85,7 @@ TEST_F(CodedRepair, AThirdLossFailsReadsAndWritesUntilAServerReturns) {
   for (const size_t server : lost)
     kill(server);
   pass(1min);
-  EXPECT_EQ(to_errno(read("f").code()), EIO);
+  EXPECT_TRUE(read("f").failed_with(ErrorCode::kIo));
   EXPECT_THAT(warnings(), HasSubstr("1 chunks are unreadable"));
   const Result<Payload> start = on_mount<Payload>([&](FS& fs) { return read_range(fs, files_["f"].inode, 0, 4096); });
   EXPECT_EQ(text_of(start.value()), files_["f"].content.substr(0, 4096));
@@ -181,7 +181,7 @@ TEST_F(CodedRepair, PartsThatDoNotBelongTogetherGiveAnErrorAndNoBytes) {
                                                              static_cast<uint32_t>(other.size()), Installed::kSealed)));
   kill(holder("f", 0));
   const Result<Payload> start = on_mount<Payload>([&](FS& fs) { return read_range(fs, files_["f"].inode, 0, 4096); });
-  EXPECT_EQ(to_errno(start.code()), EIO);
+  EXPECT_TRUE(start.failed_with(ErrorCode::kIo));
 }
 
 TEST_F(CodedRepair, ADrainedServerIsEmptiedAndANewOneGetsParts) {
