@@ -37,7 +37,13 @@ void WorkloadRun::names_told(size_t mount, const std::function<bool(const Change
   std::deque<Made>& untold = untold_[mount];
   auto touches = [&last](const Made& made) { return std::ranges::any_of(made.changes, last); };
   auto found = std::find_if(untold.rbegin(), untold.rend(), touches);
-  untold.erase(untold.begin(), found.base());
+  if (found == untold.rend()) return;
+  // The change may have overtaken those that ended after it began.
+  const TimePoint began = found->began;
+  const auto after = untold.erase(std::prev(found.base()));
+  untold.erase(
+      std::remove_if(untold.begin(), after, [&](const Made& made) { return made.at <= began || touches(made); }),
+      after);
 }
 
 // Call it when the mount has died.
