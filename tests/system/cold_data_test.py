@@ -9,7 +9,6 @@ import os
 import random
 import shutil
 import sqlite3
-import time
 
 from local_cluster import CAIRN, main, run, wait_for
 from metadata_backup_test import check_of, import_into, metadata, rescue, restore_finished, wait_for_dumps
@@ -167,10 +166,9 @@ def conversions_survive_killed_servers_beside_programs(cluster):
             return database.execute(statement).fetchone()
 
     def insert_when_coded():
-        if forms(f"{mnt}/db") == {"coded"}:
-            execute("insert into t values (randomblob(5000))")
-            rows[0] += 1
-        time.sleep(0.1)
+        wait_for("the database to be coded", lambda: forms(f"{mnt}/db") == {"coded"})
+        execute("insert into t values (randomblob(5000))")
+        rows[0] += 1
 
     execute("create table t as select randomblob(2000000) as x")
     with Load(mnt, workers=2, rest=0.1, files_max=20) as load, repeating(insert_when_coded):
