@@ -294,12 +294,19 @@ void ValueLog::free_uncommitted(const std::vector<LogPlace>& places) {
   }
 }
 
+uint64_t ValueLog::unpunched_blocks(uint32_t segment) const {
+  const auto holes = to_punch_.find(segment);
+  if (holes == to_punch_.end()) return 0;
+  uint64_t blocks = 0;
+  for (const Hole& hole : holes->second)
+    blocks += hole.range.blocks;
+  return blocks;
+}
+
 uint64_t ValueLog::unpunched_bytes() const {
   uint64_t blocks = 0;
-  for (const auto& [segment, holes] : to_punch_) {
-    for (const Hole& hole : holes)
-      blocks += hole.range.blocks;
-  }
+  for (const auto& [segment, holes] : to_punch_)
+    blocks += unpunched_blocks(segment);
   return blocks * kBlockSizeBytes;
 }
 
@@ -325,17 +332,38 @@ void ValueLog::remove(Segment& segment) {
   dead_blocks_ -= segment.dead_blocks;
   to_punch_.erase(segment.number);
   waiting_.erase(segment.number);
+  // Otherwise the file would stay open, and keep its space, until the next batch.
+  std::erase_if(changed_, [&segment](const SegmentPtr& one) { return one.get() == &segment; });
   if (segment.opened) opened_.erase(*std::exchange(segment.opened, std::nullopt));
   segments_.erase(segment.number);
 }
 
-std::vector<ValueLog::Round> ValueLog::choose() {
+std::vector<LogRange> ValueLog::take_holes(const Segment& segment, uint64_t& blocks_left) {
+  std::vector<LogRange> taken;
+  const auto holes = to_punch_.find(segment.number);
+  if (holes == to_punch_.end() || blocks_left == 0) return taken;
+  for (Hole& hole : holes->second) {
+    const bool written = segment.writes_running.empty() || *segment.writes_running.begin() > hole.after_write;
+    if (!written || !unread_since(hole.epoch)) continue;
+    const auto blocks = static_cast<uint32_t>(std::min<uint64_t>(hole.range.blocks, blocks_left));
+    taken.push_back({hole.range.place, blocks});
+    hole.range = {hole.range.place.plus(blocks), hole.range.blocks - blocks};
+    blocks_left -= blocks;
+    if (blocks_left == 0) break;
+  }
+  std::erase_if(holes->second, [](const Hole& hole) { return hole.range.blocks == 0; });
+  if (holes->second.empty()) to_punch_.erase(holes);
+  return taken;
+}
+
+std::vector<ValueLog::Round> ValueLog::choose(uint64_t blocks_left) {
   std::vector<Round> rounds;
   std::vector<uint32_t> numbers(waiting_.begin(), waiting_.end());
   for (uint32_t number : numbers) {
     SegmentPtr segment = find(number);
     Round round{.segment = segment, .file = segment->file, .holes = {}};
-    if (removable(*segment)) {
+    if (removable(*segment) && unpunched_blocks(number) <= blocks_left) {
+      blocks_left -= unpunched_blocks(number);
       round.remove = true;
       remove(*segment);
       rounds.push_back(std::move(round));
@@ -343,15 +371,7 @@ std::vector<ValueLog::Round> ValueLog::choose() {
     }
     round.cut = segment->retired && segment->reserved_block > segment->end_block && segment->writes_running.empty();
     round.end_block = segment->end_block;
-    if (auto holes = to_punch_.find(number); holes != to_punch_.end()) {
-      std::erase_if(holes->second, [&](const Hole& hole) {
-        bool written = segment->writes_running.empty() || *segment->writes_running.begin() > hole.after_write;
-        bool ready = written && unread_since(hole.epoch);
-        if (ready) round.holes.push_back(hole.range);
-        return ready;
-      });
-      if (holes->second.empty()) to_punch_.erase(holes);
-    }
+    round.holes = take_holes(*segment, blocks_left);
     if (round.cut || !round.holes.empty()) rounds.push_back(std::move(round));
   }
   return rounds;
@@ -415,8 +435,8 @@ void ValueLog::close_finished() {
   });
 }
 
-Task<Result<std::vector<uint32_t>>> ValueLog::reclaim() {
-  std::vector<Round> rounds = choose();
+Task<Result<std::vector<uint32_t>>> ValueLog::reclaim(uint64_t bytes_max) {
+  std::vector<Round> rounds = choose(bytes_max / kBlockSizeBytes);
   std::vector<uint32_t> removed;
   if (!rounds.empty()) {
     Result<void> done = co_await pool_.run([&disk = world_.disk(), rounds] { return run_round(disk, rounds); });

@@ -136,8 +136,8 @@ class ValueLog {
   // Frees allocated blocks that were never committed.
   void free_uncommitted(const std::vector<LogPlace>& places);
   // One pass: punches holes, cuts off unused ends, removes segments. Returns the removed segments, whose records can be
-  // erased.
-  Task<Result<std::vector<uint32_t>>> reclaim();
+  // erased. Long ranges beyond `bytes_max` wait for a later pass, and so does the removal of their segments.
+  Task<Result<std::vector<uint32_t>>> reclaim(uint64_t bytes_max = UINT64_MAX);
   bool has_work() const { return !waiting_.empty(); }
   // Dead data in long ranges, which waits for reclaim().
   uint64_t unpunched_bytes() const;
@@ -186,8 +186,11 @@ class ValueLog {
   bool unread_since(uint64_t epoch) const { return pins_.empty() || pins_.begin()->first > epoch; }
   bool removable(const Segment& segment) const;
   void remove(Segment& segment);
-  // Returns the work for a pass. Ranges that are freed while it runs belong to the next one.
-  std::vector<Round> choose();
+  uint64_t unpunched_blocks(uint32_t segment) const;
+  // Takes the ranges that no read or write needs, and subtracts their size from `blocks_left`.
+  std::vector<LogRange> take_holes(const Segment& segment, uint64_t& blocks_left);
+  // Returns the work for a pass. Ranges that are freed during the pass belong to the next one.
+  std::vector<Round> choose(uint64_t blocks_left);
   static Result<void> run_round(Disk& disk, const std::vector<Round>& rounds);
   void close_finished();
   void used(Segment& segment);

@@ -64,8 +64,8 @@ void SegmentRecords::finish(BatchWriter& writer) {
     writer.erase(store_keys::segment(segment));
 }
 
-Task<Result<void>> SegmentRecords::reclaim() {
-  Result<std::vector<uint32_t>> removed = co_await log_.reclaim();
+Task<Result<void>> SegmentRecords::reclaim(uint64_t bytes_max) {
+  Result<std::vector<uint32_t>> removed = co_await log_.reclaim(bytes_max);
   if (!removed) {
     health_.fail_if_disk(removed.error());
     co_return removed.error();

@@ -33,8 +33,8 @@ class SegmentRecords {
 
   // ---- reclaiming space
 
-  // One pass over what was freed: punches holes, and removes empty segments. The next batch erases their records.
-  Task<Result<void>> reclaim();
+  // One pass of ValueLog::reclaim(). The next batch erases the records of the removed segments.
+  Task<Result<void>> reclaim(uint64_t bytes_max = UINT64_MAX);
   // Turns all dead ranges of the segment into holes. Does nothing for segment 0.
   Task<Result<void>> punch_dead(uint32_t segment);
 

@@ -7,6 +7,11 @@ namespace {
 
 constexpr Duration kBusyPause = 100ms;  // so that neighboring ranges can merge
 constexpr Duration kIdlePause = 1s;
+constexpr uint64_t kLeastStepBytes = kMiB;
+constexpr uint64_t kStepsMax = 128;  // more data gets larger steps, so that reclaiming keeps up with any writer
+constexpr int kPauseAfterStep = 15;  // times as long as the step took
+constexpr Duration kStepPauseMin = 2ms, kStepPauseMax = 60ms;
+constexpr uint64_t kUrgentPart = 8;  // there are no pauses if more than this fraction of the free space waits
 
 }  // namespace
 
@@ -22,6 +27,21 @@ uint64_t StoreReclaimer::due_bytes() const {
   return log_.unpunched_bytes() + (cleans ? cleaner_.due_bytes() : 0) + merger_.due_bytes();
 }
 
+// A disk that discards 64 MiB at once can block all other requests for 50 ms.
+Task<Result<void>> StoreReclaimer::reclaim_in_steps() {
+  const uint64_t due = log_.unpunched_bytes();
+  const uint64_t step = std::max(kLeastStepBytes, due / kStepsMax);
+  for (uint64_t left = due;; left -= step) {
+    const bool urgent = left + log_.dead_bytes() > space_.free_bytes() / kUrgentPart;
+    const TimePoint began = tasks_.clock().now();
+    Result<void> done = co_await segments_.reclaim(urgent ? UINT64_MAX : step);
+    if (!done || urgent || left <= step) co_return done;
+    const Duration took = tasks_.clock().now() - began;
+    done = co_await tasks_.sleep_for(std::clamp(took * kPauseAfterStep, kStepPauseMin, kStepPauseMax));
+    if (!done) co_return done;
+  }
+}
+
 Task<void> StoreReclaimer::run() {
   Duration pause = kBusyPause;
   while (!health_.failed()) {
@@ -33,7 +53,7 @@ Task<void> StoreReclaimer::run() {
     }
     const bool frees_space = log_.has_work();
     step_bytes_ = due_bytes();
-    Result<void> done = co_await segments_.reclaim();
+    Result<void> done = co_await reclaim_in_steps();
     if (done && frees_space) done = co_await space_.sample();
     if (!done) break;
     cleaning_ = true;

@@ -35,6 +35,7 @@ class StoreReclaimer {
 
  private:
   Task<void> run();
+  Task<Result<void>> reclaim_in_steps();
   uint64_t due_bytes() const;
 
   const ValueLog& log_;

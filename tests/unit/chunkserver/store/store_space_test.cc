@@ -87,6 +87,37 @@ TEST_F(StoreReclaimerTest, FreedSpaceIsCountedImmediately) {
 }
 
 // The parameter is the size of a chunk. The space of small ones is freed only by the cleaner.
+class FreeingPace : public StorePartsTest {
+ protected:
+  // Removes a chunk of 6 MiB. Returns the most bytes that the disk frees at once.
+  uint64_t largest_step(uint64_t free_bytes) {
+    const auto used = [this] { return disk.space("/")->total_bytes - disk.space("/")->free_bytes; };
+    write_and_sync(ChunkId(1), std::string(kMiB, 'd'));
+    for (uint32_t i = 1; i < 6; ++i)
+      EXPECT_TRUE(write(ChunkId(1), i + 1, i * kMiB, std::string(kMiB, 'd')));
+    EXPECT_TRUE(world->wait(parts->committer.commit(parts->chunks.cached(ChunkId(1)))));
+    disk.set_capacity(used() + free_bytes);
+    EXPECT_TRUE(world->wait(parts->space.sample()));
+    EXPECT_TRUE(world->wait(parts->remover.remove(ChunkId(1), 1)));
+    uint64_t largest = 0;
+    for (int i = 0; i < 2000; ++i) {
+      const uint64_t before = used();
+      world->run_for(1ms);
+      largest = std::max(largest, before - std::min(before, used()));
+    }
+    EXPECT_LT(used(), kMiB);
+    return largest;
+  }
+};
+
+TEST_F(FreeingPace, IsOneMiBAtATime) {
+  EXPECT_EQ(largest_step(kGiB), kMiB);
+}
+
+TEST_F(FreeingPace, IsUnlimitedIfSpaceIsShort) {
+  EXPECT_GE(largest_step(10 * kMiB), 5 * kMiB);
+}
+
 class FreeingSpace : public StorePartsTest, public testing::WithParamInterface<size_t> {};
 
 TEST_P(FreeingSpace, IsReportedUntilWritersCanUseIt) {

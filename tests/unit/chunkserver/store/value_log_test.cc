@@ -105,6 +105,18 @@ TEST_F(ValueLogTest, OnlyReadsThatBeganEarlierDelayAHole) {
   EXPECT_EQ(byte_on_disk(places.front()), '\0');
 }
 
+TEST_F(ValueLogTest, ALimitedPassLeavesTheRestOfARangeAndItsSegment) {
+  const std::vector<LogPlace> places = store(40, 'a');
+  log_.retire_active();
+  drop(places);
+  EXPECT_TRUE(world_.wait(log_.reclaim(25 * kBlockSizeBytes)).value().empty());
+  EXPECT_EQ(byte_on_disk(places[24]), '\0');
+  EXPECT_EQ(byte_on_disk(places[25]), 'a');
+  EXPECT_EQ(log_.unpunched_bytes(), 15 * kBlockSizeBytes);
+  EXPECT_EQ(log_.find(1)->record.dead_blocks, 15U);
+  EXPECT_EQ(world_.wait(log_.reclaim(25 * kBlockSizeBytes)).value(), std::vector<uint32_t>{1});
+}
+
 TEST_F(ValueLogTest, SharedBlocksStayUntilTheirLastReferenceIsDropped) {
   const std::vector<LogPlace> places = store(kHoleBlocksMin, 'a');
   log_.share(places);
