@@ -59,6 +59,11 @@ def destroy(cluster, number):
     return lost
 
 
+def remove_servers(cluster, lost):
+    for one in lost:
+        wait_for("the lost server to be removed", lambda one=one: attempt("server", "remove", one, "--master", cluster.masters()).returncode == 0)
+
+
 def installed_files(size):
     """Large files of this machine, up to this total size."""
     for parent, _, names in os.walk("/usr"):
@@ -90,8 +95,7 @@ def two_lost_servers_are_survived_twice_and_a_third_is_reported(cluster, size=60
     compare_all()
     for number in (1, 2):
         cluster.start(f"chunkserver-{number}")
-    for one in lost:
-        wait_for("the lost server to be removed", lambda one=one: attempt("server", "remove", one, "--master", cluster.masters()).returncode == 0)
+    remove_servers(cluster, lost)
     victims = [cluster.programs()[f"chunkserver-{number}"]["address"] for number in (3, 4)]
     wait_for("the repair", lambda: not json.loads(attempt("ok-to-stop", *victims, "--master", cluster.masters(), "--json").stdout)["unreadable"], 900)
     wait_all_well(cluster)
@@ -295,6 +299,29 @@ def an_older_export_finds_the_parts(cluster):
     expect_recovered(cluster, files)
 
 
+def servers_that_the_export_does_not_know_bring_their_parts_late(cluster):
+    mnt = set_up(cluster)
+    remove_servers(cluster, [destroy(cluster, number) for number in (4, 5, 6)])
+    data = os.urandom(2 * MIB)
+    write(f"{mnt}/f", data)
+    cairn("sync", mnt)
+    dump = f"{cluster.folder}/dump"
+    metadata("export", dump, "--master", cluster.masters())
+    cluster.up()
+    code(cluster, f"{mnt}/f")
+    cluster.umount(mnt)
+    lose_the_master(cluster)
+    run([CAIRN, "local", "down", "--dir", cluster.dir])
+    import_into(cluster, dump)
+    for name in ("master", "chunkserver-1", "chunkserver-2", "chunkserver-3"):
+        cluster.start(name)
+    wait_for("the known chunkservers to be heard", lambda: restore_finished(cluster))
+    assert check_of(cluster)["lost_chunks"] == 1
+    cluster.up()
+    wait_for("the parts to be found", lambda: check_of(cluster)["lost_chunks"] == 0)
+    expect_recovered(cluster, {"f": data})
+
+
 def a_rescue_finds_coded_files_that_no_backup_knows(cluster):
     mnt = set_up(cluster, servers=4, rescue={"interval": '"1s"'})
     files = {"known": os.urandom(2 * MIB), "new": os.urandom(3 * MIB + 5)}
@@ -317,4 +344,5 @@ if __name__ == "__main__":
     main([the_command_explains_itself, programs_notice_nothing, cold_data_moves_to_other_disks,
           a_full_cluster_refuses_writes_to_coded_files_until_there_is_space,
           two_lost_servers_are_survived_twice_and_a_third_is_reported, conversions_survive_killed_servers_beside_programs,
-          an_older_export_finds_the_parts, a_rescue_finds_coded_files_that_no_backup_knows], only_by_name=[with_two_gigabytes])
+          an_older_export_finds_the_parts, servers_that_the_export_does_not_know_bring_their_parts_late,
+          a_rescue_finds_coded_files_that_no_backup_knows], only_by_name=[with_two_gigabytes])

@@ -43,8 +43,9 @@ struct PageComparer::Differences {
   void judge(const ReplicaStatus& status, const ChunkRecord* chunk);
   void doubt(ChunkId id, const ChunkRecord& chunk);
   void adopt(const ReplicaStatus& status);
-  // For a part, or a copy of a coded chunk. False if it is to be judged like any other.
-  bool take_newer(const Machine& machine, const ReplicaStatus& status);
+  // For a part, or a copy of a coded chunk. Both return false if judge() must decide.
+  bool take_other_form(const Machine& machine, const ReplicaStatus& status);
+  bool adopt_first_part(const ChunkRecord& whole, const ReplicaStatus& status);
 
   HeldPage page;
   bool routine = false;
@@ -55,7 +56,7 @@ struct PageComparer::Differences {
   std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
   std::vector<AddGarbage::Item> garbage;
   std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
-  ChunkId newer;                                              // than the records: the masters have old metadata
+  ChunkId newer;                                              // is newer than its record: the masters are behind
   // After a recovery of the metadata these are used instead of garbage and of outdated replicas:
   std::vector<AdoptReplicas::Item> adopted;
   std::vector<AdoptParts::Item> adopted_parts;
@@ -68,29 +69,30 @@ void PageComparer::Differences::doubt(ChunkId id, const ChunkRecord& chunk) {
 }
 
 void PageComparer::Differences::adopt(const ReplicaStatus& status) {
-  if (restore.value().finished) return;
-  if (!is_part(status.chunk)) {
+  if (is_part(status.chunk)) {
+    if (status.complete) adopted_parts.push_back({status.chunk, status.version, status.sequence});
+  } else if (!restore.value().finished) {
     adopted.push_back(adopted_item(status));
-  } else if (status.complete) {
-    adopted_parts.push_back({status.chunk, status.version, status.sequence});
   }
 }
 
-// Coding replaces all data of a chunk without a new id, so only the version shows that the records are outdated.
-bool PageComparer::Differences::take_newer(const Machine& machine, const ReplicaStatus& status) {
+bool PageComparer::Differences::take_other_form(const Machine& machine, const ReplicaStatus& status) {
   const bool part = is_part(status.chunk);
   if (!part && machine.counters().cold.coded_chunks() == 0) return false;
   const Result<ChunkRecord> whole = machine.chunk_uncached(whole_of(status.chunk));
   if (!whole || whole->refs == 0 || (!part && !whole->is_coded())) return false;
-  if (restore) {
-    if (whole->parts) return false;
-    if (restore->finished) ++stale;
-    adopt(status);
-    return true;
-  }
+  if (restore) return adopt_first_part(*whole, status);
+  // Coding replaces all data of a chunk without a new id, so only the version shows that the records are outdated.
   if (status.version <= std::max({whole->version, whole->highest_version, machine.cluster().version_floor}))
     return false;
   newer = status.chunk;
+  return true;
+}
+
+bool PageComparer::Differences::adopt_first_part(const ChunkRecord& whole, const ReplicaStatus& status) {
+  if (whole.parts) return false;
+  if (restore.value().finished) ++stale;
+  adopt(status);
   return true;
 }
 
@@ -129,7 +131,7 @@ Result<void> PageComparer::Differences::find(const Machine& machine) {
   for (const ReplicaStatus& status : page.held) {
     const auto entry = std::ranges::lower_bound(*named, status.chunk, {}, &ChunkEntry::id);
     const bool is_named = entry != named->end() && entry->id == status.chunk;
-    if ((!is_named || status.version > entry->chunk.version) && take_newer(machine, status)) continue;
+    if ((!is_named || status.version > entry->chunk.version) && take_other_form(machine, status)) continue;
     if (is_named) {
       judge(status, &entry->chunk);
       continue;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
@@ -81,8 +82,11 @@ Task<Result<void>> RestoredChunks::adopt(ServerId server, uint64_t incarnation,
 
 Task<Result<void>> RestoredChunks::adopt_parts(ServerId server, std::vector<AdoptParts::Item> items) {
   for (std::vector<AdoptParts::Item>& batch : in_batches(items)) {
-    const Result<ReplyBody> adopted = co_await room_.core.propose(AdoptParts{server, std::move(batch)});
+    const Result<ReplyBody> adopted = co_await room_.core.propose(AdoptParts{server, batch});
     if (!adopted) co_return adopted.error().in("adopting parts");
+    if (room_.restoring()) continue;
+    for (const AdoptParts::Item& item : batch)
+      room_.look_again(whole_of(item.part));
   }
   co_return Result<void>();
 }

@@ -3,6 +3,9 @@
 // A chunk is coded only from copies, which stay until all parts are complete. So parts count only when enough of one
 // version have been reported. Until then they are unfinished, and the copies count. For the same reason, a part of a
 // higher version proves that all earlier parts were replaced.
+//
+// A server that the dump does not know may report after the recovery has finished. By then mounts use the chunks, so
+// its parts count only for chunks that lack them. They never replace copies.
 #include <algorithm>
 
 #include "master/namespace/chunk_table.h"
@@ -20,6 +23,15 @@ bool was_discarded(const Transaction& tx, const ChunkRecord& chunk, ServerId ser
   if (!garbage || garbage->version < item.version) return false;
   const bool known = chunk.parts && chunk.parts->version == item.version;
   return !known || chunk.parts->parts.at(part_number(item.part)).state == ReplicaState::kCurrent;
+}
+
+// The chunk is unreadable, or has this version and no such part.
+bool lacks_part(const Transaction& tx, const ChunkRecord& chunk, ServerId server, const AdoptParts::Item& item) {
+  if (!chunk.redundancy().is_readable()) return true;
+  if (!chunk.is_coded() || chunk.version != item.version || tx.garbage(server, item.part)) return false;
+  const PartSet& set = chunk.parts.value();
+  return set.parts.at(part_number(item.part)).state == ReplicaState::kMissing &&
+         std::ranges::count(set.parts, server, &ReplicaRecord::server) < set.layout().code().parity;
 }
 
 // False if the part is outdated, or already known.
@@ -53,7 +65,8 @@ bool finish_if_complete(ChunkRecord& chunk) {
 }  // namespace
 
 Reply apply_command(Transaction& tx, const AdoptParts& adopt) {
-  if (const Result<ClusterRecord> cluster = restoring_cluster(tx); !cluster) return cluster.error();
+  const std::optional<ClusterRecord> cluster = tx.cluster();
+  if (!cluster || !cluster->restore) return Error(ErrorCode::kConflict, "no restored metadata waits to be accepted");
   if (!tx.server(adopt.server)) return Error(ErrorCode::kNotFound, "server " + to_string(adopt.server));
   tx.counters().trees.needs_level_10 = true;  // the dump may be older than the first cold goal
   for (const AdoptParts::Item& item : adopt.parts) {
@@ -62,6 +75,7 @@ Reply apply_command(Transaction& tx, const AdoptParts& adopt) {
     if (!is_part(item.part) || !layout || part_number(item.part) >= layout->code().parts()) continue;
     const std::optional<ChunkRecord> before = tx.chunk(id);
     if (!before || before->refs == 0 || was_discarded(tx, *before, adopt.server, item)) continue;
+    if (cluster->restore->finished && !lacks_part(tx, *before, adopt.server, item)) continue;
     ChunkRecord after = *before;
     if (!take_part(after, adopt.server, item, *layout)) continue;
     const uint32_t length = layout->chunk_bytes();

@@ -185,6 +185,27 @@ TEST_F(PartsTest, AnyFourOfOneVersionAreTheChunk) {
   EXPECT_EQ(chunk(id).redundancy().survivable_losses(), 1U);
 }
 
+TEST_F(PartsTest, LatePartsCountOnlyForAChunkThatLacksThem) {
+  begin_restore();
+  ASSERT_TRUE(leader.tell(FinishRestore{}));
+  const auto report = [this] {
+    for (uint8_t number = 2; number < kPartsMax; ++number)
+      adopt(number, number, 7);
+  };
+  report();
+  EXPECT_FALSE(chunk(id).parts);
+  for (const ServerId server : servers({1, 2, 3})) {
+    ASSERT_TRUE(leader.tell(
+        MarkReplicas{.server = server, .state = ReplicaState::kMissing, .chunks = {{id, chunk(id).version}}}));
+  }
+  report();
+  EXPECT_TRUE(chunk(id).is_coded() && chunk(id).redundancy().is_readable());
+  adopt(1, 0, 7);
+  adopt(1, 2, 7);
+  EXPECT_EQ(chunk(id).redundancy().survivable_losses(), 1U);
+  EXPECT_EQ(holder(2), ServerId{2});
+}
+
 TEST_F(PartsTest, PartsThatTheDumpHasDiscardedDoNotReturn) {
   const uint64_t abandoned = begin_parts().value().version;
   ASSERT_TRUE(leader.tell(AbandonParts{id, abandoned}));
