@@ -308,7 +308,8 @@ def servers_that_the_export_does_not_know_bring_their_parts_late(cluster):
     dump = f"{cluster.folder}/dump"
     metadata("export", dump, "--master", cluster.masters())
     cluster.up()
-    code(cluster, f"{mnt}/f")
+    write(f"{mnt}/unknown", data)
+    code(cluster, f"{mnt}/f", f"{mnt}/unknown")
     cluster.umount(mnt)
     lose_the_master(cluster)
     run([CAIRN, "local", "down", "--dir", cluster.dir])
@@ -319,6 +320,7 @@ def servers_that_the_export_does_not_know_bring_their_parts_late(cluster):
     assert check_of(cluster)["lost_chunks"] == 1
     cluster.up()
     wait_for("the parts to be found", lambda: check_of(cluster)["lost_chunks"] == 0)
+    assert [check_of(cluster)[key] for key in ("unknown_chunks", "unknown_bytes")] == [1, len(data)]
     expect_recovered(cluster, {"f": data})
 
 

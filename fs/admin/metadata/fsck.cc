@@ -7,6 +7,7 @@
 #include <string>
 #include <unistd.h>
 
+#include "common/base/part_id.h"
 #include "common/runtime/owned_file.h"
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ask_masters.h"
@@ -76,7 +77,8 @@ constexpr const char* kDeleted =
     "the chunkserver reports the chunk, and the master deletes it after the grace period (delete_grace)";
 
 std::string words(const UnknownChunk& chunk) {
-  return "chunk " + to_string(chunk.chunk) + " (inode " + to_string(chunk.inode) + ", part " +
+  const std::string part = is_part(chunk.chunk) ? "part " + std::to_string(part_number(chunk.chunk)) + " of " : "";
+  return part + "chunk " + to_string(whole_of(chunk.chunk)) + " (inode " + to_string(chunk.inode) + ", index " +
          std::to_string(chunk.index) + ")";
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "common/base/part_id.h"
+#include "common/coding/part_layout.h"
 
 namespace cairn {
 
@@ -19,6 +20,15 @@ constexpr uint32_t kLostShownMax = 1024;
 
 std::string when(int64_t wall_ns) {
   return fmt::format("{:%Y-%m-%d %H:%M:%S} UTC", fmt::gmtime(static_cast<std::time_t>(wall_ns / 1'000'000'000)));
+}
+
+// Administrators see chunks, not parts.
+ReplicaStatus as_whole(ReplicaStatus status) {
+  if (!is_part(status.chunk)) return status;
+  status.chunk = whole_of(status.chunk);
+  if (const std::optional<PartLayout> layout = PartLayout::from_sequence(status.sequence))
+    status.length = layout->chunk_bytes();
+  return status;
 }
 
 Error not_finished() {
@@ -93,7 +103,7 @@ Task<Result<void>> RestoredChunks::adopt_parts(ServerId server, std::vector<Adop
 
 void RestoredChunks::Unknown::add(std::vector<ReplicaStatus>& found, uint64_t stale_too) {
   const size_t kept = std::min(found.size(), kUnknownKeptMax - chunks.size());
-  std::move(found.begin(), found.begin() + static_cast<ptrdiff_t>(kept), std::back_inserter(chunks));
+  std::transform(found.begin(), found.begin() + static_cast<ptrdiff_t>(kept), std::back_inserter(chunks), as_whole);
   more += found.size() - kept;
   stale += stale_too;
 }

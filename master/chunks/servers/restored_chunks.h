@@ -31,7 +31,7 @@ class RestoredChunks {
   Task<Result<void>> adopt_parts(ServerId server, std::vector<AdoptParts::Item> items);
   // Chunks on a server that belong to no file. `stale`: replicas of other chunks that their records do not name.
   struct Unknown {
-    std::vector<ReplicaStatus> chunks;  // ascending, at most kUnknownKeptMax
+    std::vector<ReplicaStatus> chunks;  // at most kUnknownKeptMax; a part stands for its chunk
     uint64_t more = 0;                  // not in `chunks`
     uint64_t stale = 0;
     void add(std::vector<ReplicaStatus>& found, uint64_t stale_too);
