@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "common/rpc/room_hint.h"
 #include "master/chunks/backup/backups.h"
 #include "master/chunks/cold/cold_scan.h"
 #include "master/chunks/compare/audit.h"
@@ -19,6 +20,7 @@
 #include "master/chunks/servers/fill_forecast.h"
 #include "master/chunks/servers/remove_server.h"
 #include "master/chunks/servers/server_care.h"
+#include "master/chunks/writing/cold_room.h"
 #include "master/chunks/writing/failed_replicas.h"
 #include "master/chunks/writing/handovers.h"
 #include "master/chunks/writing/idle_chunks.h"
@@ -232,6 +234,8 @@ Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) 
   const NewestOpen open(parts_->opens, {request.inode, request.index});
   for (int attempt = 0;; ++attempt) {
     Result<OpenChunkReply> reply = co_await try_open(request, &open);
+    if (!reply && lacks_room_for_copies(reply.error()) && parts_->new_chunks.room_comes())
+      co_return room_is_being_freed();
     // Meanwhile the chunk became shared or was replaced, or a version bump that the previous leader had begun for
     // another session was completed, so that the chunk is open for that one.
     bool moved = reply.failed_with(ErrorCode::kConflict) || reply.failed_with(ErrorCode::kBusy);

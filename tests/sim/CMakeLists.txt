@@ -32,6 +32,7 @@ cairn_test(sim_test
     coded_conversion_test.cc
     coded_files_test.cc
     coded_repair_test.cc
+    coded_space_test.cc
     crowded_directory_test.cc
     data_sync_test.cc
     dead_writer_test.cc

@@ -32,8 +32,10 @@ bool may_be_left(Client& client, const Inode& inode) {
   if (!client.journal.usable() || bytes > kLeftBytesMax || !client.servers.silent_servers().empty()) return false;
   const TimePoint now = client.world.clock().now();
   if (client.free_space.ask(now)) client.tasks.spawn(ask_free_space(client, inode.id()));
-  return client.servers.reserve_for_closed(bytes) && client.free_space.take(bytes, now);
+  return client.servers.reserve_for_closed(bytes) &&
+         client.free_space.take(bytes + inode.writer()->unopened_bytes(), now);
 }
+
 // Whether the file is certainly outside one of these trees with quotas.
 Task<bool> is_outside(Client& client, const Inode& file, const std::vector<InodeId>& trees) {
   if (trees.empty()) co_return false;

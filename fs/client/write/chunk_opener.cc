@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/rpc/room_hint.h"
+
 namespace cairn {
 
 namespace {
@@ -47,9 +49,13 @@ Task<Result<WrittenChunk>> ChunkOpener::open_committed(uint64_t index, TimePoint
   request.inode = inode_.id();
   request.index = index;
   request.released = chunks_.take_released(index).value_or(ReleasedChunk());
-  TimePoint until = std::min(shared_.world.clock().now() + kServersWait, deadline);
+  const TimePoint until = std::min(shared_.world.clock().now() + kServersWait, deadline);
   auto reply = co_await shared_.master.ask_until(request, deadline, session);
-  while (reply.failed_with(ErrorCode::kTooFewReplicas) && shared_.world.clock().now() < until) {
+  while (reply.failed_with(ErrorCode::kTooFewReplicas)) {
+    const TimePoint now = shared_.world.clock().now();
+    const bool full = waits_for_room(reply.error());
+    if (full && now + 2 * kAskAgain >= deadline) co_return Error(ErrorCode::kNoSpace, reply.error().context);
+    if (!full && now >= until) break;
     Result<void> slept = co_await tasks_.sleep_for(kAskAgain);
     if (!slept) co_return slept.error();
     reply = co_await shared_.master.ask_until(request, deadline, session);

@@ -91,6 +91,7 @@ class FileWriter {
   // Whether a commit will change the masters' attributes of the file. Can still be true after an fsync or fdatasync.
   bool uncommitted() const { return pending_.uncommitted(); }
   uint64_t unsynced_bytes() const { return sender_.unsynced_bytes(); }
+  uint64_t unopened_bytes() const { return sender_.unopened_bytes(); }
   // Increases with each change made through this writer, but not with truncated() or replaced().
   uint64_t generation() const { return pending_.generation(); }
   // Adds uncommitted changes to size and times.

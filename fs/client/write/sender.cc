@@ -70,6 +70,15 @@ bool Sender::must_send_before(uint64_t offset, uint64_t size) const {
          opens_too_many(chunk_index(offset));
 }
 
+uint64_t Sender::unopened_bytes() const {
+  const uint64_t size = inode_.attributes.size;
+  uint64_t bytes = 0;
+  for (const uint64_t index : unsent_.chunks()) {
+    if (!chunks_.contains(index)) bytes += std::min(size - std::min(size, index * kChunkSizeBytes), kChunkSizeBytes);
+  }
+  return bytes;
+}
+
 bool Sender::opens_too_many(uint64_t index) const {
   uint64_t begin = index * kChunkSizeBytes;
   if (chunks_.contains(index) || unsent_.overlaps(begin, begin + kChunkSizeBytes)) return false;

@@ -50,6 +50,8 @@ class Sender {
   // file's handles get the error too, but the data is kept.
   Task<Result<void>> flush(TimePoint until);
   uint64_t unsynced_bytes() const { return unsent_.bytes() + chunks_.unsynced_bytes(); }
+  // The size of the existing chunks that must still be opened for unsent data. Opening a cold chunk makes new copies.
+  uint64_t unopened_bytes() const;
 
   // ---- losses
   // Reports an error to the file's handles, and drops broken chunks. If they had made the file longer, it ends before

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "master/chunks/writing/cold_room.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/placement/choose.h"
@@ -37,8 +38,7 @@ Result<std::vector<ServerId>> Decoder::choose(const ChunkRecord& chunk, bool for
   }
   Result<std::vector<ServerId>> chosen = choose_servers(view, request, room_.core.world().random().next_u64());
   if (chosen) return chosen;
-  if (chosen.failed_with(ErrorCode::kNoSpace) || std::ranges::any_of(failed, found_full))
-    return Error(ErrorCode::kNoSpace, "too few chunkservers have free space for copies of a coded chunk");
+  if (chosen.failed_with(ErrorCode::kNoSpace) || std::ranges::any_of(failed, found_full)) return no_room_for_copies();
   const std::string reason = failed.empty() ? "too few chunkservers answer" : failed.back().result.error().message();
   return Error(ErrorCode::kTooFewReplicas, "copies of a coded chunk cannot be made: " + reason);
 }

@@ -1,0 +1,84 @@
+// Cold files in a cluster that has no space for their copies.
+#include "tests/sim/coded_fixture.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Returns the result of close().
+Task<Result<void>> append_and_close(FS& fs, InodeId file) {
+  const Result<FS::Opened> opened = co_await fs.open(file, {.write = true});
+  if (!opened) co_return opened.error();
+  Result<void> done = co_await fs.write(opened->handle, opened->attributes.size, Buffer::copy_of("a line"));
+  if (done) done = co_await fs.flush(opened->handle);
+  co_await fs.release(opened->handle);
+  co_return done;
+}
+
+class CodedSpace : public CodedTest {
+ protected:
+  static constexpr size_t kFileBytes = 6 * kMiB;
+
+  void SetUp() override {
+    SimClusterOptions options = quickly(3);
+    options.client.names_local = true;  // otherwise close() always waits
+    start(options);
+    make("f", kFileBytes);
+  }
+  // Leaves enough space for a new file, but not for a copy of "f".
+  void fill_disks() {
+    pass(10s);
+    for (size_t server = 0; server < cluster().servers(); ++server) {
+      MemoryDisk& disk = cluster().server(server).memory_disk();
+      disk.set_capacity(disk.space("/").value().total_bytes - store(server).space().free_bytes + 5 * kMiB);
+    }
+    pass(1min);
+  }
+  void move_to_trash(const std::string& name) {
+    const MetaOp keep = SetTreeOp{.trash_ms = 3'600'000};
+    ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, keep); }));
+    ASSERT_TRUE(on_mount<void>([&](FS& fs) { return fs.unlink(kRootInode, name); }));
+    files_.erase(name);
+    pass(5s);
+  }
+  uint64_t free_in_df() {
+    return on_mount<StatFsReply>([](FS& fs) { return fs.stat_fs(kRootInode); }).value().free_bytes;
+  }
+};
+
+TEST_F(CodedSpace, AWriterWaitsUntilTheTrashIsPurged) {
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  make("rubbish", 2 * kFileBytes);
+  move_to_trash("rubbish");
+  fill_disks();
+  const Result<void> written = write("f", 0, "new");
+  EXPECT_TRUE(written) << written.error().message();
+  expect_intact();
+}
+
+TEST_F(CodedSpace, CloseReportsThatThereIsNoSpaceForTheCopies) {
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  make("hot", 100);
+  fill_disks();
+  const auto append_to = [&](const char* name) {
+    return on_mount<void>([&](FS& fs) { return append_and_close(fs, files_.at(name).inode); });
+  };
+  ASSERT_TRUE(append_to("hot"));  // the mount learns the free space
+  pass(100ms);
+  EXPECT_TRUE(append_to("f").failed_with(ErrorCode::kNoSpace));
+}
+
+TEST_F(CodedSpace, AWriterOfASingleColdCopyGetsNoSpace) {
+  make("short", 100);
+  for (const char* name : {"f", "short"})
+    set_cold_goal(name, 1);
+  ASSERT_TRUE(soon([&] { return all_are(ColdForm::kCopies) && is_tidy(); }));
+  fill_disks();
+  EXPECT_TRUE(write("f", 0, "new").failed_with(ErrorCode::kNoSpace));
+  EXPECT_TRUE(write("short", 0, "new"));
+  expect_intact();
+}
+
+}  // namespace
+}  // namespace cairn
