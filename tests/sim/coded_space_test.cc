@@ -80,5 +80,14 @@ TEST_F(CodedSpace, AWriterOfASingleColdCopyGetsNoSpace) {
   expect_intact();
 }
 
+TEST_F(CodedSpace, AServerOfAFullClusterMayStop) {
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  fill_disks();
+  const ServerId server = cluster().chunk_server(0)->server();
+  const CheckStopReply verdict = user().ask(CheckStopRequest{.servers = {server}, .server = server}).value();
+  EXPECT_EQ(verdict.chunks, 1U);
+  EXPECT_EQ(verdict.unwritable + verdict.unreadable, 0U);
+}
+
 }  // namespace
 }  // namespace cairn

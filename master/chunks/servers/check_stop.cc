@@ -16,6 +16,7 @@ struct Servers {
   std::vector<ServerId> up;       // records may still name a server that was removed
   std::vector<ServerId> missing;  // their copies do not count: they are down, or have not reported all chunks yet
   std::vector<ServerId> takers;   // new copies can go there when the others have stopped
+  uint32_t takers_now = 0;
 };
 
 template <class Id>
@@ -26,12 +27,14 @@ void name(std::vector<Id>& named, Id id) {
 Servers servers_without(const ServerTable& table, std::vector<ServerId> stopping) {
   Servers servers{.stopping = std::move(stopping), .up = {}, .missing = {}, .takers = {}};
   for (ServerId id : table.ids()) {
+    const bool takes = table.takes(id, ChooseRequest{}.room_bytes);
+    if (takes) ++servers.takers_now;
     if (!table.alive(id) || !table.find(id)->reported) {
       servers.missing.push_back(id);
       continue;
     }
     servers.up.push_back(id);
-    if (!contains(servers.stopping, id) && table.takes(id, ChooseRequest{}.room_bytes)) servers.takers.push_back(id);
+    if (!contains(servers.stopping, id) && takes) servers.takers.push_back(id);
   }
   return servers;
 }
@@ -47,6 +50,8 @@ void judge(const ChunkRecord& chunk, const Servers& servers, ServerId of, CheckS
   const Redundancy after = chunk.redundancy([&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); });
   const auto others = std::ranges::count_if(servers.takers, [&](ServerId id) { return !chunk.replica_on(id); });
   if (after.is_writable(static_cast<uint64_t>(others))) return;
+  // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
+  if (chunk.is_coded() && after.is_readable() && !chunk.redundancy(is_up).is_writable(servers.takers_now)) return;
   ++(after.is_readable() ? reply.unwritable : reply.unreadable);
   name(reply.inodes, chunk.owner);
   for (const ReplicaRecord& replica : chunk.pieces()) {
@@ -64,12 +69,10 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   if (room.restoring())
     co_return Error(ErrorCode::kBusy, "the restored metadata is being compared with the chunkservers");
   const Servers servers = servers_without(room.servers, request.servers);
-  const auto takers_now = std::ranges::count_if(
-      room.servers.ids(), [&](ServerId id) { return room.servers.takes(id, ChooseRequest{}.room_bytes); });
   CheckStopReply reply;
   reply.takers_left = static_cast<uint32_t>(servers.takers.size());
-  reply.takers_needed = std::min<uint32_t>(room.least_copies(room.core.machine().cluster().default_min_copies),
-                                           static_cast<uint32_t>(takers_now));
+  reply.takers_needed =
+      std::min<uint32_t>(room.least_copies(room.core.machine().cluster().default_min_copies), servers.takers_now);
   reply.next = request.after;
   const TimePoint until = room.now() + kWork;
   while (!reply.last && room.now() < until) {
