@@ -158,8 +158,12 @@ void Trees::refused(const Error& error) {
 // ---------------------------------------------------------------- reports
 
 Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, StatFsReply space) {
-  const TreeCounters trees = core_.machine().counters().trees;
-  const uint64_t trash_bytes = goal.data_bytes(trees.trash_stored_bytes);
+  const CounterRecord counters = core_.machine().counters();
+  const TreeCounters& trees = counters.trees;
+  // The trash counts all its files with their copies, but coded ones take half of that.
+  const auto saved = static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(counters.cold.saved_bytes), 0));
+  const uint64_t stored = trees.trash_stored_bytes;
+  const uint64_t trash_bytes = goal.data_bytes(stored - std::min(saved, stored / 2));
   if (trash_bytes > 0) space.free_bytes = std::min(space.total_bytes, space.free_bytes + trash_bytes);
   if (trees.limited_trees == 0) co_return space;
   auto ask = [request, space](Machine& machine, ReadMode mode) {

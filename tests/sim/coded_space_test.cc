@@ -89,5 +89,13 @@ TEST_F(CodedSpace, AServerOfAFullClusterMayStop) {
   EXPECT_EQ(verdict.unwritable + verdict.unreadable, 0U);
 }
 
+TEST_F(CodedSpace, ACodedFileInTheTrashCountsAsFreeWithTheSizeOfItsParts) {
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  fill_disks();
+  const uint64_t before = free_in_df();
+  move_to_trash("f");
+  EXPECT_NEAR(free_in_df() - before, kFileBytes / 2, 200 * kKiB);
+}
+
 }  // namespace
 }  // namespace cairn
