@@ -245,12 +245,15 @@ def snapshots_and_clones_outlast_their_source(cluster):
             assert size_of(pod) == copy.capacity_bytes
             write(f"{pod}/own")
             node.unpublish(copy.volume_id, pod)
-        fewer = controller.create("fewer", volume=clone.volume_id, goal="2").volume_id
-        assert cairn_json("goal", "get", f"{node.mount}/csi/{fewer}/data/own")["goal"] == 2
+        clones = [clone.volume_id]
+        for name, goal, expected in (("coded", "4+2", [3, "4+2"]), ("fewer", "2", [2, None])):
+            clones.append(controller.create(name, volume=clones[-1], goal=goal).volume_id)
+            found = cairn_json("goal", "get", f"{node.mount}/csi/{clones[-1]}/data/own")
+            assert [found["goal"], found["cold_goal"]] == expected, found
         foreign = ["default/_deleted-1", "default/_new-design"]
         for name in foreign:
             os.mkdir(f"{controller.mount}/csi/{name}")
-        for name in (fewer, clone.volume_id, restored.volume_id, volume, other):
+        for name in (*clones, restored.volume_id, volume, other):
             controller.DeleteVolume(id=name)
         wait_for_leftovers(controller, foreign)
         assert_consistent(cluster)

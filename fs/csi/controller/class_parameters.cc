@@ -15,6 +15,7 @@ Result<void> take_parameter(ClassParameters& parsed, const std::string& key, con
     Result<FileGoal> goal = parse_goal(value);
     if (!goal)
       return refuse_text(value, fmt::format("is not a goal: use 1 to {} copies, as in 3 or 3@flash, or 4+2", kMaxGoal));
+    if (!goal->cold) goal->cold = ColdGoal();  // otherwise the clone of a coded volume would stay coded
     parsed.goal = std::move(*goal);
   } else if (key == "maxFiles") {
     const Result<uint64_t> files = parse_typed_count(value);
