@@ -89,7 +89,7 @@ class StateMachine {
 //   8: MoveReplicas
 //   9: trash, snapshots and quotas
 //   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
-inline constexpr uint8_t kApplyLevel = 10;  // at most 15: messages have 4 bits for it
+inline constexpr uint8_t kApplyLevel = 10;
 
 class Peers;
 

@@ -1,5 +1,7 @@
 #include "master/consensus/raft_message.h"
 
+#include <algorithm>
+
 #include "common/base/bytes.h"
 
 namespace cairn {
@@ -7,8 +9,11 @@ namespace cairn {
 namespace {
 constexpr uint8_t kMessageVersion = 1;
 enum Flags : uint8_t { kVoteGranted = 1, kPreVote = 2, kDisruptLeader = 4 };
-constexpr int kApplyLevelShift = 4;  // the upper half of the flags
-static_assert(kApplyLevel < 1 << (8 - kApplyLevelShift));
+// The upper half of the flags holds the apply level up to 15. The rest of a higher level is in the upper byte of the
+// features, which masters up to 0.3.0 ignore.
+constexpr int kApplyLevelShift = 4;
+constexpr uint8_t kLevelInFlagsMax = 15;
+constexpr int kLevelRestShift = 8;
 constexpr uint64_t kMaxEntries = 4096;  // in one message; a limit for the reader
 
 Error bad(const char* what) {
@@ -41,9 +46,9 @@ std::string encode_raft_message(const RaftMessage& message) {
   if (message.core.vote_granted) flags |= kVoteGranted;
   if (message.core.pre_vote) flags |= kPreVote;
   if (message.core.disrupt_leader) flags |= kDisruptLeader;
-  flags |= static_cast<uint8_t>(message.apply_level << kApplyLevelShift);
-  out.u8(flags);
-  out.u16(message.core.features);
+  const uint8_t level_in_flags = std::min(message.apply_level, kLevelInFlagsMax);
+  out.u8(static_cast<uint8_t>(flags | level_in_flags << kApplyLevelShift));
+  out.u16(static_cast<uint16_t>(message.core.features | (message.apply_level - level_in_flags) << kLevelRestShift));
   out.u16(message.core.capacity_kib);
   out.varint(message.entries.size());
   for (const RaftMessage::Entry& entry : message.entries) {
@@ -77,8 +82,9 @@ Result<RaftMessage> decode_raft_message(std::string_view bytes) {
   message.core.vote_granted = (flags & kVoteGranted) != 0;
   message.core.pre_vote = (flags & kPreVote) != 0;
   message.core.disrupt_leader = (flags & kDisruptLeader) != 0;
-  message.apply_level = flags >> kApplyLevelShift;
-  message.core.features = in.u16();
+  const uint16_t features = in.u16();
+  message.apply_level = static_cast<uint8_t>((flags >> kApplyLevelShift) + (features >> kLevelRestShift));
+  message.core.features = static_cast<uint8_t>(features);
   message.core.capacity_kib = in.u16();
   uint64_t count = in.varint();
   if (!in.ok() || count > kMaxEntries) return bad("truncated, or too many entries");

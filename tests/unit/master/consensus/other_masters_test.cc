@@ -79,5 +79,19 @@ TEST_F(OtherMastersTest, RemovedMasterIgnoresItsOldGroup) {
   EXPECT_FALSE(others.removal());
 }
 
+TEST(RaftMessage, CarriesApplyLevelsAbove15) {
+  for (const uint8_t level : std::to_array<uint8_t>({0, 10, 15, 16, 255})) {
+    RaftMessage sent;
+    sent.from = sent.to = MasterId(1);
+    sent.core.type = kRemoved;
+    sent.core.term = 1;
+    sent.core.features = 1;
+    sent.apply_level = level;
+    const RaftMessage received = decode_raft_message(encode_raft_message(sent)).value();
+    EXPECT_EQ(received.apply_level, level);
+    EXPECT_EQ(received.core.features, 1);
+  }
+}
+
 }  // namespace
 }  // namespace cairn
