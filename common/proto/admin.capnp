@@ -3,7 +3,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Types = import "/common/proto/types.capnp";
-using Meta = import "/common/proto/meta.capnp";
+using Changes = import "/common/proto/changes.capnp";
 using Sessions = import "/common/proto/sessions.capnp";
 using Cold = import "/common/proto/cold.capnp";
 using Control = import "/common/proto/control.capnp";
@@ -400,7 +400,7 @@ struct SessionName {
 
 struct LockInfo {
   inode @0 :UInt64 $as("InodeId");
-  lock @1 :Meta.FileLock;
+  lock @1 :Changes.FileLock;
   waits @2 :Bool;                 # the session waits for the lock; otherwise it has it
 }
 

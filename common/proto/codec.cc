@@ -72,6 +72,7 @@ static void read(uint8_t in, ExportRule::Squash& out) {
 
 }  // namespace cairn
 
+#include "common/proto/changes.capnp.h"
 #include "common/proto/codec_structs.h"  // uses the functions above
 
 namespace cairn {
