@@ -306,6 +306,14 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
     FileSystem::Changes changes = changes_of(*attributes, static_cast<unsigned>(to_set), kill);
     own.start(fuse_ops::set_attributes(own.mount_, own.reply_to(request), InodeId(inode), changes, caller_of(request)));
   };
+  ops.statfs = [](fuse_req_t request, fuse_ino_t inode) {
+    Requests& own = requests_of(request);
+    own.start(fuse_ops::stat_fs(own.mount_, own.reply_to(request),
+                                inode == 0 ? own.mount_.inodes.root().id() : InodeId(inode)));
+  };
+}
+
+void Requests::handle_xattrs(fuse_lowlevel_ops& ops) {
   ops.getxattr = [](fuse_req_t request, fuse_ino_t inode, const char* name, size_t size) {
     Requests& own = requests_of(request);
     Reply reply = own.reply_to(request);
@@ -354,6 +362,9 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
       own.start(fuse_ops::remove_xattr(own.mount_, std::move(reply), InodeId(inode), name, caller_of(request)));
     }
   };
+}
+
+void Requests::handle_ioctls(fuse_lowlevel_ops& ops) {
   ops.ioctl = [](fuse_req_t request, fuse_ino_t inode, unsigned int command, void*, fuse_file_info* file, unsigned how,
                  const void* in, size_t in_bytes, size_t out_bytes) {
     Requests& own = requests_of(request);
@@ -377,11 +388,6 @@ void Requests::handle_attributes(fuse_lowlevel_ops& ops) {
     } else {
       reply.error(ENOTTY);
     }
-  };
-  ops.statfs = [](fuse_req_t request, fuse_ino_t inode) {
-    Requests& own = requests_of(request);
-    own.start(fuse_ops::stat_fs(own.mount_, own.reply_to(request),
-                                inode == 0 ? own.mount_.inodes.root().id() : InodeId(inode)));
   };
 }
 
@@ -501,6 +507,8 @@ fuse_lowlevel_ops Requests::callbacks() {
   handle_names(ops);
   handle_directories(ops);
   handle_attributes(ops);
+  handle_xattrs(ops);
+  handle_ioctls(ops);
   handle_files(ops);
   handle_locks(ops);
   return ops;

@@ -53,6 +53,8 @@ class Requests {
   static void handle_names(fuse_lowlevel_ops& ops);
   static void handle_directories(fuse_lowlevel_ops& ops);
   static void handle_attributes(fuse_lowlevel_ops& ops);
+  static void handle_xattrs(fuse_lowlevel_ops& ops);
+  static void handle_ioctls(fuse_lowlevel_ops& ops);
   static void handle_files(fuse_lowlevel_ops& ops);
   static void handle_locks(fuse_lowlevel_ops& ops);
 
