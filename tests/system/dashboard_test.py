@@ -98,6 +98,17 @@ def change_data(page, mnt):
         assert f.read() == "kept"
 
 
+def see_cold_data(page, mnt):
+    page.click("overview")
+    page.shows("Throughput")
+    assert "Cold data" not in page.text()
+    with open(f"{mnt}/cold", "wb") as f:
+        f.write(os.urandom(2 << 20))
+    cairn("sync", mnt)
+    cairn("goal", "set", "--now", f"{mnt}/cold", "4+2")
+    page.shows("the parts take 3")
+
+
 def change_servers(page, cluster):
     page.click("servers")
     page.click("chunkserver-2")
@@ -140,6 +151,7 @@ def the_page_shows_and_changes_the_cluster(cluster):
         page.shows("Throughput")
         assert "token" not in page.driver.current_url
         change_data(page, mnt)
+        see_cold_data(page, mnt)
         change_servers(page, cluster)
         break_a_lock(page, cluster, mnt)
         with program(cluster, "<b>x<", "echo x > f; sync f; sleep 0.05", f"{mnt}/{MARKUP}"):

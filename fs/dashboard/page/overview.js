@@ -1,4 +1,4 @@
-// The overview: health, space, repair, and charts.
+// The overview: health, space, repair, charts, and cold data.
 import { chart } from "./chart.js";
 import { bar, card, choice, h, loaded } from "./dom.js";
 import { bytes, count, counted, duration, microseconds, rate, shortAddress } from "./format.js";
@@ -38,6 +38,17 @@ function figures(status) {
     repairFigure(status));
 }
 
+const COLD_STATES = [["coded", "coded"], ["decoding", "to be decoded"], ["waiting", "waiting"], ["copies", "in copies"],
+  ["small", "too small or sparse"], ["postponed", "postponed"], ["warm", "not cold yet"]];
+
+/** Nothing if no file has a cold goal. */
+function coldData({ cold }) {
+  const present = COLD_STATES.map(([state, label]) => ({ label, size: cold[`${state}_bytes`] })).filter(({ size }) => size > 0);
+  const parts = cold.parts_bytes > 0 && `the parts take ${bytes(cold.parts_bytes)}`;
+  return present.length > 0 && card("Cold data", parts, h("div", { class: "figures" }, present.map(({ label, size }) =>
+    h("div", { class: "figure" }, h("h2", {}, label), h("div", { class: "value" }, bytes(size))))));
+}
+
 function charts(history) {
   const calls = history.calls_per_second;
   const latency = history.wait_us_per_second.map((wait, i) => calls[i] ? wait / calls[i] : null);
@@ -57,6 +68,7 @@ export const overview = {
       range = chosen;
       page.refresh();
     });
-    return [healthBanner(status), h("div", {}, !status.error && figures(status)), card("History", ranges, loaded(history, charts))];
+    return [healthBanner(status), h("div", {}, !status.error && figures(status)), card("History", ranges, loaded(history, charts)),
+      !status.error && coldData(status)];
   },
 };
