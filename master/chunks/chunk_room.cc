@@ -55,6 +55,12 @@ ReplicaAddress ChunkRoom::address_of(ServerId server) const {
   return {.server = server, .address = live ? live->address : std::string()};
 }
 
+Duration ChunkRoom::copy_patience(uint64_t bytes_per_second) const {
+  constexpr int kOrdersPerCopy = 3;  // a copy reads, writes and syncs a whole chunk
+  const std::chrono::seconds paced(bytes_per_second > 0 ? kChunkSizeBytes / bytes_per_second : 0);
+  return std::chrono::milliseconds(options.order_deadline_ms) * kOrdersPerCopy + paced;
+}
+
 uint64_t ChunkRoom::copy_budget(std::span<const ServerId> on) const {
   uint64_t least = 0;
   for (const ServerId server : on) {

@@ -101,6 +101,8 @@ struct ChunkRoom {
 
   // Bytes per second that copies may use on each of these servers. 0: no limit.
   uint64_t copy_budget(std::span<const ServerId> on) const;
+  // How long to wait for one answer to an order that copies a chunk at this pace.
+  Duration copy_patience(uint64_t bytes_per_second) const;
 
   // ---- bad and missing replicas
   // Asks the server about these chunks, and returns those that it does not have, in the same order.

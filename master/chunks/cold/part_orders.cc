@@ -10,8 +10,7 @@ constexpr uint64_t kConversionShare = 4;
 Task<void> run_build(ChunkRoom* room, BuildOrder* order) {
   const BuildChunkRequest& request = order->request;
   const ServerId server = order->server;
-  Duration patience = std::chrono::milliseconds(room->options.order_deadline_ms) * 3;
-  if (request.bytes_per_second > 0) patience += std::chrono::seconds(kChunkSizeBytes / request.bytes_per_second);
+  const Duration patience = room->copy_patience(request.bytes_per_second);
   const uint64_t leadership = room->leadership;
   if (LiveServer* live = room->servers.find(server)) ++live->copies_running;
   Result<RaiseVersionReply> reply(ErrorCode::kWait);

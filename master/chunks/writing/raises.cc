@@ -80,8 +80,7 @@ Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std
   const ChunkId chunk = request.chunk;
   const uint64_t version = request.version;
   const ServerId source = request.source.server;
-  Duration patience = std::chrono::milliseconds(room_.options.order_deadline_ms) * 3;
-  if (request.bytes_per_second > 0) patience += std::chrono::seconds(kChunkSizeBytes / request.bytes_per_second);
+  const Duration patience = room_.copy_patience(request.bytes_per_second);
   const uint64_t leadership = room_.leadership;
   auto reply = co_await room_.order(target, request, room_.now() + patience);
   while (round->patient && reply.failed_with(ErrorCode::kWait) && room_.current(leadership))
