@@ -184,7 +184,7 @@ TEST_F(CodedRepair, PartsThatDoNotBelongTogetherGiveAnErrorAndNoBytes) {
   EXPECT_TRUE(start.failed_with(ErrorCode::kIo));
 }
 
-TEST_F(CodedRepair, ADrainedServerIsEmptiedAndANewOneGetsParts) {
+TEST_F(CodedRepair, ADrainedServerIsEmptiedOnlyIfThreeMachinesRemain) {
   start(quickly(4));
   for (const char* name : {"a", "b", "c", "d"})
     make(name, 100'000);

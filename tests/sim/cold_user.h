@@ -11,6 +11,7 @@
 
 #include "common/coding/code.h"
 #include "fs/client/master/master_link.h"
+#include "tests/sim/keep_result.h"
 #include "tests/support/sim_cluster.h"
 
 namespace cairn {
@@ -42,7 +43,7 @@ class ColdUser {
   template <class T>
   Result<T> run(Task<Result<T>> task) {
     const auto result = std::make_shared<std::optional<Result<T>>>();
-    node_.spawn(keep(std::move(task), result));
+    node_.spawn(keep_result(std::move(task), result));
     if (!cluster_.simulator().run_until([&] { return result->has_value(); }, std::chrono::minutes(5)))
       return Error(ErrorCode::kTimeout, "the administrator's request does not end");
     return result->value();
@@ -54,11 +55,6 @@ class ColdUser {
   SimNode& node() { return node_; }
 
  private:
-  template <class T>
-  static Task<void> keep(Task<Result<T>> task, std::shared_ptr<std::optional<Result<T>>> result) {
-    Result<T> value = co_await std::move(task);
-    result->emplace(std::move(value));
-  }
   MasterLink& link();
   const Machine* machine() const;
   Task<void> keep_changing(std::unique_ptr<Random> random);

@@ -250,6 +250,17 @@ def the_command_explains_itself(cluster):
     assert cairn_json("goal", "get", home)["goal"] == 2
 
 
+def a_repeated_command_finishes_the_tree(cluster):
+    mnt = set_up(cluster, servers=3)
+    os.mkdir(f"{mnt}/tree")
+    for number in range(200):
+        write(f"{mnt}/tree/{number}")
+    paths = [entry.path for entry in os.scandir(f"{mnt}/tree")]
+    cairn("goal", "set", f"{mnt}/tree", *paths[:100], *paths[150:160], "4+2")  # as an interrupted command leaves it
+    cairn("goal", "set", "-r", f"{mnt}/tree", "4+2")
+    assert cairn("goal", "get", *paths).count("4+2 when cold") == len(paths)
+
+
 def lose_the_master(cluster):
     cluster.kill("master")
     shutil.rmtree(f"{cluster.dir}/master")
@@ -343,7 +354,7 @@ def a_rescue_finds_coded_files_that_no_backup_knows(cluster):
 
 
 if __name__ == "__main__":
-    main([the_command_explains_itself, programs_notice_nothing, cold_data_moves_to_other_disks,
+    main([the_command_explains_itself, a_repeated_command_finishes_the_tree, programs_notice_nothing, cold_data_moves_to_other_disks,
           a_full_cluster_refuses_writes_to_coded_files_until_there_is_space,
           two_lost_servers_are_survived_twice_and_a_third_is_reported, conversions_survive_killed_servers_beside_programs,
           an_older_export_finds_the_parts, servers_that_the_export_does_not_know_bring_their_parts_late,

@@ -30,7 +30,7 @@ TEST(GoalText, OtherWordsAreRefusedWithTheValidForms) {
 
 TEST(GoalText, SaysWhatTheClusterSurvives) {
   using ::testing::HasSubstr;
-  EXPECT_THAT(describe_coding({.parts_per_machine = 1}, true), HasSubstr("any two machines"));
+  EXPECT_THAT(describe_coding({.parts_per_machine = 1}, true), HasSubstr("survive the loss of any two machines"));
   EXPECT_THAT(describe_coding({.parts_per_machine = 2}, true), HasSubstr("any one machine;"));
   EXPECT_THAT(describe_coding({.parts_per_machine = 2, .disks_apart = true}, true), HasSubstr("any two disks"));
   EXPECT_THAT(describe_coding({.obstacle = "it rains"}, true), HasSubstr("stay in copies for now, because it rains"));
