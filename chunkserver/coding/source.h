@@ -29,7 +29,7 @@ using SourcePtr = std::shared_ptr<const Source>;
 inline Result<SourcePtr> check_source(ChunkSource where) {
   const std::optional<PartLayout> layout = layout_of(where.parts);
   if (!layout || !where.chunk || where.chunk > kLastCodableChunk || where.version == kAnyVersion)
-    return Error(ErrorCode::kInvalid, "chunk " + to_string(where.chunk) + ": an unknown code, or a wrong length");
+    return Error(ErrorCode::kInvalid, "chunk " + to_string(where.chunk) + ": invalid version, code, length or parts");
   return std::make_shared<const Source>(std::move(where), *layout);
 }
 

@@ -63,7 +63,7 @@ Task<Result<Blocks>> StoredReads::read_once(Stored stored, uint32_t offset, uint
   if (!read) co_return read.error();
   Buffer bytes = flatten(read->data);
   if (read->offset != offset || bytes.size() != length)
-    co_return Error(ErrorCode::kBadMessage, "it has another length");
+    co_return Error(ErrorCode::kBadMessage, "the reply has a wrong range");
   if (actual.empty()) actual = block_checksums(bytes.span());
   if (actual != read->checksums) co_return Error(ErrorCode::kCorrupt, "wrong checksum");
   co_return pad_blocks(std::move(bytes), std::move(actual), size);
@@ -78,7 +78,7 @@ Task<Result<ReadResult>> StoredReads::read_remote(ReplicaAddress server, ChunkRe
   TransferWindow::Ticket ticket;
   if (large) ticket = co_await window_.enter(request.length);
   // Many reads may be queued for a server that has failed meanwhile. They would keep all others out of the window.
-  if (!was_avoided && avoids(server.server)) co_return Error(ErrorCode::kUnavailable, "it has not answered a read");
+  if (!was_avoided && avoids(server.server)) co_return Error(ErrorCode::kUnavailable, "an earlier read got no answer");
   RpcClient::CallOptions options{.deadline = world_.clock().now() + kStoredDeadline};
   options.answer_bytes_hint = request.length;
   if (large) options.lane = request.chunk.value + request.offset / kMiB;
@@ -114,7 +114,7 @@ Task<Result<Ranges>> StoredReads::map(Stored stored) {
   if (!map) co_return map.error().in(name_of(stored));
   const auto is_whole = [](const ChunkMap::Range& range) { return range.offset % kBlockSizeBytes == 0; };
   if (map->status.length != stored.length || !map->status.complete || !std::ranges::all_of(map->data, is_whole))
-    co_return Error(ErrorCode::kBadMessage, name_of(stored) + ": it has another length, or is incomplete");
+    co_return Error(ErrorCode::kBadMessage, name_of(stored) + ": wrong length, or incomplete");
   co_return std::move(map->data);
 }
 

@@ -64,8 +64,9 @@ FileGoal wanted_goal(const GoalArguments& arguments) {
 }
 
 std::string changed_text(const GoalArguments& arguments) {
-  if (arguments.wanted.empty()) return arguments.cold.empty() ? "--now" : "cold goal " + arguments.cold;
-  return "goal " + arguments.wanted + (arguments.cold.empty() ? "" : " and cold goal " + arguments.cold);
+  if (arguments.wanted.empty() && arguments.cold.empty()) return "existing data marked as cold in";
+  if (arguments.wanted.empty()) return "cold goal " + arguments.cold + " set on";
+  return "goal " + arguments.wanted + (arguments.cold.empty() ? "" : " and cold goal " + arguments.cold) + " set on";
 }
 
 // Explains the cold goal that the target has now. The change has succeeded, so errors only leave this out.
@@ -114,7 +115,7 @@ int change_goals(const GoalArguments& arguments, const FileGoal& goal) {
       return;
     }
     const char* unit = *changed == 1 ? "file or directory" : "files and directories";
-    print_line("{}: {} set on {} {}", target.path, changed_text(arguments), *changed, unit);
+    print_line("{}: {} {} {}", target.path, changed_text(arguments), *changed, unit);
   };
   for (const std::vector<GoalTarget>& targets : clusters) {
     Result<void> opened = run_on_loop(set_goals, targets, goal, report, ShowProgress(show_progress));
@@ -166,7 +167,7 @@ void add_goal_commands(CLI::App& app, Action& action) {
       ->check(checked_by(parse_goal));
   set->add_option("--cold", arguments->cold, "Goal of data that is no longer written: 2, 4+2, 4+2@disk or none")
       ->check(checked_by(parse_cold_goal));
-  set->add_flag("--now", arguments->now, "Apply the cold goal to the present data at once");
+  set->add_flag("--now", arguments->now, "Apply the cold goal to the existing data immediately");
   set->add_option("--min-copies", arguments->min_copies, "Number of replicas that fsync requires")
       ->check(CLI::Range(1, static_cast<int>(kMaxGoal)));
   set->callback([arguments, &action] {

@@ -269,7 +269,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   if (!request.reads_parts && !request.mountpoint.empty() && cold.coded_chunks() + cold.begun > 0) {
     log_warning("master.mount_too_old", "host={} program={}", quoted(request.host), quoted(request.program));
     co_return Error(ErrorCode::kNotSupported, "this cluster has coded files, which " + request.program +
-                                                  " cannot read: upgrade it to 0.4.0 or later");
+                                                  " cannot read: upgrade this mount to 0.4.0 or later");
   }
   const std::string who = " host=" + quoted(request.host) + " mountpoint=" + quoted(request.mountpoint);
   const LogLevel level = request.mountpoint.empty() ? LogLevel::kDebug : LogLevel::kInfo;  // a command

@@ -72,7 +72,7 @@ std::string describe_coding(const ColdStatus& cluster, bool now) {
   if (cluster.parts_per_machine == 1) {
     text += fmt::format("they survive the loss of any two {}s", unit);
   } else {
-    text += fmt::format("they survive the loss of any one {0}{1}; for any two {0}s, 4+2 needs six", unit,
+    text += fmt::format("they survive the loss of any one {0}{1}; surviving two lost {0}s takes six", unit,
                         cluster.disks_apart ? ", or of any two disks" : "");
   }
   if (cluster.one_machine) text += "\nall chunkservers are on one machine, so nothing survives its loss";

@@ -31,8 +31,9 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
                        others, goal.copies());
   }
   if (has_parts && machines_for_parts(view, leaving) < kFourPlusTwo.machines_needed()) {
-    return fmt::format("coded files need {} machines: their parts stay on it until another machine accepts chunks",
-                       kFourPlusTwo.machines_needed());
+    return fmt::format(
+        "coded files need {} machines: their parts stay on this server until another machine accepts chunks",
+        kFourPlusTwo.machines_needed());
   }
   if (room < used)
     return "the other chunkservers have too little free space for its chunks: add chunkservers or disks, or delete "
