@@ -102,7 +102,7 @@ Task<Result<BlockBits>> CodedReads::map_data(SourcePtr source) {
   co_return bits;
 }
 
-// One parity part tells it, or all data parts together. Doubtful parity parts come last.
+// The map comes from one parity part's trailer, or from all data parts together. Doubtful parity parts come last.
 Task<Result<BlockBits>> CodedReads::map(SourcePtr source) {
   const Code& code = source->layout.code();
   std::vector<uint8_t> doubtful;

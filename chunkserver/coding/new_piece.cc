@@ -11,7 +11,7 @@ namespace cairn {
 
 namespace {
 
-// Not 0: write 1 would create the chunk on a server that has lost the copy.
+// Not 0: the writer would then begin with write 1, which creates an empty chunk on a server that has lost the copy.
 constexpr uint64_t kSequenceOfCopies = 1;
 
 }  // namespace

@@ -25,7 +25,7 @@ struct Source {
 // Shared by a request and its reads, some of which may end after it.
 using SourcePtr = std::shared_ptr<const Source>;
 
-// kInvalid.
+// kInvalid if the message does not describe a chunk that can be coded.
 inline Result<SourcePtr> check_source(ChunkSource where) {
   const std::optional<PartLayout> layout = layout_of(where.parts);
   if (!layout || !where.chunk || where.chunk > kLastCodableChunk || where.version == kAnyVersion)

@@ -9,10 +9,10 @@ namespace cairn {
 
 namespace {
 
-constexpr Duration kStoredDeadline = std::chrono::seconds(4);  // a mount waits 5 s for the decoded range
-constexpr Duration kAvoidedFor = std::chrono::seconds(10);
-constexpr Duration kLateAfter = std::chrono::milliseconds(250);
-constexpr uint32_t kLaneFromBytes = 64 * kKiB;
+constexpr Duration kStoredDeadline = std::chrono::seconds(4);    // a mount waits 5 s for the decoded range
+constexpr Duration kAvoidedFor = std::chrono::seconds(10);       // a server that did not answer is asked last
+constexpr Duration kLateAfter = std::chrono::milliseconds(250);  // then decoding also asks the remaining parts
+constexpr uint32_t kLaneFromBytes = 64 * kKiB;                   // smaller reads bypass the lanes and the window
 
 std::string name_of(const Stored& stored) {
   return "chunk " + to_string(stored.id) + " on " + stored.server.address;

@@ -1,5 +1,6 @@
 // StoredReads reads copies and parts where they are stored: on this chunkserver or on another one. It verifies all
-// checksums, and has a server report its own damage. Such a request is never passed on, so none can go in circles.
+// checksums, and after a mismatch asks the server to check its disk. Servers never forward these reads, so requests
+// cannot loop.
 //
 // Event-loop thread only. The constructor's arguments must outlive it, and it must outlive its calls.
 #pragma once

@@ -147,7 +147,8 @@ Task<Result<ReplicaStatus>> ChunkCopier::store_computed(RunPtr run) {
   const Result<ChunkMap> map = co_await run->computed->map();
   if (!map) co_return map.error();
   run->pieces = split_into_pieces(map->data);
-  // The parts of a chunk are ordered together, at the same pace. In step, they would load their source in bursts.
+  // The parts of a chunk are ordered together, at the same pace. A random delay keeps their reads from hitting the
+  // source in bursts.
   if (const uint64_t pace = run->order.bytes_per_second; pace > 0 && run->pieces.size() > 1) {
     const uint64_t piece_us = uint64_t{kCopyPieceBytes} * 1'000'000 / pace;
     run->next_at = world_.clock().now() + std::chrono::microseconds(world_.random().below(piece_us + 1));

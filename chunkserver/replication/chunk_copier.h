@@ -2,6 +2,7 @@
 // being written, and for recovery (docs/internals/protocol.md, "Versions" 6 to 8). It fetches the data in pieces into a
 // new copy, which replaces the existing one when it is complete and on disk. Blocks that the chunk shares with a
 // relative on the source are not fetched if this server has the relative, too (docs/decisions/019).
+// With a CopySource, the copier stores computed data instead: a part, or a copy that is decoded from parts.
 //
 // A copy continues when its caller stops waiting; repeating the order waits for the same copy.
 //

@@ -64,7 +64,7 @@ bool needs_attention(const ChunkRecord& chunk) {
   return !chunk.redundancy().is_in_order();
 }
 
-static void write_as_it_is(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
+static void write_record_and_indexes(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
   if (before != nullptr) {
     count_chunk(tx.counters(), *before, -1);
     for (const ReplicaRecord& piece : before->pieces()) {
@@ -91,14 +91,15 @@ static void write_as_it_is(Transaction& tx, ChunkId id, const ChunkRecord* befor
   tx.put(keys::chunk(id), encode(after));
 }
 
-// A chunk that was made cold while it was open stays so.
+// Opening or sealing restarts the chunk's age. Only opening makes the chunk warm, so one that --now made cold while it
+// was open stays cold.
 void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
   if (after.cold.wishes.empty() || before == nullptr || before->state == after.state)
-    return write_as_it_is(tx, id, before, after);
+    return write_record_and_indexes(tx, id, before, after);
   ChunkRecord aged = after;
   aged.cold.since_s = cold_seconds(tx.context().wall_ns);
   if (after.state == ChunkState::kOpen) aged.cold.stage = ColdStage::kWarm;
-  write_as_it_is(tx, id, before, aged);
+  write_record_and_indexes(tx, id, before, aged);
 }
 
 Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::vector<ServerId>& servers) {

@@ -368,8 +368,8 @@ struct UpgradeTrees {};
 
 // ---------------------------------------------------------------- cold data (ops/parts.cc, ops/adopt_parts.cc)
 
-// Sets the stage of sealed chunks. Skips those whose version or ColdState::since_s has changed. An empty one precedes
-// the first cold goal, because masters up to 0.3.0 would ignore that.
+// Sets the stage of sealed chunks. Skips those whose version or ColdState::since_s has changed. An empty MarkCold is
+// logged before the first cold goal, to lock out masters up to 0.3.0, which would ignore cold goals.
 struct MarkCold {
   struct Item {
     ChunkId chunk;

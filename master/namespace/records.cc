@@ -50,7 +50,8 @@ bool ChunkRecord::is_on(ServerId server) const {
   return server && std::ranges::count(pieces(), server, &ReplicaRecord::server) > 0;
 }
 
-// Of two goals that survive equally many disks, copies survive more machines in a small cluster.
+// If copies and a code survive the same number of lost disks, copies win: in a small cluster they survive more lost
+// machines.
 Goal ChunkRecord::cold_goal() const {
   const auto care = [](const ColdWish& wish) {
     const std::optional<Code> code = code_of(wish.goal);

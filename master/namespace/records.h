@@ -135,7 +135,7 @@ struct ChunkRecord {
   bool is_coded() const { return kind == ChunkKind::kCoded; }
   // The replicas, or the parts of a coded chunk.
   const std::vector<ReplicaRecord>& pieces() const { return is_coded() ? parts.value().parts : replicas; }
-  // The server has one of the pieces. Then its list contains the chunk.
+  // True if the server has a replica or a finished part. The server's index then lists the chunk.
   bool is_on(ServerId server) const;
   // The most careful of the wishes. Not set if a reference has none.
   Goal cold_goal() const;
@@ -145,6 +145,7 @@ struct ChunkRecord {
   const ReplicaRecord* replica_on(ServerId server) const;
   // According to the record alone, as if all servers were alive.
   Redundancy redundancy() const;
+  // The goal and the minimum that apply now, before any replica or part is added.
   Redundancy without_pieces() const;
   // As if the servers for which `is_up(ServerId)` is false were dead.
   Redundancy redundancy(const auto& is_up) const {

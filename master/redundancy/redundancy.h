@@ -27,8 +27,8 @@ enum class ServerHealth : uint8_t {
   kDead = 4,    // out: down for so long that its chunks are copied elsewhere
 };
 
-// A copy is a current replica on a server that is alive. A coded chunk counts as having so many copies that it
-// survives the same number of losses: with 4+2, six parts are three copies, and four are one.
+// A copy is a current replica on a server that is alive. A coded chunk counts as the number of copies that would
+// survive as many losses: with 4+2, six parts are three copies, and four are one.
 class Redundancy {
  public:
   enum class Level : uint8_t {
@@ -65,7 +65,8 @@ class Redundancy {
   // It has too few copies for fsync to succeed.
   bool is_under_minimum() const { return copies_ < min_copies_; }
   // The copies, and the current replicas that are worth waiting for although their servers are down (but not dead).
-  // They are if the chunk survives another loss, or if only one server is down, and only for a moment.
+  // Waiting pays if the chunk survives another loss, or if at most one replica (two parts of 4+2) is down, and only for
+  // a moment.
   uint32_t expected_copies() const;
   // How many copies repair should add now.
   uint32_t copies_to_add() const;
@@ -83,7 +84,7 @@ class Redundancy {
  private:
   Goal goal_;
   uint8_t min_copies_;
-  uint32_t bare_ = 0;  // so many parts are not worth a copy yet
+  uint32_t bare_ = 0;  // data parts minus one; each usable part beyond these counts as a copy
   uint32_t replicas_ = 0;
   uint32_t usable_ = 0;
   uint32_t copies_ = 0;

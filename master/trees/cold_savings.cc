@@ -9,8 +9,8 @@ namespace cairn {
 namespace {
 
 constexpr Duration kSavingsWait = std::chrono::seconds(1);
-constexpr int kValidTimesCount = 10;
-constexpr Duration kTooShortToKeep = std::chrono::milliseconds(20);  // of a count
+constexpr int kValidTimesCount = 10;  // a result stays valid for this many times as long as counting took
+constexpr Duration kTooShortToKeep = std::chrono::milliseconds(20);  // a faster count is repeated for each request
 constexpr uint32_t kRefsAtOnce = 256;
 constexpr int kPauseAfterPage = 3;  // times as long as reading it took
 

@@ -133,8 +133,8 @@ Task<std::vector<uint32_t>> StoreSet::locate_siblings(ChunkId chunk) {
     if (number != part_number(chunk)) siblings.push_back(part_id(whole_of(chunk), number));
   }
   for (const ChunkId sibling : siblings)
-    (void)co_await locate(sibling);  // a part on a failing disk needs no distance
-  // Only now, because the parts of a chunk arrive at the same time.
+    (void)co_await locate(sibling);  // fills places_; ignores failing disks
+  // Read places_ after the last await: another part of the chunk may have been placed meanwhile.
   std::vector<uint32_t> numbers;
   for (const ChunkId sibling : siblings) {
     if (const std::optional<uint32_t> number = places_.find(sibling)) numbers.push_back(*number);

@@ -1,8 +1,9 @@
 // StoreSet combines several data directories, with one store per disk, into one ChunkStore. A new chunk goes to a
-// random directory, weighted by free space. If a disk fails, the set stops using its directory and reports its chunks
-// as bad, so that they are restored in other directories. If the disk hangs or is too slow (StoreOptions::watched), the
-// set reports only the chunks in ChunkPlaces. The leader then compares all chunks, and finds the others.
-// Requests for such chunks then fail with kNotFound, not kIo, and list() omits them.
+// random directory, weighted by free space; a part avoids directories with other parts of its chunk. If a disk fails,
+// the set stops using its directory and reports its chunks as bad, so that they are restored in other directories. If
+// the disk hangs or is too slow (StoreOptions::watched), the set reports only the chunks in ChunkPlaces. The leader
+// then compares all chunks, and finds the others. Requests for such chunks then fail with kNotFound, not kIo, and
+// list() omits them.
 //
 // Threads and lifetime are those of ChunkStore. Opening fails if a directory has an error of the configuration (another
 // cluster, in use, a newer format, other files). Directories that are unusable for another reason are left out, counted

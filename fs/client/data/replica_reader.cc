@@ -92,7 +92,7 @@ uint16_t ReplicaReader::avoided_parts(const ChunkParts& parts) const {
   return bits;
 }
 
-// The decoder waits for other servers, so it gets the full time, and its time says nothing about its speed.
+// The decoding server waits for other servers, so it gets the full deadline, and its latency is not recorded.
 Task<Result<void>> ReplicaReader::read_decoded(ReplicaAddress decoder, ChunkPlace place, uint32_t offset, uint32_t size,
                                                Payload* out, ReadKind kind) {
   TransferWindow::Ticket ticket;

@@ -18,7 +18,7 @@ constexpr uint64_t kStripeBytes = 16 * kMiB;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end.
 constexpr Duration kRaiseWait = std::chrono::seconds(20);
-constexpr Duration kNoticeRepairsEvery = std::chrono::seconds(30);
+constexpr Duration kNoticeRepairsEvery = std::chrono::seconds(30);  // limits layout requests while a part is lost
 
 ChunkPlace place_of(const ChunkLocation& location) {
   return {.chunk = location.chunk,

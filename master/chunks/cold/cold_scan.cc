@@ -13,12 +13,12 @@ namespace {
 constexpr Duration kColdLookEvery = std::chrono::milliseconds(500);
 constexpr Duration kRetryPauseMax = std::chrono::minutes(5);  // for chunks that wait, and could not be converted
 constexpr Duration kAgingPauseMax = std::chrono::hours(1);    // for chunks that may become cold
-constexpr Duration kPostponedMax = std::chrono::hours(24);
+constexpr Duration kPostponedMax = std::chrono::hours(24);    // then a postponed chunk is examined again
 constexpr Duration kSlotPause = std::chrono::milliseconds(100);
 // Pauses, in multiples of the time that the reading took.
-constexpr int kAfterColdPage = 3, kBeforeWaiting = 10, kBeforeAging = 100;
+constexpr int kPauseAfterColdPage = 3, kPauseBeforeRetry = 10, kPauseBeforeAging = 100;
 constexpr size_t kServersPerConversion = 3;  // each takes six, so a server takes part in two on average
-constexpr uint64_t kBytesMovedPerByte = 3;
+constexpr uint64_t kBytesMovedPerByte = 3;   // the source sends each byte for a data part and two parity parts
 
 }  // namespace
 
@@ -65,7 +65,7 @@ size_t ColdScan::running_max() const {
   return room_.options.repairs_at_once > 0 ? std::min<size_t>(most, room_.options.repairs_at_once) : most;
 }
 
-// The servers keep their pace only within a part, so the leader keeps it between small chunks.
+// Chunkservers limit their speed only while they build one part, so the leader also pauses between small chunks.
 Task<void> ColdScan::convert(Work work) {
   const uint64_t budget = conversion_budget(room_, room_.servers.alive_ids());
   const uint64_t least_us = budget == 0 ? 0 : kBytesMovedPerByte * work.bytes * 1'000'000 / budget;
@@ -84,7 +84,7 @@ Task<void> ColdScan::convert(Work work) {
   room_.repaired.notify_all();
 }
 
-// What cannot be logged is found again by the next pass.
+// If a proposal fails, the next pass finds its chunks again.
 Task<void> ColdScan::handle(Page page, uint64_t leadership) {
   for (const AbandonParts& parts : page.unfinished) {
     if (!room_.running.contains(parts.chunk)) (void)co_await room_.core.propose(parts, true);
@@ -122,7 +122,7 @@ Task<Duration> ColdScan::pass(uint64_t leadership) {
     after = page->last;
     co_await handle(std::move(*page), leadership);
     if (!after && std::exchange(wrapped, true)) break;
-    (void)co_await tasks_.sleep_until(asked + took * (1 + kAfterColdPage));
+    (void)co_await tasks_.sleep_until(asked + took * (1 + kPauseAfterColdPage));
   }
   while (running_ > 0 && room_.current(leadership))
     (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kSlotPause);
@@ -150,8 +150,8 @@ Task<void> ColdScan::run(uint64_t leadership) {
     left = now_waiting;
     const Duration idle = room_.now() - ended;
     const bool ages = cold.chunks_in(ColdForm::kWarm) + cold.chunks_in(ColdForm::kPostponed) > 0 &&
-                      idle >= std::max(std::min(cold_after(room_) / 4, kAgingPauseMax), took * kBeforeAging);
-    if (!ages && (left == 0 || idle < std::max(retry_pause, took * kBeforeWaiting))) continue;
+                      idle >= std::max(std::min(cold_after(room_) / 4, kAgingPauseMax), took * kPauseBeforeAging);
+    if (!ages && (left == 0 || idle < std::max(retry_pause, took * kPauseBeforeRetry))) continue;
     const uint64_t converted = converted_;
     took = co_await pass(leadership);
     ended = room_.now();

@@ -10,7 +10,7 @@ namespace cairn {
 
 namespace {
 
-constexpr uint64_t kShortOfSpacePart = 10;
+constexpr uint64_t kShortOfSpacePart = 10;  // space is short while less than a tenth is free
 constexpr Duration kColdAfterIfShort = std::chrono::hours(1);
 
 uint8_t most_parts_on_a_machine(const ClusterView& view, uint8_t label) {

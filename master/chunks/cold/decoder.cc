@@ -20,7 +20,8 @@ bool found_full(const BuildOrder& order) {
 
 }  // namespace
 
-// A writer continues with min_copies, as for a new chunk. Otherwise nothing hurries, and the whole goal is needed.
+// A writer continues with min_copies, as for a new chunk. Without a writer there is no hurry, so all copies of the goal
+// are required.
 Result<std::vector<ServerId>> Decoder::choose(const ChunkRecord& chunk, bool for_writer,
                                               const std::vector<BuildOrder>& failed) {
   const Goal goal = for_writer ? chunk.goal : chunk.goal_now();
@@ -96,7 +97,7 @@ Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId sessio
   Result<ReplyBody> finished(Error(ErrorCode::kTooFewReplicas, "a copy could not be built"));
   if (session || failed->empty()) finished = co_await room_.core.propose(std::move(finish));
   if (!finished) {
-    // The parts have not recorded the version. If this fails, repair gives the version bump up.
+    // Safe, because the parts never got the new version. If this proposal fails, repair abandons the version bump.
     (void)co_await room_.core.propose(AbandonRaise{id, begun->version}, true);
     co_return finished.error();
   }

@@ -17,7 +17,7 @@ class Decoder {
   // kTooFewReplicas if too few parts or servers answer.
   Task<Result<Raises::Raised>> open(ChunkId id, SessionId session);
   // Seals the copies, and builds them only as fast as clients tolerate. A writer does not wait for it. The chunk must
-  // be in ChunkRoom::running. Never false: see Encoder::encode().
+  // be in ChunkRoom::running. Returns true on success; the type matches Encoder::encode().
   Task<Result<bool>> decode(ChunkId id);
   // Builds sealed copies of a shared chunk under the new id `copy`, for the file `inode`. The parts stay. Errors of
   // single servers are in the orders.

@@ -4,7 +4,7 @@ namespace cairn {
 
 namespace {
 
-constexpr uint64_t kConversionShare = 4;
+constexpr uint64_t kConversionShare = 4;  // conversions get a quarter of the speed of repairs
 
 // `order` outlives the task.
 Task<void> run_build(ChunkRoom* room, BuildOrder* order) {

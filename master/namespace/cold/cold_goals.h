@@ -1,6 +1,6 @@
 // The cold goals of chunks. Each reference to a chunk wishes for the cold goal of its file, and the chunk's record
-// counts the wishes. So a chunk that clones or snapshots share follows the most careful of them, also when that one
-// goes away. Pure functions on records.
+// counts the wishes. So a chunk that clones or snapshots share follows the safest wish, and falls back to the next
+// safest when that reference is removed. Pure functions on records.
 #pragma once
 
 #include <optional>

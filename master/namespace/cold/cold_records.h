@@ -9,7 +9,7 @@
 
 namespace cairn {
 
-// So many references to a chunk have this cold goal.
+// A cold goal, and the number of the chunk's references that have it.
 struct ColdWish {
   Goal goal;
   uint32_t refs = 0;

@@ -13,8 +13,8 @@ namespace cairn {
 // pending version bump. Nullopt if the chunk has no such part.
 std::optional<ChunkRecord> stored_as(ChunkId id, std::optional<ChunkRecord> whole);
 
-// Parts that `before` names and `after` does not become garbage, and those that `after` adds no longer are. Null: no
-// record. write_chunk() calls it.
+// Queues for deletion the parts that only `before` names, and cancels the deletion of those that only `after` names. A
+// null pointer means no record. Called by write_chunk().
 void settle_part_garbage(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord* after);
 
 // The part `id` in the record of its chunk, finished or not. Null unless it is on this server, and has this version

@@ -85,7 +85,7 @@ Result<void> repair_chunk(Transaction& tx, const RepairMetadata& repair) {
   if (!read || wanted.refs == 0)
     return Error(ErrorCode::kInvalid, "invalid repair of chunk " + to_string(repair.chunk));
   ChunkRecord after = *before;
-  if (wanted.refs < before->refs) after.cold = {};  // it is unknown whose wishes are left, so it gets its copies back
+  if (wanted.refs < before->refs) after.cold = {};  // the remaining wishes are unknown: the chunk returns to copies
   after.refs = wanted.refs;
   after.shared = before->shared || wanted.refs > 1;  // shared by several files: it must not be written
   after.owner = wanted.owner;
