@@ -221,6 +221,7 @@ Task<Result<void>> ChunkServer::start() {
     if (parts_->copier->running() > 0) parts_->budget.copying(now);
     return parts_->budget.bytes_per_second(now);
   };
+  agent_options.has_clients = [this] { return parts_->budget.has_clients(); };
   agent_options.program = settings_.program;
   agent_options.folders = p.folders;
   agent_options.disk_shared_by = static_cast<uint64_t>(settings_.disk_shared_by);

@@ -65,6 +65,7 @@ struct ServerAgentOptions {
   std::vector<std::string> labels;   // labels that files can prefer
   // Current limit for copies between chunkservers. May be empty.
   std::function<uint64_t()> copy_bytes_per_second;
+  std::function<bool()> has_clients;
   // Describes the disk below a directory; blocking. May be empty.
   std::function<DiskFacts(const std::string& folder)> disk_facts;
   uint64_t disk_shared_by = 1;  // as in ChunkServerSettings

@@ -12,6 +12,7 @@ constexpr uint64_t kRequestBytes = 64 * kKiB;  // larger requests count as sever
 constexpr Duration kUnnoticed = std::chrono::milliseconds(2);
 constexpr Duration kUsualAtFirst = std::chrono::milliseconds(10);
 constexpr Duration kCopiesLast = std::chrono::seconds(2);
+constexpr Duration kClientsLast = std::chrono::seconds(5);
 }  // namespace
 
 void CopyBudget::served(Duration took, uint64_t bytes) {
@@ -29,8 +30,13 @@ uint64_t CopyBudget::bytes_per_second(TimePoint now) {
   return budget_;
 }
 
+bool CopyBudget::has_clients() const {
+  return looked_at_ < served_at_ + kClientsLast;
+}
+
 void CopyBudget::adapt(TimePoint now) {
   looked_at_ = now;
+  if (requests_ > 0) served_at_ = now;
   const bool copies = now < copied_at_ + kCopiesLast;
   const bool alone = !copies || budget_ == kLeast;
   if (!copies) {

@@ -20,6 +20,8 @@ class CopyBudget {
   void copying(TimePoint now) { copied_at_ = now; }
   // The current budget. Call it about once per second.
   uint64_t bytes_per_second(TimePoint now);
+  // Whether a request was answered in the last seconds before the latest bytes_per_second().
+  bool has_clients() const;
 
   static constexpr uint64_t kAtFirst = 64 * kMiB;  // when copying begins
   static constexpr uint64_t kLeast = 8 * kMiB;
@@ -36,6 +38,7 @@ class CopyBudget {
   uint64_t budget_ = kAtFirst;
   TimePoint copied_at_{};
   TimePoint looked_at_{};
+  TimePoint served_at_ = TimePoint::min();
 };
 
 }  // namespace cairn

@@ -82,6 +82,7 @@ struct HeartbeatRequest {
 
   copyBytesPerSecond @4 :UInt64;  # what copies between servers may use without slowing down clients; 0: unknown
   revocations @5 :UInt64;         # number of the server's list of revoked names
+  hasClients @6 :Bool;            # mounts have read or written in the last seconds
 }
 
 struct HeartbeatReply {

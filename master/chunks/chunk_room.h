@@ -44,7 +44,8 @@ struct ChunkOptions {
   uint64_t audit_period_ms = 21'600'000;    // each replica is compared with its record once in this time; 0: never
   uint32_t restore_wait_ms = 10'000;        // after a recovery, the time for unknown chunkservers to register
   uint64_t cold_after_ms = 604'800'000;     // a chunk is cold this long after it was sealed
-  bool codes_any_chunk = false;             // also small and sparse ones, for which a code does not pay
+  uint64_t conversion_bytes_per_second = 24 * kMiB;  // on a server with clients; 0: no fixed limit
+  bool codes_any_chunk = false;                      // also small and sparse ones, for which a code does not pay
 };
 
 inline constexpr uint32_t kListedAtOnce = 1024;  // records per page of a long list

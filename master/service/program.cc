@@ -107,6 +107,9 @@ ConfigScheme scheme_for(Settings& s) {
       "The leader compares each replica with its record once in this time, at most 5,000 per second; 0: off.");
   scheme.duration("chunks.cold_after", &s.cold_after, {.max = std::chrono::hours(24 * 3650)},
                   "A chunk gets its cold goal this long after its last write; after an hour if space is short.");
+  scheme.size(
+      "chunks.conversion_rate", &s.master.chunks.conversion_bytes_per_second, {},
+      "Bytes per second that coding or decoding one chunk may move on a server with clients; 0: no fixed limit.");
   add_tls_keys(scheme, &s.tls);
   scheme.section("rescue", "Metadata backups on the chunkservers, for the loss of all masters (cairn rescue).");
   scheme.duration("rescue.interval", &s.dump_interval, {.max = std::chrono::hours(24)},

@@ -84,6 +84,28 @@ TEST_F(Conversion, FollowsEachChangeOfTheColdGoal) {
   expect_intact();
 }
 
+TEST_F(Conversion, KeepsItsRateOnlyBesideClients) {
+  SimClusterOptions options = quickly(3);
+  options.master.chunks.conversion_bytes_per_second = 400 * kKiB;
+  for (const bool busy : {true, false}) {
+    start(options);
+    make("f", 8 * kMiB);  // the first MiB of a part does not wait
+    make("g", 100);
+    pass(20s);
+    const auto work_for = [&](int seconds) {
+      for (int i = 0; i < seconds; ++i) {
+        if (busy) ASSERT_TRUE(write("g", 0, "busy"));
+        pass(1s);
+      }
+    };
+    work_for(3);
+    set_cold_goal("f");
+    work_for(15);
+    EXPECT_NE(chunk_of("f").chunk.is_coded(), busy);
+    EXPECT_TRUE(soon([&] { return chunk_of("f").chunk.is_coded(); }));
+  }
+}
+
 TEST_F(Conversion, NeedsThreeMachines) {
   start(quickly(2));
   make("f");

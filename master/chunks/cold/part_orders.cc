@@ -1,5 +1,7 @@
 #include "master/chunks/cold/part_orders.h"
 
+#include <algorithm>
+
 namespace cairn {
 
 namespace {
@@ -47,9 +49,15 @@ ChunkSource parts_as_source(const ChunkRoom& room, ChunkId id, const PartSet& pa
           .parts = locate_parts(room, parts)};
 }
 
-// Conversions are not urgent, and each ends with six syncs at the same time.
+// The budget for copies protects nine of ten requests. Conversions are not urgent, so they also spare the slowest ones.
 uint64_t conversion_budget(const ChunkRoom& room, std::span<const ServerId> on) {
-  return room.copy_budget(on) / kConversionShare;
+  const uint64_t share = room.copy_budget(on) / kConversionShare;
+  const uint64_t limit = room.options.conversion_bytes_per_second;
+  const bool has_clients = std::ranges::any_of(on, [&room](ServerId server) {
+    const LiveServer* live = room.servers.find(server);
+    return live != nullptr && live->has_clients;
+  });
+  return has_clients && limit > 0 ? std::min(share, limit) : share;
 }
 
 Task<std::vector<BuildOrder>> run_builds(ChunkRoom& room, std::vector<BuildOrder> orders) {

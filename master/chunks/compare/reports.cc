@@ -126,6 +126,7 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
     room_.full.freed(request.server, room_.now());
   }
   server->copy_bytes_per_second = request.copy_bytes_per_second;
+  server->has_clients = request.has_clients;
   server->promised_bytes = 0;
   if (!request.bad_chunks.empty()) {
     std::vector<MarkReplicas::Item> items;

@@ -55,5 +55,15 @@ TEST_F(CopyBudgetTest, ClientsThatAreSlowOfThemselvesAreNoReasonForEver) {
   EXPECT_GT(budget, 2 * CopyBudget::kLeast);
 }
 
+TEST_F(CopyBudgetTest, RemembersClientsForAFewSeconds) {
+  EXPECT_FALSE(budget_.has_clients());
+  pass(5ms, false, 1);
+  pass(5ms, false, 0);
+  EXPECT_TRUE(budget_.has_clients());
+  for (int i = 0; i < 5; ++i)
+    pass(5ms, false, 0);
+  EXPECT_FALSE(budget_.has_clients());
+}
+
 }  // namespace
 }  // namespace cairn
