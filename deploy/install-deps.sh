@@ -16,7 +16,7 @@ usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
   --csi     gRPC and protobuf, to build cairn-csi; --test has them too
   --kubernetes  what `tests/run.sh --kubernetes` installs from Debian
-  --long    what `tests/run.sh --long` needs beyond that: QEMU, for Debian's own kernel, and Samba
+  --long    what `tests/run.sh --long` needs beyond that: QEMU, Samba, and libraries of earlier releases
   --bench   Google Benchmark, and MooseFS for the comparison in bench/
   --list    print the chosen packages and stop
 
@@ -77,7 +77,7 @@ test_packages=(
   chromium chromium-driver python3-selenium fonts-dejavu-core openssl  # the dashboard
   mmdebstrap  # a fresh Debian 12, to install Cairn on
 )
-long_packages=(liburing-dev qemu-system-x86 busybox-static cpio kmod samba samba-vfs-modules smbclient)
+long_packages=(libspdlog-dev liburing-dev qemu-system-x86 busybox-static cpio kmod samba samba-vfs-modules smbclient)
 bench_packages=(libbenchmark-dev moosefs-master moosefs-chunkserver moosefs-client moosefs-cli)
 
 # Debian 12's own libraft (0.15) loses acknowledged entries, so this library alone comes from bookworm-backports. Only
