@@ -80,6 +80,19 @@ TEST_F(CodedSpace, AWriterOfASingleColdCopyGetsNoSpace) {
   expect_intact();
 }
 
+TEST_F(CodedSpace, AWriterOfASingleColdCopyInASnapshotGetsNoSpace) {
+  make("short", 100);
+  for (const char* name : {"f", "short"})
+    set_cold_goal(name, 1);
+  ASSERT_TRUE(soon([&] { return all_are(ColdForm::kCopies) && is_tidy(); }));
+  const MetaOp snapshot = SnapshotOp{.name = "s"};
+  ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
+  fill_disks();
+  EXPECT_TRUE(write("f", 0, "new").failed_with(ErrorCode::kNoSpace));
+  EXPECT_TRUE(write("short", 0, "new"));
+  expect_intact();
+}
+
 TEST_F(CodedSpace, AServerOfAFullClusterMayStop) {
   ASSERT_NO_FATAL_FAILURE(code_all());
   fill_disks();

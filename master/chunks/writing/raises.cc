@@ -24,12 +24,6 @@ constexpr size_t kDoubtedMax = 10'000;
 // To record a version is one small write. A server that takes longer hangs.
 constexpr Duration kRaiseHangs = std::chrono::milliseconds(1500);
 constexpr Duration kSlowRaiseHangs = std::chrono::milliseconds(200);  // for servers that were slow recently
-
-bool some_server_may_return(const ClusterView& view) {
-  return std::ranges::any_of(view.servers(), [](const ServerView& server) {
-    return !server.is_alive() && server.health != ServerHealth::kDead;
-  });
-}
 }  // namespace
 
 Task<void> Raises::order_raise_one(ChunkId chunk, uint64_t from, uint64_t to, ServerId server,
@@ -184,8 +178,7 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
     for (ServerId server : room_.servers.ids()) {
       if (is_full(chunk, server)) choose.excluded.push_back(server);
     }
-    // A cold goal may have left fewer copies than a writer needs, although none of them is down.
-    const bool cold = !full && record.goal_now().copies() < record.min_copies && copies == record.replicas.size();
+    const bool cold = !full && is_too_cold_to_write(record, copies);
     if (cold) choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
     Result<std::vector<ServerId>> chosen =
         choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
@@ -198,7 +191,7 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
       joiners = std::move(*chosen);
     } else if (copies >= record.min_copies) {
       // As for a new chunk: if only few servers have free space, there are only few copies.
-    } else if (cold && chosen.failed_with(ErrorCode::kNoSpace) && !some_server_may_return(room_.servers.view())) {
+    } else if (cold && only_space_helps(chosen.error(), room_.servers.view())) {
       co_return no_room_for_copies();
     } else if (full) {
       co_return Error(ErrorCode::kNoSpace, "no other chunkserver has free space for chunk " + to_string(chunk));

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "master/chunks/writing/cold_room.h"
 #include "master/placement/choose.h"
 
 namespace cairn {
@@ -91,8 +92,11 @@ Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Co
   const std::vector<ServerId> sources = live_holders(room_.servers, part.chunk);
   if (sources.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(part.id) + " answers");
+  const bool cold = is_too_cold_to_write(part.chunk, sources.size());
+  if (cold) choose.room_bytes = part.chunk.allocated_bytes + kLeastRoomBytes;
   Result<std::vector<ServerId>> chosen =
       choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+  if (!chosen && cold && only_space_helps(chosen.error(), room_.servers.view())) co_return no_room_for_copies();
   if (!chosen) {
     co_return Error(unsharing->lack, "copying chunk " + to_string(part.id) + ": " + chosen.error().message());
   }
@@ -145,6 +149,7 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   Result<void> done = co_await std::move(copying);
   if (done && unsharing->made.size() < wanted) {
     done = Error(unsharing->lack, "chunk " + to_string(part.id) + " cannot be copied for its writer");
+    if (part.chunk.is_coded() && unsharing->lack == ErrorCode::kNoSpace) done = no_room_for_copies();
   }
   if (done) {
     std::ranges::sort(unsharing->made, {}, &Raises::Answer::server);
