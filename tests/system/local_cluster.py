@@ -199,10 +199,10 @@ class Cluster:
         for name in os.listdir(os.environ["CAIRN_RUN_DIR"]):
             if not name.endswith(".mount"):
                 continue
-            with open(os.path.join(os.environ["CAIRN_RUN_DIR"], name)) as f:
+            with contextlib.suppress(FileNotFoundError), open(os.path.join(os.environ["CAIRN_RUN_DIR"], name)) as f:  # a mount may just end
                 record = dict(line.rstrip("\n").split("=", 1) for line in f if "=" in line)
-            if record["mountpoint"] == path:
-                return record
+                if record["mountpoint"] == path:
+                    return record
         raise AssertionError(f"no run file of {path}")
 
     def metrics(self, path):
