@@ -84,6 +84,8 @@ cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 # Mounts change names locally.
 cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --names)
 cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --kernel --names)
+# The power fails while a change waits for the new leader.
+cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 100 ARGS --trees)
 # Mounts with simulated kernels.

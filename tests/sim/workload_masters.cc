@@ -39,6 +39,7 @@ void WorkloadRun::group_fault(uint32_t kind, Duration most) {
       MasterServer* server = cluster_.master_server(master);
       MasterId to = server && server->open() ? server->log().status().master : MasterId();
       tell("fault: transfer to " + (to ? node.name() : "any"));
+      handed_over_at_ = cluster_.simulator().now();
       cluster_.administrator().spawn(hand_over(to));
       return;
     }

@@ -12,7 +12,8 @@ void WorkloadRun::note_told_by_time() {
   TimePoint now = cluster_.simulator().now();
   // A new leader accepts no changes before the sessions of dead mounts have ended. Found by seed 8004452.
   bool well = ill_.empty() && now > calm_at_ + kWellAfter && !dead_sessions_.left(now);
-  if (well) told_until_ = now - kToldWithin;
+  // A mount's changes also wait while the leadership moves. Found by seed 50005583.
+  if (well && now > handed_over_at_ + kWellAfter) told_until_ = now - kToldWithin;
 }
 
 void WorkloadRun::names_changed(const Worker& worker, const NameChanges& changes) {

@@ -173,6 +173,7 @@ class WorkloadRun {
   std::vector<NameChanges> unsure_names_;
   std::array<std::deque<Made>, 2> untold_;  // by mount, with --names: changes that may not have reached the masters yet
   LostNames lost_names_;
+  TimePoint handed_over_at_{};
   TimePoint told_until_{};  // earlier changes are on the masters' disks
   DeadSessions dead_sessions_;
   std::array<uint64_t, 2> lives_{1, 1};
