@@ -17,6 +17,7 @@ constexpr Duration kKnownFirstFor = 200us;
 constexpr Duration kKnownAtMostFor = 1s;
 constexpr size_t kThreadsKnownMax = 4096;
 constexpr int kAncestorsMax = 64;
+constexpr int kRestartsMax = 3;  // /proc may also hide an ancestor forever
 
 // The rest of the line that begins with `name`.
 std::string_view status_line(std::string_view status, std::string_view name) {
@@ -57,11 +58,16 @@ const ProgramRef& Programs::of(uint32_t thread, TimePoint now) {
   return known.program;
 }
 
+// An ancestor that has ended breaks the remembered line. Its children have a new parent by then, which /proc shows.
 bool Programs::descends_from(const Program& program, uint32_t process, TimePoint now) {
   if (program.process == process) return true;
   uint32_t ancestor = program.parent;
-  for (int i = 0; i < kAncestorsMax && ancestor > 1 && ancestor != process; ++i)
-    ancestor = of(ancestor, now)->parent;
+  int restarts = 0;
+  for (int i = 0; i < kAncestorsMax && ancestor > 1 && ancestor != process; ++i) {
+    const Program known = restarts == 0 ? *of(ancestor, now) : read(ancestor);
+    const bool restart = known.process == 0 && restarts++ < kRestartsMax;
+    ancestor = restart ? read(program.process).parent : known.parent;
+  }
   return ancestor == process;
 }
 

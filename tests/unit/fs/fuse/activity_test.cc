@@ -1,5 +1,6 @@
 #include <fmt/core.h>
 #include <gtest/gtest.h>
+#include <map>
 
 #include "fs/fuse/activity/tallies.h"
 #include "fs/fuse/activity/trace_readers.h"
@@ -94,6 +95,22 @@ TEST(ProgramsOfThreads, AFileServersNextCallMayBeForAnotherUser) {
   EXPECT_EQ(programs.of(5, TimePoint(1s))->uid, 7U);
   user = 8;
   EXPECT_EQ(programs.of(5, TimePoint(1s))->uid, 8U);
+}
+
+TEST(ProgramsOfThreads, AnOrphanDescendsFromTheProcessThatHasAdoptedIt) {
+  std::map<int, int> parents{{5, 1}, {6, 5}, {7, 6}, {8, 7}};
+  Programs programs([&parents](int thread, const char* /*file*/) {
+    if (!parents.contains(thread)) return std::string();
+    return fmt::format("Name:\tsh\nTgid:\t{}\nPPid:\t{}\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\n", thread,
+                       parents.at(thread));
+  });
+  const TimePoint now(1s);
+  const ProgramRef child = programs.of(7, now);
+  const ProgramRef grandchild = programs.of(8, now);
+  parents = {{5, 1}, {7, 5}, {8, 7}};
+  EXPECT_TRUE(programs.descends_from(*child, 5, now));
+  EXPECT_TRUE(programs.descends_from(*grandchild, 5, now));
+  EXPECT_FALSE(programs.descends_from(*grandchild, 4, now));
 }
 
 TEST_F(CallCounts, ASlowCallIsKeptForAnHourBesideSlowerOnes) {
