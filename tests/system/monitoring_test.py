@@ -201,6 +201,13 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
     def comes(*names):
         wait_for(f"the alerts {names}", lambda: set(names) <= prom.alerts())
 
+    def fill_until_alert():
+        """Adds a small synced file. One large file would not do: after ENOSPC, its unsynced part is deleted."""
+        with contextlib.suppress(OSError), open(f"{mnt}/single/large/{next(names)}", "wb") as f:
+            f.write(bytes(8 << 20))
+            os.fsync(f.fileno())
+        return "CairnNearlyFull" in prom.alerts()
+
     def all_well():
         wait_for("no alert", lambda: not prom.alerts())
 
@@ -250,11 +257,9 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         restart("chunkserver-1")
         all_well()
         print("        the disks are nearly full, and files are deleted", flush=True)
-        with contextlib.suppress(OSError), open(f"{mnt}/large", "wb") as f:
-            for _ in range(200):
-                f.write(bytes(1 << 20))
-        comes("CairnNearlyFull")
-        os.unlink(f"{mnt}/large")
+        os.mkdir(f"{mnt}/single/large")
+        wait_for("the alert CairnNearlyFull", fill_until_alert)
+        shutil.rmtree(f"{mnt}/single/large")
         all_well()
         print("        a certificate expires soon, and is renewed", flush=True)
         certificate("3")
