@@ -139,6 +139,40 @@ Task<Result<void>> Raises::abandon_decoding(ChunkId chunk, ChunkRecord record) {
   co_return done ? Result<void>() : done.error();
 }
 
+// The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
+// replaced immediately.
+Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkRecord& record, size_t copies,
+                                                     const std::vector<ServerId>& without,
+                                                     const std::vector<ServerId>& full_ones, bool full) {
+  const size_t wanted = full ? record.goal.copies() : record.min_copies;
+  if (copies >= wanted) return std::vector<ServerId>();
+  ChooseRequest choose{.count = static_cast<uint32_t>(wanted - copies),
+                       .count_min = static_cast<uint32_t>(record.min_copies > copies ? record.min_copies - copies : 1),
+                       .excluded = without,
+                       .label = record.goal.label()};
+  for (const ReplicaRecord& replica : record.replicas)
+    (contains(full_ones, replica.server) ? choose.excluded : choose.members).push_back(replica.server);
+  for (const ServerId server : room_.servers.ids()) {
+    if (is_full(chunk, server)) choose.excluded.push_back(server);
+  }
+  const bool cold = !full && is_too_cold_to_write(record, copies);
+  if (cold) choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
+  Result<std::vector<ServerId>> chosen =
+      choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+  // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever.
+  if (!chosen && full && copies < record.min_copies && !pace_.stuck(chunk)) {
+    choose.room_bytes = kLeastRoomBytes;
+    chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
+  }
+  if (chosen) return chosen;
+  // As for a new chunk: if only few servers have free space, there are only few copies.
+  if (copies >= record.min_copies) return std::vector<ServerId>();
+  if (cold && only_space_helps(chosen.error(), room_.servers.view())) return no_room_for_copies();
+  if (full) return Error(ErrorCode::kNoSpace, "no other chunkserver has free space for chunk " + to_string(chunk));
+  // Not kNoSpace, even if the others are full: servers that are down may return, and the writer still has its data.
+  return Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(chunk) + ": " + chosen.error().message());
+}
+
 Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std::vector<ServerId> without, bool full,
                                            std::vector<ServerId> joiners) {
   Result<ChunkRecord> found = co_await room_.record(chunk);
@@ -164,41 +198,10 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   const size_t copies = begin.survivors.size();
   if (copies == 0 && full_ones.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
-  // The writer continues with the remaining replicas if they are enough, and repair adds the others. Full servers are
-  // replaced immediately.
-  size_t wanted = full ? record.goal.copies() : record.min_copies;
-  if (session && joiners.empty() && copies < wanted) {
-    ChooseRequest choose{
-        .count = static_cast<uint32_t>(wanted - copies),
-        .count_min = static_cast<uint32_t>(record.min_copies > copies ? record.min_copies - copies : 1),
-        .excluded = without,
-        .label = record.goal.label()};
-    for (const ReplicaRecord& replica : record.replicas)
-      (contains(full_ones, replica.server) ? choose.excluded : choose.members).push_back(replica.server);
-    for (ServerId server : room_.servers.ids()) {
-      if (is_full(chunk, server)) choose.excluded.push_back(server);
-    }
-    const bool cold = !full && is_too_cold_to_write(record, copies);
-    if (cold) choose.room_bytes = record.allocated_bytes + kLeastRoomBytes;
-    Result<std::vector<ServerId>> chosen =
-        choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
-    // The write would fail, and most chunks stay short. A long one must not try nearly full servers forever.
-    if (!chosen && full && copies < record.min_copies && !pace_.stuck(chunk)) {
-      choose.room_bytes = kLeastRoomBytes;
-      chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
-    }
-    if (chosen) {
-      joiners = std::move(*chosen);
-    } else if (copies >= record.min_copies) {
-      // As for a new chunk: if only few servers have free space, there are only few copies.
-    } else if (cold && only_space_helps(chosen.error(), room_.servers.view())) {
-      co_return no_room_for_copies();
-    } else if (full) {
-      co_return Error(ErrorCode::kNoSpace, "no other chunkserver has free space for chunk " + to_string(chunk));
-    } else {
-      // Not kNoSpace, even if the others are full: servers that are down may return, and the writer still has its data.
-      co_return Error(ErrorCode::kTooFewReplicas, "chunk " + to_string(chunk) + ": " + chosen.error().message());
-    }
+  if (session && joiners.empty()) {
+    Result<std::vector<ServerId>> chosen = choose_joiners(chunk, record, copies, without, full_ones, full);
+    if (!chosen) co_return chosen.error();
+    joiners = std::move(*chosen);
   }
   // If all replicas are full, the joiners copy from one of them: each has all durable data.
   const bool all_full = copies == 0;

@@ -68,6 +68,11 @@ class Raises {
 
  private:
   struct Round;  // orders to several servers in parallel, and their answers
+  // The servers that get new copies for a writer; none if the `copies` that stay are enough. `full_ones`: replicas that
+  // leave for lack of space. `without` and `full` as for raise().
+  Result<std::vector<ServerId>> choose_joiners(ChunkId chunk, const ChunkRecord& record, size_t copies,
+                                               const std::vector<ServerId>& without,
+                                               const std::vector<ServerId>& full_ones, bool full);
   // `enough`: this many answers suffice if the other servers hang; 0: wait for all.
   Task<std::vector<Answer>> order_raise(ChunkId chunk, uint64_t from, uint64_t to, std::vector<ServerId> servers,
                                         size_t enough);
