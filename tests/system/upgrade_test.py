@@ -73,9 +73,12 @@ class Mixed(Cluster):
         done = run([os.path.join(NEW, "cairn"), "status", "--master", self.masters(), "--json"], check=False)
         return json.loads(done.stdout) if done.returncode in (0, 3) else None
 
-    def well(self):
+    def well(self, since):
+        """A killed chunkserver counts as alive for some seconds, so each must have been heard after the time `since`."""
+        passed_ms = (time.monotonic() - since) * 1000
         told = self.told()
-        return told and all(s["alive"] for s in told["servers"]) and told["chunks"]["under_goal"] + told["chunks"]["at_risk"] == 0
+        heard = told and all(s["alive"] and s["silent_ms"] < passed_ms for s in told["servers"])
+        return heard and told["chunks"]["under_goal"] + told["chunks"]["at_risk"] == 0
 
     def wait_for_renewals(self):
         time.sleep(3)  # until a renewal is due, because other messages also reset idle_ms
@@ -100,8 +103,9 @@ class Mixed(Cluster):
         self.use(programs)
         for name in names:
             self.kill(name)
+            killed = time.monotonic()
             self.start(name)
-            wait_for(f"all to be well after the restart of {name}", lambda: self.leader() and self.well())
+            wait_for(f"all to be well after the restart of {name}", lambda killed=killed: self.leader() and self.well(killed))
 
 
 def old_servers_are_not_reported(cluster):
@@ -239,7 +243,7 @@ def old_trees_survive(cluster, old, old_mount):
     assert_consistent(cluster)
 
 
-def coding_waits_for_the_upgrade(cluster, old, old_mount):
+def coding_waits_for_the_upgrade(cluster, old, old_mount, goes_back):
     """All servers are new. `old_mount` may still run the earlier release."""
     if old_mount not in cluster.mounts:
         cluster.use(old)
@@ -248,10 +252,12 @@ def coding_waits_for_the_upgrade(cluster, old, old_mount):
     path = cluster.mount("coding") + "/cold"
     data = os.urandom(2 * MIB)
     write(f"{old_mount}/cold", data)
-    cluster.restart(["chunkserver-1"], old)
-    cluster.use(NEW)
-    assert f"{cluster.programs()['chunkserver-1']['address']} runs" in cairn("goal", "set", "--now", path, "4+2")
-    cluster.restart(["chunkserver-1"], NEW)
+    cairn("goal", "set", "--now", path, "4+2")
+    if goes_back:
+        cluster.restart(["chunkserver-1"], old)
+        cluster.use(NEW)
+        assert f"{cluster.programs()['chunkserver-1']['address']} runs" in cairn("goal", "set", "--now", path, "4+2")
+        cluster.restart(["chunkserver-1"], NEW)
     wait_for("the old mount to be named", lambda: any(f"{old_mount} runs" in warning for warning in cluster.status()["warnings"]))
     assert read(f"{old_mount}/cold") == data and not cluster.status()["cold"]["coded_bytes"]
     cluster.umount(old_mount)
@@ -300,7 +306,7 @@ def main():
         try:
             old_mount = there_and_back(cluster, old, release.goes_back)
             (old_trees_survive if release.has_trees else new_features_cover_old_files)(cluster, old, old_mount)
-            coding_waits_for_the_upgrade(cluster, old, old_mount)
+            coding_waits_for_the_upgrade(cluster, old, old_mount, release.goes_back)
             cluster.check_logs()
             print(f"ok      from {name}{', and back' if release.goes_back else ''}", flush=True)
         except BaseException:
