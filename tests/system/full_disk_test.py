@@ -62,6 +62,8 @@ def write_at_once(paths, count):
     for i in range(count):
         for n, path in enumerate(paths):
             do(path, lambda n=n, path=path, i=i: files[path].write(block(10_000 * n + i)))
+            if i == 0:  # a chunk that is not yet part of its file would be deleted after ENOSPC, and free its space
+                do(path, lambda path=path: os.fsync(files[path].fileno()))
     for path in paths:
         do(path, lambda path=path: os.fsync(files[path].fileno()))
         do(path, lambda path=path: files[path].close())
