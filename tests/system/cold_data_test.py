@@ -45,6 +45,15 @@ def code(cluster, *paths):
     wait_coded(cluster, *filter(os.path.isfile, paths))
 
 
+def wait_spread(*paths):
+    """Waits until no server has two pieces of one chunk. That can happen if a server is slow during a conversion."""
+    def spread(chunk):
+        return len({replica["address"] for replica in chunk["replicas"]}) == (6 if chunk["cold"] == "coded" else 3)
+
+    for path in paths:
+        wait_for(f"{path} to be spread", lambda path=path: all(map(spread, cairn_json("info", path)["chunks"])), seconds=900)
+
+
 def uncached(path):
     with open(path, "rb") as f:
         os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
@@ -80,6 +89,7 @@ def two_lost_servers_are_survived_twice_and_a_third_is_reported(cluster, size=60
     for name, path in originals.items():
         shutil.copyfile(path, f"{mnt}/{name}")
     code(cluster, f"{mnt}/archive")
+    wait_spread(*(f"{mnt}/{name}" for name in originals))
     cold = cluster.status()["cold"]
     print(f"        {cold['coded_bytes'] // MIB} MiB are coded, in {cold['parts_bytes'] // MIB} MiB", flush=True)
     assert 1.5 * cold["coded_bytes"] <= cold["parts_bytes"] < 1.55 * cold["coded_bytes"], cold
@@ -169,8 +179,13 @@ def conversions_survive_killed_servers_beside_programs(cluster):
         with contextlib.closing(sqlite3.connect(f"{mnt}/db", isolation_level=None)) as database:
             return database.execute(statement).fetchone()
 
+    def database_is_coded():
+        told = attempt("info", f"{mnt}/db", "--json")  # fails during a long election
+        return told.returncode == 0 and {chunk["cold"] for chunk in json.loads(told.stdout)["chunks"]} == {"coded"}
+
     def insert_when_coded():
-        wait_for("the database to be coded", lambda: forms(f"{mnt}/db") == {"coded"})
+        attempt("goal", "set", "--now", f"{mnt}/db", "4+2")  # after one slow scan, the next one for aged data may come late
+        wait_for("the database to be coded", database_is_coded)
         execute("insert into t values (randomblob(5000))")
         rows[0] += 1
 
@@ -289,7 +304,9 @@ def an_older_export_finds_the_parts(cluster):
     code(cluster, *(f"{mnt}/{name}" for name in files if name != "coded after"))
     dump = f"{cluster.folder}/dump"
     metadata("export", dump, "--master", cluster.masters())
+    cluster.kill("master")  # in a copy of a running master, the state can be ahead of the log
     shutil.copytree(f"{cluster.dir}/master", f"{cluster.folder}/old-master")
+    cluster.up()
     for name in ("written after", "coded again"):
         files[name] = b"new" + files[name][3:]
         with open(f"{mnt}/{name}", "r+b") as f:
@@ -321,6 +338,7 @@ def servers_that_the_export_does_not_know_bring_their_parts_late(cluster):
     cluster.up()
     write(f"{mnt}/unknown", data)
     code(cluster, f"{mnt}/f", f"{mnt}/unknown")
+    wait_spread(f"{mnt}/f", f"{mnt}/unknown")
     cluster.umount(mnt)
     lose_the_master(cluster)
     run([CAIRN, "local", "down", "--dir", cluster.dir])
