@@ -1,6 +1,6 @@
 # Cairn's build. Presets: release, dev, debug, asan, tsan (CMakePresets.json). For the tests, see docs/internals/testing.md.
 cmake_minimum_required(VERSION 3.25)
-project(Cairn VERSION 0.4.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
+project(Cairn VERSION 0.5.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 
