@@ -27,6 +27,7 @@ struct ChunkLocation {
   wideIndex @7 :UInt64;           # see types.capnp
   lineage @8 :UInt64;             # changes with each recovery of the metadata; 0: the chunk's data must not be cached
   parts @9 :Types.ChunkParts $optional;  # of a coded chunk, which has no `replicas`; null: it is stored in copies
+  uniqueLineage @10 :Bool;        # `lineage` also differs if the cluster was restored from a copy, and written again
 }
 
 struct LookupRequest {
@@ -160,6 +161,7 @@ struct GetLayoutRequest {
   firstIndex @2 :UInt32;
   count @3 :UInt32 = 1;           # number of indexes, from `firstIndex` on
   wideFirstIndex @4 :UInt64;      # see types.capnp
+  forCache @5 :Bool;              # the mount has a disk cache, and needs `uniqueLineage`
 }
 
 struct GetLayoutReply {

@@ -54,6 +54,9 @@ struct RotateKeys { CapabilityKey key; };
 // Proposed every second while sessions exist, and more often while Machine::work_pending(). Advances log time, ends
 // expired sessions, and does a limited part of the work that removals, large truncates and ended sessions have left.
 struct Tick {};
+// From now on, sealing gives a chunk a random mark, which disk caches need (docs/decisions/030-disk-cache.md). Not an
+// error if it is repeated.
+struct MarkSeals {};
 
 // ---------------------------------------------------------------- sessions
 
@@ -434,7 +437,7 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts>;
+                 AdoptParts, MarkSeals>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

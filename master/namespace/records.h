@@ -131,6 +131,7 @@ struct ChunkRecord {
   ColdState cold;
   // kCoded: the chunk's only data, at its version. It is sealed, and has no replicas. kReplicated: unfinished parts.
   std::optional<PartSet> parts;
+  uint64_t seal_mark = 0;  // random, and new whenever the chunk is sealed; 0: not sealed since MarkSeals
 
   bool is_coded() const { return kind == ChunkKind::kCoded; }
   // The replicas, or the parts of a coded chunk.
@@ -236,6 +237,8 @@ struct ClusterRecord {
   uint64_t revocations = 0;         // number of revocations so far
   std::vector<RevokedName> revoked;
   std::shared_ptr<const ExportRules> exports;  // null: open_to_all()
+  // Random. It stands for the seal_mark of chunks that have none. 0: MarkSeals was not applied.
+  uint64_t first_seal_mark = 0;
 };
 
 // Changes with every entry.

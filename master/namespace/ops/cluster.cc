@@ -45,4 +45,8 @@ Reply apply_command(Transaction& tx, const RotateKeys& rotate) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction&, const MarkSeals&) {
+  return ErrorCode::kNotSupported;
+}
+
 }  // namespace cairn

@@ -57,6 +57,7 @@ Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what);
 Reply apply_command(Transaction& tx, const SessionMutation& mutation);
 Reply apply_command(Transaction& tx, const MakeCluster& make);
 Reply apply_command(Transaction& tx, const RotateKeys& rotate);
+Reply apply_command(Transaction& tx, const MarkSeals& mark);
 Reply apply_command(Transaction& tx, const Tick& tick);
 Reply apply_command(Transaction& tx, const OpenSession& open);
 Reply apply_command(Transaction& tx, const RenewSessions& renew);
