@@ -4,7 +4,8 @@
 //
 // Every call ends by its deadline, with an answer, the server's error, kTimeout or kUnavailable. After the last two it
 // is unknown whether the server has executed the request. If executing it twice does harm, a retry must contain the
-// same ids, so that the server recognizes it. Loop thread only.
+// same ids, so that the server recognizes it. The time of a process's first lookup of a host name is added to the
+// deadline, up to 30 s: a slow name server is not a slow server. Loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -154,6 +155,8 @@ class RpcClient {
   bool connected() const;
   // The time of the quickest exchange of hellos; zero before the first one.
   Duration round_trip() const;
+  // When calls stopped waiting for the first lookup of the server's name. kNever while they wait; zero if none had to.
+  TimePoint looked_up_at() const;
   // For later connections.
   void set_cluster(ClusterId cluster);
   // Called when the connection is lost, also if the server has closed it.

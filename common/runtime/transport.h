@@ -87,6 +87,9 @@ class Listener {
 class Transport {
  public:
   virtual ~Transport() = default;
+  // Waits until the first lookup of the host's name has ended, which may take many seconds. Later ones do not delay
+  // connect() (dialer.h). kTimeout at the deadline: the lookup continues. kUnavailable: it has failed.
+  virtual Task<Result<void>> look_up(Address /*address*/, TimePoint /*deadline*/) { co_return Result<void>(); }
   // kTimeout at the deadline, kUnavailable if there is no answer.
   virtual Task<Result<std::unique_ptr<Stream>>> connect(Address address, TimePoint deadline) = 0;
   // kBusy if the address is in use. Replaces a Unix socket if no process accepts connections there.

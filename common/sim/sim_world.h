@@ -30,6 +30,7 @@
 
 namespace cairn {
 
+class SimNames;
 class SimNetwork;
 class SimNode;
 class SimPool;
@@ -102,6 +103,8 @@ class Simulator {
   void unblock_all();
   // Breaks all connections between the two immediately, for both sides.
   void reset_connections(SimNode& a, SimNode& b);
+  // The name servers of all nodes (sim_names.h).
+  SimNames& names();
 
   uint64_t trace_hash() const { return trace_hash_; }
   uint64_t events() const { return events_run_; }

@@ -61,6 +61,7 @@ struct ClientOptions {
   // connect() continues that session, and the caller must call FileSystem::kernel_is_served().
   std::shared_ptr<StateMemory> memory;
   bool starts_new_session = false;  // and reports what was lost with the previous one
+  bool mount_anyway = false;        // connect() succeeds even if no master responds; calls then wait for a session
   MountRestarts restarts;           // for `cairn status`
 };
 
