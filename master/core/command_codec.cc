@@ -79,6 +79,12 @@ static void visit(auto& io, AddGarbage& v) {
 static void visit(auto& io, RemoveGarbage& v) {
   io(v.server, v.chunks);
 }
+static void visit(auto& io, ReuseGarbage::Item& v) {
+  io(v.chunk, v.version);
+}
+static void visit(auto& io, ReuseGarbage& v) {
+  io(v.server, v.chunks);
+}
 static void visit(auto& io, SetServerCare& v) {
   io(v.server, v.draining, v.maintenance_until_ms);
 }

@@ -28,6 +28,7 @@ enum class Ability : uint8_t {
   kIndexedTrees = 10,  // UpgradeTrees, and the fields that need it
   kLogBackups = 10,    // FinishKeptLog
   kColdData = 10,      // cold goals and parts
+  kReuseGarbage = 11,  // ReuseGarbage
   kSealMarks = 11,     // MarkSeals
 };
 

@@ -157,6 +157,14 @@ struct AddGarbage {
 };
 // The chunks were deleted, or are not to be deleted any more.
 struct RemoveGarbage { ServerId server; std::vector<ChunkId> chunks; };
+// These copies and parts leave the server's garbage, and count again (rule 10). A copy is added to its chunk's record.
+// A part replaces the recorded one, which becomes garbage. Items are skipped if they are not garbage, or if their chunk
+// is not sealed at this version. The leader has checked that they have the chunk's data.
+struct ReuseGarbage {
+  struct Item { ChunkId chunk; uint64_t version = 0; };
+  ServerId server;
+  std::vector<Item> chunks;
+};
 
 // The session has closed these inodes, and releases those that are orphans. The leader proposes this when a client
 // closes files.
@@ -437,7 +445,7 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts, MarkSeals>;
+                 AdoptParts, MarkSeals, ReuseGarbage>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -147,9 +147,12 @@ class Machine {
   Result<std::vector<ChunkEntry>> open_chunks(SessionId session, ChunkId after, uint32_t max) const;  // granted ones too
   Result<std::vector<SessionId>> sessions_with_open_chunks() const;  // ascending; blocks
   // What `server` may delete at log time `now_ms`, oldest first. Looks at up to `max` entries, beginning with `from`.
-  // Leaves out chunks that a record names for this server, and chunks with fewer current copies than min_copies: the
-  // last copy is never deleted.
-  Result<GarbagePage> due_garbage(ServerId server, uint64_t now_ms, uint32_t max, GarbagePlace from = {}) const;
+  // Leaves out chunks that a record names for this server, and chunks with fewer than min_copies copies on the servers
+  // for which `is_up` is true (null: on all).
+  Result<GarbagePage> due_garbage(ServerId server, uint64_t now_ms, uint32_t max, GarbagePlace from = {},
+                                  const std::function<bool(ServerId)>& is_up = nullptr) const;
+  // The server's garbage, due or not, listed like chunks().
+  Result<std::vector<GarbageEntry>> garbage_on(ServerId server, ChunkId after, uint32_t max) const;
   Result<GarbageEntry> garbage(ServerId server, ChunkId chunk) const;  // due or not; kNotFound
 
   // ------------------------------------------------------------ sessions and servers

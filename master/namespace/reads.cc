@@ -250,7 +250,9 @@ Result<GarbageEntry> Machine::garbage(ServerId server, ChunkId chunk) const {
   return GarbageEntry{chunk, garbage->version, garbage->due_ms};
 }
 
-Result<GarbagePage> Machine::due_garbage(ServerId server, uint64_t now_ms, uint32_t max, GarbagePlace from) const {
+Result<GarbagePage> Machine::due_garbage(ServerId server, uint64_t now_ms, uint32_t max, GarbagePlace from,
+                                         const std::function<bool(ServerId)>& is_up) const {
+  const auto counts = [&is_up](ServerId holder) { return !is_up || is_up(holder); };
   const StateReader reader = impl_->reader(ReadMode::kMayBlock);
   GarbagePage page{.chunks = {}, .next = from, .end = true};
   uint32_t looked_at = 0;
@@ -263,7 +265,7 @@ Result<GarbagePage> Machine::due_garbage(ServerId server, uint64_t now_ms, uint3
                 page.next = {.due_ms = keys::second_id(key), .chunk = ChunkId{id.value + 1}};
                 const std::optional<ChunkRecord> whole = reader.chunk(whole_of(id));
                 const std::optional<ChunkRecord> chunk = stored_as(id, whole);
-                const bool kept = (whole && whole->redundancy().is_under_minimum()) ||
+                const bool kept = (whole && whole->redundancy(counts).is_under_minimum()) ||
                                   (chunk && (chunk->replica_on(server) || chunk->pending));
                 std::optional<GarbageRecord> garbage = reader.garbage(server, id);
                 if (garbage && !kept) page.chunks.push_back({id, garbage->version, garbage->due_ms});

@@ -32,4 +32,8 @@ Reply apply_command(Transaction& tx, const RemoveGarbage& remove) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction&, const ReuseGarbage&) {
+  return ErrorCode::kNotSupported;
+}
+
 }  // namespace cairn

@@ -73,6 +73,7 @@ Reply apply_command(Transaction& tx, const MarkReplica& mark);
 Reply apply_command(Transaction& tx, const MarkReplicas& mark);
 Reply apply_command(Transaction& tx, const AddGarbage& add);
 Reply apply_command(Transaction& tx, const RemoveGarbage& remove);
+Reply apply_command(Transaction& tx, const ReuseGarbage& reuse);
 Reply apply_command(Transaction& tx, const CloseInodes& close);
 Reply apply_command(Transaction& tx, const DropServer& server);
 Reply apply_command(Transaction& tx, const SetServerCare& care);
