@@ -343,6 +343,7 @@ struct ExaminedDisk {
   system @2 :Bool;                # the root directory is on the same filesystem
   syncUs @3 :UInt64;              # the median time to write and sync a few bytes
   error @4 :Text;                 # why that failed; empty: it worked
+  filesystem @5 :Text;            # its type, such as "ext4"; empty: unknown, or a server up to 0.4.0
 }
 
 struct ExamineReply {

@@ -28,6 +28,7 @@ struct ChunkLocation {
   lineage @8 :UInt64;             # changes with each recovery of the metadata; 0: the chunk's data must not be cached
   parts @9 :Types.ChunkParts $optional;  # of a coded chunk, which has no `replicas`; null: it is stored in copies
   uniqueLineage @10 :Bool;        # `lineage` also differs if the cluster was restored from a copy, and written again
+  cutOffBytes @11 :UInt32;        # the chunk stores at most this much past `limit`; 0 from masters up to 0.4.0
 }
 
 struct LookupRequest {

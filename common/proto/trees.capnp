@@ -136,6 +136,7 @@ struct RestoreTrashOp {
   newParent @2 :UInt64 $as("InodeId");
   newName @3 :Data;
   user @4 :User;
+  file @5 :UInt64 $as("InodeId");  # as in TrashEntry; filled in by the leader
 }
 
 struct PurgeTrashOp {
@@ -158,6 +159,7 @@ struct TrashEntry {
   parent @8 :UInt64 $as("InodeId");
   removal @9 :UInt64;             # this and the next: as in UnlinkOp
   underLock @10 :Bool;
+  file @11 :UInt64 $as("InodeId");  # not 0: the entry is a removed hard link to this file
 }
 
 struct ListTrashRequest {

@@ -54,6 +54,9 @@ struct OpenFlags {
 struct DiskSpace {
   uint64_t total_bytes = 0;
   uint64_t free_bytes = 0;  // available to users other than root
+  // Btrfs: a hole frees nothing while the file still uses any part of the extent around it, and overwriting a range
+  // moves it to a new extent.
+  bool keeps_extents = false;
 };
 
 // Locks a directory for one process, until the lock is destroyed or the process ends.

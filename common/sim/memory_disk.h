@@ -79,6 +79,8 @@ class MemoryDisk final : public Disk {
   void set_frozen(bool frozen);
 
   void set_capacity(uint64_t capacity_bytes);
+  // The value of DiskSpace::keeps_extents. Call it before the disk is used. Holes still free their space.
+  void set_keeps_extents(bool keeps) { keeps_extents_ = keeps; }
   // If true, read_cached() returns kAgain.
   void set_nothing_cached(bool nothing_cached);
   // Damages one byte permanently. kNotFound; kRange past the end.
@@ -142,6 +144,7 @@ class MemoryDisk final : public Disk {
   bool fail_next_sync_ = false;
   bool frozen_ = false;
   bool nothing_cached_ = false;
+  bool keeps_extents_ = false;
   DiskSpeed speed_;
   Duration cost_ = Duration::zero();
   DiskCounters counters_;

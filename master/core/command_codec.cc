@@ -171,6 +171,7 @@ static void visit(auto& io, FillDirectory& v) {
   io(v.directory, v.recalled);
 }
 static void visit(auto&, UpgradeTrees&) {}
+static void visit(auto&, KeepRemovedLinks&) {}
 static void visit(auto&, MarkSeals&) {}
 static void visit(auto& io, MarkCold::Item& v) {
   io(v.chunk, v.version, v.since_s);

@@ -30,6 +30,7 @@ enum class Ability : uint8_t {
   kColdData = 10,      // cold goals and parts
   kReuseGarbage = 11,  // ReuseGarbage
   kSealMarks = 11,     // MarkSeals
+  kRemovedLinks = 11,  // KeepRemovedLinks
 };
 
 // kNotSupported. Names the first version with the ability.

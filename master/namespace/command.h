@@ -376,6 +376,8 @@ struct FillDirectory {
 // Switches to the rules for clones, accounts and the trash that masters up to 0.3.0 do not know
 // (TreeCounters::upgraded).
 struct UpgradeTrees {};
+// From now on, the trash also keeps removed names of files that have other names (TreeCounters::keeps_links).
+struct KeepRemovedLinks {};
 
 // ---------------------------------------------------------------- cold data (ops/parts.cc, ops/adopt_parts.cc)
 
@@ -445,7 +447,7 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts, MarkSeals, ReuseGarbage>;
+                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

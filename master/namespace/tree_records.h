@@ -71,6 +71,7 @@ struct TreeCounters {
   uint64_t trash_from_index = 0;  // no entry has a lower TrashRecord::removed_index
   bool upgraded = false;          // UpgradeTrees was applied
   bool had_claims = false;        // a directory has had a claim
+  bool keeps_links = false;       // KeepRemovedLinks was applied
 
   bool indexes_trash() const { return trash_index == TrashIndex::kClearing || trash_index == TrashIndex::kBuilding; }
   TreeRules rules() const { return {rules_version, trash_trees > 0, limited_trees > 0, limited_owners > 0}; }
@@ -172,6 +173,7 @@ struct TrashRecord {
   uint64_t removal = 0;              // this and the next: as in UnlinkOp
   bool under_lock = false;
   std::optional<uint64_t> trash_limit_ms;  // like `trash_ms`
+  InodeId file = {};                       // not 0: the inode only stands for a removed hard link to this file
 
   bool knows_removal() const { return removal != 0 || under_lock; }
 };

@@ -45,6 +45,7 @@ class PendingAttributes {
   // ---- changes by this mount. `now`: the masters' time
   void written(uint64_t offset, uint64_t length, FileTime now);
   void range_changed(FileTime now);  // the size has changed, or a range reads as zeros
+  void chunk_trimmed();              // a chunk needs a commit, although the content is the same
   void grow_to(uint64_t size);       // a program has set the size, with ftruncate or fallocate
   // `range`: whole blocks that the masters count for the file from the next commit on, or (if released) no longer
   // count.

@@ -67,4 +67,9 @@ Reply apply_command(Transaction& tx, const UpgradeTrees&) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction& tx, const KeepRemovedLinks&) {
+  tx.counters().trees.keeps_links = true;
+  return ReplyBody{EmptyReply{}};
+}
+
 }  // namespace cairn
