@@ -147,6 +147,7 @@ struct CommitOp {
     # this version. To continue, it needs an OpenChunkRequest.
 
     wideIndex @7 :UInt64;         # see types.capnp
+    sequence @8 :UInt64;          # every replica has all writes up to this one on disk; 0: unknown
   }
   inode @0 :UInt64 $as("InodeId");
   hasSizeAtLeast @1 :Bool;
@@ -169,6 +170,16 @@ struct CommitOp {
   # (docs/decisions/012-a-writer-may-be-ahead.md). Allowed only if Attributes.writerAhead is set in the reply.
 
   withoutEscrow @9 :Bool;         # set by the leader for mounts up to 0.2.0: refuse it if it exceeds a quota
+
+  struct Overwritten {
+    # A chunk that is not in `chunks`, because only its sequence number has changed. Ignored unless the session has it
+    # open under this version.
+
+    chunk @0 :UInt64 $as("ChunkId");
+    version @1 :UInt64;
+    sequence @2 :UInt64;          # as in Chunk
+  }
+  overwritten @10 :List(Overwritten) $omitDefault;
 }
 
 struct SetGoalOp {

@@ -105,7 +105,7 @@ struct ChunkReadRequest {
   version @2 :UInt64;             # must be the replica's version
   offset @3 :UInt32;              # in the chunk, in bytes
   length @4 :UInt32;              # bytes
-  sequence @5 :UInt64;            # the reader's own last write; kMissingWrites if a restart lost it; 0: no check
+  sequence @5 :UInt64;            # kMissingWrites unless the replica has all writes up to this one
   verify @6 :Bool;                # the reader got wrong checksums: check the disk, and report damage to the masters
 }
 
@@ -153,6 +153,7 @@ struct CopyChunkRequest {
   capability @4 :Data;            # to read from the source
   seal @5 :Bool;                  # seal the replica afterwards
   bytesPerSecond @6 :UInt64;      # limit for the copy; 0: none
+  sequence @7 :UInt64;            # kMissingWrites unless the source has all writes up to this one
 }
 
 struct SetDiskRequest {

@@ -14,6 +14,7 @@ struct ChunkSource {
   version @2 :UInt64;
   copy @3 :Types.ReplicaAddress;  # server 0: use the parts
   parts @4 :Types.ChunkParts;     # with `copy`: those that are being made
+  sequence @5 :UInt64;            # with `copy`: as in ChunkReadRequest
 }
 
 struct CodedReadRequest {

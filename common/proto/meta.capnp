@@ -29,6 +29,7 @@ struct ChunkLocation {
   parts @9 :Types.ChunkParts $optional;  # of a coded chunk, which has no `replicas`; null: it is stored in copies
   uniqueLineage @10 :Bool;        # `lineage` also differs if the cluster was restored from a copy, and written again
   cutOffBytes @11 :UInt32;        # the chunk stores at most this much past `limit`; 0 from masters up to 0.4.0
+  sequence @12 :UInt64;           # sent with each read: a replica without the writes up to it is outdated; 0: unknown
 }
 
 struct LookupRequest {
@@ -222,6 +223,7 @@ struct ReplicaFailedRequest {
   version @2 :UInt64;             # which they were written with
   failed @3 :List(UInt64) $as("ServerId") $itemsMax("kMaxReplicaItems");  # chunkservers
   reason @4 :Text;                # for the master's log
+  syncedSequence @5 :UInt64;      # the writer cannot send the writes up to this one again; 0: none, or unknown
 }
 
 struct RenewGrantRequest {

@@ -89,7 +89,8 @@ class StateMachine {
 //   8: MoveReplicas
 //   9: trash, snapshots and quotas
 //   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
-inline constexpr uint8_t kApplyLevel = 10;
+//   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise
+inline constexpr uint8_t kApplyLevel = 11;
 
 class Peers;
 

@@ -48,6 +48,7 @@ static void visit(auto& io, FinishRaise::Seal& v) {
 }
 static void visit(auto& io, FinishRaise& v) {
   io(v.chunk, v.version, v.replicas, v.seal);
+  if (io.has_more(v.sequence != 0)) io(v.sequence);
 }
 static void visit(auto& io, AbandonRaise& v) {
   io(v.chunk, v.version);
@@ -69,6 +70,12 @@ static void visit(auto& io, MarkReplicas::Item& v) {
 }
 static void visit(auto& io, MarkReplicas& v) {
   io(v.server, v.state, v.chunks);
+}
+static void visit(auto& io, NoteSequences::Item& v) {
+  io(v.chunk, v.version, v.sequence);
+}
+static void visit(auto& io, NoteSequences& v) {
+  io(v.chunks);
 }
 static void visit(auto& io, AddGarbage::Item& v) {
   io(v.chunk, v.version);

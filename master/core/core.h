@@ -31,6 +31,7 @@ enum class Ability : uint8_t {
   kReuseGarbage = 11,  // ReuseGarbage
   kSealMarks = 11,     // MarkSeals
   kRemovedLinks = 11,  // KeepRemovedLinks
+  kSequences = 11,     // NoteSequences, and the fields that need it
 };
 
 // kNotSupported. Names the first version with the ability.

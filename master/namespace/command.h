@@ -113,6 +113,7 @@ struct FinishRaise {
   uint64_t version = 0;
   std::vector<ReplicaSpec> replicas;  // in the order of the chain
   std::optional<Seal> seal;
+  uint64_t sequence = 0;              // as in ChunkRecord
 };
 // Rule 14: the last writer `from` has released the chunk at this version, and `to` continues under it. No version bump
 // is needed, because everything that `from` has sent is on disk on every replica. kConflict if anything else has
@@ -139,6 +140,12 @@ struct MarkReplica {
   ServerId server;
   ReplicaState expected = ReplicaState::kJoining, state = ReplicaState::kCurrent;
   uint64_t incarnation = 0;           // as in ReplicaSpec
+};
+// Sets ChunkRecord::sequence of sealed chunks that have none. Skips those whose version or state has changed. An empty
+// one is logged before any other command contains a sequence number, to lock out masters up to 0.4.0.
+struct NoteSequences {
+  struct Item { ChunkId chunk; uint64_t version = 0, sequence = 0; };
+  std::vector<Item> chunks;
 };
 // A server has reported these chunks as bad or missing. Chunks are skipped if their record does not name the server, or
 // has another version (0: any).
@@ -447,7 +454,7 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks>;
+                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

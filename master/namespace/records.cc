@@ -37,6 +37,11 @@ constexpr uint8_t kColdCountersFormat = 5;
 // Refs with a stamp and a cold goal. Chunk records with `shared`, ColdState and parts.
 constexpr uint8_t kColdFormat = 3;
 
+// Counters with the fields of version 5 and needs_level_10, in a state with needs_level_11.
+constexpr uint8_t kLevel11Format = 6;
+// Chunk records with the fields of version 3, `seal_mark` and `sequence`.
+constexpr uint8_t kSequenceFormat = 4;
+
 }  // namespace
 
 const ReplicaRecord* ChunkRecord::replica_on(ServerId server) const {
@@ -202,16 +207,18 @@ static void visit(auto& io, ChunkRecord& v, uint8_t format) {
   io(v.kind, v.state, v.version, v.highest_version, v.session, v.refs);
   io.fixed(v.goal, v.min_copies);
   io(v.length, v.allocated_bytes, v.owner, v.index, v.replicas, v.pending);
-  if (format == kColdFormat) io(v.shared, v.cold.wishes, v.cold.stage, v.cold.since_s, v.parts);
+  if (format >= kColdFormat) io(v.shared, v.cold.wishes, v.cold.stage, v.cold.since_s, v.parts);
+  if (format >= kSequenceFormat) io(v.seal_mark, v.sequence);
 }
 
 std::string encode(const ChunkRecord& r) {
+  if (r.seal_mark != 0 || r.sequence != 0) return encode_record(r, kSequenceFormat, 160);
   if (r.parts || r.cold != ColdState()) return encode_record(r, kColdFormat, 160);
   return encode_record(r, r.shared ? kSharedChunkFormat : kFormat, 128);
 }
 
 Result<void> decode(std::string_view bytes, ChunkRecord& r) {
-  const Result<void> decoded = decode_record(bytes, r, "chunk record", kColdFormat);
+  const Result<void> decoded = decode_record(bytes, r, "chunk record", kSequenceFormat);
   if (!decoded || (!r.parts && !r.is_coded())) return decoded;
   const std::optional<PartLayout> layout = r.parts ? PartLayout::of(r.parts->code, r.parts->length) : std::nullopt;
   if (layout && r.parts->parts.size() == layout->code().parts()) return {};
@@ -310,8 +317,11 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
   for (size_t form = 0; form < kColdForms; ++form)
     io(v.cold.chunks.at(form), v.cold.bytes.at(form));
   io(v.cold.parts_bytes, v.cold.saved_bytes, v.cold.begun);
+  io.implied(v.needs_level_11, format >= kLevel11Format);
+  if (format >= kLevel11Format) io.fixed(v.trees.needs_level_10);
 }
 static uint8_t format_of(const CounterRecord& r) {
+  if (r.needs_level_11) return kLevel11Format;
   if (r.cold != ColdCounters()) return kColdCountersFormat;
   if (r.trees.needs_level_10) return kLevel10Format;
   if (r.trees != TreeCounters()) return kTreeCountersFormat;
@@ -321,7 +331,7 @@ std::string encode(const CounterRecord& r) {
   return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kColdCountersFormat);
+  return decode_record(bytes, r, "counter record", kLevel11Format);
 }
 
 }  // namespace cairn

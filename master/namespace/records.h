@@ -132,6 +132,9 @@ struct ChunkRecord {
   // kCoded: the chunk's only data, at its version. It is sealed, and has no replicas. kReplicated: unfinished parts.
   std::optional<PartSet> parts;
   uint64_t seal_mark = 0;  // random, and new whenever the chunk is sealed; 0: not sealed since MarkSeals
+  // Every valid replica has the writes up to this one; of a sealed chunk it is the last. A replica of this version that
+  // reports a lower number is outdated, and must not be used (protocol.md, "Versions" 16). 0: unknown, or coded.
+  uint64_t sequence = 0;
 
   bool is_coded() const { return kind == ChunkKind::kCoded; }
   // The replicas, or the parts of a coded chunk.
@@ -260,6 +263,7 @@ struct CounterRecord {
   uint64_t reserved_bytes = 0;  // of all inodes, one copy; a part of allocated_bytes
   TreeCounters trees;
   ColdCounters cold;
+  bool needs_level_11 = false;  // masters up to 0.4.0 cannot use this state; stored as the counters' format
   bool operator==(const CounterRecord&) const = default;
 };
 

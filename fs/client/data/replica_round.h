@@ -21,7 +21,7 @@ struct ChunkPlace {  // where one chunk is, for one read
   ChunkId chunk;
   uint64_t version = 0;
   uint32_t limit = UINT32_MAX;  // the chunk reads as zeros from here on
-  uint64_t sequence = 0;        // of this mount's last write
+  uint64_t sequence = 0;        // a replica must have the writes up to this one
   std::vector<ReplicaAddress> replicas;
   std::string capability;
   uint64_t lineage = 0;  // as in ChunkLocation

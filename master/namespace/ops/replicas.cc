@@ -113,6 +113,19 @@ Reply apply_command(Transaction& tx, const MarkReplicas& mark) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction& tx, const NoteSequences& note) {
+  tx.counters().needs_level_11 = true;
+  for (const NoteSequences::Item& item : note.chunks) {
+    const std::optional<ChunkRecord> before = tx.chunk(item.chunk);
+    if (!before || before->version != item.version || before->state != ChunkState::kSealed) continue;
+    if (before->sequence != 0 || before->is_coded()) continue;
+    ChunkRecord after = *before;
+    after.sequence = item.sequence;
+    write_chunk(tx, item.chunk, &*before, after);
+  }
+  return ReplyBody{EmptyReply{}};
+}
+
 Reply apply_command(Transaction& tx, const MoveReplicas& move) {
   const std::optional<ServerRecord> server = tx.server(move.to);
   if (!server) return Error(ErrorCode::kNotFound, "server " + to_string(move.to));
