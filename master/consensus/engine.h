@@ -79,6 +79,8 @@ class StateMachine {
   // Writes a durable copy of the state to the new directory `target`. open() accepts a copy of that directory. Calls
   // `freeze` once, with the index of the last entry in the copy, while no change can happen (see KvStore::checkpoint).
   virtual Result<void> checkpoint(const std::string& target, const std::function<void(LogIndex)>& freeze) = 0;
+  // A file that a checkpoint shares with the state is damaged. Thread-safe.
+  virtual void found_damage(const Error& /*error*/) {}
 };
 
 // The version of the rules for applying commands. Each number adds commands or fields that older masters would apply

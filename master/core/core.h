@@ -80,6 +80,9 @@ class MasterCore {
   // This master leads and has applied everything that earlier leaders acknowledged, so its services may answer.
   bool leading() const { return serving_ && log_.leading(); }
   void set_serving(bool serving) { serving_ = serving; }
+  // Names the damage that this master has found in its tables, and the remedy. Empty: none.
+  const std::string& damage() const { return damage_; }
+  void set_damage(std::string damage) { damage_ = std::move(damage); }
   // The error for requests to a master that does not lead. Names the leader if it is known.
   Error not_leader() const;
   // Whether all masters of the group have the ability. False while one has not been heard yet.
@@ -95,6 +98,7 @@ class MasterCore {
   Machine& machine_;
   ReplicatedLog& log_;
   bool serving_ = false;
+  std::string damage_;
   std::unique_ptr<BlockingPool> pool_;
 };
 

@@ -103,6 +103,7 @@ class SimCluster {
   SimNode& administrator() { return *administrator_; }
   // Error of a master whose log or state has failed, which must never happen; empty: none.
   const std::string& fatal() const { return fatal_; }
+  void forget_fatal() { fatal_.clear(); }  // for tests that damage a master
 
   // Runs an operation on mount `i`. Returns nothing if it does not finish within the limit, or if the mount crashes.
   template <class T>
