@@ -73,6 +73,9 @@ inline std::vector<Want> wants_of(const WriteLeaseRequest& request) {
 inline std::vector<Want> wants_of(const OpenChunkRequest& request) {
   return {{.inode = request.inode, .need = Need::kWrite}};
 }
+inline std::vector<Want> wants_of(const DecodeChunkRequest& request) {
+  return {{.inode = request.inode, .need = Need::kWrite}};
+}
 // These requests are about chunks that the session can already write.
 inline std::vector<Want> wants_of(const ReplicaFailedRequest&) {
   return {{.inode = {}, .need = Need::kWrite}};

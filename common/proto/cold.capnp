@@ -41,6 +41,7 @@ struct BuildChunkRequest {
   index @5 :UInt64;
   seal @6 :Bool;                  # false: a writer continues the copy
   bytesPerSecond @7 :UInt64;      # limit for what the target stores; 0: none
+  bytesPerSecondWithClients @8 :UInt64;  # a second limit, which applies while the cluster has clients; 0: none
 }
 
 struct CheckPartsRequest {

@@ -94,6 +94,7 @@ struct HeartbeatReply {
   revoked @5 :List(RevokedName);  # the whole list, if the server has another one
   proof @6 :UInt64;               # not 0: the server's chunks were compared with the records (protocol.md, "Proofs")
   catchingUp @7 :Bool;            # its chunks are still being compared, or chunks are still getting their copies
+  hasClients @8 :Bool;            # some chunkserver has reported clients in the last seconds
 }
 
 struct ChunkReportRequest {

@@ -213,6 +213,19 @@ struct OpenChunkReply {
   sequence @3 :UInt64;            # of the last write that all replicas have; the next write is one more; 0: none
 }
 
+struct DecodeChunkRequest {
+  # Gives a coded chunk of a file sealed copies, so that opening it is quick. Needs no lease, because the content stays
+  # the same. Does nothing if the file has no coded chunk there. The errors are those of OpenChunkRequest.
+
+  session @0 :UInt64 $as("SessionId");
+  inode @1 :UInt64 $as("InodeId");
+  index @2 :UInt64;               # in the file
+}
+
+struct DecodeChunkReply {
+  underWay @0 :Bool;              # the copies are still being built: ask again
+}
+
 struct ReplicaFailedRequest {
   # Reports replicas that failed. The master bumps the chunk's version on the others, and adds a replacement if fewer
   # than minCopies are left. The answer contains the new chain, and the sequence number after which the writer must

@@ -39,6 +39,7 @@ struct OpenSessionReply {
   takesJournals @5 :Bool;         # all masters know JournalOp. False if `actsAs` is set, for clients of 0.1.1
   actsAs @6 :ActsAs $omitDefault;  # set if the client's users are mapped; the masters then know JournalOp
   rules @7 :Trees.TreeRules $omitDefault;
+  hasColdData @8 :Bool;           # chunks may be coded: send DecodeChunkRequest before writing to one
 }
 
 enum RecallKind {
@@ -145,6 +146,7 @@ struct RenewSessionReply {
   takesJournals @4 :Bool;         # as in OpenSessionReply
   actsAs @5 :ActsAs $omitDefault;  # as in OpenSessionReply
   watched @6 :Bool;               # send ReportActivityRequest
+  hasColdData @7 :Bool;           # as in OpenSessionReply
 }
 
 struct CloseSessionRequest {
