@@ -136,6 +136,7 @@ struct RenewSessionRequest {
   restarts @9 :MountRestarts $omitDefault;
   load @10 :Activities.Load $optional;  # since the previous renewal; null: a command, or a mount up to 0.3.0
   readsParts @11 :Bool;           # as in OpenSessionRequest
+  writesBack @12 :Bool;           # a recall waits for data, which the chunkservers are taking: allow more time
 }
 
 struct RenewSessionReply {

@@ -60,6 +60,7 @@ class TransferWindow {
 
   uint64_t limit_bytes() const { return limit_bytes_; }
   uint64_t in_flight_bytes() const { return in_flight_bytes_; }
+  uint64_t arrived_bytes() const { return arrived_bytes_; }
   // A generous estimate of how long the data in flight delays a new request.
   Duration delay() const;
 
