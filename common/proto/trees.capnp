@@ -136,7 +136,7 @@ struct RestoreTrashOp {
   newParent @2 :UInt64 $as("InodeId");
   newName @3 :Data;
   user @4 :User;
-  file @5 :UInt64 $as("InodeId");  # as in TrashEntry; filled in by the leader
+  file @5 :UInt64 $as("InodeId");  # as in TrashEntry
 }
 
 struct PurgeTrashOp {
