@@ -87,7 +87,7 @@ class Listener {
 class Transport {
  public:
   virtual ~Transport() = default;
-  // Waits until the first lookup of the host's name has ended, which may take many seconds. Later ones do not delay
+  // Looks up the host's name unless its addresses are known. That may take many seconds, but later lookups do not delay
   // connect() (dialer.h). kTimeout at the deadline: the lookup continues. kUnavailable: it has failed.
   virtual Task<Result<void>> look_up(Address /*address*/, TimePoint /*deadline*/) { co_return Result<void>(); }
   // kTimeout at the deadline, kUnavailable if there is no answer.
