@@ -79,6 +79,8 @@ class Disk {
   virtual Result<void> link(const std::string& from, const std::string& to) = 0;
   virtual Result<void> sync_folder(const std::string& folder) = 0;
   virtual Result<DiskSpace> space(const std::string& folder) = 0;
+  // Btrfs shows freed space only after its next transaction, up to 30 s later. This ends the current one.
+  virtual void show_freed_space(const std::string& /*folder*/) {}
   // kBusy if it is locked already.
   virtual Result<std::unique_ptr<FolderLock>> lock_folder(const std::string& folder) = 0;
 };
