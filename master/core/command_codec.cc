@@ -87,7 +87,7 @@ static void visit(auto& io, RemoveGarbage& v) {
   io(v.server, v.chunks);
 }
 static void visit(auto& io, ReuseGarbage::Item& v) {
-  io(v.chunk, v.version);
+  io(v.chunk, v.version, v.sequence);
 }
 static void visit(auto& io, ReuseGarbage& v) {
   io(v.server, v.chunks);

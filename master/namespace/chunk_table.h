@@ -39,6 +39,10 @@ ReplicaRecord make_replica(const ReplicaSpec& spec, const ServerRecord& server);
 // The chunk's versions up to `version` on this server may be deleted after the grace time.
 void add_garbage(Transaction& tx, ServerId server, ChunkId chunk, uint64_t version);
 void remove_garbage(Transaction& tx, ServerId server, ChunkId chunk);
+// True if the record has a place for the copy or part `id` from this server's garbage (ReuseGarbage).
+bool can_reuse(const ChunkRecord& chunk, ChunkId id, ServerId server);
+// The sequence number that a complete copy or part of this sealed chunk has. 0: unknown.
+uint64_t stored_sequence(const ChunkRecord& chunk);
 
 // kConflict: the chunk is not in the state that the command expects.
 Error chunk_conflict(ChunkId chunk, const char* what);

@@ -166,9 +166,9 @@ struct AddGarbage {
 struct RemoveGarbage { ServerId server; std::vector<ChunkId> chunks; };
 // These copies and parts leave the server's garbage, and count again (rule 10). A copy is added to its chunk's record.
 // A part replaces the recorded one, which becomes garbage. Items are skipped if they are not garbage, or if their chunk
-// is not sealed at this version. The leader has checked that they have the chunk's data.
+// is not sealed at this version and sequence number, which the server has reported for them.
 struct ReuseGarbage {
-  struct Item { ChunkId chunk; uint64_t version = 0; };
+  struct Item { ChunkId chunk; uint64_t version = 0, sequence = 0; };
   ServerId server;
   std::vector<Item> chunks;
 };
