@@ -4,7 +4,8 @@
 // disk below the mount point, and the missing disk would go unnoticed. So directories are created only on request, and
 // the file DIRECTORIES in each of them lists all (docs/internals/formats.md, "Chunk store"). A directory that was in
 // use and is now empty is left out until an operator marks it as new (prepare_data_folder). This needs another
-// directory's list: if all are empty, only FolderRules detect a missing disk.
+// directory's list: if all are empty, only FolderRules detect a missing disk. A directory without its index is left
+// out, too (index_age.h).
 //
 // Blocking functions, for a pool; stateless.
 #pragma once

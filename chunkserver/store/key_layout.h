@@ -27,6 +27,7 @@ inline constexpr char kChunkLetter = 'c';
 inline constexpr char kDoomedLetter = 'd';
 inline constexpr char kExtentsLetter = 'e';
 inline constexpr char kFreedLetter = 'f';
+inline constexpr char kStartsLetter = 'g';
 inline constexpr char kFenceLetter = 'h';
 inline constexpr char kInlineLetter = 'i';
 inline constexpr char kSharedLetter = 'n';
@@ -35,6 +36,7 @@ inline constexpr char kSegmentLetter = 's';
 
 std::string store();                                              // -> StoreRecord
 std::string note();                                               // -> u64: ChunkStore::note()
+std::string starts();                                             // -> u64: index_age.h
 std::string chunk(ChunkId chunk);                                 // -> StoredChunkRecord
 std::string doomed(BodyId body);                                  // a removed or unfinished copy: a restart deletes it
 std::string extents(BodyId body, uint32_t group);                 // -> ExtentGroup

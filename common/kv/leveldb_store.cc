@@ -291,6 +291,10 @@ std::unique_ptr<KvIterator> LevelDbStore::iterate() const {
   return std::make_unique<LevelDbIterator>(std::move(*db));
 }
 
+std::unique_ptr<KvIterator> LevelDbStore::iterate_past_damage() const {
+  return iterate();
+}
+
 Result<void> LevelDbStore::write(const WriteBatch& batch, bool sync) {
   leveldb::WriteBatch changes;
   for (const WriteBatch::Change& change : batch.changes()) {

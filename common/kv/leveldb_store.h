@@ -33,6 +33,9 @@ struct LevelDbOptions {
   // not synced when LevelDB begins the next one, which would take 0.1 s and block all writers. Checkpoints and synced
   // writes are as durable as otherwise.
   bool lost_with_machine = false;
+  // The caller syncs every batch. Then only the last one can be incomplete, and open() refuses a log with damage before
+  // that, instead of cutting it.
+  bool syncs_all_batches = false;
 };
 
 class LevelDbStore : public KvStore {
@@ -45,8 +48,9 @@ class LevelDbStore : public KvStore {
   Result<std::string> get(std::string_view key) const override;
   Result<std::string> get_cached(std::string_view key) const override;
   std::unique_ptr<KvIterator> iterate() const override;
+  std::unique_ptr<KvIterator> iterate_past_damage() const override;
   // kNoSpace: the batch is not in the store; writing works again when there is space. After other errors, all writes
-  // fail for good.
+  // fail for good. They also do when a merge has met a damaged table (kCorrupt); the merge then changes nothing.
   Result<void> write(const WriteBatch& batch, bool sync) override;
   Result<void> checkpoint(const std::string& target, const std::function<void()>& freeze) override;
   Result<void> compact(std::string_view from, std::string_view to) override;

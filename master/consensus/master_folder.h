@@ -64,10 +64,12 @@ Result<void> check_file_end(ByteReader& in, std::string_view bytes, const std::s
 // kNotFound if there is none.
 Result<MasterIdentity> read_master_identity(Disk& disk, const std::string& folder);
 
-// Creates and locks the directory of a new master. kExists if it belongs to a master.
+// For a directory without an identity. kCorrupt if a master has run in it: a new one would delete its log.
+Result<void> check_never_used(Disk& disk, const std::string& folder);
+
+// Creates and locks the directory of a new master. kExists if it belongs to a master; kCorrupt as above.
 Result<std::unique_ptr<FolderLock>> begin_master_folder(Disk& disk, const std::string& folder);
-// Writes a log with these records, and then the identity. A directory without an identity contains only the remains of
-// a failed attempt.
+// Writes a log with these records, and then the identity. Deletes the remains of a failed attempt.
 Result<void> finish_master_folder(Disk& disk, const std::string& folder, const MasterIdentity& identity,
                                   std::span<const LogRecord> records);
 

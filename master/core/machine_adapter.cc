@@ -100,4 +100,8 @@ Result<void> MachineAdapter::checkpoint(const std::string& target, const std::fu
   return store_->checkpoint(target, [this, &freeze] { freeze(stored_index(*store_)); });
 }
 
+void MachineAdapter::found_damage(const Error&) {
+  (void)tables_;
+}
+
 }  // namespace cairn

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "common/kv/watched_store.h"
 #include "common/kv/write_behind_store.h"
 #include "common/runtime/world.h"
 #include "master/consensus/engine.h"
@@ -31,7 +32,9 @@ struct MachineAdapterOptions {
 
 class MachineAdapter final : public StateMachine {
  public:
-  MachineAdapter(Disk& disk, MachineAdapterOptions options) : disk_(disk), options_(options) {}
+  // `on_damage`: see WatchedStore.
+  MachineAdapter(Disk& disk, MachineAdapterOptions options, WatchedStore::OnDamage on_damage = {})
+      : disk_(disk), options_(options), on_damage_(std::move(on_damage)) {}
 
   Result<LogIndex> open(const std::string& folder) override;
   void close() override;
@@ -40,14 +43,18 @@ class MachineAdapter final : public StateMachine {
   bool holds_much() const override;
   void write_held() override;
   Result<void> checkpoint(const std::string& target, const std::function<void(LogIndex)>& freeze) override;
+  void found_damage(const Error& error) override;
 
   // Only while the log is open.
   Machine& machine() { return *machine_; }
+  std::optional<Error> damage() const;
 
  private:
   Disk& disk_;
   MachineAdapterOptions options_;
+  const WatchedStore::OnDamage on_damage_;
   std::unique_ptr<WriteBehindStore> store_;
+  const WatchedStore* tables_ = nullptr;  // below store_, which owns it
   std::unique_ptr<Machine> machine_;
 };
 

@@ -1,5 +1,6 @@
 // Opens a data directory, and recovers it after a crash. Segments that were not closed keep the blocks that extents
-// refer to; gaps of at least kHoleBlocksMin blocks become holes. Blocking: for a pool.
+// refer to; gaps of at least kHoleBlocksMin blocks become holes. A damaged index is replaced (store_salvage.h).
+// Blocking: for a pool.
 #pragma once
 
 #include <algorithm>
