@@ -1,8 +1,8 @@
 // AccessTimes records which files were read through this mount, and reports their access times to the masters in the
 // background, many in one message. Reads never wait for this. AccessTimeRule determines which reads update atime.
 //
-// Event-loop thread only. The constructor's arguments must outlive it, and no tell() or forget() may be running when it
-// is destroyed.
+// Event-loop thread only. The constructor's arguments must outlive it, and none of its tasks may be running when it is
+// destroyed.
 #pragma once
 
 #include <map>
@@ -30,12 +30,22 @@ class AccessTimes {
   // Call before changing the inode. Drops its recorded access time, and waits until no report of it is in flight: a
   // late one could overwrite an atime that a program has set.
   Task<void> forget(InodeId inode);
+  // Call before a lease of the inode ends, or another mount changes it. Like forget(), but first tries to report the
+  // time. With `rewritten`, the other mount changes the content: a time is then dropped unless the stored one is a day
+  // older, so that a reader which follows a growing file does not slow its writer down.
+  Task<void> hand_over(InodeId inode, bool rewritten);
+  // So many times are recorded that they should be reported before the period has ended.
+  bool many() const;
   // For the end of the session: other mounts may have changed any inode.
   void forget_all() { noted_.clear(); }
   // Reports the recorded times. Those that cannot be reported are kept for the next call.
   Task<void> tell(TimePoint deadline);
 
  private:
+  // Reports the time of `first`, and others up to the size of a message. No other report may be in flight.
+  Task<bool> tell_some(InodeId first, TimePoint deadline);
+
+  Clock& clock_;
   MasterLink& master_;
   Inodes& inodes_;
   const AccessTimeRule rule_;

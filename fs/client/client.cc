@@ -240,10 +240,12 @@ Task<void> Client::tidy_up() {
 }
 
 Task<void> Client::tell_access_times() {
-  for (;;) {
-    Result<void> slept = co_await tasks.sleep_for(kAccessTimePeriod);
+  for (TimePoint due = world.clock().now() + kAccessTimePeriod;;) {
+    Result<void> slept = co_await tasks.sleep_for(kAccessTimePeriod / 10);
     if (!slept) co_return;
+    if (world.clock().now() < due && !access_times.many()) continue;
     co_await access_times.tell(world.clock().now() + kAccessTimePeriod);
+    due = world.clock().now() + kAccessTimePeriod;
   }
 }
 

@@ -62,12 +62,11 @@ Task<void> RecallHandler::handle(Recall recall) {
   // The other session may be about to remove the file's last name, so the masters must know that it is open here.
   if (Inode* open = parts_.inodes.find(recall.inode); open && parts_.files.untold(*open)) co_await tell_open_(*open);
   forget_known(recall);
-  if (recall.kind != RecallKind::kName && recall.kind != RecallKind::kReader)
-    co_await parts_.access_times.forget(recall.inode);
+  const bool goes = recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
+  if (goes || recall.kind == RecallKind::kAttributes) co_await parts_.access_times.hand_over(recall.inode, goes);
   bool lowers = recall.kind == RecallKind::kReader || recall.kind == RecallKind::kExclusive;
   if (recall.kind == RecallKind::kReader) parts_.idle_leases.lower_near(recall.inode);
   if (lowers) co_await parts_.locks.hand_over(recall.inode);
-  bool goes = recall.kind == RecallKind::kContent || recall.kind == RecallKind::kExclusive;
   Inode& inode = parts_.inodes.get(recall.inode);
   Using use(inode);
   if (inode.file && recall.kind != RecallKind::kName) {
@@ -91,7 +90,7 @@ Task<void> RecallHandler::forget_lease(InodeId id) {
   co_await parts_.takeover.wait_for_kernel();
   (void)co_await parts_.journal.wait_told(id, kNever);
   if (Inode* open = parts_.inodes.find(id); open && parts_.files.untold(*open)) co_await tell_open_(*open);
-  co_await parts_.access_times.forget(id);
+  co_await parts_.access_times.hand_over(id, false);
   co_await parts_.locks.hand_over(id);
   parts_.view.forget(id);
   parts_.nearby.others_write(id, parts_.world.clock().now());  // other mounts can write from now on, without a recall

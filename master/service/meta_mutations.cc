@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "common/namespace/access_time.h"
 #include "master/service/older_masters.h"
 
 namespace cairn {
@@ -13,6 +14,18 @@ bool lost_last_name(const MutationReply& reply, InodeId inode) {
   const Attributes& removed = reply.replaced.inode ? reply.replaced : reply.attributes;
   return removed.inode == inode && removed.nlink == 0;
 }
+
+// The inodes whose new access times other mounts must see. An equal time belongs to a repeated request: the previous
+// leader may have died before it informed them.
+Result<std::vector<InodeId>> read_on_later_day(const SetAccessTimesOp& op, const Machine& machine, ReadMode mode) {
+  std::vector<InodeId> inodes;
+  for (const auto& [inode, atime] : op.items) {
+    const Result<Attributes> stored = machine.get_attributes(inode, mode);
+    if (!stored && !stored.failed_with(ErrorCode::kStale)) return stored.error();
+    if (stored && (atime == stored->atime || is_later_day(atime, stored->atime))) inodes.push_back(inode);
+  }
+  return inodes;
+}
 }  // namespace
 
 Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoint deadline) {
@@ -21,7 +34,14 @@ Task<Result<MutationReply>> MetaMutations::apply(MutateRequest request, TimePoin
   if (!able) co_return able.error();
   const Description what = describe(request.op);
   if (changes_snapshot(what.rights)) co_return Error(ErrorCode::kReadOnly, "snapshots are read-only");
+  Result<std::vector<InodeId>> read = std::vector<InodeId>();
+  if (const auto* times = std::get_if<SetAccessTimesOp>(&request.op); times && times->items.size() <= kAccessTimesMax) {
+    auto ask = [op = *times](Machine& machine, ReadMode mode) { return read_on_later_day(op, machine, mode); };
+    read = co_await core_.read(std::move(ask));
+  }
+  if (!read) co_return read.error();
   Result<MutationReply> reply = co_await propose(std::move(request), deadline);
+  if (reply) kept_.recalls.invalidate(session, std::move(*read));
   if (!reply) trees_.refused(reply.error());
   if (reply && what.about_trees) co_await trees_.applied();
   co_return reply;

@@ -314,6 +314,23 @@ Task<void> Recalls::ask_again(InodeId inode) {
   if (!asked) log_debug("master.turn_not_answered", "inode={} error={}", inode, quoted(asked.error().message()));
 }
 
+void Recalls::invalidate(SessionId by, std::vector<InodeId> inodes) {
+  if (!inodes.empty()) tasks_.spawn(invalidate_when_known(by, std::move(inodes)));
+}
+
+Task<void> Recalls::invalidate_when_known(SessionId by, std::vector<InodeId> inodes) {
+  const uint64_t leadership = leadership_;
+  while (!all_known_()) {
+    const Result<void> slept = co_await tasks_.sleep_for(kLookPeriod);
+    if (!slept || leadership != leadership_) co_return;
+  }
+  std::vector<Touched> touched;
+  for (InodeId inode : inodes)
+    touched.push_back({.inode = inode, .kind = RecallKind::kAttributes, .name = {}});
+  const Change change = begin(by, std::move(touched));
+  tell(table_.recalls_for(change.id()));
+}
+
 Duration Recalls::unanswered_for(SessionId session, InodeId inode) const {
   auto told = told_.find(session);
   if (told == told_.end()) return Duration::zero();

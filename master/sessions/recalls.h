@@ -100,6 +100,9 @@ class Recalls {
   // For a new leader: the session had the page slot when the previous leader died. It keeps the slot, and the inode is
   // recalled from all sessions again, so that no other one writes before this one has answered.
   void go_on(SessionId session, InodeId inode);
+  // Makes the other sessions drop the attributes of these inodes, after a change that did not recall them. Returns
+  // immediately, and no request waits for the answers.
+  void invalidate(SessionId by, std::vector<InodeId> inodes);
   // Informs the session that its locks on the inode were removed.
   void locks_broken(SessionId session, InodeId inode) { tell({table_.locks_broken(session, inode)}); }
   // For how long the session has not answered a recall of the inode; zero if there is none.
@@ -142,6 +145,7 @@ class Recalls {
   void end_change(ChangeId change);
   void end_leases(SessionId session, Causes::Name name);
   Duration session_time() const;
+  Task<void> invalidate_when_known(SessionId by, std::vector<InodeId> inodes);
   Task<void> ask_again(InodeId inode);
   Task<void> take_all_back(Holding holding, std::shared_ptr<size_t> left);
   Task<void> run(uint64_t leadership);

@@ -26,6 +26,7 @@ cairn_library(random_workload
 
 cairn_test(sim_test
   SOURCES
+    access_times_test.cc
     alternating_writers_test.cc
     claims_test.cc
     clone_test.cc

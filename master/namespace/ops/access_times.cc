@@ -4,8 +4,8 @@
 
 namespace cairn {
 
-// `change` and ctime stay the same, so leases on the attributes remain valid. Their holders only see an older access
-// time for a while. No version is kept, so a snapshot may show a later access time.
+// `change` and ctime stay the same, so leases on the attributes remain valid. The leader informs their holders
+// afterwards, if the day has changed. No version is kept, so a snapshot may show a later access time.
 Result<MutationReply> apply_op(OpContext& op, const SetAccessTimesOp& set) {
   if (set.items.size() > kAccessTimesMax) return ErrorCode::kInvalid;
   for (const SetAccessTimesOp::Item& item : set.items) {
