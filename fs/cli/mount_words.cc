@@ -166,7 +166,7 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     mount.kernel.acls = option == "acl";
   } else if (option == "kernel=6.1") {
     // These features need Linux 6.16, 6.18 and 6.6.
-    mount.kernel.epoch = mount.kernel.prune = mount.kernel.direct_mmap = false;
+    mount.kernel.checks_setattr = mount.kernel.prune = mount.kernel.direct_mmap = false;
     // These need 6.2 and 6.12. O_TMPFILE came with 6.1.
     mount.kernel.expire_only = mount.kernel.idmap = false;
   } else if (option == "tls=auto" || option == "tls=on" || option == "tls=off") {

@@ -105,8 +105,7 @@ class KernelCaches {
   // Like forget_attributes(), and the kernel looks the inode's name up again, because it uses the cached owner without
   // asking.
   virtual Task<void> forget_owner(InodeId inode) { return forget_attributes(inode); }
-  // Invalidates a name, and the directory's listing. Also completes if the kernel cannot drop the name, because a
-  // change of that directory by this mount waits for the master, and is certain to look the name up again.
+  // Makes the kernel look the name up before it uses it again, and invalidates the directory's attributes.
   virtual Task<void> forget_name(InodeId directory, std::string name) = 0;
   // Invalidates all names in the directory: this mount will not learn of further changes there.
   virtual Task<void> forget_names(InodeId) { co_return; }

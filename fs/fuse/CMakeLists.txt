@@ -12,6 +12,7 @@ cairn_library(fuse
     caller_watch.cc
     command_proofs.cc
     directory_moves.cc
+    directory_names.cc
     fuse_server.cc
     inode_limit.cc
     kept_requests.cc

@@ -4,7 +4,7 @@
 
 namespace cairn {
 
-Answers::Told Answers::to_tell(KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
+Answers::Told Answers::to_tell(const KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
                                EntryTimes allowed) {
   Told told{.attributes = attributes, .times = {.attributes = inode.attribute_time(allowed.attributes)}};
   if (inode.link_before(attributes.size)) told.times.attributes = Duration::zero();
@@ -18,10 +18,11 @@ Answers::Told Answers::to_tell(KernelInode& directory, const KernelInode& inode,
   return told;
 }
 
-void Answers::tells(const KernelInode& directory, KernelInode& inode, std::string_view name, const Told& told) {
+void Answers::tells(KernelInode& directory, KernelInode& inode, std::string_view name, const Told& told, bool renews) {
   // Count before answering: a notification that starts now must know that the kernel will refer to the inode.
   inodes_.looked_up(inode, told.attributes.type);
   if (!name.empty()) inode.named(told.attributes, directory.id(), name);
+  if (!name.empty()) directory.name_timed(name, told.times.name, renews);
   inode.told(told.attributes, told.times.attributes);
 }
 
@@ -38,10 +39,25 @@ void Answers::entry(Reply& reply, KernelInode& directory, std::string_view name,
   InodeRef inode = inodes_.get(entry->attributes.inode);
   Told told =
       to_tell(directory, *inode, entry->attributes, {.name = entry->name_valid_for, .attributes = entry->valid_for});
-  tells(directory, *inode, name, told);
+  tells(directory, *inode, name, told, inode->lookups() > 0);
   bool wanted = reply.entry(told.attributes, told.times, &*inode == &inodes_.root());
   if (!wanted) take_back(inode->id(), 1);
   limit_.check();
+}
+
+void Answers::looked_up(Reply& reply, KernelInode& directory, std::string_view name, Result<Entry> entry) {
+  // A rename that is under way would move the name with a timeout that its target does not know of.
+  if (entry && directory.changing()) entry->name_valid_for = {};
+  // After an error, the kernel drops the name that it has, and unmounts all filesystems below it. So if the masters do
+  // not answer, the kernel gets the directory that it knows, without timeouts. It then asks for the attributes before
+  // it uses the directory, and that request fails.
+  const bool unknown = !entry && error_in_directory(entry.error()).code != ErrorCode::kNotFound;
+  KernelInode* known = unknown ? inodes_.find(directory.names().inode_of(name)) : nullptr;
+  if (known && known->told_directory()) {
+    known->lookup_failed(entry.code());
+    entry = Entry{.attributes = *known->told_directory()};
+  }
+  this->entry(reply, directory, name, entry);
 }
 
 bool Answers::created(Reply& reply, KernelInode& directory, std::string_view name, const Entry& entry,

@@ -26,6 +26,8 @@ class Answers {
 
   // Sends the entry that was found under `name`, or the error. An empty `name` means the directory itself.
   void entry(Reply& reply, KernelInode& directory, std::string_view name, const Result<Entry>& entry);
+  // The same for a LOOKUP.
+  void looked_up(Reply& reply, KernelInode& directory, std::string_view name, Result<Entry> entry);
   // Sends a file that was created and opened; `name` is empty for O_TMPFILE. Returns false if the kernel no longer
   // wants the answer.
   bool created(Reply& reply, KernelInode& directory, std::string_view name, const Entry& entry,
@@ -38,8 +40,10 @@ class Answers {
     Attributes attributes;
     EntryTimes times;
   };
-  Told to_tell(KernelInode& directory, const KernelInode& inode, const Attributes& attributes, EntryTimes allowed);
-  void tells(const KernelInode& directory, KernelInode& inode, std::string_view name, const Told& told);
+  Told to_tell(const KernelInode& directory, const KernelInode& inode, const Attributes& attributes,
+               EntryTimes allowed);
+  // `renews`: see NameTimeout::renewed.
+  void tells(KernelInode& directory, KernelInode& inode, std::string_view name, const Told& told, bool renews = false);
   void told_all() { limit_.check(); }
 
   // Removes `count` references: the kernel has forgotten them, or did not accept the answers.

@@ -47,20 +47,21 @@ void end_session(fuse_session* session) {
 FuseServer::FuseServer(World& world, FileSystem& file_system, const Options& options, std::function<void()> give_up)
     : clock_(world.clock()),
       file_system_(file_system),
+      read_only_(options.read_only),
       memory_(options.memory),
       kept_(*memory_, [&file_system](uint64_t request) { return file_system.answering(request); }),
       channel_(kept_, options.features, options.root, options.max_background),
       read_answers_(std::make_unique<ReadAnswers>(world, kept_, options.threads, options.thread_bytes_min)),
       session_(nullptr, end_session),
       inodes_(world.clock(), options.conflict_time, options.root, options.pages),
-      notifier_(world, channel_, inodes_, directories_, std::move(give_up),
+      notifier_(world, channel_, inodes_, std::move(give_up),
                 {.give_up_after = kStepsMax * options.request_timeout + kGiveUpSlack}),
       requests_(std::make_unique<Requests>(world, file_system, channel_, inodes_, directories_, notifier_,
                                            *read_answers_, options.inodes_max, options.listing_entries_max,
                                            options.root_path)) {
   context_ = {.channel = &channel_, .requests = requests_.get()};
   inodes_.keep_in(*memory_);
-  directories_.keep_in(*memory_, inodes_, world.clock().now());
+  directories_.keep_in(*memory_, inodes_);
   file_system.set_kernel_caches(&notifier_);
 }
 
@@ -101,8 +102,7 @@ Result<void> FuseServer::take_over(KeptRequests::Blame blame) {
   init_ = std::move(init.front().record);
   channel_.receive_init(init.front().tail);
   process();
-  inodes_.set_epoch(init.front().value.has_epoch != 0);
-  agreed_ = true;
+  features_agreed();
   kept_.inherit(*device_, blame);
   requests_->gate().taken_over(clock_.now());
   // Before any recall: the notifier must know which requests hold pages and directories.
@@ -111,6 +111,11 @@ Result<void> FuseServer::take_over(KeptRequests::Blame blame) {
   notifier_.forget_inherited([this](InodeId inode) { return file_system_.has_lease(inode); });
   file_system_.kernel_is_served();
   return {};
+}
+
+void FuseServer::features_agreed() {
+  agreed_ = true;
+  if (channel_.expires_names()) inodes_.allow_long_names(read_only_);
 }
 
 void FuseServer::process() {
@@ -132,9 +137,9 @@ Result<FuseServer::Served> FuseServer::serve() {
     process();
     if (!agreed_ && channel_.initialised()) {
       notifier_.begin();
-      memory_->put(init_, KeptInit{.has_epoch = inodes_.has_epoch() ? 1U : 0U}, channel_.agreed_init());
+      memory_->put(init_, KeptInit{}, channel_.agreed_init());
       memory_->commit();
-      agreed_ = true;
+      features_agreed();
     }
   }
   return Served::kSome;

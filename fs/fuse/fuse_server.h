@@ -27,6 +27,7 @@ class FuseServer {
  public:
   struct Options {
     KernelFeatures features;
+    bool read_only = false;
     Duration conflict_time{};
     Duration request_timeout = ClientOptions().request_timeout;  // of the file system
     uint32_t max_background = 0;
@@ -81,9 +82,11 @@ class FuseServer {
 
  private:
   void process();
+  void features_agreed();
 
   const Clock& clock_;
   FileSystem& file_system_;
+  const bool read_only_;
   const std::shared_ptr<StateMemory> memory_;
   KernelDevice* device_ = nullptr;
   KeptRequests kept_;

@@ -20,7 +20,7 @@ constexpr uint32_t kCopyFileRange64 = 53;  // FUSE_COPY_FILE_RANGE_64, 6.18
 // The answer to FUSE_COPY_FILE_RANGE has 32 bits, so one call copies at most this much. Kernels since 2025 apply this
 // limit themselves.
 constexpr uint64_t kCopyMaxBytes = 0xFFFF'F000;
-constexpr int32_t kNotifyIncEpoch = 8;  // FUSE_NOTIFY_INC_EPOCH, 6.16
+constexpr uint32_t kMinorOfLinux6_16 = 44;  // of the protocol
 constexpr int32_t kNotifyPrune = 9;     // FUSE_NOTIFY_PRUNE, 6.18
 struct NotifyPruneOut {                 // fuse_notify_prune_out; node ids follow
   uint32_t count = 0;
@@ -126,6 +126,7 @@ void KernelChannel::mask_init_request() {
   const uint32_t flags2 = extended ? init->flags2 : 0;
   accepted2_ = flags2 & (kAllowIdmap2 | (features_.direct_mmap ? kDirectIoAllowMmap2 : 0));
   expires_names_ = (flags2 & kHasExpireOnly2) != 0;
+  checks_setattr_ = features_.checks_setattr && init->minor >= kMinorOfLinux6_16;
   init_offered_ = init->flags;
   init_unique_ = header().unique;
   init_.assign(reinterpret_cast<const char*>(message()), message_bytes_);
@@ -238,7 +239,7 @@ std::string message_of(const Notification& what) {
 
 Task<int> KernelChannel::notify(Notification what, std::shared_ptr<std::atomic<bool>> begun) {
   if (what.kind == Notification::Kind::kInodes && !features_.prune) co_return -EINVAL;
-  if (!features_.expire_only) what.expire = false;
+  CHECK(!what.expire || expires_names_);  // an older kernel would drop the name
   if (what.inode == root_) {
     what.inode = InodeId(FUSE_ROOT_ID);
   } else if (what.inode.value == FUSE_ROOT_ID) {
@@ -246,14 +247,6 @@ Task<int> KernelChannel::notify(Notification what, std::shared_ptr<std::atomic<b
   }
   int answer = co_await device_->notify(message_of(what), std::move(begun));
   co_return answer;
-}
-
-int KernelChannel::advance_epoch() {
-  if (!features_.epoch) return -EINVAL;
-  fuse_out_header head{.len = sizeof head, .error = kNotifyIncEpoch, .unique = 0};
-  iovec piece{&head, sizeof head};
-  ssize_t sent = device_->send(&piece, 1);
-  return sent < 0 ? static_cast<int>(sent) : 0;
 }
 
 }  // namespace cairn

@@ -92,9 +92,11 @@ class KernelChannel final : public KernelNotifications {
   // The kernel sends these flags (since 5.13).
   bool has_setxattr_flags() const { return extended_setxattr_; }
 
+  // See KernelFeatures::checks_setattr.
+  bool checks_setattr() const { return checks_setattr_; }
+
   // Returns -ENOENT if the kernel does not know the inode or name.
   Task<int> notify(Notification what, std::shared_ptr<std::atomic<bool>> begun) override;
-  int advance_epoch() override;
   bool expires_names() const override { return expires_names_; }
 
   // See KernelDevice::about().
@@ -126,6 +128,7 @@ class KernelChannel final : public KernelNotifications {
   uint32_t setxattr_flags_ = 0;
   bool extended_setxattr_ = false;
   bool expires_names_ = false;
+  bool checks_setattr_ = false;
   bool initialised_ = false;
 };
 

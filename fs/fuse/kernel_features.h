@@ -7,10 +7,10 @@ struct KernelFeatures {
   bool kill_privileges = true;  // FUSE_HANDLE_KILLPRIV_V2: no GETXATTR before each write
   bool readdirplus = true;
   bool parallel_dirops = true;
-  bool epoch = true;        // FUSE_NOTIFY_INC_EPOCH: invalidates all names
+  bool checks_setattr = true;  // ignores the attributes in an answer to SETATTR if they were invalidated meanwhile
   bool prune = true;        // FUSE_NOTIFY_PRUNE: drops inodes that no program uses
   bool direct_mmap = true;  // FUSE_DIRECT_IO_ALLOW_MMAP
-  bool expire_only = true;  // FUSE_EXPIRE_ONLY: invalidates a name, but not the entries below it
+  bool expire_only = true;  // FUSE_EXPIRE_ONLY: ends the timeout of a name
   bool idmap = true;        // FUSE_ALLOW_IDMAP
   bool acls = true;         // FUSE_POSIX_ACL; off with `-o noacl`: only modes count
 };

@@ -4,6 +4,8 @@
 #include <functional>
 #include <tuple>
 
+#include "common/namespace/snapshot_inodes.h"
+
 namespace cairn {
 
 namespace {
@@ -39,11 +41,21 @@ void KernelInode::attributes_change() {
 }
 
 std::optional<Attributes> KernelInode::removed_directory() const {
-  if (!directory_ || !directory_->told.inode) return std::nullopt;
-  Attributes attributes = directory_->told;
+  if (!told_directory()) return std::nullopt;
+  Attributes attributes = *told_directory();
   attributes.nlink = 0;
   attributes.size = 0;
   return attributes;
+}
+
+void KernelInode::lookup_failed(ErrorCode error) {
+  directory().lookup_error = error;
+  directory().lookup_error_until = all_.clock_.now() + kTakenWithin;
+}
+
+std::optional<ErrorCode> KernelInode::lookup_error() const {
+  const bool failed = directory_ && all_.clock_.now() < directory_->lookup_error_until;
+  return failed ? std::optional(directory_->lookup_error) : std::nullopt;
 }
 
 void KernelInode::size_told(uint64_t size) {
@@ -97,30 +109,47 @@ void KernelInode::owner_applied_late() {
 // ---------------------------------------------------------------- its name
 
 void KernelInode::named(const Attributes& attributes, InodeId directory, std::string_view name) {
-  named_ = all_.moment_;
-  bool another = parent_ && (parent_ != directory || name_ != name);
-  bool only_one = attributes.type == FileType::kDirectory || attributes.nlink <= 1;  // then its previous name is gone
+  const bool another = parent_ && (parent_ != directory || name_ != name);
+  const bool only_one = attributes.type == FileType::kDirectory || attributes.nlink <= 1;
   several_names_ = !only_one && (several_names_ || another);
-  if (parent_ == directory && !another) return;
-  if (another && attributes.type != FileType::kDirectory) keep_earlier_name();
-  parent_ = directory;
-  name_ = name;
+  set_place(directory, name);
 }
 
-bool KernelInode::may_be_renamed() const {
-  return all_.renamed_[KernelInodes::place_of(parent_, name_)] > named_;
-}
-
-void KernelInode::keep_earlier_name() {
-  if (may_be_renamed()) return;  // by this mount: the kernel has renamed it, too
+void KernelInode::set_place(InodeId directory, std::string_view name) {
+  if (KernelInode* known = all_.find(directory)) known->directory().names.set_inode(name, id_);
+  if (parent_ == directory && name_ == name) return;
+  Place previous{.directory = std::exchange(parent_, directory), .name = std::exchange(name_, std::string(name))};
+  if (is_directory()) keep();
+  if (!previous.directory) return;
+  if (is_directory()) return unlist(previous);  // the kernel moves the only name of a directory
   if (!earlier_names_) earlier_names_ = std::make_unique<std::vector<Place>>();
-  std::erase_if(*earlier_names_, [this](const Place& one) { return one.directory == parent_ && one.name == name_; });
-  if (earlier_names_->size() == kEarlierNamesMax) earlier_names_->erase(earlier_names_->begin());
-  earlier_names_->push_back({.directory = parent_, .name = name_});
+  std::erase(*earlier_names_, Place{.directory = parent_, .name = name_});
+  earlier_names_->push_back(std::move(previous));
+  if (earlier_names_->size() <= kEarlierNamesMax) return;
+  unlist(earlier_names_->front());
+  earlier_names_->erase(earlier_names_->begin());
 }
 
-KernelInode::Place KernelInode::place() const {
-  return {.directory = parent_, .name = name_, .several = several_names_ || may_be_renamed()};
+// For a name that the kernel no longer has.
+void KernelInode::remove_place(InodeId directory, std::string_view name) {
+  if (DirectoryNames* names = all_.names_in(directory)) names->erase(name, id_);
+  if (earlier_names_) std::erase(*earlier_names_, Place{.directory = directory, .name = std::string(name)});
+  if (parent_ == directory && name_ == name) parent_ = {};
+}
+
+// For a name that the kernel may still have, but that is not stored any longer.
+void KernelInode::unlist(const Place& place) {
+  DirectoryNames* names = all_.names_in(place.directory);
+  if (!names) return;
+  const NameTimeout timeout = names->erase(place.name, id_);
+  names->extend_unlisted(timeout);
+  unlisted_until_ = std::max(unlisted_until_, timeout.until);
+}
+
+std::vector<KernelInode::Place> KernelInode::places() const {
+  std::vector<Place> all = earlier_names();
+  if (parent_) all.push_back({.directory = parent_, .name = name_});
+  return all;
 }
 
 // ---------------------------------------------------------------- names in a directory
@@ -130,29 +159,39 @@ KernelInode::Directory& KernelInode::directory() {
   return *directory_;
 }
 
-Duration KernelInode::name_time(Duration allowed) {
-  bool recalled = all_.all_recalled_ > 0 || (others_ && others_->names > 0) || noted(&Others::names_until);
+const DirectoryNames& KernelInode::names() const {
+  static const DirectoryNames kNone;
+  return directory_ ? directory_->names : kNone;
+}
+
+Duration KernelInode::name_time(Duration allowed) const {
+  const bool recalled = all_.all_recalled_ > 0 || (others_ && others_->names > 0) || noted(&Others::names_until);
   if (allowed <= Duration::zero() || recalled) return Duration::zero();
-  if (!all_.has_epoch_) allowed = std::min(allowed, kNameTimeWithoutEpoch);
-  Directory& own = directory();
-  const TimePoint before = names_until();
-  own.names_until = std::max(before, all_.clock_.now() + allowed + kTakenWithin);
-  own.epoch = all_.epoch_;
-  all_.all_names_until_ = std::max(all_.all_names_until_, own.names_until);
-  if (tenths_until(own.names_until) != tenths_until(before)) keep();  // a listing gets here for each entry
-  return allowed;
+  using LongNames = KernelInodes::LongNames;
+  const bool snapshot = in_snapshot(id_) && snapshot_slot(id_) != 0;
+  const bool read_only =
+      all_.long_names_ == LongNames::kEverywhere || (snapshot && all_.long_names_ == LongNames::kInSnapshots);
+  return std::min(allowed, read_only ? kReadOnlyNameTime : kNameTime);
 }
 
-TimePoint KernelInode::names_until() const {
-  return directory_ && directory_->epoch == all_.epoch_ ? directory_->names_until : TimePoint{};
+void KernelInode::name_timed(std::string_view name, Duration time, bool renews) {
+  if (time <= Duration::zero()) return;
+  const TimePoint applied = all_.clock_.now() + kTakenWithin;
+  const TimePoint before = names().until();
+  directory().names.extend(name,
+                           {.until = applied + time, .applied = applied, .renewed = renews ? applied : TimePoint()});
+  all_.all_names_until_ = std::max(all_.all_names_until_, names().until());
+  if (tenths_until(names().until()) != tenths_until(before)) keep();  // a listing gets here for each entry
 }
 
-void KernelInode::name_moves_to(KernelInode& directory) const {
-  TimePoint until = names_until();
-  if (until <= directory.names_until()) return;
-  directory.directory().names_until = until;
-  directory.directory().epoch = all_.epoch_;
-  directory.keep();
+void KernelInode::name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const {
+  const TimePoint now = all_.clock_.now();
+  if (now >= names().until()) return;
+  const NameTimeout moved{.applied = now + kTakenWithin};
+  const NameTimeout listed = names().timeout_of(name);
+  if (now < listed.until) to.directory().names.extend(new_name, listed.with(moved));
+  if (now < names().unlisted().until) to.directory().names.extend_unlisted(names().unlisted().with(moved));
+  to.keep();
 }
 
 void KernelInode::names_change() {
@@ -252,7 +291,7 @@ void KernelInode::keep() {
   KeptKernelInode kept{.inode = id_.value,
                        .lookups = lookups_,
                        .attributes_until = tenths_until(attributes_until_),
-                       .names_until = tenths_until(names_until()),
+                       .names_until = tenths_until(names().until()),
                        .uid = owner.uid,
                        .gid = owner.gid,
                        .mapping_handles = mapping_handles_,
@@ -261,6 +300,7 @@ void KernelInode::keep() {
   if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
   if (dropping()) kept.flags |= KeptKernelInode::kDropping;
   if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
+  if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
   all_.memory_->put(record_, kept, may_have_pages() && size_ ? bytes_of_record(*size_) : std::string_view());
 }
 
@@ -275,11 +315,15 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
   mapping_handles_ = kept.mapping_handles;
   size_min_ = 0;
-  if (!tail.empty()) size_ = take_from_record<uint64_t>(tail);
+  if (!is_directory() && !tail.empty()) size_ = take_from_record<uint64_t>(tail);
   if (!is_directory()) return;
-  directory().told = {.inode = id_, .type = type_, .mode = kept.mode, .uid = kept.uid, .gid = kept.gid};
-  directory().names_until = TimePoint(Tenths(kept.names_until));
-  all_.all_names_until_ = std::max(all_.all_names_until_, directory().names_until);
+  parent_ = InodeId(take_from_record<uint64_t>(tail));
+  name_ = tail;
+  directory().told = {.inode = id_, .type = type_, .mode = kept.mode, .uid = kept.uid, .gid = kept.gid, .nlink = 1};
+  const TimePoint applied = all_.clock_.now() + kTakenWithin;
+  const NameTimeout timeout{.until = TimePoint(Tenths(kept.names_until)), .applied = applied, .renewed = applied};
+  directory().names.extend_unlisted(timeout);
+  all_.all_names_until_ = std::max(all_.all_names_until_, timeout.until);
 }
 
 void KernelInodes::keep_in(StateMemory& memory) {
@@ -291,7 +335,10 @@ void KernelInodes::keep_in(StateMemory& memory) {
     inode.record_ = std::move(record);
     if (&inode != root_) uses_.push_back(inode);
   }
-  inherited_names_until_ = all_names_until_;
+  for (KernelInode& inode : uses_) {
+    inode.unlisted_until_ = all_names_until_;
+    if (DirectoryNames* names = names_in(inode.parent_)) names->set_inode(inode.name_, inode.id_);
+  }
   memory_ = &memory;
 }
 
@@ -334,6 +381,16 @@ KernelInode* KernelInodes::find(InodeId inode) {
   return found == inodes_.end() ? nullptr : found->second.get();
 }
 
+KernelInode* KernelInodes::find(const KernelInode::Place& place) {
+  const DirectoryNames* names = names_in(place.directory);
+  return names ? find(names->inode_of(place.name)) : nullptr;
+}
+
+DirectoryNames* KernelInodes::names_in(InodeId directory) {
+  KernelInode* known = find(directory);
+  return known && known->directory_ ? &known->directory_->names : nullptr;
+}
+
 void KernelInodes::looked_up(KernelInode& inode, FileType type) {
   if (&inode == root_) return;
   if (inode.lookups_++ == 0) {
@@ -374,13 +431,17 @@ void KernelInode::forgotten() {
   owners_ = {};
   pages_ = 0;
   mapping_handles_ = 0;
+  if (DirectoryNames* names = all_.names_in(parent_)) names->erase(name_, id_);
+  for (const Place& place : earlier_names())
+    remove_place(place.directory, place.name);
   parent_ = {};
   name_.clear();
   earlier_names_.reset();
+  unlisted_until_ = {};
   several_names_ = false;
   if (!directory_) return;
   directory_->told = {};
-  directory_->names_until = {};
+  directory_->names = {};
 }
 
 void KernelInodes::drop_if_unused(KernelInode& inode) {
@@ -422,17 +483,31 @@ bool KernelInodes::attributes_changed_since(InodeId inode, Moment moment) const 
   return std::max(all_changed_, attributes_changed_[place_of(inode)]) > moment;
 }
 
-size_t KernelInodes::place_of(InodeId directory, std::string_view name) {
-  return (std::hash<std::string_view>()(name) + directory.value) % std::tuple_size_v<LastChanges>;
+void KernelInodes::renamed(const KernelInode::Place& from, const KernelInode::Place& to, bool exchanged) {
+  const auto timeout_of = [this](const KernelInode::Place& place) {
+    const DirectoryNames* names = names_in(place.directory);
+    return names ? names->timeout_of(place.name) : NameTimeout();
+  };
+  // name_may_move() has prepared these.
+  const NameTimeout at_from = timeout_of(from), at_to = timeout_of(to);
+  KernelInode *moved = find(from), *other = find(to);
+  const auto arrive = [this](KernelInode& inode, const KernelInode::Place& place, const NameTimeout& timeout) {
+    inode.set_place(place.directory, place.name);
+    if (DirectoryNames* names = names_in(place.directory)) names->extend(place.name, timeout);
+  };
+  if (moved) moved->remove_place(from.directory, from.name);
+  if (other && exchanged) other->remove_place(to.directory, to.name);
+  // A replaced file keeps its latest name, for traces.
+  if (other && !exchanged) names_in(to.directory)->erase(to.name, other->id());
+  if (moved) arrive(*moved, to, at_to);
+  if (other && exchanged) arrive(*other, from, at_from);
 }
 
-void KernelInodes::renamed(InodeId directory, std::string_view name) {
-  renamed_[place_of(directory, name)] = ++moment_;
-}
-
-void KernelInodes::names_forgotten() {
-  ++epoch_;
-  all_names_until_ = {};
+// Removes the names that only name_may_move() has added.
+void KernelInodes::rename_ended(const KernelInode::Place& from, const KernelInode::Place& to) {
+  for (const KernelInode::Place* place : {&from, &to}) {
+    if (DirectoryNames* names = names_in(place->directory)) names->erase(place->name, InodeId());
+  }
 }
 
 }  // namespace cairn

@@ -26,6 +26,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
 #include "fs/client/state/state_memory.h"
+#include "fs/fuse/directory_names.h"
 #include "fs/fuse/kernel_pages.h"
 #include "fs/fuse/page_traffic.h"
 
@@ -40,9 +41,11 @@ class KernelInode {
  public:
   // The kernel starts a timeout when it processes the answer. That may be this much later than the answer was sent.
   static constexpr Duration kTakenWithin = std::chrono::milliseconds(200);
-  // Without an epoch, a recall can only wait until the timeouts of names have expired, so they must be short. A program
-  // that changes names in several directories may wait for each of them.
-  static constexpr Duration kNameTimeWithoutEpoch = std::chrono::milliseconds(250);
+  // If two mounts change one directory at the same time, each waits until the other's timeouts have expired. So these
+  // must be short. A program that changes names in several directories may wait for each of them.
+  static constexpr Duration kNameTime = std::chrono::milliseconds(250);
+  // In directories that this mount cannot change. Short enough that a recall which waits for it loses no session.
+  static constexpr Duration kReadOnlyNameTime = std::chrono::seconds(5);
   static constexpr size_t kEarlierNamesMax = 4;  // per file: they use memory as long as the kernel has the file
 
   KernelInode(KernelInodes& all, InodeId id) : all_(all), id_(id) {}
@@ -68,6 +71,14 @@ class KernelInode {
   // For a directory that was removed, but may still be open or be a working directory: the last attributes that the
   // kernel received. None if the kernel does not know it, or if it is not a directory.
   std::optional<Attributes> removed_directory() const;
+  // The attributes of a directory that the kernel received last; null if there are none.
+  const Attributes* told_directory() const {
+    return directory_ && directory_->told.inode ? &directory_->told : nullptr;
+  }
+  // A lookup of this directory has failed, but the kernel was sent the directory nevertheless (Answers::looked_up()).
+  // The requests for its attributes that follow must fail with that error.
+  void lookup_failed(ErrorCode error);
+  std::optional<ErrorCode> lookup_error() const;
 
   // The size that the kernel uses, as far as known: the last one that it received, or the end of a later write. None if
   // a READ that returned less than requested may have changed it.
@@ -115,17 +126,20 @@ class KernelInode {
 
   // ---------------------------------------------------------------- its name
 
-  // The name under which the kernel learned of the inode.
   struct Place {
-    InodeId directory;     // 0: unknown
-    std::string name;      // the latest one
-    bool several = false;  // it also had others, or may have been renamed
+    InodeId directory;
+    std::string name;
+    bool operator==(const Place&) const = default;
   };
+  // The kernel receives this name of the inode.
   void named(const Attributes& attributes, InodeId directory, std::string_view name);
-  Place place() const;
   // Earlier names of a file. The kernel may still have them, and with them the file, even if other mounts have removed
   // them. At most kEarlierNamesMax.
   std::vector<Place> earlier_names() const { return earlier_names_ ? *earlier_names_ : std::vector<Place>(); }
+  // These, and the latest name.
+  std::vector<Place> places() const;
+  // Until when the kernel may use names of the inode that places() lacks.
+  TimePoint unlisted_until() const { return unlisted_until_; }
   InodeId parent() const { return parent_; }  // its directory
   const std::string& name() const { return name_; }
   bool has_several_names() const { return several_names_; }
@@ -134,11 +148,14 @@ class KernelInode {
 
   // How long the kernel may use a name that is sent now: at most `allowed`. 0 while others change names here, and for a
   // while after that, so that their next change has nothing to invalidate.
-  Duration name_time(Duration allowed);
-  // Until when the kernel may use a name that it received; in the past if there is none. A recall need not wait longer.
-  TimePoint names_until() const;
-  // The kernel moves a name, with its timeout, to another directory.
-  void name_moves_to(KernelInode& directory) const;
+  Duration name_time(Duration allowed) const;
+  // Records the timeout of a name that is sent now. `renews`: see NameTimeout::renewed.
+  void name_timed(std::string_view name, Duration time, bool renews);
+  void name_expired(std::string_view name, const NameTimeout& seen) { directory().names.expired(name, seen); }
+  const DirectoryNames& names() const;
+  // The kernel is about to move a name, which keeps its timeout. Call it before a rename is sent, and when it has
+  // ended.
+  void name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const;
   // A name changes, on this mount or on another one.
   void names_change();
   bool names_changed_since(Moment moment) const;
@@ -203,8 +220,9 @@ class KernelInode {
 
   struct Directory {
     Attributes told;  // the latest ones; inode 0: none
-    TimePoint names_until{};
-    uint64_t epoch = 0;  // the one in which names_until was set
+    DirectoryNames names;
+    ErrorCode lookup_error{};
+    TimePoint lookup_error_until{};
     uint64_t looked_up = 0;
     Moment names_changed = 0;
     uint32_t changes = 0;  // own ones that are under way
@@ -220,8 +238,9 @@ class KernelInode {
     TimePoint last() const { return std::max({names_until, content_until, owner_until}); }
   };
   void owner_told(Ownership owner);
-  bool may_be_renamed() const;
-  void keep_earlier_name();
+  void set_place(InodeId directory, std::string_view name);
+  void remove_place(InodeId directory, std::string_view name);
+  void unlist(const Place& place);
   Directory& directory();
   Others& others();
   void note_until(TimePoint Others::* which);
@@ -249,7 +268,7 @@ class KernelInode {
   uint32_t mapping_handles_ = 0;
   InodeId parent_;
   std::string name_;
-  Moment named_ = 0;
+  TimePoint unlisted_until_{};
   std::unique_ptr<std::vector<Place>> earlier_names_;  // few files have any
   std::unique_ptr<Directory> directory_;
   std::unique_ptr<Others> others_;
@@ -312,8 +331,6 @@ class KernelInodes {
 
   // Records the inodes for the mount's next process from now on, and takes over those of the previous one.
   void keep_in(StateMemory& memory);
-  // Until when the kernel may use names from the previous process. Their places are unknown.
-  TimePoint inherited_names_until() const { return inherited_names_until_; }
 
   KernelInode& root() { return *root_; }
   // Creates it if there is none.
@@ -335,14 +352,13 @@ class KernelInodes {
   // The moment of a request that is sent now.
   Moment moment() const { return moment_; }
   bool attributes_changed_since(InodeId inode, Moment moment) const;
-  // The kernel renames an entry without asking for its new name, so the inode that had this name now has another one.
-  void renamed(InodeId directory, std::string_view name);
+  // The kernel renames an entry without asking for its new name. Call rename_ended() afterwards, also after a failure.
+  void renamed(const KernelInode::Place& from, const KernelInode::Place& to, bool exchanged);
+  void rename_ended(const KernelInode::Place& from, const KernelInode::Place& to);
 
-  // FUSE_NOTIFY_INC_EPOCH: the kernel can be made to look up all names again.
-  void set_epoch(bool there) { has_epoch_ = there; }
-  bool has_epoch() const { return has_epoch_; }
-  // The kernel looks up all names again from now on.
-  void names_forgotten();
+  // Allows kReadOnlyNameTime in snapshots, and with `read_only` everywhere. Only for a kernel that can end timeouts.
+  void allow_long_names(bool read_only) { long_names_ = read_only ? LongNames::kEverywhere : LongNames::kInSnapshots; }
+  // No timeout of a name runs longer.
   TimePoint all_names_until() const { return all_names_until_; }
 
   // As long as it exists, no answer has a timeout.
@@ -369,9 +385,12 @@ class KernelInodes {
   // By hash. Inodes that share a slot may count as changed although they are not; the reverse cannot happen.
   using LastChanges = std::array<Moment, 4096>;
   static size_t place_of(InodeId inode) { return std::hash<InodeId>()(inode) % std::tuple_size_v<LastChanges>; }
-  static size_t place_of(InodeId directory, std::string_view name);
+  enum class LongNames : uint8_t { kNowhere, kInSnapshots, kEverywhere };
 
   KernelInode& find_or_add(InodeId inode);
+  KernelInode* find(const KernelInode::Place& place);
+  // Null if the kernel has no names there.
+  DirectoryNames* names_in(InodeId directory);
   void noted_until(const KernelInode& inode, TimePoint until);
   void released(KernelInode& inode);
   void drop_if_unused(KernelInode& inode);
@@ -381,11 +400,9 @@ class KernelInodes {
   const Duration conflict_time_;
   const KernelPages pages_;
   StateMemory* memory_ = nullptr;
-  TimePoint inherited_names_until_{};
   Moment moment_ = 0;
   Moment all_changed_ = 0;
-  bool has_epoch_ = false;
-  uint64_t epoch_ = 0;
+  LongNames long_names_ = LongNames::kNowhere;
   uint32_t all_recalled_ = 0;  // recalls of everything under way
   TimePoint all_names_until_{};
   boost::unordered_flat_map<InodeId, std::unique_ptr<KernelInode>, std::hash<InodeId>> inodes_;
@@ -395,7 +412,6 @@ class KernelInodes {
       uses_;
   std::deque<std::pair<TimePoint, InodeId>> noted_;  // which inodes have Others, and until when
   LastChanges attributes_changed_{};
-  LastChanges renamed_{};
 };
 
 }  // namespace cairn

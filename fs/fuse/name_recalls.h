@@ -1,7 +1,11 @@
 // NameRecalls makes the kernel look names up again, as described in docs/internals/protocol.md, "What the kernel
-// keeps". A notification about a name waits for the directory's lock, which the kernel holds while this mount changes
-// names there. Such a change may wait for another mount, which may wait for this recall. In that case, all names of the
-// mount are invalidated (FUSE_NOTIFY_INC_EPOCH), or the recall waits until the names' timeouts have expired.
+// keeps". It ends the timeout of a name (FUSE_EXPIRE_ONLY), or waits until the timeout has expired.
+//
+// A recall comes before the change, which may still fail. So a recall never drops a name: the kernel would unmount all
+// filesystems below it, and empty their directories' page cache. FUSE_NOTIFY_INC_EPOCH does that to the whole mount.
+//
+// A notification about a name waits for the directory's lock, which the kernel holds while this mount changes names
+// there. Such a change may wait for another mount, which may wait for this recall. The timeout ends that deadlock.
 //
 // Event-loop thread only.
 #pragma once
@@ -9,35 +13,25 @@
 #include <optional>
 #include <string>
 
-#include "common/base/metrics.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/world.h"
 #include "fs/fuse/kernel_inode.h"
 #include "fs/fuse/notifications.h"
-#include "fs/fuse/open_directory.h"
 
 namespace cairn {
 
 class NameRecalls {
  public:
-  NameRecalls(World& world, KernelNotifications& kernel, Notifications& notifications, KernelInodes& inodes,
-              OpenDirectories& directories);
+  NameRecalls(World& world, KernelNotifications& kernel, Notifications& notifications, KernelInodes& inodes);
 
-  // Call it after INIT. Determines whether the kernel has an epoch by advancing it, while nothing is cached.
-  void probe();
+  // When these complete, the kernel asks before it uses the names again. The caller must prevent new timeouts.
+  Task<void> expire(InodeRef directory, std::string name);
+  Task<void> expire_all_in(InodeRef directory);
+  Task<void> expire_names_of(InodeRef inode);
+  Task<void> expire_everything();
 
-  // These always complete: the kernel forgets the names, has to look all names up again, or their timeouts expire.
-  Task<void> drop(InodeRef directory, std::string name);
-  Task<void> drop_all(InodeRef directory);
-  // Makes the kernel look up the inode's name again, and with it the attributes.
-  Task<void> expire_name_of(InodeRef inode);
-  // Drops the old names of a removed file, which would keep the file in the kernel.
-  Task<void> drop_names_of(InodeRef inode);
-  // All names, in two steps: before and after everything else is invalidated.
-  void begin_all();
-  Task<void> finish_all();
-  // Call it when OpenDirectory::plus_taken() returns true.
-  void listing_taken() { advance(); }
+  // Drops the names that the kernel still has for a removed file. They would keep the file in the kernel.
+  Task<void> drop_names_of(InodeRef removed);
 
   // Waits until the kernel has applied the answer to a change of names in the directory, because it holds the lock
   // until then. `name` must be one that it knows there. Returns false if it was not possible to wait for the lock.
@@ -47,18 +41,12 @@ class NameRecalls {
   // Returns the kernel's answer, or none if the notification was left alone behind a request of this mount.
   Task<std::optional<int>> try_name(InodeRef directory, std::string name, bool expire);
   bool would_block(const KernelInode& directory) const;
-  Task<void> drop_expired(InodeRef directory, std::string name);
-  // Invalidates names without that notification. Returns true if there is nothing left to try.
-  Task<bool> drop_otherwise(InodeRef directory, TimePoint until);
-  Task<void> drop_by_epoch(InodeRef directory);
-  void advance();
+  bool stopping() const { return notifications_.tasks().stop_requested(); }
 
   const Clock& clock_;
   KernelNotifications& kernel_;
   Notifications& notifications_;
   KernelInodes& inodes_;
-  OpenDirectories& directories_;
-  Counter& epochs_;
   Condition calls_;  // a notification has returned, or was left alone
 };
 

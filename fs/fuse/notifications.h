@@ -29,7 +29,7 @@ struct Notification {
   uint64_t offset = 0;  // for pages; their attributes are dropped, too
   uint64_t size = 0;    // 0: to the end. For kSize: the file is at least this long
   std::string name;
-  bool expire = false;          // for a name: look it up again, but keep the entries below it
+  bool expire = false;          // for a name: only end its timeout; needs expires_names()
   std::vector<InodeId> inodes;  // for kInodes: drop those that no program uses
 };
 
@@ -39,10 +39,7 @@ class KernelNotifications {
   virtual ~KernelNotifications() = default;
   // See KernelDevice::notify().
   virtual Task<int> notify(Notification what, std::shared_ptr<std::atomic<bool>> begun) = 0;
-  // Makes the kernel look up all names again before it uses them. Never blocks. Returns -EINVAL if the kernel does not
-  // support it (before 6.16).
-  virtual int advance_epoch() = 0;
-  // The kernel supports Notification::expire (since 6.2).
+  // The kernel supports Notification::expire (it reports that since 6.5).
   virtual bool expires_names() const { return false; }
 };
 

@@ -33,19 +33,18 @@ class Notifier::UnderWay {
   Notifier& notifier_;
 };
 
-Notifier::Notifier(World& world, KernelNotifications& kernel, KernelInodes& inodes, OpenDirectories& directories,
-                   std::function<void()> give_up, NotifierOptions options)
+Notifier::Notifier(World& world, KernelNotifications& kernel, KernelInodes& inodes, std::function<void()> give_up,
+                   NotifierOptions options)
     : world_(world),
       inodes_(inodes),
       waiting_(world.metrics().gauge("cairn_fuse_notifications_waiting", "recalls that are waiting for the kernel")),
       idle_(world.executor()),
       pages_(world, notifications_),
       sizes_(world, notifications_, pages_),
-      names_(world, kernel, notifications_, inodes, directories),
+      names_(world, kernel, notifications_, inodes),
       notifications_(world, kernel, std::move(give_up), options) {}
 
 void Notifier::begin() {
-  names_.probe();
   // The kernel creates its root before it learns that the mount has ACLs. It then asks for the root's ACL in each path
   // walk by a user other than the root's owner. After this notification, it caches that ACL if its forget_cached_acl()
   // does not respect ACL_DONT_CACHE.
@@ -60,7 +59,7 @@ void Notifier::forget_inherited(const std::function<bool(InodeId)>& has_lease) {
     const KernelInode& inode = *inodes_.find(id);
     if (has_lease(id) && !inode.dropping()) continue;
     if (inode.may_have_pages() || now < inode.attributes_until()) outdated->push_back(id);
-    if (now < inode.names_until()) notifications_.tasks().spawn(forget_names(id));
+    if (now < inode.names().until()) notifications_.tasks().spawn(forget_names(id));
   }
   for (size_t i = 0; i < kForgetAtOnce; ++i)
     notifications_.tasks().spawn(drop_known(outdated));
@@ -91,7 +90,7 @@ Task<void> Notifier::forget_owner(InodeId id) {
   InodeRecall recall(inode, InodeRecall::kAttributes);
   inode->owner_changes();
   co_await drop_attributes(inode);
-  co_await names_.expire_name_of(inode);
+  co_await names_.expire_names_of(inode);
 }
 
 Task<void> Notifier::forget_name(InodeId id, std::string name) {
@@ -100,26 +99,25 @@ Task<void> Notifier::forget_name(InodeId id, std::string name) {
   InodeRecall names(directory, InodeRecall::kNames);
   InodeRecall attributes(directory, InodeRecall::kAttributes);
   co_await drop_attributes(directory);
-  co_await names_.drop(directory, std::move(name));
+  co_await names_.expire(directory, std::move(name));
 }
 
 Task<void> Notifier::forget_names(InodeId id) {
   UnderWay counted(*this);
   InodeRef directory = inodes_.get(id);
   InodeRecall names(directory, InodeRecall::kNames);
-  co_await names_.drop_all(directory);
+  co_await names_.expire_all_in(directory);
 }
 
 Task<void> Notifier::forget_everything() {
   UnderWay counted(*this);
   KernelInodes::RecallOfAll recall(inodes_);
-  names_.begin_all();
   auto inodes = std::make_shared<std::vector<InodeId>>(inodes_.all());  // shared by the workers
   TaskGroup workers(world_.executor(), world_.clock());
   for (size_t i = 0; i < kForgetAtOnce; ++i)
     workers.spawn(drop_known(inodes));
   co_await workers.stop();
-  co_await names_.finish_all();
+  co_await names_.expire_everything();
 }
 
 Task<void> Notifier::drop_known(std::shared_ptr<std::vector<InodeId>> inodes) {
@@ -187,10 +185,9 @@ Task<void> Notifier::drop_range(InodeRef inode, ByteRange range) {
 
 Task<void> Notifier::wait_for_link(InodeRef inode, KernelInode::Link link) {
   UnderWay counted(*this);
-  KernelInode::Place place = inode->place();
   bool applied = false;
-  if (place.directory == link.directory)
-    applied = co_await names_.wait_for_lock(inodes_.get(link.directory), std::move(place.name));
+  if (inode->parent() == link.directory)
+    applied = co_await names_.wait_for_lock(inodes_.get(link.directory), inode->name());
   if (!applied) (void)co_await notifications_.tasks().sleep_until(link.until);
   inode->link_applied(link);
 }

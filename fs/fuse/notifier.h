@@ -16,7 +16,6 @@
 #include "fs/fuse/kernel_inode.h"
 #include "fs/fuse/name_recalls.h"
 #include "fs/fuse/notifications.h"
-#include "fs/fuse/open_directory.h"
 #include "fs/fuse/page_recalls.h"
 #include "fs/fuse/size_notices.h"
 
@@ -25,8 +24,8 @@ namespace cairn {
 class Notifier final : public KernelCaches {
  public:
   // `give_up` is called once, when a notification has blocked too long.
-  Notifier(World& world, KernelNotifications& kernel, KernelInodes& inodes, OpenDirectories& directories,
-           std::function<void()> give_up, NotifierOptions options = {});
+  Notifier(World& world, KernelNotifications& kernel, KernelInodes& inodes, std::function<void()> give_up,
+           NotifierOptions options = {});
 
   // Call it after INIT.
   void begin();
@@ -54,8 +53,6 @@ class Notifier final : public KernelCaches {
 
   // See PageRecalls::read_may_begin().
   Task<void> read_may_begin(InodeRef inode, ByteRange range) { return pages_.read_may_begin(std::move(inode), range); }
-  // Call it when OpenDirectory::plus_taken() returns true.
-  void listing_taken() { names_.listing_taken(); }
 
   // Waits until the kernel has applied the answer to that LINK.
   Task<void> wait_for_link(InodeRef inode, KernelInode::Link link);

@@ -63,11 +63,6 @@ bool OpenDirectory::looks_at_each() const {
   return given_ > 0 && 2 * (directory_->names_looked_up() - looked_up_before_) > given_;
 }
 
-bool OpenDirectory::plus_taken() {
-  plus_given_.reset();
-  return std::exchange(proof_wanted_, false);
-}
-
 uint64_t OpenDirectories::open(InodeRef directory) {
   handles_.emplace(next_, std::make_shared<OpenDirectory>(std::move(directory)));
   keep(next_);
@@ -86,12 +81,11 @@ void OpenDirectories::release(uint64_t handle) {
   if (auto open = handles_.extract(handle)) open.mapped()->record_.erase();  // a request may still use it
 }
 
-void OpenDirectories::keep_in(StateMemory& memory, KernelInodes& inodes, TimePoint now) {
+void OpenDirectories::keep_in(StateMemory& memory, KernelInodes& inodes) {
   memory_ = &memory;
   for (auto& [record, kept, tail, data] : memory.take<KeptDirectoryHandle>()) {
     auto open = std::make_shared<OpenDirectory>(inodes.get(InodeId(kept.inode)));
     if (kept.last_cookie != 0) open->last_cookie_ = kept.last_cookie;
-    open->plus_given(now);  // possibly
     open->record_ = std::move(record);
     handles_.emplace(kept.handle, std::move(open));
     next_ = std::max(next_, kept.handle + 1);
@@ -101,20 +95,6 @@ void OpenDirectories::keep_in(StateMemory& memory, KernelInodes& inodes, TimePoi
 std::shared_ptr<OpenDirectory> OpenDirectories::find(uint64_t handle) const {
   auto found = handles_.find(handle);
   return found == handles_.end() ? nullptr : found->second;
-}
-
-std::optional<TimePoint> OpenDirectories::plus_under_way(const KernelInode* directory) const {
-  std::optional<TimePoint> last;
-  for (const auto& [id, open] : handles_) {
-    if (!directory || &open->inode() == directory) last = std::max(last, open->plus_under_way());
-  }
-  return last;
-}
-
-void OpenDirectories::wait_for_proof(const KernelInode* directory) {
-  for (auto& [id, open] : handles_) {
-    if (!directory || &open->inode() == directory) open->wait_for_proof();
-  }
 }
 
 }  // namespace cairn

@@ -83,15 +83,6 @@ class OpenDirectory {
   void given(size_t entries);
   bool looks_at_each() const;
 
-  // An answer to READDIRPLUS contained names with timeouts. The kernel processes it some time later, and treats the
-  // names as current at that time. The handle's next request proves that it has done so.
-  void plus_given(TimePoint now) { plus_given_ = now; }
-  std::optional<TimePoint> plus_under_way() const { return plus_given_; }
-  // A recall needs that proof.
-  void wait_for_proof() { proof_wanted_ = plus_given_.has_value(); }
-  // A request for the handle has arrived. Returns true if a recall was waiting for it.
-  bool plus_taken();
-
  private:
   friend class OpenDirectories;
   void cut_off(DirectoryPage& page) const;
@@ -104,15 +95,13 @@ class OpenDirectory {
   uint64_t looked_up_before_ = 0;        // names looked up in the directory before it
   uint64_t ahead_ = 0;                   // number of the part that is being read ahead; 0: none
   uint64_t aheads_ = 0;                  // parts read ahead so far
-  std::optional<TimePoint> plus_given_;  // answer that the kernel may not have processed
-  bool proof_wanted_ = false;
   Record record_;  // KeptDirectoryHandle
 };
 
 class OpenDirectories {
  public:
   // Records the handles for the mount's next process from now on, and takes over those of the previous one.
-  void keep_in(StateMemory& memory, KernelInodes& inodes, TimePoint now);
+  void keep_in(StateMemory& memory, KernelInodes& inodes);
   uint64_t open(InodeRef directory);
   // Records where the handle's listing ends. Call it after OpenDirectory::store().
   void keep(uint64_t handle);
@@ -121,10 +110,6 @@ class OpenDirectories {
   // handle before they end.
   std::shared_ptr<OpenDirectory> find(uint64_t handle) const;
 
-  // When the latest answer was sent that the kernel may not have processed, about this directory (null: any).
-  std::optional<TimePoint> plus_under_way(const KernelInode* directory) const;
-  // Calls OpenDirectory::wait_for_proof() for the directory's handles (null: all).
-  void wait_for_proof(const KernelInode* directory);
   size_t size() const { return handles_.size(); }
 
  private:

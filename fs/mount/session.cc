@@ -63,6 +63,7 @@ FuseSession::FuseSession(RealWorld& world, FileSystem& file_system, const MountO
       options_(options),
       server_(world, file_system,
               {.features = options.kernel,
+               .read_only = options.client.read_only,
                .conflict_time = options.conflict_time,
                .request_timeout = options.client.request_timeout,
                .max_background = options.max_background,

@@ -12,6 +12,7 @@ cairn_library(random_workload
     kernel_stores.cc
     lock_history.cc
     lost_names.cc
+    submount_user.cc
     tree_model.cc
     tree_run.cc
     tree_writer.cc
@@ -43,6 +44,7 @@ cairn_test(sim_test
     full_cluster_test.cc
     given_up_test.cc
     judges_test.cc
+    kernel_names_test.cc
     kernel_rules_test.cc
     kernel_test.cc
     locks_test.cc

@@ -147,18 +147,13 @@ class KernelRules : public testing::Test {
     fuse_notify_inval_inode_out what{.ino = inode, .off = offset, .len = size};
     return notify(FUSE_NOTIFY_INVAL_INODE, bytes(what));
   }
-  Notified invalidate_name(uint64_t parent, const std::string& name) {
-    fuse_notify_inval_entry_out what{.parent = parent, .namelen = static_cast<uint32_t>(name.size())};
+  Notified invalidate_name(uint64_t parent, const std::string& name, uint32_t flags = 0) {
+    fuse_notify_inval_entry_out what{.parent = parent, .namelen = static_cast<uint32_t>(name.size()), .flags = flags};
     return notify(FUSE_NOTIFY_INVAL_ENTRY, bytes(what) + name + '\0');
   }
   Notified notify(int code, const std::string& body) {
     fuse_out_header head{.len = static_cast<uint32_t>(sizeof head + body.size()), .error = code, .unique = 0};
     return begin<int>(kernel().notify(bytes(head) + body, std::make_shared<std::atomic<bool>>(false)));
-  }
-  void advance_epoch() {
-    fuse_out_header head{.len = sizeof head, .error = 8, .unique = 0};
-    iovec piece{&head, sizeof head};
-    EXPECT_EQ(static_cast<ssize_t>(sizeof head), kernel().send(&piece, 1));
   }
   size_t asked(uint32_t opcode) const { return static_cast<size_t>(std::ranges::count(seen_, opcode)); }
   SimKernel::FilePtr open(const std::string& path, int flags = O_RDWR) { return run(kernel().open(path, flags)).value; }
@@ -215,23 +210,29 @@ TEST_F(KernelRules, ANameThatIsAskedAboutAgainHoldsNothing) {
   EXPECT_TRUE(again->has_value());
 }
 
-TEST_F(KernelRules, AnEpochHasAllNamesLookedUpAgain) {
+TEST_F(KernelRules, DroppingANameUnmountsFilesystemsBelowItAndExpiringItDoesNot) {
+  start();
+  EXPECT_EQ(0, run(kernel().mount_on("/d/e")));
+  const size_t before = asked(FUSE_LOOKUP);
+  EXPECT_EQ(0, *invalidate_name(1, "d", FUSE_EXPIRE_ONLY));
+  (void)run(kernel().stat("/d/e"));
+  EXPECT_EQ(before + 1, asked(FUSE_LOOKUP));
+  EXPECT_TRUE(kernel().unmounted().empty());
+  EXPECT_EQ(0, *invalidate_name(1, "d"));
+  EXPECT_EQ(std::vector<std::string>{"/d/e"}, kernel().unmounted());
+}
+
+TEST_F(KernelRules, ALateAnswerRenewsAnExpiredName) {
   start();
   (void)run(kernel().stat("/d/x"));
-  size_t before = asked(FUSE_LOOKUP);
+  EXPECT_EQ(0, *invalidate_name(2, "x", FUSE_EXPIRE_ONLY));
+  hold(FUSE_LOOKUP);
+  (void)begin(kernel().stat("/d/x"));
+  EXPECT_EQ(0, *invalidate_name(2, "x", FUSE_EXPIRE_ONLY));
+  let_go();
+  const size_t before = asked(FUSE_LOOKUP);
   (void)run(kernel().stat("/d/x"));
   EXPECT_EQ(before, asked(FUSE_LOOKUP));
-  advance_epoch();
-  (void)run(kernel().stat("/d/x"));
-  EXPECT_EQ(before + 2, asked(FUSE_LOOKUP));
-  // A reply to a request from before the notification is not cached either.
-  hold(FUSE_LOOKUP);
-  (void)begin(kernel().stat("/d/y"));
-  advance_epoch();
-  let_go();
-  before = asked(FUSE_LOOKUP);
-  (void)run(kernel().stat("/d/y"));
-  EXPECT_EQ(before + 2, asked(FUSE_LOOKUP));
 }
 
 TEST_F(KernelRules, ARenamedNameKeepsItsTime) {

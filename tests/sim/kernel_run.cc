@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "master/namespace/keys.h"
+#include "tests/sim/submount_user.h"
 #include "tests/sim/workload_run.h"
 
 namespace cairn {
@@ -35,20 +36,23 @@ SimClusterOptions kernel_cluster_options(uint64_t seed, const WorkloadOptions& o
   cluster.masters = options.masters != 0 ? options.masters : (random->chance(1, 2) ? 1 : 3);
   cluster.drift_ppm_max = kDriftPpmMax;
   cluster.client.names_local = options.names;
+  cluster.client.access_times = AccessTimeRule::kRelative;
+  if (codes_chunks(seed)) code_quickly(cluster);
   return cluster;
 }
 
 SimKernelSettings kernel_settings(uint64_t seed) {
   std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x6e1);
   SimKernelSettings settings;
-  settings.epoch = random->chance(1, 2);
+  settings.recent = random->chance(1, 2);
   settings.parallel_dirops = random->chance(3, 4);
   settings.direct_mmap = random->chance(1, 2);
   settings.kills_privileges = random->chance(3, 4);
   settings.readdirplus = random->chance(3, 4);
-  settings.checks_setattr = settings.epoch || random->chance(1, 2);
+  settings.checks_setattr = settings.recent || random->chance(1, 2);
   settings.late_one_in = random->chance(1, 3) ? 2 + random->below(4) : 5 + random->below(100);
   settings.evicts_one_in = random->chance(1, 2) ? 0 : 20 + random->below(200);
+  settings.expire_only = settings.recent || random->chance(1, 2);
   return settings;
 }
 }  // namespace
@@ -59,7 +63,11 @@ RunResult run_kernel_seed(uint64_t seed, const WorkloadOptions& options) {
 }
 
 KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
-    : options_(options), random_(make_seeded_random(seed)), settings_(kernel_settings(seed)), cluster_(seed, [&] {
+    : options_(options),
+      has_submounts_(seed % 2 == 0),
+      random_(make_seeded_random(seed)),
+      settings_(kernel_settings(seed)),
+      cluster_(seed, [&] {
         SimClusterOptions cluster = kernel_cluster_options(seed, options);
         if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
         cluster.on_mount = [this](size_t mount, World& world, FileSystem& fs) {
@@ -85,6 +93,7 @@ KernelRun::KernelRun(uint64_t seed, const WorkloadOptions& options)
       workers_.push_back({.mount = mount, .left = options_.operations});
     if (options_.restarts) watchdogs_.emplace_back(cluster_, mount, [this, mount] { return fate(mount); });
   }
+  if (codes_chunks(seed)) cold_.emplace(cluster_);
   if (options_.restarts) dies_one_in_ = kDiesOneInMin << random_->below(6);
 }
 
@@ -112,6 +121,10 @@ Duration KernelRun::some(Duration most) {
 // ---- running
 
 void KernelRun::start_workers(size_t mount) {
+  if (has_submounts_ && !std::exchange(mounted_[mount].uses_submount, true)) {
+    SimNode& node = cluster_.kernel_node(mount);
+    node.spawn(use_submount(&node, make_seeded_random(random_->next_u64()), [this] { return work_left(); }));
+  }
   for (size_t i = 0; i < workers_.size(); ++i) {
     Worker& worker = workers_[i];
     if (worker.mount != mount || worker.running || worker.left == 0) continue;
@@ -130,6 +143,8 @@ void KernelRun::watch() {
     if (mounted.process && mounted.process->gave_up()) fail("a notification is stuck on mount" + std::to_string(mount));
     if (mounted.process && !mounted.process->failure().empty()) fail(mounted.process->failure());
     if (kernel(mount) && !kernel(mount)->hangs().empty()) fail(kernel(mount)->hangs());
+    if (kernel(mount) && !kernel(mount)->unmounted().empty())
+      fail(fmt::format("mount{} has unmounted {}", mount, kernel(mount)->unmounted().front()));
     if (mounted.ill) data_may_be_lost(mount, {});  // data that it writes in the meantime
     if (mounted.ill) names_may_be_lost(mount);
     if (mounted.stopped && !cluster_.mount_node(mount).paused() && kernel(mount) &&
@@ -208,6 +223,16 @@ Task<void> make_folders(SimKernel* kernel, std::shared_ptr<int> left) {
 }
 }  // namespace
 
+bool KernelRun::prepare() {
+  if (cold_ && !cold_->set_cold_goal(kRootInode, kFourPlusTwo.number)) return false;
+  if (cold_) cold_->change_goals(random_->next_u64());
+  auto left = std::make_shared<int>(kKernelFolders);
+  cluster_.kernel_node(0).spawn(make_folders(kernel(0), left));
+  auto error = std::make_shared<std::optional<int>>();
+  if (has_submounts_) cluster_.kernel_node(0).spawn(keep_result(make_mountpoint(kernel(0), kernel(1)), error));
+  return cluster_.simulator().run_until([&] { return *left == 0 && (!has_submounts_ || *error == 0); }, 30s);
+}
+
 RunResult KernelRun::run() {
   std::string failure = at_end();
   result_.failure = failure;
@@ -220,13 +245,12 @@ RunResult KernelRun::run() {
 
 std::string KernelRun::at_end() {
   if (!start()) return "the cluster did not start";
-  tell(
-      fmt::format("started with {} mounts, {} masters; epoch={} parallel={} direct_mmap={} plus={} checks={} evicts={}",
-                  cluster_.mounts(), cluster_.wanted_masters().size(), settings_.epoch, settings_.parallel_dirops,
-                  settings_.direct_mmap, settings_.readdirplus, settings_.checks_setattr, settings_.evicts_one_in));
-  auto left = std::make_shared<int>(kKernelFolders);
-  cluster_.kernel_node(0).spawn(make_folders(kernel(0), left));
-  if (!cluster_.simulator().run_until([&] { return *left == 0; }, 30s)) return "the directories could not be created";
+  tell(fmt::format(
+      "started with {} mounts, {} masters; recent={} expire={} parallel={} direct_mmap={} plus={} checks={} evicts={}",
+      cluster_.mounts(), cluster_.wanted_masters().size(), settings_.recent, settings_.expire_only,
+      settings_.parallel_dirops, settings_.direct_mmap, settings_.readdirplus, settings_.checks_setattr,
+      settings_.evicts_one_in));
+  if (!prepare()) return "the directories could not be prepared";
   TimePoint deadline = now() + kEnd;
   bool first = true;
   while ((first || work_left()) && !failed()) {
@@ -236,6 +260,9 @@ std::string KernelRun::at_end() {
     if (now() > deadline) fail("the workers have not ended after 600 s");
   }
   wait_freed();
+  const Result<uint64_t> coded = cold_ && !failed() ? cold_->check_parts(false) : 0;
+  if (!coded) fail("the parts of " + coded.error().message());
+  result_.coded = coded.value_or(0);
   return failure_;
 }
 
@@ -265,7 +292,7 @@ void KernelRun::wait_freed() {
   for (TimePoint limit = std::max(now(), calm_at_) + kFreedWithin; kept() > 0 && !failed(); run_for(500ms)) {
     for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
       // An old kernel drops a name only if the mount knows it, and a new process does not (docs/mount.md).
-      if (kernel(mount)) kernel(mount)->drop_untimed_names(options_.restarts && !settings_.epoch);
+      if (kernel(mount)) kernel(mount)->drop_untimed_names(options_.restarts && !settings_.recent);
     }
     if (now() > limit) fail("files without names are kept, and no application uses them:" + orphans(cluster_));
   }

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/cold_user.h"
 #include "tests/sim/dead_sessions.h"
 #include "tests/sim/kernel_history.h"
 #include "tests/sim/lock_history.h"
@@ -81,6 +82,7 @@ class KernelRun {
   std::string at_end();
   void wait_freed();
   bool start();
+  bool prepare();
   void start_mount(size_t mount);
   void start_workers(size_t mount);
   bool work_left() const;
@@ -163,11 +165,13 @@ class KernelRun {
   void watch_locks();
 
   const WorkloadOptions options_;
+  const bool has_submounts_;
   std::unique_ptr<Random> random_;
   SimKernelSettings settings_;
   std::deque<SimWatchdog> watchdogs_;  // by mount, with --restarts
   uint64_t dies_one_in_ = 0;
   SimCluster cluster_;
+  std::optional<ColdUser> cold_;
   std::vector<Slot> slots_;
   std::map<uint64_t, FileHistoryPtr> files_;
   std::set<uint64_t> known_;             // inodes of all files and directories that were seen
@@ -183,6 +187,7 @@ class KernelRun {
   std::map<uint64_t, CallPtr> calls_;
   uint64_t next_call_ = 1;
   struct Mounted {
+    bool uses_submount = false;
     KernelMount* process = nullptr;
     uint64_t life = 0;     // counted over all kernels of all mounts
     bool stopped = false;  // for long, and has not replied since: its kernel may have old pages

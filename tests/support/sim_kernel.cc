@@ -11,7 +11,7 @@
 namespace cairn {
 
 namespace {
-constexpr int kIncEpoch = 8;               // FUSE_NOTIFY_INC_EPOCH
+constexpr uint32_t kRecentMinor = 45;      // of the protocol
 constexpr int kPrune = 9;                  // FUSE_NOTIFY_PRUNE
 constexpr size_t kPruneHeadBytes = 16;     // of its body; inodes follow
 constexpr uint32_t kAllowMmap2 = 1U << 4;  // FUSE_DIRECT_IO_ALLOW_MMAP, of flags2
@@ -116,6 +116,8 @@ Task<void> SimKernel::initialise() {
   if (settings_.parallel_dirops) init.flags |= FUSE_PARALLEL_DIROPS;
   if (settings_.readdirplus) init.flags |= FUSE_DO_READDIRPLUS | FUSE_READDIRPLUS_AUTO;
   if (settings_.kills_privileges) init.flags |= FUSE_HANDLE_KILLPRIV_V2;
+  if (settings_.recent) init.minor = kRecentMinor;
+  if (settings_.expire_only) init.flags2 |= FUSE_HAS_EXPIRE_ONLY >> 32;
   if (settings_.direct_mmap) init.flags2 |= kAllowMmap2;
   Answer answer = co_await ask(FUSE_INIT, 0, bytes_of(init));
   CHECK(answer.error == 0);
@@ -234,13 +236,7 @@ ssize_t SimKernel::send(const iovec* pieces, int count) {
   CHECK(message.size() >= sizeof head);
   std::memcpy(&head, message.data(), sizeof head);
   CHECK(head.len == message.size());
-  if (head.unique == 0) {
-    CHECK(head.error == kIncEpoch);
-    if (!settings_.epoch) return -EINVAL;
-    ++epoch_;
-    if (settings_.trace) settings_.trace("epoch");
-    return static_cast<ssize_t>(message.size());
-  }
+  CHECK(head.unique != 0);  // notifications come through notify(); FUSE_NOTIFY_INC_EPOCH must never come
   if (head.unique % 2 != 0) return interrupt_answered(head);
   auto found = waiting_.find(head.unique);
   if (found == waiting_.end()) return -ENOENT;
@@ -304,14 +300,14 @@ Task<void> SimKernel::run_notification(std::string message, std::shared_ptr<std:
   } else if (head.error == FUSE_NOTIFY_INVAL_ENTRY) {
     fuse_notify_inval_entry_out what{};
     std::memcpy(&what, body, sizeof what);
-    CHECK(what.flags == 0);  // EXPIRE_ONLY does not guarantee coherence
-    answer = co_await invalidate_entry(what.parent, std::string(body + sizeof what, what.namelen));
+    const bool expire = settings_.expire_only && (what.flags & FUSE_EXPIRE_ONLY) != 0;
+    answer = co_await invalidate_entry(what.parent, std::string(body + sizeof what, what.namelen), expire);
   } else if (head.error == FUSE_NOTIFY_STORE) {
     fuse_notify_store_out what{};
     CHECK(message.size() == sizeof head + sizeof what);
     std::memcpy(&what, body, sizeof what);
     answer = co_await store_nothing(what.nodeid, what.offset + what.size);
-  } else if (head.error == kPrune && settings_.epoch) {
+  } else if (head.error == kPrune && settings_.recent) {
     for (size_t at = sizeof head + kPruneHeadBytes; at < message.size(); at += sizeof(uint64_t)) {
       uint64_t inode = 0;
       std::memcpy(&inode, message.data() + at, sizeof inode);
@@ -352,15 +348,16 @@ Task<int> SimKernel::store_nothing(uint64_t number, uint64_t end) {
   co_return -EFAULT;
 }
 
-Task<int> SimKernel::invalidate_entry(uint64_t parent, std::string name) {
+Task<int> SimKernel::invalidate_entry(uint64_t parent, std::string name, bool expire) {
   InodePtr directory = find(parent);
-  if (!directory) co_return -ENOENT;
+  if (!directory || (settings_.recent && !directory->names.contains(name))) co_return -ENOENT;
   RwLock::Hold lock = co_await RwLock::exclusive(directory->lock);
   auto found = directory->names.find(name);
   if (found == directory->names.end()) co_return -ENOENT;
   directory_changed(*directory);
   DentryPtr dentry = found->second;
-  drop_name(directory, dentry);
+  dentry->until = {};
+  if (!expire) drop_name(directory, dentry);
   co_return 0;
 }
 

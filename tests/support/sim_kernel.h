@@ -47,7 +47,8 @@ struct Sys {
 };
 
 struct SimKernelSettings {
-  bool epoch = true;            // FUSE_NOTIFY_INC_EPOCH (6.16)
+  bool recent = true;  // Linux 7.4: FUSE_NOTIFY_PRUNE, large folios, and no lock for notifications of unknown names
+  bool expire_only = true;      // FUSE_HAS_EXPIRE_ONLY (6.5)
   bool parallel_dirops = true;  // otherwise one request at a time per directory
   bool direct_mmap = true;      // FUSE_DIRECT_IO_ALLOW_MMAP (6.6); pages are dropped before a direct write
   bool kills_privileges = true;
@@ -127,6 +128,10 @@ class SimKernel final : public KernelDevice {
   // Through a shared mapping. Does not read past the end of the file (SIGBUS).
   Task<Sys<std::string>> load(FilePtr file, uint64_t offset, uint64_t size);
   Task<int> store(FilePtr file, uint64_t offset, std::string data);
+  // Mounts another filesystem on a directory. Paths still lead to the directory below it.
+  Task<int> mount_on(std::string path);
+  // The paths of the filesystems that the kernel has unmounted, because it dropped a name above them.
+  const std::vector<std::string>& unmounted() const { return unmounted_; }
 
   struct Lock {
     enum class Kind { kProcess, kOpenFile, kFlock };  // fcntl(F_SETLK), fcntl(F_OFD_SETLK), flock()
@@ -190,7 +195,7 @@ class SimKernel final : public KernelDevice {
                               std::shared_ptr<Promise<int>> done);
   Task<int> invalidate_inode(uint64_t inode, int64_t offset, int64_t size);
   Task<int> store_nothing(uint64_t inode, uint64_t end);
-  Task<int> invalidate_entry(uint64_t parent, std::string name);
+  Task<int> invalidate_entry(uint64_t parent, std::string name, bool expire);
   TimePoint until(uint64_t seconds, uint32_t nanoseconds) const;
 
   // sim_kernel_locks.cc
@@ -207,8 +212,7 @@ class SimKernel final : public KernelDevice {
   void set_attributes(Inode& inode, const fuse_attr& attributes, TimePoint until);
   void invalidate_attributes(Inode& inode);
   void directory_changed(Inode& directory);
-  DentryPtr add_name(const InodePtr& directory, const std::string& name, const InodePtr& inode, TimePoint until,
-                     uint64_t epoch);
+  DentryPtr add_name(const InodePtr& directory, const std::string& name, const InodePtr& inode, TimePoint until);
   void drop_name(InodePtr directory, DentryPtr dentry);
   void prune(Inode& directory);
   void prune_file(uint64_t inode);
@@ -225,13 +229,17 @@ class SimKernel final : public KernelDevice {
   Task<Sys<FilePtr>> open_once(std::string path, int flags, uint32_t mode, uint32_t look);
   Task<Sys<FilePtr>> open_inode(InodePtr inode, int flags);
   Task<Sys<FilePtr>> create_locked(Walk at, int flags, uint32_t mode);
-  Task<int> made(Walk at, Answer answer, uint64_t epoch, uint64_t evictions);
+  Task<int> made(Walk at, Answer answer, uint64_t evictions);
   Task<int> mkdir_once(std::string path, uint32_t mode, uint32_t look);
   Task<int> remove_once(std::string path, bool directory, uint32_t look);
   Task<int> rename_once(std::string from, std::string to, uint32_t look);
   Task<int> link_once(std::string from, std::string to, uint32_t look);
   Task<int> set_once(std::string path, fuse_setattr_in what, uint32_t look);
   Task<int> set_inode(InodePtr inode, fuse_setattr_in what);
+
+  // sim_kernel_submounts.cc
+  static bool has_submounts(const Inode& inode);
+  void unmount_below(Inode& inode);
 
   // sim_kernel_listing.cc
   Task<Sys<Listing>> list_once(std::string path, uint32_t look);
@@ -276,7 +284,7 @@ class SimKernel final : public KernelDevice {
   uint64_t answers_ = 0;
   uint64_t version_ = 1;  // of attributes
   uint64_t evictions_ = 0;
-  uint64_t epoch_ = 1;
+  std::vector<std::string> unmounted_;
   std::map<uint64_t, Inode*> inodes_;
   InodePtr root_;
   std::shared_ptr<RwLock> renames_;

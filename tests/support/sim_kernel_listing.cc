@@ -8,7 +8,6 @@ namespace cairn {
 // Call it with the directory's lock. Adds the listed names and inodes as if they had just been looked up.
 Task<void> SimKernel::take_listing(InodePtr directory, std::string body, uint64_t version, uint64_t evictions,
                                    std::shared_ptr<Listing> listing, std::shared_ptr<uint64_t> offset, bool plus) {
-  uint64_t epoch = epoch_;  // from the time of the reply, not of the request
   size_t head = plus ? sizeof(fuse_entry_out) : 0;
   for (size_t at = 0; at + head + sizeof(fuse_dirent) <= body.size();) {
     fuse_entry_out entry{};
@@ -35,11 +34,10 @@ Task<void> SimKernel::take_listing(InodePtr directory, std::string body, uint64_
       ++inode->lookups;
       co_await change_attributes(inode, entry.attr, good_until, version);
       dentry->until = until(entry.entry_valid, entry.entry_valid_nsec);
-      dentry->epoch = epoch;
       continue;
     }
     InodePtr inode = co_await get_inode(entry.attr, entry.nodeid, good_until, version, evictions);
-    add_name(directory, name, inode, until(entry.entry_valid, entry.entry_valid_nsec), epoch);
+    add_name(directory, name, inode, until(entry.entry_valid, entry.entry_valid_nsec));
   }
 }
 

@@ -11,13 +11,15 @@ namespace {
 constexpr uint32_t kListingEntries = 2;  // so that even small directories are listed in several parts
 }
 
-KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog)
+KernelMount::KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog,
+                         bool read_only)
     : world_(world),
       server_(world, file_system,
-              {.conflict_time = MountOptions{}.conflict_time,
+              {.read_only = read_only,
+               .conflict_time = MountOptions{}.conflict_time,
                .max_background = MountOptions{}.max_background,
                .listing_entries_max = kListingEntries,
-               .pages = kernel_pages_of(kSimPageBytes, kernel.settings().epoch ? "7.4" : "6.1"),
+               .pages = kernel_pages_of(kSimPageBytes, kernel.settings().recent ? "7.4" : "6.1"),
                .thread_bytes_min = 2 * kSimPageBytes,  // so that small files take both ways
                .memory = watchdog ? watchdog->memory() : std::make_shared<StateMemory>()},
               [this] { gave_up_ = true; }) {

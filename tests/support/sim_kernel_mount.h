@@ -19,7 +19,8 @@ namespace cairn {
 class KernelMount final : public MountUser {
  public:
   // With a `watchdog`, the process keeps its state for a successor, and takes over from its predecessor.
-  KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog = nullptr);
+  KernelMount(World& world, FileSystem& file_system, SimKernel& kernel, SimWatchdog* watchdog = nullptr,
+              bool read_only = false);
   ~KernelMount() override;
   void abandon() override { server_.abandon(); }
   // The notifier has closed the connection, which must never be necessary.

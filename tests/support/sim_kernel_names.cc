@@ -87,7 +87,7 @@ Task<Sys<SimKernel::Stat>> SimKernel::get_attributes(InodePtr inode, uint32_t fl
 // ---- names
 
 SimKernel::DentryPtr SimKernel::add_name(const InodePtr& directory, const std::string& name, const InodePtr& inode,
-                                         TimePoint until, uint64_t epoch) {
+                                         TimePoint until) {
   // A directory has only one name, so this one replaces it.
   if (inode && inode->directory()) {
     InodePtr parent = inode->parent.lock();
@@ -98,7 +98,7 @@ SimKernel::DentryPtr SimKernel::add_name(const InodePtr& directory, const std::s
     }
   }
   auto dentry = std::make_shared<Dentry>(
-      Dentry{.name = name, .inode = inode, .until = until, .epoch = epoch, .timed = until > world_.clock().now()});
+      Dentry{.name = name, .inode = inode, .until = until, .timed = until > world_.clock().now()});
   directory->names[name] = dentry;
   if (inode && inode->directory()) {
     inode->parent = directory;
@@ -107,11 +107,12 @@ SimKernel::DentryPtr SimKernel::add_name(const InodePtr& directory, const std::s
   return dentry;
 }
 
-// d_invalidate(): drops the name and, in a directory, all unused entries below it. Takes its arguments by value,
-// because they may refer to the entry that is dropped.
+// d_invalidate(): drops the name and, in a directory, all filesystems and unused entries below it. Takes its arguments
+// by value, because they may refer to the entry that is dropped.
 void SimKernel::drop_name(InodePtr directory, DentryPtr dentry) {
   auto found = directory->names.find(dentry->name);
   if (found != directory->names.end() && found->second == dentry) directory->names.erase(found);
+  if (dentry->inode) unmount_below(*dentry->inode);
   if (dentry->inode && dentry->inode->directory()) prune(*dentry->inode);
 }
 
@@ -152,7 +153,6 @@ void SimKernel::drop_names(const std::function<bool(const Dentry&)>& which) {
 
 // Returns true if the name may be used. Takes no lock.
 Task<Sys<bool>> SimKernel::revalidate(InodePtr directory, DentryPtr dentry, uint32_t look) {
-  if (settings_.epoch && dentry->epoch < epoch_) co_return Sys<bool>{.value = false};
   bool asks = world_.clock().now() >= dentry->until || (look & (kRevalidate | kCreates)) != 0;
   if (!asks) co_return Sys<bool>{.value = true};
   InodePtr inode = dentry->inode;
@@ -160,10 +160,8 @@ Task<Sys<bool>> SimKernel::revalidate(InodePtr directory, DentryPtr dentry, uint
   uint64_t version = version_;
   Answer answer = co_await ask(FUSE_LOOKUP, directory->number, with_name({}, dentry->name));
   auto out = answer.as<fuse_entry_out>();
-  if (answer.error != 0 || out.nodeid == 0) {
-    bool gone = answer.error == 0 || answer.error == ENOENT || answer.error == ESTALE;
-    co_return Sys<bool>{.error = gone ? 0 : answer.error, .value = false};
-  }
+  if (answer.error == ENOMEM || answer.error == EINTR) co_return Sys<bool>{.error = answer.error};
+  if (answer.error != 0 || out.nodeid == 0) co_return Sys<bool>{.value = false};
   if (out.nodeid != inode->number) {
     tell(FUSE_FORGET, out.nodeid, bytes_of(fuse_forget_in{.nlookup = 1}));
     co_return Sys<bool>{.value = false};
@@ -180,7 +178,6 @@ Task<Sys<SimKernel::InodePtr>> SimKernel::request_lookup(InodePtr directory, std
   RwLock::Hold alone;
   if ((flags_ & FUSE_PARALLEL_DIROPS) == 0) alone = co_await RwLock::exclusive(directory->one_at_a_time);
   uint64_t version = version_;
-  uint64_t epoch = epoch_;
   uint64_t evictions = evictions_;
   Answer answer = co_await ask(FUSE_LOOKUP, directory->number, with_name({}, name));
   auto out = answer.as<fuse_entry_out>();
@@ -188,12 +185,12 @@ Task<Sys<SimKernel::InodePtr>> SimKernel::request_lookup(InodePtr directory, std
   if (answer.error != 0) co_return Sys<InodePtr>{.error = answer.error};
   TimePoint name_until = until(out.entry_valid, out.entry_valid_nsec);
   if (out.nodeid == 0) {
-    add_name(directory, name, nullptr, name_until, epoch);
+    add_name(directory, name, nullptr, name_until);
     co_return Sys<InodePtr>{.error = ENOENT};
   }
   InodePtr inode =
       co_await get_inode(out.attr, out.nodeid, until(out.attr_valid, out.attr_valid_nsec), version, evictions);
-  add_name(directory, name, inode, name_until, epoch);
+  add_name(directory, name, inode, name_until);
   co_return Sys<InodePtr>{.value = inode};
 }
 
@@ -223,7 +220,7 @@ Task<Sys<SimKernel::InodePtr>> SimKernel::look_up(InodePtr directory, std::strin
   if (found != directory->names.end()) {
     DentryPtr dentry = found->second;
     bool evict = settings_.evicts_one_in != 0 && random_.chance(1, settings_.evicts_one_in) && dentry->inode &&
-                 !dentry->inode->open();
+                 !dentry->inode->open() && !has_submounts(*dentry->inode);
     Sys<bool> good{.value = false};
     if (!evict) good = co_await revalidate(directory, dentry, look);
     if (!good) co_return Sys<InodePtr>{.error = good.error};
@@ -341,7 +338,6 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::open_inode(InodePtr inode, int flags) {
 
 // Sends CREATE. Call it with the directory's lock.
 Task<Sys<SimKernel::FilePtr>> SimKernel::create_locked(Walk at, int flags, uint32_t mode) {
-  uint64_t epoch = epoch_;
   fuse_create_in create{.flags = static_cast<uint32_t>(flags), .mode = S_IFREG | mode, .umask = 022};
   Answer answer = co_await ask(FUSE_CREATE, at.directory->number, with_name(bytes_of(create), at.name));
   if (answer.error != 0) co_return Sys<FilePtr>{.error = answer.error};
@@ -350,7 +346,7 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::create_locked(Walk at, int flags, uint3
   // Applied even if the inode has been invalidated in the meantime.
   InodePtr inode =
       co_await get_inode(entry.attr, entry.nodeid, until(entry.attr_valid, entry.attr_valid_nsec), 0, evictions_);
-  add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec), epoch);
+  add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec));
   directory_changed(*at.directory);
   ++inode->opens;
   auto file = std::make_shared<File>(File{.inode = inode,
@@ -393,12 +389,12 @@ Task<Sys<SimKernel::FilePtr>> SimKernel::open(std::string path, int flags, uint3
 }
 
 // Processes the reply to MKDIR and LINK.
-Task<int> SimKernel::made(Walk at, Answer answer, uint64_t epoch, uint64_t evictions) {
+Task<int> SimKernel::made(Walk at, Answer answer, uint64_t evictions) {
   if (answer.error != 0) co_return answer.error;
   auto entry = answer.as<fuse_entry_out>();
   InodePtr inode =
       co_await get_inode(entry.attr, entry.nodeid, until(entry.attr_valid, entry.attr_valid_nsec), 0, evictions);
-  add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec), epoch);
+  add_name(at.directory, at.name, inode, until(entry.entry_valid, entry.entry_valid_nsec));
   directory_changed(*at.directory);
   co_return 0;
 }
@@ -410,10 +406,9 @@ Task<int> SimKernel::mkdir_once(std::string path, uint32_t mode, uint32_t look) 
   Sys<InodePtr> there = co_await look_up_locked(at.directory, at.name, look | kCreates);
   if (there) co_return EEXIST;
   if (there.error != ENOENT) co_return there.error;
-  uint64_t epoch = epoch_;
   fuse_mkdir_in how{.mode = mode, .umask = 022};
   Answer answer = co_await ask(FUSE_MKDIR, at.directory->number, with_name(bytes_of(how), at.name));
-  int failed = co_await made(std::move(at), std::move(answer), epoch, evictions_);
+  int failed = co_await made(std::move(at), std::move(answer), evictions_);
   co_return failed;
 }
 
@@ -502,7 +497,7 @@ Task<int> SimKernel::rename_once(std::string from, std::string to, uint32_t look
   if (known) {  // keeps the validity time of its old place
     DentryPtr dentry = old->second;
     source.directory->names.erase(old);
-    add_name(target.directory, target.name, moved.value, dentry->until, dentry->epoch);
+    add_name(target.directory, target.name, moved.value, dentry->until);
   }
   co_return 0;
 }
@@ -525,10 +520,9 @@ Task<int> SimKernel::link_once(std::string from, std::string to, uint32_t look) 
   if (there.error != ENOENT) co_return there.error;
   if (inode.value->directory()) co_return EPERM;
   RwLock::Hold child = co_await RwLock::exclusive(inode.value->lock);
-  uint64_t epoch = epoch_;
   fuse_link_in what{.oldnodeid = inode.value->number};
   Answer answer = co_await ask(FUSE_LINK, at.directory->number, with_name(bytes_of(what), at.name));
-  int failed = co_await made(std::move(at), std::move(answer), epoch, evictions_);
+  int failed = co_await made(std::move(at), std::move(answer), evictions_);
   co_return failed;
 }
 

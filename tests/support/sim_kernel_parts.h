@@ -1,6 +1,7 @@
 // Types shared by the sources of SimKernel.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -24,7 +25,6 @@ struct SimKernel::Dentry {
   std::string name;
   InodePtr inode;  // null: a negative entry
   TimePoint until{};
-  uint64_t epoch = 0;
   bool timed = false;  // it was given a validity time, so it survives its last use
 };
 
@@ -57,6 +57,7 @@ struct SimKernel::Inode : std::enable_shared_from_this<SimKernel::Inode> {
   // Directories only.
   std::map<std::string, DentryPtr> names;
   std::set<std::string> looked_up;  // lookups in progress
+  std::string mounted;              // the path under which another filesystem was mounted here
   // A directory has only one name.
   std::weak_ptr<Inode> parent;
   std::weak_ptr<Dentry> dentry;

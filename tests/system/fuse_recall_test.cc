@@ -24,7 +24,7 @@
 namespace cairn {
 namespace {
 
-enum class Kernel { kFull, kWithoutEpoch, kOld };
+enum class Kernel { kFull, kWithoutExpire, kOld };
 
 class FuseRecall : public MountFixture, public ::testing::WithParamInterface<Kernel> {
  protected:
@@ -34,7 +34,7 @@ class FuseRecall : public MountFixture, public ::testing::WithParamInterface<Ker
   }
   void mount_with(std::vector<std::string> options) {
     options.insert(options.end(), {"controls", "valid_long"});
-    if (GetParam() == Kernel::kWithoutEpoch) options.push_back("no_epoch");
+    if (GetParam() == Kernel::kWithoutExpire) options.push_back("no_expire");
     if (GetParam() == Kernel::kOld) options.push_back("old_kernel");
     mount(options);
     for (size_t i = 0; i < kProcesses; ++i)
@@ -119,9 +119,9 @@ class FuseRecall : public MountFixture, public ::testing::WithParamInterface<Ker
 };
 std::string name_of(const ::testing::TestParamInfo<Kernel>& info) {
   if (info.param == Kernel::kFull) return "Full";
-  return info.param == Kernel::kOld ? "Old" : "WithoutEpoch";
+  return info.param == Kernel::kOld ? "Old" : "WithoutExpire";
 }
-INSTANTIATE_TEST_SUITE_P(Kernel, FuseRecall, ::testing::Values(Kernel::kFull, Kernel::kWithoutEpoch, Kernel::kOld),
+INSTANTIATE_TEST_SUITE_P(Kernel, FuseRecall, ::testing::Values(Kernel::kFull, Kernel::kWithoutExpire, Kernel::kOld),
                          name_of);
 
 char first_byte(const std::string& file, off_t at = 0) {
@@ -235,7 +235,7 @@ class FuseRecallBusy : public FuseRecall {
     if (!HasFatalFailure()) mount_with({"no_conflicts"});
   }
 };
-INSTANTIATE_TEST_SUITE_P(Kernel, FuseRecallBusy, ::testing::Values(Kernel::kFull, Kernel::kWithoutEpoch, Kernel::kOld),
+INSTANTIATE_TEST_SUITE_P(Kernel, FuseRecallBusy, ::testing::Values(Kernel::kFull, Kernel::kWithoutExpire, Kernel::kOld),
                          name_of);
 
 TEST_P(FuseRecallBusy, ANameIsForgottenWhileAnOwnCreateWaits) {
@@ -390,7 +390,7 @@ class FuseRecallStorm : public FuseRecall {
 
   Shared* shared_ = nullptr;
 };
-INSTANTIATE_TEST_SUITE_P(Kernel, FuseRecallStorm, ::testing::Values(Kernel::kFull, Kernel::kWithoutEpoch), name_of);
+INSTANTIATE_TEST_SUITE_P(Kernel, FuseRecallStorm, ::testing::Values(Kernel::kFull, Kernel::kWithoutExpire), name_of);
 
 const char* make_and_remove(const std::string& mine, size_t step) {
   int fd = ::open(mine.c_str(), O_CREAT | O_EXCL | O_RDWR, 0644);

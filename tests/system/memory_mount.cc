@@ -1,7 +1,7 @@
 // Mounts a MemoryFileSystem, for fuse_memory_test and for measurements of the FUSE side alone.
 //
 //   memory_mount MOUNTPOINT [foreground] [poll_us=N] [appends_elsewhere] [never_durable] [controls] [valid_long]
-//                [takes_ms=N] [no_conflicts] [old_kernel] [no_epoch] [ro] [no_master]
+//                [takes_ms=N] [no_conflicts] [old_kernel] [no_expire] [ro] [no_master]
 //                [stands_s=N] [held_by=FILE] [log=FILE] [socket=PATH] options=A,B
 #include <cstdio>
 #include <cstdlib>
@@ -59,10 +59,11 @@ int main(int argc, char** argv) {
       mount.kernel = {.kill_privileges = false,
                       .readdirplus = false,
                       .parallel_dirops = false,
-                      .epoch = false,
-                      .direct_mmap = false};
-    } else if (option == "no_epoch") {
-      mount.kernel.epoch = false;
+                      .checks_setattr = false,
+                      .direct_mmap = false,
+                      .expire_only = false};
+    } else if (option == "no_expire") {
+      mount.kernel.expire_only = false;
     } else if (option.starts_with("held_by=")) {
       memory.held = [file = argv[i] + 8] { return ::access(file, F_OK) == 0; };
     } else if (option.starts_with("stands_s=")) {

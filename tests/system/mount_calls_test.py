@@ -4,9 +4,7 @@ signals."""
 import ctypes
 import errno
 import fcntl
-import itertools
 import os
-import re
 import signal
 import socket
 import struct
@@ -330,26 +328,6 @@ def linux_6_1_has_unnamed_files_but_no_idmapped_mounts(cluster):
     refused(errno.EINVAL, map_ids)
 
 
-def linux_6_1_drops_names_instead_of_expiring_them(cluster):
-    """After a chown on another mount, the kernel must look up the file's name again. FUSE_EXPIRE_ONLY keeps the
-    dentry. Without the flag the kernel drops it, and /proc shows the open file as deleted."""
-    cluster.up()
-    other, old, current = cluster.mount("other"), cluster.mount("old", "kernel=6.1"), cluster.mount("current")
-    names = itertools.count()
-
-    def chown_drops_the_name(mount):
-        name = next(names)
-        open(f"{other}/{name}", "w").close()
-        with open(f"{mount}/{name}") as f:
-            os.chown(f"{other}/{name}", 5, 5)
-            return os.readlink(f"/proc/self/fd/{f.fileno()}").endswith(" (deleted)")
-
-    # A name whose timeout has already expired gets no notification, so one attempt may not be enough.
-    wait_for("a notification without FUSE_EXPIRE_ONLY", lambda: chown_drops_the_name(old))
-    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) >= (6, 5):  # reports FUSE_HAS_EXPIRE_ONLY
-        assert not chown_drops_the_name(current)
-
-
 def the_source_of_a_mount_separates_its_masters(cluster):
     """Also after an address that ends like the source's prefix."""
     cluster.up()
@@ -383,4 +361,4 @@ main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_el
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
       linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,
-      a_read_has_all_appends_while_more_follow, linux_6_1_drops_names_instead_of_expiring_them])
+      a_read_has_all_appends_while_more_follow])

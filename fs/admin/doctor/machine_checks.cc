@@ -28,9 +28,9 @@ struct KernelGain {
 // See KernelFeatures.
 constexpr auto kKernelGains = std::to_array<KernelGain>({
     {.since = {5, 12}, .without = "each write needs a further request"},
+    {.since = {6, 5}, .without = "removing a file that another mount has just used waits up to half a second"},
     {.since = {6, 6}, .without = "files that several mounts write cannot bypass the page cache if they are mapped"},
     {.since = {6, 12}, .without = "containers cannot use idmapped mounts"},
-    {.since = {6, 16}, .without = "the kernel keeps names for only 250 ms, so paths need more lookups"},
     {.since = {6, 18}, .without = "the size of a mount's cache is not a firm limit"},
 });
 

@@ -183,7 +183,7 @@ struct KeptMount {
 // Tail: the kernel's INIT request, reduced to the features that were agreed.
 struct KeptInit {
   static constexpr RecordKind kKind = RecordKind::kInit;
-  uint64_t has_epoch = 0;  // 1: the kernel knows FUSE_NOTIFY_INC_EPOCH
+  uint64_t unused = 0;  // versions up to 0.4.0 send FUSE_NOTIFY_INC_EPOCH if this is 1
 };
 
 // Refers to the buffer into which the next request is read.
@@ -199,7 +199,7 @@ struct KeptRequest {
 };
 
 // An inode that the kernel refers to (KernelInode). Tail: the size that the kernel uses, if it is known and the kernel
-// has pages.
+// has pages. For a directory, from 0.5.0 on: its parent (u64; 0: unknown), and its name there.
 struct KeptKernelInode {
   static constexpr RecordKind kKind = RecordKind::kKernelInode;
   enum Flag : uint8_t {

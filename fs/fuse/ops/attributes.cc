@@ -38,6 +38,11 @@ Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error
 // ---------------------------------------------------------------- attributes
 
 Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_end) {
+  const KernelInode* asked = mount.inodes.find(inode);
+  if (const std::optional<ErrorCode> error = asked ? asked->lookup_error() : std::nullopt) {
+    reply.error(Error(*error));
+    co_return;
+  }
   if (mount.moves.must_wait(reply.caller())) co_await mount.moves.wait_for_move(reply.caller());
   Result<AttributesView> view = co_await mount.file_system.get_attributes(inode);
   uint64_t end = needs_end ? kFileEnd : 0;  // the size that the kernel must have; later growth does not count
@@ -91,7 +96,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
   }
   if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
-  if (!mount.inodes.has_epoch()) view->valid_for = {};
+  if (!mount.channel.checks_setattr()) view->valid_for = {};
   if (mount.answers.attributes(reply, *view)) inode->owner_applied();
 }
 

@@ -51,13 +51,6 @@ class Listing {
 
 using OpenPtr = std::shared_ptr<OpenDirectory>;  // see OpenDirectories::find()
 
-// Finds the handle of a new request. The request proves that the kernel has processed the previous answer.
-OpenPtr asked(Mount& mount, uint64_t handle) {
-  OpenPtr open = mount.directories.find(handle);
-  if (open && open->plus_taken()) mount.notifier.listing_taken();
-  return open;
-}
-
 // Entries without attributes need these for d_ino. Only in `.snapshots` do they differ from the directory's own.
 Task<void> find_shown_slots(Mount& mount, InodeId directory, DirectoryPage* page) {
   std::vector<InodeId> inodes{directory};
@@ -110,7 +103,6 @@ void give(Mount& mount, Reply reply, OpenDirectory& open, const DirectoryPage& p
   // The program looks at each entry, but the kernel asks without attributes. It switches to READDIRPLUS after it has
   // looked up a name that it does not know. A single entry makes it do so soon.
   const size_t most = !plus && offset > kDotDotCookie && open.looks_at_each() ? 1 : SIZE_MAX;
-  bool timed = false;  // an entry has a timeout for its name
   std::vector<InodeId> told;
   size_t given = 0;
   size_t position = page.position_after(file_system_cookie(offset)).value_or(page.entries.size());
@@ -132,11 +124,9 @@ void give(Mount& mount, Reply reply, OpenDirectory& open, const DirectoryPage& p
     fits = listing.add(entry.name, to_entry_param(tells.attributes, tells.times), entry.cookie);
     if (!fits) continue;
     mount.answers.tells(directory, *inode, names_changed ? std::string_view() : entry.name, tells);
-    timed = timed || tells.times.name > Duration::zero();
     told.push_back(entry.inode);
   }
   open.given(given);
-  if (timed) open.plus_given(now);
   mount.answers.told_all();
   if (reply.bytes(listing.bytes())) return;
   for (InodeId inode : told)
@@ -153,7 +143,6 @@ void open_directory(Mount& mount, Reply reply, InodeId directory) {
 }
 
 void release_directory(Mount& mount, Reply reply, uint64_t handle) {
-  asked(mount, handle);
   mount.directories.release(handle);
   reply.error(0);
 }
@@ -165,7 +154,7 @@ Task<void> fsync_directory(Mount& mount, Reply reply, InodeId directory) {
 
 Task<void> read_directory(Mount& mount, Reply reply, InodeId directory, uint64_t handle, uint64_t offset, size_t size,
                           bool plus) {
-  OpenPtr open = asked(mount, handle);
+  OpenPtr open = mount.directories.find(handle);
   if (!open) {
     reply.error(EBADF);
     co_return;

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <cstdio>
 #include <sys/stat.h>
 #include <utility>
@@ -50,6 +51,15 @@ Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
   return mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
 }
 
+// A name that the kernel moves keeps its timeout. Without a lease on the new directory, no recall would end it. Returns
+// until when the answer to the rename must wait.
+TimePoint uncovered_until(Mount& mount, InodeId from, const KernelInode& to, std::string_view new_name) {
+  const TimePoint until = to.names().timeout_of(new_name).with(to.names().unlisted()).until;
+  if (until <= mount.clock.now() || mount.file_system.lease_left(to.id()) > Duration::zero()) return {};
+  const InodeRecall recall(mount.inodes.get(from), InodeRecall::kNames);  // the next names there get no timeouts
+  return until;
+}
+
 }  // namespace
 
 // ---------------------------------------------------------------- looking up
@@ -81,7 +91,7 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   if (found && entry->attributes.type == FileType::kDirectory) {
     if (InodeId from = mount.moves.moves_from(found, parent)) co_await mount.moves.wait_for_locks(reply.caller(), from);
   }
-  mount.answers.entry(reply, *directory, name, entry);
+  mount.answers.looked_up(reply, *directory, name, std::move(entry));
 }
 
 Task<void> read_link(Mount& mount, Reply reply, InodeId inode) {
@@ -163,21 +173,23 @@ Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, I
                   uint32_t flags, Caller caller) {
   OwnChange from(mount.inodes.get(parent));
   OwnChange to(mount.inodes.get(new_parent));
-  // Called twice, because names in the directories may get longer timeouts during the rename.
-  auto names_move = [&] {
-    from->name_moves_to(*to);
-    if ((flags & RENAME_EXCHANGE) != 0) to->name_moves_to(*from);
+  const bool exchanges = (flags & RENAME_EXCHANGE) != 0;
+  const auto names_may_move = [&] {
+    from->name_may_move(name, *to, new_name);
+    if (exchanges) to->name_may_move(new_name, *from, name);
   };
-  names_move();
+  names_may_move();  // a recall of the new name may overtake the masters' answer
   Result<void> renamed = co_await mount.file_system.rename(parent, name, new_parent, new_name, flags,
                                                            remover(mount, caller, new_parent), reply.number());
-  if (renamed) {
-    mount.inodes.renamed(parent, name);
-    mount.inodes.renamed(new_parent, new_name);
-  }
+  TimePoint until = renamed ? uncovered_until(mount, parent, *to, new_name) : TimePoint();
+  if (renamed && exchanges) until = std::max(until, uncovered_until(mount, new_parent, *from, name));
+  if (mount.clock.now() < until) (void)co_await mount.tasks.sleep_until(until);
+  names_may_move();
+  const KernelInode::Place source{.directory = parent, .name = name}, target{.directory = new_parent, .name = new_name};
+  if (renamed) mount.inodes.renamed(source, target, exchanges);
+  mount.inodes.rename_ended(source, target);
   from->names_change();
   to->names_change();  // the previous entry was replaced
-  names_move();
   answer_in_directory(reply, renamed);
 }
 

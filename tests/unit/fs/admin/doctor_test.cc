@@ -96,7 +96,7 @@ TEST(MachineChecks, AnOldKernelIsANoteAndAFailedUnitIsAProblem) {
   Diagnosis diagnosis;
   check_machine(facts, diagnosis);
   ASSERT_EQ(diagnosis.findings.size(), 1U);
-  EXPECT_TRUE(diagnosis.findings[0].text.contains("before 6.16"));
+  EXPECT_TRUE(diagnosis.findings[0].text.contains("before 6.18"));
   EXPECT_FALSE(diagnosis.findings[0].text.contains("before 6.12"));
   EXPECT_FALSE(diagnosis.has_problem());
   facts.failed_units = {"cairn-master.service"};

@@ -5,6 +5,8 @@
 #include <optional>
 #include <unistd.h>
 
+#include "common/namespace/snapshot_inodes.h"
+
 namespace cairn {
 namespace {
 
@@ -199,46 +201,67 @@ TEST_F(KernelInodeTest, PagesThatWereGivenWhileOthersWereDroppedAreThere) {
 
 // ---- the inode's name
 
-TEST_F(KernelInodeTest, KnowsUnderWhichNameTheKernelWasGivenIt) {
-  InodeRef inode = tell(file(kD));
-  EXPECT_FALSE(inode->place().directory);
-  inode->named(file(kD), InodeId(2), "a");
-  inode->named(file(kD), InodeId(3), "b");  // renamed: it still has a single name
-  EXPECT_EQ(InodeId(3), inode->place().directory);
-  EXPECT_EQ("b", inode->place().name);
-  EXPECT_FALSE(inode->place().several);
-  inode->named(file(kD, 2), InodeId(3), "b");
-  EXPECT_FALSE(inode->place().several);
-  for (int i = 0; i < 2; ++i) {
-    inode->named(file(kD, 2), InodeId(3), "c");
-    EXPECT_TRUE(inode->place().several);
-  }
+using Places = std::vector<KernelInode::Place>;
+
+TEST_F(KernelInodeTest, KnowsUnderWhichNamesTheKernelWasGivenIt) {
+  InodeRef inode = tell(file(kD)), directory = tell(folder(kOther));
+  EXPECT_TRUE(inode->places().empty());
+  inode->named(file(kD), kRootInode, "a");
+  inode->named(file(kD), kOther, "b");  // renamed by another mount: it still has a single name
+  EXPECT_EQ((Places{{kRootInode, "a"}, {kOther, "b"}}), inode->places());
+  EXPECT_FALSE(inode->has_several_names());
+  inode->named(file(kD, 2), kOther, "c");
+  EXPECT_TRUE(inode->has_several_names());
+  EXPECT_EQ(kD, directory->names().inode_of("b"));
+  inodes_.forget(kD, 1);
+  for (const char* name : {"b", "c"})
+    EXPECT_FALSE(directory->names().inode_of(name));
 }
 
-TEST_F(KernelInodeTest, ANameThatWasRenamedMayBeAnothersByNow) {
-  InodeRef first = tell(file(kD)), second = tell(file(kOther)), third = tell(file(InodeId(9)));
-  first->named(file(kD), InodeId(2), "a");
-  second->named(file(kOther), InodeId(2), "b");
-  inodes_.renamed(InodeId(2), "a");
-  inodes_.renamed(InodeId(2), "c");
-  EXPECT_TRUE(first->place().several);
-  EXPECT_FALSE(second->place().several);
-  third->named(file(InodeId(9)), InodeId(2), "a");
-  EXPECT_FALSE(third->place().several);
-  EXPECT_TRUE(first->place().several);
-  first->named(file(kD), InodeId(2), "c");
-  EXPECT_FALSE(first->place().several);
+TEST_F(KernelInodeTest, AnOwnRenameMovesTheNameWithItsTimeout) {
+  InodeRef first = tell(file(kD)), second = tell(file(kOther));
+  KernelInode& root = inodes_.root();
+  first->named(file(kD), kRootInode, "a");
+  second->named(file(kOther), kRootInode, "b");
+  root.name_timed("a", 100ms, false);
+  const TimePoint until = root.names().until();
+  root.name_may_move("a", root, "b");
+  EXPECT_EQ(until, root.names().timeout_of("b").until);
+  inodes_.renamed({kRootInode, "a"}, {kRootInode, "b"}, true);
+  EXPECT_EQ((Places{{kRootInode, "b"}}), first->places());
+  EXPECT_EQ((Places{{kRootInode, "a"}}), second->places());
+  EXPECT_EQ(until, root.names().timeout_of("b").until);
+  inodes_.renamed({kRootInode, "a"}, {kRootInode, "b"}, false);
+  EXPECT_FALSE(root.names().inode_of("a"));
+  EXPECT_EQ(kOther, root.names().inode_of("b"));
+}
+
+TEST_F(KernelInodeTest, TheTimeoutOfANameThatNoLongerFitsIsNotLost) {
+  InodeRef inode = tell(file(kD));
+  inode->named(file(kD, 9), kRootInode, "first");
+  inodes_.root().name_timed("first", 100ms, false);
+  for (size_t i = 0; i <= KernelInode::kEarlierNamesMax; ++i)
+    inode->named(file(kD, 9), kRootInode, std::to_string(i));
+  EXPECT_FALSE(inodes_.root().names().inode_of("first"));
+  EXPECT_EQ(inodes_.all_names_until(), inode->unlisted_until());
+  EXPECT_EQ(inodes_.all_names_until(), inodes_.root().names().unlisted().until);
 }
 
 // ---- timeouts
 
-TEST_F(KernelInodeTest, NamesHaveAQuarterOfASecondAtMostWithoutAnEpoch) {
+TEST_F(KernelInodeTest, NamesHaveAQuarterOfASecondAtMostWhereTheMountCanChangeThem) {
   InodeRef directory = tell(folder(kD));
   EXPECT_EQ(250ms, directory->name_time(10s));
   EXPECT_EQ(50ms, directory->name_time(50ms));
   EXPECT_EQ(10s, directory->attribute_time(10s));
-  inodes_.set_epoch(true);
-  EXPECT_EQ(10s, directory->name_time(10s));
+  InodeRef snapshot = tell(folder(snapshot_inode(1, 2))), snapshots = tell(folder(snapshot_inode(0, 2)));
+  EXPECT_EQ(250ms, snapshot->name_time(10s));
+  inodes_.allow_long_names(false);
+  EXPECT_EQ(5s, snapshot->name_time(10s));
+  EXPECT_EQ(250ms, snapshots->name_time(10s));
+  EXPECT_EQ(250ms, directory->name_time(10s));
+  inodes_.allow_long_names(true);
+  EXPECT_EQ(5s, directory->name_time(10s));
 }
 
 TEST_F(KernelInodeTest, NothingHasATimeoutWhileItIsRecalled) {
@@ -269,25 +292,41 @@ TEST_F(KernelInodeTest, NamesOfADirectoryHaveNoneForAWhileAfterAConflict) {
   recall.reset();
   EXPECT_EQ(0s, directory->name_time(100ms));
   EXPECT_EQ(100ms, other->name_time(100ms));
-  EXPECT_LE(directory->names_until(), clock_.now());
   clock_.now_ += 5s;
   EXPECT_EQ(100ms, directory->name_time(100ms));
 }
 
 TEST_F(KernelInodeTest, KnowsUntilWhenNamesMayBeInUse) {
   InodeRef directory = tell(folder(kD)), other = tell(folder(kOther));
-  EXPECT_LE(directory->names_until(), clock_.now());
-  directory->name_time(100ms);
+  EXPECT_LE(directory->names().until(), clock_.now());
+  directory->name_timed("a", 100ms, false);
   TimePoint until = clock_.now() + 100ms + KernelInode::kTakenWithin;
-  directory->name_time(10ms);
-  EXPECT_EQ(until, directory->names_until());
+  directory->name_timed("a", 10ms, false);
+  EXPECT_EQ(until, directory->names().timeout_of("a").until);
   EXPECT_EQ(until, inodes_.all_names_until());
-  EXPECT_LE(other->names_until(), clock_.now());
-  directory->name_moves_to(*other);
-  EXPECT_EQ(until, other->names_until());
-  inodes_.names_forgotten();
-  EXPECT_LE(directory->names_until(), clock_.now());
-  EXPECT_LE(other->names_until(), clock_.now());
+  EXPECT_LE(other->names().until(), clock_.now());
+  directory->name_may_move("a", *other, "b");
+  EXPECT_EQ(until, other->names().until());
+}
+
+TEST_F(KernelInodeTest, TheNextProcessKnowsTheNamesOfDirectories) {
+  const int fd = *StateMemory::create(kMiB);
+  for (int process = 0; process < 3; ++process) {
+    std::shared_ptr<StateMemory> memory = *StateMemory::open(fd, [](uint64_t) { return true; });
+    KernelInodes inodes(clock_, 5s);
+    inodes.keep_in(*memory);
+    InodeRef directory = inodes.get(kD);
+    if (process == 0) {
+      inodes.root().told(folder(kRootInode), {});
+      inodes.looked_up(*directory, FileType::kDirectory);
+      directory->named(folder(kD), kRootInode, "home");
+    }
+    directory->told(folder(kD), {});
+    EXPECT_EQ(kD, inodes.root().names().inode_of("home")) << process;
+    memory->commit();
+    memory->detach();  // the process dies
+  }
+  ::close(fd);
 }
 
 TEST_F(KernelInodeTest, TheNextProcessKnowsTheLatestTimeoutOfNames) {
@@ -298,12 +337,12 @@ TEST_F(KernelInodeTest, TheNextProcessKnowsTheLatestTimeoutOfNames) {
     std::shared_ptr<StateMemory> memory = open();
     KernelInodes inodes(clock_, 5s);
     inodes.keep_in(*memory);
-    EXPECT_GE(inodes.inherited_names_until(), until) << listings;
+    EXPECT_GE(inodes.root().names().unlisted().until, until) << listings;
     for (int i = 0; i < listings; ++i) {
       clock_.now_ += 30ms;
-      inodes.root().name_time(200ms);
+      inodes.root().name_timed("a", 200ms, false);
     }
-    until = inodes.root().names_until();
+    until = inodes.root().names().until();
     memory->commit();
     memory->detach();  // the process dies
   }

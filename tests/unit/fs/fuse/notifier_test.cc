@@ -32,7 +32,7 @@ class NotifierTest : public ::testing::Test {
   }
 
   void make(NotifierOptions options = {}) {
-    notifier_ = std::make_unique<Notifier>(world_, kernel_, inodes_, directories_, [this] { give_up(); }, options);
+    notifier_ = std::make_unique<Notifier>(world_, kernel_, inodes_, [this] { give_up(); }, options);
     notifier_->begin();
     kernel_.forget_calls();
   }
@@ -74,7 +74,6 @@ class NotifierTest : public ::testing::Test {
     ++reads_;
   }
 
-  Task<void> forget_owner_of(InodeId inode);
   Task<void> others_go_on();
   Task<void> forget_unknown();
   Task<void> forget_attributes_on_their_way();
@@ -84,18 +83,11 @@ class NotifierTest : public ::testing::Test {
   Task<void> read_under_way_at_the_end();
   Task<void> forget_pages_around_a_write();
   Task<void> forget_pages_while_a_write_comes();
-  Task<void> forget_names();
-  Task<void> forget_name_while_changing();
-  Task<void> forget_name_and_a_change_comes();
-  Task<void> forget_name_under_way_listing();
-  Task<void> begin_to_drop_two_names();
-  Task<void> forget_all();
 
   SimulatedLoop loop_;
   World& world_;
   TwinKernel kernel_;
   KernelInodes inodes_;
-  OpenDirectories directories_;
   std::unique_ptr<Notifier> notifier_;
   int gave_up_ = 0;
   int done_ = 0;
@@ -356,181 +348,157 @@ TEST_F(NotifierTest, OneThatIsStuckEndsTheConnectionOnce) {
 
 // ---- names
 
-Task<void> NotifierTest::forget_names() {
-  at(2)->name_time(10s);
-  co_await notifier_->forget_name(InodeId(3), "x");  // the kernel has no names of this directory
-  EXPECT_EQ(Calls{"attributes 3"}, kernel_.calls());
-  co_await notifier_->forget_name(InodeId(2), "x");
-  EXPECT_EQ((Calls{"attributes 3", "attributes 2", "entry 2 x"}), kernel_.calls());
-  // After a conflict, names get no timeout for a while.
-  EXPECT_EQ(0ns, at(2)->name_time(10s));
+class NameRecallsTest : public NotifierTest {
+ protected:
+  static constexpr InodeId kDirectory{2}, kFile{3};
+
+  // The kernel receives a name with a timeout. Returns when that ends.
+  TimePoint give(const std::string& name, InodeId inode = kFile, bool renews = false, Duration time = 250ms) {
+    inodes_.get(inode)->named({.inode = inode, .nlink = 2}, kDirectory, name);
+    at(2)->name_timed(name, time, renews);
+    at(2)->attributes_forgotten();
+    return at(2)->names().timeout_of(name).until;
+  }
+  TimePoint now() { return world_.clock().now(); }
+
+  Task<void> recall_while_a_change_comes() {
+    const TimePoint until = give("x");
+    give("y");
+    kernel_.hold({"expire 2"});
+    tasks_.spawn(forget_name(kDirectory, "x"));
+    co_await this->until([this] { return kernel_.count("expire 2 x") == 1; });
+    std::optional<OwnChange> change(at(2));
+    co_await this->until([this] { return done_ == 1; });
+    EXPECT_GE(now(), until);
+    change.reset();
+    // Later notifications must not wait for the one that is stuck.
+    give("y");
+    co_await notifier_->forget_name(kDirectory, "y");
+    EXPECT_EQ(0u, kernel_.count("expire 2 y"));
+  }
+  Task<void> begin_to_recall_two_names() {
+    kernel_.hold({"expire 2"});
+    for (const char* name : {"x", "y"}) {
+      give(name);
+      tasks_.spawn(forget_name(kDirectory, name));
+    }
+    co_await until([this] { return kernel_.count("expire 2 x") == 1; });
+  }
+  // Runs a recall, and returns how long it has taken.
+  Duration recall(Task<void> work) {
+    const TimePoint before = now();
+    loop_.run(std::move(work));
+    return now() - before;
+  }
+  void SetUp() override { make(); }
+  void TearDown() override {
+    run(until([] { return true; }));
+  }
+};
+
+TEST_F(NameRecallsTest, OnlyANameWithARunningTimeoutNeedsANotification) {
+  give("x");
+  EXPECT_EQ(0s, recall(notifier_->forget_name(kDirectory, "new")));
+  for (int i = 0; i < 2; ++i)
+    EXPECT_EQ(0s, recall(notifier_->forget_name(kDirectory, "x")));
+  EXPECT_EQ(Calls{"expire 2 x"}, kernel_.calls());
+  EXPECT_EQ(0ns, at(2)->name_time(10s));  // for a while after a conflict
 }
 
-TEST_F(NotifierTest, ANameIsForgottenIfTheKernelMayHoldIt) {
-  make();
-  run(forget_names());
+TEST_F(NameRecallsTest, AnOldKernelGetsNoNotificationAndTheTimeoutIsAwaited) {
+  kernel_.can_expire(false);
+  const TimePoint until = give("x");
+  recall(notifier_->forget_name(kDirectory, "x"));
+  EXPECT_EQ(until, now());
+  EXPECT_EQ(Calls{}, kernel_.calls());
 }
 
-TEST_F(NotifierTest, AllNamesOfADirectoryAreForgottenByTheEpoch) {
-  make();
-  at(2)->name_time(10s);
-  run(notifier_->forget_names(InodeId(2)));
-  EXPECT_EQ(1u, kernel_.count("epoch"));
+TEST_F(NameRecallsTest, ANotificationWaitsUntilTheKernelHasRenewedTheName) {
+  give("x", kFile, true);
+  EXPECT_EQ(KernelInode::kTakenWithin, recall(notifier_->forget_name(kDirectory, "x")));
+  EXPECT_EQ(Calls{"expire 2 x"}, kernel_.calls());
 }
 
-Task<void> NotifierTest::forget_name_while_changing() {
-  at(2)->name_time(10s);
-  OwnChange change(at(2));
-  TimePoint until = at(2)->names_until();
-  co_await notifier_->forget_name(InodeId(2), "x");
-  EXPECT_EQ(0u, kernel_.count("entry 2 x"));
-  if (kernel_.count("epoch") == 0) EXPECT_GE(world_.clock().now(), until);
+TEST_F(NameRecallsTest, ANameThatTheKernelMayBeAboutToAddIsRecalledAgain) {
+  give("x");
+  kernel_.answer(-ENOENT);
+  EXPECT_EQ(KernelInode::kTakenWithin, recall(notifier_->forget_name(kDirectory, "x")));
+  EXPECT_EQ(2u, kernel_.count("expire 2 x"));
 }
 
-TEST_F(NotifierTest, WhileAnOwnChangeIsUnderWayNamesAreForgottenByTheEpoch) {
-  make();
-  run(forget_name_while_changing());
-  EXPECT_EQ(1u, kernel_.count("epoch"));
+TEST_F(NameRecallsTest, DuringAnOwnChangeTheTimeoutIsAwaited) {
+  const TimePoint until = give("x");
+  const OwnChange change(at(2));
+  recall(notifier_->forget_name(kDirectory, "x"));
+  EXPECT_EQ(until, now());
+  EXPECT_EQ(Calls{}, kernel_.calls());
 }
 
-TEST_F(NotifierTest, WithoutAnEpochTheTimeoutsThatWereGivenAreWaitedFor) {
-  kernel_.has_epoch(false);
-  make();
-  run(forget_name_while_changing());  // without an epoch, names get at most 250 ms
-  EXPECT_EQ(0u, kernel_.count("epoch"));
+TEST_F(NameRecallsTest, ANotificationBehindAChangeThatCameIsLeftAlone) {
+  recall(recall_while_a_change_comes());
 }
 
-Task<void> NotifierTest::forget_name_and_a_change_comes() {
-  at(2)->name_time(10s);
-  kernel_.hold({"entry 2"});
-  tasks_.spawn(forget_name(InodeId(2), "x"));
-  co_await until([this] { return kernel_.count("entry 2 x") == 1; });
-  EXPECT_EQ(0, done_);
-  std::optional<OwnChange> change(at(2));
-  co_await until([this] { return done_ == 1; });
-  EXPECT_EQ(1u, kernel_.count("epoch"));
-  // Later notifications must not wait for the one that is stuck.
-  change.reset();
-  EXPECT_EQ(0u, kernel_.count("entry 2 y"));
-  co_await notifier_->forget_name(InodeId(2), "y");
-  EXPECT_EQ(0u, kernel_.count("entry 2 y"));
+TEST_F(NameRecallsTest, AllNamesOfADirectoryAreRecalledOneByOne) {
+  give("x", kFile, false, 5s);
+  give("y", InodeId(4), false, 5s);
+  EXPECT_EQ(0s, recall(notifier_->forget_names(kDirectory)));
+  EXPECT_EQ((Calls{"expire 2 x", "expire 2 y"}), kernel_.calls());
 }
 
-TEST_F(NotifierTest, ANotificationBehindAChangeThatCameIsLeftAlone) {
-  make();
-  run(forget_name_and_a_change_comes());
+TEST_F(NameRecallsTest, AllNamesOfAFileAreRecalledWhenItsOwnerChanges) {
+  give("x");
+  give("y");
+  give("other", InodeId(4));
+  EXPECT_EQ(0s, recall(notifier_->forget_owner(kFile)));
+  EXPECT_EQ((Calls{"attributes 3", "expire 2 x", "expire 2 y"}), kernel_.calls());
+  EXPECT_TRUE(at(3)->owner_changed());
 }
 
-Task<void> NotifierTest::begin_to_drop_two_names() {
-  kernel_.hold({"entry 2"});
-  co_await notifier_->forget_name(InodeId(2), "x");
-  co_await notifier_->forget_name(InodeId(2), "y");
-  co_await until([this] { return kernel_.count("entry 2 x") == 1; });
+TEST_F(NameRecallsTest, NamesThatAreNotStoredAreAwaitedWhenTheOwnerChanges) {
+  const TimePoint until = give("first");
+  for (size_t i = 0; i <= KernelInode::kEarlierNamesMax; ++i)
+    at(3)->named({.inode = kFile, .nlink = 9}, kDirectory, std::to_string(i));
+  recall(notifier_->forget_owner(kFile));
+  EXPECT_EQ(until, now());
 }
 
 // Another mount may have removed a name when this one no longer had a lease on the directory. Found by simulation seed
 // 20019989 with --kernel --names.
-TEST_F(NotifierTest, ARemovedFileIsDroppedUnderAllNamesThatTheKernelMayHave) {
-  make();
-  Attributes file{.inode = InodeId(3), .nlink = 2};
-  for (const char* name : {"a", "b", "a", "b"})
-    at(3)->named(file, InodeId(2), name);
-  file.nlink = 1;
-  at(3)->named(file, InodeId(2), "c");
+TEST_F(NameRecallsTest, ARemovedFileIsDroppedUnderAllNamesThatStillBelongToIt) {
+  for (const char* name : {"a", "b", "reused", "a", "b", "c"})
+    give(name);
+  give("reused", InodeId(4));
   kernel_.answer(-EINVAL);  // the kernel cannot drop inodes
-  run(notifier_->drop_removed({InodeId(3)}));
+  recall(notifier_->drop_removed({kFile}));
   EXPECT_EQ((Calls{"inodes 1", "entry 2 a", "entry 2 b", "entry 2 c"}), kernel_.calls());
 }
 
-// As in a simulated crash. Found by simulation seed 20013439 with --kernel --names.
-TEST_F(NotifierTest, MayBeDestroyedWhileOneNameWaitsForAnother) {
-  kernel_.has_epoch(false);
-  make();
-  loop_.run(begin_to_drop_two_names());
-  notifier_.reset();
-}
-
-Task<void> NotifierTest::forget_name_under_way_listing() {
-  std::shared_ptr<OpenDirectory> open = directories_.find(directories_.open(at(2)));
-  at(2)->name_time(10s);
-  open->plus_given(world_.clock().now());
-  OwnChange change(at(2));
-  co_await notifier_->forget_name(InodeId(2), "x");
-  EXPECT_EQ(2u, kernel_.count("epoch"));
-  EXPECT_TRUE(open->plus_taken());
-  EXPECT_FALSE(open->plus_taken());
-}
-
-TEST_F(NotifierTest, NamesOfAListingThatTheKernelMayStillTakeInAreForgottenAfterIt) {
-  make();
-  run(forget_name_under_way_listing());
-}
-
-// The kernel knows inode 4 under two names, and others under one.
-Task<void> NotifierTest::forget_owner_of(InodeId inode) {
-  Attributes file{.inode = inode, .nlink = 2};
-  inodes_.get(inode)->named(file, InodeId(2), "a");
-  if (inode == InodeId(4)) inodes_.get(inode)->named(file, InodeId(2), "b");
-  at(2)->name_time(300ms);
-  TimePoint until = at(2)->names_until();
-  co_await notifier_->forget_owner(inode);
-  if (kernel_.count("epoch") == 0 && kernel_.calls().size() == 1) EXPECT_GE(world_.clock().now(), until);
-  EXPECT_TRUE(inodes_.get(inode)->owner_changed());
-}
-
-TEST_F(NotifierTest, WhoseOwnerChangesIsLookedUpAgain) {
-  make();
-  run(forget_owner_of(InodeId(3)));
-  EXPECT_EQ((Calls{"attributes 3", "expire 2 a"}), kernel_.calls());
-}
-
-TEST_F(NotifierTest, WhoseOwnerChangesAndHasSeveralNamesIsLookedUpAgainByAnyOfThem) {
-  make();
-  run(forget_owner_of(InodeId(4)));
-  EXPECT_EQ((Calls{"attributes 4", "epoch"}), kernel_.calls());
-}
-
-TEST_F(NotifierTest, WhoseOwnerChangesAndWasRenamedIsLookedUpAgainByTheEpoch) {
-  make();
-  at(3)->attributes_forgotten();
-  kernel_.answer(-ENOENT);
-  run(forget_owner_of(InodeId(3)));
-  EXPECT_EQ((Calls{"expire 2 a", "epoch"}), kernel_.calls());
-}
-
-TEST_F(NotifierTest, WithoutAnEpochTheNamesOfWhoseOwnerChangesAreWaitedFor) {
-  kernel_.has_epoch(false);
-  make();
-  run(forget_owner_of(InodeId(4)));
-  EXPECT_EQ(Calls{"attributes 4"}, kernel_.calls());
-}
-
-Task<void> NotifierTest::forget_all() {
+TEST_F(NameRecallsTest, EverythingIsForgottenOnceAndNoNameIsDropped) {
   for (uint64_t i = 3; i < 10; ++i)
     at(i)->attributes_forgotten();
-  at(4)->name_time(300ms);
-  TimePoint until = inodes_.all_names_until();
-  co_await notifier_->forget_everything();
-  if (kernel_.count("epoch") == 0) EXPECT_GE(world_.clock().now(), until);
-  Calls calls = kernel_.calls();
-  std::erase(calls, "epoch");
+  const TimePoint until = give("x");
+  recall(notifier_->forget_everything());
+  EXPECT_EQ(until, now());
+  Calls calls = kernel_.calls(), expected;
   std::ranges::sort(calls);
-  Calls expected;
   for (uint64_t i = 2; i < 10; ++i)
     expected.push_back("pages " + std::to_string(i) + " 0..end");
   EXPECT_EQ(expected, calls);
 }
 
-TEST_F(NotifierTest, EverythingIsForgottenOnce) {
-  make();
-  run(forget_all());
-  EXPECT_EQ(1u, kernel_.count("epoch"));
+TEST_F(NameRecallsTest, LongTimeoutsAreEndedWhenEverythingIsForgotten) {
+  give("x", kFile, false, 5s);
+  EXPECT_EQ(0s, recall(notifier_->forget_everything()));
+  EXPECT_EQ(1u, kernel_.count("expire 2 x"));
 }
 
-TEST_F(NotifierTest, EverythingIsForgottenWithoutAnEpochToo) {
-  kernel_.has_epoch(false);
-  make();
-  run(forget_all());
+// As in a simulated crash. Found by simulation seed 20013439 with --kernel --names.
+class NameRecallsCrashTest : public NameRecallsTest {
+  void TearDown() override {}
+};
+TEST_F(NameRecallsCrashTest, MayBeDestroyedWhileOneNameWaitsForAnother) {
+  loop_.run(begin_to_recall_two_names());
+  EXPECT_EQ(0, done_);
 }
 
 }  // namespace

@@ -156,24 +156,5 @@ TEST_F(OpenDirectoryTest, KnowsWhoLooksAtEachEntry) {
   EXPECT_FALSE(open_.looks_at_each());
 }
 
-TEST_F(OpenDirectoryTest, KnowsWhichAnswersTheKernelMayNotHaveTakenIn) {
-  OpenDirectories all;
-  uint64_t handle = all.open(directory_);
-  InodeRef other = inodes_.get(InodeId(3));
-  EXPECT_FALSE(all.plus_under_way(nullptr));
-  all.find(handle)->plus_given(now_);
-  EXPECT_EQ(now_, all.plus_under_way(&*directory_));
-  EXPECT_FALSE(all.plus_under_way(&*other));
-  EXPECT_EQ(now_, all.plus_under_way(nullptr));
-  EXPECT_FALSE(all.find(handle)->plus_taken());  // no task waits for it
-  EXPECT_FALSE(all.plus_under_way(nullptr));
-  all.find(handle)->plus_given(now_);
-  all.wait_for_proof(&*other);
-  all.wait_for_proof(&*directory_);
-  EXPECT_TRUE(all.find(handle)->plus_taken());
-  all.release(handle);
-  EXPECT_EQ(nullptr, all.find(handle));
-}
-
 }  // namespace
 }  // namespace cairn

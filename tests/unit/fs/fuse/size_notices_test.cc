@@ -26,7 +26,6 @@ class SizeNoticesTest : public ::testing::Test, public KernelNotifications {
     applied_.push_back(what.kind);
     co_return 0;
   }
-  int advance_epoch() override { return 0; }
 
   Task<void> extend() { (void)co_await notifier_.sizes().extend(file_, 200); }
   Task<void> recall_during_a_notice() {
@@ -43,8 +42,7 @@ class SizeNoticesTest : public ::testing::Test, public KernelNotifications {
   SimulatedLoop loop_;
   KernelInodes inodes_{loop_.world().clock(), 5s};
   InodeRef file_ = inodes_.get(InodeId(2));
-  OpenDirectories directories_;
-  Notifier notifier_{loop_.world(), *this, inodes_, directories_, [] {}};
+  Notifier notifier_{loop_.world(), *this, inodes_, [] {}};
   TaskGroup tasks_{loop_.world().executor(), loop_.world().clock()};
   std::vector<Kind> applied_;
 };

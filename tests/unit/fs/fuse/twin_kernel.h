@@ -30,11 +30,6 @@ class TwinKernel : public KernelNotifications {
     --inside_[what.inode.value];
     co_return answer_;
   }
-  int advance_epoch() override {
-    if (!epoch_) return -EINVAL;
-    calls_.push_back("epoch");
-    return 0;
-  }
 
   // Notifications that begin with one of `calls` wait until let_go().
   void hold(Calls calls) { held_ = std::move(calls); }
@@ -44,8 +39,8 @@ class TwinKernel : public KernelNotifications {
     go_.notify_all();
   }
   void answer(int value) { answer_ = value; }
-  void has_epoch(bool has) { epoch_ = has; }
-  bool expires_names() const override { return epoch_; }
+  void can_expire(bool can) { expires_ = can; }
+  bool expires_names() const override { return expires_; }
   const std::vector<std::string>& calls() const { return calls_; }
   size_t count(const std::string& call) const { return static_cast<size_t>(std::ranges::count(calls_, call)); }
   void forget_calls() { calls_.clear(); }
@@ -78,7 +73,7 @@ class TwinKernel : public KernelNotifications {
   Calls held_;
   uint64_t let_go_ = 0;
   int answer_ = 0;
-  bool epoch_ = true;
+  bool expires_ = true;
   Condition go_;
 };
 

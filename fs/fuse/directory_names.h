@@ -1,0 +1,66 @@
+// DirectoryNames stores the names that the kernel has received in one directory: the inode of each, and how long the
+// kernel may use it without asking. A name stays here until the kernel forgets its inode.
+//
+// Pure; event-loop thread only. KernelInode owns and updates it.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/runtime/clock.h"
+
+namespace cairn {
+
+// The kernel processes an answer some time after it was sent. All three times include that delay.
+struct NameTimeout {
+  TimePoint until{};    // the kernel may use the name until then
+  TimePoint applied{};  // the kernel has the name by then; before that, it may report the name as unknown
+  // The same, but only for answers to a LOOKUP of a name that the kernel already had. The kernel holds no lock for
+  // these, so such an answer can undo an earlier FUSE_EXPIRE_ONLY.
+  TimePoint renewed{};
+
+  // The later one of each time.
+  NameTimeout with(const NameTimeout& other) const;
+  bool operator==(const NameTimeout&) const = default;
+};
+
+class DirectoryNames {
+ public:
+  // The inode that the kernel last received under this name; 0 if there is none.
+  InodeId inode_of(std::string_view name) const;
+  void set_inode(std::string_view name, InodeId inode);
+  // Removes the name if it belongs to `inode`, and returns its timeout.
+  NameTimeout erase(std::string_view name, InodeId inode);
+
+  // Timeouts only grow, until expired() is called.
+  void extend(std::string_view name, const NameTimeout& timeout);
+  NameTimeout timeout_of(std::string_view name) const;
+  // The kernel has ended the timeout `seen`. Does nothing if the name has got another one since.
+  void expired(std::string_view name, const NameTimeout& seen);
+  // The names whose timeouts are running.
+  std::vector<std::string> timed(TimePoint now) const;
+
+  // For names that the kernel may have, but that are not stored here, such as those from the mount's previous process.
+  void extend_unlisted(const NameTimeout& timeout);
+  const NameTimeout& unlisted() const { return unlisted_; }
+
+  // No timeout of a name, listed or not, runs longer.
+  TimePoint until() const { return until_; }
+
+ private:
+  struct Name {
+    InodeId inode;
+    NameTimeout timeout;
+  };
+  Name& find_or_add(std::string_view name);
+
+  std::map<std::string, Name, std::less<>> names_;
+  NameTimeout unlisted_;
+  TimePoint until_{};
+};
+
+}  // namespace cairn

@@ -1,0 +1,91 @@
+"""Filesystems that are mounted inside a mount stay mounted, and cached files stay cached, whatever other mounts do
+nearby."""
+
+import contextlib
+import errno
+import os
+import signal
+
+from local_cluster import CAIRN, main, run, wait_for
+from tree_tools import MIB, fails, read, write
+
+
+@contextlib.contextmanager
+def tmpfs_on(path):
+    run(["mount", "-t", "tmpfs", "inner", path])
+    try:
+        yield
+    finally:
+        run(["umount", path], check=False)
+
+
+def change_neighbors(writer, reader, name):
+    """The writer gets the exclusive lease of directories whose names the reader has cached."""
+    for job in range(3):
+        directory = f"{name}{job}"
+        os.mkdir(f"{writer}/{directory}")
+        for number in range(10):
+            write(f"{writer}/{directory}/{number}", b"")
+            if number == 0:
+                run(["ls", "-l", f"{reader}/{directory}"])
+
+
+def a_submount_survives_others(cluster, options=""):
+    cluster.up()
+    other, mount = cluster.mount("other"), cluster.mount("mnt", options)
+    os.makedirs(f"{other}/home/private")
+    os.makedirs(f"{other}/full/inside")
+
+    def fail_to_remove():
+        with fails(errno.ENOTEMPTY):
+            os.rmdir(f"{other}/home")
+
+    def fail_to_rename():
+        with fails(errno.ENOTEMPTY):
+            os.rename(f"{other}/home", f"{other}/full")
+
+    def lose_the_session():
+        record = cluster.mount_pids(mount)
+        processes = [int(record["guardian_pid"]), int(record["pid"])]
+        try:
+            for pid in processes:
+                os.kill(pid, signal.SIGSTOP)
+            os.chmod(f"{other}/home", 0o750)  # returns when the masters have ended the session
+        finally:
+            for pid in reversed(processes):
+                os.kill(pid, signal.SIGCONT)
+        wait_for("the new mode", lambda: os.stat(f"{mount}/home").st_mode & 0o777 == 0o750)
+
+    steps = [fail_to_rename, lambda: run([CAIRN, "remount", mount]), fail_to_remove, lambda: change_neighbors(other, mount, "job")]
+    with tmpfs_on(f"{mount}/home/private"):
+        write(f"{mount}/home/private/secret", b"text")
+        for number, step in enumerate(steps + ([] if options else [lose_the_session])):
+            assert os.path.ismount(f"{mount}/home/private")
+            step()
+            assert read(f"{mount}/home/private/secret") == b"text", number
+
+
+def a_submount_survives_others_on_an_old_kernel(cluster):
+    a_submount_survives_others(cluster, "kernel=6.1")
+
+
+def a_submount_of_a_read_only_mount_survives_others(cluster):
+    a_submount_survives_others(cluster, "ro")
+
+
+def changes_of_names_keep_files_in_the_kernel(cluster):
+    """Memory pressure may drop cached pages at any time, so this looks at an open file: it must keep its name."""
+    cluster.up()
+    other, mount = cluster.mount("other"), cluster.mount()
+    os.mkdir(f"{other}/set")
+    write(f"{other}/set/file", bytes(MIB))
+    with open(f"{mount}/set/file") as file:
+        change_neighbors(other, mount, "job")
+        os.chown(f"{other}/set/file", 5, 5)
+        assert os.stat(f"{mount}/set/file").st_uid == 5
+        assert os.readlink(f"/proc/self/fd/{file.fileno()}") == f"{mount}/set/file"
+
+
+if __name__ == "__main__":
+    main([a_submount_survives_others, a_submount_survives_others_on_an_old_kernel,
+          a_submount_of_a_read_only_mount_survives_others, changes_of_names_keep_files_in_the_kernel])
