@@ -17,6 +17,7 @@ from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
 from restart_test import keeps_what_is_open
 from restarts import LONG_SESSIONS, Mount
+from submounts_test import tmpfs_on
 from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, attempt, cairn, cairn_json, describe, fails, make_varied_tree,
                         read, refused, trash_paths, write)
 from upkeep_test import HEAVY, Load
@@ -27,6 +28,7 @@ class Release(NamedTuple):
     goes_back: bool = True  # a downgrade is possible when all masters are new
     has_trees: bool = False  # it has a trash, snapshots and quotas
     remounts: bool = False  # `cairn remount` can replace the process of its mounts
+    has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
 
 
 # As in docs/install.md, "Versions".
@@ -35,6 +37,7 @@ RELEASES = {
     "0.1.1": Release("ec43ad4"),
     "0.2.0": Release("76cd37c"),
     "0.3.0": Release("20834fd0", has_trees=True, remounts=True),
+    "0.4.0": Release("aff30d72", has_trees=True, remounts=True, has_cold_data=True),
 }
 BUILD = os.path.abspath(os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release"))
 NEW = local_cluster.BIN
@@ -121,13 +124,15 @@ def an_old_mount_is_not_reported(cluster, old_mount, new_mount):
     refused("older version", "trace", old_mount, "--past")
 
 
-def there_and_back(cluster, old, goes_back):
+def there_and_back(cluster, old, release):
+    goes_back = release.goes_back
     cluster.use(old)
     cluster.up()
     assert os.readlink(f"/proc/{cluster.pid('master')}/exe").startswith(os.path.realpath(old)), "it is not the release that runs"
     mnt = cluster.mount()
     make_varied_tree(f"{mnt}/tree")
-    old_servers_are_not_reported(cluster)
+    if not release.has_cold_data:
+        old_servers_are_not_reported(cluster)
     os.mkdir(f"{mnt}/load")
     with Load(f"{mnt}/load", workers=2, **HEAVY) as load:
         load.wait_for_steps(6)
@@ -141,7 +146,8 @@ def there_and_back(cluster, old, goes_back):
         for writer, reader in ((mnt, other), (other, mnt)):
             write(f"{writer}/shared", writer.encode())
             assert read(f"{reader}/shared") == writer.encode()
-        an_old_mount_is_not_reported(cluster, mnt, other)
+        if not release.has_cold_data:
+            an_old_mount_is_not_reported(cluster, mnt, other)
         os.mkdir(f"{other}/second")
         with Load(f"{other}/second", workers=1) as second:
             second.wait_for_steps()
@@ -267,6 +273,52 @@ def coding_waits_for_the_upgrade(cluster, old, old_mount, goes_back):
     assert done.returncode != 0 and "coded files" in done.stdout, done.stdout
 
 
+def old_cold_data_survives(cluster, old, old_mount):
+    """The earlier release codes a file, and keeps its previous version in a snapshot and a file in the trash."""
+    old_cairn, top = os.path.join(old, "cairn"), f"{old_mount}/cold"
+    cluster.restart_all(old)
+    data = os.urandom(3 * MIB)
+    os.mkdir(top)
+    run([old_cairn, "trash", "set", top, "1d"])
+    for name in ("coded", "removed"):
+        write(f"{top}/{name}", data)
+    run([old_cairn, "goal", "set", "--now", f"{top}/coded", "4+2"])
+    wait_for("the file to be coded", lambda: cluster.told()["cold"]["coded_bytes"])
+    run([old_cairn, "snapshot", "create", top, "old"])
+    os.unlink(f"{top}/removed")
+    cluster.restart_all(NEW)
+    new_top = cluster.mount("features") + "/cold"
+    cairn("trash", "restore", new_top, "removed")
+    for directory in (top, new_top):
+        assert read(f"{directory}/coded") == read(f"{directory}/removed") == data
+    for directory, offset in ((top, 0), (new_top, 3)):
+        with open(f"{directory}/coded", "r+b") as f:
+            f.seek(offset)
+            f.write(b"new")
+    for directory in (top, new_top):
+        assert read(f"{directory}/coded") == b"newnew" + data[6:]
+        assert read(f"{directory}/.snapshots/old/coded") == data
+    assert_consistent(cluster)
+
+
+def long_timeouts_of_names_are_honored(mount, other):
+    """Up to 0.4.0, the kernel may keep a name for 10 s. The next process does not know which names these are."""
+    for directory in ("single", "whole", "point"):
+        os.mkdir(f"{other}/{directory}")
+        write(f"{other}/{directory}/name", b"")
+    with tmpfs_on(f"{mount.path}/point"):
+        for directory in ("single", "whole"):
+            os.stat(f"{mount.path}/{directory}/name")
+        mount.remount()
+        os.rename(f"{other}/single/name", f"{other}/single/moved")
+        assert not os.path.exists(f"{mount.path}/single/name")
+        for number in range(20):  # the other mount takes the directory's exclusive lease
+            write(f"{other}/whole/{number}", b"")
+        os.rename(f"{other}/whole/name", f"{other}/whole/moved")
+        assert not os.path.exists(f"{mount.path}/whole/name")
+        assert os.path.ismount(f"{mount.path}/point")
+
+
 def a_remount_keeps_open_files(old):
     """The last step of an upgrade: the servers are new, and this release takes over a mount of the earlier one."""
     cluster = Mixed()
@@ -277,6 +329,7 @@ def a_remount_keeps_open_files(old):
         other = cluster.mount("other")
         cluster.use(old)
         mount = Mount(cluster)
+        second = Mount(cluster, "second")
         cluster.use(NEW)
 
         def runs(programs):
@@ -287,6 +340,8 @@ def a_remount_keeps_open_files(old):
         assert runs(NEW), "the earlier release runs again"
         mount.check_nothing_lost()
         cluster.umount(mount.path)
+        long_timeouts_of_names_are_honored(second, other)
+        second.check_nothing_lost()
         cluster.check_logs()
     except BaseException:
         cluster.logs()
@@ -304,9 +359,12 @@ def main():
             print(f"ok      remount from {name}", flush=True)
         cluster = Mixed(chunkservers=4, masters=3)
         try:
-            old_mount = there_and_back(cluster, old, release.goes_back)
-            (old_trees_survive if release.has_trees else new_features_cover_old_files)(cluster, old, old_mount)
-            coding_waits_for_the_upgrade(cluster, old, old_mount, release.goes_back)
+            old_mount = there_and_back(cluster, old, release)
+            if release.has_cold_data:
+                old_cold_data_survives(cluster, old, old_mount)
+            else:
+                (old_trees_survive if release.has_trees else new_features_cover_old_files)(cluster, old, old_mount)
+                coding_waits_for_the_upgrade(cluster, old, old_mount, release.goes_back)
             cluster.check_logs()
             print(f"ok      from {name}{', and back' if release.goes_back else ''}", flush=True)
         except BaseException:
