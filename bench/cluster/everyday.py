@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
-"""Measure everyday jobs with many small files: rsync, files that another mount has seen, a busy directory, the trash.
+"""Measure everyday jobs with many small files: rsync, git, files that another mount has seen, the trash.
 
   everyday.py [OTHER_CAIRN] [--only NAME,...] [--rounds N] [--requests]
 
 Each round starts a local cluster with two mounts, for this build and then for the other. Prints the median time per
-file, and the ratio of the builds. Needs root and rsync.
+file, and the ratio of the builds. Needs root, git and rsync.
 """
 
 import argparse
+import concurrent.futures
 import contextlib
 import functools
 import os
@@ -32,10 +33,11 @@ class Mounts:
         self.program = program
         self.local, self.one, self.two = (os.path.join(cluster.folder, name) for name in ("local", "one", "two"))
         run([program, "local", "up", "--dir", cluster.dir])
+        self.masters = cluster.masters()
         for path in (self.one, self.two):
             os.mkdir(path)
             cluster.mounts.append(path)
-            run([program, "mount", cluster.masters(), path])
+            run([program, "mount", self.masters, path])
 
 
 # Prepares a job, and yields its number of files and the function to measure.
@@ -95,6 +97,34 @@ def list_busy(mounts: Mounts) -> Iterator[Job]:
 
 
 @contextlib.contextmanager
+def git_status(options: str, mounts: Mounts) -> Iterator[Job]:
+    """Repeated after a second, when names with a short timeout have expired."""
+    for directory in range(100):
+        create_files(f"{mounts.one}/tree/{directory}", FILES // 20, 100)
+    time.sleep(1)  # git reads files again that are as new as its index
+    for words in (["init"], ["add", "."], ["-c", "user.name=a", "-c", "user.email=a@localhost", "commit", "-m", "all"]):
+        run(["git", "-C", f"{mounts.one}/tree", *words])
+    run([mounts.program, "umount", mounts.two])
+    run([mounts.program, "mount", "-o", options, mounts.masters, mounts.two])
+    status = ["git", "--no-optional-locks", "-C", f"{mounts.two}/tree", "status"]
+    for _ in range(2):
+        run(status)
+        time.sleep(1)
+    yield FILES * 5, lambda: run(status)
+
+
+@contextlib.contextmanager
+def remove_colliding(mounts: Mounts) -> Iterator[Job]:
+    """Two mounts remove a name of one directory at the same time, just after both have listed it."""
+    create_files(f"{mounts.one}/d", 2)
+    run(["ls", "-l", f"{mounts.two}/d"])
+    time.sleep(6)  # after a conflict, names get no timeouts for a while
+    run(["ls", "-l", f"{mounts.one}/d", f"{mounts.two}/d"])
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        yield 1, lambda: list(pool.map(os.unlink, [f"{mounts.one}/d/0", f"{mounts.two}/d/1"]))
+
+
+@contextlib.contextmanager
 def list_trash(mounts: Mounts) -> Iterator[Job]:
     run([mounts.program, "trash", "set", mounts.one, "1d"])
     for name, count in [("own/d", 1), *((f"others/{number}", 1000) for number in range(200))]:
@@ -111,6 +141,9 @@ WORKLOADS: dict[str, Callable[[Mounts], ContextManager[Job]]] = {
     "link-seen": functools.partial(change_seen, lambda path: os.link(path, path + ".link")),
     "remove-seen": functools.partial(change_seen, os.unlink),
     "remove-watched": remove_watched,
+    "remove-colliding": remove_colliding,
+    "git-status": functools.partial(git_status, "rw"),
+    "git-status-ro": functools.partial(git_status, "ro"),
     "list-busy": list_busy,
     "list-trash": list_trash,
 }
