@@ -24,7 +24,9 @@ Task<void> stop_all(std::vector<std::shared_ptr<ClientCore>> cores) {
 }  // namespace
 
 RpcClient::RpcClient(World& world, Address address, RpcClientOptions options)
-    : core_(std::make_shared<ClientCore>(world, std::move(address), std::move(options))) {}
+    : core_(std::make_shared<ClientCore>(world, std::move(address), std::move(options))) {
+  core_->look_up_early();
+}
 
 RpcClient::~RpcClient() {
   core_->abandon();
@@ -42,6 +44,13 @@ Duration RpcClient::round_trip() const {
   for (const std::shared_ptr<ClientCore>& lane : lanes_)
     quickest = std::min(quickest, lane->round_trip());
   return quickest == Duration::max() ? Duration::zero() : quickest;
+}
+
+TimePoint RpcClient::looked_up_at() const {
+  TimePoint latest = core_->looked_up_at();
+  for (const std::shared_ptr<ClientCore>& lane : lanes_)
+    latest = std::max(latest, lane->looked_up_at());
+  return latest;
 }
 
 void RpcClient::open_lanes() {

@@ -19,6 +19,13 @@ constexpr size_t kFullPacketBytes = 10 * 1024;
 constexpr Duration kLaneIdleTime = std::chrono::minutes(1);
 constexpr Duration kRefusedLanePause = std::chrono::seconds(30);
 constexpr Duration kFullPacketsEvery = std::chrono::seconds(30);
+// The system's resolver waits 5 s for each name server that is down, and may do so for several search domains.
+constexpr Duration kNameWaitMax = std::chrono::seconds(30);
+constexpr Duration kNameWaitStep = std::chrono::milliseconds(100);  // delays stop()
+
+Task<void> begin_lookup(World* world, Address address) {
+  (void)co_await world->transport().look_up(std::move(address), world->clock().now());
+}
 
 RpcMessage full_packet_ping() {
   RpcMessage ping;
@@ -26,6 +33,10 @@ RpcMessage full_packet_ping() {
   return ping;
 }
 }  // namespace
+
+void ClientCore::look_up_early() {
+  tasks_->spawn(begin_lookup(&world_, address_));
+}
 
 void ClientCore::dial() {
   dialing_ = true;
@@ -46,9 +57,28 @@ void ClientCore::dial_failed(Error error) {
   if (!stopping_) fail_waiting(*last_dial_error_);
 }
 
+Task<Result<void>> ClientCore::wait_for_name() {
+  Clock& clock = world_.clock();
+  const TimePoint began = clock.now();
+  Result<void> known = co_await world_.transport().look_up(address_, began);
+  if (!known.failed_with(ErrorCode::kTimeout)) co_return known;
+  looked_up_at_ = kNever;
+  while (known.failed_with(ErrorCode::kTimeout) && !stopping_ && clock.now() < began + kNameWaitMax)
+    known = co_await world_.transport().look_up(address_, clock.now() + kNameWaitStep);
+  looked_up_at_ = clock.now();
+  for (PendingCall* call : waiting_) {
+    if (call->options.deadline != kNever) call->options.deadline += looked_up_at_ - call->started;
+    watch_deadline(*call);
+  }
+  co_return stopping_ ? Result<void>(ErrorCode::kCancelled) : known;
+}
+
 Task<void> ClientCore::run_connection() {
+  Result<void> known;
+  if (!std::exchange(has_dialed_, true)) known = co_await wait_for_name();
   TimePoint deadline = world_.clock().now() + options_.connect_timeout;
-  Result<std::unique_ptr<Stream>> stream = co_await world_.transport().connect(address_, deadline);
+  Result<std::unique_ptr<Stream>> stream = known ? Error(ErrorCode::kUnavailable) : known.error();
+  if (known) stream = co_await world_.transport().connect(address_, deadline);
   if (!stream || stopping_) {
     Error error = stream ? Error(ErrorCode::kCancelled) : stream.error();
     // Callers need not distinguish between no answer and a refused connection.

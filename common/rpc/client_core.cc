@@ -94,11 +94,7 @@ void ClientCore::submit(PendingCall& call) {
   slots_[slot] = &call;
   call.id = static_cast<uint64_t>(next_serial_++) << 32 | slot;
   if (next_serial_ == 0) next_serial_ = 1;
-  if (call.options.deadline != kNever) {
-    deadlines_.push(call.options.deadline, call.id, slots_.size() - free_slots_.size(),
-                    [this](uint64_t id) { return find(id) != nullptr; });
-    arm_timer();
-  }
+  watch_deadline(call);
   // Pings do not wait for memory, because they are needed most when memory is short.
   bool at_once = call.method == kPingMethod || (waiting_.empty() && has_room_for(call));
   if (ready_ && at_once) {
@@ -271,6 +267,13 @@ Error ClientCore::late(const PendingCall& call) const {
                fmt::format("{} {} (method {}, {} ms)", how, to_string(address_), call.method, waited));
 }
 
+void ClientCore::watch_deadline(const PendingCall& call) {
+  if (call.options.deadline == kNever) return;
+  deadlines_.push(call.options.deadline, call.id, slots_.size() - free_slots_.size(),
+                  [this](uint64_t id) { return find(id) != nullptr; });
+  arm_timer();
+}
+
 void ClientCore::arm_timer() {
   if (deadlines_.empty() || (timer_ != 0 && timer_at_ <= deadlines_.earliest())) return;
   if (timer_ != 0) world_.clock().cancel(timer_);
@@ -284,7 +287,8 @@ void ClientCore::timer_fired() {
   // Ended calls are skipped here, which is cheaper than moving the timer whenever a call ends.
   while (!deadlines_.empty() && deadlines_.earliest() <= now) {
     PendingCall* call = find(deadlines_.pop());
-    if (call) finish(*call, late(*call));
+    // wait_for_name() postpones deadlines.
+    if (call && looked_up_at_ != kNever && call->options.deadline <= now) finish(*call, late(*call));
   }
   arm_timer();
 }

@@ -98,6 +98,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   void withdraw(PendingCall& call);
   void post(MethodId method, RpcMessage request);
 
+  // Begins to look up the server's name, so that it is known before the name servers fail.
+  void look_up_early();
   // Connects now, unless the last attempt has just failed.
   void connect();
   // Cores for the same server that are not connected yet; none after stop().
@@ -112,6 +114,7 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   const Address& address() const { return address_; }
   bool connected() const { return ready_; }
   Duration round_trip() const { return round_trip_; }  // Duration::max(): unknown
+  TimePoint looked_up_at() const { return looked_up_at_; }
   const Hello* server_hello() const { return server_hello_ ? &*server_hello_ : nullptr; }
   void set_cluster(ClusterId cluster) { options_.hello.cluster = cluster; }
   void on_disconnect(std::function<void()> callback) { disconnected_ = std::move(callback); }
@@ -123,6 +126,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   // ---- connecting (client_connect.cc)
   void dial();
   Task<void> run_connection();
+  // Waits until the server's addresses are known. The deadlines of the calls do not run meanwhile.
+  Task<Result<void>> wait_for_name();
   Task<Result<void>> greet(ConnectionPtr connection, TimePoint deadline);
   Task<Result<Hello>> receive_hello(ConnectionPtr connection);
   // Sends a ping that fills whole packets, and waits for its answer.
@@ -163,6 +168,7 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   void leave(PendingCall& call);
   void release_written(Connection& connection);
   void resume_finished();
+  void watch_deadline(const PendingCall& call);
   void arm_timer();
   void timer_fired();
   Error late(const PendingCall& call) const;
@@ -195,6 +201,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   ConnectionPtr connection_;  // also during the exchange of hellos
   std::vector<ConnectionPtr> retired_;
   bool dialing_ = false;
+  bool has_dialed_ = false;
+  TimePoint looked_up_at_{};  // see RpcClient
   bool ready_ = false;
   // The last connection fell silent, so the next one must pass a test with full packets before it is used.
   bool doubted_ = false;

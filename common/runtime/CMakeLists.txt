@@ -15,6 +15,7 @@ cairn_library(runtime
     boot_id.cc
     causes.cc
     data_place.cc
+    dialer.cc
     disk.cc
     folder_owner.cc
     io_threads.cc

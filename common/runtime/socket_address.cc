@@ -2,18 +2,17 @@
 
 #include <arpa/inet.h>
 #include <cstring>
+#include <deque>
 #include <map>
 #include <mutex>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <pthread.h>
-#include <signal.h>
 #include <string>
 #include <sys/un.h>
 #include <thread>
 #include <utility>
 
-#include "common/runtime/scoped_timer.h"
+#include "common/runtime/start_thread.h"
 
 namespace cairn {
 
@@ -30,7 +29,7 @@ Result<Addresses> ask(const Address& address, int flags) {
   int failed = ::getaddrinfo(address.host_or_path.c_str(), std::to_string(address.port).c_str(), &hints, &list);
   if (failed != 0) {
     if (failed == EAI_NONAME && (flags & AI_NUMERICHOST)) return Addresses{};
-    return Error(ErrorCode::kUnavailable, to_string(address) + ": " + ::gai_strerror(failed));
+    return Error(ErrorCode::kUnavailable, ::gai_strerror(failed));
   }
   Addresses found;
   for (addrinfo* entry = list; entry; entry = entry->ai_next) {
@@ -41,6 +40,18 @@ Result<Addresses> ask(const Address& address, int flags) {
   }
   ::freeaddrinfo(list);
   return found;
+}
+
+Result<Dialer::Hosts> hosts_of(const std::string& name) {
+  Result<Addresses> found = ask({.host_or_path = name}, 0);
+  if (!found) return found.error();
+  Dialer::Hosts hosts;
+  for (const SocketAddress& one : *found) {
+    char text[NI_MAXHOST];  // with the scope of an IPv6 address
+    if (::getnameinfo(one.get(), one.size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0)
+      hosts.emplace_back(text);
+  }
+  return hosts;
 }
 
 }  // namespace
@@ -60,7 +71,9 @@ Result<Addresses> numeric_address(const Address& address) {
 }
 
 Result<Addresses> look_up_blocking(const Address& address) {
-  return ask(address, 0);
+  Result<Addresses> found = ask(address, 0);
+  if (!found) return found.error().in(to_string(address));
+  return found;
 }
 
 Address from_socket_address(const SocketAddress& address) {
@@ -85,24 +98,32 @@ Address from_socket_address(const SocketAddress& address) {
 }
 
 struct Resolver::Shared {
-  // There are more concurrent lookups than this only when the system's resolver hangs.
-  static constexpr int kThreadsMax = 16;
+  // A lookup takes 5 s for each name server that is down, and a mount may need the names of all chunkservers at once.
+  static constexpr size_t kThreadsMax = 256;
 
   std::mutex mutex;
-  int threads = 0;     // guarded by mutex
-  Executor* executor;  // guarded by mutex; null after the Resolver is destroyed
-  struct Waiting {
-    Waiting(Executor& loop, Clock& clock, TimePoint deadline, std::move_only_function<void()> late)
-        : promise(loop), timer(clock, deadline, std::move(late)) {}
-    Promise<Addresses> promise;
-    ScopedTimer timer;
-  };
-  uint64_t next_id = 1;                 // loop thread only
-  std::map<uint64_t, Waiting> waiting;  // loop thread only
+  size_t threads = 0;               // guarded by mutex
+  std::deque<std::string> queue;    // guarded by mutex
+  Executor* executor = nullptr;     // guarded by mutex; null after the Resolver is destroyed
+  std::multimap<std::string, Dialer::Answer> waiting;  // loop thread only
 
-  void answer(uint64_t id, Result<Addresses> found) {
-    auto done = waiting.extract(id);
-    if (done) done.mapped().promise.set(std::move(found));
+  void answer(const std::string& name, Result<Dialer::Hosts> found) {
+    auto done = waiting.extract(name);
+    if (done) done.mapped()(std::move(found));
+  }
+
+  static void work(const std::shared_ptr<Shared>& shared) {
+    std::unique_lock lock(shared->mutex);
+    while (shared->executor && !shared->queue.empty()) {
+      const std::string name = std::move(shared->queue.front());
+      shared->queue.pop_front();
+      lock.unlock();
+      Result<Dialer::Hosts> found = hosts_of(name);
+      lock.lock();
+      if (!shared->executor) break;
+      shared->executor->post([shared, name, found = std::move(found)] { shared->answer(name, found); });
+    }
+    --shared->threads;
   }
 };
 
@@ -118,35 +139,21 @@ Resolver::~Resolver() {
   shared_->waiting.clear();
 }
 
-Future<Addresses> Resolver::look_up(const Address& address, Clock& clock, TimePoint deadline) {
-  uint64_t id = shared_->next_id++;
-  auto late = [shared = shared_.get(), id, name = to_string(address)] {
-    shared->answer(id, Error(ErrorCode::kTimeout, "looking up " + name));
-  };
-  auto waiting = shared_->waiting.try_emplace(id, *shared_->executor, clock, deadline, std::move(late)).first;
-  Future<Addresses> answer = waiting->second.promise.future();
-  {
-    std::lock_guard lock(shared_->mutex);
-    if (shared_->threads == Shared::kThreadsMax) {
-      shared_->answer(id, Error(ErrorCode::kOverload, "looking up " + to_string(address) + ": the resolver hangs"));
-      return answer;
-    }
+void Resolver::look_up(const std::string& name, Dialer::Answer answer) {
+  shared_->waiting.emplace(name, std::move(answer));
+  std::unique_lock lock(shared_->mutex);
+  shared_->queue.push_back(name);
+  if (shared_->threads == Shared::kThreadsMax) return;
+  std::optional<std::thread> thread =
+      start_thread("lookup", shared_->threads, [shared = shared_] { Shared::work(shared); });
+  if (thread) {
     ++shared_->threads;
+    thread->detach();
+  } else if (shared_->threads == 0) {
+    shared_->queue.clear();
+    lock.unlock();
+    shared_->answer(name, Error(ErrorCode::kUnavailable, "the system permits no thread for the lookup"));
   }
-  // The thread inherits this mask, so the loop's thread handles all signals.
-  sigset_t all;
-  sigset_t before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
-  std::thread([shared = shared_, address, id] {
-    Result<Addresses> found = look_up_blocking(address);
-    std::lock_guard lock(shared->mutex);
-    --shared->threads;
-    if (!shared->executor) return;
-    shared->executor->post([shared, id, found = std::move(found)]() mutable { shared->answer(id, std::move(found)); });
-  }).detach();
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
-  return answer;
 }
 
 }  // namespace cairn

@@ -2,12 +2,13 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <sys/socket.h>
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/runtime/dialer.h"
 #include "common/runtime/executor.h"
-#include "common/runtime/future.h"
 #include "common/runtime/transport.h"
 
 namespace cairn {
@@ -28,14 +29,14 @@ Result<std::vector<SocketAddress>> look_up_blocking(const Address& address);
 // The reverse conversion, for logs and Listener::address().
 Address from_socket_address(const SocketAddress& address);
 
-// Looks up names on its own threads. getaddrinfo(3) may hang long after the deadline has passed, so the destructor does
-// not join these threads. They use only `shared_`.
+// Looks up names on its own threads. getaddrinfo(3) may hang for long, so the destructor does not join these threads.
+// They use only `shared_`.
 class Resolver {
  public:
   explicit Resolver(Executor& executor);
   ~Resolver();
-  // kTimeout at the deadline. kOverload if too many lookups hang.
-  Future<std::vector<SocketAddress>> look_up(const Address& address, Clock& clock, TimePoint deadline);
+  // See Dialer::Network.
+  void look_up(const std::string& name, Dialer::Answer answer);
 
  private:
   struct Shared;

@@ -15,6 +15,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/runtime/dialer.h"
 #include "common/runtime/fd_wait.h"
 #include "common/runtime/gather_cursor.h"
 #include "common/runtime/scoped_timer.h"
@@ -246,17 +247,29 @@ Error listen_error(const Address& address, int error_number) {
 class TcpTransport final : public Transport {
  public:
   TcpTransport(AsioLoop& loop, IoThreads& threads, std::shared_ptr<const UnixUsers> unix_users)
-      : loop_(loop), threads_(threads), resolver_(loop), unix_users_(std::move(unix_users)) {}
+      : loop_(loop),
+        threads_(threads),
+        dialer_(loop, loop,
+                {.look_up = [this](const std::string& name,
+                                   Dialer::Answer answer) { resolver_.look_up(name, std::move(answer)); },
+                 .dial = [this](Address named, std::string host,
+                                TimePoint deadline) { return dial(std::move(named), std::move(host), deadline); }}),
+        resolver_(loop),
+        unix_users_(std::move(unix_users)) {}
 
+  Task<Result<void>> look_up(Address address, TimePoint deadline) override;
   Task<Result<std::unique_ptr<Stream>>> connect(Address address, TimePoint deadline) override;
   Result<std::unique_ptr<Listener>> listen(const Address& address) override;
 
  private:
-  Task<Result<std::shared_ptr<WaitableFd>>> dial(SocketAddress to, std::string name, TimePoint deadline);
+  Task<Result<std::unique_ptr<Stream>>> dial(Address named, std::string host, TimePoint deadline);
+  Task<Result<std::shared_ptr<WaitableFd>>> connect_socket(SocketAddress to, std::string name, TimePoint deadline);
+  Result<std::unique_ptr<Listener>> listen_at(const Address& address, const SocketAddress& where);
 
   AsioLoop& loop_;
   IoThreads& threads_;
-  Resolver resolver_;
+  Dialer dialer_;
+  Resolver resolver_;  // destroyed first, so that no answer reaches the dialer afterwards
   std::shared_ptr<const UnixUsers> unix_users_;
 };
 
@@ -268,7 +281,7 @@ struct Dialling {
   }
 };
 
-Task<Result<std::shared_ptr<WaitableFd>>> TcpTransport::dial(SocketAddress to, std::string name, TimePoint deadline) {
+Task<Result<std::shared_ptr<WaitableFd>>> TcpTransport::connect_socket(SocketAddress to, std::string name, TimePoint deadline) {
   int fd = ::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) co_return errno_error("a socket for " + name);
   tune(fd, to.family());
@@ -290,33 +303,48 @@ Task<Result<std::shared_ptr<WaitableFd>>> TcpTransport::dial(SocketAddress to, s
   co_return std::exchange(dialling.socket, nullptr);
 }
 
-Task<Result<std::unique_ptr<Stream>>> TcpTransport::connect(Address address, TimePoint deadline) {
-  std::string name = to_string(address);
-  Result<std::vector<SocketAddress>> found = numeric_address(address);
-  if (found && found->empty()) {
-    Future<std::vector<SocketAddress>> answer = resolver_.look_up(address, loop_, deadline);
-    found = co_await std::move(answer);
-  }
+// `host`: a numeric address, or the path of a Unix socket.
+Task<Result<std::unique_ptr<Stream>>> TcpTransport::dial(Address named, std::string host, TimePoint deadline) {
+  const std::string name = to_string(named);
+  Result<std::vector<SocketAddress>> found = numeric_address({named.kind, std::move(host), named.port});
   if (!found) co_return found.error();
-  Error last(ErrorCode::kUnavailable, name + ": no address");
-  for (const SocketAddress& one : *found) {
-    if (loop_.now() >= deadline) co_return Error(ErrorCode::kTimeout, "connecting to " + name);
-    Result<std::shared_ptr<WaitableFd>> socket = co_await dial(one, name, deadline);
-    if (socket) co_return std::make_unique<SocketStream>(std::move(*socket), name, &threads_);
-    last = socket.error();
-    if (last.code == ErrorCode::kTimeout) break;
-  }
-  co_return last;
+  if (found->empty()) co_return Error(ErrorCode::kUnavailable, name + ": no address");
+  if (loop_.now() >= deadline) co_return Error(ErrorCode::kTimeout, "connecting to " + name);
+  Result<std::shared_ptr<WaitableFd>> socket = co_await connect_socket(found->front(), name, deadline);
+  if (!socket) co_return socket.error();
+  co_return std::make_unique<SocketStream>(std::move(*socket), name, &threads_);
 }
 
-Result<std::unique_ptr<Listener>> TcpTransport::listen(const Address& address) {
-  Result<std::vector<SocketAddress>> numeric = numeric_address(address);
-  // Looking up a name may block here: it is this machine's own name, and the program is only starting.
-  if (numeric && numeric->empty()) numeric = look_up_blocking(address);
-  if (!numeric) return numeric.error();
-  if (numeric->empty()) return Error(ErrorCode::kUnavailable, to_string(address) + ": no address");
-  const SocketAddress& where = numeric->front();
+bool has_host_name(const Address& address) {
+  const Result<std::vector<SocketAddress>> numeric = numeric_address(address);
+  return numeric && numeric->empty();
+}
 
+Task<Result<void>> TcpTransport::look_up(Address address, TimePoint deadline) {
+  if (has_host_name(address)) return dialer_.look_up(std::move(address), deadline);
+  return Transport::look_up(std::move(address), deadline);
+}
+
+Task<Result<std::unique_ptr<Stream>>> TcpTransport::connect(Address address, TimePoint deadline) {
+  if (has_host_name(address)) return dialer_.connect(std::move(address), deadline);
+  return dial(address, address.host_or_path, deadline);
+}
+
+// Uses the first address of a name that this machine has.
+Result<std::unique_ptr<Listener>> TcpTransport::listen(const Address& address) {
+  Result<std::vector<SocketAddress>> found = numeric_address(address);
+  // Looking up a name may block here: it is this machine's own name, and the program is only starting.
+  if (found && found->empty()) found = look_up_blocking(address);
+  if (!found) return found.error();
+  Result<std::unique_ptr<Listener>> listener = Error(ErrorCode::kUnavailable, to_string(address) + ": no address");
+  for (const SocketAddress& where : *found) {
+    listener = listen_at(address, where);
+    if (listener || listener.failed_with(ErrorCode::kBusy)) break;
+  }
+  return listener;
+}
+
+Result<std::unique_ptr<Listener>> TcpTransport::listen_at(const Address& address, const SocketAddress& where) {
   int fd = ::socket(where.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return errno_error("a socket for " + to_string(address));
   Result<std::shared_ptr<WaitableFd>> socket = WaitableFd::make(loop_.io(), fd);

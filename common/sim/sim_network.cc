@@ -37,6 +37,11 @@ Duration pass_link(SimLink& link, uint64_t bytes, TimePoint now) {
   return link.busy_until - now;
 }
 
+bool is_on_own_node(const Address& address) {
+  const std::string& host = address.host_or_path;
+  return address.kind == Address::Kind::kUnix || host == "127.0.0.1" || host == "localhost" || host == "::1";
+}
+
 }  // namespace
 
 // Data that has arrived, but was not read yet.
@@ -159,8 +164,13 @@ class SimNetwork::SimListener final : public Listener {
 class SimNetwork::SimTransport final : public Transport {
  public:
   SimTransport(SimNetwork& network, SimNode& node) : network_(network), node_(node) {}
+  Task<Result<void>> look_up(Address address, TimePoint deadline) override {
+    if (is_on_own_node(address)) return Transport::look_up(std::move(address), deadline);
+    return network_.dialer_of(node_).look_up(std::move(address), deadline);
+  }
   Task<Result<StreamPtr>> connect(Address address, TimePoint deadline) override {
-    return network_.connect(&node_, std::move(address), deadline);
+    if (is_on_own_node(address)) return network_.connect(&node_, std::move(address), node_.name(), deadline);
+    return network_.dialer_of(node_).connect(std::move(address), deadline);
   }
   Result<std::unique_ptr<Listener>> listen(const Address& address) override { return network_.listen(node_, address); }
 
@@ -170,7 +180,7 @@ class SimNetwork::SimTransport final : public Transport {
 };
 
 SimNetwork::SimNetwork(Simulator& simulator, std::unique_ptr<Random> random)
-    : simulator_(simulator), random_(std::move(random)) {}
+    : simulator_(simulator), random_(std::move(random)), names_(simulator) {}
 SimNetwork::~SimNetwork() = default;
 
 std::unique_ptr<Transport> SimNetwork::make_transport(SimNode& node) {
@@ -427,15 +437,23 @@ Task<Result<StreamPtr>> SimNetwork::accept(std::shared_ptr<Listening> listening)
   }
 }
 
-Task<Result<StreamPtr>> SimNetwork::connect(SimNode* node, Address address, TimePoint deadline) {
+Dialer& SimNetwork::dialer_of(SimNode& node) {
+  Dialer::Network network{
+      .look_up = [this, &node](const std::string& name,
+                               Dialer::Answer answer) { names_.look_up(node, name, std::move(answer)); },
+      .dial = [this, &node](Address named, std::string host,
+                            TimePoint deadline) { return connect(&node, std::move(named), std::move(host), deadline); }};
+  return dialers_.try_emplace(node.index_, node.executor(), node.clock(), std::move(network)).first->second;
+}
+
+// `host`: the name of the node that has the address.
+Task<Result<StreamPtr>> SimNetwork::connect(SimNode* node, Address address, std::string host, TimePoint deadline) {
   std::string name = to_string(address);
   Clock& clock = node->clock();
   if (deadline <= clock.now()) co_return Error(ErrorCode::kTimeout, "connecting to " + name);
-  const std::string& host = address.host_or_path;
-  bool local = address.kind == Address::Kind::kUnix || host == "127.0.0.1" || host == "localhost" || host == "::1";
-  SimNode* target = local ? node : simulator_.find_node(host);
+  SimNode* target = simulator_.find_node(host);
   if (!target) co_return Error(ErrorCode::kUnavailable, name + ": no such host");
-  std::string door = address.kind == Address::Kind::kUnix ? host : std::to_string(address.port);
+  std::string door = address.kind == Address::Kind::kUnix ? address.host_or_path : std::to_string(address.port);
 
   auto dial = std::make_shared<Dial>(*node, target->name() + " " + door, *target);
   dial->name = name;
@@ -527,6 +545,10 @@ void SimNetwork::crash(SimNode& node, bool power) {
       }
     }
   }
+}
+
+void SimNetwork::forget_names(SimNode& node) {
+  dialers_.erase(node.index_);
 }
 
 void SimNetwork::back_again(SimNode& node) {

@@ -12,7 +12,9 @@
 #include <utility>
 #include <vector>
 
+#include "common/runtime/dialer.h"
 #include "common/runtime/future.h"
+#include "common/sim/sim_names.h"
 #include "common/sim/sim_world.h"
 
 namespace cairn {
@@ -23,6 +25,7 @@ class SimNetwork {
   ~SimNetwork();
 
   std::unique_ptr<Transport> make_transport(SimNode& node);
+  SimNames& names() { return names_; }
 
   void block(SimNode& from, SimNode& to);
   void unblock(SimNode& from, SimNode& to);
@@ -30,6 +33,8 @@ class SimNetwork {
   void reset_connections(SimNode& a, SimNode& b);
   // The process ends. With `power`, the whole machine fails.
   void crash(SimNode& node, bool power);
+  // Call when the node's program has been destroyed: the next one remembers no addresses.
+  void forget_names(SimNode& node);
   // The machine has power again, and answers data for its old connections with a reset.
   void back_again(SimNode& node);
 
@@ -66,7 +71,8 @@ class SimNetwork {
 
   Task<Result<size_t>> receive(ConnectionPtr connection, int side, std::span<std::byte> out);
   Task<Result<void>> send(ConnectionPtr connection, int side, std::span<const std::span<const std::byte>> pieces);
-  Task<Result<std::unique_ptr<Stream>>> connect(SimNode* node, Address address, TimePoint deadline);
+  Task<Result<std::unique_ptr<Stream>>> connect(SimNode* node, Address address, std::string host, TimePoint deadline);
+  Dialer& dialer_of(SimNode& node);
   Task<Result<std::unique_ptr<Stream>>> accept(std::shared_ptr<Listening> listening);
   Result<std::unique_ptr<Listener>> listen(SimNode& node, const Address& address);
   void knock(std::shared_ptr<Dial> dial);
@@ -74,6 +80,8 @@ class SimNetwork {
 
   Simulator& simulator_;
   std::unique_ptr<Random> random_;
+  SimNames names_;
+  std::map<uint64_t, Dialer> dialers_;  // of the running processes, by node index
   uint64_t blocks_ = 0;
   // The number of each block() in effect, by node indexes: from, to.
   std::map<std::pair<uint64_t, uint64_t>, uint64_t> blocked_;

@@ -167,6 +167,9 @@ void Simulator::unblock_all() {
 void Simulator::reset_connections(SimNode& a, SimNode& b) {
   network_->reset_connections(a, b);
 }
+SimNames& Simulator::names() {
+  return network_->names();
+}
 
 // ---- The node's loop
 
@@ -321,6 +324,7 @@ void SimNode::crash(Crash kind) {
   simulator_.take_events(*this).clear();
   tasks_.reset();
   program_.reset();
+  simulator_.network_->forget_names(*this);
   CHECK(pools_.empty());  // the program must own all its pools
   disk_.set_frozen(false);
   if (!power) {

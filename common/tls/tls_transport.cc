@@ -166,6 +166,12 @@ class TlsTransport final : public Transport {
     if (shared_.credentials) shared_.credentials->on_revoked({});
   }
 
+  Task<Result<void>> look_up(Address address, TimePoint deadline) override {
+    // Without a certificate, connect() refuses other machines immediately.
+    if (!shared_.credentials && !shared_.options.clear_anywhere) return Transport::look_up(std::move(address), deadline);
+    return plain_.look_up(std::move(address), deadline);
+  }
+
   Task<Result<std::unique_ptr<Stream>>> connect(Address address, TimePoint deadline) override {
     if (address.kind == Address::Kind::kUnix) return plain_.connect(std::move(address), deadline);
     if (shared_.credentials) return dial(&shared_, &plain_, std::move(address), deadline);

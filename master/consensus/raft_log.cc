@@ -230,6 +230,7 @@ Task<void> RaftLog::tick() {
   while (true) {
     Result<void> slept = co_await tasks_.sleep_for(options_.tick_interval);
     if (!slept || failed_) co_return;
+    co_await look_up_members();
     if (!leading_) continue;
     // Nothing can be read before this leadership's first entry is logged. Try again if there was no space for it.
     bool wanted = first_own_ == 0;
@@ -240,6 +241,15 @@ Task<void> RaftLog::tick() {
     const LogIndex last = steps_.last_index();
     submit_empty();
     if (!failed_ && first_own_ == 0 && steps_.last_index() > last) first_own_ = last + 1;
+  }
+}
+
+// Followers talk to each other only in an election, which must not wait for name servers. Does not wait.
+Task<void> RaftLog::look_up_members() {
+  for (const GroupMember& member : steps_.members()) {
+    const Result<Address> address = parse_address(member.address);
+    if (address && member.master != steps_.self())
+      (void)co_await world_.transport().look_up(*address, world_.clock().now());
   }
 }
 

@@ -78,6 +78,7 @@ class RaftLog final : public ReplicatedLog {
   uint64_t room_bytes() const;
   uint16_t room_kib() const;
   Task<void> tick();
+  Task<void> look_up_members();
 
   // What the core requests.
   void carry_out(const StepRequests& requests);

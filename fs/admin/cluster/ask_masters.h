@@ -35,7 +35,7 @@ Task<Result<typename Method<Request>::Reply>> ask_masters(RealWorld& world, Clus
       break;
     }
     reply = co_await finder.ask_once(request, deadline, attempt);
-  } while (!reply && is_masters_trouble(reply.code()) && world.clock().now() < deadline);
+  } while (!reply && is_masters_trouble(reply.code()) && world.clock().now() < finder.extended(deadline));
   co_await finder.stop();
   co_return reply;
 }

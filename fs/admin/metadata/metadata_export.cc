@@ -56,7 +56,7 @@ Task<Result<Address>> find_leader(RealWorld& world, std::vector<Address> masters
   LeaderFinder finder(world, masters, "cairn");
   finder.start();
   Result<Address> leader = Error(ErrorCode::kUnavailable, "no master at " + to_text(masters));
-  while (!leader && world.clock().now() < deadline) {
+  while (!leader && world.clock().now() < finder.extended(deadline)) {
     auto answer = co_await finder.ask_once(RestoreStatusRequest{.count = 1}, deadline);
     if (answer && finder.leader() != nullptr) {
       leader = *finder.leader();

@@ -58,17 +58,19 @@ Result<std::string> own_address(const std::vector<Address>& masters) {
     addrinfo* found = nullptr;
     if (::getaddrinfo(master.host_or_path.c_str(), std::to_string(master.port).c_str(), &hints, &found) != 0) continue;
     std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(found, &::freeaddrinfo);
-    const int fd = ::socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    sockaddr_storage own{};
-    socklen_t size = sizeof own;
-    char text[NI_MAXHOST];
-    // Connecting a datagram socket sends nothing.
-    const bool known =
-        fd >= 0 && ::connect(fd, found->ai_addr, found->ai_addrlen) == 0 &&
-        ::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) == 0 &&
-        ::getnameinfo(reinterpret_cast<sockaddr*>(&own), size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0;
-    if (fd >= 0) ::close(fd);
-    if (known) return own.ss_family == AF_INET6 ? "[" + std::string(text) + "]" : std::string(text);
+    for (const addrinfo* to = found; to != nullptr; to = to->ai_next) {
+      const int fd = ::socket(to->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+      sockaddr_storage own{};
+      socklen_t size = sizeof own;
+      char text[NI_MAXHOST];
+      // Connecting a datagram socket sends nothing.
+      const bool known =
+          fd >= 0 && ::connect(fd, to->ai_addr, to->ai_addrlen) == 0 &&
+          ::getsockname(fd, reinterpret_cast<sockaddr*>(&own), &size) == 0 &&
+          ::getnameinfo(reinterpret_cast<sockaddr*>(&own), size, text, sizeof text, nullptr, 0, NI_NUMERICHOST) == 0;
+      if (fd >= 0) ::close(fd);
+      if (known) return own.ss_family == AF_INET6 ? "[" + std::string(text) + "]" : std::string(text);
+    }
   }
   return Error(ErrorCode::kNotFound,
                "no route to the masters at " + to_text(masters) + ": specify this machine's address with --address");

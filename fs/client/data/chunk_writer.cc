@@ -231,6 +231,10 @@ Task<ChunkWriter::Answers> ChunkWriter::deliver(Message message, Route route) {
   Answers answers;
   for (size_t i = 0; i < heads.size(); ++i) {
     Result<ChunkWriteReply> reply = co_await std::move(waiting[i]);
+    // After a move, the address may belong to another server. Its copy must not count twice.
+    if (const ReplicaAck* ack = reply && !reply->acks.empty() ? &reply->acks.front() : nullptr;
+        ack && ack->error == 0 && ack->server != heads[i].server)
+      reply = Error(ErrorCode::kUnavailable, "chunkserver " + to_string(ack->server) + " now uses " + heads[i].address);
     if (reply) {
       std::ranges::move(reply->acks, std::back_inserter(answers.acks));
     } else {

@@ -32,6 +32,7 @@ constexpr Duration kWatchPeriod = std::chrono::milliseconds(300);
 constexpr Duration kDoubtLasts = std::chrono::seconds(10);
 // After this time without an answer, a chain is replaced by direct requests. The time on the link does not count.
 constexpr Duration kRowHangs = std::chrono::milliseconds(500);
+constexpr Duration kCatchUpAfterLookup = std::chrono::seconds(2);
 constexpr uint64_t kWriteMessageBytesMin = 2 * kSmallTransferBytes;
 constexpr uint64_t kWriteMessageBytesMax = kMiB;
 constexpr uint64_t kFirstReadsBytes = 2 * kMiB;  // two requests: one alone does not show whether they queue
@@ -233,7 +234,8 @@ Task<void> ServerPool::write_one(Server& server, PendingWrite write) {
 
 void ServerPool::note_answer(const ReplicaAddress& replica, TimePoint asked, bool well, bool alone) {
   const TimePoint now = world_.clock().now();
-  slow_.answered(replica.address, asked, now, well, alone);
+  // The time of a lookup tells nothing about the server.
+  slow_.answered(replica.address, asked, now, well && asked >= client(replica.address).looked_up_at(), alone);
   if (!alone && well) {
     if (slow_.in_doubt(now)) trial_.begin(now);
     std::erase_if(rows_, [](const Row& row) { return row.done->is_set(); });
@@ -297,9 +299,10 @@ Task<void> ServerPool::watch() {
 }
 
 // Disconnects a server that delays all others. Its requests then fail, and chunks continue without its replicas, as
-// after any failure.
+// after any failure. A server whose name has just been looked up may not have received them yet.
 void ServerPool::drop_laggard(const std::string& address) {
   Server& laggard = server(address);
+  if (laggard.client->looked_up_at() > world_.clock().now() - kCatchUpAfterLookup) return;
   if (!slow(address)) log_slow(laggard.replica, "writes");
   slow_.mark(address, world_.clock().now());
   laggard.client->drop("it responds much more slowly than the others");
@@ -318,7 +321,7 @@ bool ServerPool::in_doubt() const {
 }
 
 void ServerPool::note_read(const std::string& address, TimePoint asked, uint64_t bytes) {
-  slow_.read(address, world_.clock().now() - asked, bytes);
+  if (asked >= client(address).looked_up_at()) slow_.read(address, world_.clock().now() - asked, bytes);
 }
 
 void ServerPool::note_late_read(const ReplicaAddress& replica) {

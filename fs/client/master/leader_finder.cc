@@ -11,6 +11,7 @@ constexpr Duration kCheckPeriod = std::chrono::milliseconds(250);
 constexpr Duration kStatusDeadline = std::chrono::milliseconds(500);
 constexpr Duration kProbePeriodMax = std::chrono::seconds(30);
 constexpr Duration kLongSeek = std::chrono::seconds(3);  // an election takes about a second
+constexpr Duration kAfterLookup = std::chrono::seconds(2);  // to connect and to find the leader
 
 // The error's text without the address, which errors of connections repeat.
 std::string reason_of(const Error& error, const std::string& address) {
@@ -71,6 +72,15 @@ LeaderFinder::Master& LeaderFinder::master_at(const Address& address) {
   return master;
 }
 
+TimePoint LeaderFinder::extended(TimePoint deadline) const {
+  for (const auto& master : masters_) {
+    const TimePoint looked_up = master->client.looked_up_at();
+    if (looked_up != TimePoint{})
+      deadline = std::max(deadline, std::min(looked_up, world_.clock().now()) + kAfterLookup);
+  }
+  return deadline;
+}
+
 // ---------------------------------------------------------------- finding the leader
 
 Task<Result<LeaderFinder::Master*>> LeaderFinder::wait_leader(TimePoint deadline) {
@@ -78,9 +88,9 @@ Task<Result<LeaderFinder::Master*>> LeaderFinder::wait_leader(TimePoint deadline
     std::optional<Error> refusal = refused_by_all();
     if (refusal) co_return *refusal;
     const NamedWait wait(world_.executor().causes(), world_.clock());
-    Result<void> waited = co_await changed_.wait_until(world_.clock(), deadline);
+    Result<void> waited = co_await changed_.wait_until(world_.clock(), extended(deadline));
     wait.end(WaitKind::kLeader);
-    if (waited || leader_) continue;
+    if (waited || leader_ || world_.clock().now() < extended(deadline)) continue;
     std::string names;
     for (const auto& master : masters_) {
       names += (names.empty() ? "" : ", ") + to_string(master->client.address());
@@ -139,7 +149,7 @@ Task<void> LeaderFinder::failed(Master& master, Error error, TimePoint began, ui
       lost(master);
     }
   }
-  TimePoint next = std::min(deadline, began + kSeekPause);
+  TimePoint next = std::min(extended(deadline), began + kSeekPause);
   while (!tasks_.stop_requested() && world_.clock().now() < next) {
     if (moves != moves_ && leader_ != &master) break;  // ask a new leader immediately
     (void)co_await changed_.wait_until(world_.clock(), next);

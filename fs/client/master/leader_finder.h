@@ -72,6 +72,10 @@ class LeaderFinder {
   Task<Result<typename Method<Request>::Reply>> ask_once(Request request, TimePoint deadline,
                                                          std::optional<Duration> attempt = kMasterAttempt);
 
+  // `deadline`, or a later one while the first lookup of a master's name is under way or has just ended. All deadlines
+  // of this class are extended like this.
+  TimePoint extended(TimePoint deadline) const;
+
   // The first master's error, if all of them refuse this client.
   std::optional<Error> refused_by_all() const;
 
@@ -158,6 +162,7 @@ Task<Result<typename Method<Request>::Reply>> LeaderFinder::ask_once(Request req
     if (!awaited) co_return awaited.error();
     master = *awaited;
   }
+  deadline = extended(deadline);
   uint64_t moves = moves_;
   TimePoint began = world_.clock().now();
   Error error(ErrorCode::kUnavailable);

@@ -131,7 +131,7 @@ void MasterLink::end_numbers() {
 
 Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
   Error last(ErrorCode::kUnavailable);
-  while (world_.clock().now() < deadline && !tasks_.stop_requested()) {
+  while (world_.clock().now() < masters_.extended(deadline) && !tasks_.stop_requested()) {
     TimePoint asked = world_.clock().now();
     OpenSessionRequest request{.host = options_.host,
                                .mountpoint = options_.mountpoint,

@@ -3,6 +3,7 @@ cairn_test(runtime_test
     address_test.cc
     causes_test.cc
     data_place_test.cc
+    dialer_test.cc
     disk_test.cc
     folder_owner_test.cc
     memory_disk_test.cc
