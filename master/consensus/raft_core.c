@@ -294,14 +294,38 @@ static unsigned begin_at_snapshot(const CairnRaft* raft, unsigned n, struct raft
   return known < n ? (unsigned)known : n;
 }
 
-// Whether a rejection was overtaken by a later confirmation. A follower never has less than it has confirmed in this
-// term. But if the core is probing just after the confirmed index, it takes the rejection for the answer to its probe.
-// It then goes back below the confirmed index, and ignores all answers to what it sends from there, so the follower
-// gets no more entries (design.md 3.5, M9).
-static bool is_late_rejection(CairnRaft* raft, const CairnRaftMessage* result) {
-  if (result->rejected == 0 || raft->core.state != RAFT_LEADER || result->term != raft->core.current_term) return false;
-  raft_index confirmed = 0;
-  return raft_match_index(&raft->core, result->peer, &confirmed) == 0 && result->index < confirmed;
+// A leader's record of a follower, as in libraft's src/progress.h. No function of libraft lowers `match_index`.
+struct raft_progress {
+  unsigned short state;
+  unsigned short catch_up;
+  unsigned short features;
+  unsigned short capacity;
+  raft_index next_index;
+  raft_index match_index;
+  raft_time last_send;
+  raft_time last_recv;
+  raft_index snapshot_index;
+  raft_time snapshot_last_send;
+};
+enum { kProgressProbe = 0 };
+
+// Handles a rejection that reports fewer entries than the follower has confirmed. Either the confirmation has overtaken
+// it, or the follower's disk has returned to an earlier state. The core would send this follower no more entries in
+// both cases (design.md 3.5, M9). So the leader forgets the confirmation, and probes the follower as a new leader does.
+// Returns the forgotten index, or 0.
+static raft_index forget_contradicted_match(struct raft* core, const CairnRaftMessage* result) {
+  if (result->rejected == 0 || core->state != RAFT_LEADER || result->term != core->current_term) return 0;
+  if (result->rejected > raft_last_index(core)) return 0;  // this leader has not sent that
+  const struct raft_server* server = find_server(&core->configuration, result->peer);
+  if (server == NULL) return 0;
+  struct raft_progress* progress = &core->leader_state.progress[server - core->configuration.servers];
+  const raft_index confirmed = progress->match_index;
+  if (result->index >= confirmed) return 0;
+  progress->state = kProgressProbe;
+  progress->match_index = 0;
+  progress->next_index = result->rejected + 1;  // so that the core takes the rejection for the answer to its probe
+  progress->snapshot_index = 0;
+  return confirmed;
 }
 
 int cairn_raft_receive(CairnRaft* raft, uint64_t now_ms, const CairnRaftMessage* in, const CairnRaftEntry* entries,
@@ -322,14 +346,18 @@ int cairn_raft_receive(CairnRaft* raft, uint64_t now_ms, const CairnRaftMessage*
       unsigned left = in->n_entries - skipped;
       return receive_entries(raft, now_ms, &message, left > 0 ? entries + skipped : NULL, left, update);
     }
-    case CAIRN_RAFT_MESSAGE_APPEND_ENTRIES_RESULT:
+    case CAIRN_RAFT_MESSAGE_APPEND_ENTRIES_RESULT: {
       message.append_entries_result.version = 2;
       message.append_entries_result.term = in->term;
-      message.append_entries_result.rejected = is_late_rejection(raft, in) ? 0 : in->rejected;
+      message.append_entries_result.rejected = in->rejected;
       message.append_entries_result.last_log_index = in->index;
       message.append_entries_result.features = in->features;
       message.append_entries_result.capacity = in->capacity_kib;
-      return receive(raft, now_ms, &message, update);
+      const raft_index forgotten = forget_contradicted_match(&raft->core, in);
+      const int status = receive(raft, now_ms, &message, update);
+      update->forgotten_match = forgotten;
+      return status;
+    }
     case CAIRN_RAFT_MESSAGE_REQUEST_VOTE:
       message.request_vote.version = 2;
       message.request_vote.term = in->term;

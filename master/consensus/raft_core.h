@@ -84,6 +84,7 @@ typedef struct CairnRaftUpdate {
   unsigned n_entries;
   const CairnRaftMessage* messages;
   unsigned n_messages;
+  uint64_t forgotten_match;  // not 0: the message's sender had confirmed this entry, and reports that it lacks it
 } CairnRaftUpdate;
 
 // `seed`: for the random election timeout. Null if there is not enough memory.

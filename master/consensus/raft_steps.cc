@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/log.h"
 
 namespace cairn {
 
@@ -136,6 +137,7 @@ void RaftSteps::persisted(LogIndex index) {
 }
 
 void RaftSteps::receive(const RaftMessage& message, bool take_entries, uint16_t room_kib) {
+  if (!votes_.admits(message.core, last_index())) return;
   CairnRaftMessage core = message.core;
   core.peer = message.from.value;
   core.peer_address = message.from_address.c_str();
@@ -153,6 +155,11 @@ void RaftSteps::receive(const RaftMessage& message, bool take_entries, uint16_t 
   cairn_raft_set_capacity(core_, room_kib);
   CairnRaftUpdate update;
   int status = cairn_raft_receive(core_, now_ms(), &core, entries.data(), &update);
+  if (status == 0 && update.forgotten_match != 0) {
+    log_warning("master.follower_lost_entries", "address={} confirmed={} has={} cause={}", message.from_address,
+                update.forgotten_match, core.index,
+                quoted("its disk was probably restored to an earlier state; it gets the entries again"));
+  }
   finish(status, update, received, core.index + 1);
 }
 

@@ -22,6 +22,7 @@
 #include "master/consensus/raft_entry.h"
 #include "master/consensus/raft_message.h"
 #include "master/consensus/snapshot_store.h"
+#include "master/consensus/vote_guard.h"
 
 namespace cairn {
 
@@ -117,6 +118,7 @@ class RaftSteps {
   const Callbacks callbacks_;
   CairnRaft* const core_;
   std::deque<StoredEntry> changes_;  // entries that change the group and may be uncommitted
+  VoteGuard votes_;
   bool stopped_ = false;
   Clock::TimerId timer_ = 0;
   uint64_t timer_ms_ = 0;

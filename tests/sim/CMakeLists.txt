@@ -19,6 +19,8 @@ cairn_library(random_workload
     workload_check.cc
     workload_copy.cc
     workload_faults.cc
+    workload_lookups.cc
+    workload_master_disk.cc
     workload_masters.cc
     workload_names.cc
     workload_ops.cc
@@ -43,6 +45,7 @@ cairn_test(sim_test
     fast_network_test.cc
     full_cluster_test.cc
     given_up_test.cc
+    host_names_test.cc
     judges_test.cc
     kernel_names_test.cc
     kernel_rules_test.cc

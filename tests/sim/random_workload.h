@@ -44,10 +44,13 @@ enum Fault : uint32_t {
   kWall = 1 << 15,        // a wall clock jumps
   kKillMost = 1 << 16,    // most or all masters end at the same time, by SIGKILL or a power cut
   kStopMaster = 1 << 17,  // SIGTERM of a master, restart
+  kMasterDisk = 1 << 18,  // a follower's disk returns to an earlier state
+  // With any number of masters:
+  kLookups = 1 << 19,  // name lookups take seconds or fail, while a node has to connect again
 };
 inline constexpr uint32_t kKindsOfFaults = 11;  // all except for kRough and those that need several masters
-inline constexpr uint32_t kKindsOfGroup = 6;
-inline constexpr uint32_t kAllFaults = (1u << 18) - 1;
+inline constexpr uint32_t kKindsOfGroup = 7;
+inline constexpr uint32_t kAllFaults = (1u << 20) - 1;
 uint32_t default_faults();
 // For example "kill-server,pause". Returns false if a name is unknown.
 bool parse_faults(std::string_view text, uint32_t& faults);

@@ -80,6 +80,7 @@ void WorkloadRun::cut_all_power() {
 
 void WorkloadRun::heal_all() {
   later_.clear();
+  heal_lookups();
   cluster_.simulator().unblock_all();
   for (size_t i = 0; i < cluster_.servers(); ++i)
     cluster_.server(i).memory_disk().set_capacity(SimClusterOptions{}.chunkserver_disk_bytes);
@@ -185,9 +186,11 @@ void WorkloadRun::next_fault() {
   if (now < calm_at_ + (rough_ ? Duration::zero() : quiet_time_)) return;
   if (!rough_ && dead_sessions_.need_calm(now)) return;
   quiet_time_ = 2s + some_time(4s);
-  uint64_t drawn = random_->below(kKindsOfFaults + (group() ? kKindsOfGroup : 0));
-  uint32_t kind = 1u << (drawn < kKindsOfFaults ? drawn : drawn + 1);  // kRough is in between
+  const uint64_t kinds = kKindsOfFaults + (group() ? kKindsOfGroup : 0);
+  uint64_t drawn = random_->below(kinds + 1);
+  uint32_t kind = drawn == kinds ? kLookups : 1u << (drawn < kKindsOfFaults ? drawn : drawn + 1);  // kRough is in between
   if ((options_.faults & kind) == 0) return;
+  if (kind == kLookups) return disturb_lookups();
   if (kind == kRot) {
     // While servers are down, it could be the last copy. Three servers with parts survive only one fault.
     if (!rough_ && !(cold_ && cluster_.servers() < kPartsMax)) flip_byte(cluster_.server(seed_ % cluster_.servers()));

@@ -53,6 +53,8 @@ void WorkloadRun::group_fault(uint32_t kind, Duration most) {
       tell(fmt::format("fault: wall {} {} s", any.name(), seconds));
       return any.shift_wall(std::chrono::seconds(seconds));
     }
+    case kMasterDisk:
+      return restore_master_disk();
     case kKillMost:
       return kill_most(most);
     default:

@@ -20,7 +20,7 @@ constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus 
 constexpr std::string_view kNameOfFault[] = {"kill-server", "kill-master", "kill-mount", "power-server", "power-master",
                                              "power-all",   "partition",   "reset",      "pause",        "full",
                                              "rot",         "rough",       "transfer",   "members",      "isolate",
-                                             "wall",        "kill-most",   "stop-master"};
+                                             "wall",        "kill-most",   "stop-master", "master-disk", "lookups"};
 
 SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;

@@ -19,6 +19,7 @@
 #include "tests/sim/dead_sessions.h"
 #include "tests/sim/lost_names.h"
 #include "tests/sim/random_workload.h"
+#include "tests/support/saved_master.h"
 #include "tests/support/sim_cluster.h"
 
 namespace cairn {
@@ -109,6 +110,13 @@ class WorkloadRun {
   bool masters_become_equal();
   std::string masters_said();
 
+  // workload_master_disk.cc
+  void restore_master_disk();
+
+  // workload_lookups.cc
+  void disturb_lookups();
+  void heal_lookups();
+
   // workload_ops.cc
   Task<void> work(Worker& worker);
   Task<void> one(FileSystem& fs, Worker& worker);
@@ -185,6 +193,7 @@ class WorkloadRun {
   std::set<SimNode*> ill_;
   std::set<SimNode*> stopping_;          // got SIGTERM; must be killed if still running
   bool changing_ = false;                // a change of the group is in progress
+  std::optional<SavedMaster> saved_master_;
   std::map<uint64_t, uint64_t> states_;  // hash of the masters' state after each log entry
   bool rotten_ = false;                  // a byte has flipped
   SimCluster cluster_;

@@ -1,6 +1,7 @@
 # A simulated group of masters with random faults.
 cairn_library(group_sim_parts
   SOURCES
+    group_earlier_disk.cc
     group_faults.cc
     group_master.cc
     group_sim.cc

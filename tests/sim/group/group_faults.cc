@@ -183,7 +183,7 @@ void GroupSim::pause_for_a_while(Master& one) {
 
 std::string GroupSim::one_fault() {
   Master& one = any();
-  switch (random_.below(20)) {
+  switch (random_.below(21)) {
     case 0:
     case 1:
       crash_one(one);
@@ -245,6 +245,8 @@ std::string GroupSim::one_fault() {
     case 19:
       if (random_.chance(1, 2)) return come_back_at_the_edge();
       break;
+    case 20:
+      return restore_earlier_disk(one);
   }
   return {};
 }

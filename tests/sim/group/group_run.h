@@ -1,8 +1,9 @@
 // One run of a simulated group of masters. Internal to this directory; the public interface is group_sim.h.
 //
-//   group_sim.cc         creates and changes the group; repairs everything and checks it
-//   group_faults.cc      single random faults
-//   group_situations.cc  sequences of faults that random choices rarely produce
+//   group_sim.cc           creates and changes the group; repairs everything and checks it
+//   group_faults.cc        single random faults
+//   group_situations.cc    sequences of faults that random choices rarely produce
+//   group_earlier_disk.cc  a master's disk returns to an earlier state
 #pragma once
 
 #include <fmt/format.h>
@@ -17,6 +18,7 @@
 #include "tests/sim/group/group_master.h"
 #include "tests/sim/group/group_sim.h"
 #include "tests/sim/group/history.h"
+#include "tests/support/saved_master.h"
 
 namespace cairn {
 
@@ -104,6 +106,7 @@ class GroupSim {
   std::string outdate_the_longest_log();
   void overtake_a_checkpoint();
   std::string come_back_at_the_edge();
+  std::string restore_earlier_disk(Master& one);
 
   void tell(const std::string& what) const {
     if (options_.story)
@@ -124,6 +127,7 @@ class GroupSim {
   Master* deaf_ = nullptr;  // messages to this master are lost
   // Used by sequences of faults. Called with each message; returns false to drop it.
   std::function<bool(Master& from, const RaftMessage&)> on_message_;
+  std::optional<SavedMaster> saved_;
   uint64_t next_id_ = 1;
   uint64_t changes_ = 0;
 };

@@ -1,6 +1,6 @@
 // Simulates a group of three or five masters with random faults from a seed: crashes with and without loss of unsynced
-// data, pauses, partitions, lost, duplicated and reordered messages, wrong clocks, checkpoints, and changes of the
-// group. At the end, all faults are repaired, and the history is checked.
+// data, pauses, partitions, lost, duplicated and reordered messages, wrong clocks, checkpoints, restored disks, and
+// changes of the group. At the end, all faults are repaired, and the history is checked.
 #pragma once
 
 #include <cstdint>

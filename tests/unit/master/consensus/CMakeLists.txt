@@ -20,5 +20,6 @@ cairn_test(master_consensus_test
     raft_steps_test.cc
     read_rounds_test.cc
     recent_entries_test.cc
+    restored_follower_test.cc
     snapshot_store_test.cc
   DEPS cairn::master_proto cairn::master_consensus cairn::test_machine cairn::group_sim_parts)

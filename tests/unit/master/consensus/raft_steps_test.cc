@@ -56,7 +56,7 @@ TEST(RaftSteps, LeaderIsElectedByAMajorityAndCommitsWithIt) {
   EXPECT_EQ(test.steps.committed(), test.steps.last_index());
 }
 
-TEST(RaftSteps, ARejectionThatAConfirmationHasOvertakenIsIgnored) {
+TEST(RaftSteps, ARejectionThatAConfirmationHasOvertakenOnlyCostsAProbe) {
   TestSteps test(3);
   ASSERT_TRUE(test.lead());
   auto submit = [&test](int count) {
@@ -79,11 +79,57 @@ TEST(RaftSteps, ARejectionThatAConfirmationHasOvertakenIsIgnored) {
   reject(confirmed + 1, confirmed);  // the leader now probes just after the confirmed index
   test.sent.clear();
   reject(confirmed, confirmed - 3);
-  test.loop.advance(100ms);
   std::erase_if(test.sent, [](const CairnRaftMessage& message) { return message.peer != 2; });
-  ASSERT_FALSE(test.sent.empty());
-  for (const CairnRaftMessage& message : test.sent)
-    EXPECT_GE(message.index, confirmed);
+  ASSERT_EQ(test.sent.size(), 1u);
+  // The follower has all entries of the probe.
+  RaftMessage answer = TestSteps::from(2, CAIRN_RAFT_MESSAGE_APPEND_ENTRIES_RESULT, test.steps.term());
+  answer.core.index = test.sent[0].index;
+  test.sent.clear();
+  test.steps.receive(answer, true, 1000);
+  ASSERT_EQ(test.sent.size(), 1u);
+  EXPECT_EQ(test.sent[0].index + test.sent[0].n_entries, test.steps.last_index());
+}
+
+TEST(RaftSteps, EntriesThatAFollowerHasLostDoNotCountForACommit) {
+  TestSteps test(5);
+  RaftMessage vote = TestSteps::from(3, CAIRN_RAFT_MESSAGE_REQUEST_VOTE_RESULT, 2);
+  vote.core.vote_granted = true;
+  for (int i = 0; i < 100 && !test.steps.leading(); ++i) {
+    test.loop.advance(20ms);
+    for (uint64_t voter : {2, 3}) {
+      vote.from = MasterId(voter);
+      vote.core.pre_vote = test.steps.term() == 1;
+      vote.core.features = 1;
+      vote.core.capacity_kib = 1000;
+      test.steps.receive(vote, true, 1000);
+    }
+  }
+  ASSERT_TRUE(test.steps.submit(TestSteps::command("a"), 1000));
+  test.loop.drain();
+  test.confirm_all(2);
+  RaftMessage rejection = TestSteps::from(2, CAIRN_RAFT_MESSAGE_APPEND_ENTRIES_RESULT, test.steps.term());
+  rejection.core.rejected = test.steps.last_index();
+  rejection.core.index = 1;
+  test.steps.receive(rejection, true, 1000);
+  test.confirm_all(3);
+  EXPECT_LT(test.steps.committed(), test.steps.last_index());
+  test.confirm_all(2);
+  EXPECT_EQ(test.steps.committed(), test.steps.last_index());
+}
+
+TEST(RaftSteps, NoVoteIsGivenInATermThatHasALeader) {
+  TestSteps test(3);
+  RaftMessage heartbeat = TestSteps::from(2, CAIRN_RAFT_MESSAGE_APPEND_ENTRIES, 4);
+  heartbeat.core.index = heartbeat.core.log_term = 1;
+  test.steps.receive(heartbeat, true, 1000);
+  RaftMessage request = TestSteps::from(3, CAIRN_RAFT_MESSAGE_REQUEST_VOTE, 4);
+  request.core.index = request.core.log_term = 1;
+  request.core.disrupt_leader = true;
+  test.steps.receive(request, true, 1000);
+  EXPECT_EQ(test.steps.voted_for(), 0u);
+  request.core.term = 5;
+  test.steps.receive(request, true, 1000);
+  EXPECT_EQ(test.steps.voted_for(), 3u);
 }
 
 TEST(RaftSteps, StoppedHoldsNoElection) {

@@ -78,6 +78,8 @@ class TestGroup {
     EXPECT_TRUE(wait([this, i] { return log(i) != nullptr; }));
   }
   void crash(size_t i, Crash kind = Crash::kProcess) { node(i).crash(kind); }
+  // The master's log may be shorter at its next start.
+  void forget_history(size_t i) { history_.forget(address(i)); }
 
   SimNode& node(size_t i) { return *members_[i].node; }
   MasterId id(size_t i) const { return members_[i].id; }
