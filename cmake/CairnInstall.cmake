@@ -17,7 +17,7 @@ install(CODE "
 install(
   FILES deploy/systemd/cairn-master.service deploy/systemd/cairn-chunkserver.service
         deploy/systemd/cairn-chunkserver@.service deploy/systemd/cairn-mount@.service deploy/systemd/cairn-dashboard.service
-        deploy/systemd/cairn-disk-health.service deploy/systemd/cairn-disk-health.timer
+        deploy/systemd/cairn-disk-health.service deploy/systemd/cairn-disk-health.timer deploy/systemd/cairn-servers.target
   DESTINATION lib/systemd/system)
 install(PROGRAMS deploy/systemd/cairn-disk-health DESTINATION "${CMAKE_INSTALL_SBINDIR}")
 install(FILES deploy/systemd/cairn.sysusers DESTINATION lib/sysusers.d RENAME cairn.conf)

@@ -118,6 +118,11 @@ void FuseServer::features_agreed() {
   if (channel_.expires_names()) inodes_.allow_long_names(read_only_);
 }
 
+void FuseServer::set_root(InodeId root) {
+  channel_.set_root(root);
+  inodes_.set_root(root);
+}
+
 void FuseServer::process() {
   if (channel_.header().opcode == FUSE_INTERRUPT)
     return requests_->gate().interrupted(channel_.argument<fuse_interrupt_in>().unique);

@@ -59,6 +59,9 @@ class FuseServer {
   // Continues the connection of the previous process, and starts its requests again. Call it directly after attach().
   Result<void> take_over(KeptRequests::Blame blame);
 
+  // Replaces Options::root. No request may have succeeded with the previous one.
+  void set_root(InodeId root);
+
   enum class Served {
     kAll,    // no request is waiting
     kSome,   // let the loop run; there may be more requests

@@ -54,6 +54,8 @@ class KernelChannel final : public KernelNotifications {
     kEnded,    // unmounted, or aborted
   };
   Result<Received> receive();
+  // The inode that the kernel knows as FUSE_ROOT_ID.
+  void set_root(InodeId root) { root_ = root; }
 
   // ---- for the mount's next process
   // The kernel's INIT, reduced to what was agreed. Valid once initialised().
@@ -116,7 +118,7 @@ class KernelChannel final : public KernelNotifications {
 
   KeptRequests& requests_;
   const KernelFeatures features_;
-  const InodeId root_;
+  InodeId root_;
   const uint32_t max_background_;
   KernelDevice* device_ = nullptr;
   size_t message_bytes_ = 0;

@@ -361,6 +361,14 @@ KernelInodes::RecallOfAll::RecallOfAll(KernelInodes& all) : all_(all) {
 
 KernelInodes::KernelInodes(const Clock& clock, Duration conflict_time, InodeId root, KernelPages pages)
     : clock_(clock), conflict_time_(conflict_time), pages_(pages) {
+  set_root(root);
+}
+
+void KernelInodes::set_root(InodeId root) {
+  if (root_) {
+    root_->forgotten();
+    drop_if_unused(*root_);
+  }
   root_ = &find_or_add(root);
   root_->lookups_ = 1;
   root_->type_ = FileType::kDirectory;

@@ -333,6 +333,7 @@ class KernelInodes {
   void keep_in(StateMemory& memory);
 
   KernelInode& root() { return *root_; }
+  void set_root(InodeId root);
   // Creates it if there is none.
   InodeRef get(InodeId inode);
   // Null if there is none.
@@ -406,7 +407,7 @@ class KernelInodes {
   uint32_t all_recalled_ = 0;  // recalls of everything under way
   TimePoint all_names_until_{};
   boost::unordered_flat_map<InodeId, std::unique_ptr<KernelInode>, std::hash<InodeId>> inodes_;
-  KernelInode* root_;
+  KernelInode* root_ = nullptr;
   // The inodes that the kernel refers to, least recently used first.
   boost::intrusive::list<KernelInode, boost::intrusive::member_hook<KernelInode, KernelInode::Use, &KernelInode::use_>>
       uses_;

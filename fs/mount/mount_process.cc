@@ -24,6 +24,9 @@ constexpr Duration kOneRequest = std::chrono::seconds(1);
 constexpr size_t kUnsyncedLogged = 20;
 constexpr Duration kFlushForSuccessor = std::chrono::seconds(4);
 constexpr std::chrono::milliseconds kLogWaitAtHandOver(20);
+// Stands for the directory of `subdir` until a master has answered. No file has this number, so calls fail.
+constexpr InodeId kUnknownRoot{uint64_t{1} << 61};
+constexpr Duration kFindRootAgain = std::chrono::seconds(1);
 
 Task<Result<std::unique_ptr<FileSystem>>> connect_file_system(World& world, const MountOptions& options) {
   return options.connect ? options.connect(world, options.client) : FileSystem::connect(world, options.client);
@@ -151,6 +154,7 @@ Task<Result<void>> MountProcess::start() {
   if (!done && !options_.succession) co_return done;
   if (!done) log_warning("mount.run_file", "error={}", quoted(done.error().message()));
   tasks_.spawn(note_masters());
+  if (InodeId(kept_.root) == kUnknownRoot) tasks_.spawn(find_root_later());
   orders_ = world_.watch_readable(guardian_.socket(), [this] { hear_watchdog(); });
   guardian_.ready();
   co_return Result<void>();
@@ -158,7 +162,12 @@ Task<Result<void>> MountProcess::start() {
 
 Task<Result<void>> MountProcess::mount_new() {
   if (signals_ > 0) co_return Error(ErrorCode::kCancelled, "stopped by a signal");
-  Result<InodeId> root = co_await find_root(file_system_.get(), options_.subdir);
+  Result<InodeId> root = options_.subdir.empty() ? kRootInode : kUnknownRoot;
+  if (file_system_->session()) {
+    root = co_await find_root(file_system_.get(), options_.subdir);
+  } else {
+    log_warning("mount.without_masters", "mountpoint={} masters={}", quoted(options_.mountpoint), record_.masters);
+  }
   if (!root) co_return root.error();
   kept_.root = root->value;
   keep_mount();
@@ -170,6 +179,22 @@ Task<Result<void>> MountProcess::mount_new() {
   tasks_.spawn(watch_session());
   Result<void> initialised = co_await session_->initialised();
   co_return initialised;
+}
+
+// The mount stays even if the directory does not exist: otherwise programs would write below the mountpoint.
+Task<void> MountProcess::find_root_later() {
+  for (std::string reported; !tasks_.stop_requested();) {
+    const Result<InodeId> root = co_await find_root(file_system_.get(), options_.subdir);
+    if (root) {
+      kept_.root = root->value;
+      keep_mount();
+      session_->set_root(*root);
+      co_return;
+    }
+    if (file_system_->session() && std::exchange(reported, root.error().message()) != root.error().message())
+      log_error("mount.no_subdir", "mountpoint={} error={}", quoted(options_.mountpoint), quoted(reported));
+    (void)co_await tasks_.sleep_for(kFindRootAgain);
+  }
 }
 
 // ---------------------------------------------------------------- the previous process, and the next one
@@ -194,6 +219,7 @@ Result<void> MountProcess::open_memory() {
   add_masters(client.masters, record_.masters);
   restarts.add(static_cast<double>(++kept_.restarts));
   keep_mount();
+  client.mount_anyway = true;  // it is mounted, with or without a session
   client.starts_new_session = options_.succession->failed_starts >= Succession::kFailedStartsTrusted;
   client.restarts = {.count = static_cast<uint32_t>(kept_.restarts),
                      .reason = options_.succession->reason,
@@ -269,17 +295,18 @@ Task<void> MountProcess::leave_mountpoint() {
   co_await run_files_.remove(before);
 }
 
-// The masters may change while the filesystem is mounted. Commands that find the cluster through this mount need the
-// current ones.
+// The masters may change while the filesystem is mounted, and the cluster is unknown until one has answered. Commands
+// that find the cluster through this mount need both.
 Task<void> MountProcess::note_masters() {
   for (;;) {
     Result<void> slept = co_await tasks_.sleep_for(kNoteMastersInterval);
     if (!slept) co_return;
     tell_session();
     std::string masters = text_of(file_system_->masters());
-    const bool changed = !masters.empty() && masters != record_.masters;
+    const bool changed = !masters.empty() && (masters != record_.masters || file_system_->cluster() != record_.cluster);
     if (!changed && !record_outdated_) continue;
     if (changed) record_.masters = std::move(masters);
+    record_.cluster = file_system_->cluster();
     keep_mount();
     Result<void> written = co_await run_files_.write(record_);
     record_outdated_ = !written;

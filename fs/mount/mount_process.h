@@ -49,6 +49,7 @@ class MountProcess {
   Task<Result<void>> start();
   Result<void> open_memory();
   Task<Result<void>> mount_new();
+  Task<void> find_root_later();
   Result<void> take_over();
   void keep_mount();
   void hear_watchdog();

@@ -39,6 +39,8 @@ class FuseSession {
   // Valid after mount().
   const KernelConnection& connection() const { return connection_; }
   int device();
+  // See FuseServer.
+  void set_root(InodeId root) { server_.set_root(root); }
   // Updates the gauges.
   void collect() { server_.collect(); }
   Task<SessionEnd> ended();

@@ -66,7 +66,7 @@ def systemd_takes_the_units(cluster):
     units = os.path.join(prefix, "lib/systemd/system")
     names = sorted(os.listdir(units))
     assert names == ["cairn-chunkserver.service", "cairn-chunkserver@.service", "cairn-dashboard.service", "cairn-disk-health.service",
-                     "cairn-disk-health.timer", "cairn-master.service", "cairn-mount@.service"], names
+                     "cairn-disk-health.timer", "cairn-master.service", "cairn-mount@.service", "cairn-servers.target"], names
     for name in names:
         # The programs are not in the system's directories here, but systemd-analyze checks that they exist.
         path = os.path.join(units, name)
@@ -97,7 +97,19 @@ def services_wait_for_the_manuals_line_in_fstab(cluster):
     mount_timeout, unit_timeout = re.search(r"\bmount_timeout=(\d+)", unit), re.search(r"(?m)^TimeoutSec=(.*)", unit)
     assert mount_timeout and unit_timeout, f"the default timeouts are too short for a boot of the masters:\n{unit}"
     unit_timeout_us = int(re.search(r"s: (\d+)", run(["systemd-analyze", "timespan", unit_timeout[1]]).stdout)[1])
-    assert 300 <= int(mount_timeout[1]) < unit_timeout_us / 1e6, f"the mount must wait for minutes, and systemd for longer:\n{unit}"
+    assert 120 == int(mount_timeout[1]) < unit_timeout_us / 1e6, f"the mount must wait for two minutes, and systemd for longer:\n{unit}"
+    assert "mount_anyway" in unit and re.search(r"(?m)^After=.*cairn-servers.target", unit), unit
+
+
+def the_mount_unit_lets_the_boot_continue_and_stops_before_all_servers(cluster):
+    def values(unit, key):
+        with open(f"{os.environ['CAIRN_SOURCE_DIR']}/deploy/systemd/cairn-{unit}.service") as f:
+            return re.split("[ ,]", " ".join(re.findall(f"(?m)^{key}=(.*)", f.read())))
+
+    assert {"mount_timeout=120", "mount_anyway"} <= set(values("mount@", "ExecStart"))
+    assert "cairn-servers.target" in values("mount@", "After")
+    for server in ("master", "chunkserver", "chunkserver@"):
+        assert "cairn-servers.target" in values(server, "Wants") and "cairn-servers.target" in values(server, "Before"), server
 
 
 def disks_are_asked_about_their_health(cluster):
@@ -151,4 +163,5 @@ def mount_finds_its_helper(cluster):
 
 hide_other_mounts()
 main([everything_is_installed, each_commit_is_a_version_of_its_own, systemd_takes_the_units, disks_are_asked_about_their_health,
-      mount_finds_its_helper, services_wait_for_the_manuals_line_in_fstab])
+      mount_finds_its_helper, services_wait_for_the_manuals_line_in_fstab,
+      the_mount_unit_lets_the_boot_continue_and_stops_before_all_servers])

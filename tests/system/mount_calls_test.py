@@ -206,6 +206,44 @@ def a_signal_ends_the_wait_for_the_masters(cluster):
                 mount.kill()
 
 
+def mount_anyway_hides_the_mountpoint_until_a_master_answers(cluster):
+    cluster.up()
+    path = cluster.mount()
+    os.makedirs(f"{path}/part/inside")
+    cluster.umount(path)
+    masters = cluster.masters()
+    cluster.kill("master")
+    paths = {}
+    for name, options in (("whole", ""), ("part", ",subdir=part"), ("missing", ",subdir=missing"), ("unused", "")):
+        path = paths[name] = f"{cluster.folder}/{name}"
+        os.makedirs(f"{path}/below")
+        cluster.mounts.append(path)
+        run([CAIRN, "mount", masters, path, "-o", f"mount_anyway,mount_timeout=1,master_timeout=1{options}"])
+    cluster.umount(paths.pop("unused"))
+    killed = cluster.mount_pids(paths["part"])["pid"]
+    os.kill(int(killed), signal.SIGKILL)
+    wait_for("the next process", lambda: cluster.mount_pids(paths["part"])["pid"] != killed)
+    for name in ("whole", "part"):
+        refused(errno.EIO, os.listdir, paths[name])
+
+    def names(path):
+        try:
+            return os.listdir(path)
+        except OSError as error:
+            return errno.errorcode[error.errno]
+
+    cluster.start("master")
+    wait_for("the whole tree", lambda: names(paths["whole"]) == ["part"])
+    wait_for("the directory", lambda: names(paths["part"]) == ["inside"])
+    wait_for("the error", lambda: names(paths["missing"]) == "ESTALE")
+    with open(f"{paths['part']}/file", "w") as f:
+        f.write("written")
+        f.flush()
+        os.fsync(f.fileno())
+    os.rename(f"{paths['whole']}/part", f"{paths['whole']}/missing")
+    wait_for("the directory that was missing", lambda: "file" in names(paths["missing"]))
+
+
 def synchronous_writes_outlive_the_mount(cluster):
     """All ways to write with O_SYNC and O_DSYNC: when the call returns, the mount may die immediately. Includes
     files that another mount is using."""
@@ -361,4 +399,5 @@ main([attributes_have_limits, two_mounts_are_two_filesystems, what_is_removed_el
       descriptors_outlive_the_mount, synchronous_writes_outlive_the_mount, signals_all_the_time, jobs_are_stopped_and_go_on,
       umount_names_the_copies_of_a_mount, commands_name_a_stopped_mount, a_signal_ends_the_wait_for_the_masters,
       linux_6_1_has_unnamed_files_but_no_idmapped_mounts, the_source_of_a_mount_separates_its_masters,
-      a_read_has_all_appends_while_more_follow])
+      a_read_has_all_appends_while_more_follow,
+      mount_anyway_hides_the_mountpoint_until_a_master_answers])

@@ -42,8 +42,14 @@ MasterLink::MasterLink(World& world, ClientOptions options)
 Task<Result<void>> MasterLink::open_session() {
   if (options_.masters.empty()) co_return Error(ErrorCode::kInvalid, "no master's address was given");
   masters_.start();
-  TimePoint deadline = world_.clock().now() + options_.connect_timeout;
-  Result<void> opened = co_await try_open_session(deadline);
+  // If the previous process had no session either, the kernel is waiting for this one.
+  const bool waits = !options_.mount_anyway || options_.restarts.count == 0;
+  Result<void> opened = co_await try_open_session(world_.clock().now() + (waits ? options_.connect_timeout : 0s));
+  if (opened.failed_with(ErrorCode::kUnavailable) && options_.mount_anyway) {
+    replacing_ = true;
+    tasks_.spawn(replace_session());
+    opened = {};
+  }
   if (opened) start_renewing();
   co_return opened;
 }
@@ -319,7 +325,7 @@ Task<bool> MasterLink::may_retry(Error error, TimePoint deadline, SessionId used
 }
 
 Task<void> MasterLink::replace_session() {
-  log_warning("client.session_ended", "session={}", session_);
+  if (session_) log_warning("client.session_ended", "session={}", session_);
   // A mount at boot has a long timeout, but failures must still appear in the log.
   const Duration attempt = std::min(options_.connect_timeout, ClientOptions().connect_timeout);
   while (!tasks_.stop_requested()) {

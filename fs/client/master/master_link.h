@@ -93,7 +93,8 @@ class MasterLink final : public ChunkMaster {
 
   // Call before open_session(). Masters of other clusters are then refused with kWrongCluster.
   void set_cluster(ClusterId cluster) { masters_.set_cluster(cluster); }
-  // If no master responds within connect_timeout, fails with kUnavailable and the addresses.
+  // If no master responds within connect_timeout, fails with kUnavailable and the addresses. With mount_anyway it
+  // succeeds instead: session() is 0, and calls wait as if a session had ended.
   Task<Result<void>> open_session();
 
   // ---- the session of the mount's previous process

@@ -16,7 +16,8 @@ VALUES = {"cache=": "1.5G", "subdir=": "a/b", "comment=": "text", "tls_dir=": "/
           "write_buffer=": "256M", "cache_dir=": "/tmp/cache", "cache_size=": "1G,cache_dir=/tmp/cache"}
 MOUNT_OPTIONS = ("rw", "ro", "defaults", "_netdev", "nofail", "noauto", "x-systemd.automount", "X-mount.mkdir", "comment=x",
                  "user,exec,suid,dev", "nosuid,nodev,noexec", "noatime", "relatime", "dirsync", "async", "owner", "users",
-                 "nostrictatime", "strictatime", "nodiratime", "subdir=a/b", "allow_other", "kernel=6.1", "cache=256MiB", "mount_timeout=600", "")
+                 "nostrictatime", "strictatime", "nodiratime", "subdir=a/b", "allow_other", "kernel=6.1", "cache=256MiB", "mount_timeout=600",
+                 "mount_anyway", "nomount_anyway", "")
 
 
 class Helper(unittest.TestCase):
