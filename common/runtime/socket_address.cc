@@ -102,9 +102,9 @@ struct Resolver::Shared {
   static constexpr size_t kThreadsMax = 256;
 
   std::mutex mutex;
-  size_t threads = 0;               // guarded by mutex
-  std::deque<std::string> queue;    // guarded by mutex
-  Executor* executor = nullptr;     // guarded by mutex; null after the Resolver is destroyed
+  size_t threads = 0;                                  // guarded by mutex
+  std::deque<std::string> queue;                       // guarded by mutex
+  Executor* executor = nullptr;                        // guarded by mutex; null after the Resolver is destroyed
   std::multimap<std::string, Dialer::Answer> waiting;  // loop thread only
 
   void answer(const std::string& name, Result<Dialer::Hosts> found) {

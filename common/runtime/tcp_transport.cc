@@ -281,7 +281,8 @@ struct Dialling {
   }
 };
 
-Task<Result<std::shared_ptr<WaitableFd>>> TcpTransport::connect_socket(SocketAddress to, std::string name, TimePoint deadline) {
+Task<Result<std::shared_ptr<WaitableFd>>> TcpTransport::connect_socket(SocketAddress to, std::string name,
+                                                                       TimePoint deadline) {
   int fd = ::socket(to.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) co_return errno_error("a socket for " + name);
   tune(fd, to.family());

@@ -441,8 +441,9 @@ Dialer& SimNetwork::dialer_of(SimNode& node) {
   Dialer::Network network{
       .look_up = [this, &node](const std::string& name,
                                Dialer::Answer answer) { names_.look_up(node, name, std::move(answer)); },
-      .dial = [this, &node](Address named, std::string host,
-                            TimePoint deadline) { return connect(&node, std::move(named), std::move(host), deadline); }};
+      .dial = [this, &node](
+                  Address named, std::string host,
+                  TimePoint deadline) { return connect(&node, std::move(named), std::move(host), deadline); }};
   return dialers_.try_emplace(node.index_, node.executor(), node.clock(), std::move(network)).first->second;
 }
 

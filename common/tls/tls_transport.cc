@@ -168,7 +168,8 @@ class TlsTransport final : public Transport {
 
   Task<Result<void>> look_up(Address address, TimePoint deadline) override {
     // Without a certificate, connect() refuses other machines immediately.
-    if (!shared_.credentials && !shared_.options.clear_anywhere) return Transport::look_up(std::move(address), deadline);
+    if (!shared_.credentials && !shared_.options.clear_anywhere)
+      return Transport::look_up(std::move(address), deadline);
     return plain_.look_up(std::move(address), deadline);
   }
 

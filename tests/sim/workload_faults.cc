@@ -188,7 +188,8 @@ void WorkloadRun::next_fault() {
   quiet_time_ = 2s + some_time(4s);
   const uint64_t kinds = kKindsOfFaults + (group() ? kKindsOfGroup : 0);
   uint64_t drawn = random_->below(kinds + 1);
-  uint32_t kind = drawn == kinds ? kLookups : 1u << (drawn < kKindsOfFaults ? drawn : drawn + 1);  // kRough is in between
+  uint32_t kind =
+      drawn == kinds ? kLookups : 1u << (drawn < kKindsOfFaults ? drawn : drawn + 1);  // kRough is in between
   if ((options_.faults & kind) == 0) return;
   if (kind == kLookups) return disturb_lookups();
   if (kind == kRot) {

@@ -131,6 +131,7 @@ cairn_system_test(directories_long_test directories_test.py LABELS long ARGS tho
 cairn_system_test(file_calls_test file_calls_test.py)
 cairn_system_test(mount_calls_test mount_calls_test.py)
 cairn_system_test(submounts_test submounts_test.py)
+cairn_system_test(host_names_test host_names_test.py)
 # Random calls are compared with a model in memory, on one mount and two, with faults and crashes. By hand:
 # file_random_test.py TEST --seed N --seeds N.
 cairn_system_test(file_random_test file_random_test.py)

@@ -9,7 +9,8 @@ std::string GroupSim::restore_earlier_disk(Master& one) {
   if (leader_before == nullptr) return {};
   if (!saved_ || !saved_->fits(*log(*leader_before))) {
     tell("save the disk of " + one.node->name());
-    saved_ = SavedMaster::take(static_cast<size_t>(&one - masters_.data()), one.node->disk(), *log(one), masters_.size());
+    saved_ =
+        SavedMaster::take(static_cast<size_t>(&one - masters_.data()), one.node->disk(), *log(one), masters_.size());
     if (!saved_ || random_.chance(1, 2)) return {};
   }
   simulator_.run_for(2s);  // earlier faults and transfers end

@@ -24,7 +24,8 @@ class Dialing : public testing::Test {
   }
 
   static Task<void> connect_to_store(SimNode* node, Duration limit, std::optional<Connected>* result) {
-    Connected stream = co_await node->transport().connect({.host_or_path = "store", .port = 7}, node->clock().now() + limit);
+    Connected stream =
+        co_await node->transport().connect({.host_or_path = "store", .port = 7}, node->clock().now() + limit);
     result->emplace(std::move(stream));
   }
   Connected connect(Duration limit = 2s) {

@@ -92,18 +92,7 @@ TEST(RaftSteps, ARejectionThatAConfirmationHasOvertakenOnlyCostsAProbe) {
 
 TEST(RaftSteps, EntriesThatAFollowerHasLostDoNotCountForACommit) {
   TestSteps test(5);
-  RaftMessage vote = TestSteps::from(3, CAIRN_RAFT_MESSAGE_REQUEST_VOTE_RESULT, 2);
-  vote.core.vote_granted = true;
-  for (int i = 0; i < 100 && !test.steps.leading(); ++i) {
-    test.loop.advance(20ms);
-    for (uint64_t voter : {2, 3}) {
-      vote.from = MasterId(voter);
-      vote.core.pre_vote = test.steps.term() == 1;
-      vote.core.features = 1;
-      vote.core.capacity_kib = 1000;
-      test.steps.receive(vote, true, 1000);
-    }
-  }
+  ASSERT_TRUE(test.lead());
   ASSERT_TRUE(test.steps.submit(TestSteps::command("a"), 1000));
   test.loop.drain();
   test.confirm_all(2);

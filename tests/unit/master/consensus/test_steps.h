@@ -36,14 +36,14 @@ class TestSteps {
     steps.start(log, {{.index = 1, .term = 1, .type = CAIRN_RAFT_CHANGE, .payload = *payload}}, std::nullopt);
   }
 
-  // The second master votes for this one, whatever it asks.
+  // The next masters, just enough for a majority, vote for this one, whatever it asks.
   bool lead() {
     for (int i = 0; i < 100 && !steps.leading(); ++i) {
       const size_t before = sent.size();
       loop.advance(20ms);
       for (size_t j = before; j < sent.size(); ++j) {
-        if (sent[j].type != CAIRN_RAFT_MESSAGE_REQUEST_VOTE || sent[j].peer != 2) continue;
-        RaftMessage vote = from(2, CAIRN_RAFT_MESSAGE_REQUEST_VOTE_RESULT, sent[j].term);
+        if (sent[j].type != CAIRN_RAFT_MESSAGE_REQUEST_VOTE || sent[j].peer > steps.members().size() / 2 + 1) continue;
+        RaftMessage vote = from(sent[j].peer, CAIRN_RAFT_MESSAGE_REQUEST_VOTE_RESULT, sent[j].term);
         vote.core.vote_granted = true;
         vote.core.pre_vote = sent[j].pre_vote;
         steps.receive(vote, true, 1000);
