@@ -21,6 +21,7 @@ cairn_library(master_chunks
     overview.cc
     repair/balancer.cc
     repair/families.cc
+    repair/garbage_reuse.cc
     repair/repair.cc
     repair/repair_steps.cc
     repair/repair_survey.cc

@@ -12,6 +12,7 @@
 #include "master/chunks/garbage.h"
 #include "master/chunks/overview.h"
 #include "master/chunks/repair/balancer.h"
+#include "master/chunks/repair/garbage_reuse.h"
 #include "master/chunks/repair/repair.h"
 #include "master/chunks/servers/capability_keys.h"
 #include "master/chunks/servers/check_server.h"
@@ -52,6 +53,7 @@ struct Chunks::Parts {
         unsharing(room, raises, decoder),
         recovery(room, raises),
         garbage(room),
+        reuse(room, garbage),
         steps(room, raises, garbage),
         repair(room, raises, steps),
         balancer(room, steps, repair, garbage),
@@ -81,6 +83,7 @@ struct Chunks::Parts {
   Unsharing unsharing;
   Recovery recovery;
   Garbage garbage;
+  GarbageReuse reuse;
   RepairSteps steps;
   Repair repair;
   Balancer balancer;
@@ -135,6 +138,7 @@ void Chunks::start_leading() {
   parts.balancer.start();
   parts.cold.start();
   parts.garbage.start();
+  parts.reuse.start();
   parts.idle.start();
   parts.down.start();
   if (room.options.dump_interval_ms > 0) parts.backups.start();
@@ -173,6 +177,7 @@ Task<void> Chunks::stop() {
   co_await parts.comparisons.stop();
   co_await parts.restored.stop();
   co_await parts.keys.stop();
+  co_await parts.reuse.stop();
   co_await parts.garbage.stop();
   co_await parts.backups.stop();
   co_await parts.down.stop();

@@ -16,22 +16,27 @@ constexpr uint64_t kShortPart = 20;                    // space is short below t
 constexpr uint64_t kShortBytes = 2 * kChunkSizeBytes;  // or below the size of two chunks
 constexpr uint64_t kGraceWhereShortMs = 5'000;
 constexpr uint32_t kFailuresMax = 16;  // in a row, before a pause
+// A server that has been up for this long has carried out or dropped each earlier order.
+constexpr Duration kOrderIsVoid = std::chrono::seconds(30);
 constexpr Duration kRemovedLately = std::chrono::seconds(30);
 }  // namespace
 
 void Garbage::start() {
   deleting_.clear();
+  counted_.clear();
   tasks_.spawn(run(room_.leadership));
 }
 
 Task<void> Garbage::run(uint64_t leadership) {
   while (room_.current(leadership)) {
     note_removals();
+    note_servers();
     for (ServerId server : room_.servers.ids()) {
       if (!room_.servers.alive(server) || room_.core.machine().counters().garbage == 0 || room_.restoring()) continue;
       Deleting& state = deleting_[server];
       if (std::exchange(state.running, true)) continue;
       state.failures = 0;
+      if (room_.now() >= state.void_at) state.ordered.clear();
       if (room_.now() >= state.front_at) {
         state.place = {};
         state.front_at = room_.now() + kFromTheFront;
@@ -64,6 +69,18 @@ void Garbage::note_removals() {
   if (std::exchange(removals_, removals) != removals) removed_at_ = room_.now();
 }
 
+// When a server counts again, the garbage that was kept for its chunks can be deleted.
+void Garbage::note_servers() {
+  std::vector<ServerId> counted = room_.servers.alive_ids();
+  std::erase_if(counted, [this](ServerId server) { return !room_.servers.find(server)->reported; });
+  const bool more = !std::ranges::includes(counted_, counted);
+  counted_ = std::move(counted);
+  for (auto& [server, state] : deleting_) {
+    if (more) state.front_at = room_.now();
+    if (!room_.servers.alive(server)) state.void_at = room_.now() + kOrderIsVoid;
+  }
+}
+
 bool Garbage::frees_room() const {
   const CounterRecord counters = room_.core.machine().counters();
   const bool removed = room_.core.machine().removals() != removals_ || room_.now() < removed_at_ + kRemovedLately;
@@ -88,8 +105,9 @@ Task<Result<bool>> Garbage::hold(ServerId server, ChunkId chunk, uint64_t versio
 Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
   std::erase_if(deleting_[server].held, [this](ChunkId chunk) { return !room_.running.contains(whole_of(chunk)); });
   auto ask = [server, batch_size = deleting_[server].batch_size, place = deleting_[server].place,
-              time = due_time(server)](Machine& machine) {
-    return machine.due_garbage(server, time, batch_size, place);
+              time = due_time(server), counted = counted_](Machine& machine) {
+    const auto counts = [&counted](ServerId holder) { return std::ranges::binary_search(counted, holder); };
+    return machine.due_garbage(server, time, batch_size, place, counts);
   };
   Result<GarbagePage> due = co_await room_.look(ask);
   if (!due || !room_.current(leadership)) co_return false;
@@ -109,6 +127,7 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
       // Either these were too many for the deadline, or one of them cannot be deleted. Smaller orders follow, until
       // that chunk is alone and is skipped.
       room_.chunk_log.failed("master.not_deleted", deleted.error(), "server={} chunks={}", server, due->chunks.size());
+      state.void_at = room_.now() + kOrderIsVoid;
       if (state.batch_size == 1) state.place = due->next;
       state.batch_size = std::max<uint32_t>(state.batch_size / 2, 1);
       bool answered = !deleted.failed_with(ErrorCode::kUnavailable) && !deleted.failed_with(ErrorCode::kTimeout);

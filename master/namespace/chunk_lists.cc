@@ -126,6 +126,21 @@ Result<std::vector<ChunkEntry>> Machine::open_chunks(SessionId session, ChunkId 
       [session](const ChunkRecord& chunk) { return chunk.state == ChunkState::kOpen && chunk.session == session; });
 }
 
+Result<std::vector<GarbageEntry>> Machine::garbage_on(ServerId server, ChunkId after, uint32_t max) const {
+  std::vector<GarbageEntry> found;
+  Result<void> decoded;
+  const std::string prefix = keys::prefix(keys::Kind::kGarbage, server.value);
+  const Result<void> read = each_after(*records(), prefix, after, [&](ChunkId id, std::string_view value) {
+    if (found.size() == max) return false;
+    GarbageRecord garbage;
+    decoded = decode(value, garbage);
+    found.push_back({id, garbage.version, garbage.due_ms});
+    return decoded.has_value();
+  });
+  if (!read || !decoded) return read ? decoded.error() : read.error();
+  return found;
+}
+
 Result<std::vector<SessionId>> Machine::sessions_with_open_chunks() const {
   const std::string prefix = keys::prefix(keys::Kind::kOpenChunk);
   const std::unique_ptr<KvIterator> all = records();

@@ -201,4 +201,20 @@ void remove_garbage(Transaction& tx, ServerId server, ChunkId chunk) {
   --tx.counters().garbage;
 }
 
+// A pending version bump does not matter to other servers: nothing is written before it has finished.
+bool can_reuse(const ChunkRecord& chunk, ChunkId id, ServerId server) {
+  if (chunk.refs == 0 || chunk.state != ChunkState::kSealed || is_part(id) != chunk.is_coded()) return false;
+  if (!chunk.is_coded()) {
+    const bool joins = chunk.pending && std::ranges::count(chunk.pending->joiners, server) > 0;
+    return !joins && !chunk.is_on(server) && chunk.replicas.size() < kMaxGoal;
+  }
+  const PartSet& set = chunk.parts.value();
+  return part_number(id) < set.parts.size() && set.parts[part_number(id)].server != server &&
+         std::ranges::count(set.parts, server, &ReplicaRecord::server) < set.layout().code().parity;
+}
+
+uint64_t stored_sequence(const ChunkRecord& chunk) {
+  return chunk.is_coded() ? chunk.parts.value().layout().as_sequence() : chunk.sequence;
+}
+
 }  // namespace cairn

@@ -63,6 +63,7 @@ cairn_test(sim_test
     reserved_test.cc
     restart_test.cc
     shared_files_test.cc
+    returned_server_test.cc
     sharing_test.cc
     sim_coherence_test.cc
     sleep_test.cc

@@ -32,8 +32,23 @@ Reply apply_command(Transaction& tx, const RemoveGarbage& remove) {
   return ReplyBody{EmptyReply{}};
 }
 
-Reply apply_command(Transaction&, const ReuseGarbage&) {
-  return ErrorCode::kNotSupported;
+Reply apply_command(Transaction& tx, const ReuseGarbage& reuse) {
+  const std::optional<ServerRecord> server = tx.server(reuse.server);
+  if (!server) return Error(ErrorCode::kNotFound, "server " + to_string(reuse.server));
+  for (const ReuseGarbage::Item& item : reuse.chunks) {
+    const std::optional<ChunkRecord> before = tx.chunk(whole_of(item.chunk));
+    if (!before || !can_reuse(*before, item.chunk, reuse.server) || !tx.garbage(reuse.server, item.chunk)) continue;
+    if (before->version != item.version || item.sequence == 0 || item.sequence != stored_sequence(*before)) continue;
+    ChunkRecord after = *before;
+    if (after.is_coded()) {
+      after.parts.value().parts.at(part_number(item.chunk)) = {.server = reuse.server};
+    } else {
+      after.replicas.push_back(make_replica({.server = reuse.server}, *server));
+    }
+    write_chunk(tx, whole_of(item.chunk), &*before, after);
+    remove_garbage(tx, reuse.server, item.chunk);
+  }
+  return ReplyBody{EmptyReply{}};
 }
 
 }  // namespace cairn

@@ -135,6 +135,37 @@ TEST_F(PartsTest, AMovedPartLeavesGarbageUnlessItsDiskHasMoved) {
   EXPECT_THAT(due_on(4), IsEmpty());
 }
 
+TEST_F(PartsTest, GarbageIsKeptWhileTooFewPartsAreOnRunningServers) {
+  ASSERT_TRUE(leader.tell(SetPart{id, code(), 5, ServerId{2}}));
+  const auto due_without = [&](uint64_t down) {
+    const auto is_up = [down](ServerId server) { return server.value != down; };
+    return garbage_among(*machine().due_garbage(ServerId{5}, UINT64_MAX, 100, {}, is_up));
+  };
+  EXPECT_THAT(due_without(3), ElementsAre(part_id(id, 5)));
+  EXPECT_THAT(due_without(2), IsEmpty());
+}
+
+TEST_F(PartsTest, AReusedPartChangesPlacesWithTheRecordedOne) {
+  const uint64_t version = code();
+  const uint64_t sequence = chunk(id).parts.value().layout().as_sequence();
+  const ChunkId part = part_id(id, 5);
+  ASSERT_TRUE(leader.tell(SetPart{id, version, 5, ServerId{2}}));
+  ASSERT_TRUE(leader.tell(AddGarbage{ServerId{1}, {{part, version}}}));
+  for (const ReuseGarbage& skipped : {ReuseGarbage{ServerId{5}, {{part, version - 1, sequence}}},
+                                      ReuseGarbage{ServerId{5}, {{part, version, sequence + 1}}},
+                                      ReuseGarbage{ServerId{4}, {{part, version, sequence}}},   // not its garbage
+                                      ReuseGarbage{ServerId{1}, {{part, version, sequence}}},   // a third part
+                                      ReuseGarbage{ServerId{3}, {{id, version, sequence}}}}) {  // an old copy
+    ASSERT_TRUE(leader.tell(skipped));
+    EXPECT_EQ(holder(5), ServerId{2});
+    EXPECT_THAT(chunk(id).replicas, IsEmpty());
+  }
+  ASSERT_TRUE(leader.tell(ReuseGarbage{ServerId{5}, {{part, version, sequence}}}));
+  EXPECT_EQ(holder(5), ServerId{5});
+  EXPECT_THAT(due_on(5), IsEmpty());
+  EXPECT_TRUE(machine().garbage(ServerId{2}, part));
+}
+
 TEST_F(PartsTest, GoWithTheirFileOrTheirServer) {
   code();
   ASSERT_TRUE(leader.tell(DropServer{ServerId{1}}));
