@@ -1,6 +1,7 @@
 #include "chunkserver/coding/coded_reads.h"
 
 #include <algorithm>
+#include <array>
 
 #include "chunkserver/coding/part_gathering.h"
 #include "common/base/crc32c.h"
@@ -25,12 +26,17 @@ bool CodedReads::is_doubtful(const Source& source, uint8_t number) const {
   return source.doubts(number) || reads_.avoids(source.where.parts.servers[number].server);
 }
 
-Task<Result<Blocks>> CodedReads::decode(SourcePtr source, PartLayout::Piece lost, uint16_t unused) {
+Task<Result<Blocks>> CodedReads::decode(SourcePtr source, PartLayout::Piece lost, uint16_t unused,
+                                        FailedParts* failed) {
   const Code& code = source->layout.code();
   const Semaphore::Permit memory = co_await memory_.acquire(uint64_t{lost.length} * code.parts());
   for (bool mismatch = false;; mismatch = true) {
     const auto gathering = std::make_shared<PartGathering>(reads_, tasks_, source, lost);
     Result<PartGathering::Gathered> gathered = co_await gathering->gather(unused);
+    if (failed != nullptr) {
+      failed->damaged |= gathering->failed().damaged;
+      failed->absent |= gathering->failed().absent;
+    }
     if (!gathered && mismatch)
       co_return Error(ErrorCode::kCorrupt, "the parts of chunk " + to_string(source->where.chunk) + " do not match");
     if (!gathered) co_return gathered.error();
@@ -45,21 +51,46 @@ Task<Result<Blocks>> CodedReads::decode(SourcePtr source, PartLayout::Piece lost
   }
 }
 
+Task<Result<Blocks>> CodedReads::read_stored(SourcePtr source, PartLayout::Piece piece, FailedParts* failed) {
+  if ((failed->absent >> piece.number & 1) != 0) co_return ErrorCode::kUnavailable;
+  Result<Blocks> stored = co_await reads_.read(source->part(piece.number), piece.offset, piece.length);
+  if (!stored) failed->note(piece.number, stored.error());
+  co_return stored;
+}
+
 // A doubtful part is still the last resort: most blocks of a damaged one are intact.
-Task<Result<Blocks>> CodedReads::read_piece(SourcePtr source, PartLayout::Piece piece) {
+Task<Result<Blocks>> CodedReads::read_or_decode(SourcePtr source, PartLayout::Piece piece, FailedParts* failed) {
   const bool doubtful = is_doubtful(*source, piece.number);
   if (!doubtful) {
-    Result<Blocks> stored = co_await reads_.read(source->part(piece.number), piece.offset, piece.length);
+    Result<Blocks> stored = co_await read_stored(source, piece, failed);
     if (stored) co_return stored;
   }
-  Result<Blocks> decoded = co_await decode(source, piece, 0);
+  Result<Blocks> decoded = co_await decode(source, piece, failed->absent, failed);
   if (decoded) co_return decoded;
   if (doubtful) {
-    Result<Blocks> stored = co_await reads_.read(source->part(piece.number), piece.offset, piece.length);
+    Result<Blocks> stored = co_await read_stored(source, piece, failed);
     if (stored) co_return stored;
   }
   // Never kCorrupt or kTimeout: the caller would blame this server.
   co_return Error(ErrorCode::kIo, decoded.error().context);
+}
+
+// One damaged block fails the read of a part's whole range. Halving the range separates the damage of different parts.
+Task<Result<Blocks>> CodedReads::read_piece(SourcePtr source, PartLayout::Piece piece, uint16_t absent) {
+  FailedParts failed{.absent = absent};
+  Result<Blocks> whole = co_await read_or_decode(source, piece, &failed);
+  if (whole || failed.damaged == 0 || piece.length <= kBlockSizeBytes) co_return whole;
+  const uint32_t first_bytes = padded(piece.length / 2);
+  const std::array<PartLayout::Piece, 2> halves = {
+      {{piece.number, piece.offset, first_bytes},
+       {piece.number, piece.offset + first_bytes, piece.length - first_bytes}}};
+  std::vector<Blocks> both;
+  for (const PartLayout::Piece& half : halves) {
+    Result<Blocks> blocks = co_await read_piece(source, half, failed.absent);
+    if (!blocks) co_return whole;  // its error also names the absent parts
+    both.push_back(std::move(*blocks));
+  }
+  co_return join_blocks(both);
 }
 
 Task<Result<Blocks>> CodedReads::read(SourcePtr source, uint32_t offset, uint32_t size) {
@@ -70,7 +101,7 @@ Task<Result<Blocks>> CodedReads::read(SourcePtr source, uint32_t offset, uint32_
   std::vector<Blocks> all;
   for (PartLayout::Piece piece : source->layout.pieces(offset, size)) {
     piece.length = padded(piece.length);
-    Result<Blocks> blocks = co_await read_piece(source, piece);
+    Result<Blocks> blocks = co_await read_piece(source, piece, 0);
     if (!blocks) co_return blocks;
     all.push_back(std::move(*blocks));
   }

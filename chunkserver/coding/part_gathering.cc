@@ -23,7 +23,12 @@ std::vector<uint8_t> PartGathering::candidates(uint16_t unused) const {
   return numbers;
 }
 
-Task<Result<std::vector<uint32_t>>> PartGathering::read_checksums(uint8_t parity) {
+void PartGathering::note_error(uint8_t number, const Error& error) {
+  failed_.note(number, error);
+  errors_ += "; " + error.message();
+}
+
+Task<void> PartGathering::fetch_checksums(uint8_t parity) {
   const PartLayout& layout = source_->layout;
   const auto first = static_cast<uint32_t>((lost_.number * layout.stride() + lost_.offset) / kBlockSizeBytes);
   std::vector<uint32_t> checksums(lost_.length / kBlockSizeBytes);
@@ -31,27 +36,20 @@ Task<Result<std::vector<uint32_t>>> PartGathering::read_checksums(uint8_t parity
   const uint32_t end = layout.checksum_offset(first + static_cast<uint32_t>(checksums.size()));
   const auto from = static_cast<uint32_t>(begin - begin % kBlockSizeBytes);
   const Result<Blocks> blocks = co_await reads_.read(source_->part(parity), from, padded(end) - from);
-  if (!blocks) co_return blocks.error();
+  if (!blocks) co_return note_error(parity, blocks.error());
   ByteReader table(blocks->bytes.view().substr(begin - from));
   for (uint32_t& checksum : checksums)
     checksum = table.u32();
-  co_return checksums;
+  gathered_.checksums = std::move(checksums);
+  gathered_.parity = parity;
 }
 
 // `self` keeps this object alive.
 Task<void> PartGathering::fetch([[maybe_unused]] std::shared_ptr<PartGathering> self, uint8_t number) {
   const Code& code = source_->layout.code();
   Result<Blocks> blocks = co_await reads_.read(source_->part(number), lost_.offset, lost_.length);
-  if (blocks && number >= code.data && gathered_.checksums.empty()) {
-    Result<std::vector<uint32_t>> checksums = co_await read_checksums(number);
-    if (checksums) {
-      gathered_.checksums = std::move(*checksums);
-      gathered_.parity = number;
-    } else if (gathered_.checksums.empty()) {
-      blocks = checksums.error();
-    }
-  }
-  if (!blocks) errors_ += "; " + blocks.error().message();
+  if (blocks && number >= code.data && gathered_.checksums.empty()) co_await fetch_checksums(number);
+  if (!blocks) note_error(number, blocks.error());
   if (blocks && gathered_.parts.size() < code.data) gathered_.parts.push_back({number, std::move(blocks->bytes)});
   --running_;
   changed_.notify_all();
@@ -77,6 +75,13 @@ Task<Result<PartGathering::Gathered>> PartGathering::gather(uint16_t unused) {
       late = !changed;
     }
   }
+  // The parity that was used may have a damaged trailer, and a part with damaged parity an intact one.
+  for (const uint8_t number : numbers) {
+    const bool has_trailer = number >= needed && (failed_.absent >> number & 1) == 0;
+    if (has_trailer && gathered_.checksums.empty()) co_await fetch_checksums(number);
+  }
+  if (gathered_.checksums.empty())
+    co_return Error(ErrorCode::kIo, fmt::format("chunk {}: no checksums can be read{}", source_->where.chunk, errors_));
   co_return gathered_;
 }
 

@@ -27,11 +27,14 @@ class PartGathering : public std::enable_shared_from_this<PartGathering> {
   };
   // `unused`: bits of further parts that must not be used. kIo if too few can be read. Call it once.
   Task<Result<Gathered>> gather(uint16_t unused);
+  const FailedParts& failed() const { return failed_; }
 
  private:
   std::vector<uint8_t> candidates(uint16_t unused) const;
   Task<void> fetch(std::shared_ptr<PartGathering> self, uint8_t number);
-  Task<Result<std::vector<uint32_t>>> read_checksums(uint8_t parity);
+  // Sets the checksums in gathered_, unless this part's trailer cannot be read.
+  Task<void> fetch_checksums(uint8_t parity);
+  void note_error(uint8_t number, const Error& error);
 
   StoredReads& reads_;
   TaskGroup& tasks_;
@@ -39,6 +42,7 @@ class PartGathering : public std::enable_shared_from_this<PartGathering> {
   PartLayout::Piece lost_;
   Gathered gathered_;
   size_t running_ = 0;
+  FailedParts failed_;
   std::string errors_;
   Condition changed_;
 };

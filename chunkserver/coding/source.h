@@ -1,4 +1,4 @@
-// Source: a valid ChunkSource, with its layout. A plain value.
+// Source: a valid ChunkSource, with its layout. Plain values.
 #pragma once
 
 #include <memory>
@@ -20,6 +20,17 @@ struct Source {
             layout.part_bytes(number)};
   }
   bool doubts(uint8_t number) const { return (where.parts.doubtful >> number & 1) != 0; }
+};
+
+// The parts that could not be read for one range, as bits.
+struct FailedParts {
+  uint16_t damaged = 0;  // in some block of the range
+  uint16_t absent = 0;   // in all blocks
+
+  void note(uint8_t number, const Error& error) {
+    const bool is_damage = error.code == ErrorCode::kCorrupt || error.code == ErrorCode::kIo;
+    (is_damage ? damaged : absent) |= static_cast<uint16_t>(1 << number);
+  }
 };
 
 // Shared by a request and its reads, some of which may end after it.

@@ -152,6 +152,35 @@ TEST_F(CodedRepair, ScatteredRotInThreePartsLosesNothing) {
   expect_sound_parts();
 }
 
+// Each block still has four intact parts, but no MiB has.
+TEST_F(CodedRepair, RotInNeighboringBlocksIsCorrectedWhileAServerIsLost) {
+  for (const uint8_t lost : {0, 5}) {
+    start(quickly(6));
+    make("f");
+    ASSERT_NO_FATAL_FAILURE(code_all());
+    rot(1, 5000);
+    rot(2, 9000);
+    rot(3, 300'000);
+    kill(holder("f", lost));
+    expect_intact();
+    pass(1min);
+    expect_sound_parts();
+  }
+}
+
+TEST_F(CodedRepair, TheParityOfOnePartIsCheckedWithTheTrailerOfTheOther) {
+  start(quickly(6));
+  make("f");
+  ASSERT_TRUE(write("f", kChunkSizeBytes - 1, "!"));
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  rot(4, 100);
+  rot(5, chunk_of("f").chunk.parts.value().layout().checksum_offset(0));
+  kill(holder("f", 0));
+  const Result<Payload> start = on_mount<Payload>([&](FS& fs) { return read_range(fs, files_["f"].inode, 0, 4096); });
+  ASSERT_TRUE(start) << start.error().message();
+  EXPECT_EQ(text_of(*start), files_["f"].content.substr(0, 4096));
+}
+
 TEST_F(CodedRepair, ARottenCopyIsRepairedAndNeverCoded) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {  // the source is drawn
     start(quickly(6), seed);
