@@ -159,15 +159,43 @@ TEST_F(CodedFiles, AreReadAndWrittenThroughTheHandleOfTheirLastWriter) {
   }
 }
 
-TEST_F(CodedFiles, AWriteLeavesThePartsToTheSnapshot) {
+TEST_F(CodedFiles, SmallChangesBetweenSnapshotsTakeNoMoreThanCopies) {
+  make("f", 2 * kMiB);
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  const std::string first = files_["f"].content;
+  for (uint64_t i = 0; i < 4; ++i) {
+    change(SnapshotOp{.name = std::to_string(i)});
+    ASSERT_TRUE(write("f", i * 8192, "changed"));
+    ASSERT_TRUE(soon([&] { return all_are(ColdForm::kPostponed) && is_tidy(); }));
+  }
+  const ChunkEntry newest = chunk_of("f");
+  const size_t server = holder("f", 0);
+  const uint32_t shared = on_server(server, store(server).shared_bytes(newest.id, newest.chunk.version)).value();
+  EXPECT_GE(shared, 2 * kMiB - 64 * kKiB);
+  expect_content(".snapshots/0/f", first);
+  expect_intact();
+}
+
+TEST_F(CodedFiles, ClonesThatAreWrittenShareTheirBlocks) {
+  make("f", 2 * kMiB);
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  ASSERT_TRUE(user().set_cold_goal(kRootInode, kFourPlusTwo.number));
+  for (const char* name : {"a", "b"}) {
+    clone(name);
+    ASSERT_TRUE(write(name, 0, name));
+  }
+  EXPECT_TRUE(soon([&] { return all_are(ColdForm::kPostponed) && is_tidy(); }));
+  expect_intact();
+}
+
+TEST_F(CodedFiles, VersionsWithoutCommonBlocksAreAllCoded) {
   make("f");
   ASSERT_NO_FATAL_FAILURE(code_all());
-  const ChunkEntry coded = chunk_of("f");
   const std::string before = files_["f"].content;
   change(SnapshotOp{.name = "s"});
-  ASSERT_TRUE(write("f", 0, "after the snapshot"));
-  EXPECT_NE(chunk_of("f").id, coded.id);
-  EXPECT_EQ(machine().chunk_uncached(coded.id).value().parts, coded.chunk.parts);
+  ASSERT_TRUE(write("f", 0, random_text(kOddBytes, 7)));
+  EXPECT_TRUE(soon([&] { return all_are(ColdForm::kCoded) && is_tidy(); }));
+  EXPECT_EQ(user().chunks().size(), 2U);
   expect_content(".snapshots/s/f", before);
   expect_intact();
 }

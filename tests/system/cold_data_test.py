@@ -159,7 +159,7 @@ def programs_notice_nothing(cluster):
     run(["cp", f"{other}/cloned", f"{other}/clone"])
     with open(f"{other}/clone", "ab") as f:
         f.write(b"more")
-    assert uncached(f"{mnt}/clone") == data + b"more" and forms(f"{mnt}/cloned") == {"coded"}
+    assert uncached(f"{mnt}/clone") == data + b"more" and uncached(f"{mnt}/cloned") == data
     with database:
         database.execute("delete from t where rowid % 2 = 0")
     assert database.execute("select count(*), (select * from pragma_integrity_check) from t").fetchone() == (1500, "ok")

@@ -54,15 +54,16 @@ Task<std::vector<BuildOrder>> Decoder::build(ChunkEntry entry, std::vector<Serve
   return run_builds(room_, std::move(orders));
 }
 
-Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId session, std::vector<BuildOrder>* failed) {
+Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId session, bool for_writer,
+                                                    std::vector<BuildOrder>* failed) {
   const Result<ChunkRecord> chunk = co_await room_.record(id);
   if (!chunk) co_return chunk.error();
   // A writer replaces a pending version bump. The scan leaves it alone, because it may be a writer's.
-  if (!chunk->is_coded() || (!session && (chunk->pending || cold_form(*chunk) != ColdForm::kDecoding)))
+  if (!chunk->is_coded() || (!for_writer && (chunk->pending || cold_form(*chunk) != ColdForm::kDecoding)))
     co_return chunk_conflict(id, "its form or its goal has changed");
   if (!chunk->redundancy([this](ServerId server) { return room_.servers.alive(server); }).is_readable())
     co_return Error(ErrorCode::kTooFewReplicas, "too few parts of chunk " + to_string(id) + " can be read");
-  const Result<std::vector<ServerId>> servers = choose(*chunk, static_cast<bool>(session), *failed);
+  const Result<std::vector<ServerId>> servers = choose(*chunk, for_writer, *failed);
   if (!servers) co_return servers.error();
   BeginRaise begin{.chunk = id,
                    .expected_version = chunk->version,
@@ -78,7 +79,7 @@ Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId sessio
       .inode = chunk->owner,
       .index = chunk->index,
       .seal = !session,
-      .bytes_per_second = session ? 0 : conversion_budget(room_, *servers) / servers->size()};
+      .bytes_per_second = for_writer ? 0 : conversion_budget(room_, *servers) / servers->size()};
   const std::vector<BuildOrder> orders = co_await build({id, *chunk}, *servers, request);
   FinishRaise finish{.chunk = id, .version = begun->version};
   Raises::Raised raised{.version = begun->version};
@@ -95,7 +96,7 @@ Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId sessio
     raised.length = status.length;
   }
   Result<ReplyBody> finished(Error(ErrorCode::kTooFewReplicas, "a copy could not be built"));
-  if (session || failed->empty()) finished = co_await room_.core.propose(std::move(finish));
+  if (for_writer || failed->empty()) finished = co_await room_.core.propose(std::move(finish));
   if (!finished) {
     // Safe, because the parts never got the new version. If this proposal fails, repair abandons the version bump.
     (void)co_await room_.core.propose(AbandonRaise{id, begun->version}, true);
@@ -112,7 +113,7 @@ Task<Result<Raises::Raised>> Decoder::open(ChunkId id, SessionId session) {
   std::vector<BuildOrder> failed;
   for (int attempt = 1;; ++attempt) {
     const size_t before = failed.size();
-    Result<Raises::Raised> raised = co_await replace_parts(id, session, &failed);
+    Result<Raises::Raised> raised = co_await replace_parts(id, session, /*for_writer=*/true, &failed);
     if (!raised.failed_with(ErrorCode::kTooFewReplicas) || failed.size() == before || attempt == kAttemptsForWriter)
       co_return raised;
   }
@@ -120,18 +121,9 @@ Task<Result<Raises::Raised>> Decoder::open(ChunkId id, SessionId session) {
 
 Task<Result<bool>> Decoder::decode(ChunkId id) {
   std::vector<BuildOrder> failed;
-  const Result<Raises::Raised> raised = co_await replace_parts(id, SessionId{}, &failed);
+  const Result<Raises::Raised> raised = co_await replace_parts(id, SessionId{}, /*for_writer=*/false, &failed);
   if (!raised) co_return raised.error();
   co_return true;
-}
-
-Task<Result<std::vector<BuildOrder>>> Decoder::copy(FileChunk shared, InodeId inode, ChunkId copy) {
-  const Result<std::vector<ServerId>> servers = choose(shared.chunk, /*for_writer=*/true, {});
-  if (!servers) co_return servers.error();
-  const BuildChunkRequest request{
-      .target = copy, .version = kFirstVersion, .inode = inode, .index = shared.index, .seal = true};
-  std::vector<BuildOrder> orders = co_await build({shared.id, shared.chunk}, *servers, request);
-  co_return orders;
 }
 
 }  // namespace cairn

@@ -13,15 +13,13 @@ class Decoder {
  public:
   explicit Decoder(ChunkRoom& room) : room_(room) {}
 
-  // Opens the chunk for the session. The caller holds its lock. kConflict if it is no longer coded; kNoSpace;
+  // For a writer that waits: opens the chunk for the session, or without one seals the copies, so that they can be
+  // cloned. The caller holds the chunk's lock. kConflict if it is no longer coded; kNoSpace;
   // kTooFewReplicas if too few parts or servers answer.
   Task<Result<Raises::Raised>> open(ChunkId id, SessionId session);
   // Seals the copies, and builds them only as fast as clients tolerate. A writer does not wait for it. The chunk must
   // be in ChunkRoom::running. Returns true on success; the type matches Encoder::encode().
   Task<Result<bool>> decode(ChunkId id);
-  // Builds sealed copies of a shared chunk under the new id `copy`, for the file `inode`. The parts stay. Errors of
-  // single servers are in the orders.
-  Task<Result<std::vector<BuildOrder>>> copy(FileChunk shared, InodeId inode, ChunkId copy);
 
  private:
   // `failed`: servers to leave out.
@@ -29,7 +27,8 @@ class Decoder {
                                        const std::vector<BuildOrder>& failed);
   Task<std::vector<BuildOrder>> build(ChunkEntry entry, std::vector<ServerId> servers, BuildChunkRequest request);
   // Adds the orders that fail to `failed`.
-  Task<Result<Raises::Raised>> replace_parts(ChunkId id, SessionId session, std::vector<BuildOrder>* failed);
+  Task<Result<Raises::Raised>> replace_parts(ChunkId id, SessionId session, bool for_writer,
+                                             std::vector<BuildOrder>* failed);
 
   ChunkRoom& room_;
 };

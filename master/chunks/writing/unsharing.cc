@@ -5,6 +5,7 @@
 
 #include "common/namespace/snapshot_inodes.h"
 #include "master/chunks/writing/cold_room.h"
+#include "master/namespace/chunk_table.h"
 #include "master/placement/choose.h"
 
 namespace cairn {
@@ -126,31 +127,31 @@ Task<Result<void>> Unsharing::clone_copies(size_t wanted, std::shared_ptr<Copy> 
   co_return done;
 }
 
-Task<Result<void>> Unsharing::decode_parts(std::shared_ptr<Copy> unsharing) {
-  const Result<std::vector<BuildOrder>> orders =
-      co_await decoder_.copy(unsharing->part, unsharing->inode, unsharing->copy);
-  if (!orders) co_return orders.error();
-  for (const BuildOrder& order : *orders) {
-    unsharing->asked.push_back(order.server);
-    if (order.result) unsharing->made.push_back(*order.result);
-    if (order.result.failed_with(ErrorCode::kNoSpace)) unsharing->lack = ErrorCode::kNoSpace;
+// The record is read again, because the chunk may have been coded while the caller waited for its lock.
+Task<Result<ChunkRecord>> Unsharing::in_copies(ChunkId chunk) {
+  Result<ChunkRecord> record = co_await room_.record(chunk);
+  if (record && record->is_coded()) {
+    const Result<Raises::Raised> decoded = co_await decoder_.open(chunk, SessionId{});
+    record = co_await room_.record(chunk);
+    if (record && !decoded) co_return decoded.error();
   }
-  co_return Result<void>();
+  if (record.failed_with(ErrorCode::kNotFound)) co_return chunk_conflict(chunk, "it was removed");
+  co_return record;
 }
 
 Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
+  Result<ChunkRecord> record = co_await in_copies(part.id);
+  if (!record) co_return record.error();
+  part.chunk = std::move(*record);
   UnshareChunk command{.inode = inode, .index = part.index, .chunk = part.id};
   Result<MutationReply> begun = co_await room_.core.propose_for<MutationReply>(command);
   if (!begun) co_return begun.error();
   command.copy = begun->grants.front().chunk;
   auto unsharing = std::make_shared<Copy>(room_.core.world().executor(), part, inode, command.copy);
   const size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
-  Task<Result<void>> copying = part.chunk.is_coded() ? decode_parts(unsharing) : clone_copies(wanted, unsharing);
-  Result<void> done = co_await std::move(copying);
-  if (done && unsharing->made.size() < wanted) {
+  Result<void> done = co_await clone_copies(wanted, unsharing);
+  if (done && unsharing->made.size() < wanted)
     done = Error(unsharing->lack, "chunk " + to_string(part.id) + " cannot be copied for its writer");
-    if (part.chunk.is_coded() && unsharing->lack == ErrorCode::kNoSpace) done = no_room_for_copies();
-  }
   if (done) {
     std::ranges::sort(unsharing->made, {}, &Raises::Answer::server);
     for (const Raises::Answer& answer : unsharing->made)

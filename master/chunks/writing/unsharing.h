@@ -1,8 +1,8 @@
 // Unsharing: chunks that several files share (master/namespace/ops/clone.cc) are never written. Before a file is
 // written, it gets its own copy of such a chunk, which the servers make without moving data. The order is always the
 // same: the log assigns an id; the servers clone the chunk, durably; the log adds the copy to the file. Whatever fails
-// in between, the file has one of the two, and unused clones are garbage. The copy of a coded chunk is
-// decoded from its parts instead.
+// in between, the file has one of the two, and unused clones are garbage. A coded chunk first returns to copies,
+// because parts cannot share blocks.
 //
 // Event-loop thread only. Await stop() before destroying it.
 #pragma once
@@ -33,7 +33,7 @@ class Unsharing {
   Task<void> clone_at(ServerId server, std::shared_ptr<Copy> unsharing);
   Task<Result<void>> clone_elsewhere(size_t missing, std::shared_ptr<Copy> unsharing);
   Task<Result<void>> clone_copies(size_t wanted, std::shared_ptr<Copy> unsharing);
-  Task<Result<void>> decode_parts(std::shared_ptr<Copy> unsharing);
+  Task<Result<ChunkRecord>> in_copies(ChunkId chunk);
   Task<Result<void>> seal_at(ServerId server, ChunkId chunk, uint64_t version);
   Task<void> give_up_at(ServerId server, ChunkId chunk, uint64_t version);
 
