@@ -19,6 +19,7 @@ cairn_library(random_workload
     workload_check.cc
     workload_copy.cc
     workload_faults.cc
+    workload_late_return.cc
     workload_lookups.cc
     workload_master_disk.cc
     workload_masters.cc
@@ -62,8 +63,8 @@ cairn_test(sim_test
     repair_test.cc
     reserved_test.cc
     restart_test.cc
-    shared_files_test.cc
     returned_server_test.cc
+    shared_files_test.cc
     sharing_test.cc
     sim_coherence_test.cc
     sleep_test.cc

@@ -20,7 +20,7 @@ constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus 
 constexpr std::string_view kNameOfFault[] = {
     "kill-server", "kill-master", "kill-mount", "power-server", "power-master", "power-all", "partition",
     "reset",       "pause",       "full",       "rot",          "rough",        "transfer",  "members",
-    "isolate",     "wall",        "kill-most",  "stop-master",  "master-disk",  "lookups"};
+    "isolate",     "wall",        "kill-most",  "stop-master",  "master-disk",  "lookups",   "late-return"};
 
 SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
@@ -37,6 +37,7 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
     code_quickly(cluster);
     cluster.chunkservers = seed % 5 < 2 ? 6 : 3;
   }
+  prepare_late_return(seed, options, cluster);
   cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
   if (cluster.masters == 1) return cluster;
   cluster.spare_masters = 1;
@@ -256,6 +257,7 @@ std::string WorkloadRun::at_end() {
     if (!failed() && work_left()) next_fault();
     if (cluster_.simulator().now() > deadline) fail("the workers have not ended after 600 s");
   }
+  run_late_return();
   if (failed()) return failure_;
   heal_all();
   if (!run_for(1ms) || !wait_ready("the end of all faults")) return failure_;

@@ -27,6 +27,8 @@ namespace cairn {
 inline constexpr Duration kSessionIsOver = std::chrono::seconds(15);
 
 Task<void> sleep_on(World& world, Duration duration);
+// If this seed has kLateReturn: repair begins soon, and has a server to spare.
+void prepare_late_return(uint64_t seed, const WorkloadOptions& options, SimClusterOptions& cluster);
 
 class WorkloadRun {
  public:
@@ -93,6 +95,11 @@ class WorkloadRun {
   void flip_byte(SimNode& node);
   bool may_be_full();
   bool may_be_lost(const Object& object);
+
+  // workload_late_return.cc
+  void run_late_return();
+  void work_for(Duration duration);
+  void remove_absent_server(ServerId server);
 
   // workload_masters.cc
   bool group() const { return cluster_.masters() > 1; }
