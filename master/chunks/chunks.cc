@@ -339,6 +339,20 @@ std::optional<ChunkLocation> Chunks::sealed_location(const FileChunk& chunk, Ses
   return location_now(chunk, session);
 }
 
+Task<void> Chunks::mark_seals() {
+  MasterCore& core = parts_->room.core;
+  if (!core.all_have(Ability::kSealMarks) || core.machine().cluster().first_seal_mark != 0) co_return;
+  (void)co_await core.propose(MarkSeals{});
+}
+
+// A recovery raises the floor. It can go back to attributes that a file had with other content. A cluster that is
+// restored from a copy repeats all its counters, but not its marks.
+static void set_lineage(ChunkLocation& location, const ChunkRecord& chunk, const ClusterRecord& cluster) {
+  const uint64_t mark = chunk.seal_mark != 0 ? chunk.seal_mark : cluster.first_seal_mark;
+  location.lineage = cluster.version_floor + 1 + mark;
+  location.unique_lineage = mark != 0;
+}
+
 ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   Parts& parts = *parts_;
   ChunkLocation location;
@@ -347,9 +361,8 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   location.version = chunk.chunk.version;
   location.open = chunk.chunk.state == ChunkState::kOpen;
   location.limit = chunk.limit;
-  // A recovery raises the floor. It can go back to attributes that a file had with other content.
   if (!location.open && !parts.room.restoring())
-    location.lineage = parts.room.core.machine().cluster().version_floor + 1;
+    set_lineage(location, chunk.chunk, parts.room.core.machine().cluster());
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);
   if (chunk.chunk.is_coded()) location.parts = locate_parts(parts.room, chunk.chunk.parts.value());
   std::vector<ReplicaAddress> doubtful;

@@ -61,6 +61,8 @@ class Chunks {
   Task<Result<ChunkLocation>> location(FileChunk chunk, SessionId session);
   // Likewise, without waiting. No value: the chunk is open, or the metadata is being recovered.
   std::optional<ChunkLocation> sealed_location(const FileChunk& chunk, SessionId session);
+  // Makes the lineages in later locations unique, if all masters can. Ignores errors: the next request tries again.
+  Task<void> mark_seals();
   // Waits until no chunk of the inode must be recovered from a dead writer (rule 7). No other session may get the
   // exclusive lease before that.
   Task<Result<void>> wait_recovered(InodeId inode, TimePoint deadline);

@@ -91,15 +91,28 @@ static void write_record_and_indexes(Transaction& tx, ChunkId id, const ChunkRec
   tx.put(keys::chunk(id), encode(after));
 }
 
-// Opening or sealing restarts the chunk's age. Only opening makes the chunk warm, so one that --now made cold while it
-// was open stays cold.
+// A leader that continues from a copy of its memory repeats its random numbers, but not its times.
+uint64_t new_seal_mark(const LogContext& context) {
+  return std::max<uint64_t>(context.seed ^ static_cast<uint64_t>(context.wall_ns), 1);
+}
+
+static bool needs_seal_mark(const Transaction& tx, const ChunkRecord* before, const ChunkRecord& after) {
+  if (after.state != ChunkState::kSealed || (before != nullptr && before->state == ChunkState::kSealed)) return false;
+  const std::optional<ClusterRecord> cluster = tx.cluster();
+  return cluster && cluster->first_seal_mark != 0;
+}
+
+// Sealing gives the chunk a new mark. Opening or sealing restarts its age. Only opening makes the chunk warm, so one
+// that --now made cold while it was open stays cold.
 void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after) {
-  if (after.cold.wishes.empty() || before == nullptr || before->state == after.state)
-    return write_record_and_indexes(tx, id, before, after);
-  ChunkRecord aged = after;
-  aged.cold.since_s = cold_seconds(tx.context().wall_ns);
-  if (after.state == ChunkState::kOpen) aged.cold.stage = ColdStage::kWarm;
-  write_record_and_indexes(tx, id, before, aged);
+  const bool marked = needs_seal_mark(tx, before, after);
+  const bool aged = !after.cold.wishes.empty() && before != nullptr && before->state != after.state;
+  if (!marked && !aged) return write_record_and_indexes(tx, id, before, after);
+  ChunkRecord changed = after;
+  if (marked) changed.seal_mark = new_seal_mark(tx.context());
+  if (aged) changed.cold.since_s = cold_seconds(tx.context().wall_ns);
+  if (aged && after.state == ChunkState::kOpen) changed.cold.stage = ColdStage::kWarm;
+  write_record_and_indexes(tx, id, before, changed);
 }
 
 Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::vector<ServerId>& servers) {

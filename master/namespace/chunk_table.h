@@ -14,8 +14,10 @@ namespace cairn {
 
 inline constexpr uint64_t kFirstVersion = 1;  // of a chunk
 
+// A value for ChunkRecord::seal_mark that no other log entry gives, not even in a copy of the cluster. Never 0.
+uint64_t new_seal_mark(const LogContext& context);
 // Writes a new chunk (`before` is null), or a changed one. Parts that it no longer names become garbage. Opening
-// makes it warm.
+// makes it warm, and sealing marks it.
 void write_chunk(Transaction& tx, ChunkId id, const ChunkRecord* before, const ChunkRecord& after);
 // Writes `chunk` as a new one, with the next id, the first version, and a replica on each server.
 Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::vector<ServerId>& servers);

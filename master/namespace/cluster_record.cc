@@ -9,6 +9,7 @@ using namespace record_codec;
 namespace {
 constexpr uint8_t kRevokedFormat = 3;  // cluster records with revoked names
 constexpr uint8_t kExportsFormat = 4;  // cluster records with exports
+constexpr uint8_t kSealMarkFormat = 5;  // cluster records after MarkSeals
 }  // namespace
 
 static void visit_rules(auto& io, ExportRules& rules) {
@@ -51,17 +52,20 @@ static void visit(auto& io, ClusterRecord& v, uint8_t format) {
   if (format < kRevokedFormat) return;
   io(v.revocations);
   io.list(v.revoked, [&](RevokedName& revoked) { io(revoked.name, revoked.before_ns); });
-  if (format == kExportsFormat) visit_exports(io, v.exports);
+  bool has_exports = format == kExportsFormat || v.exports != nullptr;
+  if (format >= kSealMarkFormat) io.fixed(v.first_seal_mark, has_exports);
+  if (has_exports) visit_exports(io, v.exports);
 }
 
 std::string encode(const ClusterRecord& r) {
+  if (r.first_seal_mark != 0) return encode_record(r, kSealMarkFormat);
   if (r.exports) return encode_record(r, kExportsFormat);
   if (r.revocations != 0) return encode_record(r, kRevokedFormat);
   return encode_record(r, r.balance_off || !r.labels.empty() ? kUpkeepFormat : kFormat);
 }
 
 Result<void> decode(std::string_view bytes, ClusterRecord& r) {
-  return decode_record(bytes, r, "cluster record", kExportsFormat);
+  return decode_record(bytes, r, "cluster record", kSealMarkFormat);
 }
 
 }  // namespace cairn

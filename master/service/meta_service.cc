@@ -563,6 +563,7 @@ Task<Result<GetLayoutReply>> MetaService::get_layout(GetLayoutRequest request, R
   auto ask = [inode = request.inode, first = request.first_index, count](Machine& machine, ReadMode mode) {
     return machine.layout(inode, first, count, mode, kLayoutChunksMax);
   };
+  if (request.for_cache) co_await chunks_.mark_seals();
   Result<MetaLeases::Seen> seen = co_await leases_.written_attributes(request.session, request.inode, rpc.deadline);
   if (!seen) co_return seen.error();
   Result<std::vector<FileChunk>> chunks = co_await core_.read(ask);

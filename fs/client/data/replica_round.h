@@ -24,7 +24,7 @@ struct ChunkPlace {  // where one chunk is, for one read
   uint64_t sequence = 0;        // a replica must have the writes up to this one
   std::vector<ReplicaAddress> replicas;
   std::string capability;
-  uint64_t lineage = 0;  // as in ChunkLocation
+  uint64_t lineage = 0;  // as in ChunkLocation, but 0 unless it is unique
   // Of a coded chunk. `replicas` are then the servers of the parts: each can decode any range.
   std::optional<ChunkParts> parts;
   bool renewed = false;  // the masters were asked again after this read had failed

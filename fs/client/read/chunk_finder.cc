@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/client/cache/disk_cache.h"
 #include "fs/client/data/part_reads.h"
 #include "fs/client/write/file_writer.h"
 
@@ -26,7 +27,7 @@ ChunkPlace place_of(const ChunkLocation& location) {
           .limit = location.limit,
           .replicas = location.parts ? servers_of_parts(*location.parts) : location.replicas,
           .capability = location.capability,
-          .lineage = location.lineage,
+          .lineage = location.unique_lineage ? location.lineage : 0,
           .parts = location.parts};
 }
 }  // namespace
@@ -34,6 +35,7 @@ ChunkPlace place_of(const ChunkLocation& location) {
 Task<Result<std::vector<ChunkLocation>>> ChunkFinder::ask_layout(uint64_t index) {
   const LeaseKeeper& leases = shared_.leases;
   GetLayoutRequest request{.inode = inode_.id(), .first_index = LayoutCache::window_of(index), .count = kLayoutChunks};
+  request.for_cache = shared_.cache.enabled();
   bool held = leases.usable(inode_);
   uint64_t recall = leases.last_recall(inode_);
   uint64_t forgotten = forgotten_;
@@ -89,8 +91,9 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
   bool leased = shared_.leases.shared(inode_) || shared_.leases.reads_as_before(inode_);
   const std::vector<ChunkLocation>* layout = leased ? layout_.find(index) : nullptr;
   const bool may_be_known = !layout && index == 0 && shared_.leases.usable(inode_);
-  if (const ChunkLocation* only = may_be_known ? inode_.only_chunk(shared_.world.clock().now()) : nullptr)
-    co_return place_of(*only);
+  const ChunkLocation* only = may_be_known ? inode_.only_chunk(shared_.world.clock().now()) : nullptr;
+  // The masters begin to make lineages unique at the first request for a layout that needs it.
+  if (only && (only->unique_lineage || !shared_.cache.enabled())) co_return place_of(*only);
   std::vector<ChunkLocation> asked;
   if (!layout) {
     Result<std::vector<ChunkLocation>> answer = co_await ask_layout(index);

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "common/namespace/attribute_changes.h"
+#include "master/namespace/chunk_table.h"
 #include "master/namespace/ops/ops.h"
 
 namespace cairn {
@@ -45,8 +46,13 @@ Reply apply_command(Transaction& tx, const RotateKeys& rotate) {
   return ReplyBody{EmptyReply{}};
 }
 
-Reply apply_command(Transaction&, const MarkSeals&) {
-  return ErrorCode::kNotSupported;
+Reply apply_command(Transaction& tx, const MarkSeals&) {
+  std::optional<ClusterRecord> cluster = tx.cluster();
+  if (!cluster) return ErrorCode::kUnavailable;
+  if (cluster->first_seal_mark == 0) cluster->first_seal_mark = new_seal_mark(tx.context());
+  tx.put(keys::cluster(), encode(*cluster));
+  tx.counters().needs_level_11 = true;
+  return ReplyBody{EmptyReply{}};
 }
 
 }  // namespace cairn

@@ -308,6 +308,18 @@ TEST(Records, AClusterWithoutLabelsIsWrittenAsItWas) {
   EXPECT_TRUE(again.balance_off);
 }
 
+TEST(Records, AClusterKeepsItsSealMarkWithAndWithoutExports) {
+  ClusterRecord cluster{.first_seal_mark = UINT64_MAX};
+  EXPECT_EQ(round_trip(cluster).first_seal_mark, UINT64_MAX);
+  EXPECT_FALSE(round_trip(cluster).exports);
+  cluster.exports = std::make_shared<const ExportRules>(2);
+  EXPECT_EQ(round_trip(cluster).first_seal_mark, UINT64_MAX);
+  EXPECT_EQ(round_trip(cluster).exports->size(), 2U);
+  cluster.first_seal_mark = 0;
+  EXPECT_EQ(encode(cluster).front(), 4);
+  EXPECT_EQ(round_trip(cluster).exports->size(), 2U);
+}
+
 TEST(Records, ASessionKeepsItsNumbers) {
   SessionRecord session{.host = "h", .keeps_journal = true};
   EXPECT_TRUE(round_trip(session).keeps_journal) << "even if no numbers are left";
