@@ -36,7 +36,6 @@ struct MountOptions {
   bool no_atime = false;
   std::string extra_options;  // from `-o a,b`; passed to libfuse unchanged
 
-  uint32_t read_ahead_kb = 4096;   // the kernel's; ignored if /sys is read-only
   uint32_t max_background = 4096;  // requests that the kernel may have waiting here
   // How long the event loop polls before it sleeps (docs/internals/design.md 3.1).
   Duration poll = std::chrono::microseconds(50);

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/client/ahead/sequential_reads.h"
 #include "fs/fuse/kernel_mount.h"
 
 namespace cairn {
@@ -116,8 +117,8 @@ int FuseSession::device() {
 
 Task<Result<void>> FuseSession::initialised() {
   Result<void> agreed = co_await agreed_.future();
-  // By default, the kernel reads only 128 KiB ahead, which is too little for a network.
-  if (agreed && !connection_.set_read_ahead(options_.read_ahead_kb))
+  // The default of 128 KiB needs twice as many requests. With more, the kernel would fetch much that is never read.
+  if (agreed && !connection_.set_read_ahead(kKernelReadAheadBytes / kKiB))
     log_info("fuse.read_ahead_unchanged", "reason={}", quoted("/sys/class/bdi is not writable"));
   co_return agreed;
 }

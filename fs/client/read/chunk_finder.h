@@ -35,6 +35,7 @@ struct ReaderShared {
   Semaphore& ahead_memory;  // bytes of FetchedPieces, over all files
   Condition& fetched;       // a piece has arrived
   TaskGroup& tasks;
+  uint64_t ahead_credit_bytes = 0;  // see SequentialReads::Stream::share_credit()
 };
 
 class ChunkFinder {

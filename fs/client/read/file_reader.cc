@@ -1,6 +1,7 @@
 #include "fs/client/read/file_reader.h"
 
 #include <algorithm>
+#include <bit>
 #include <iterator>
 #include <utility>
 
@@ -13,7 +14,9 @@ namespace cairn {
 
 namespace {
 
-constexpr uint64_t kPieceBytes = kMiB;  // pieces end at its multiples
+// Pieces end at multiples of their size. A small window has small ones, but none is smaller than the stream's reads.
+constexpr uint64_t kPieceBytesMin = 128 * kKiB;
+constexpr uint64_t kPieceBytesMax = kMiB;
 constexpr Duration kKeptUnread = std::chrono::seconds(10);
 constexpr Duration kCheckSealEvery = std::chrono::seconds(5);
 constexpr uint64_t kSkippedBytes = 8 * kMiB;  // pieces this far behind their stream are not needed
@@ -167,13 +170,17 @@ Task<Result<Warmed>> FileReader::warm(uint64_t offset, WallTime began) {
 void FileReader::read_ahead(uint64_t offset, uint32_t size) {
   used_at_ = shared_.world.clock().now();
   SequentialReads::Stream& stream = streams_.note(offset, size);
+  const uint64_t end = inode_.attributes.size;
+  stream.share_credit(shared_.ahead_credit_bytes, end);
   const uint64_t window = std::min(stream.window_bytes(), kWindowsOfLink * shared_.link.limit_bytes());
   if (window == 0) return;
   if (offset > kSkippedBytes) pieces_.drop(stream.begin, offset - kSkippedBytes);
-  const uint64_t end = inode_.attributes.size;
-  while (stream.fetched < std::min(stream.next + window, end)) {
+  const uint64_t wanted_bytes = std::max<uint64_t>(window / 2, stream.largest_bytes);
+  const uint64_t piece_bytes = std::clamp(std::bit_floor(wanted_bytes), kPieceBytesMin, kPieceBytesMax);
+  while (stream.fetched < end) {
     const uint64_t begin = stream.fetched;
-    const auto bytes = static_cast<uint32_t>(std::min(kPieceBytes - begin % kPieceBytes, end - begin));
+    const auto bytes = static_cast<uint32_t>(std::min(piece_bytes - begin % piece_bytes, end - begin));
+    if (begin + bytes > stream.next + window) return;
     // No file takes more than it leaves, so that many streams share the memory.
     if (shared_.ahead_memory.free() < pieces_.bytes() + bytes) return;
     stream.fetched += bytes;
