@@ -65,20 +65,14 @@ void make_absolute(std::vector<std::string>& tls_folders) {
   }
 }
 
-// A cache that does not work is no reason to do without the mount. A process that takes over must not wait for the
-// cache's disk, or look at the mountpoint.
-Result<void> prepare_cache(MountOptions& options) {
-  DiskCacheOptions& cache = options.client.disk_cache;
-  if (cache.folder.empty() && cache.bytes != DiskCacheOptions().bytes && !options.succession)
-    return Error(ErrorCode::kInvalid, "cache_size needs cache_dir; for the cache in memory, use cache=SIZE");
-  if (cache.folder.empty()) return {};
-  auto folder = std::make_shared<CacheFolder>(cache.folder);
-  cache.prepare = [folder] { return folder->open(); };
-  if (options.succession || !options.hold.empty()) return {};
-  if (Result<void> placed = check_cache_place(cache.folder, options.mountpoint); !placed) return placed;
-  const Result<std::string> opened = CacheFolder(cache.folder).open();
-  if (!opened) complain("mounting without the disk cache for now", opened.error());
-  return {};
+// A cache that does not work is no reason to do without the mount, so this does not access its disk, which may hang. A
+// process that takes over is never refused.
+Result<void> check_cache(const MountOptions& options) {
+  const DiskCacheOptions& cache = options.client.disk_cache;
+  if (options.succession) return {};
+  if (!cache.folder.empty()) return check_cache_place(cache.folder, options.mountpoint);
+  if (cache.bytes == DiskCacheOptions().bytes) return {};
+  return Error(ErrorCode::kInvalid, "cache_size needs cache_dir; for the cache in memory, use cache=SIZE");
 }
 
 int mount(const MountArguments& arguments) {
@@ -117,7 +111,7 @@ int mount(const MountArguments& arguments) {
     options.succession = std::move(*succession);
   }
   if (arguments.fake) return kExitOk;
-  if (Result<void> cached = prepare_cache(options); !cached) return complain("mount", cached.error(), kExitUsage);
+  if (Result<void> cached = check_cache(options); !cached) return complain("mount", cached.error(), kExitUsage);
   if (arguments.mount_namespace.empty()) return run_mount(std::move(options));
   Result<int> mounted = mount_in_namespace(arguments.mount_namespace, arguments.options.mountpoint,
                                            [&options](const std::string& mountpoint) {

@@ -1,15 +1,42 @@
 #include "fs/mount/cache_folder.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <fcntl.h>
 #include <filesystem>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <system_error>
 #include <unistd.h>
 
+#include "fs/fuse/kernel_mount.h"
+
 namespace cairn {
 
+namespace {
+
+Error cache_inside_mount(const std::string& parent) {
+  return Error(ErrorCode::kInvalid, "cache_dir " + parent + " is inside the mount: use a directory on a local disk");
+}
+
+// The paths count too: the mount may not exist yet, and will then hide the directory.
+bool leads_into_mount(const std::string& parent, const std::string& mountpoint) {
+  std::error_code ignored;
+  std::filesystem::path path = std::filesystem::weakly_canonical(parent, ignored);
+  if (!path.empty() && !check_cache_place(path.string(), mountpoint)) return true;
+  struct stat status{};
+  while (::stat(path.c_str(), &status) != 0 && path.has_relative_path())
+    path = path.parent_path();
+  return std::ranges::any_of(kernel_mounts(), [&](const KernelMount& mount) {
+    return mount.mountpoint == mountpoint && makedev(0, mount.device_minor) == status.st_dev;
+  });
+}
+
+}  // namespace
+
 Result<std::string> CacheFolder::open() {
+  is_on_mount_ = is_on_mount_ || leads_into_mount(parent_, mountpoint_);
+  if (is_on_mount_) return cache_inside_mount(parent_);
   std::error_code failure;
   std::filesystem::create_directories(parent_, failure);
   if (failure) return Error(from_errno(failure.value()), "creating " + parent_ + ": " + failure.message());
@@ -25,11 +52,12 @@ Result<std::string> CacheFolder::open() {
 }
 
 Result<void> check_cache_place(const std::string& parent, const std::string& mountpoint) {
-  std::error_code ignored;
-  const std::string cache = std::filesystem::weakly_canonical(parent, ignored).string() + "/";
-  const std::filesystem::path mount = std::filesystem::canonical(mountpoint, ignored);
-  if (mount.empty() || !cache.starts_with((mount / "").string())) return {};
-  return Error(ErrorCode::kInvalid, "cache_dir " + parent + " is inside the mount: use a directory on a local disk");
+  auto as_folder = [](const std::string& path) {
+    std::error_code ignored;
+    return (std::filesystem::absolute(path, ignored) / "").lexically_normal().string();
+  };
+  if (!mountpoint.empty() && as_folder(parent).starts_with(as_folder(mountpoint))) return cache_inside_mount(parent);
+  return {};
 }
 
 }  // namespace cairn

@@ -1,7 +1,7 @@
 // CacheFolder: the private directory of a mount's disk cache, inside the one that the user has named. Other users can
 // neither read the cache, nor put their own directory in its place.
 //
-// Blocking; for one thread at a time.
+// Blocking; for one thread at a time. That thread may hang with the cache's disk, so nothing may wait for it.
 #pragma once
 
 #include <cstdint>
@@ -16,17 +16,22 @@ namespace cairn {
 
 class CacheFolder {
  public:
-  explicit CacheFolder(std::string parent) : parent_(std::move(parent)) {}
+  // `mountpoint` must be canonical.
+  CacheFolder(std::string parent, std::string mountpoint)
+      : parent_(std::move(parent)), mountpoint_(std::move(mountpoint)) {}
 
   // Creates the directory if necessary. Returns a path that leads to it while this object exists, whatever is renamed.
+  // kInvalid if it is on the mount itself, also through a symbolic link or a bind mount.
   Result<std::string> open();
 
  private:
   const std::string parent_;
+  const std::string mountpoint_;
+  bool is_on_mount_ = false;  // it is not checked again, because that would keep the mount busy
   std::map<std::pair<uint64_t, uint64_t>, OwnedFile> opened_;  // by device and inode
 };
 
-// Refuses a cache that would be stored on the mount itself.
+// Refuses a cache whose path is below the mountpoint. Accesses neither of them, because both may hang.
 Result<void> check_cache_place(const std::string& parent, const std::string& mountpoint);
 
 }  // namespace cairn

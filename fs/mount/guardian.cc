@@ -32,6 +32,7 @@ using std::chrono::milliseconds;
 constexpr milliseconds kLogWait(2000);  // at the end: the log's filesystem may not respond
 constexpr milliseconds kLogWaitInPause(50);
 constexpr milliseconds kExitWait(200);
+constexpr Duration kLastExitWait = std::chrono::seconds(2);
 // The loop counts a pass every second, so a hang is noticed after 3 to 5 s. The session then still has 2 s or more.
 constexpr int kLooksUntilReplaced = 4;
 // If the process of a remount crashes earlier, the previous program returns.
@@ -84,6 +85,7 @@ class Guardian {
         replace_process(status);
         clear_away(status);
       }
+      if (exiting && !status && (heard_.ended_cleanly || cleared_)) status = give_up_on_exit();
       if (status) {
         // Only now can none of its requests reach the masters any more. Programs were released before.
         if (!heard_.ended_cleanly && heard_.session) mount_.end_session(heard_.session);
@@ -148,7 +150,7 @@ class Guardian {
   std::optional<int> reap() {
     int status = 0;
     if (::waitpid(child_, &status, WNOHANG) == child_) return status;
-    // Previous processes, which the kernel has held up. They lead their own process groups.
+    // Checks for remounts, and previous processes that the kernel has held up. They lead their own process groups.
     siginfo_t other{};
     while (::waitid(P_ALL, 0, &other, WEXITED | WNOHANG | WNOWAIT) == 0 && other.si_pid != 0 &&
            other.si_pid != child_ && ::getpgid(other.si_pid) == other.si_pid)
@@ -170,6 +172,14 @@ class Guardian {
     for (; !status && boot_time_now() < until; status = reap())
       ::poll(nullptr, 0, 1);
     return status;
+  }
+
+  // The mount has ended. A thread that waits for a hung disk keeps the process from ending, but will never run again.
+  std::optional<int> give_up_on_exit() {
+    if (!exiting_since_) exiting_since_ = boot_time_now();
+    if (hang_.is_dumping() || boot_time_now() < *exiting_since_ + kLastExitWait) return std::nullopt;
+    log_warning("mount.held_in_kernel", "mountpoint={} pid={}", quoted(mount_.mountpoint), child_);
+    return W_EXITCODE(heard_.exit_status, 0);
   }
 
   void take_requests() {
@@ -351,6 +361,7 @@ class Guardian {
   HangWatch hang_;
   std::optional<ProcessLock> lock_;
   std::optional<TimePoint> ready_since_;
+  std::optional<TimePoint> exiting_since_;
   std::optional<Remounts> remounts_;
   Remounts::Request remount_;  // under way
   OwnedFile previous_program_;
@@ -382,6 +393,7 @@ class Guardian {
   {
     GuardianLink link(fd, loop, mount.memory);
     status = child(link);
+    link.exits(status);
   }
   flush_log(kLogWait);
   std::exit(status);

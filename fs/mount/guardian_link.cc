@@ -36,6 +36,7 @@ void GuardianEar::take(SocketMessage message) {
   if (message.verb == "ending") heard_.ending = true;
   if (message.verb == "handed-over") heard_.handed_over = true;
   if (message.verb == "ended") heard_.ended_cleanly = true;
+  if (message.verb == "exits") heard_.exit_status = static_cast<int>(number);
   if (message.verb == "session") heard_.session = SessionId(number);
   if (message.verb == "unmounted") {
     heard_.unmounted = true;

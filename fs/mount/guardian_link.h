@@ -33,6 +33,8 @@ class GuardianLink {
   void session(SessionId session) { send_message(socket(), "session " + std::to_string(session.value)); }
   // From now on, no program depends on this process.
   void ended_cleanly() { send_message(socket(), "ended"); }
+  // The watchdog needs the status if the kernel holds up the exit.
+  void exits(int status) { send_message(socket(), "exits " + std::to_string(status)); }
 
   // Becomes readable for hear().
   int socket() const { return socket_.fd(); }
@@ -68,6 +70,7 @@ class GuardianEar {
     bool unmounted = false;
     bool handed_over = false;
     bool ended_cleanly = false;
+    int exit_status = 1;
   };
   Heard& heard() { return heard_; }
 

@@ -18,6 +18,7 @@
 #include "common/runtime/posix_disk.h"
 #include "fs/client/master/end_session.h"
 #include "fs/fuse/kernel_mount.h"
+#include "fs/mount/cache_folder.h"
 #include "fs/mount/guardian.h"
 #include "fs/mount/mount_process.h"
 #include "fs/mount/mount_registry.h"
@@ -144,6 +145,8 @@ int serve(MountOptions options, GuardianLink& guardian, Readiness& readiness) {
     readiness.failed(secured.error().message());
     return 1;
   }
+  DiskCacheOptions& cache = options.client.disk_cache;
+  cache.prepare = [folder = std::make_shared<CacheFolder>(cache.folder, options.mountpoint)] { return folder->open(); };
   MountProcess process(*world, std::move(options), std::move(*secured), guardian, readiness);
   return world->run(process.run());
 }

@@ -217,6 +217,40 @@ def a_full_or_read_only_disk_gives_right_data(cluster):
     assert attempt("warm", cache.path).returncode == 1
 
 
+def nothing_waits_for_a_frozen_cache_disk(cluster):
+    """Threads that write to a frozen filesystem cannot be killed, so their processes cannot end."""
+    cluster.configure(LONG_SESSIONS)
+    other, = start(cluster)
+    write_files(cluster, other)
+    disk, image = make_directory(f"{cluster.folder}/disk"), f"{cluster.folder}/image"
+    run(["mkfs.ext4", "-q", image, "40M"])
+    run(["mount", "-o", "loop", image, disk])
+    cluster.disks.append(disk)
+    run(["fsfreeze", "--freeze", disk])
+    try:
+        mount = Mount(cluster, "cached", f"cache_dir={disk},mount_timeout={PATIENCE}")
+        mount.remount()
+        with open(f"{mount.path}/log", "wb", buffering=0) as f:
+            f.write(b"accepted")
+            mount.kill()
+        check_files(mount.path)
+        cluster.umount(mount.path)
+        wait_ended("the watchdog", mount.watchdog)
+    finally:
+        run(["fsfreeze", "--unfreeze", disk])
+    assert read(f"{other}/log") == b"accepted"
+
+
+def a_link_into_the_mount_gives_no_cache(cluster):
+    other, = start(cluster)
+    os.mkdir(f"{other}/cache")
+    os.symlink("cached/cache", f"{cluster.folder}/link")
+    mount = Mount(cluster, "cached", f"cache_dir={cluster.folder}/link,mount_timeout={PATIENCE}")
+    mount.remount()
+    wait_for("the warning", lambda: "inside the mount" in "".join(mount.events("client.disk_cache_failed")))
+    assert not os.listdir(f"{other}/cache")
+
+
 def a_damaged_cache_gives_right_data(cluster):
     _, cache = start_with_cache(cluster)
 
@@ -420,6 +454,7 @@ def wrong_options_are_refused(cluster):
                          ("cache_dir=relative", "use an absolute path"), (f"cache_dir={cluster.folder}/cache,cache_size=100", "use at least"),
                          (f"cache_dir={mnt}/cache", "inside the mount")):
         refused(text, "mount", cluster.masters(), mnt, "-o", option, status=2)
+    refused("inside the mount", "mount", "-f", "--hold", f"{cluster.folder}/socket", cluster.masters(), mnt, "-o", f"cache_dir={mnt}/cache", status=2)
 
 
 if __name__ == "__main__":
@@ -428,5 +463,6 @@ if __name__ == "__main__":
           a_full_or_read_only_disk_gives_right_data, a_damaged_cache_gives_right_data, changes_by_another_mount_are_seen,
           changes_during_reads_leave_no_old_blocks, synced_writes_of_a_dead_mount_are_seen, the_number_of_threads_can_be_set,
           wrong_options_are_refused, a_file_that_was_read_during_its_writing_is_cached_later,
-          a_file_can_be_warmed_just_after_it_was_written, a_removed_cache_is_made_again],
+          a_file_can_be_warmed_just_after_it_was_written, a_removed_cache_is_made_again, nothing_waits_for_a_frozen_cache_disk,
+          a_link_into_the_mount_gives_no_cache],
          only_by_name=[older_metadata_does_not_bring_back_cached_data])

@@ -6,7 +6,6 @@
 #include <fcntl.h>
 #include <spawn.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include <utility>
 
@@ -87,9 +86,13 @@ Result<void> Remounts::begin_check() {
   ::posix_spawn_file_actions_adddup2(&actions, input.fd(), STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, input.fd(), STDERR_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, files_.memory, files_.memory);  // keeps it open
+  posix_spawnattr_t attributes;
+  ::posix_spawnattr_init(&attributes);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP);  // see stop_check()
   const std::string program = "/proc/self/fd/" + std::to_string(request_.program.fd());
   const int failure =
-      ::posix_spawn(&check_, program.c_str(), &actions, nullptr, argument_pointers(arguments).data(), environ);
+      ::posix_spawn(&check_, program.c_str(), &actions, &attributes, argument_pointers(arguments).data(), environ);
+  ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&actions);
   if (failure != 0) return Error(from_errno(failure), "starting the new program");
   deadline_ = boot_time_now() + kCheckWait;
@@ -111,11 +114,9 @@ std::optional<Remounts::Request> Remounts::read_check() {
   return std::nullopt;
 }
 
+// Does not wait, because the kernel may hold the process up. The watchdog reaps children that lead a process group.
 void Remounts::stop_check() {
-  if (check_ != 0) {
-    ::kill(check_, SIGKILL);
-    ::waitpid(std::exchange(check_, 0), nullptr, 0);
-  }
+  if (check_ != 0) ::kill(std::exchange(check_, 0), SIGKILL);
   output_ = {};
   printed_.clear();
 }

@@ -64,6 +64,7 @@ Result<void> check_successor(const MountOptions& options, int memory) {
   ClientOptions client = options.client;
   client.mountpoint.clear();  // a session like that of a command
   client.mount_anyway = false;
+  client.disk_cache = {};  // its disk may hang
   client.connect_timeout = std::min(client.connect_timeout, kCheckConnectWait);
   Result<std::vector<MountRecord>> mounts = list_mounts(*make_posix_disk());
   for (const MountRecord& record : mounts.value_or(std::vector<MountRecord>())) {
