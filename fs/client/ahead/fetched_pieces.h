@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "common/base/buffer.h"
 #include "common/runtime/sync.h"
+#include "fs/client/cache/block_key.h"
 
 namespace cairn {
 
@@ -22,6 +24,7 @@ class FetchedPieces {
     bool arrived = false;
     Buffer data = {};  // empty after an error
     uint32_t read_bytes = 0;
+    std::optional<CacheMiss> miss = std::nullopt;  // of the disk cache; it counts when a program reads the piece
 
     uint64_t end() const { return offset + size; }
   };

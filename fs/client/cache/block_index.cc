@@ -9,10 +9,12 @@ namespace cairn {
 namespace {
 
 // FNV-1a, which is the same in every release.
-uint64_t tag_of(const BlockKey& key) {
+uint64_t tag_of(const BlockKey& key, uint32_t at) {
   uint64_t hash = 0xcbf29ce484222325;
-  for (const std::byte byte : std::as_bytes(std::span(&key, 1)))
-    hash = (hash ^ static_cast<uint64_t>(byte)) * 0x100000001b3;
+  for (const std::span<const std::byte> bytes : {std::as_bytes(std::span(&at, 1)), std::as_bytes(std::span(&key, 1))}) {
+    for (const std::byte byte : bytes)
+      hash = (hash ^ static_cast<uint64_t>(byte)) * 0x100000001b3;
+  }
   return hash;
 }
 
@@ -30,16 +32,17 @@ Result<BlockIndex::Bucket> BlockIndex::bucket_of(uint64_t tag) const {
   return bucket;
 }
 
-Result<std::optional<BlockIndex::Entry>> BlockIndex::find(const BlockKey& key) const {
-  const uint64_t tag = tag_of(key);
+Result<std::optional<BlockIndex::Entry>> BlockIndex::find(const BlockKey& key, uint32_t at) const {
+  const uint64_t tag = tag_of(key, at);
   const Result<Bucket> bucket = bucket_of(tag);
   if (!bucket) return bucket.error();
   const auto* found = std::ranges::find(*bucket, tag, &Entry::tag);
   return found == bucket->end() ? std::nullopt : std::optional(*found);
 }
 
-Result<void> BlockIndex::put(const BlockKey& key, Entry entry, const std::function<bool(uint32_t)>& exists) {
-  entry.tag = tag_of(key);
+Result<void> BlockIndex::put(const BlockKey& key, uint32_t at, Entry entry,
+                             const std::function<bool(uint32_t)>& exists) {
+  entry.tag = tag_of(key, at);
   const Result<Bucket> bucket = bucket_of(entry.tag);
   if (!bucket) return bucket.error();
   auto use = [&](const Entry& one) {

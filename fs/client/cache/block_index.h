@@ -20,19 +20,21 @@ namespace cairn {
 class BlockIndex {
  public:
   struct Entry {
-    uint64_t tag = 0;       // a hash of the key
-    uint32_t segment = 0;   // 0: the block is not stored
+    uint64_t tag = 0;       // a hash of the key and the offset of the miss
+    uint32_t segment = 0;   // 0: the entry records a miss
     uint32_t offset = 0;    // in the segment
-    int64_t missed_ns = 0;  // if it is not stored: the time of its last miss
+    int64_t missed_ns = 0;  // of a miss
   };
 
   // The size of the file for a cache of this size: two entries per record of the smallest size.
   static uint64_t bytes_for(uint64_t cache_bytes);
   BlockIndex(std::unique_ptr<File> file, uint64_t bytes) : file_(std::move(file)), buckets_(bytes / sizeof(Bucket)) {}
 
-  Result<std::optional<Entry>> find(const BlockKey& key) const;
-  // Replaces the key's entry, or else the least useful one. A miss never replaces a block in a segment that `exists`.
-  Result<void> put(const BlockKey& key, Entry entry, const std::function<bool(uint32_t)>& exists);
+  // `at` is the offset of a miss in its block, and 0 for a stored block.
+  Result<std::optional<Entry>> find(const BlockKey& key, uint32_t at) const;
+  // Replaces the same entry, or else the least useful one. A miss never replaces another block in a segment that
+  // `exists`.
+  Result<void> put(const BlockKey& key, uint32_t at, Entry entry, const std::function<bool(uint32_t)>& exists);
 
  private:
   using Bucket = std::array<Entry, 16>;

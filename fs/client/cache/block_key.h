@@ -13,7 +13,7 @@ inline constexpr uint32_t kCacheBlockBytes = kMiB;
 
 struct BlockKey {
   uint64_t cluster = 0;
-  uint64_t lineage = 0;  // changes with a recovery of the metadata
+  uint64_t lineage = 0;  // random; changes whenever the chunk is sealed, and with a recovery of the metadata
   uint64_t inode = 0;
   int64_t created = 0;       // differs if a repair has made the inode again
   uint64_t data_change = 0;  // changes with each commit
@@ -25,5 +25,11 @@ struct BlockKey {
   auto operator<=>(const BlockKey&) const = default;
 };
 static_assert(sizeof(BlockKey) == 64);
+
+// A read that the cache could not answer.
+struct CacheMiss {
+  BlockKey key;
+  uint32_t offset = 0;  // in the block
+};
 
 }  // namespace cairn

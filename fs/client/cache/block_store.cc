@@ -1,7 +1,6 @@
 #include "fs/client/cache/block_store.h"
 
 #include <algorithm>
-#include <array>
 #include <span>
 #include <vector>
 
@@ -12,7 +11,8 @@ namespace cairn {
 
 namespace {
 
-constexpr std::string_view kIndexName = "/index-1";
+constexpr std::string_view kIndexName = "/index-2";
+constexpr std::string_view kOldIndexName = "/index-1";  // of 0.4.0
 constexpr std::string_view kSegmentPrefix = "segment-";
 constexpr uint64_t kSegmentBytesMax = 256 * kMiB;
 constexpr uint64_t kSegmentsMin = 16;
@@ -38,7 +38,8 @@ Result<std::shared_ptr<BlockStore>> BlockStore::open(Disk& disk, const std::stri
   Result<std::unique_ptr<FolderLock>> lock = disk.lock_folder(folder);
   if (!lock) return lock.error();
   const std::string path = folder + std::string(kIndexName);
-  const bool keep = disk.file_size(path).value_or(0) == BlockIndex::bytes_for(bytes);
+  const bool was_old = disk.remove(folder + std::string(kOldIndexName)).has_value();
+  const bool keep = !was_old && disk.file_size(path).value_or(0) == BlockIndex::bytes_for(bytes);
   Result<std::unique_ptr<File>> index = disk.open(path, {.create = true, .truncate = !keep});
   if (!index) return index.error();
   if (Result<void> sized = (*index)->truncate(BlockIndex::bytes_for(bytes)); !sized) return sized.error();
@@ -107,7 +108,7 @@ bool BlockStore::note_use(uint32_t number, int64_t now_ns) {
 }
 
 Result<Buffer> BlockStore::get(const BlockKey& key, uint32_t offset, uint32_t size, int64_t now_ns) {
-  const Result<std::optional<BlockIndex::Entry>> entry = index_.find(key);
+  const Result<std::optional<BlockIndex::Entry>> entry = index_.find(key, 0);
   if (!entry) return entry.error();
   if (!*entry || !exists((*entry)->segment)) return ErrorCode::kNotFound;
   const Result<std::unique_ptr<File>> file = disk_.open(path_of((*entry)->segment), {});
@@ -129,13 +130,24 @@ bool BlockStore::has_room(int64_t unused_since_ns, int64_t now_ns) {
   return !is_full(now_ns) || can_evict(unused_since_ns);
 }
 
-std::optional<int64_t> BlockStore::admit(const BlockKey& key, bool counts, int64_t now_ns) {
+std::optional<int64_t> BlockStore::admit(const CacheMiss& miss, int64_t now_ns) {
   if (has_room(0, now_ns)) return 0;
-  if (!counts) return std::nullopt;
-  const std::optional<BlockIndex::Entry> before = index_.find(key).value_or(std::nullopt);
+  const std::optional<BlockIndex::Entry> before = index_.find(miss.key, miss.offset).value_or(std::nullopt);
   if (before && has_room(before->missed_ns, now_ns)) return before->missed_ns;
-  (void)index_.put(key, {.missed_ns = now_ns}, [this](uint32_t segment) { return exists(segment); });
   return std::nullopt;
+}
+
+void BlockStore::note_miss(const CacheMiss& miss, int64_t now_ns) {
+  (void)index_.put(miss.key, miss.offset, {.missed_ns = now_ns}, [this](uint32_t segment) { return exists(segment); });
+}
+
+// Writes to an open file still succeed after it was removed.
+Result<void> BlockStore::check_not_removed() {
+  Result<bool> found = disk_.exists(folder_ + std::string(kIndexName));
+  if (found && *found && appended_) found = disk_.exists(path_of(last_segment_));
+  if (!found) return found.error();
+  if (!*found) return removed_by_others();
+  return {};
 }
 
 Result<void> BlockStore::make_room(int64_t unused_since_ns, int64_t now_ns) {
@@ -163,11 +175,10 @@ Result<void> BlockStore::append(const BlockKey& key, const Buffer& data, int64_t
     segments_[++last_segment_] = {};
     by_use_.emplace(0, last_segment_);
   }
-  const std::string head = record_head(key, data);
-  const std::array pieces{std::as_bytes(std::span(head)), data.span()};
-  if (Result<void> written = appended_->write_gather(end_, pieces); !written) return written;
+  const Result<uint64_t> written = write_record(*appended_, end_, key, data);
+  if (!written) return written.error();
   const BlockIndex::Entry entry{.segment = last_segment_, .offset = static_cast<uint32_t>(end_)};
-  const uint64_t bytes = std::max<uint64_t>(head.size() + data.size(), kCacheRecordBytesMin);
+  const uint64_t bytes = std::max<uint64_t>(*written, kCacheRecordBytesMin);
   end_ += bytes;
   {
     const std::scoped_lock lock(mutex_);
@@ -175,10 +186,11 @@ Result<void> BlockStore::append(const BlockKey& key, const Buffer& data, int64_t
     used_bytes_ += bytes;
   }
   if (note_use(last_segment_, now_ns)) (void)save_use(*appended_, now_ns);
-  return index_.put(key, entry, [this](uint32_t segment) { return exists(segment); });
+  return index_.put(key, 0, entry, [this](uint32_t segment) { return exists(segment); });
 }
 
 Result<void> BlockStore::put(const BlockKey& key, const Buffer& data, int64_t unused_since_ns, int64_t now_ns) {
+  if (Result<void> present = check_not_removed(); !present) return present;
   if (Result<void> room = make_room(unused_since_ns, now_ns); !room) return room;
   Result<void> stored = append(key, data, now_ns);
   if (stored.failed_with(ErrorCode::kNoSpace)) {

@@ -1,9 +1,9 @@
 // BlockStore keeps blocks of files in a directory on a local disk, up to a total size. It appends them to segments, and
 // evicts whole segments. Nothing is synced: whatever a crash loses is a miss.
 //
-// When it is full, a block gets in only if it was missed before, and a segment has not been used since then. So a data
-// set that is larger than the cache keeps its hits in every epoch, a single scan evicts nothing, and a new data set
-// replaces an old one in its second epoch.
+// When it is full, a block gets in only if a read at the same offset has missed it before, and a segment has not been
+// used since then. So a data set that is larger than the cache keeps its hits in every epoch, a single scan evicts
+// nothing, and a new data set replaces an old one in its second epoch.
 //
 // kStale: another program has removed its files. Open it again then.
 //
@@ -27,7 +27,7 @@ namespace cairn {
 
 class BlockStore {
  public:
-  // Drops the blocks of a store that had another size. kBusy: another process uses the directory.
+  // Drops the blocks of a store that had another size or format. kBusy: another process uses the directory.
   static Result<std::shared_ptr<BlockStore>> open(Disk& disk, const std::string& folder, uint64_t bytes,
                                                   int64_t now_ns);
   BlockStore(Disk& disk, std::string folder, uint64_t bytes, std::unique_ptr<FolderLock> lock,
@@ -35,9 +35,10 @@ class BlockStore {
 
   // Returns a part of a block. kNotFound for a miss; other errors are those of the disk.
   Result<Buffer> get(const BlockKey& key, uint32_t offset, uint32_t size, int64_t now_ns);
-  // Call it after a miss. If the block is worth storing, returns the value for put(). `counts`: this is not just a
-  // further part of the previous read.
-  std::optional<int64_t> admit(const BlockKey& key, bool counts, int64_t now_ns);
+  // If the block is worth storing after this miss, returns the value for put().
+  std::optional<int64_t> admit(const CacheMiss& miss, int64_t now_ns);
+  // Remembers a miss that admit() has refused. Call it only if a program gets the data.
+  void note_miss(const CacheMiss& miss, int64_t now_ns);
   // Whether put() would find or make room.
   bool has_room(int64_t unused_since_ns, int64_t now_ns);
   // May evict segments that have not been used since that time. kTooBig if that is not enough.
@@ -60,6 +61,7 @@ class BlockStore {
   // These two need the lock.
   bool is_full(int64_t now_ns) const;
   bool can_evict(int64_t unused_since_ns) const { return !by_use_.empty() && by_use_.begin()->first < unused_since_ns; }
+  Result<void> check_not_removed();
   Result<void> make_room(int64_t unused_since_ns, int64_t now_ns);
   Result<void> append(const BlockKey& key, const Buffer& data, int64_t now_ns);
 

@@ -83,6 +83,7 @@ Task<Result<T>> DiskCache::on_disk(BlockingPool& pool, Duration patience, std::f
 
 Task<void> DiskCache::stop() {
   co_await tasks_.stop();
+  close_store();
   const TimePoint until = world_.clock().now() + kStopPatience;
   for (std::unique_ptr<BlockingPool>* pool : {&writer_, &readers_}) {
     while (*pool && (*pool)->pending() > 0 && world_.clock().now() < until)
@@ -90,7 +91,11 @@ Task<void> DiskCache::stop() {
     // Its destructor would wait for the disk. The threads end with the process.
     if (*pool && (*pool)->pending() > 0) std::ignore = pool->release();
   }
-  store_.reset();
+}
+
+// Even closing a file may wait for the disk.
+void DiskCache::close_store() {
+  if (store_) writer_->submit([store = std::move(store_)]() mutable { store.reset(); }, [] {});
 }
 
 // The previous process may still have the lock, or the disk may be mounted later.
@@ -112,19 +117,25 @@ Task<void> DiskCache::open() {
       used_bytes_.set(static_cast<double>(store_->used_bytes()));
       co_return;
     }
-    const bool busy = opened.failed_with(ErrorCode::kBusy);
-    note_error(busy ? Error(ErrorCode::kBusy, "another mount uses it: give each its own cache_dir") : opened.error());
+    const Error busy(
+        ErrorCode::kBusy,
+        "another mount uses it, or a previous process waits for its disk: give each mount its own cache_dir");
+    note_error(opened.failed_with(ErrorCode::kBusy) ? busy : opened.error(), nullptr);
     slept = co_await tasks_.sleep_for(kOpenAgain);
   }
 }
 
-void DiskCache::note_error(const Error& error) {
+// Further errors do not prolong the distrust. Otherwise small reads of a damaged block would never replace it.
+void DiskCache::note_error(const Error& error, const BlockStore* source) {
   if (error.code == ErrorCode::kCancelled) return;
   errors_.add();
-  if (error.code == ErrorCode::kStale && store_) {
-    store_.reset();
+  const bool current = store_ && store_.get() == source;
+  if (current && error.code == ErrorCode::kStale) {
+    close_store();
     opening_ = true;
     tasks_.spawn(open());
+  } else if (current && world_.clock().now() >= distrust_until_) {
+    distrust_until_ = world_.clock().now() + kAvoidDiskFor;
   }
   TimePoint& quiet_until = quiet_until_[error.code];
   if (world_.clock().now() < quiet_until) return;
@@ -140,7 +151,7 @@ DiskCache::Found DiskCache::look_up(BlockStore& store, const Query& query, int64
   Found miss;
   if (!data.failed_with(ErrorCode::kNotFound)) miss.error = data.error();
   if (!query.warming) {
-    miss.unused_since_ns = store.admit(query.key, query.offset == 0, now_ns);
+    miss.unused_since_ns = store.admit({query.key, query.offset}, now_ns);
   } else if (store.has_room(query.warming->ns, now_ns)) {
     miss.unused_since_ns = query.warming->ns;
   }
@@ -162,26 +173,38 @@ Task<DiskCache::Found> DiskCache::find(Query query) {
       continue;
     }
     if (!usable() || readers_->pending() >= kCacheReadsMax) co_return Found();
+    const BlockStore* source = store_.get();
     auto work = [store = store_, query, now = world_.clock().wall()] { return look_up(*store, query, now.ns); };
     Result<Found> answer = co_await on_disk<Found>(*readers_, kDiskPatience, std::move(work));
     Found found = answer ? std::move(*answer) : Found{.error = answer.error()};
-    if (found.error) note_error(*found.error);
+    if (found.error) note_error(*found.error, source);
     if (!store_) found.unused_since_ns.reset();
     if (!found.data.empty() || !filling_.contains(query.key)) co_return found;
   }
 }
 
+void DiskCache::note_miss(const CacheMiss& miss) {
+  if (!usable() || readers_->pending() >= kCacheReadsMax) return;
+  readers_->submit([store = store_, miss, now = world_.clock().wall()] { store->note_miss(miss, now.ns); }, [] {});
+}
+
 // ---------------------------------------------------------------- reading and filling
 
-Task<Result<void>> DiskCache::read(Block block, uint32_t offset, uint32_t size, Payload* out) {
+Task<Result<void>> DiskCache::read(Block block, uint32_t offset, uint32_t size, Payload* out,
+                                   std::optional<CacheMiss>* unnoted) {
+  const bool may_fetch_block = size == block.size || world_.clock().now() >= distrust_until_;
   Found found = co_await find({.key = block.key, .offset = offset, .size = size});
   (found.data.empty() ? miss_bytes_ : hit_bytes_).add(size);
   if (!found.data.empty()) {
     *out = {std::move(found.data)};
     co_return Result<void>();
   }
-  if (!found.unused_since_ns || std::max(filling_.size(), writer_->pending()) >= kFillingMax) {
+  if (!found.unused_since_ns || !may_fetch_block || std::max(filling_.size(), writer_->pending()) >= kFillingMax) {
     Result<void> fetched = co_await block.fetch(offset, size, out);
+    // A failed read is repeated with another replica, which must not look like a second miss.
+    if (!fetched || found.unused_since_ns) co_return fetched;
+    if (unnoted) *unnoted = CacheMiss{block.key, offset};
+    if (!unnoted) note_miss({block.key, offset});
     co_return fetched;
   }
   auto filling = std::make_unique<Filling>(*this, block.key);
@@ -216,10 +239,11 @@ Task<Result<void>> DiskCache::warm(Block block, WallTime began, Warmed* out) {
 
 Task<Result<void>> DiskCache::store(std::unique_ptr<Filling> filling, int64_t unused_since_ns) {
   if (!store_) co_return Error(ErrorCode::kCancelled);
+  const BlockStore* source = store_.get();
   auto work = [store = store_, key = filling->key(), data = filling->data(), unused_since_ns,
                now = world_.clock().wall()] { return store->put(key, data, unused_since_ns, now.ns); };
   Result<void> stored = co_await on_disk<void>(*writer_, kWritePatience, std::move(work));
-  if (!stored && !stored.failed_with(ErrorCode::kTooBig)) note_error(stored.error());
+  if (!stored && !stored.failed_with(ErrorCode::kTooBig)) note_error(stored.error(), source);
   if (store_) used_bytes_.set(static_cast<double>(store_->used_bytes()));
   co_return stored;
 }

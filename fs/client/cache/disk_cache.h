@@ -34,7 +34,11 @@ class DiskCache {
     std::function<bool()> unchanged;  // whether the key still names the file's content
   };
   // Reads a range of the block. After a miss, it may fetch and store all of it. Only errors of `fetch` are returned.
-  Task<Result<void>> read(Block block, uint32_t offset, uint32_t size, Payload* out);
+  // Pass `unnoted` if no program has asked for the data yet. A miss then does not count for admission, but is put
+  // there.
+  Task<Result<void>> read(Block block, uint32_t offset, uint32_t size, Payload* out, std::optional<CacheMiss>* unnoted);
+  // A program has now read the data of such a miss.
+  void note_miss(const CacheMiss& miss);
   // Stores the block, and may evict others that have not been used since `began`.
   Task<Result<void>> warm(Block block, WallTime began, Warmed* out);
 
@@ -59,19 +63,22 @@ class DiskCache {
   template <class T>
   Task<Result<T>> on_disk(BlockingPool& pool, Duration patience, std::function<Result<T>()> work);
   Task<void> open();
+  void close_store();
   bool usable() const { return store_ && world_.clock().now() >= avoid_until_; }
   // Also waits for a fetch of the same block.
   Task<Found> find(Query query);
   static Found look_up(BlockStore& store, const Query& query, int64_t now_ns);
   Task<Result<void>> store(std::unique_ptr<Filling> filling, int64_t unused_since_ns);
   Task<void> store_later(std::unique_ptr<Filling> filling, int64_t unused_since_ns);
-  void note_error(const Error& error);
+  // `source` is the store that has failed; null: none could be opened.
+  void note_error(const Error& error, const BlockStore* source);
 
   World& world_;
   const DiskCacheOptions options_;
   std::shared_ptr<BlockStore> store_;  // shared with the pools; null until it is open
   bool opening_ = false;               // the first attempt is under way
   TimePoint avoid_until_{};
+  TimePoint distrust_until_{};                  // until then, a miss fetches no more than was asked for
   std::map<ErrorCode, TimePoint> quiet_until_;  // of the log
   std::map<BlockKey, Buffer> filling_;          // blocks that are being fetched (empty) or written
   Condition changed_;

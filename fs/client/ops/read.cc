@@ -125,7 +125,9 @@ Task<Result<Warmed>> warm(Client& client, HandleId id, uint64_t offset, WallTime
   if (offset >= file->attributes.size) co_return Warmed::kPresent;
   began.ns = std::min(began.ns, client.world.clock().wall().ns);
   Result<Warmed> warmed = co_await client.files.reader(inode).warm(offset, began);
-  if (warmed && *warmed == Warmed::kChanging) warmed = co_await client.files.reader(inode).warm(offset, began);
+  // By now the chunk may be sealed, or a cache that was removed may have been created again.
+  if (warmed && (*warmed == Warmed::kChanging || *warmed == Warmed::kFailing))
+    warmed = co_await client.files.reader(inode).warm(offset, began);
   co_return warmed;
 }
 

@@ -70,7 +70,7 @@ Task<Result<Payload>> FileReader::read(uint64_t offset, uint32_t size) {
     Buffer fetched;
     if (FetchedPieces::PiecePtr piece = pieces_.find(offset)) fetched = co_await take_fetched(piece, offset, rest);
     Result<Payload> part = Payload{fetched};
-    if (fetched.empty()) part = co_await read_part(offset, rest, ReadKind::kAwaited);
+    if (fetched.empty()) part = co_await read_part(offset, rest, nullptr);
     if (!part) co_return part;
     offset += payload_size(*part);
     std::ranges::move(*part, std::back_inserter(out));
@@ -85,19 +85,20 @@ Task<Buffer> FileReader::take_fetched(FetchedPieces::PiecePtr piece, uint64_t of
   size = static_cast<uint32_t>(std::min<uint64_t>(size, piece->end() - offset));
   pieces_.note_read(*piece, size);
   if (piece->data.empty() || content() != fetched_for) co_return Buffer();
+  if (const std::optional<CacheMiss> miss = std::exchange(piece->miss, std::nullopt)) shared_.cache.note_miss(*miss);
   co_return piece->data.slice(offset - piece->offset, size);
 }
 
 // The range must lie within one chunk, and with a disk cache within one of its blocks.
-Task<Result<Payload>> FileReader::read_part(uint64_t offset, uint32_t size, ReadKind kind) {
+Task<Result<Payload>> FileReader::read_part(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead) {
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
   Payload data;
   bool failed = false;
   const std::optional<Content> before = content();
   auto ask = [&](ReplicaAddress replica, ChunkPlace place) {
     if (content() != before) place.lineage = 0;  // it may belong to other attributes
-    Task<Result<void>> read = read_from(std::move(replica), std::move(place), offset, size, kind, &data);
-    return kind == ReadKind::kAhead ? without_retry(std::move(read), &failed) : std::move(read);
+    Task<Result<void>> read = read_from(std::move(replica), std::move(place), offset, size, ahead, &data);
+    return ahead ? without_retry(std::move(read), &failed) : std::move(read);
   };
   Result<void> asked = co_await chunks_.ask_replicas(offset / kChunkSizeBytes, in_chunk, std::move(ask));
   if (!asked) co_return asked.error();
@@ -107,7 +108,8 @@ Task<Result<Payload>> FileReader::read_part(uint64_t offset, uint32_t size, Read
 }
 
 Task<Result<void>> FileReader::read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size,
-                                         ReadKind kind, Payload* out) {
+                                         FetchedPieces::Piece* ahead, Payload* out) {
+  const ReadKind kind = ahead ? ReadKind::kAhead : ReadKind::kAwaited;
   std::optional<DiskCache::Block> block = cached_block(replica, place, offset, kind);
   const auto in_block = static_cast<uint32_t>(offset % kCacheBlockBytes);
   // No recall announces that a chunk was sealed, and can be cached from now on.
@@ -116,7 +118,8 @@ Task<Result<void>> FileReader::read_from(ReplicaAddress replica, ChunkPlace plac
     check_seal_at_ = shared_.world.clock().now() + kCheckSealEvery;
     chunks_.forget();
   }
-  if (block && in_block + size <= block->size) return shared_.cache.read(std::move(*block), in_block, size, out);
+  if (block && in_block + size <= block->size)
+    return shared_.cache.read(std::move(*block), in_block, size, out, ahead ? &ahead->miss : nullptr);
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
   return read_chunk(shared_, std::move(replica), std::move(place), in_chunk, size, out, kind);
 }
@@ -203,7 +206,7 @@ Task<void> FileReader::fetch(uint32_t size) {
 Task<void> FileReader::fetch_piece(FetchedPieces::PiecePtr piece) {
   const Using use(inode_);
   const Content before = fetched_content_;
-  const Result<Payload> data = co_await read_part(piece->offset, piece->size, ReadKind::kAhead);
+  const Result<Payload> data = co_await read_part(piece->offset, piece->size, piece.get());
   if (data && content() == before) piece->data = flatten(*data);
   piece->arrived = true;
   shared_.fetched.notify_all();

@@ -69,9 +69,10 @@ class FileReader {
   Task<void> fetch_piece(FetchedPieces::PiecePtr piece);
   // Up to `size` bytes; empty if they must be read from a replica.
   Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
-  Task<Result<Payload>> read_part(uint64_t offset, uint32_t size, ReadKind kind);
-  Task<Result<void>> read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size, ReadKind kind,
-                               Payload* out);
+  // `ahead` is the piece that will get the data; null: a program waits for it.
+  Task<Result<Payload>> read_part(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead);
+  Task<Result<void>> read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size,
+                               FetchedPieces::Piece* ahead, Payload* out);
   // The block that contains `offset`. No value: its content has no stable name.
   std::optional<DiskCache::Block> cached_block(const ReplicaAddress& replica, const ChunkPlace& place, uint64_t offset,
                                                ReadKind kind);

@@ -1,5 +1,6 @@
 #include "fs/client/cache/block_store.h"
 
+#include <algorithm>
 #include <gtest/gtest.h>
 
 #include "common/base/random.h"
@@ -28,16 +29,18 @@ class BlockStoreTest : public testing::Test {
       data.mutable_span()[i] = static_cast<std::byte>(file + i / 251);
     return data;
   }
-  // Reads the files [first, end) as a mount does, and returns the number of hits.
-  uint64_t epoch(uint64_t first, uint64_t end) {
+  // Reads the files [first, end) from `offset` on as a mount does, and returns the number of hits.
+  uint64_t epoch(uint64_t first, uint64_t end, uint32_t offset = 0) {
     uint64_t hits = 0;
     for (uint64_t file = first; file < end; ++file) {
       const BlockKey key{.inode = file};
-      if (const Result<Buffer> found = store_->get(key, 0, kFileBytes, now())) {
-        EXPECT_TRUE(found->view() == data_of(file).view());
+      if (const Result<Buffer> found = store_->get(key, offset, kFileBytes - offset, now())) {
+        EXPECT_TRUE(found->view() == data_of(file).view().substr(offset));
         ++hits;
-      } else if (const std::optional<int64_t> since = store_->admit(key, true, now())) {
+      } else if (const std::optional<int64_t> since = store_->admit({key, offset}, now())) {
         (void)store_->put(key, data_of(file), *since, now());
+      } else {
+        store_->note_miss({key, offset}, now());
       }
     }
     return hits;
@@ -94,6 +97,53 @@ TEST_F(BlockStoreTest, AScanEvictsNothingButARepeatedDataSetDoes) {
   open();
   epoch(2000, 2100);
   EXPECT_EQ(epoch(2000, 2100), 100U);
+}
+
+TEST_F(BlockStoreTest, RepeatedReadsAtAnyOffsetReplaceUnusedData) {
+  epoch(0, 200);
+  epoch(1000, 1100, 8192);
+  epoch(1000, 1100, 4096);
+  EXPECT_EQ(epoch(1000, 1100, 8192), 0U) << "reads at other offsets may belong to one scan";
+  EXPECT_EQ(epoch(1000, 1100, 4096), 100U);
+}
+
+TEST_F(BlockStoreTest, PagesOfZerosTakeNoSpace) {
+  constexpr uint32_t kLength = kCacheBlockBytes - 5;
+  Buffer data = Buffer::allocate(kLength);
+  std::ranges::fill(data.mutable_span(), std::byte{0});
+  ASSERT_TRUE(store_->put({.inode = 1}, data, 0, now()));
+  EXPECT_EQ(store_->used_bytes(), 4 * kKiB);
+  EXPECT_TRUE(store_->get({.inode = 1}, 0, kLength, now())->view() == data.view());
+  for (const uint32_t at : {8191U, 8192U, 20'000U, kLength - 1})
+    data.mutable_span()[at] = std::byte{7};
+  ASSERT_TRUE(store_->put({.inode = 2}, data, 0, now()));
+  EXPECT_LT(store_->used_bytes(), 24 * kKiB);
+  for (const uint32_t from : {0U, 4096U, 8192U, 13'000U, 19'999U, 500'000U}) {
+    for (const uint32_t size : {1U, 9000U, kLength - from})
+      EXPECT_TRUE(store_->get({.inode = 2}, from, size, now())->view() == data.view().substr(from, size)) << from;
+  }
+}
+
+TEST_F(BlockStoreTest, NothingIsStoredInFilesThatWereRemoved) {
+  for (const char* path : {"/c/segment-1", "/c/index-2"}) {
+    epoch(0, 1);
+    ASSERT_TRUE(disk_.remove(path));
+    EXPECT_TRUE(store_->put({.inode = 1}, data_of(1), 0, now()).failed_with(ErrorCode::kStale)) << path;
+    open();
+  }
+}
+
+TEST_F(BlockStoreTest, ACacheOfVersion1IsEmptied) {
+  store_.reset();
+  ASSERT_TRUE(disk_.remove("/c/index-2"));
+  for (const char* when : {"after an upgrade", "after a downgrade and another upgrade"}) {
+    ASSERT_TRUE(write_file(disk_, "/c/index-1", std::string(BlockIndex::bytes_for(kCacheBytes), '\0')));
+    ASSERT_TRUE(write_file(disk_, "/c/segment-1", std::string(5000, 'x')));
+    open();
+    EXPECT_EQ(files(), std::vector<std::string>{"index-2"}) << when;
+    EXPECT_EQ(epoch(0, 10), 0U);
+    EXPECT_EQ(epoch(0, 10), 10U);
+  }
 }
 
 TEST_F(BlockStoreTest, AFullDiskOnlyLimitsIt) {
