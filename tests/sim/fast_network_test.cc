@@ -1,5 +1,6 @@
 // A cluster behind a long and wide link: read-ahead, windows, round trips and the disk cache.
 #include <gtest/gtest.h>
+#include <map>
 
 #include "tests/sim/end_to_end.h"
 #include "tests/sim/sim_files.h"
@@ -40,6 +41,20 @@ Task<Result<int>> walk_tree(FS& fs, InodeId directory) {
   co_return directories;
 }
 
+void copy_files(Disk& from, Disk& to, const std::string& folder) {
+  const std::vector<std::string> names = from.list(folder).value();
+  for (const std::string& name : names) {
+    const std::string path = folder + "/" + name;
+    CHECK(to.remove_tree(path).has_value());
+    if (from.list(path)) {
+      CHECK(to.make_folder(path).has_value());
+      copy_files(from, to, path);
+    } else {
+      CHECK(write_file(to, path, read_file(from, path).value()).has_value());
+    }
+  }
+}
+
 class FastNetwork : public testing::Test {
  protected:
   static constexpr size_t kWriting = 0;
@@ -56,7 +71,7 @@ class FastNetwork : public testing::Test {
     CHECK(cluster_->start());
     sim().run_for(1s);
   }
-  void start_with_cache() { start({.disk_cache = {.folder = "/cache", .bytes = 64 * kMiB}}); }
+  void start_with_cache(uint64_t bytes = 64 * kMiB) { start({.disk_cache = {.folder = "/cache", .bytes = bytes}}); }
   Simulator& sim() { return cluster_->simulator(); }
   FS& fs(size_t mount) { return *cluster_->file_system(mount); }
 
@@ -92,12 +107,50 @@ class FastNetwork : public testing::Test {
       bytes += cluster_->server(i).metrics().counter("cairn_chunkserver_read_bytes_total", "").value();
     return static_cast<uint64_t>(bytes);
   }
-  void remount() {
+  void remount(size_t mount = kReading) {
     sim().run_for(1s);
-    cluster_->mount_node(kReading).crash(Crash::kProcess);
-    cluster_->mount_node(kReading).start();
-    CHECK(sim().run_until([this] { return cluster_->file_system(kReading) != nullptr; }, 30s));
+    cluster_->mount_node(mount).crash(Crash::kProcess);
+    cluster_->mount_node(mount).start();
+    CHECK(sim().run_until([this, mount] { return cluster_->file_system(mount) != nullptr; }, 30s));
     sim().run_for(15s);  // the old session ends
+  }
+
+  // Stops all machines, calls `visit` with each server's disk, and starts them again.
+  template <class Visit>
+  void while_stopped(Visit visit) {
+    sim().run_for(1s);
+    std::vector<SimNode*> nodes{&cluster_->master()};
+    for (size_t i = 0; i < cluster_->servers(); ++i)
+      nodes.push_back(&cluster_->server(i));
+    for (size_t i = 0; i < nodes.size(); ++i) {
+      nodes[i]->crash(Crash::kProcess);
+      visit(i, nodes[i]->memory_disk());
+    }
+    for (const size_t mount : {kWriting, kReading}) {
+      nodes.push_back(&cluster_->mount_node(mount));
+      nodes.back()->crash(Crash::kProcess);
+    }
+    for (SimNode* node : nodes)
+      node->start();
+    CHECK(cluster_->wait_for_mount(kWriting) && cluster_->wait_for_mount(kReading));
+    sim().run_for(15s);  // the old sessions end
+  }
+
+  // Copies the cluster. Then twice: restores it, changes "file" by the same calls, and reads it through the cache.
+  template <class Check>
+  void write_twice_from_one_copy(InodeId file, Check check) {
+    std::map<size_t, MemoryDisk> copies;
+    while_stopped([&](size_t server, MemoryDisk& disk) { copy_files(disk, copies[server], ""); });
+    for (const std::string text : {"two", "six"}) {
+      while_stopped([&](size_t server, MemoryDisk& disk) { copy_files(copies[server], disk, ""); });
+      change(file, 0, text);
+      remount(kWriting);  // the chunk is sealed
+      check();
+      const uint64_t before = served_bytes();
+      EXPECT_EQ(read("file"), text);
+      EXPECT_EQ(read("file"), text);
+      EXPECT_EQ(served_bytes(), before + text.size());
+    }
   }
 
   std::optional<SimCluster> cluster_;
@@ -132,17 +185,31 @@ TEST_F(FastNetwork, ReadAheadStaysWithinTheMountsLimit) {
   EXPECT_LE(served_bytes(), 18 * kMiB);
 }
 
+TEST_F(FastNetwork, ReadingColumnsOrTheStartFetchesLessThanTwiceAsMuch) {
+  start();
+  const FS::HandleId handle = open(make("table", Buffer::zeros(60 * kMiB)));
+  for (const uint64_t column : {3 * kMiB, 8 * kMiB}) {
+    const uint64_t before = served_bytes();
+    for (uint64_t group = 0; group < 3; ++group) {
+      must(kReading, read_in_pieces(fs(kReading), handle, group * 20 * kMiB, group * 20 * kMiB + column));
+      sim().run_for(1s);
+      EXPECT_LT(served_bytes() - before, 2 * (group + 1) * column);
+    }
+    sim().run_for(20s);  // fetched data is dropped
+  }
+}
+
 TEST_F(FastNetwork, DataThatWasReadAheadEndsWithAnyWrite) {
   start();
   const InodeId file = make("large", Buffer::zeros(12 * kMiB));
   const FS::HandleId handle = open(file);
-  must(kReading, read_in_pieces(fs(kReading), handle, 0, 3 * kMiB));
+  must(kReading, read_in_pieces(fs(kReading), handle, 0, 4 * kMiB));
   sim().run_for(1s);
-  ASSERT_GT(served_bytes(), 8 * kMiB);
+  ASSERT_GE(served_bytes(), 6 * kMiB);
   change(file, 4 * kMiB, "new");
   EXPECT_EQ(read_at(handle, 4 * kMiB), "new");
 
-  must(kReading, read_in_pieces(fs(kReading), handle, 0, 3 * kMiB));
+  must(kReading, read_in_pieces(fs(kReading), handle, 0, 4 * kMiB));
   const FS::HandleId own = must(kReading, fs(kReading).open(file, {.write = true})).handle;
   must(kReading, fs(kReading).write(own, 5 * kMiB + 1, Buffer::copy_of("wn")));
   EXPECT_EQ(read_at(handle, 5 * kMiB), std::string("\0wn", 3));
@@ -198,6 +265,69 @@ TEST_F(FastNetwork, CachedFilesAreNotFetchedAgainAfterARemount) {
   const uint64_t before = served_bytes();
   EXPECT_TRUE(read("file") == data.view());
   EXPECT_EQ(served_bytes(), before);
+}
+
+TEST_F(FastNetwork, TheCacheSurvivesRestartsButNotWhatARestoreDiscards) {
+  start_with_cache();
+  make("kept", Buffer::copy_of("kept"));
+  const InodeId file = make("file", Buffer::copy_of("one"));
+  sim().run_for(1s);
+  EXPECT_EQ(read("kept"), "kept");
+  write_twice_from_one_copy(file, [this] {
+    const uint64_t before = served_bytes();
+    EXPECT_EQ(read("kept"), "kept");
+    EXPECT_EQ(served_bytes(), before);
+  });
+}
+
+TEST_F(FastNetwork, ARestoreAlsoDiscardsWhatWasWrittenBeforeTheFirstUseOfACache) {
+  start_with_cache();
+  write_twice_from_one_copy(make("file", Buffer::copy_of("one")), [] {});
+}
+
+TEST_F(FastNetwork, AScanWithPausesEvictsNothingButASecondOneDoes) {
+  start_with_cache(16 * kMiB);
+  make("set", pattern(15 * kMiB, 1));
+  const FS::HandleId scanned = open(make("scanned", pattern(12 * kMiB, 2)));
+  auto fetched_for = [this](const std::string& name) {
+    sim().run_for(20s);
+    const uint64_t before = served_bytes();
+    read(name);
+    return served_bytes() - before;
+  };
+  auto scan = [&] {
+    for (const uint64_t from : {0 * kMiB, 6 * kMiB}) {
+      sim().run_for(20s);  // fetched data is dropped
+      must(kReading, read_in_pieces(fs(kReading), scanned, from, from + 6 * kMiB));
+    }
+  };
+  fetched_for("set");
+  scan();
+  EXPECT_EQ(fetched_for("set"), 0U);
+  scan();
+  scan();
+  EXPECT_EQ(fetched_for("scanned"), 0U);
+}
+
+TEST_F(FastNetwork, AFailedCacheDoesNotMultiplySmallReads) {
+  start_with_cache();
+  make("first", Buffer::copy_of("text"));
+  const FS::HandleId handle = open(make("file", pattern(4 * kMiB, 1)));
+  sim().run_for(1s);
+  EXPECT_EQ(read("first"), "text");
+  MemoryDisk& disk = cluster_->mount_node(kReading).memory_disk();
+  auto fetched_for_small_reads = [&] {
+    const uint64_t before = served_bytes();
+    for (uint64_t i = 1; i <= 40; ++i)
+      read_at(handle, i * 1'000'003 % (4 * kMiB));
+    return served_bytes() - before;
+  };
+  disk.fail_after(0);
+  EXPECT_LT(fetched_for_small_reads(), 3 * kMiB);
+  disk.heal();
+  sim().run_for(40s);
+  fetched_for_small_reads();
+  EXPECT_EQ(fetched_for_small_reads(), 0U);
 }
 
 TEST_F(FastNetwork, TheCacheShowsWhatADeadWriterHasSynced) {
