@@ -31,6 +31,19 @@ struct GoalArguments {
   bool json = false;
 };
 
+// Uses stderr, so that the output keeps one line per path. Errors only leave the note out.
+void compare_with_directory(const std::string& path, const MountedFile& file, const FileGoal& goal) {
+  if (goal.cold && goal.cold->form.is_set()) return;
+  std::error_code failed;
+  const std::string above = std::filesystem::canonical(path, failed).parent_path();
+  if (failed) return;
+  const Result<MountedFile> directory = find_file(above, "", {.cached = true});
+  if (!directory || directory->cluster.id != file.cluster.id) return;
+  const Result<FileGoal> inherited = run_on_loop(get_goal, *directory);
+  const std::string note = inherited ? describe_missing_cold_goal(goal, *inherited, path) : "";
+  if (!note.empty()) complain(note);
+}
+
 int show_goal(const std::string& path, bool json) {
   Result<MountedFile> file = find_file(path, "", {.follow = true});
   if (!file) return complain("goal get", file.error());
@@ -43,6 +56,7 @@ int show_goal(const std::string& path, bool json) {
     print_json(std::move(out));
   } else {
     print_line("{}: {}", path, describe_goal(*goal));
+    compare_with_directory(path, *file, *goal);
   }
   return kExitOk;
 }
@@ -84,6 +98,9 @@ void explain_cold_goal(const GoalTarget& target, const FileGoal& changed) {
     for (const auto line : std::views::split(cluster ? describe_coding(*cluster, changed.now) : "", '\n'))
       print_line("{}", std::string_view(line));
   }
+  std::error_code ignored;
+  if (changed.cold && cold.form.is_set() && std::filesystem::is_directory(target.path, ignored))
+    print_line("files that are moved here later keep their own goals; 'cairn goal set -r' changes them");
 }
 
 int show_goals(const GoalArguments& arguments) {
@@ -174,6 +191,8 @@ void add_goal_commands(CLI::App& app, Action& action) {
     action = [arguments, wanted = wanted_goal(*arguments)] { return change_goals(*arguments, wanted); };
   });
   set->footer(
+      "New files inherit the goals of their directory. Files that mv moves there keep their own:\n"
+      "run the command again with -r.\n\n"
       "Examples:\n"
       "  cairn goal set /mnt/cairn/scratch 1               # one replica for new files in this directory\n"
       "  cairn goal set -r /mnt/cairn/a /mnt/cairn/b 3     # also for existing files\n"

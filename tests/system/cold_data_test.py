@@ -257,6 +257,11 @@ def the_command_explains_itself(cluster):
     write(f"{home}/1")
     assert "4+2 needs 3 machines" in cairn("goal", "set", "-r", home, "4+2")
     assert cairn_json("goal", "get", f"{home}/1") | {"path": ""} == {"path": "", "goal": 3, "label": "", "min_copies": 2, "cold_goal": "4+2", "cold_label": ""}
+    write(f"{mnt}/moved")
+    os.rename(f"{mnt}/moved", f"{home}/moved")
+    assert f"'cairn goal set -r {home}/moved --cold 4+2'" in cairn("goal", "get", f"{home}/moved")
+    assert "moved here later keep their own goals" in cairn("goal", "set", "-r", home, "--cold", "4+2")
+    assert "lacks" not in cairn("goal", "get", f"{home}/moved")
     assert "the cold goal 4+2 stays" in cairn("goal", "set", home, "2")
     refused("tape", "goal", "set", home, "4+2@tape")
     for text, words in (("4+2", ["6+3"]), ("or none", ["--cold", "0"]), ("cold goal already", ["4+2", "--cold", "2"]),

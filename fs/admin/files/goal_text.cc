@@ -64,6 +64,15 @@ FileGoal goal_of(const InfoReply& info) {
           .cold = ColdGoal{info.cold_goal.with_label(0), info.cold_label}};
 }
 
+std::string describe_missing_cold_goal(const FileGoal& file, const FileGoal& directory, std::string_view path) {
+  const ColdGoal wanted = directory.cold.value_or(ColdGoal());
+  if (!wanted.form.is_set() || file.cold.value_or(ColdGoal()).form.is_set()) return {};
+  return fmt::format(
+      "{0} lacks the cold goal of its directory, which only new files inherit, not moved ones; "
+      "'cairn goal set -r {0} --cold {1}' sets it",
+      path, to_string(wanted));
+}
+
 std::string describe_coding(const ColdStatus& cluster, bool now) {
   if (!cluster.obstacle.empty()) return "the files stay in copies for now, because " + cluster.obstacle;
   const std::string when = now ? "now" : duration_text(cluster.after_ms) + " after their last write";

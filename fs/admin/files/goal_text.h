@@ -35,6 +35,9 @@ std::string to_string(const ColdGoal& goal);
 // "goal 3@flash, at least 2, 4+2@disk when cold".
 std::string describe_goal(const FileGoal& goal);
 FileGoal goal_of(const InfoReply& info);
+// If the file at `path` has no cold goal although its directory has one: a line that explains this, and names the
+// remedy. Otherwise empty.
+std::string describe_missing_cold_goal(const FileGoal& file, const FileGoal& directory, std::string_view path);
 
 // What a code costs and survives in this cluster, as lines for people.
 std::string describe_coding(const ColdStatus& cluster, bool now);

@@ -16,6 +16,14 @@ TEST(GoalText, ACodeSetsOnlyTheColdGoal) {
   EXPECT_FALSE(copies.cold);
 }
 
+TEST(GoalText, AMovedFileGetsTheCommandForTheColdGoalOfItsDirectory) {
+  const FileGoal cold = parse_goal("4+2@disk").value(), plain = parse_goal("3").value();
+  EXPECT_THAT(describe_missing_cold_goal(plain, cold, "old/f"),
+              testing::HasSubstr("'cairn goal set -r old/f --cold 4+2@disk'"));
+  EXPECT_EQ(describe_missing_cold_goal(cold, cold, "old/f"), "");
+  EXPECT_EQ(describe_missing_cold_goal(plain, plain, "old/f"), "");
+}
+
 TEST(GoalText, ColdGoalsAreShownAsTheyWereTyped) {
   for (const char* text : {"none", "1", "9@disk", "4+2"})
     EXPECT_EQ(to_string(parse_cold_goal(text).value()), text);
