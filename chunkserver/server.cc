@@ -113,8 +113,8 @@ struct ChunkServer::Parts {
   std::optional<ChunkPeers> peers;
   std::optional<WritePath> writes;
   std::optional<CodingService> coding;  // outlives the copier, whose tasks read through it
-  std::optional<ChunkCopier> copier;
   CopyBudget budget;
+  std::optional<ChunkCopier> copier;
   std::vector<std::unique_ptr<Scrubber>> scrubbers;  // one per directory
   std::optional<DiskWatch> watch;                    // for a single directory; a StoreSet has its own
   std::optional<ChunkService> service;
@@ -189,7 +189,7 @@ Task<Result<void>> ChunkServer::start() {
   p.access.emplace(world_, hello.cluster, p.state.masters);
   p.peers.emplace(world_, hello);
   p.writes.emplace(world_, *p.store, *p.chunks, *p.access, *p.peers, p.self);
-  p.copier.emplace(world_, *p.store, *p.chunks, *p.peers);
+  p.copier.emplace(world_, *p.store, *p.chunks, *p.peers, p.budget);
   for (ChunkStore* disk : p.store->disks()) {
     const auto known = std::ranges::find(p.known_folders, disk->identity().store_id, &KnownFolder::store_id);
     if (known != p.known_folders.end())
@@ -219,7 +219,9 @@ Task<Result<void>> ChunkServer::start() {
   agent_options.copy_bytes_per_second = [this] {
     const TimePoint now = world_.clock().now();
     if (parts_->copier->running() > 0) parts_->budget.copying(now);
-    return parts_->budget.bytes_per_second(now);
+    // The leader must not order more copies than can advance: their capabilities would expire.
+    const uint64_t braked = parts_->copier->brake().bytes_per_second().value_or(CopyBudget::kMost);
+    return std::min(parts_->budget.bytes_per_second(now), std::max(braked, CopyBudget::kLeast));
   };
   agent_options.has_clients = [this] { return parts_->budget.has_clients(); };
   agent_options.program = settings_.program;
@@ -233,6 +235,7 @@ Task<Result<void>> ChunkServer::start() {
   events.cannot_serve = [this](const Error& error) {
     if (auto tell = std::exchange(settings_.on_fatal, nullptr)) tell(error);
   };
+  events.clients = [this](bool any) { parts_->budget.heard_of_clients(any); };
   events.revoked = settings_.on_revoked;
   p.agent.emplace(world_, std::move(agent_options), p.state, *p.store, *p.access, std::move(events));
   p.access->set_keeper([this](uint64_t term) { return parts_->agent->keep_term(term); });

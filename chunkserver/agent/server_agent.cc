@@ -372,6 +372,7 @@ Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   Result<void> learned = co_await learn(answer->reply.term, answer->reply.log_time_ms, std::move(answer->reply.keys));
   if (!learned) co_return learned.error();
   learn_revoked(answer->reply.revocations, std::move(answer->reply.revoked));
+  if (events_.clients) events_.clients(answer->reply.has_clients);
   master.last_error = ErrorCode{};
   heard_leader(master);
   if (!answer->reply.register_again) proof_.heard(answer->reply.proof, master.losses);

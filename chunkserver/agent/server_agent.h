@@ -78,6 +78,7 @@ class ServerAgent {
     std::function<void(const Error&)> cannot_serve;  // it must stop: see ChunkServerSettings::on_fatal
     // Gets the complete list of names, whenever it has changed. May be empty.
     std::function<void(std::vector<RevokedName>)> revoked;
+    std::function<void(bool)> clients;  // after each heartbeat: HeartbeatReply::has_clients. May be empty
   };
   // `state`: as saved at this start, which it already counts.
   ServerAgent(World& world, ServerAgentOptions options, ServerState state, ChunkStore& store, ChunkAccess& access,

@@ -100,7 +100,8 @@ Task<Result<RaiseVersionReply>> CodingService::build(BuildChunkRequest request, 
   const CopyChunkRequest order{
       .chunk = target, .version = request.version, .seal = request.seal, .bytes_per_second = request.bytes_per_second};
   auto piece = std::make_unique<NewPiece>(coded_, *source, target, OwnerHint{request.inode, request.index});
-  const Result<ReplicaStatus> status = co_await copier_.copy(order, raw.deadline, raw.trace_id, std::move(piece));
+  const Result<ReplicaStatus> status =
+      co_await copier_.copy(order, raw.deadline, raw.trace_id, std::move(piece), request.bytes_per_second_with_clients);
   if (!status) co_return status.error();
   co_return RaiseVersionReply{.status = *status, .incarnation = self_.incarnation};
 }

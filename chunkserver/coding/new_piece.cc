@@ -71,6 +71,11 @@ Task<Result<ReadResult>> NewPiece::read(ChunkMap::Range range) {
   co_return trim_blocks(std::move(*blocks), range.offset, range.offset + range.length);
 }
 
+// A data part that is built from parts is a lost one.
+uint32_t NewPiece::read_factor() const {
+  return is_parity() || (is_part(target_) && !source_->is_copy()) ? source_->layout.code().data : 1;
+}
+
 ReadResult NewPiece::trailer() const {
   if (!is_parity()) return {};
   ByteWriter out;

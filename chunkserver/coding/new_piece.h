@@ -19,6 +19,7 @@ class NewPiece final : public CopySource {
 
   Task<Result<ChunkMap>> map() override;
   Task<Result<ReadResult>> read(ChunkMap::Range range) override;
+  uint32_t read_factor() const override;
   ReadResult trailer() const override;
 
  private:

@@ -9,6 +9,7 @@ cairn_library(chunk_replication
     chunk_access.cc
     chunk_copier.cc
     chunk_peers.cc
+    copy_brake.cc
     copy_budget.cc
     equal_blocks.cc
     open_chunks.cc

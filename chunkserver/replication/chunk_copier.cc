@@ -37,11 +37,13 @@ std::vector<ChunkMapReply::Range> split_into_pieces(const std::vector<ChunkMapRe
 
 }  // namespace
 
-ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers)
+ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers,
+                         const CopyBudget& budget)
     : world_(world),
       store_(store),
       chunks_(chunks),
       peers_(peers),
+      budget_(budget),
       copied_bytes_(
           world.metrics().counter("cairn_chunkserver_copied_bytes_total", "Bytes fetched from other replicas")),
       shared_bytes_(world.metrics().counter("cairn_chunkserver_copy_shared_bytes_total",
@@ -50,10 +52,11 @@ ChunkCopier::ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, Ch
       failures_(world.metrics().counter("cairn_chunkserver_copy_failures_total", "Copies of chunks that failed")),
       memory_(world.executor(), kCopyMemoryBytes),
       window_(world),
+      brake_(world, budget),
       tasks_(world.executor(), world.clock()) {}
 
 Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id,
-                                              std::unique_ptr<CopySource> computed) {
+                                              std::unique_ptr<CopySource> computed, uint64_t pace_with_clients) {
   deadline -= (deadline - world_.clock().now()) / 10;  // so that the answer arrives in time
   for (;;) {
     if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled, "the chunkserver is shutting down");
@@ -64,6 +67,7 @@ Task<Result<ReplicaStatus>> ChunkCopier::copy(CopyChunkRequest order, TimePoint 
       running = std::make_shared<Run>(world_.executor(), order);
       running->trace_id = trace_id;
       running->computed.swap(computed);
+      running->pace_with_clients = pace_with_clients;
       runs_.emplace(order.chunk, running);
       tasks_.spawn(run(running));
     } else if (order.version > running->order.version && !running->error) {
@@ -149,7 +153,7 @@ Task<Result<ReplicaStatus>> ChunkCopier::store_computed(RunPtr run) {
   run->pieces = split_into_pieces(map->data);
   // The parts of a chunk are ordered together, at the same pace. A random delay keeps their reads from hitting the
   // source in bursts.
-  if (const uint64_t pace = run->order.bytes_per_second; pace > 0 && run->pieces.size() > 1) {
+  if (const uint64_t pace = pace_of(*run); pace > 0 && run->pieces.size() > 1) {
     const uint64_t piece_us = uint64_t{kCopyPieceBytes} * 1'000'000 / pace;
     run->next_at = world_.clock().now() + std::chrono::microseconds(world_.random().below(piece_us + 1));
   }
@@ -260,13 +264,31 @@ Task<void> ChunkCopier::work(RunPtr run) {
   run->changed.notify_all();
 }
 
+uint64_t ChunkCopier::pace_of(const Run& run) const {
+  const uint64_t pace = run.order.bytes_per_second;
+  if (run.pace_with_clients == 0 || !budget_.cluster_has_clients()) return pace;
+  return pace == 0 ? run.pace_with_clients : std::min(pace, run.pace_with_clients);
+}
+
 Task<Result<void>> ChunkCopier::keep_pace(RunPtr run, uint32_t bytes) {
-  const uint64_t pace = run->order.bytes_per_second;
+  const uint64_t pace = pace_of(*run);
   if (pace == 0) co_return Result<void>();
   const TimePoint begin = std::max(run->next_at, world_.clock().now());
   run->next_at = begin + std::chrono::microseconds(uint64_t{bytes} * 1'000'000 / pace);
   Result<void> slept = co_await tasks_.sleep_until(begin);
   co_return slept;
+}
+
+// A writer's copy may replace this one, and must not wait for the end of a pause.
+Task<Result<TransferWindow::Ticket>> ChunkCopier::pass_brake(RunPtr run, uint64_t bytes) {
+  while (!run->error) {
+    std::optional<TransferWindow::Ticket> ticket = co_await brake_.enter(bytes);
+    if (ticket) co_return std::move(*ticket);
+    const TimePoint until = std::min(brake_.paused_until(), world_.clock().now() + kCopyRetryPause);
+    const Result<void> slept = co_await tasks_.sleep_until(until);
+    if (!slept) co_return slept.error();
+  }
+  co_return *run->error;
 }
 
 Task<Result<void>> ChunkCopier::fetch(RunPtr run, Piece piece) {
@@ -300,11 +322,17 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
 
 Task<Result<void>> ChunkCopier::fetch_once(RunPtr run, Piece piece) {
   const CopyChunkRequest& order = run->order;
+  const bool yields = order.bytes_per_second > 0;
+  const uint64_t moved_bytes = uint64_t{piece.length} * (run->computed ? run->computed->read_factor() : 1);
+  Result<TransferWindow::Ticket> ticket = TransferWindow::Ticket();
+  if (yields) ticket = co_await pass_brake(run, moved_bytes);
+  if (!ticket) co_return ticket.error();
   Semaphore::Permit room = co_await memory_.acquire(piece.length);
   std::string at = "chunk " + to_string(order.chunk) + " at " + std::to_string(piece.offset);
   if (!run->computed) at += " from " + order.source.address;
   Task<Result<ReadResult>> reading = run->computed ? run->computed->read(piece) : read_source(run, piece);
   Result<ReadResult> read = co_await std::move(reading);
+  if (yields) brake_.leave(std::move(*ticket), moved_bytes, read.has_value());
   if (!read) co_return read.error().in(at);
   if (run->computed) ++pieces_read_;
   // The chunk was truncated after the map was made. The copy receives the truncation as a write.

@@ -4,6 +4,8 @@
 // relative on the source are not fetched if this server has the relative, too (docs/decisions/019).
 // With a CopySource, the copier stores computed data instead: a part, or a copy that is decoded from parts.
 //
+// Orders with a limit for their speed are background work, which yields to clients (CopyBrake).
+//
 // A copy continues when its caller stops waiting; repeating the order waits for the same copy.
 //
 // Event-loop thread only. The constructor's arguments must outlive it. stop() ends copies and waiting.
@@ -17,6 +19,7 @@
 #include <vector>
 
 #include "chunkserver/replication/chunk_peers.h"
+#include "chunkserver/replication/copy_brake.h"
 #include "chunkserver/replication/copy_source.h"
 #include "chunkserver/replication/open_chunks.h"
 #include "chunkserver/store/chunk_store.h"
@@ -38,16 +41,18 @@ inline constexpr Duration kCopyRetryPause = std::chrono::milliseconds(250);
 
 class ChunkCopier {
  public:
-  ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers);
+  ChunkCopier(World& world, ChunkStore& store, OpenChunks& chunks, ChunkPeers& peers, const CopyBudget& budget);
 
   // kOldVersion if the existing replica is newer; kCorrupt if the source's data is damaged; the source's errors, with
   // its address. A copy that is not finished shortly before the deadline continues. The result is then kWait
   // if any copy has advanced, because they share the link, and otherwise kTimeout.
-  // `computed` replaces the source and the capability of the order.
+  // `computed` replaces the source and the capability of the order. `pace_with_clients`: a second limit in bytes per
+  // second, for the times when the cluster has clients; 0: none.
   Task<Result<ReplicaStatus>> copy(CopyChunkRequest order, TimePoint deadline, uint64_t trace_id,
-                                   std::unique_ptr<CopySource> computed = nullptr);
+                                   std::unique_ptr<CopySource> computed = nullptr, uint64_t pace_with_clients = 0);
 
   size_t running() const { return runs_.size(); }
+  const CopyBrake& brake() const { return brake_; }
   Task<void> stop() { return tasks_.stop(); }
 
  private:
@@ -59,6 +64,7 @@ class ChunkCopier {
     }
     CopyChunkRequest order;
     std::unique_ptr<CopySource> computed;
+    uint64_t pace_with_clients = 0;
     bool began = false;  // begin_install() has succeeded
     uint64_t trace_id = 0;
     std::vector<Piece> pieces;
@@ -90,7 +96,10 @@ class ChunkCopier {
   Task<Result<Reply>> ask_source(RunPtr run, Request request);
   Task<Result<void>> fetch_pieces(RunPtr run);
   Task<void> work(RunPtr run);
+  // The limit for this copy now, in bytes per second; 0: none.
+  uint64_t pace_of(const Run& run) const;
   Task<Result<void>> keep_pace(RunPtr run, uint32_t bytes);
+  Task<Result<TransferWindow::Ticket>> pass_brake(RunPtr run, uint64_t bytes);
   Task<Result<void>> fetch(RunPtr run, Piece piece);
   Task<Result<ReadResult>> read_source(RunPtr run, Piece piece);
   Task<Result<void>> fetch_once(RunPtr run, Piece piece);
@@ -101,6 +110,7 @@ class ChunkCopier {
   ChunkStore& store_;
   OpenChunks& chunks_;
   ChunkPeers& peers_;
+  const CopyBudget& budget_;
   Counter& copied_bytes_;
   Counter& shared_bytes_;
   Counter& copies_;
@@ -109,6 +119,7 @@ class ChunkCopier {
   uint64_t pieces_read_ = 0;  // by all copies
   Semaphore memory_;
   TransferWindow window_;
+  CopyBrake brake_;
   TaskGroup tasks_;
 };
 

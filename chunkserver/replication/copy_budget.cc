@@ -31,7 +31,7 @@ uint64_t CopyBudget::bytes_per_second(TimePoint now) {
 }
 
 bool CopyBudget::has_clients() const {
-  return looked_at_ < served_at_ + kClientsLast;
+  return requests_ > 0 || looked_at_ < served_at_ + kClientsLast;
 }
 
 void CopyBudget::adapt(TimePoint now) {

@@ -20,8 +20,11 @@ class CopyBudget {
   void copying(TimePoint now) { copied_at_ = now; }
   // The current budget. Call it about once per second.
   uint64_t bytes_per_second(TimePoint now);
-  // Whether a request was answered in the last seconds before the latest bytes_per_second().
+  // Whether a request was answered since the latest bytes_per_second(), or in the last seconds before it.
   bool has_clients() const;
+  // Likewise for any chunkserver, which may share a link with this one. The leader reports that to heard_of_clients().
+  bool cluster_has_clients() const { return clients_elsewhere_ || has_clients(); }
+  void heard_of_clients(bool any) { clients_elsewhere_ = any; }
 
   static constexpr uint64_t kAtFirst = 64 * kMiB;  // when copying begins
   static constexpr uint64_t kLeast = 8 * kMiB;
@@ -39,6 +42,7 @@ class CopyBudget {
   TimePoint copied_at_{};
   TimePoint looked_at_{};
   TimePoint served_at_ = TimePoint::min();
+  bool clients_elsewhere_ = false;
 };
 
 }  // namespace cairn

@@ -44,7 +44,7 @@ struct ChunkOptions {
   uint64_t audit_period_ms = 21'600'000;    // each replica is compared with its record once in this time; 0: never
   uint32_t restore_wait_ms = 10'000;        // after a recovery, the time for unknown chunkservers to register
   uint64_t cold_after_ms = 604'800'000;     // a chunk is cold this long after it was sealed
-  uint64_t conversion_bytes_per_second = 24 * kMiB;  // on a server with clients; 0: no fixed limit
+  uint64_t conversion_bytes_per_second = 24 * kMiB;  // while there are clients; 0: no fixed limit
   bool codes_any_chunk = false;                      // also small and sparse ones, for which a code does not pay
 };
 
@@ -100,6 +100,8 @@ struct ChunkRoom {
   // Lowers min_copies to the number of servers for which the cluster was created.
   uint8_t least_copies(uint8_t min_copies) const;
 
+  // Whether mounts have used any chunkserver in the last seconds.
+  bool has_clients() const { return now() < clients_until; }
   // Bytes per second that copies may use on each of these servers. 0: no limit.
   uint64_t copy_budget(std::span<const ServerId> on) const;
   // How long to wait for one answer to an order that copies a chunk at this pace.
@@ -130,6 +132,7 @@ struct ChunkRoom {
   std::vector<ChunkId> marked;  // recently found bad or missing, or moved: repair checks them first
   Condition marked_some;
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries
+  TimePoint clients_until{};  // see has_clients()
   RoomNeed need;
   FullReplicas full;
   // Describes a mount that may be unable to read coded chunks; empty: there is none.

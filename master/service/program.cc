@@ -109,7 +109,7 @@ ConfigScheme scheme_for(Settings& s) {
                   "A chunk gets its cold goal this long after its last write; after an hour if space is short.");
   scheme.size(
       "chunks.conversion_rate", &s.master.chunks.conversion_bytes_per_second, {},
-      "Bytes per second that coding or decoding one chunk may move on a server with clients; 0: no fixed limit.");
+      "Bytes per second that coding or decoding one chunk may move while mounts read or write; 0: no fixed limit.");
   add_tls_keys(scheme, &s.tls);
   scheme.section("rescue", "Metadata backups on the chunkservers, for the loss of all masters (cairn rescue).");
   scheme.duration("rescue.interval", &s.dump_interval, {.max = std::chrono::hours(24)},

@@ -106,6 +106,23 @@ TEST_F(Conversion, KeepsItsRateOnlyBesideClients) {
   }
 }
 
+TEST_F(Conversion, SlowsDownWhenClientsArrive) {
+  SimClusterOptions options = quickly(3);
+  options.master.chunks.conversion_bytes_per_second = 400 * kKiB;
+  start(options);
+  make("f", 24 * kMiB);
+  make("g", 100);
+  pass(20s);
+  set_cold_goal("f");
+  ASSERT_TRUE(cluster().simulator().run_until([&] { return chunk_of("f").chunk.parts.has_value(); }, kLongEnough));
+  for (int second = 0; second < 15; ++second) {  // at its first speed, the conversion takes 5 s
+    ASSERT_TRUE(write("g", 0, "busy"));
+    pass(1s);
+  }
+  EXPECT_FALSE(chunk_of("f").chunk.is_coded());
+  EXPECT_TRUE(soon([&] { return chunk_of("f").chunk.is_coded(); }));
+}
+
 TEST_F(Conversion, NeedsThreeMachines) {
   start(quickly(2));
   make("f");

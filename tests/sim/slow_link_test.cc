@@ -210,6 +210,37 @@ TEST_F(SlowLink, CarriesEachRepairedByteOnce) {
   EXPECT_LE(cluster_->server(2).downlink().carried_bytes, 83 * kMiB);
 }
 
+TEST_F(SlowLink, IsLeftToAClientThatArrivesDuringARepair) {
+  constexpr size_t kServers = 6, kFiles = 24;
+  start({.chunkservers = kServers, .mounts = 2});
+  for (size_t i = 2; i < kServers; ++i)
+    cluster_->server(i).crash(Crash::kProcess);
+  sim().run_for(20s);
+  begin_writers(kFiles, 8 * kMiB);
+  finish();
+  for (size_t i = 0; i < kServers; ++i)
+    limit(cluster_->server(i), 100);
+  const auto read_files = [this](size_t first) {
+    double seconds = 0;
+    for (size_t i = first; i < first + 4; ++i)
+      seconds += seconds_of(read_file_of(fs(1), "large" + std::to_string(i)), 1);
+    return seconds;
+  };
+  const double alone = read_files(0);
+  sim().run_for(10s);
+  for (size_t i = 2; i < kServers; ++i)
+    cluster_->start_server(i);
+  ASSERT_TRUE(sim().run_until([this] { return cluster_->server(2).downlink().carried_bytes > 2 * kMiB; }, 30s));
+  const double beside = read_files(4);
+  EXPECT_LT(beside, 1.8 * alone);
+  EXPECT_GT(short_of(*cluster_, 3), 0u);
+  for (int seconds = 0; seconds < 120 && short_of(*cluster_, 3) > 0; ++seconds) {  // it also advances if the clients stay
+    seconds_of(write_small_file(fs(), "small" + std::to_string(seconds)));
+    sim().run_for(1s);
+  }
+  EXPECT_EQ(short_of(*cluster_, 3), 0u);
+}
+
 TEST_F(SlowLink, OfTheLeaderCarriesADumpWithoutAnElection) {
   SimClusterOptions options{.masters = 3};
   options.master.chunks.dump_interval_ms = 20'000;

@@ -73,13 +73,9 @@ Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId sessio
   const Result<RaiseBegun> begun = co_await room_.core.propose_for<RaiseBegun>(std::move(begin));
   if (!begun) co_return begun.error();
 
-  const BuildChunkRequest request{
-      .target = id,
-      .version = begun->version,
-      .inode = chunk->owner,
-      .index = chunk->index,
-      .seal = !session,
-      .bytes_per_second = for_writer ? 0 : conversion_budget(room_, *servers) / servers->size()};
+  BuildChunkRequest request{
+      .target = id, .version = begun->version, .inode = chunk->owner, .index = chunk->index, .seal = !session};
+  if (!for_writer) limit_conversion(room_, *servers, servers->size(), request);
   const std::vector<BuildOrder> orders = co_await build({id, *chunk}, *servers, request);
   FinishRaise finish{.chunk = id, .version = begun->version};
   Raises::Raised raised{.version = begun->version};

@@ -92,8 +92,6 @@ Task<Result<void>> Encoder::build(ChunkEntry entry, ServerId source, PartSet par
                               .parts = from_parts.parts};
   std::vector<ServerId> involved = servers_in(parts.parts);
   involved.push_back(source);
-  // The source sends each byte once for its data part, and once for each parity part.
-  const uint64_t pace = conversion_budget(room_, involved) / (uint64_t{code.data} * (code.parity + 1));
   std::vector<BuildOrder> orders;
   orders.reserve(code.parts());
   for (uint8_t number = 0; number < code.parts(); ++number) {
@@ -103,8 +101,9 @@ Task<Result<void>> Encoder::build(ChunkEntry entry, ServerId source, PartSet par
                                   .version = parts.version,
                                   .inode = chunk.owner,
                                   .index = chunk.index,
-                                  .seal = true,
-                                  .bytes_per_second = pace}});
+                                  .seal = true}});
+    // The source sends each byte once for its data part, and once for each parity part.
+    limit_conversion(room_, involved, uint64_t{code.data} * (code.parity + 1), orders.back().request);
   }
   orders = co_await run_builds(room_, std::move(orders));
   for (const BuildOrder& order : orders) {

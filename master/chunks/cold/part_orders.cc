@@ -12,7 +12,8 @@ constexpr uint64_t kConversionShare = 4;  // conversions get a quarter of the sp
 Task<void> run_build(ChunkRoom* room, BuildOrder* order) {
   const BuildChunkRequest& request = order->request;
   const ServerId server = order->server;
-  const Duration patience = room->copy_patience(request.bytes_per_second);
+  const Duration patience = std::max(room->copy_patience(request.bytes_per_second),
+                                     room->copy_patience(request.bytes_per_second_with_clients));
   const uint64_t leadership = room->leadership;
   if (LiveServer* live = room->servers.find(server)) ++live->copies_running;
   Result<RaiseVersionReply> reply(ErrorCode::kWait);
@@ -53,11 +54,14 @@ ChunkSource parts_as_source(const ChunkRoom& room, ChunkId id, const PartSet& pa
 uint64_t conversion_budget(const ChunkRoom& room, std::span<const ServerId> on) {
   const uint64_t share = room.copy_budget(on) / kConversionShare;
   const uint64_t limit = room.options.conversion_bytes_per_second;
-  const bool has_clients = std::ranges::any_of(on, [&room](ServerId server) {
-    const LiveServer* live = room.servers.find(server);
-    return live != nullptr && live->has_clients;
-  });
-  return has_clients && limit > 0 ? std::min(share, limit) : share;
+  return room.has_clients() && limit > 0 ? std::min(share, limit) : share;
+}
+
+// Clients may arrive during the build. Chunkservers up to 0.4.0 know only the first limit.
+void limit_conversion(const ChunkRoom& room, std::span<const ServerId> on, uint64_t shares,
+                      BuildChunkRequest& request) {
+  request.bytes_per_second = conversion_budget(room, on) / shares;
+  request.bytes_per_second_with_clients = room.options.conversion_bytes_per_second / shares;
 }
 
 Task<std::vector<BuildOrder>> run_builds(ChunkRoom& room, std::vector<BuildOrder> orders) {

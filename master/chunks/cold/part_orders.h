@@ -18,6 +18,8 @@ ChunkSource parts_as_source(const ChunkRoom& room, ChunkId id, const PartSet& pa
 
 // Bytes per second that a conversion may move on each of these servers. 0: no limit.
 uint64_t conversion_budget(const ChunkRoom& room, std::span<const ServerId> on);
+// Limits the request's speed to that budget, divided by `shares`.
+void limit_conversion(const ChunkRoom& room, std::span<const ServerId> on, uint64_t shares, BuildChunkRequest& request);
 
 struct BuildOrder {
   ServerId server;

@@ -126,7 +126,9 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
     room_.full.freed(request.server, room_.now());
   }
   server->copy_bytes_per_second = request.copy_bytes_per_second;
-  server->has_clients = request.has_clients;
+  if (request.has_clients)
+    room_.clients_until = room_.now() + 2 * std::chrono::milliseconds(room_.options.heartbeat_ms);
+  reply.has_clients = room_.has_clients();
   server->promised_bytes = 0;
   if (!request.bad_chunks.empty()) {
     std::vector<MarkReplicas::Item> items;

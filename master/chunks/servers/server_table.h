@@ -37,7 +37,6 @@ struct LiveServer {
   uint32_t copies_running = 0;         // repairs that it is the source or target of
   uint64_t copying_bytes = 0;          // their size
   uint64_t copy_bytes_per_second = 0;  // for repairs, without delaying its clients; 0: unknown
-  bool has_clients = false;
   bool draining = false;
   bool builds_parts = true;  // false: it has registered as a chunkserver up to 0.3.0
   TimePoint back_by{};     // its maintenance ends then
