@@ -76,6 +76,7 @@ cairn_library(client
     trees/escrow.cc
     trees/order_taker.cc
     write/chunk_opener.cc
+    write/coded_chunks.cc
     write/committer.cc
     write/exclusive_lease.cc
     write/file_writer.cc

@@ -1,10 +1,15 @@
 #include "fs/client/recall.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "common/base/units.h"
 
 namespace cairn {
 
 namespace {
+constexpr uint64_t kSentPerRenewalMin = 512 * kKiB;  // a seventh of the slowest link
+
 Task<void> forget_in_kernel(KernelCaches& kernel, const Recall& recall, bool goes) {
   if (recall.kind == RecallKind::kName) co_await kernel.forget_name(recall.inode, recall.name);
   if (recall.kind == RecallKind::kAttributes && recall.owner_changes) {
@@ -84,6 +89,13 @@ Task<void> RecallHandler::handle(Recall recall) {
   co_await write_stored(inode);
   forget_known(recall);  // again: commits have updated the cache meanwhile
   if (inode.writer()) parts_.leases.released(inode, inode.writer()->release_chunks());
+}
+
+bool RecallHandler::writes_back(uint64_t sent_bytes) {
+  if (sent_bytes - std::exchange(sent_bytes_, sent_bytes) < kSentPerRenewalMin) return false;
+  return std::ranges::any_of(parts_.files.written(), [this](const Inode* inode) {
+    return parts_.leases.recalling(*inode) && (inode->writer()->dirty() || inode->writer()->writing_pages());
+  });
 }
 
 Task<void> RecallHandler::forget_lease(InodeId id) {

@@ -48,6 +48,9 @@ class RecallHandler {
   Task<void> handle(Recall recall);
   // LeaseKeeper::Forget. Runs before the lease is returned.
   Task<void> forget_lease(InodeId inode);
+  // Whether a recall waits for written data, and the chunkservers have taken much data since the last call.
+  // `sent_bytes`: all that they have taken from this mount.
+  bool writes_back(uint64_t sent_bytes);
 
  private:
   void forget_known(const Recall& recall);
@@ -55,6 +58,7 @@ class RecallHandler {
 
   const Parts parts_;
   TellOpen tell_open_;
+  uint64_t sent_bytes_ = 0;  // at the last writes_back()
 };
 
 }  // namespace cairn

@@ -35,6 +35,7 @@ cairn_library(master_chunks
     servers/restored_chunks.cc
     servers/server_care.cc
     servers/server_table.cc
+    writing/decodings.cc
     writing/failed_replicas.cc
     writing/handovers.cc
     writing/idle_chunks.cc

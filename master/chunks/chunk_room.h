@@ -25,6 +25,7 @@
 #include "master/chunks/servers/server_table.h"
 #include "master/chunks/writing/full_replicas.h"
 #include "master/chunks/writing/room_need.h"
+#include "master/chunks/writing/writer_waits.h"
 #include "master/core/command_limits.h"
 #include "master/core/core.h"
 
@@ -135,6 +136,7 @@ struct ChunkRoom {
   TimePoint clients_until{};  // see has_clients()
   RoomNeed need;
   FullReplicas full;
+  WriterWaits writer_waits{clock()};
   // Describes a mount that may be unable to read coded chunks; empty: there is none.
   std::function<std::string()> older_mount;
 

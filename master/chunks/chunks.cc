@@ -22,6 +22,7 @@
 #include "master/chunks/servers/remove_server.h"
 #include "master/chunks/servers/server_care.h"
 #include "master/chunks/writing/cold_room.h"
+#include "master/chunks/writing/decodings.h"
 #include "master/chunks/writing/failed_replicas.h"
 #include "master/chunks/writing/handovers.h"
 #include "master/chunks/writing/idle_chunks.h"
@@ -59,6 +60,7 @@ struct Chunks::Parts {
         balancer(room, steps, repair, garbage),
         cold(room, decoder, repair),
         new_chunks(room, balancer, garbage),
+        decodings(room, raises, decoder, unsharing, new_chunks),
         failed_replicas(room, raises, new_chunks),
         idle(room, raises, unheld),
         restored(room),
@@ -89,6 +91,7 @@ struct Chunks::Parts {
   Balancer balancer;
   ColdScan cold;
   NewChunks new_chunks;
+  Decodings decodings;
   FailedReplicas failed_replicas;
   IdleChunks idle;
   RestoredChunks restored;
@@ -166,6 +169,7 @@ Task<void> Chunks::stop() {
   co_await parts.room.servers.stop();  // pending orders end now
   parts.room.work.notify_all();
   // Stop each part before those that it uses.
+  co_await parts.decodings.stop();
   co_await parts.cold.stop();
   co_await parts.balancer.stop();
   co_await parts.repair.stop();
@@ -201,6 +205,7 @@ Task<void> Chunks::Parts::tell_sums(uint64_t leadership) {
     room.chunk_log.tell();
     raises.forget_old();
     room.retry.forget_old(room.now());
+    room.writer_waits.forget_old();
     uint64_t total = 0;
     uint64_t free = 0;
     for (const ServerView& server : room.servers.view().servers()) {
@@ -224,8 +229,22 @@ Task<void> Chunks::wait_for_servers() {
   }
 }
 
-Task<Result<void>> Chunks::place(GrantChunksOp& op) {
-  return parts_->new_chunks.place(op);
+Task<Result<void>> Chunks::place(SessionId session, GrantChunksOp& op) {
+  const WriterWaits::Work work(parts_->room.writer_waits, session);
+  const Result<void> placed = co_await parts_->new_chunks.place(op);
+  co_return placed;
+}
+
+bool Chunks::keeps_waiting(SessionId session) const {
+  return parts_->room.writer_waits.waits(session);
+}
+
+Task<Result<DecodeChunkReply>> Chunks::decode(DecodeChunkRequest request) {
+  const Result<void> usable = co_await parts_->restored.wait_restored();
+  if (!usable) co_return usable.error();
+  co_await wait_for_servers();
+  const Result<DecodeChunkReply> reply = co_await parts_->decodings.decode(request);
+  co_return reply;
 }
 
 void Chunks::complete(ChunkGrant& grant, SessionId session) {
@@ -237,10 +256,13 @@ void Chunks::complete(ChunkGrant& grant, SessionId session) {
 
 Task<Result<OpenChunkReply>> Chunks::open_for_writing(OpenChunkRequest request) {
   const NewestOpen open(parts_->opens, {request.inode, request.index});
+  const WriterWaits::Work work(parts_->room.writer_waits, request.session);
   for (int attempt = 0;; ++attempt) {
     Result<OpenChunkReply> reply = co_await try_open(request, &open);
-    if (!reply && lacks_room_for_copies(reply.error()) && parts_->new_chunks.room_comes())
+    if (!reply && lacks_room_for_copies(reply.error()) && parts_->new_chunks.room_comes()) {
+      parts_->room.writer_waits.note(request.session);
       co_return room_is_being_freed();
+    }
     // Meanwhile the chunk became shared or was replaced, or a version bump that the previous leader had begun for
     // another session was completed, so that the chunk is open for that one.
     bool moved = reply.failed_with(ErrorCode::kConflict) || reply.failed_with(ErrorCode::kBusy);

@@ -40,7 +40,11 @@ class Chunks {
   // Chooses servers for up to `op.placements.size()` chunks, and fills in goal and min_copies if they are 0. If the
   // servers are full and space is being freed, waits up to 3 s, and then fails with room_is_being_freed()
   // (room_hint.h). kNoSpace if no space is being freed; kTooFewReplicas if fewer than min_copies servers are alive.
-  Task<Result<void>> place(GrantChunksOp& op);
+  Task<Result<void>> place(SessionId session, GrantChunksOp& op);
+  // Whether the session's writes wait for copies of a chunk, or for free space (WriterWaits).
+  bool keeps_waiting(SessionId session) const;
+  // See Decodings.
+  Task<Result<DecodeChunkReply>> decode(DecodeChunkRequest request);
   // Adds addresses and a capability to a chunk that the state machine has granted to this session or opened for it.
   void complete(ChunkGrant& grant, SessionId session);
   // Opens the chunk at (inode, index) for this session to write. kNotFound if there is none.

@@ -20,7 +20,7 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
     done = offer_numbers(session, *numbers);
   } else if (auto* grant = std::get_if<GrantChunksOp>(&op)) {
     co_await chunks_.wait_for_servers();
-    done = co_await chunks_.place(*grant);
+    done = co_await chunks_.place(session, *grant);
   } else if (auto* goal = std::get_if<SetGoalOp>(&op)) {
     done = co_await chunks_.prepare_goals(*goal);
   } else if (auto* rename = std::get_if<RenameOp>(&op)) {

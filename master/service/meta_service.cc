@@ -41,6 +41,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       closed_(core.world().executor()) {
   sessions_.on_stalled([this] { chunks_.excuse_silence(); });
   recalls_.on_released([this](SessionId session, const auto& chunks) { chunks_.released(session, chunks); });
+  recalls_.set_kept_waiting([this](SessionId session) { return chunks_.keeps_waiting(session); });
 }
 
 template <class Request, class Function>
@@ -88,6 +89,7 @@ void MetaService::add_handlers(RpcServer& server) {
   add<WriteLeaseRequest>(server, [this](auto request, auto rpc) { return leases_.write_lease(request, rpc.deadline); });
   add(server, &MetaService::release_write_lease);
   add(server, &MetaService::open_chunk);
+  add<DecodeChunkRequest>(server, [this](auto request, auto) { return chunks_.decode(request); });
   add<ReplicaFailedRequest>(server, [this](auto request, auto) { return chunks_.replica_failed(std::move(request)); });
   add<RenewGrantRequest>(server,
                          [this](auto request, auto) { return chunks_.renew_grant(request.session, request.chunk); });

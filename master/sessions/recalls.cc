@@ -15,6 +15,8 @@ constexpr size_t kTakenBackAtOnce = 1024;                         // a kernel dr
 constexpr Duration kLookPeriod = std::chrono::seconds(1);
 // If this process did not run for so long, it could not receive answers, and missing ones do not count.
 constexpr Duration kStoodStill = std::chrono::seconds(1);
+// Enough to write back a mount's whole buffer at 10 Mbit/s. A faulty mount must not block a file forever.
+constexpr Duration kMoreTimeMax = std::chrono::minutes(10);
 
 // These are labels of a metric, so they must not change.
 constexpr std::pair<RecallKind, const char*> kRecallLabels[] = {
@@ -341,6 +343,15 @@ Duration Recalls::unanswered_for(SessionId session, InodeId inode) const {
 
 // ---------------------------------------------------------------- sessions
 
+void Recalls::allow_more_time(SessionId session) {
+  Told& told = *told_of(session);
+  if (told.asked.empty() || told.fencing) return;
+  const TimePoint now = core_.world().clock().now();
+  const uint64_t oldest = told.asked.begin()->first;
+  if (std::exchange(told.extended, oldest) != oldest) told.extended_since = now;
+  if (now < told.extended_since + kMoreTimeMax) excuse(session, now);
+}
+
 uint32_t Recalls::grant_time(SessionId session) {
   std::shared_ptr<Told> told = told_of(session);
   TimePoint now = core_.world().clock().now();
@@ -387,6 +398,7 @@ Task<void> Recalls::run(uint64_t leadership) {
       // Give the session its full time again if this process was stopped, if the session waits for another one to free
       // the page slot (which is limited, too), or if some sessions have not reported yet.
       if (now - planned > kStoodStill || waits_for_slot(session) || !all_known_()) excuse(session, now);
+      if (kept_waiting_ && kept_waiting_(session)) allow_more_time(session);
     }
     planned = look_after(now);
     if (std::optional<LeaseTable::Asked> greedy = table_.greediest()) tell({*greedy});

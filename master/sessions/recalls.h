@@ -2,7 +2,8 @@
 // (docs/decisions/007-recalls.md). Ends ("fences") sessions that do not answer in time.
 //
 // No session trusts its leases for longer than the session time after its oldest unanswered recall, because no renewal
-// grants more. So when that time has passed and the session has ended, its leases can be given to others.
+// grants more. So when that time has passed and the session has ended, its leases can be given to others. The time
+// starts again while the delay is not the session's fault.
 //
 // Loop thread only. Waits end with kNotLeader when this master stops leading.
 #pragma once
@@ -36,6 +37,8 @@ class Recalls {
   // Whether all sessions have reported their leases to this leader. Until then, unanswered recalls do not end a
   // session, because it may first have to commit something, which waits for these reports.
   void set_all_known(std::function<bool()> all_known) { all_known_ = std::move(all_known); }
+  // Whether the session cannot write back because it waits for this master. It then gets more time (allow_more_time).
+  void set_kept_waiting(std::function<bool(SessionId)> kept_waiting) { kept_waiting_ = std::move(kept_waiting); }
 
   // Called with the chunks that a session releases in its answer to a recall, before another session gets the lease.
   using Released = std::function<void(SessionId, const std::vector<ReleasedChunk>&)>;
@@ -111,6 +114,9 @@ class Recalls {
   void lowered() { lowered_.notify_all(); }
 
   // ---- sessions
+  // The session's unanswered recalls get their full time again, because they wait for its data. Has no effect if the
+  // oldest one has been extended for 10 minutes.
+  void allow_more_time(SessionId session);
   // Returns the time for which the session may trust its leases from now on, in milliseconds, and remembers it.
   uint32_t grant_time(SessionId session);
   // `by_itself`: the client closed the session, and trusts no lease any more. Otherwise the leases end when the
@@ -125,6 +131,8 @@ class Recalls {
     TimePoint valid_until{};              // until then, the session may trust its leases
     std::map<uint64_t, TimePoint> asked;  // unanswered recalls: number, and when they were sent
     Causes::Name name;                    // of the mount; set with its first recall
+    uint64_t extended = 0;                // the oldest unanswered recall at the last allow_more_time()
+    TimePoint extended_since{};           // when that recall first got more time
     bool ended = false;
     bool fencing = false;
   };
@@ -160,6 +168,7 @@ class Recalls {
   uint64_t leadership_ = 0;  // incremented when leadership begins or ends, which ends all waits
   std::function<Task<void>(SessionId)> fence_;
   std::function<bool()> all_known_;
+  std::function<bool(SessionId)> kept_waiting_;
   Released released_;
   std::unordered_map<SessionId, std::shared_ptr<Told>> told_;  // shared with the requests that wait for recalls
   std::set<SessionId> unanswered_;                             // sessions with unanswered recalls

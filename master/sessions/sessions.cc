@@ -22,6 +22,11 @@ constexpr Duration kGatherMin = std::chrono::milliseconds(1);
 constexpr Duration kGatherMax = std::chrono::milliseconds(50);
 constexpr size_t kConfirmedMax = 10'000;
 constexpr Duration kBusyTickPeriod = std::chrono::milliseconds(20);  // while the machine has deferred work
+
+// Also true before the first chunk is coded, because mounts learn it only with their next renewal.
+bool has_cold_data(const Machine& machine) {
+  return machine.counters().cold != ColdCounters();
+}
 }  // namespace
 
 Sessions::Sessions(MasterCore& core, Kept& kept)
@@ -286,6 +291,7 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
   reply->now = core_.world().clock().wall().ns;
   reply->cluster = core_.cluster();
   reply->takes_journals = may_start_journal(reply->session);
+  reply->has_cold_data = has_cold_data(core_.machine());
   reply->rules = core_.machine().counters().trees.rules();
   log_at(level, "master.session_opened", "session={}{}", reply->session, who);
   co_return reply;
@@ -341,12 +347,14 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
     unclaimed = request.more;
     if (!unclaimed) has_claimed(request.session);
   }
+  if (request.writes_back) kept_.recalls.allow_more_time(request.session);
   co_return RenewSessionReply{.term = kept_.leases.term(),
                               .duration_ms = kept_.recalls.grant_time(request.session),
                               .now = core_.world().clock().wall().ns,
                               .reclaim = unclaimed,
                               .takes_journals = may_start_journal(request.session),
-                              .watched = activity_.renewed(request.session, request.load)};
+                              .watched = activity_.renewed(request.session, request.load),
+                              .has_cold_data = has_cold_data(core_.machine())};
 }
 
 // The previous leader created these files, but stopped before it could answer. Their creator will repeat the requests.

@@ -151,6 +151,7 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
       cluster_ = reply->cluster;
       term_ = reply->term;
       hear_who(reply->takes_journals, reply->acts_as);
+      has_cold_data_ = reply->has_cold_data;
       first_rules_ = reply->rules;
       session_time_ = std::chrono::milliseconds(reply->duration_ms);
       valid_until_ = asked + session_time_ - session_time_ / 100 - kValidMargin;
@@ -381,7 +382,8 @@ Task<void> MasterLink::renew_once() {
                               .lends_directories = true,
                               .takes_orders = true,
                               .restarts = options_.restarts,
-                              .reads_parts = true};
+                              .reads_parts = true,
+                              .writes_back = writes_back_ && writes_back_()};
   if (request.restarts.count > 0)
     request.restarts.ago_ms += static_cast<uint64_t>((world_.clock().now() - started_) / std::chrono::milliseconds(1));
   if (const auto activity = activity_.lock()) request.load = activity->load();
@@ -398,6 +400,7 @@ Task<void> MasterLink::renew_once() {
     }
     clock_.answered(asked, world_.clock().now(), reply->now);
     hear_who(reply->takes_journals, reply->acts_as);
+    has_cold_data_ = reply->has_cold_data;
     if (const auto activity = activity_.lock(); activity && reply->watched) activity->watched();
     // A new leader must learn what this mount holds before anyone may change it. If yet another one takes over before
     // it has received everything, the report starts again.

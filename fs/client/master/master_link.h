@@ -85,6 +85,8 @@ class MasterLink final : public ChunkMaster {
   bool takes_journals() const { return keeps_journal() && takes_journals_; }
   // Whether actor() tells what the masters permit. False if the client's exports map its users in different ways.
   bool knows_actor() const { return takes_journals_; }
+  // Whether any chunk of the cluster has a cold goal or is coded, as of the last renewal.
+  bool has_cold_data() const { return has_cold_data_; }
   // How the masters map this mount's users; null: they do not.
   const Actor* actor() const { return actor_ ? &*actor_ : nullptr; }
 
@@ -168,6 +170,8 @@ class MasterLink final : public ChunkMaster {
     leases_ = std::move(source);
     leases_told_ = std::move(told);
   }
+  // `source` is asked once per renewal (RenewSessionRequest::writes_back).
+  void set_writes_back(std::function<bool()> source) { writes_back_ = std::move(source); }
   // `callback` runs when the masters have ended the session, and everything under it is lost. A new session is open by
   // then, but no request uses it until the callback has completed.
   void on_session_lost(std::function<Task<void>()> callback) { session_lost_ = std::move(callback); }
@@ -224,6 +228,7 @@ class MasterLink final : public ChunkMaster {
   bool closing_ = false;
   OwnChanges* own_changes_ = nullptr;
   bool takes_journals_ = false;
+  bool has_cold_data_ = false;
   std::optional<Actor> actor_;
   TreeRules first_rules_;
   uint64_t next_sequence_ = 1;
@@ -246,6 +251,7 @@ class MasterLink final : public ChunkMaster {
   std::function<std::vector<InodeId>()> open_inodes_;
   std::function<std::vector<HeldLease>()> leases_;
   std::function<void(uint64_t)> leases_told_;
+  std::function<bool()> writes_back_;
   std::function<Task<bool>()> before_resuming_;
   std::function<Task<void>()> session_lost_;
   std::weak_ptr<ActivitySource> activity_;

@@ -20,12 +20,18 @@ Task<Result<uint64_t>> write_new(Client& client, HandleId id, std::optional<uint
                                  StillWanted wanted, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
-  Result<void> unseen = client.handles.unseen_error_of_write(*handle);
-  if (!unseen) co_return unseen.error();
   Inode& inode = handle->inode;
   Using use(inode);
   FileWriter& writer = client.files.writer(inode);
+  if (writer.must_decode(offset, data.size())) {
+    const Result<void> decoded = co_await writer.decode(offset, data.size());
+    if (!decoded) co_return decoded.error();
+    handle = client.handles.find(id);
+    if (!handle) co_return Error(ErrorCode::kBadHandle);
+  }
+  if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);  // other users of the handle need its errors
+  Result<void> unseen = client.handles.unseen_error_of_write(*handle);
+  if (!unseen) co_return unseen.error();
   const Result<Semaphore::Permit> admitted = co_await writer.admit(FileWriter::Change::kWrite);
   if (!admitted) co_return admitted.error();
   Result<uint64_t> at = 0;
@@ -103,17 +109,20 @@ Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWan
 Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
-  if (const bool urgent = client.leases.recalling(handle->inode); !client.gate.is_open(urgent)) {
+  Inode& inode = handle->inode;
+  Using use(inode);
+  if (FileWriter& writer = client.files.writer(inode); writer.must_decode(offset, data.size())) {
+    const Result<void> decoded = co_await writer.decode_for_pages(offset, data.size());
+    if (!decoded) co_return decoded;
+  }
+  if (const bool urgent = client.leases.recalling(inode); !client.gate.is_open(urgent)) {
     Result<void> open = co_await client.gate.wait_open(client.for_writers.deadline(), urgent);
     if (!open) co_return open;
-    handle = client.handles.find(id);
-    if (!handle) co_return Error(ErrorCode::kBadHandle);
   }
+  if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   const ChangeGate::Inside inside(client.gate);
   // The pages may be from a session that has ended. Others may have written them since.
   if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);
-  Inode& inode = handle->inode;
-  Using use(inode);
   Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data));
   co_return written;  // the kernel reports errors to programs that sync
 }

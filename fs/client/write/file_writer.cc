@@ -34,6 +34,7 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
       kept_(shared.master.memory(), inode.id(), pending_),
       admitted_(shared.world.executor(), kAllAdmitted),
       written_at_(shared.world.clock().now()),
+      coded_(shared, inode, unsent_, chunks_, tasks_),
       opener_(shared, inode, chunks_, errors_, tasks_),
       changes_(shared, inode, unsent_, chunks_, pending_),
       sender_(shared, inode, unsent_, chunks_, pending_, opener_, errors_),
@@ -52,6 +53,32 @@ FileWriter::~FileWriter() {
   } else {
     shared_.recent.writer_left(inode_.id(), generation(), pending_.content());
   }
+}
+
+// ---------------------------------------------------------------- coded chunks
+
+// Without the lease, the place of an append is only a guess.
+uint64_t FileWriter::write_offset(std::optional<uint64_t> offset) const {
+  return offset.value_or(dirty() ? pending_.size() : inode_.attributes.size);
+}
+
+bool FileWriter::must_decode(std::optional<uint64_t> offset, uint64_t size) {
+  if (!shared_.master.has_cold_data()) return false;
+  changes_.let_go_of_idle();  // the masters may have sealed and coded these chunks
+  return coded_.must_decode(write_offset(offset), size);
+}
+
+Task<Result<void>> FileWriter::decode(std::optional<uint64_t> offset, uint64_t size) {
+  return coded_.decode(write_offset(offset), size);
+}
+
+Task<Result<void>> FileWriter::decode_for_pages(uint64_t offset, uint64_t size) {
+  const WriteErrors::Moment began = errors_.now();
+  ++writing_pages_;
+  Result<void> decoded = co_await coded_.decode(offset, size);
+  if (errors_.session_ended_since(began)) decoded = errors_.last();
+  pages_ended(offset, decoded);
+  co_return decoded;
 }
 
 // ---------------------------------------------------------------- writing
@@ -157,13 +184,17 @@ Task<Result<void>> FileWriter::write_pages(uint64_t offset, Buffer data) {
   if (offset + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   ++writing_pages_;
   Result<void> written = co_await write_pages_until(offset, std::move(data), shared_.deadline());
+  pages_ended(offset, written);
+  co_return written;
+}
+
+void FileWriter::pages_ended(uint64_t offset, const Result<void>& result) {
   --writing_pages_;
   shared_.leases.tell_news();
   // The kernel reports this only to a program that syncs, and only as EIO.
-  if (!written)
+  if (!result)
     log_warning("client.pages_not_written", "inode={} offset={} error={}", inode_.id(), offset,
-                quoted(written.error().message()));
-  co_return written;
+                quoted(result.error().message()));
 }
 
 Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, TimePoint until) {
@@ -228,10 +259,18 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
   co_return true;
 }
 
-// Works chunk by chunk, and unlocks in between, so that others can read the file or take the lease.
+// Works chunk by chunk, and unlocks in between, so that others can read the file or take the lease. They can also do
+// so while a chunk is decoded.
 Task<Result<void>> FileWriter::zero(uint64_t offset, uint64_t length, const StillWanted& wanted) {
   uint64_t at = offset;
   for (TimePoint until = shared_.deadline(); at < offset + length;) {
+    if (at < inode_.attributes.size && must_decode(at, 1)) {
+      const WriteErrors::Moment began = errors_.now();
+      const Result<void> decoded = co_await decode(at, 1);
+      if (!decoded) co_return decoded;
+      if (errors_.session_ended_since(began)) co_return session_ended(ErrorCode::kIo);
+      until = shared_.deadline();
+    }
     Result<Semaphore::Permit> lock = co_await lock_to_write(until);
     if (!lock) co_return lock.error();
     if (wanted && !wanted()) co_return Error(ErrorCode::kInterrupted);
@@ -394,9 +433,9 @@ Task<void> FileWriter::give_up_lease(bool forget) {
   bool seal = !chunks_.empty() && (forget || !open());
   const Committer::Kind all = seal ? Committer::Kind::kSeal : Committer::Kind::kAll;
   if (dirty() || time_left || pending_.ahead()) synced = co_await committer_.sync(all);
-  // Other mounts must see what programs here know to be on disk. They wait for this, if necessary until this mount's
-  // session has ended.
-  while (!synced && pending_.has_unreported()) {
+  // Other mounts must see what programs here know to be on disk, and must not find replicas that differ. They wait for
+  // this, if necessary until this mount's session has ended.
+  while (!synced && (pending_.has_unreported() || chunks_.unsynced_bytes() > 0)) {
     Result<void> slept = co_await tasks_.sleep_for(kTellAgain);
     if (!slept) break;
     synced = co_await committer_.sync(all);

@@ -24,6 +24,7 @@
 
 #include "common/runtime/task_group.h"
 #include "fs/client/write/chunk_opener.h"
+#include "fs/client/write/coded_chunks.h"
 #include "fs/client/write/committer.h"
 #include "fs/client/write/exclusive_lease.h"
 #include "fs/client/write/kept_writes.h"
@@ -49,6 +50,13 @@ class FileWriter {
   // others. Take it before entering the ChangeGate. Dirty pages of mappings need none. kIo at the deadline.
   enum class Change : uint8_t { kWrite, kTruncation };
   Task<Result<Semaphore::Permit>> admit(Change change);
+
+  // ---- coded chunks (CodedChunks). Call these before admit(), and outside the ChangeGate.
+  // Whether write() or write_pages() must be preceded by decode(). The arguments are as for write().
+  bool must_decode(std::optional<uint64_t> offset, uint64_t size);
+  Task<Result<void>> decode(std::optional<uint64_t> offset, uint64_t size);
+  // Like decode(), but counts as writing_pages(), and fails if the session ends.
+  Task<Result<void>> decode_for_pages(uint64_t offset, uint64_t size);
 
   // ---- changes of the content, one at a time
   // Without an offset, appends to the file (O_APPEND). Returns the offset of the data. After an error, some
@@ -116,8 +124,9 @@ class FileWriter {
   // The lease is being recalled because another session writes (ExclusiveLease).
   Task<void> finish_batch() { return lease_.finish_batch(); }
   // Call before answering a recall. Commits all written data, or drops it with an error for the handles. Does not
-  // change the lease itself. Data that a program has synced is not dropped after a timeout: its commit is repeated, if
-  // necessary until the session ends. Mapped pages that are written meanwhile need another call.
+  // change the lease itself. Data that a program has synced, or that some replicas may have, is not dropped after a
+  // timeout: the sync is repeated, if necessary until the session ends. Mapped pages that are written meanwhile need
+  // another call.
   // `forget`: another session will write, so retire the chunks. They are sealed only if there is something to commit.
   Task<void> give_up_lease(bool forget);
   // The lease has ended, and another session may write. Returns the chunks that its writer can continue.
@@ -195,6 +204,9 @@ class FileWriter {
   Task<void> replay_zeros(KeptContent range);
   void reserve(CommitOp::Reservation range);
   Task<Result<void>> write_pages_until(uint64_t offset, Buffer data, TimePoint until);
+  // Ends what incremented `writing_pages_`.
+  void pages_ended(uint64_t offset, const Result<void>& result);
+  uint64_t write_offset(std::optional<uint64_t> offset) const;
   void range_changed();
   // Retires all chunks, unless the file is dirty().
   void retire_clean();
@@ -208,13 +220,14 @@ class FileWriter {
   Semaphore admitted_;
   WriteErrors errors_;
   uint32_t handles_ = 0;        // open for writing
-  uint32_t writing_pages_ = 0;  // calls of write_pages() in progress
+  uint32_t writing_pages_ = 0;  // calls of write_pages() and decode_for_pages() in progress
   bool pages_unseen_ = false;   // some were written without the lease: other mounts may still have old ones
   bool replaying_ = false;      // data of the previous process is not all collected yet
   TimePoint slowed_until_{};
   uint32_t waiting_for_link_ = 0;
   TimePoint written_at_;        // time of the last change
 
+  CodedChunks coded_;
   ChunkOpener opener_;
   OutsideChanges changes_;
   Sender sender_;

@@ -173,6 +173,7 @@ Task<Result<uint64_t>> Sender::zero_next(uint64_t begin, uint64_t end, TimePoint
     index = std::min(ours, *theirs);
   }
   if (index > last) co_return end;
+  if (index > chunk_index(begin) && shared_.master.has_cold_data()) co_return index* kChunkSizeBytes;
   Result<std::shared_ptr<ChunkWriter>> found = co_await opener_.open(index, until, false);
   if (!found) co_return found.error();
   std::shared_ptr<ChunkWriter> writer = *found;

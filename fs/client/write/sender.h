@@ -41,7 +41,7 @@ class Sender {
   // Collects a piece within one chunk that PendingAttributes already counts.
   void collect_again(uint64_t offset, Buffer data) { unsent_.put(offset, std::move(data), {}); }
   // Zeros the next chunk that has data in [begin, end). Indexes without a chunk are holes already. Returns the offset
-  // up to which the range is done.
+  // up to which the range is done. If chunks may be coded, it stops after such holes, so that the caller can decode.
   Task<Result<uint64_t>> zero_next(uint64_t begin, uint64_t end, TimePoint until);
   // Sends everything that was collected, chunk by chunk. Data that cannot be sent yet is kept for another
   // attempt. If a chunk cannot be opened and the error is not is_temporary(), its data is dropped (failed()).

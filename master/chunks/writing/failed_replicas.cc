@@ -17,6 +17,7 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace(ReplicaFailedRequest reques
   const TimePoint patience = room_.now() + kPatience;
   const uint64_t leadership = room_.leadership;
   for (;;) {
+    if (full) room_.writer_waits.note(request.session);
     const TimePoint next = raises_.pace().next(request.chunk);
     if (next <= room_.now()) {
       Result<OpenChunkReply> reply = co_await replace_now(request, full);
@@ -52,6 +53,7 @@ void FailedReplicas::note_failures(const ReplicaFailedRequest& request, bool ful
 
 Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest request, bool full) {
   const std::string chunk = "chunk " + to_string(request.chunk);
+  const WriterWaits::Work work(room_.writer_waits, request.session);
   Semaphore::Permit lock = co_await room_.lock(request.chunk);
   Result<ChunkRecord> found = co_await room_.record(request.chunk);
   if (found.failed_with(ErrorCode::kNotFound)) co_return Error(ErrorCode::kStale, chunk + " no longer exists");
