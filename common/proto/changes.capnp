@@ -278,7 +278,7 @@ struct CloneRangeOp {
 
 struct SetAccessTimesOp {
   # Access times of files that were read. Removed inodes and those with a later atime are skipped. `change` stays the
-  # same and no leases are recalled, so other mounts see the new time when they next ask for the attributes.
+  # same. Other mounts are informed afterwards, if a time is on a later day than the stored one.
 
   struct Item {
     inode @0 :UInt64 $as("InodeId");
