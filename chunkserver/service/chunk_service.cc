@@ -184,26 +184,30 @@ Task<Result<RaiseVersionReply>> ChunkService::seal(SealChunkRequest request, Rpc
 
 struct ChunkService::Removing {
   std::vector<DeleteChunksRequest::Item> left;
+  TimePoint deadline{};
   Result<void> all;  // success, or the first error
 };
 
 // Deletes in parallel, because deletions share the store's batches, each of which waits for the disk. Continues after
-// an error and returns the first one; the master then repeats the order.
+// an error and returns the first one; the master then repeats the order. Begins no deletion after the deadline: the
+// master may then take a chunk back into use.
 Task<Result<EmptyReply>> ChunkService::remove(DeleteChunksRequest request, RpcRequest raw) {
   Result<void> admitted = co_await parts_.access.admit_order(request.header, raw.deadline);
   if (!admitted) co_return admitted.error();
   auto work = std::make_shared<Removing>();  // shared by the workers
   work->left = std::move(request.chunks);
+  work->deadline = raw.deadline;
   TaskGroup workers(world_.executor(), world_.clock());
   for (size_t i = 0; i < kRemovedAtOnce && !work->left.empty(); ++i)
     workers.spawn(remove_next(work));
   co_await workers.stop();
   if (!work->all) co_return work->all.error();
+  if (!work->left.empty()) co_return Error(ErrorCode::kTimeout, "not all chunks were deleted in time");
   co_return EmptyReply{};
 }
 
 Task<void> ChunkService::remove_next(std::shared_ptr<Removing> work) {
-  while (!work->left.empty()) {
+  while (!work->left.empty() && world_.clock().now() < work->deadline) {
     auto [chunk, up_to_version] = work->left.back();
     work->left.pop_back();
     Result<void> removed = co_await parts_.store.remove(chunk, up_to_version);

@@ -35,6 +35,7 @@ Reply apply_command(Transaction& tx, const RemoveGarbage& remove) {
 Reply apply_command(Transaction& tx, const ReuseGarbage& reuse) {
   const std::optional<ServerRecord> server = tx.server(reuse.server);
   if (!server) return Error(ErrorCode::kNotFound, "server " + to_string(reuse.server));
+  tx.counters().needs_level_11 = true;
   for (const ReuseGarbage::Item& item : reuse.chunks) {
     const std::optional<ChunkRecord> before = tx.chunk(whole_of(item.chunk));
     if (!before || !can_reuse(*before, item.chunk, reuse.server) || !tx.garbage(reuse.server, item.chunk)) continue;
