@@ -186,7 +186,7 @@ Task<Result<void>> ChunkServer::start() {
 
   Hello hello{.cluster = p.store->identity().cluster, .program = settings_.program};
   p.chunks.emplace(world_, *p.store);
-  p.access.emplace(world_, hello.cluster, p.state.masters);
+  p.access.emplace(world_, hello.cluster, p.self.server, p.state.masters);
   p.peers.emplace(world_, hello);
   p.writes.emplace(world_, *p.store, *p.chunks, *p.access, *p.peers, p.self);
   p.copier.emplace(world_, *p.store, *p.chunks, *p.peers, p.budget);

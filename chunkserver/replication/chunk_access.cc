@@ -6,8 +6,13 @@
 
 namespace cairn {
 
-ChunkAccess::ChunkAccess(World& world, ClusterId cluster, MastersState kept)
-    : world_(world), cluster_(cluster), heard_(kept), heard_at_(world.clock().now()), changed_(world.executor()) {}
+ChunkAccess::ChunkAccess(World& world, ClusterId cluster, ServerId self, MastersState kept)
+    : world_(world),
+      cluster_(cluster),
+      self_(self),
+      heard_(kept),
+      heard_at_(world.clock().now()),
+      changed_(world.executor()) {}
 
 Result<void> ChunkAccess::check_term(uint64_t term) const {
   if (term >= heard_.term) return {};
@@ -70,6 +75,10 @@ Result<void> ChunkAccess::check_order(const OrderHeader& header) {
   if (!cluster_ || header.cluster != cluster_) {
     return Error(ErrorCode::kWrongCluster, "the request comes from cluster " + to_string(header.cluster) +
                                                ", but this chunkserver belongs to " + to_string(cluster_));
+  }
+  if (header.server && header.server != self_) {
+    return Error(ErrorCode::kUnavailable,
+                 "chunkserver " + to_string(self_) + " has the address of chunkserver " + to_string(header.server));
   }
   if (!ready_) return Error(ErrorCode::kOverload, "starting: no master has answered yet");
   Result<void> term = check_term(header.term);

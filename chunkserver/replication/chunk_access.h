@@ -34,7 +34,7 @@ struct MastersState {
 class ChunkAccess {
  public:
   // `kept`: saved before this start.
-  ChunkAccess(World& world, ClusterId cluster, MastersState kept);
+  ChunkAccess(World& world, ClusterId cluster, ServerId self, MastersState kept);
 
   // ---- updates from the masters (ServerAgent)
 
@@ -64,8 +64,8 @@ class ChunkAccess {
   Result<Capability> verify_reader(std::string_view capability, ChunkId chunk, uint64_t version);
   // Makes a term above the highest one durable. Await it before obeying an order with this term.
   Task<Result<void>> keep_term(uint64_t term);
-  // kWrongCluster; kNotLeader if a newer leader is known; kOverload before ready(). After an order with a newer term,
-  // older terms are refused.
+  // kWrongCluster; kUnavailable if the order is for another server; kNotLeader if a newer leader is known; kOverload
+  // before ready(). After an order with a newer term, older terms are refused.
   Result<void> check_order(const OrderHeader& header);
   // wait_ready(), keep_term() and check_order() together. The RPC server has already checked that the sender's
   // certificate is a master's (common/proto/methods.h).
@@ -77,6 +77,7 @@ class ChunkAccess {
  private:
   World& world_;
   ClusterId cluster_;
+  const ServerId self_;
   MastersState heard_;
   TimePoint heard_at_{};
   bool ready_ = false;

@@ -124,6 +124,7 @@ struct OrderHeader {
 
   term @0 :UInt64;                # of the master; refused if the chunkserver knows a higher one
   cluster @1 :UInt64 $as("ClusterId");
+  server @2 :UInt64 $as("ServerId");  # another chunkserver may have got its address, and refuses the order; 0: any
 }
 
 struct RaiseVersionRequest {

@@ -89,7 +89,7 @@ struct ChunkRoom {
 
   // ---- orders to one server each, with a deadline; a server that cannot be reached counts as down from then on
   TimePoint order_deadline() const { return now() + std::chrono::milliseconds(options.order_deadline_ms); }
-  OrderHeader header() const { return {.term = core.term(), .cluster = core.cluster()}; }
+  OrderHeader header(ServerId to) const { return {.term = core.term(), .cluster = core.cluster(), .server = to}; }
   template <class Request>
   Task<Result<typename Method<Request>::Reply>> order(ServerId server, Request request, TimePoint deadline);
   template <class Request>
@@ -150,7 +150,7 @@ Task<Result<typename Method<Request>::Reply>> ChunkRoom::order(ServerId id, Requ
   if (!core.leading()) co_return Error(ErrorCode::kNotLeader);
   LiveServer* server = servers.find(id);
   if (!server) co_return Error(ErrorCode::kUnavailable, "chunkserver " + to_string(id) + " is not known");
-  request.header = header();
+  request.header = header(id);
   RpcClient::CallOptions call{.deadline = deadline};
   auto answer = co_await typed_call(*server->client, std::move(request), call);
   if (!answer) {

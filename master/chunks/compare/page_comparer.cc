@@ -153,7 +153,7 @@ Result<void> PageComparer::Differences::find(const Machine& machine) {
 Task<Result<ListChunksReply>> PageComparer::list(ServerId server, ChunkId after, uint32_t count_max) {
   LiveServer* live = room_.servers.find(server);
   if (!live || !room_.core.leading()) co_return ErrorCode::kCancelled;
-  const ListChunksRequest request{.after = after, .header = room_.header(), .count_max = count_max};
+  const ListChunksRequest request{.after = after, .header = room_.header(server), .count_max = count_max};
   auto answer = co_await typed_call(*live->client, request, {.deadline = room_.order_deadline()});
   if (!answer) co_return answer.error();
   const std::vector<ReplicaStatus>& chunks = answer->reply.chunks;

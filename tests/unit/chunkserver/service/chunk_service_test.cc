@@ -163,6 +163,16 @@ TEST_F(ChunkServiceTest, OrdersOfAnotherClusterAreRefused) {
   EXPECT_TRUE(cluster_.status(0));
 }
 
+TEST_F(ChunkServiceTest, OrdersForAnotherServerAreRefused) {
+  cluster_.write({0}, 1, 0, "data");
+  OrderHeader header = cluster_.order();
+  header.server = cluster_.id(1);
+  EXPECT_TRUE(cluster_.call(0, DeleteChunksRequest{header, {{kChunk, 1}}}).failed_with(ErrorCode::kUnavailable));
+  EXPECT_EQ(cluster_.bytes(0, 0, 4), "data");
+  header.server = cluster_.id(0);
+  EXPECT_TRUE(cluster_.call(0, DeleteChunksRequest{header, {{kChunk, 1}}}));
+}
+
 TEST_F(ChunkServiceTest, TheTermOfAnotherClusterIsNotSaved) {
   const OrderHeader foreign{.term = 99, .cluster = ClusterId(0xBAD)};
   ASSERT_TRUE(cluster_.call(0, StatChunksRequest{foreign, {kChunk}}).failed_with(ErrorCode::kWrongCluster));
