@@ -109,6 +109,8 @@ Task<Result<uint64_t>> append(Client& client, HandleId id, Buffer data, StillWan
 Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buffer data) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
+  // The pages may be from a session that has ended. Others may have written them since.
+  if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);
   Inode& inode = handle->inode;
   Using use(inode);
   if (FileWriter& writer = client.files.writer(inode); writer.must_decode(offset, data.size())) {
@@ -121,8 +123,7 @@ Task<Result<void>> write_pages(Client& client, HandleId id, uint64_t offset, Buf
   }
   if (!client.handles.find(id)) co_return Error(ErrorCode::kBadHandle);
   const ChangeGate::Inside inside(client.gate);
-  // The pages may be from a session that has ended. Others may have written them since.
-  if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);
+  if (client.kernel_reset.pending()) co_return session_ended(ErrorCode::kIo);  // it has ended during the waits
   Result<void> written = co_await client.files.writer(inode).write_pages(offset, std::move(data));
   co_return written;  // the kernel reports errors to programs that sync
 }

@@ -434,8 +434,9 @@ Task<void> FileWriter::give_up_lease(bool forget) {
   const Committer::Kind all = seal ? Committer::Kind::kSeal : Committer::Kind::kAll;
   if (dirty() || time_left || pending_.ahead()) synced = co_await committer_.sync(all);
   // Other mounts must see what programs here know to be on disk, and must not find replicas that differ. They wait for
-  // this, if necessary until this mount's session has ended.
-  while (!synced && (pending_.has_unreported() || chunks_.unsynced_bytes() > 0)) {
+  // this, if necessary until this mount's session has ended. They also wait for data whose chunk is still being opened.
+  while (!synced &&
+         (pending_.has_unreported() || chunks_.unsynced_bytes() > 0 || (dirty() && is_temporary(synced.code())))) {
     Result<void> slept = co_await tasks_.sleep_for(kTellAgain);
     if (!slept) break;
     synced = co_await committer_.sync(all);
