@@ -62,6 +62,7 @@ cairn_library(client
     ops/rename.cc
     ops/set_attributes.cc
     ops/sync.cc
+    ops/trim.cc
     ops/write.cc
     ops/xattr.cc
     read/chunk_finder.cc

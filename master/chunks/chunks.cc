@@ -367,7 +367,6 @@ Task<void> Chunks::mark_seals() {
   (void)co_await core.propose(MarkSeals{});
 }
 
-// A recovery raises the floor. It can go back to attributes that a file had with other content. A cluster that is
 // restored from a copy repeats all its counters, but not its marks.
 static void set_lineage(ChunkLocation& location, const ChunkRecord& chunk, const ClusterRecord& cluster) {
   const uint64_t mark = chunk.seal_mark != 0 ? chunk.seal_mark : cluster.first_seal_mark;
@@ -383,6 +382,8 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   location.version = chunk.chunk.version;
   location.open = chunk.chunk.state == ChunkState::kOpen;
   location.limit = chunk.limit;
+  const uint32_t length = chunk.chunk.length;
+  location.cut_off_bytes = std::min(chunk.chunk.allocated_bytes, length - std::min(length, chunk.limit));
   if (!location.open && !parts.room.restoring())
     set_lineage(location, chunk.chunk, parts.room.core.machine().cluster());
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);

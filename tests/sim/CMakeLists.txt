@@ -71,6 +71,7 @@ cairn_test(sim_test
     slow_link_test.cc
     times_test.cc
     trees_test.cc
+    trim_test.cc
     truncation_test.cc
     unsaid_test.cc
     unsent_test.cc

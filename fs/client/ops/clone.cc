@@ -54,8 +54,11 @@ Task<Result<void>> seal_source(Client& client, const Range& from) {
 
 // The master makes the target refer to the source's chunks.
 Task<Result<void>> try_clone(Client& client, const Range& from, const Range& to, uint64_t length) {
-  Result<void> ready = co_await seal_source(client, from);
   FileWriter& target = *to.inode.writer();
+  // A trim must not open a chunk that the clone replaces.
+  const Result<Semaphore::Permit> no_writes = co_await target.admit(FileWriter::Change::kTruncation);
+  if (!no_writes) co_return no_writes.error();
+  Result<void> ready = co_await seal_source(client, from);
   if (ready) ready = co_await target.sync();
   if (!ready) co_return ready;
   // A commit of a chunk from before the clone must not reach the master after it.

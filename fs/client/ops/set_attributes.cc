@@ -1,5 +1,6 @@
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
+#include "fs/client/ops/trim.h"
 
 namespace cairn::ops {
 
@@ -48,7 +49,7 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     if (*extended) co_return AttributesView{.attributes = client.view.seen(inode.attributes)};
   }
   Result<Semaphore::Permit> no_writes = Semaphore::Permit();
-  if (changes.size && inode.file) {
+  if (changes.size && (inode.file || inode.attributes.type == FileType::kRegular)) {
     no_writes = co_await client.files.writer(inode).admit(FileWriter::Change::kTruncation);
     if (!no_writes) co_return no_writes.error();
     // The master truncates the file, so it must first receive what was written before.
@@ -69,6 +70,7 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   }
   // After a crash, writes come back with their own time. So a time that replaces theirs must be set again.
   const RequestId request = written && !changes.size && !done_before ? 0 : changes.request;
+  const Attributes before = inode.attributes;
   Result<MutationReply> reply = co_await change_inode(client, op_of(id, changes), id, request);
   if (changes.size && client.escrow.reserved_to(inode.attributes) != 0u)
     client.escrow.forget_terms(id);     // truncating frees reservations
@@ -79,6 +81,7 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   if (writer && changes.size) writer->truncated(reply->attributes);
   if (inode.reader() && changes.size) inode.reader()->forget_layout();
   client.view.learn(reply->attributes, true);  // the kernel truncates its own pages
+  if (changes.size) trim_after_truncation(client, before, reply->attributes);
   Attributes seen = client.view.seen(reply->attributes);
   co_return AttributesView{.attributes = seen, .valid_for = client.view.left_of(seen)};
 }

@@ -18,6 +18,7 @@ constexpr uint64_t kAllAdmitted = UINT32_MAX;               // a write takes one
 // A writer that outruns the disks would leave a full buffer, and wait until the next process has sent it again.
 constexpr uint64_t kDrainingBytesPerSecond = 16 * kMiB;
 constexpr Duration kSlowedMax = std::chrono::milliseconds(250);  // for one write
+constexpr Duration kTrimWait = std::chrono::seconds(3);          // writes, recalls and snapshots wait for a trim
 
 uint64_t block_below(uint64_t offset) {
   return offset / kBlockSizeBytes * kBlockSizeBytes;
@@ -257,6 +258,22 @@ Task<Result<bool>> FileWriter::extend(uint64_t size) {
   if (stays) reserve({.begin = block_above(size), .end = block_below(kMaxFileSizeBytes), .released = true});
   kept_.add_range(KeptContent::kGrown, 0, size);
   co_return true;
+}
+
+// The writer of a chunk begins by cutting it at its limit, so opening it is enough.
+Task<Result<void>> FileWriter::trim(uint64_t index) {
+  const TimePoint until = shared_.world.clock().now() + kTrimWait;
+  Result<Semaphore::Permit> lock = co_await sender_.lock(until);
+  if (!lock) co_return lock.error();
+  if (!lease_.may_write() || pending_.size_in_doubt() || pending_.end_unknown())
+    co_return Error(ErrorCode::kBusy, "the file is being changed");
+  ExclusiveLease::Writing writing(lease_);
+  changes_.lease_seen();
+  pending_.chunk_trimmed();  // before any co_await, so that a recall waits for the commit
+  Result<std::shared_ptr<ChunkWriter>> opened = co_await opener_.open(index, until, false);
+  write_back_.plan();
+  write_back_.hurry();
+  co_return opened ? Result<void>() : opened.error();
 }
 
 // Works chunk by chunk, and unlocks in between, so that others can read the file or take the lease. They can also do

@@ -80,8 +80,8 @@ class FileWriter {
   // Extends the file to `size` bytes with the next commit. False: the file would shrink, or keep its size and lose
   // reserved space. Nothing has changed then, and the masters must set the size.
   Task<Result<bool>> extend(uint64_t size);
-  // Frees the data that a truncation has cut off in the chunk at `index`, unless the chunk cannot be opened now. Changes
-  // neither content nor times. The next commit completes it.
+  // Frees the data that a truncation has cut off in the chunk at `index`, and begins the commit. Changes neither
+  // content nor times. Waits only a few seconds, and not for the lease: kBusy without it.
   Task<Result<void>> trim(uint64_t index);
 
   // Takes over the changes of the previous process, and sends them again in the background. Call it before any other

@@ -42,6 +42,12 @@ void PendingAttributes::range_changed(FileTime now) {
   changed();
 }
 
+void PendingAttributes::chunk_trimmed() {
+  ++generation_;
+  dirty_ = true;
+  changed();
+}
+
 // Programs allocate piece by piece, so a range that touches the last one extends it.
 void PendingAttributes::reserve(CommitOp::Reservation range) {
   if (range.begin >= range.end) return;

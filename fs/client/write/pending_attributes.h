@@ -36,7 +36,7 @@ class PendingAttributes {
   const std::optional<FileTime>& mtime() const { return mtime_; }  // of uncommitted writes
   bool mtime_was_set() const { return mtime_was_set_; }            // by a program, after these writes
   const std::vector<CommitOp::Reservation>& reservations() const { return reservations_; }
-  uint64_t generation() const { return generation_; }  // increases with written() and range_changed() only
+  uint64_t generation() const { return generation_; }                      // increases with each change by this mount
   uint64_t committed_generation() const { return committed_generation_; }  // the last one that a commit has reported
   // Attributes::data_change of the content that the open chunks belong to.
   uint64_t content() const { return content_; }
