@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 
 #include "common/base/bytes.h"
+#include "common/runtime/data_place.h"
 #include "common/runtime/resource_limits.h"
 
 namespace cairn {
@@ -39,7 +40,7 @@ Result<Duration> time_of_sync(Disk& disk, const Clock& clock, const std::string&
 }
 
 ExaminedDisk examine_disk(Disk& disk, const Clock& clock, const std::string& folder) {
-  ExaminedDisk out{.folder = folder};
+  ExaminedDisk out{.folder = folder, .filesystem = filesystem_of(folder)};
   struct stat own{};
   struct stat root{};
   if (::stat(folder.c_str(), &own) == 0 && ::stat("/", &root) == 0) {

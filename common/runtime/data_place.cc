@@ -2,22 +2,32 @@
 
 #include <cstdio>
 #include <errno.h>
+#include <fcntl.h>
 #include <filesystem>
 #include <fstream>
+#include <linux/fs.h>
 #include <linux/magic.h>
+#include <map>
 #include <memory>
 #include <mntent.h>
-#include <set>
 #include <sstream>
 #include <string_view>
+#include <sys/ioctl.h>
 #include <sys/vfs.h>
+
+#include "common/runtime/owned_file.h"
 
 namespace cairn {
 namespace {
 
-// The directories in a table of mounts. Entries without a directory, such as swap, are skipped.
-std::set<std::string> places_in(const std::string& table) {
-  std::set<std::string> places;
+struct MountedType {
+  std::string name;
+  bool nodatacow = false;
+};
+
+// The last entry for each directory in a table of mounts. Entries without a directory, such as swap, are skipped.
+std::map<std::string, MountedType> places_in(const std::string& table) {
+  std::map<std::string, MountedType> places;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(::setmntent(table.c_str(), "re"), ::endmntent);
   if (!file) return places;
   mntent entry{};
@@ -26,9 +36,17 @@ std::set<std::string> places_in(const std::string& table) {
     std::string_view place(entry.mnt_dir);
     while (place.size() > 1 && place.ends_with('/'))
       place.remove_suffix(1);
-    if (place.starts_with('/')) places.emplace(place);
+    if (place.starts_with('/'))
+      places[std::string(place)] = {entry.mnt_type, ::hasmntopt(&entry, "nodatacow") != nullptr};
   }
   return places;
+}
+
+// As after `chattr +C`.
+bool has_nocow_flag(const std::filesystem::path& folder) {
+  const OwnedFile directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  int flags = 0;
+  return directory && ::ioctl(directory.fd(), FS_IOC_GETFLAGS, &flags) == 0 && (flags & FS_NOCOW_FL) != 0;
 }
 
 }  // namespace
@@ -71,9 +89,9 @@ Result<void> check_data_place(const std::string& folder) {
 
 std::optional<std::string> unmounted_above(const std::string& folder, const std::string& fstab,
                                            const std::string& mounts) {
-  const std::set<std::string> wanted = places_in(fstab);
+  const auto wanted = places_in(fstab);
   if (wanted.empty()) return std::nullopt;
-  const std::set<std::string> mounted = places_in(mounts);
+  const auto mounted = places_in(mounts);
   std::error_code failed;
   std::filesystem::path place = std::filesystem::weakly_canonical(folder, failed);
   if (failed) return std::nullopt;
@@ -83,6 +101,19 @@ std::optional<std::string> unmounted_above(const std::string& folder, const std:
     if (wanted.contains(name)) return name;
   }
   return std::nullopt;
+}
+
+std::string filesystem_of(const std::string& folder, const std::string& mounts) {
+  const auto mounted = places_in(mounts);
+  std::error_code failed;
+  const std::filesystem::path real = std::filesystem::weakly_canonical(folder, failed);
+  std::filesystem::path place = real;
+  while (place.has_relative_path() && !mounted.contains(place))
+    place = place.parent_path();
+  const auto found = mounted.find(place);
+  if (found == mounted.end()) return {};
+  const MountedType& type = found->second;
+  return type.name == "btrfs" && (type.nodatacow || has_nocow_flag(real)) ? "btrfs (nodatacow)" : type.name;
 }
 
 std::optional<HiddenPlace> place_units_hide(const std::string& folder) {

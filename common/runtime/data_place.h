@@ -21,6 +21,10 @@ Result<void> check_filesystem_type(uint64_t type, const std::string& folder);
 std::optional<std::string> unmounted_above(const std::string& folder, const std::string& fstab = "/etc/fstab",
                                            const std::string& mounts = "/proc/self/mounts");
 
+// The type of the filesystem with `folder`, such as "ext4"; empty: unknown. Btrfs without copy-on-write, on which
+// rewriting data frees no space, is "btrfs (nodatacow)".
+std::string filesystem_of(const std::string& folder, const std::string& mounts = "/proc/self/mounts");
+
 // A directory that systemd can hide from a service, and the setting of the unit that does it.
 struct HiddenPlace {
   std::string directory, setting;

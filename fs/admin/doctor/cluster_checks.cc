@@ -189,6 +189,10 @@ class ClusterChecks {
     add("not_reported", false, unexamined, "upgrade it to 0.4.0 or later");
   }
 
+  static bool is_tested(std::string_view filesystem) {
+    return filesystem == "ext4" || filesystem == "xfs" || filesystem == "btrfs";
+  }
+
   void check_disks() {
     begin("disks");
     Cases failing;
@@ -196,6 +200,7 @@ class ClusterChecks {
     Cases slow;
     Cases system;
     Cases shared;
+    Cases untested;
     Cases few_files;
     std::map<std::pair<std::string, std::string>, const ProbedServer*> users;  // by machine and device
     for (const ProbedServer& server : seen_.servers) {
@@ -210,6 +215,8 @@ class ClusterChecks {
         if (disk.sync_us > (server.is_master ? kMasterSyncSlowUs : kChunkserverSyncSlowUs))
           (server.is_master ? slow_masters : slow)
               .push_back(fmt::format("a sync in {} takes {}", where, human_duration_us(disk.sync_us)));
+        if (!disk.filesystem.empty() && !is_tested(disk.filesystem))
+          untested.push_back(fmt::format("{} is on {}", where, disk.filesystem));
         if (server.is_master || disk.device.empty()) continue;
         if (disk.system) system.push_back(where + " is on the system disk");
         const ProbedServer* first = users.try_emplace({server.examined->machine, disk.device}, &server).first->second;
@@ -226,6 +233,8 @@ class ClusterChecks {
         "give the data its own disk: a full one would also stop the machine's other services");
     add("shared_disk", !one_machine_, shared,
         "one failure can destroy several replicas: give each chunkserver its own disks");
+    add("untested_filesystem", false, untested,
+        "Cairn is not tested there, and deleting files may free no space: prefer ext4 or XFS");
     add("server_open_files", false, few_files, "each mount needs up to 9 connections: raise LimitNOFILE");
   }
 

@@ -38,6 +38,18 @@ TEST(DataPlace, ALineOfFstabWithoutAMountIsSeen) {
   std::filesystem::remove_all(folder);
 }
 
+TEST(DataPlace, TheFilesystemIsThatOfTheLastMountAbove) {
+  const std::string mounts = testing::TempDir() + "cairn-filesystems";
+  std::ofstream(mounts) << "/dev/sda / ext4 rw 0 0\n/dev/sdb /pool xfs rw 0 0\ntank /pool zfs rw 0 0\n"
+                           "/dev/sdc /pool/a btrfs rw 0 0\n/dev/sdd /pool/b btrfs rw,nodatacow 0 0\n";
+  EXPECT_EQ(filesystem_of("/pools", mounts), "ext4");
+  EXPECT_EQ(filesystem_of("/pool/cairn", mounts), "zfs");
+  EXPECT_EQ(filesystem_of("/pool/a", mounts), "btrfs");
+  EXPECT_EQ(filesystem_of("/pool/b/cairn", mounts), "btrfs (nodatacow)");
+  std::filesystem::remove(mounts);
+  EXPECT_EQ(filesystem_of("/pool", mounts), "");
+}
+
 TEST(DataPlace, WhatTheUnitHidesIsNamed) {
   const std::string mounts = testing::TempDir() + "cairn-mountinfo";
   std::ofstream(mounts) << "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n"

@@ -74,6 +74,15 @@ TEST_F(Doctor, DisksCertificatesVersionsAndBackups) {
                                 "backup!", "few_masters!"}));
 }
 
+TEST_F(Doctor, AnUntestedFilesystemIsNamed) {
+  examined(0).disks[0].filesystem = "ext4";
+  examined(1).disks[0].filesystem = "btrfs";
+  EXPECT_EQ(findings(), Checks{});
+  examined(3).disks[0].filesystem = "zfs";
+  ASSERT_EQ(findings(), Checks{"untested_filesystem"});
+  EXPECT_TRUE(diagnosis_.findings[0].text.contains("is on zfs")) << diagnosis_.findings[0].text;
+}
+
 TEST_F(Doctor, ASilentMountIsNamed) {
   seen_.status.leader->sessions = {{.host = "h", .mountpoint = "/m", .program = "cairn 1", .idle_ms = 8000}};
   ASSERT_EQ(findings(), Checks{"silent_mount!"});
