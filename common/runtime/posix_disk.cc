@@ -5,11 +5,12 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <string>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include <utility>
 
@@ -239,9 +240,18 @@ class PosixDisk final : public Disk {
   }
 
   Result<DiskSpace> space(const std::string& folder) override {
-    struct statvfs status{};
-    if (retried([&] { return ::statvfs(folder.c_str(), &status); }) != 0) return errno_error("the space of " + folder);
-    return DiskSpace{status.f_blocks * status.f_frsize, status.f_bavail * status.f_frsize};
+    struct statfs status{};
+    if (retried([&] { return ::statfs(folder.c_str(), &status); }) != 0) return errno_error("the space of " + folder);
+    const auto block_bytes = static_cast<uint64_t>(status.f_frsize);
+    return DiskSpace{.total_bytes = status.f_blocks * block_bytes,
+                     .free_bytes = status.f_bavail * block_bytes,
+                     .keeps_extents = static_cast<uint32_t>(status.f_type) == BTRFS_SUPER_MAGIC};
+  }
+
+  // Ignores errors, which may be those of any file on the filesystem. The syncs of our own files report theirs.
+  void show_freed_space(const std::string& folder) override {
+    const OwnedFile fd(retried([&] { return ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
+    if (fd) (void)::syncfs(fd.fd());
   }
 
   Result<std::unique_ptr<FolderLock>> lock_folder(const std::string& folder) override {

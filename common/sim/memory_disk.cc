@@ -319,7 +319,7 @@ Result<DiskSpace> MemoryDisk::space(const std::string& folder) {
   std::lock_guard lock(mutex_);
   Result<NodePtr> node = find_node(folder, "the space of " + folder);
   if (!node) return node.error();
-  return DiskSpace{capacity_bytes_, capacity_bytes_ - std::min(used_bytes_, capacity_bytes_)};
+  return DiskSpace{capacity_bytes_, capacity_bytes_ - std::min(used_bytes_, capacity_bytes_), keeps_extents_};
 }
 
 Result<std::unique_ptr<FolderLock>> MemoryDisk::lock_folder(const std::string& folder) {

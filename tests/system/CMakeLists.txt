@@ -112,6 +112,7 @@ set_tests_properties(manual_test packages_test PROPERTIES COST 1000)
 set_tests_properties(image_test join_test manual_test packages_test small_cluster_test PROPERTIES TIMEOUT 2400)
 cairn_system_test(manual_long_test manual_test.py LABELS long ARGS --long READS deploy docs)
 cairn_system_test(full_disk_test full_disk_test.py)
+cairn_system_test(btrfs_test btrfs_test.py)
 cairn_system_test(full_disk_long_test full_disk_test.py LABELS long
   ARGS removed_small_files_give_their_room_back_on_larger_disks)
 cairn_system_test(metadata_backup_test metadata_backup_test.py)

@@ -105,11 +105,17 @@ class Cluster:
             with open(path, "w") as f:
                 f.write(text)
 
-    def give_disk(self, name, size):
+    def give_disk(self, name, size, filesystem="tmpfs"):
         """Gives the chunkserver's directory its own disk of this size. Call it before the chunkserver is started."""
         path = os.path.join(self.dir, name.replace("chunkserver", "chunks"))
         os.makedirs(path, exist_ok=True)
-        run(["mount", "-t", "tmpfs", "-o", f"size={size}", "cairn-test", path])
+        if filesystem == "tmpfs":
+            run(["mount", "-t", "tmpfs", "-o", f"size={size}", "cairn-test", path])
+        else:
+            image = os.path.join(self.folder, name + ".image")
+            run(["truncate", "--size", size, image])
+            run([f"mkfs.{filesystem}", "-q", image])
+            run(["mount", "-o", "loop", image, path])
         self.disks.append(path)
         config = os.path.join(self.dir, "config", name + ".toml")
         with open(config) as f:

@@ -1,5 +1,7 @@
 #include "chunkserver/store/log/segment_content.h"
 
+#include <algorithm>
+
 #include "chunkserver/store/key_layout.h"
 #include "chunkserver/store/kv_reader.h"
 
@@ -53,6 +55,21 @@ Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t 
   Result<void> synced = file.sync();
   if (!synced) return synced.error();
   return left;
+}
+
+Result<void> rewrite_live_blocks(SegmentFile& file, const std::vector<bool>& live) {
+  constexpr uint32_t kRunBlocksMax = kMiB / kBlockSizeBytes;
+  for (uint32_t block = 0; block < live.size();) {
+    uint32_t run = 0;
+    while (run < kRunBlocksMax && block + run < live.size() && live[block + run])
+      ++run;
+    if (run > 0) {
+      Result<void> written = file.rewrite(block, run);
+      if (!written) return written;
+    }
+    block += std::max(run, 1u);
+  }
+  return file.sync();
 }
 
 }  // namespace cairn

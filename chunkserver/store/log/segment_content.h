@@ -19,4 +19,8 @@ Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, ui
 // when it returns. Returns the number of blocks in shorter gaps.
 Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t gap_blocks_min);
 
+// Writes the live blocks again at the same offsets, so that a disk that keeps extents (DiskSpace) frees the holes
+// between them. No record changes, and shared blocks stay shared. A crash leaves the same bytes at any moment.
+Result<void> rewrite_live_blocks(SegmentFile& file, const std::vector<bool>& live);
+
 }  // namespace cairn

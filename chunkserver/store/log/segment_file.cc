@@ -119,6 +119,14 @@ Result<void> SegmentFile::punch(uint32_t block, uint32_t blocks) {
   return done;
 }
 
+Result<void> SegmentFile::rewrite(uint32_t block, uint32_t blocks) {
+  Result<File*> file = writer();
+  if (!file) return file.error();
+  Buffer data = Buffer::allocate(blocks * kBlockSizeBytes);
+  if (!read(block, data.mutable_span(), true)) return {};
+  return (*file)->write(block * kBlockSizeBytes, data.span());
+}
+
 Result<void> SegmentFile::truncate(uint32_t blocks) {
   Result<File*> file = reader();
   if (!file) return file.error();

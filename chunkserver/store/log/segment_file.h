@@ -33,6 +33,8 @@ class SegmentFile {
   // Reserves disk space for the blocks [from_block, to_block). Does nothing if the disk does not support it.
   Result<void> reserve(uint32_t from_block, uint32_t to_block);
   Result<void> punch(uint32_t block, uint32_t blocks);
+  // Writes the blocks again with the same content. Does nothing if they cannot be read: scrubbing reports that.
+  Result<void> rewrite(uint32_t block, uint32_t blocks);
   Result<void> truncate(uint32_t blocks);
   Result<uint64_t> size_bytes();
 

@@ -15,10 +15,12 @@ constexpr Duration kGiveWay = std::chrono::milliseconds(200);
 
 }  // namespace
 
-ValueLog::ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool)
+ValueLog::ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool,
+                   bool keeps_extents)
     : world_(world),
       folder_(std::move(folder)),
       segment_blocks_(static_cast<uint32_t>(segment_size_bytes / kBlockSizeBytes)),
+      keeps_extents_(keeps_extents),
       pool_(write_pool),
       write_slots_(world.executor(), kWritesAtOnce),
       room_mutex_(world.executor()),
@@ -253,7 +255,7 @@ std::vector<ValueLog::SegmentPtr> ValueLog::take_changed() {
 void ValueLog::died(Segment& segment, Hole range) {
   uint32_t blocks = range.range.blocks;
   waiting_.insert(segment.number);
-  if (blocks >= kHoleBlocksMin) {
+  if (blocks >= hole_blocks_min(keeps_extents_)) {
     to_punch_[segment.number].push_back(range);
   } else {
     segment.dead_blocks += blocks;
@@ -454,6 +456,14 @@ Task<Result<std::vector<uint32_t>>> ValueLog::reclaim(uint64_t bytes_max) {
   }
   close_finished();
   co_return removed;
+}
+
+Task<void> ValueLog::show_freed_space() {
+  if (!keeps_extents_) co_return;
+  (void)co_await pool_.run([&disk = world_.disk(), folder = folder_] {
+    disk.show_freed_space(folder);
+    return Result<void>();
+  });
 }
 
 Task<void> ValueLog::wait_for_readers() {

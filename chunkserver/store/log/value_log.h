@@ -1,7 +1,8 @@
 // ValueLog stores the large data of a store in segments (files) next to the key-value store. Space is allocated once,
 // from the start of the active segment to its end. Long ranges that are freed become holes. Short ones are only counted
 // as dead, because a hole costs the filesystem far more than the write did, and their neighbors are often freed soon
-// after. Segments without live data are removed, except for the active one.
+// after. Segments without live data are removed, except for the active one. Where holes free nothing
+// (DiskSpace::keeps_extents), all ranges count as short.
 //
 // A block is live while an extent refers to it, and then dead until it becomes a hole. A segment is active, then
 // retired (no more allocations), then closed (all its blocks are committed or freed).
@@ -39,8 +40,11 @@ inline constexpr size_t kOpenSegmentsMax = 256;
 // Closed, unshared segments are rewritten if their live data is below 1 / kCleanBelow of the full segment size. For a
 // segment that was full, the copying costs at most a third of the original writes. See segment_cleaner.h for others.
 inline constexpr uint64_t kCleanBelow = 4;
-// A freed range is long if it has at least this many blocks.
 inline constexpr uint32_t kHoleBlocksMin = 16;
+// A freed range is long if it has at least this many blocks.
+constexpr uint32_t hole_blocks_min(bool keeps_extents) {
+  return keeps_extents ? UINT32_MAX : kHoleBlocksMin;
+}
 
 std::string segment_path(const std::string& folder, uint32_t segment);
 // None if this is not the name of a segment's file.
@@ -77,10 +81,12 @@ class ValueLog {
   };
   using SegmentPtr = std::shared_ptr<Segment>;
 
-  ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool);
+  ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool,
+           bool keeps_extents = false);
 
   std::string path_of(uint32_t segment) const { return segment_path(folder_, segment); }
   uint32_t segment_blocks() const { return segment_blocks_; }
+  bool keeps_extents() const { return keeps_extents_; }
   // The longest run that allocate() returns.
   uint32_t max_run_blocks() const;
 
@@ -150,6 +156,8 @@ class ValueLog {
   // To turn a segment's short ranges into holes, call take_dead() before, and punched() with its result afterwards.
   uint32_t take_dead(Segment& segment);
   void punched(const SegmentPtr& segment, uint32_t blocks);
+  // Call it after removing or rewriting segments, so that writers can use the space.
+  Task<void> show_freed_space();
   // Waits until all reads that began before the call have finished.
   Task<void> wait_for_readers();
   // A read on a pool holds a pin from looking up its extents until it has the data. A read that completes on the event
@@ -198,6 +206,7 @@ class ValueLog {
   World& world_;
   const std::string folder_;
   const uint32_t segment_blocks_;
+  const bool keeps_extents_;
   BlockingPool& pool_;
   Semaphore write_slots_;  // one per write; during give_way(), a write takes all
   TimePoint give_way_until_{};

@@ -71,6 +71,7 @@ Task<Result<void>> SegmentRecords::reclaim(uint64_t bytes_max) {
     co_return removed.error();
   }
   removed_.insert(removed_.end(), removed->begin(), removed->end());
+  if (!removed->empty()) co_await log_.show_freed_space();
   co_return Result<void>{};
 }
 
@@ -83,13 +84,17 @@ Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
   if (!live) co_return live.error();
   co_await log_.wait_for_readers();
   if (log_.find(number) != segment) co_return Result<void>{};
-  Result<uint32_t> punched = co_await log_pool_.run(
-      [file = segment->file, live = std::move(*live)]() mutable { return make_holes(*file, std::move(live), 1); });
+  auto free_gaps = [file = segment->file, live = std::move(*live), rewrites = log_.keeps_extents()]() -> Result<void> {
+    if (Result<uint32_t> made = make_holes(*file, live, 1); !made) return made.error();
+    return rewrites ? rewrite_live_blocks(*file, live) : Result<void>();
+  };
+  Result<void> punched = co_await log_pool_.run(std::move(free_gaps));
   if (!punched && log_.find(number) == segment) {
     health_.fail_if_disk(punched.error());
     co_return punched.error();
   }
   log_.punched(segment, dead);
+  co_await log_.show_freed_space();
   co_return Result<void>{};
 }
 

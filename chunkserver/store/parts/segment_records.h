@@ -35,7 +35,8 @@ class SegmentRecords {
 
   // One pass of ValueLog::reclaim(). The next batch erases the records of the removed segments.
   Task<Result<void>> reclaim(uint64_t bytes_max = UINT64_MAX);
-  // Turns all dead ranges of the segment into holes. Does nothing for segment 0.
+  // Turns all dead ranges of the segment into holes, and rewrites the rest if the disk keeps extents. Does nothing for
+  // segment 0.
   Task<Result<void>> punch_dead(uint32_t segment);
 
  private:

@@ -19,7 +19,7 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       lock(std::move(recovered.lock)),
       kv(std::move(recovered.kv)),
       log_pool(world.make_pool("store-log", kLogThreads)),
-      log(world, options.folder + "/log", options.segment_size_bytes, *log_pool),
+      log(world, options.folder + "/log", options.segment_size_bytes, *log_pool, recovered.keeps_extents),
       commit_pool(world.make_pool("store-commit", 1)),
       read_pool(world.make_pool("store-read", kReadThreads)),
       merge_pool(world.make_pool("store-merge", 1)),

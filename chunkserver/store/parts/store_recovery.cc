@@ -69,8 +69,10 @@ Result<SegmentRecord> recover_segment(Disk& disk, const KvStore& kv, const std::
     if (!removed && !removed.failed_with(ErrorCode::kNotFound)) return removed.error();
     return recovered;
   }
+  Result<DiskSpace> space = disk.space(parent_folder(path));
+  if (!space) return space.error();
   SegmentFile file(disk, path);
-  Result<uint32_t> dead = make_holes(file, std::move(*live), kHoleBlocksMin);
+  Result<uint32_t> dead = make_holes(file, std::move(*live), hole_blocks_min(space->keeps_extents));
   if (!dead) return dead.error();
   recovered.dead_blocks = *dead;
   recovered.closed = true;
@@ -237,6 +239,9 @@ Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, St
   if (!made) return made.error();
   Result<void> named = disk.sync_folder(folder);
   if (!named) return named.error();
+  Result<DiskSpace> space = disk.space(log_folder);
+  if (!space) return space.error();
+  out.keeps_extents = space->keeps_extents;
   Result<std::unique_ptr<KvStore>> kv = open_kv(disk, options);
   if (!kv) return kv.error();
   out.kv = std::move(*kv);

@@ -1,5 +1,5 @@
 // Opens a data directory, and recovers it after a crash. Segments that were not closed keep the blocks that extents
-// refer to; gaps of at least kHoleBlocksMin blocks become holes. A damaged index is replaced (store_salvage.h).
+// refer to; long gaps (hole_blocks_min) become holes. A damaged index is replaced (store_salvage.h).
 // Blocking: for a pool.
 #pragma once
 
@@ -25,6 +25,7 @@ struct RecoveredStore {
   uint64_t note = 0;                                         // ChunkStore::note(); no longer on the disk
   std::vector<std::pair<uint32_t, SegmentRecord>> segments;  // of the value log, by number
   uint32_t next_segment = 1;
+  bool keeps_extents = false;  // as in DiskSpace
   std::vector<BodyId> doomed;  // to be deleted
 };
 

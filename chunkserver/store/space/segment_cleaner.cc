@@ -22,7 +22,7 @@ struct SegmentCleaner::User {
 namespace {
 
 // Segments are cleaned when they contain more dead data than this fraction of the free space.
-constexpr uint64_t kDeadPart = 8;
+constexpr uint64_t kDeadPart = 8, kDeadPartIfRewriting = 2;
 // On ext4, a hole costs as much as moving this many live blocks.
 constexpr uint64_t kMovesAHole = 8;
 constexpr size_t kGroupsMovedMax = 8;  // per chunk: 2 MiB
@@ -65,7 +65,17 @@ SegmentCleaner::SegmentCleaner(uint64_t bytes_per_second, ChunkTable& chunks, Va
       tasks_(tasks) {}
 
 uint64_t SegmentCleaner::due_bytes() const {
-  return log_.dead_bytes() > space_.free_bytes() / kDeadPart ? log_.dead_bytes() : 0;
+  const uint64_t part = log_.keeps_extents() ? kDeadPartIfRewriting : kDeadPart;
+  return log_.dead_bytes() > space_.free_bytes() / part ? log_.dead_bytes() : 0;
+}
+
+uint32_t SegmentCleaner::half_dead() const {
+  const ValueLog::SegmentPtr worst = log_.keeps_extents() ? log_.find(log_.most_dead()) : nullptr;
+  return worst && worst->dead_blocks >= worst->live_blocks ? worst->number : 0;
+}
+
+void SegmentCleaner::pause_after(uint64_t bytes) {
+  clean_again_at_ = tasks_.clock().now() + Duration(bytes * 1'000'000'000 / bytes_per_second_);
 }
 
 Task<Result<bool>> SegmentCleaner::clean_one() {
@@ -74,7 +84,8 @@ Task<Result<bool>> SegmentCleaner::clean_one() {
   bool may_move = bytes_per_second_ > 0 && now >= move_again_at_;
   bool crowded = due_bytes() > 0;
   uint32_t segment = may_move ? log_.mostly_holes() : 0;
-  if (!crowded && (segment == 0 || now < clean_again_at_)) co_return segment != 0;
+  const bool worth_it = segment != 0 || (may_move && half_dead() != 0);
+  if (!crowded && (!worth_it || now < clean_again_at_)) co_return worth_it;
   if (segment == 0) {
     segment = log_.most_dead();
     if (segment == 0) {
@@ -86,8 +97,10 @@ Task<Result<bool>> SegmentCleaner::clean_one() {
     bool pays = worst.record.shared_ranges == 0 && worst.live_blocks < kMovesAHole * worst.dead_blocks;
     bool has_room = space_.free_bytes() > 2 * segment_bytes;
     if (!may_move || !pays || !has_room) {
+      const uint64_t live_bytes = uint64_t{worst.live_blocks} * kBlockSizeBytes;
       Result<void> punched = co_await segments_.punch_dead(segment);
       if (!punched) co_return punched.error();
+      if (!crowded) pause_after(live_bytes);
       co_return true;
     }
   }
@@ -138,8 +151,8 @@ Task<Result<void>> SegmentCleaner::move_out(uint32_t segment) {
     }
   }
   // If nothing was moved, all users of the segment are being removed or rewritten: check again later.
-  Duration pause = bytes == 0 ? Duration(10s) : Duration(bytes * 1'000'000'000 / bytes_per_second_);
-  clean_again_at_ = tasks_.clock().now() + pause;
+  pause_after(bytes);
+  if (bytes == 0) clean_again_at_ += 10s;
   co_return Result<void>{};
 }
 

@@ -5,6 +5,9 @@
 // cleans the segment with the most dead data: it moves it if that is cheaper and there is space, or else punches holes.
 // It moves only closed segments without shared blocks.
 //
+// If the disk keeps extents (Btrfs), holes free space only when the rest of the segment is rewritten. That costs more,
+// so dead data may reach half of the free space. Segments that are half dead are cleaned in any case.
+//
 // Event-loop thread only. Its tasks belong to the given group.
 #pragma once
 
@@ -24,7 +27,7 @@ namespace cairn {
 
 class SegmentCleaner {
  public:
-  // `bytes_per_second`: limits moves, except while dead data exceeds an eighth of the free space. 0: only punch holes.
+  // `bytes_per_second`: limits moves and rewrites, except while due_bytes() is not 0. 0: only punch holes, when due.
   SegmentCleaner(uint64_t bytes_per_second, ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs,
                  SegmentRecords& segments, BatchQueue& batches, SpaceGuard& space, StoreHealth& health,
                  TaskGroup& tasks);
@@ -36,6 +39,9 @@ class SegmentCleaner {
 
  private:
   struct User;
+  // A segment that is worth rewriting although space is not short. 0: none.
+  uint32_t half_dead() const;
+  void pause_after(uint64_t bytes);
   Task<Result<void>> move_out(uint32_t segment);
   Task<Result<uint64_t>> move_groups(User user, uint32_t segment);
 

@@ -65,6 +65,46 @@ TEST_F(SegmentCleanerTest, MovesTheLastDataOutOfASegmentThatIsMostlyHoles) {
   EXPECT_EQ(read(kA, 0, 100'000).value(), kept);
 }
 
+// On this disk, holes would free nothing. So dead data must count until the blocks around it were written again.
+class DiskThatKeepsExtents : public StorePartsTest {
+ protected:
+  static constexpr uint64_t kChunkBytes = 128 * kKiB;
+
+  DiskThatKeepsExtents() {
+    kill();
+    disk.set_keeps_extents(true);
+    open();
+    for (uint64_t id = 1; id <= 8; ++id)  // one segment
+      write_and_sync(ChunkId(id), content_of(id));
+  }
+  static std::string content_of(uint64_t id) { return std::string(kChunkBytes, static_cast<char>('a' + id)); }
+  void remove(std::initializer_list<uint64_t> ids) {
+    for (const uint64_t id : ids)
+      ASSERT_TRUE(world->wait(parts->remover.remove(ChunkId(id), 1)));
+    world->run_for(10s);
+  }
+};
+
+TEST_F(DiskThatKeepsExtents, CountsRemovedChunksAsDeadAlsoAfterACrash) {
+  remove({2});
+  EXPECT_EQ(parts->log.dead_bytes(), kChunkBytes);
+  cut_power();
+  EXPECT_EQ(parts->log.dead_bytes(), kChunkBytes);
+}
+
+TEST_F(DiskThatKeepsExtents, RewritesASegmentThatIsHalfDeadAndKeepsItsBlocksShared) {
+  cut_power();  // closes the segment
+  ASSERT_TRUE(world->wait(parts->committer.seal(ChunkId(1), 1, 1)));
+  ASSERT_TRUE(world->wait(parts->cloner.clone(ChunkId(1), 1, ChunkId(9), 1, {})));
+  const uint64_t written = disk.counters().bytes_written;
+  remove({2, 4, 6, 8});
+  EXPECT_EQ(parts->log.dead_bytes(), 0u);
+  EXPECT_EQ((disk.counters().bytes_written - written) / kChunkBytes, 4u);
+  cut_power();
+  for (const uint64_t id : {1, 3, 5, 7, 9})
+    EXPECT_TRUE(read(ChunkId(id), 0, kChunkBytes).value() == content_of(id % 8)) << id;
+}
+
 class StoreReclaimerTest : public StorePartsTest {};
 
 TEST_F(StoreReclaimerTest, FreesTheSpaceOfRemovedChunks) {
