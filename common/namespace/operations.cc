@@ -137,10 +137,12 @@ Description describe_one(const CloneTreeOp& op) {
           .freezes = !in_snapshot(op.source)};
 }
 Description describe_one(const RestoreTrashOp& op) {
-  return {.names = {{op.new_parent, op.new_name, NameAfter::kObject}},
-          .inodes = {{op.inode, RecallKind::kAttributes}},
-          .rights = {{op.directory, Need::kManage}, {op.new_parent, Need::kManage}},
-          .about_trees = true};
+  Description what{.names = {{op.new_parent, op.new_name, NameAfter::kObject}},
+                   .inodes = {{op.inode, RecallKind::kAttributes}},
+                   .rights = {{op.directory, Need::kManage}, {op.new_parent, Need::kManage}},
+                   .about_trees = true};
+  if (op.file) what.inodes.push_back({op.file, RecallKind::kAttributes});
+  return what;
 }
 Description describe_one(const PurgeTrashOp& op) {
   return {.rights = {{op.directory, Need::kManage}}, .frees_space = true, .about_trees = true};

@@ -88,7 +88,7 @@ void print_trash_table(const TrashSelection& selection) {
     table.add({std::to_string(entry.inode.value), local_time_text(entry.removed), name_of(entry.removed_by),
                name_of(entry.owner), entry.directory ? "-" : human_bytes(entry.size),
                rough_duration_text(entry.left_ms), "./" + entry.path + (entry.directory ? "/" : "")});
-    if (!entry.directory) bytes += entry.size;
+    if (!entry.directory && !entry.file) bytes += entry.size;
   }
   table.print();
   print_line("{} with {}, removed below {}", counted(selection.chosen.size(), "entry", "entries"), human_bytes(bytes),

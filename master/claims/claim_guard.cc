@@ -18,7 +18,10 @@ std::vector<InodeId> changed_inodes(const MetaOp& op) {
   for (const NameUse& name : what.names)
     inodes.push_back(name.directory);
   if (const auto* purge = std::get_if<PurgeTrashOp>(&op)) return purge->inodes;
-  if (const auto* restore = std::get_if<RestoreTrashOp>(&op)) inodes.push_back(restore->inode);
+  if (const auto* restore = std::get_if<RestoreTrashOp>(&op)) {
+    inodes.push_back(restore->inode);
+    if (restore->file) inodes.push_back(restore->file);
+  }
   if (what.commits || what.about_trees || std::holds_alternative<SetGoalOp>(op)) return inodes;
   for (const Want& want : what.rights) {
     if (want.inode && changes(want.need) && std::ranges::count(inodes, want.inode) == 0) inodes.push_back(want.inode);

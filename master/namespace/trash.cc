@@ -85,13 +85,21 @@ void purge_by_age(Transaction& tx, uint64_t left_bytes, uint32_t budget) {
   }
 }
 
-}  // namespace
+// InodeRecord::trash_due_ms must be set.
+void put_trash_entry(Transaction& tx, const InodeRecord& inode, const TrashRecord& entry) {
+  TreeCounters& counters = tx.counters().trees;
+  if (entry.knows_removal()) counters.needs_level_10 = true;
+  if (counters.trash_entries == 0 || inode.trash_due_ms < counters.trash_from_ms)
+    counters.trash_from_ms = inode.trash_due_ms;
+  tx.put(keys::trash(inode.trash_due_ms, inode.attributes.inode), encode(entry));
+  count_trash(tx, entry, 1);
+  set_indexed(tx, inode, entry, true);
+}
 
-void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) {
+// `file`: as in TrashRecord.
+void add_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal, TrashTime time, InodeId file) {
   const Attributes& a = inode.attributes;
   const bool directory = a.type == FileType::kDirectory;
-  const TrashTime time = trash_time(tx, directory ? a.inode : removal.place.directory);
-  if (time.ms == 0) return;
   const auto [bytes, stored_bytes] = trash_sizes(inode);
   const TreeRecord settings = tree_of(tx, a.inode);
   const TrashRecord entry{.name = std::string(removal.name),
@@ -105,16 +113,57 @@ void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) 
                           .trash_ms = settings.trash_ms,
                           .removal = removal.number,
                           .under_lock = removal.under_lock,
-                          .trash_limit_ms = settings.trash_limit_ms};
+                          .trash_limit_ms = settings.trash_limit_ms,
+                          .file = file};
   // A directory must outlast the files that were in it, also if they were removed in the same millisecond.
   inode.trash_due_ms = tx.counters().log_time_ms + time.ms + (directory ? 1 : 0);
-  TreeCounters& counters = tx.counters().trees;
-  if (entry.knows_removal()) counters.needs_level_10 = true;
-  if (counters.trash_entries == 0 || inode.trash_due_ms < counters.trash_from_ms)
-    counters.trash_from_ms = inode.trash_due_ms;
-  tx.put(keys::trash(inode.trash_due_ms, a.inode), encode(entry));
-  count_trash(tx, entry, 1);
-  set_indexed(tx, inode, entry, true);
+  put_trash_entry(tx, inode, entry);
+}
+
+// Counts the inode, but does not write it.
+InodeRecord new_removed_link(Transaction& tx, InodeId id, const Attributes& file, InodeId directory) {
+  InodeRecord link;
+  Attributes& a = link.attributes;
+  a.inode = id;
+  a.type = FileType::kRegular;
+  a.nlink = 0;
+  a.uid = file.uid;
+  a.gid = file.gid;
+  a.ctime = file.ctime;
+  a.goal = file.goal;
+  a.no_xattrs = true;
+  link.parent = directory;
+  ++tx.counters().inodes;
+  return link;
+}
+
+}  // namespace
+
+void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) {
+  const Attributes& a = inode.attributes;
+  const TrashTime time = trash_time(tx, a.type == FileType::kDirectory ? a.inode : removal.place.directory);
+  if (time.ms != 0) add_to_trash(tx, inode, removal, time, {});
+}
+
+void keep_removed_link(Transaction& tx, const InodeRecord& file, const Removal& removal) {
+  if (!tx.counters().trees.keeps_links) return;
+  const TrashTime time = trash_time(tx, removal.place.directory);
+  if (time.ms == 0) return;
+  const InodeId id{tx.counters().next_inode++};
+  InodeRecord link = new_removed_link(tx, id, file.attributes, removal.place.directory);
+  add_to_trash(tx, link, removal, time, file.attributes.inode);
+  tx.put_inode(link);
+}
+
+void keep_last_name(Transaction& tx, const InodeRecord& file, InodeId id) {
+  std::optional<TrashRecord> entry = tx.find<TrashRecord>(keys::trash(file.trash_due_ms, file.attributes.inode));
+  if (!entry) return;
+  InodeRecord link = new_removed_link(tx, id, file.attributes, file.parent);
+  link.trash_due_ms = file.trash_due_ms;
+  entry->file = file.attributes.inode;
+  entry->bytes = entry->stored_bytes = 0;
+  put_trash_entry(tx, link, *entry);
+  tx.put_inode(link);
 }
 
 void take_from_trash(Transaction& tx, InodeRecord& inode) {

@@ -1,5 +1,8 @@
 // The trash: one more holder of inodes without a name. Such an inode keeps its record, chunks and attributes, and has a
 // TrashRecord. A removed directory stays as well, because it is a part of the paths of what was in it.
+//
+// A removed name of a file that has other names gets an empty inode of its own in the trash, a *removed link*, whose
+// TrashRecord names the file. It does not keep the file alive.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +17,11 @@ namespace cairn {
 // Call this when the inode has lost its last name. If a trash time applies, writes a TrashRecord and sets
 // InodeRecord::trash_due_ms. The inode is not written.
 void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal);
+// Call this when the file has lost a name, but not the last one. If a trash time applies, adds a removed link.
+void keep_removed_link(Transaction& tx, const InodeRecord& file, const Removal& removal);
+// Call this before a file leaves the trash under another name than its last one. That name stays in the trash, as a
+// removed link with the unused number `link`.
+void keep_last_name(Transaction& tx, const InodeRecord& file, InodeId link);
 // Erases the TrashRecord, and clears InodeRecord::trash_due_ms. The inode is not written.
 void take_from_trash(Transaction& tx, InodeRecord& inode);
 // Also removes the inode, unless a session has it open.

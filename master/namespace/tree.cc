@@ -175,7 +175,10 @@ void remove_inode(Transaction& tx, const InodeRecord& inode) {
 
 void keep_or_remove(Transaction& tx, InodeRecord& inode, const Removal& removal) {
   lose_name(tx, inode, removal.place);
-  if (inode.attributes.nlink > 0) return tx.put_inode(inode);
+  if (inode.attributes.nlink > 0) {
+    keep_removed_link(tx, inode, removal);
+    return tx.put_inode(inode);
+  }
   move_to_trash(tx, inode, removal);
   if (inode.attributes.type == FileType::kDirectory) forget_tree(tx, inode.attributes.inode);
   OrphanRecord orphan;

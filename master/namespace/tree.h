@@ -69,7 +69,8 @@ struct Removal {
   bool under_lock = false;              // UnlinkOp::under_lock
 };
 // Call this after removing a name of the inode, and lowering its link count. If it was the last one, the inode stays in
-// the trash, or as an orphan if one of the holders is alive; otherwise it is removed. Writes or erases the inode.
+// the trash, or as an orphan if one of the holders is alive; otherwise it is removed. The trash also keeps other
+// names. Writes or erases the inode.
 void keep_or_remove(Transaction& tx, InodeRecord& inode, const Removal& removal);
 // Writes an inode without a name, and which sessions hold it.
 void put_orphan(Transaction& tx, InodeRecord inode, const OrphanRecord& orphan);

@@ -17,7 +17,7 @@ namespace {
 // A page ends when it has this size. The item that exceeds it adds at most a path.
 constexpr size_t kPageBytes = 10'000;
 constexpr size_t kPathBytesMax = 4096;
-constexpr size_t kTrashItemBytes = 80, kAccountItemBytes = 192;  // in a message, without names
+constexpr size_t kTrashItemBytes = 88, kAccountItemBytes = 192;  // in a message, without names
 
 std::string shortened(std::string path) {
   return path.size() <= kPathBytesMax ? path : "..." + path.substr(path.size() - kPathBytesMax + 3);
@@ -153,7 +153,8 @@ Result<ListTrashReply> read_trash(const RecordReader& records, const ListTrashRe
     if (listed) {
       item.path = shortened(*path->second + entry.name);
       item.owner = a.uid;
-      item.size = a.size;
+      item.size = entry.file ? records.inode(entry.file).value_or(inode).attributes.size : a.size;
+      item.file = entry.file;
       item.removed_by = entry.removed_by;
       item.left_ms = inode.trash_due_ms - std::min(inode.trash_due_ms, log_time_ms);
     } else if (entry.name == ".") {

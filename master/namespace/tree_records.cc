@@ -24,7 +24,8 @@ static void visit(auto& io, TreeCounters& v) {
      v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
      v.clone_links);
   if (io.has_more(v.upgraded)) io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
-  if (io.has_more(v.had_claims)) io(v.had_claims);
+  if (io.has_more(v.had_claims || v.keeps_links)) io(v.had_claims);
+  if (io.has_more(v.keeps_links)) io(v.keeps_links);
 }
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);
@@ -63,8 +64,9 @@ static void visit(auto& io, AccountRecord& v) {
 static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
      v.restored);
-  if (io.has_more(v.knows_removal() || v.trash_limit_ms)) io(v.removal, v.under_lock);
-  if (io.has_more(v.trash_limit_ms.has_value())) io(v.trash_limit_ms);
+  if (io.has_more(v.knows_removal() || v.trash_limit_ms || v.file)) io(v.removal, v.under_lock);
+  if (io.has_more(v.trash_limit_ms || v.file)) io(v.trash_limit_ms);
+  if (io.has_more(v.file != InodeId())) io(v.file);
 }
 static void visit(auto& io, TrashPlace& v) {
   io(v.removed, v.children);

@@ -78,6 +78,15 @@ Task<Result<void>> Trees::upgrade() {
   co_return done ? Result<void>() : done.error();
 }
 
+// Does nothing while a master may still run 0.4.0.
+Task<Result<void>> Trees::keep_removed_links() {
+  const CounterRecord counters = core_.machine().counters();
+  const bool possible = counters.needs_level_11 || core_.all_have(Ability::kRemovedLinks);
+  if (counters.trees.keeps_links || !counters.trees.upgraded || !possible) co_return Result<void>();
+  Result<ReplyBody> done = co_await core_.propose(KeepRemovedLinks{});
+  co_return done ? Result<void>() : done.error();
+}
+
 // The state machine checks this, too. But users without the right must not be able to freeze all mounts.
 Task<Result<void>> Trees::check_user(const MetaOp& op) {
   const auto* snapshot = std::get_if<SnapshotOp>(&op);
@@ -100,8 +109,9 @@ Task<Result<void>> Trees::check_user(const MetaOp& op) {
 Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
   Result<void> done = co_await begin_using();
   if (done) done = co_await upgrade();
-  if (!done) co_return done;
   const auto* settings = std::get_if<SetTreeOp>(&op);
+  if (done && settings && settings->trash_ms.value_or(0) > 0) done = co_await keep_removed_links();
+  if (!done) co_return done;
   const bool needs_upgrade = (settings && settings->trash_limit_ms) || std::holds_alternative<ClaimOp>(op);
   if (needs_upgrade && !core_.machine().counters().trees.upgraded) co_return missing_ability(Ability::kIndexedTrees);
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
@@ -209,6 +219,7 @@ Task<void> Trees::tend(uint64_t leadership) {
       return !records.accounts.empty() || trees.trash_trees > 0 || trees.trash_entries > 0;
     };
     if (*core_.machine().read(ReadMode::kMemoryOnly, needs_upgrade)) (void)co_await upgrade();  // or in the next round
+    if (core_.machine().counters().trees.trash_trees > 0) (void)co_await keep_removed_links();
     busy = co_await tending_.step();
   }
 }

@@ -44,6 +44,7 @@ class Trees {
  private:
   Task<Result<void>> begin_using();
   Task<Result<void>> upgrade();
+  Task<Result<void>> keep_removed_links();
   Task<Result<void>> check_user(const MetaOp& op);
   Task<void> tend(uint64_t leadership);
   Task<void> fill_clones(uint64_t leadership);

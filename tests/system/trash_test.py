@@ -13,7 +13,7 @@ from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree
 
 def a_removed_tree_comes_back(cluster):
     one, two = start(cluster, 2)
-    make_varied_tree(f"{one}/home/tree", 160, hard_links=False)  # more than one page of the list
+    make_varied_tree(f"{one}/home/tree", 160)  # more than one page of the list
     assert cairn_json("trash", "get", f"{one}/home")["trash_ms"] == 0
     cairn("trash", "set", f"{two}/home", "1w")
     cairn("trash", "set", f"{two}/home/tree/a", "2d")
@@ -90,19 +90,37 @@ def versions_of_one_path(cluster):
     cairn("trash", "restore", f"{two}/home", f"{two}/home/fresh", "./open")
     assert read(f"{two}/home/fresh") == b"f" * (2 * MIB) and read(f"{two}/home/open") == b"before after"
 
-    # Only the last name goes to the trash.
-    os.link(f"{home}/open", f"{home}/other name")
-    os.unlink(f"{home}/open")
-    assert trash_paths(home) == []
-    os.unlink(f"{home}/other name")
-    assert trash_paths(home) == ["other name"]
-
     # A symbolic link in the place of a removed directory is not followed.
     write(make_directory(f"{home}/sub") + "/file")
     shutil.rmtree(f"{home}/sub")
     os.symlink("../found", f"{home}/sub")
     refused("sub exists", "trash", "restore", home, "sub")
     assert os.listdir(f"{one}/found") == ["here"]
+
+
+def hard_links_come_back_as_links(cluster):
+    one, two = start(cluster, 2)
+    cairn("trash", "set", one, "1d")
+    top = make_directory(f"{one}/top")
+    directories = [make_directory(f"{top}/{name}") for name in "abc"]
+    for number in range(20):  # the first ten also have a name that stays
+        write(f"{top}/{number}", bytes([number]))
+        for directory in [*directories, one] if number < 10 else directories:
+            os.link(f"{top}/{number}", f"{directory}/{number}")
+    inodes = [os.stat(f"{top}/{number}").st_ino for number in range(20)]
+    run(["rm", "-r", top])
+    assert os.stat(f"{two}/0").st_nlink == 1
+    assert sum(entry["hard_link"] for entry in cairn_json("trash", "list", one)["entries"]) == 70
+    assert "restored 20 files" in cairn("trash", "restore", one, "top/b")
+    assert "restored 60 files" in cairn("trash", "restore", top)
+    for _ in range(2):
+        for number, inode in enumerate(inodes):
+            for path in (f"{mount}/top/{name}/{number}" for mount in (one, two) for name in ".abc"):
+                assert (os.stat(path).st_ino, os.stat(path).st_nlink, read(path)) == (inode, 5 if number < 10 else 4, bytes([number]))
+        assert trash_paths(one) == []
+        run(["rm", "-r", top])
+        assert_consistent(cluster)
+        cairn("trash", "restore", top)
 
 
 def commit_rows(path, mode):
@@ -320,7 +338,8 @@ def administrators_limit_the_time(cluster):
 
 
 if __name__ == "__main__":
-    main([a_removed_tree_comes_back, versions_of_one_path, a_directory_returns_as_it_was_when_its_removal_began,
+    main([a_removed_tree_comes_back, versions_of_one_path, hard_links_come_back_as_links,
+          a_directory_returns_as_it_was_when_its_removal_began,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
           git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories,

@@ -77,7 +77,7 @@ def make_directory(path, uid=0, mode=0o755):
     return path
 
 
-def make_varied_tree(root, files=40, hard_links=True):
+def make_varied_tree(root, files=40):
     """Creates everything that a copy must keep: owners, modes, times, ACLs, attributes, links, holes and odd names."""
     rng = random.Random(files)
     directories = [make_directory(root, ALICE, 0o750)]
@@ -96,8 +96,7 @@ def make_varied_tree(root, files=40, hard_links=True):
         f.write(b"end")
     os.symlink("a/deep", f"{root}/link")
     os.mkfifo(f"{root}/fifo")
-    if hard_links:
-        os.link(f"{root}/large", f"{root}/a/deep/large again")
+    os.link(f"{root}/large", f"{root}/a/deep/large again")
     for path in (root, f"{root}/a", f"{root}/large"):
         os.setxattr(path, "user.colour", b"blue")
         run(["setfacl", "-m", f"u:{BOB}:r", path])

@@ -73,6 +73,7 @@ boost::json::object trash_json(const TrashSelection& selection) {
     entries.push_back(boost::json::object{{"id", entry.inode.value},
                                           {"path", entry.path},
                                           {"directory", entry.directory},
+                                          {"hard_link", entry.file != InodeId()},
                                           {"owner", entry.owner},
                                           {"size_bytes", entry.size},
                                           {"removed", utc_text(entry.removed)},

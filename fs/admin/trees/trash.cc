@@ -39,7 +39,7 @@ Result<TrashPurged> empty_trash(TrashSelection selection) {
   uint64_t bytes = 0;
   for (size_t i = 0; i < entries.size(); ++i) {
     purge.inodes.push_back(entries[i].inode);
-    if (!entries[i].directory) bytes += entries[i].size;
+    if (!entries[i].directory && !entries[i].file) bytes += entries[i].size;
     if (purge.inodes.size() < kPurgedAtOnceMax && i + 1 < entries.size()) continue;
     if (Result<void> done = selection.base.apply(purge); !done) return done.error();
     purge.inodes.clear();

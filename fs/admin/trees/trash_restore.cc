@@ -96,15 +96,26 @@ Result<RestoreTargetPtr> open_target(int parent, const std::string& name, std::f
   return target;
 }
 
+// A file with removed hard links. Its names are restored one at a time: if a link takes the file out of the trash, the
+// link's id stands for the file's last name from then on.
+struct LinkedFile {
+  std::mutex mutex;
+  InodeId first_restored;
+};
+
 class TrashRestore {
  public:
   // In its original place, a directory without an entry may have been closed to other users.
-  TrashRestore(const MountedDirectory& base, size_t entries, const TrashRestoreOptions& options)
+  TrashRestore(const MountedDirectory& base, const std::vector<TrashEntry>& entries, const TrashRestoreOptions& options)
       : base_(base),
-        entries_(entries),
+        entries_(entries.size()),
         attempts_(options.keep_both ? kRestoredNamesMax : 1),
         new_directory_mode_(options.to.empty() ? 0700 : 0777),
-        progress_(base.progress()) {}
+        progress_(base.progress()) {
+    for (const TrashEntry& entry : entries) {
+      if (entry.file) linked_.try_emplace(entry.file);
+    }
+  }
 
   TrashRestoreReport run(const RestoreTargetPtr& target, const TrashNode& root) {
     add_children(target, root);
@@ -171,10 +182,25 @@ class TrashRestore {
     if (done && name != *job.name) report_.renamed.push_back(job.parent->path / name);
   }
 
+  Result<void> send(RestoreTrashOp op, const RestoreTarget& parent) {
+    const InodeId file = op.file ? op.file : op.inode;
+    const auto found = linked_.find(file);
+    if (found == linked_.end()) return base_.apply(op, parent.descriptor.fd());
+    LinkedFile& linked = found->second;
+    const std::lock_guard lock(linked.mutex);
+    if (!op.file && linked.first_restored) {
+      op.inode = linked.first_restored;
+      op.file = file;
+    }
+    Result<void> done = base_.apply(op, parent.descriptor.fd());
+    if (done && !linked.first_restored) linked.first_restored = op.inode;
+    return done;
+  }
+
   Result<void> restore_entry(const TrashEntry& entry, const RestoreTarget& parent, const std::string& name) {
     const InodeId directory = inode_number(parent.path, parent.attributes.st_ino, Symlink::kFollow);
-    Result<void> done = base_.apply(RestoreTrashOp{.inode = entry.inode, .new_parent = directory, .new_name = name},
-                                    parent.descriptor.fd());
+    Result<void> done =
+        send({.inode = entry.inode, .new_parent = directory, .new_name = name, .file = entry.file}, parent);
     if (!done) return done.error().in((parent.path / name).string());
     const std::lock_guard lock(mutex_);
     ++(entry.directory ? report_.directories : report_.files);
@@ -207,6 +233,7 @@ class TrashRestore {
   const size_t entries_;
   const int attempts_;
   const mode_t new_directory_mode_;
+  std::map<InodeId, LinkedFile> linked_;  // only the constructor adds to it
   std::mutex mutex_;  // guards the members below
   std::condition_variable changed_;
   std::vector<Job> jobs_;  // a stack: going depth first keeps few directories open
@@ -226,7 +253,7 @@ Result<TrashRestoreReport> restore_trash(const TrashSelection& selection, const 
   Result<RestoreTargetPtr> target = open_target(AT_FDCWD, top, top, 0);
   if (!target) return target.error();
   const TrashNode root = plan_restore(selection, options);
-  return TrashRestore(selection.base, selection.chosen.size(), options).run(*target, root);
+  return TrashRestore(selection.base, selection.chosen, options).run(*target, root);
 }
 
 }  // namespace cairn

@@ -1,6 +1,7 @@
 // Restores and purges entries of the trash at a user's request.
 #include <utility>
 
+#include "common/base/units.h"
 #include "master/namespace/history.h"
 #include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
@@ -61,6 +62,23 @@ void stop_awaiting_names(Transaction& tx, InodeId file) {
   --tx.counters().trees.clone_links;
 }
 
+// Erases the removed link, and returns its file. The request must name the file, because the leader recalls that one.
+Result<InodeRecord> take_removed_link(Transaction& tx, const Trashed& link, const RestoreTrashOp& restore) {
+  if (!restore.file)
+    return Error(ErrorCode::kNotSupported, "it is a hard link: restore it with a command and mount of 0.5.0 or later");
+  if (restore.file != link.entry.file) return Error(ErrorCode::kNotFound, "it is no longer in the trash");
+  std::optional<InodeRecord> file = tx.inode(restore.file);
+  if (!file || file->attributes.type == FileType::kDirectory ||
+      (file->attributes.nlink == 0 && file->trash_due_ms == 0))
+    return Error(ErrorCode::kNotFound, "it was a hard link to a file that has since been deleted for good");
+  if (!restore.user.admin && restore.user.uid != file->attributes.uid)
+    return Error(ErrorCode::kPermission, "only its owner or root may do this");
+  if (file->attributes.nlink >= kMaxLinks) return ErrorCode::kTooManyLinks;
+  purge_inode(tx, link.inode);
+  if (file->trash_due_ms != 0) keep_last_name(tx, *file, link.inode.attributes.inode);
+  return std::move(*file);
+}
+
 }  // namespace
 
 Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
@@ -70,13 +88,20 @@ Result<MutationReply> apply_op(OpContext& op, const RestoreTrashOp& restore) {
   Result<InodeRecord> parent = directory_for_name(tx, restore.user, restore.new_parent, restore.new_name);
   if (!parent) return parent.error();
   InodeRecord inode = found->inode;
+  if (found->entry.file || restore.file) {
+    Result<InodeRecord> file = take_removed_link(tx, *found, restore);
+    if (!file) return file.error();
+    inode = std::move(*file);
+  }
   Attributes& a = inode.attributes;
   if (a.type == FileType::kDirectory) {
     inode = recreate_directory(tx, *found);
   } else {
-    take_from_trash(tx, inode);
-    forget_orphan(tx, a.inode);
-    stop_awaiting_names(tx, a.inode);
+    if (inode.trash_due_ms != 0) {
+      take_from_trash(tx, inode);
+      forget_orphan(tx, a.inode);
+      stop_awaiting_names(tx, a.inode);
+    }
     add_link(a, op.now);
   }
   gain_name(tx, inode, add_entry(tx, *parent, restore.new_name, a.inode, a.type));

@@ -68,7 +68,9 @@ Reply apply_command(Transaction& tx, const UpgradeTrees&) {
 }
 
 Reply apply_command(Transaction& tx, const KeepRemovedLinks&) {
+  if (!tx.counters().trees.upgraded) return Error(ErrorCode::kInvalid, "UpgradeTrees must come first");
   tx.counters().trees.keeps_links = true;
+  tx.counters().needs_level_11 = true;
   return ReplyBody{EmptyReply{}};
 }
 

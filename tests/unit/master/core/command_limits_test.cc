@@ -47,6 +47,7 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
       {DeleteSnapshots{{3, 4}}, {1, 42, 2, 3, 4}},
       {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}},
       {UpgradeTrees{}, {1, 44}},
+      {KeepRemovedLinks{}, {1, 54}},
       {FinishKeptLog{InodeId{3}, 4, 5}, {1, 45, 3, 4, 5}}};
   for (const auto& [command, bytes] : cases) {
     const std::string text(bytes.begin(), bytes.end());

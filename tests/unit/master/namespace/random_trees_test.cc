@@ -72,6 +72,7 @@ class RandomTrees {
     for (uint64_t server : {1, 2, 3})
       CHECK(leader_.tell(Leader::registration(server, "boot " + std::to_string(server))));
     if (seed % 4 != 0) CHECK(leader_.tell(UpgradeTrees{}));
+    if (seed % 2 == 1) CHECK(leader_.tell(KeepRemovedLinks{}));
     open_sessions();
     look();
   }
@@ -299,7 +300,7 @@ class RandomTrees {
           const std::string name = entry.path.substr(entry.path.rfind('/') + 1);
           if (one_in(2)) return mutation(RestoreTrashOp{kRootInode, entry.inode, entry.parent, name, kAdmin});
         }
-        return mutation(RestoreTrashOp{kRootInode, entry.inode, any_directory(), any_name(), kAdmin});
+        return mutation(RestoreTrashOp{kRootInode, entry.inode, any_directory(), any_name(), kAdmin, entry.file});
       }
     }
   }

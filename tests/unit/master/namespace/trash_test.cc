@@ -48,6 +48,79 @@ TEST_F(Trash, RestoresAFileWithItsDataAndAttributes) {
   EXPECT_THAT(paths(d), ElementsAre());
 }
 
+// The file has the names "a", "b" and "c".
+class TrashOfLinks : public Trash {
+ protected:
+  void SetUp() override {
+    Trash::SetUp();
+    upgrade();
+    set_quota(d);
+    f = written(d, "a");
+    ASSERT_TRUE(mutate(LinkOp{f, d, "b"}) && mutate(LinkOp{f, d, "c"}));
+  }
+  void keep_links() { ASSERT_TRUE(leader.tell(KeepRemovedLinks{})); }
+  TrashEntry entry_of(const std::string& name) {
+    for (const TrashEntry& entry : first_page(kAdmin).entries) {
+      if (entry.path == name) return entry;
+    }
+    return {};
+  }
+  Result<MutationReply> restore(const std::string& name, const User& user = kOwner) {
+    const TrashEntry entry = entry_of(name);
+    return mutate(RestoreTrashOp{d, entry.inode, d, name, user, entry.file});
+  }
+
+  InodeId f;
+};
+
+TEST_F(TrashOfLinks, RestoresAllNamesInAnyOrder) {
+  keep_links();
+  const uint64_t inodes = machine().counters().inodes;
+  std::vector<std::string> names{"a", "b", "c"};
+  do {
+    ASSERT_TRUE(unlink(d, "a") && unlink(d, "b") && unlink(d, "c"));
+    EXPECT_EQ(account(d).trash_bytes, 4096u);
+    for (uint32_t i = 0; i < names.size(); ++i) {
+      EXPECT_EQ(restore(names[i]).value().attributes.nlink, i + 1);
+      EXPECT_EQ(find(d, names[i]), f);
+      EXPECT_EQ(paths(d).size(), names.size() - i - 1);
+      EXPECT_EQ(errors(), "");
+    }
+  } while (std::ranges::next_permutation(names).found);
+  EXPECT_EQ(machine().counters().inodes, inodes);
+}
+
+TEST_F(TrashOfLinks, LinksANameToAFileThatStillExistsForItsOwnerOnly) {
+  keep_links();
+  ASSERT_TRUE(unlink(d, "a") && unlink(d, "b"));
+  EXPECT_EQ(entry_of("a").size, 4096u);
+  EXPECT_ERROR(mutate(RestoreTrashOp{d, entry_of("a").inode, d, "a", kOwner}), ErrorCode::kNotSupported);
+  EXPECT_EQ(restore("a").value().attributes.inode, f);
+  ASSERT_TRUE(mutate(SetAttributesOp{.inode = f, .uid = kStranger.uid}));
+  EXPECT_ERROR(restore("b"), ErrorCode::kPermission);
+}
+
+TEST_F(TrashOfLinks, ReportsALinkWhoseFileIsGone) {
+  keep_links();
+  ASSERT_TRUE(unlink(d, "a") && unlink(d, "b") && unlink(d, "c"));
+  ASSERT_TRUE(mutate(PurgeTrashOp{d, {f}, kOwner}));
+  EXPECT_ERROR(restore("a"), ErrorCode::kNotFound);
+}
+
+// Masters up to 0.4.0 must apply the same log alike, and refuse a state with removed links.
+TEST_F(TrashOfLinks, BeginsWithItsCommandAndKeepsEarlierEntries) {
+  file(d, "old");
+  ASSERT_TRUE(unlink(d, "a") && unlink(d, "old"));
+  EXPECT_EQ(encode(machine().counters()).front(), 4);
+  keep_links();
+  EXPECT_EQ(encode(machine().counters()).front(), 6);
+  CounterRecord stored;
+  ASSERT_TRUE(decode(encode(machine().counters()), stored));
+  EXPECT_EQ(stored, machine().counters());
+  ASSERT_TRUE(unlink(d, "b"));
+  EXPECT_THAT(paths(d), UnorderedElementsAre("old", "b"));
+}
+
 // Entries without a removal are those of 0.3.0, which must refuse a state that has others.
 TEST_F(Trash, ChangesItsFormatWithTheFirstRemovalAndKeepsEarlierEntries) {
   file(d, "old");
