@@ -21,7 +21,7 @@ Result<void> check_filesystem_type(uint64_t type, const std::string& folder);
 std::optional<std::string> unmounted_above(const std::string& folder, const std::string& fstab = "/etc/fstab",
                                            const std::string& mounts = "/proc/self/mounts");
 
-// The type of the filesystem with `folder`, such as "ext4"; empty: unknown. Btrfs without copy-on-write, on which
+// The type of the filesystem of a directory, such as "ext4"; empty: unknown. Btrfs without copy-on-write, on which
 // rewriting data frees no space, is "btrfs (nodatacow)".
 std::string filesystem_of(const std::string& folder, const std::string& mounts = "/proc/self/mounts");
 
