@@ -10,6 +10,7 @@ cairn_library(kv
     merge_thread.cc
     make_file_durable.cc
     table_sums.cc
+    watched_store.cc
     write_behind_store.cc
   DEPS cairn::base cairn::runtime
   PRIVATE_DEPS leveldb::static)

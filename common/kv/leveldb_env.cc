@@ -364,6 +364,8 @@ Status LevelDbEnv::NewSequentialFile(const std::string& path, leveldb::Sequentia
 Status LevelDbEnv::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** result) {
   *result = nullptr;
   Result<std::unique_ptr<File>> file = disk_.open(path, {.read_only = true});
+  // LevelDB would pass NotFound on to a reader, as if the key did not exist.
+  if (file.failed_with(ErrorCode::kNotFound)) return to_status(Error(ErrorCode::kCorrupt, path + " is missing"));
   if (!file) return to_status(file.error());
   *result = new RandomAccess(std::move(*file));
   return Status::OK();

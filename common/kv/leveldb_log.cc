@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstdlib>
+#include <optional>
 #include <set>
 
 #include "common/base/bytes.h"
@@ -51,7 +52,8 @@ Result<void> cut(Disk& disk, const std::string& path, const LogScan& scan, uint6
 // The combined result of a manifest's records. A record is a list of fields, each preceded by its tag (LevelDB,
 // version_edit.cc).
 struct Manifest {
-  uint64_t oldest_log = 0;  // of those in use
+  std::optional<uint64_t> oldest_log;  // of those in use; 0 in a new store
+  uint64_t last_sequence = 0;
   std::set<uint64_t> tables;
   bool understood = true;  // false: LevelDB will refuse it
 
@@ -75,8 +77,10 @@ struct Manifest {
         case kLogNumber:
           oldest_log = in.varint();
           break;
-        case kNextFile:
         case kLastSequence:
+          last_sequence = in.varint();
+          break;
+        case kNextFile:
         case kPreviousLogNumber:
           (void)in.varint();
           break;
@@ -135,6 +139,34 @@ uint64_t number_of(const std::string& name) {
   return std::strtoull(name.c_str(), nullptr, 10);
 }
 
+// LevelDB removes a file only after the record that replaces it is durable. So if a file is missing, the manifest has
+// lost such a record, or the file was lost. LevelDB would not notice a missing log.
+Result<void> check_named_files(const ManifestFile& file, const std::vector<std::string>& names) {
+  const Manifest& manifest = file.manifest;
+  if (!manifest.understood) return {};
+  if (!manifest.oldest_log) return Error(ErrorCode::kCorrupt, file.path + ": damaged, it names no log");
+  std::set<uint64_t> missing = manifest.tables;
+  if (*manifest.oldest_log != 0) missing.insert(*manifest.oldest_log);
+  for (const std::string& name : names) {
+    if (is_table(name) || name.ends_with(".log")) missing.erase(number_of(name));
+  }
+  if (missing.empty()) return {};
+  return Error(ErrorCode::kCorrupt,
+               file.path + ": damaged, or the log or table number " + std::to_string(*missing.begin()) + " is missing");
+}
+
+// Whether a batch with a sequence number in (above, up_to] begins after `from`. The numbers tell this log's batches
+// from a LevelDB log that a user has stored in a value.
+bool has_batch_after(std::string_view content, uint64_t from, uint64_t above, uint64_t up_to) {
+  for (uint64_t at = from + 1; at + kHeaderBytes + sizeof(uint64_t) <= content.size(); at++) {
+    const uint64_t number = ByteReader(content.substr(at + kHeaderBytes)).u64();
+    if (number <= above || number > up_to) continue;
+    const uint8_t type = fragment_at(content, at).type;
+    if (type == kWhole || type == kFirst) return true;
+  }
+  return false;
+}
+
 // The sequence numbers of a log's batches: [first, end). A batch begins with its first number and a count.
 struct BatchNumbers {
   uint64_t first = 0;
@@ -174,7 +206,7 @@ LogScan scan_leveldb_log(std::string_view content, const std::function<void(std:
       if (fragment.type != kWhole) assembled += data;
       if (fragment.type == kLast) visit(assembled);
     }
-    at = fragment.end;
+    at = scan.intact = fragment.end;
     if (!inside) {
       scan.end = at;
       scan.records++;
@@ -192,7 +224,15 @@ bool has_record_after(std::string_view content, uint64_t from) {
   return false;
 }
 
-Result<void> cut_torn_tails(Disk& disk, const std::string& folder, bool closed_logs_synced) {
+Result<void> verify_leveldb_log(Disk& disk, const std::string& path) {
+  Result<std::string> content = read_file(disk, path);
+  if (!content) return content.error();
+  const uint64_t intact = scan_leveldb_log(*content).intact;
+  if (intact < content->size()) return Error(ErrorCode::kCorrupt, path + ": damaged at byte " + std::to_string(intact));
+  return {};
+}
+
+Result<void> cut_torn_tails(Disk& disk, const std::string& folder, bool closed_logs_synced, bool batches_synced) {
   Result<std::vector<std::string>> names = disk.list(folder);
   if (!names) return names.error();
   std::vector<std::string> logs;
@@ -208,6 +248,7 @@ Result<void> cut_torn_tails(Disk& disk, const std::string& folder, bool closed_l
   }
   Result<ManifestFile> manifest = read_manifest(disk, folder);
   if (!manifest) return manifest.error();
+  if (Result<void> complete = check_named_files(*manifest, *names); !complete) return complete;
   if (manifest->scan.end < manifest->size) {
     Result<void> done = cut(disk, manifest->path, manifest->scan, manifest->size);
     if (!done) return done;
@@ -230,7 +271,11 @@ Result<void> cut_torn_tails(Disk& disk, const std::string& folder, bool closed_l
     if (!damaged.empty() && scan.records > 0) {
       return Error(ErrorCode::kCorrupt, damaged + ": damaged, but the later log " + name + " has records");
     }
-    if (number_of(name) >= manifest->manifest.oldest_log) {
+    if (number_of(name) >= manifest->manifest.oldest_log.value_or(0)) {
+      const uint64_t highest =
+          std::max({numbers.end, numbers_before.end, manifest->manifest.last_sequence}) + content->size();
+      if (batches_synced && scan.damaged && has_batch_after(*content, scan.end, numbers.end, highest))
+        return Error(ErrorCode::kCorrupt, path + ": damaged at byte " + std::to_string(scan.end));
       // The previous log's end may be missing without a trace, if it was never synced or the disk lost synced data.
       const bool follows = numbers_before.end == 0 ? closed_logs_synced : numbers.first == numbers_before.end;
       if (!before.empty() && scan.records > 0 && !follows) {

@@ -4,8 +4,10 @@
 #include <leveldb/cache.h>
 #include <leveldb/db.h>
 #include <leveldb/filter_policy.h>
+#include <leveldb/table.h>
 #include <leveldb/write_batch.h>
 #include <mutex>
+#include <set>
 #include <shared_mutex>
 
 #include "common/base/log.h"
@@ -32,12 +34,14 @@ leveldb::ReadOptions read_options() {
   return options;
 }
 
+// LevelDB's own iterator skips a block that it cannot read, and stays valid. It then lacks the records of that block,
+// and shows the older ones that they had replaced or erased. Only its status tells, and keeps the error for good.
 class LevelDbIterator : public KvIterator {
  public:
-  explicit LevelDbIterator(std::shared_ptr<leveldb::DB> db)
-      : db_(std::move(db)), iterator_(db_->NewIterator(read_options())) {}
+  LevelDbIterator(std::shared_ptr<leveldb::DB> db, bool skips_damage)
+      : db_(std::move(db)), iterator_(db_->NewIterator(read_options())), skips_damage_(skips_damage) {}
   void seek(std::string_view key) override { iterator_->Seek(slice_of(key)); }
-  bool valid() const override { return iterator_->Valid(); }
+  bool valid() const override { return iterator_->Valid() && (skips_damage_ || iterator_->status().ok()); }
   void next() override { iterator_->Next(); }
   std::string_view key() const override { return view_of(iterator_->key()); }
   std::string_view value() const override { return view_of(iterator_->value()); }
@@ -50,6 +54,7 @@ class LevelDbIterator : public KvIterator {
  private:
   const std::shared_ptr<leveldb::DB> db_;  // the store reopens LevelDB only when nothing else uses it
   const std::unique_ptr<leveldb::Iterator> iterator_;
+  const bool skips_damage_;
 };
 
 // The most that a batch of `bytes` takes in LevelDB's log: a header per fragment, a fragment per block, and the unused
@@ -60,8 +65,32 @@ uint64_t log_bytes_max(uint64_t bytes) {
   return bytes + (bytes / kBlockDataBytes + 2) * 2 * kFragmentHeaderBytes;
 }
 
+// Verifies the checksums of all blocks with records.
+Result<void> verify_table(leveldb::Env& env, const std::string& path) {
+  leveldb::Options options;
+  options.env = &env;
+  options.paranoid_checks = true;
+  uint64_t size = 0;
+  leveldb::RandomAccessFile* opened_file = nullptr;
+  leveldb::Table* opened_table = nullptr;
+  leveldb::Status status = env.GetFileSize(path, &size);
+  if (status.ok()) status = env.NewRandomAccessFile(path, &opened_file);
+  const std::unique_ptr<leveldb::RandomAccessFile> file(opened_file);
+  if (status.ok()) status = leveldb::Table::Open(options, file.get(), size, &opened_table);
+  const std::unique_ptr<leveldb::Table> table(opened_table);
+  if (status.ok()) {
+    const std::unique_ptr<leveldb::Iterator> records(table->NewIterator(read_options()));
+    for (records->SeekToFirst(); records->Valid();)
+      records->Next();
+    status = records->status();
+  }
+  if (!status.ok()) return to_error(status).in(path);
+  return {};
+}
+
 // Links or copies the parts of a store into a new directory, CURRENT last: open() refuses a directory with other parts
-// of a store and no CURRENT, so an incomplete copy is never used.
+// of a store and no CURRENT, so an incomplete copy is never used. Verifies the logs, because open() would take damage
+// in them for a power failure, and cut them.
 Result<void> assemble(Disk& disk, const std::string& from, const std::string& to, const LevelDbEnv::Frozen& parts) {
   Result<std::string> current = read_file(disk, from + "/CURRENT");
   if (!current) return current.error();
@@ -69,6 +98,7 @@ Result<void> assemble(Disk& disk, const std::string& from, const std::string& to
   if (!done) return done;
   for (const auto& [name, size] : parts.copies) {
     done = copy_prefix(disk, from + "/" + name, to + "/" + name, size);
+    if (done) done = verify_leveldb_log(disk, to + "/" + name);
     if (!done) return done;
   }
   for (const std::string& name : parts.tables) {
@@ -103,6 +133,7 @@ struct LevelDbStore::Impl {
       : disk(disk_in),
         folder(std::move(folder_in)),
         syncs_closed_logs(!options.lost_with_machine),
+        syncs_all_batches(options.syncs_all_batches),
         reopen_bytes(3 * options.write_buffer_bytes + 2 * options.table_bytes),
         env(disk, folder, options.log_fill_bytes, syncs_closed_logs),
         logger(make_leveldb_logger(folder)),
@@ -127,7 +158,7 @@ struct LevelDbStore::Impl {
       // Hold the directory's lock during this. LevelDB then takes the lock itself.
       Result<std::unique_ptr<FolderLock>> lock = disk.lock_folder(folder);
       if (!lock) return lock.error();
-      Result<void> cut = cut_torn_tails(disk, folder, syncs_closed_logs);
+      Result<void> cut = cut_torn_tails(disk, folder, syncs_closed_logs, syncs_all_batches);
       if (!cut) return cut;
       Result<std::vector<std::string>> unused = unused_tables(disk, folder);
       if (!unused) return unused.error();
@@ -234,15 +265,36 @@ struct LevelDbStore::Impl {
     return value;
   }
 
+  std::unique_ptr<KvIterator> iterate(bool skips_damage) {
+    Result<std::shared_ptr<leveldb::DB>> source = current();
+    if (!source) return std::make_unique<FailedIterator>(source.error());
+    return std::make_unique<LevelDbIterator>(std::move(*source), skips_damage);
+  }
+
+  // The owner of a checkpoint calculates the checksums that `parts` lacks from the files as they are now. So verify
+  // these tables first, each once. Call it with checkpoint_mutex held.
+  Result<void> verify_older_tables(const std::string& checkpoint, const LevelDbEnv::Frozen& parts) {
+    for (const std::string& name : parts.tables) {
+      if (parts.sums.contains(name) || verified_tables.contains(name)) continue;
+      Result<void> intact = verify_table(env, checkpoint + "/" + name);
+      if (!intact) return intact;
+      verified_tables.insert(name);
+    }
+    return {};
+  }
+
   Disk& disk;
   const std::string folder;
   const bool syncs_closed_logs;
+  const bool syncs_all_batches;
   const uint64_t reopen_bytes;  // free space that reopening may need: tables for two write buffers, and a merge
   LevelDbEnv env;
   const std::unique_ptr<leveldb::Logger> logger;
   const std::unique_ptr<leveldb::Cache> cache;
   const std::unique_ptr<const leveldb::FilterPolicy> filter;
   leveldb::Options leveldb_options;
+  std::set<std::string> verified_tables;  // of earlier processes
+
   std::mutex checkpoint_mutex;      // one checkpoint at a time; taken before write_mutex
   std::mutex merge_mutex;           // one merge at a time; taken before write_mutex
   std::mutex write_mutex;           // one writer; also held while a checkpoint or a merge begins
@@ -286,13 +338,11 @@ Result<std::string> LevelDbStore::get_cached(std::string_view key) const {
 }
 
 std::unique_ptr<KvIterator> LevelDbStore::iterate() const {
-  Result<std::shared_ptr<leveldb::DB>> db = impl_->current();
-  if (!db) return std::make_unique<FailedIterator>(db.error());
-  return std::make_unique<LevelDbIterator>(std::move(*db));
+  return impl_->iterate(/*skips_damage=*/false);
 }
 
 std::unique_ptr<KvIterator> LevelDbStore::iterate_past_damage() const {
-  return iterate();
+  return impl_->iterate(/*skips_damage=*/true);
 }
 
 Result<void> LevelDbStore::write(const WriteBatch& batch, bool sync) {
@@ -327,7 +377,7 @@ Result<void> LevelDbStore::checkpoint(const std::string& target, const std::func
   // Writes continue: of the logs and the manifest, only what existed is copied. No file is removed until thaw().
   Result<void> done = assemble(impl_->disk, impl_->folder, target, *parts);
   impl_->env.thaw();
-  return done;
+  return done ? impl_->verify_older_tables(target, *parts) : done;
 }
 
 uint64_t LevelDbStore::disk_bytes() const {

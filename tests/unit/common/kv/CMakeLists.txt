@@ -2,6 +2,7 @@ cairn_test(kv_test
   SOURCES
     crash_test.cc
     damage_test.cc
+    damaged_table_test.cc
     get_cached_test.cc
     kv_store_test.cc
     leveldb_env_test.cc
