@@ -339,7 +339,7 @@ Task<Result<void>> ClientRights::admit(ClientRef client, InodeId directory, std:
     std::vector<Unknown> unknown;
     for (const NamedFile& file : files) {
       Result<InodeRecord> record = machine.inode(file.inode, mode);
-      if (record.failed_with(ErrorCode::kNotCached)) return record.error();
+      if (!record && !record.failed_with(ErrorCode::kStale)) return record.error();
       if (!record || record->parent == file.parent) continue;
       Result<MaybeInode> begins = export_above(machine, mode, client->access, record->parent);
       if (!begins) return begins.error();

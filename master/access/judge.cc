@@ -29,7 +29,7 @@ Result<MaybeInode> export_above(const Machine& machine, ReadMode mode, const Cli
     if (access.rule_of(directory)) return MaybeInode(directory);
     if (directory == kRootInode) break;
     Result<InodeRecord> record = machine.inode(directory, mode);
-    if (record.failed_with(ErrorCode::kNotCached)) return record.error();
+    if (!record && !record.failed_with(ErrorCode::kStale)) return record.error();
     if (!record) break;
     directory = record->parent;
   }
@@ -43,7 +43,7 @@ Result<std::set<InodeId>> ways_down(const Machine& machine, ReadMode mode, const
     InodeId at = begin;
     for (int depth = 0; at && at != kRootInode && depth < kDepthMax; ++depth) {
       Result<InodeRecord> record = machine.inode(at, mode);
-      if (record.failed_with(ErrorCode::kNotCached)) return record.error();
+      if (!record && !record.failed_with(ErrorCode::kStale)) return record.error();
       if (!record) break;
       if (record->parent == directory) found.insert(at);
       at = record->parent;

@@ -50,7 +50,7 @@ Result<std::vector<InodeId>> concerned_of(const Machine& machine, ReadMode mode,
   std::unordered_map<InodeId, bool> known;  // by directory
   for (InodeId inode : held) {
     Result<InodeRecord> record = machine.inode(inode, mode);
-    if (record.failed_with(ErrorCode::kNotCached)) return record.error();
+    if (!record && !record.failed_with(ErrorCode::kStale)) return record.error();
     if (!record) continue;
     const bool is_directory = record->attributes.type == FileType::kDirectory;
     const InodeId directory = is_directory ? inode : record->parent;

@@ -9,6 +9,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kDueInterval = 1s;
+constexpr Duration kPauseAfterDamage = std::chrono::minutes(10);  // all further attempts fail, too
 // For a master that is behind, the log is kept while it is much cheaper to send than the state. The limits bound the
 // leader's memory, and its next start.
 constexpr uint64_t kBehindStatePart = 4;
@@ -50,12 +51,14 @@ bool CheckpointMaker::is_due() const {
 
 Task<void> CheckpointMaker::run() {
   while (!tasks_.stop_requested() && !steps_.stopped()) {
+    Duration pause = kDueInterval;
     if (is_due()) {
       Result<LogIndex> made = co_await make();
       if (!made && !made.failed_with(ErrorCode::kCancelled))
         log_error("checkpoint.failed", "error={}", quoted(made.error().message()));
+      if (made.failed_with(ErrorCode::kCorrupt)) pause = kPauseAfterDamage;
     }
-    [[maybe_unused]] Result<void> slept = co_await tasks_.sleep_for(kDueInterval);
+    [[maybe_unused]] Result<void> slept = co_await tasks_.sleep_for(pause);
   }
 }
 
@@ -74,6 +77,7 @@ Task<Result<LogIndex>> CheckpointMaker::make() {
           return machine.checkpoint(target, freeze);
         },
         [&applier](uint64_t state) { return applier.position_at(state); }, boot_id);
+    if (checkpoint.failed_with(ErrorCode::kCorrupt)) machine.found_damage(checkpoint.error());
     if (!checkpoint) return checkpoint;
     Result<void> removed = snapshots.remove_old(pinned);
     if (!removed) return removed.error();

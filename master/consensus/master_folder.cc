@@ -26,6 +26,14 @@ std::string origin_path(const std::string& folder) {
 }
 }  // namespace
 
+Result<void> check_never_used(Disk& disk, const std::string& folder) {
+  Result<bool> used = disk.exists(folder + "/state");
+  if (!used) return used.error();
+  if (!*used) return {};
+  return Error(ErrorCode::kCorrupt, folder + " has the data of a master, but " + identity_path(folder) +
+                                        " is missing: put that file back. To give up the data, empty the directory");
+}
+
 Result<std::unique_ptr<FolderLock>> begin_master_folder(Disk& disk, const std::string& folder) {
   Result<void> made = make_durable_folder(disk, folder);
   if (!made) return made.error();
@@ -36,6 +44,7 @@ Result<std::unique_ptr<FolderLock>> begin_master_folder(Disk& disk, const std::s
     return Error(ErrorCode::kExists, folder + " belongs to master " + to_string(there->master) + " of cluster " +
                                          to_string(there->cluster));
   if (there.code() != ErrorCode::kNotFound) return there.error();
+  if (Result<void> unused = check_never_used(disk, folder); !unused) return unused.error();
   return lock;
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/base/check.h"
 #include "common/base/log.h"
+#include "common/kv/watched_store.h"
 #include "master/consensus/raft_core.h"
 #include "master/consensus/raft_steps.h"
 #include "master/proto/log_entry.h"
@@ -41,6 +42,7 @@ class Recovery {
   Result<void> collect_changes();
   Result<void> raise_term_of_sole_voter();
   Result<void> open_state();
+  bool can_rebuild_state() const;
   Result<bool> open_state_in_place();
   Result<bool> open_state_from(const Checkpoint* checkpoint);
   Result<void> check_state(LogIndex index) const;
@@ -157,12 +159,25 @@ Result<void> Recovery::check_state(LogIndex index) const {
   return {};
 }
 
-// Returns false if there is no state that can be opened in place.
+// Reads the checkpoints, because they share tables with the state.
+bool Recovery::can_rebuild_state() const {
+  if (out_.entries.first_index == 1) return true;
+  return std::ranges::any_of(out_.checkpoints->all(), [this](const Checkpoint& checkpoint) {
+    return checkpoint.meta.index + 1 >= out_.entries.first_index &&
+           std::ranges::all_of(checkpoint.files, [&](const CheckpointFile& file) {
+             return out_.checkpoints->verify(checkpoint.folder, file).has_value();
+           });
+  });
+}
+
+// Returns false if there is no state that can be opened in place. A damaged one is opened only if nothing can replace
+// it: most of its records are still readable.
 Result<bool> Recovery::open_state_in_place() {
   Result<std::optional<std::string>> boot_id = out_.folder.state_boot_id();
   if (!boot_id) return boot_id.error();
   rebooted_ = boot_id->has_value() && **boot_id != boot_id_;
   if (!boot_id->has_value() || rebooted_) return false;
+  if (is_marked_damaged(disk_, out_.folder.state_folder()) && can_rebuild_state()) return false;
   Result<LogIndex> index = machine_.open(out_.folder.state_folder());
   if (!index) {
     log_warning("state.unusable", "directory={} error={}", out_.folder.state_folder(), quoted(index.error().message()));

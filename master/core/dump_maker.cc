@@ -45,6 +45,7 @@ Result<std::string> DumpMaker::header() {
   CounterRecord counters;
   for (const std::string& key : {keys::cluster(), keys::counters()}) {
     records_->seek(key);
+    if (Result<void> intact = records_->status(); !intact) return intact.error();
     if (!records_->valid() || records_->key() != key)
       return Error(ErrorCode::kUnavailable, "the cluster has not been created yet");
     Result<void> read =

@@ -17,6 +17,9 @@ namespace {
 constexpr size_t kHeldBytes = 512 * kKiB;
 // The most that must be applied again after the process was killed. When this is reached, apply() waits for LevelDB.
 constexpr size_t kHeldBytesMax = 4 * kHeldBytes;
+constexpr const char* kDamageRemedy =
+    "Restart this master: it rebuilds its state if it has an intact checkpoint. If it has none, replace it from the "
+    "other masters, or restore the metadata (recovery.md, \"A master's tables are damaged\")";
 
 Result<std::unique_ptr<KvStore>> open_state(Disk& disk, const std::string& folder,
                                             const MachineAdapterOptions& options) {
@@ -38,7 +41,9 @@ Result<LogIndex> MachineAdapter::open(const std::string& folder) {
   close();
   Result<std::unique_ptr<KvStore>> store = open_state(disk_, folder, options_);
   if (!store) return store.error();
-  store_ = std::make_unique<WriteBehindStore>(std::move(*store), kHeldBytesMax);
+  auto tables = std::make_unique<WatchedStore>(std::move(*store), disk_, folder, kDamageRemedy, on_damage_);
+  tables_ = tables.get();
+  store_ = std::make_unique<WriteBehindStore>(std::move(tables), kHeldBytesMax);
   Result<std::unique_ptr<Machine>> machine_opened = Machine::open(*store_, {.cache_bytes = options_.cache_bytes});
   if (!machine_opened) {
     store_.reset();
@@ -100,8 +105,12 @@ Result<void> MachineAdapter::checkpoint(const std::string& target, const std::fu
   return store_->checkpoint(target, [this, &freeze] { freeze(stored_index(*store_)); });
 }
 
-void MachineAdapter::found_damage(const Error&) {
-  (void)tables_;
+void MachineAdapter::found_damage(const Error& error) {
+  (void)tables_->found_damage(error);
+}
+
+std::optional<Error> MachineAdapter::damage() const {
+  return tables_->damage();
 }
 
 }  // namespace cairn

@@ -143,6 +143,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   }
   std::ranges::move(disk_warnings(reply.servers, cluster.default_goal, cluster.default_min_copies),
                     std::back_inserter(reply.warnings));
+  if (!core_.damage().empty()) reply.warnings.push_back("the master's " + core_.damage());
   if (core_.log().status().disk_low)
     reply.warnings.push_back("the disk of the master's log is full: the master accepts only changes that free space");
   co_return reply;

@@ -61,7 +61,7 @@ struct MasterServer::Impl {
   Impl(World& world_in, MasterSettings settings_in)
       : world(world_in),
         settings(std::move(settings_in)),
-        adapter(world.disk(), settings.state),
+        adapter(world.disk(), settings.state, [this](const Error& error) { post_damage(error); }),
         life(world.executor(), world.clock()) {}
 
   Task<Result<void>> begin();
@@ -69,6 +69,8 @@ struct MasterServer::Impl {
   Task<Result<void>> open();
   Result<void> check_address(const MasterIdentity& identity) const;
   Task<Result<void>> ensure_cluster();
+  void post_damage(const Error& error);
+  Result<void> continue_despite(const Error& damage);
   void serve();
   Result<void> wait_to_join();
   Task<Result<RpcMessage>> join(RpcRequest request);
@@ -87,6 +89,7 @@ struct MasterServer::Impl {
 
   World& world;
   MasterSettings settings;
+  const std::shared_ptr<bool> alive = std::make_shared<bool>(true);  // for functions that other threads post
   MachineAdapter adapter;
   ClusterId cluster;
   std::unique_ptr<RaftPeers> peers;
@@ -112,6 +115,9 @@ Task<Result<void>> MasterServer::Impl::begin() {
     co_return Error(ErrorCode::kWrongCluster, settings.folder + " belongs to cluster " + to_string(identity->cluster) +
                                                   ", but this master's certificate belongs to " +
                                                   to_string(settings.cluster));
+  }
+  if (!identity) {
+    if (Result<void> unused = check_never_used(world.disk(), settings.folder); !unused) co_return unused;
   }
   if (!identity && settings.make_cluster) {
     if (Result<void> created = create_folder(); !created) co_return created;
@@ -176,9 +182,27 @@ Task<Result<void>> MasterServer::Impl::open() {
   log = std::move(*opened);
   core = std::make_unique<MasterCore>(world, adapter.machine(), *log);
   Result<void> made = co_await ensure_cluster();
+  if (const std::optional<Error> damage = adapter.damage(); made && damage) made = continue_despite(*damage);
   if (!made) co_return made;
   serve();
   co_return listen();
+}
+
+// Runs on the thread that has met the damage. So the process ends before a request is answered with that error, and the
+// client repeats it at the next leader.
+void MasterServer::Impl::post_damage(const Error& error) {
+  world.executor().post([this, error, still = std::weak_ptr(alive)] {
+    if (still.expired() || !serving || continue_despite(error)) return;
+    if (!settings.on_fatal) std::abort();
+    settings.on_fatal(error);
+  });
+}
+
+// Fails if the other masters are a majority without this one. Otherwise only requests for damaged records fail.
+Result<void> MasterServer::Impl::continue_despite(const Error& damage) {
+  if (std::ranges::count(log->members(), GroupRole::kVoter, &GroupMember::role) >= 3) return damage;
+  core->set_damage(damage.context);
+  return {};
 }
 
 Task<Result<void>> MasterServer::Impl::ensure_cluster() {

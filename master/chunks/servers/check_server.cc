@@ -59,6 +59,7 @@ Result<CheckServerReply> compare_page(const Machine& machine, const Page& page) 
       reply.unknown.push_back(told(status));
     }
   }
+  if (Result<void> intact = records->status(); !intact) return intact.error();
   const Result<std::vector<ChunkEntry>> missing = not_held(machine, page);
   if (!missing) return missing.error();
   for (const ChunkEntry& entry : *missing)
