@@ -6,6 +6,7 @@
 
 #include "chunkserver/store/disks/store_set.h"
 #include "chunkserver/store/identity.h"
+#include "chunkserver/store/index_age.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -51,14 +52,14 @@ std::set<std::string> left_out(ChunkStore& store) {
   return folders;
 }
 
-// Returns one of the directories in `left_out` that is writable again and still belongs to this server. Skips copies of
-// a store that is `in_use`: the server would refuse to start with them.
+// Returns one of the directories in `left_out` that is writable again, has its index, and still belongs to this server.
+// Skips copies of a store that is `in_use`: the server would refuse to start with them.
 Result<std::string> returned(Disk& disk, const std::set<std::string>& left_out, const StoreIdentity& own,
                              const std::set<uint64_t>& in_use) {
   for (const std::string& folder : left_out) {
     Result<std::optional<StoreIdentity>> found = read_identity(disk, folder);
     if (!found || !*found || (*found)->cluster != own.cluster || (*found)->server != own.server) continue;
-    if (in_use.contains((*found)->store_id)) continue;
+    if (in_use.contains((*found)->store_id) || !check_index_exists(disk, folder)) continue;
     if (write_file(disk, folder + "/PROBE", "is the disk there?\n")) return folder;
   }
   return ErrorCode::kNotFound;

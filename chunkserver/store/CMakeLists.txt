@@ -7,6 +7,7 @@ cairn_library(chunk_store
     extent_map.cc
     family_copy.cc
     identity.cc
+    index_age.cc
     key_layout.cc
     kv_chunk_store.cc
     verified_blocks.cc
@@ -38,6 +39,7 @@ cairn_library(chunk_store
     parts/store_recovery.cc
     parts/store_relatives.cc
     parts/store_remover.cc
+    parts/store_salvage.cc
     parts/store_writer.cc
     space/orphaned_data.cc
     space/segment_cleaner.cc

@@ -61,6 +61,9 @@ std::string segment_prefix(char letter, uint32_t segment) {
 std::string store() {
   return key_of(kStoreLetter);
 }
+std::string starts() {
+  return key_of(kStartsLetter);
+}
 std::string note() {
   return prefix(kNoteLetter);
 }

@@ -366,6 +366,8 @@ Task<Result<ChunkPage>> ChunkTable::list(ChunkId after, size_t limit) {
   Result<Scan> scan = co_await reader_.run(
       [after, limit, boot = numbers_.boot()](const KvStore& kv) { return scan_chunks(kv, after, limit, boot); });
   if (!scan) {
+    // No listing gets past a damaged table. The store is opened again, which replaces its index.
+    if (scan.failed_with(ErrorCode::kCorrupt)) health_.fail(scan.error());
     health_.fail_if_disk(scan.error());
     co_return scan.error();
   }

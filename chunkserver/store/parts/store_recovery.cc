@@ -7,10 +7,13 @@
 
 #include "chunkserver/store/data_folders.h"
 #include "chunkserver/store/identity.h"
+#include "chunkserver/store/index_age.h"
 #include "chunkserver/store/log/segment_content.h"
 #include "chunkserver/store/log/value_log.h"
+#include "chunkserver/store/parts/store_salvage.h"
 #include "common/base/log.h"
 #include "common/kv/leveldb_store.h"
+#include "common/kv/watched_store.h"
 
 namespace cairn {
 namespace {
@@ -79,10 +82,10 @@ Result<SegmentRecord> recover_segment(Disk& disk, const KvStore& kv, const std::
   return recovered;
 }
 
-Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options) {
-  std::string folder = options.folder + "/kv";
+Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options, const std::string& folder) {
   if (options.open_kv) return options.open_kv(disk, folder);
   LevelDbOptions tuning;
+  tuning.syncs_all_batches = true;
   tuning.block_cache_bytes = std::max<uint64_t>(options.cache_limit_bytes / 2, 8 * kMiB);
   tuning.table_index_bytes = options.table_index_bytes;
   tuning.write_buffer_bytes = merge_space(options) / 4;
@@ -90,6 +93,18 @@ Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options
   Result<std::unique_ptr<LevelDbStore>> opened = LevelDbStore::open(disk, folder, tuning);
   if (!opened) return opened.error();
   return std::unique_ptr<KvStore>(std::move(*opened));
+}
+
+Result<std::unique_ptr<WatchedStore>> open_index(Disk& disk, const StoreOptions& options) {
+  const std::string folder = options.folder + "/kv";
+  Result<std::unique_ptr<KvStore>> kv = open_kv(disk, options, folder);
+  if (kv.failed_with(ErrorCode::kCorrupt)) {
+    return Error(ErrorCode::kCorrupt,
+                 kv.error().context + ". See recovery.md, \"A chunkserver's index is damaged or missing\"");
+  }
+  if (!kv) return kv.error();
+  return std::make_unique<WatchedStore>(std::move(*kv), disk, folder,
+                                        "The chunkserver saves the intact chunks when it opens the directory again");
 }
 
 // Visits all records with this letter.
@@ -145,7 +160,8 @@ struct SegmentsFound {
   uint32_t next = 1;             // above all numbers that were found
 };
 
-// Removes files without a record, which contain no live data.
+// Removes files without a record, which contain no live data: count_start() has checked that the index is the right
+// one.
 Result<SegmentsFound> find_segments(Disk& disk, const KvStore& kv, const std::string& folder) {
   SegmentsFound found{.folder = folder};
   Result<void> read =
@@ -220,6 +236,37 @@ Result<void> count_freed(const KvStore& kv, SegmentsFound& found, WriteBatch& ba
   });
 }
 
+// Reads the store's own records into `out`, and makes the segments agree with the index.
+Result<void> recover_records(Disk& disk, const StoreOptions& options, const std::string& boot_id, KvStore& kv,
+                             RecoveredStore& out) {
+  WriteBatch batch;
+  const Result<uint64_t> starts = count_start(disk, options.folder, kv, batch);
+  if (!starts) return starts.error();
+  batch.put(store_keys::fence(), {});
+  Result<StoreRecord> record = recover_store_record(kv, boot_id, batch);
+  if (!record) return record.error();
+  out.record = *record;
+  if (Result<std::string> note = kv.get(store_keys::note())) {
+    out.note = ByteReader(*note).u64();
+    batch.erase(store_keys::note());
+  }
+  Result<std::vector<BodyId>> doomed = doomed_bodies(kv);
+  if (!doomed) return doomed.error();
+  out.doomed = std::move(*doomed);
+
+  Result<SegmentsFound> segments = find_segments(disk, kv, options.folder + "/log");
+  if (!segments) return segments.error();
+  out.next_segment = segments->next;
+  uint32_t segment_blocks = static_cast<uint32_t>(options.segment_size_bytes / kBlockSizeBytes);
+  Result<void> usable = recover_segments(disk, kv, segment_blocks, *segments, batch);
+  if (!usable) return usable.error();
+  Result<void> counted = count_freed(kv, *segments, batch);
+  if (!counted) return counted.error();
+  out.segments.assign(segments->records.begin(), segments->records.end());
+  Result<void> written = kv.write(batch, /*sync=*/true);
+  return written ? save_starts(disk, options.folder, *starts) : written;
+}
+
 }  // namespace
 
 Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, StoreIdentity identity,
@@ -242,34 +289,25 @@ Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, St
   Result<DiskSpace> space = disk.space(log_folder);
   if (!space) return space.error();
   out.keeps_extents = space->keeps_extents;
-  Result<std::unique_ptr<KvStore>> kv = open_kv(disk, options);
+  Result<void> has_index = finish_salvage(disk, folder);
+  if (has_index) has_index = check_index_exists(disk, folder);
+  if (!has_index) return has_index.error();
+  Result<std::unique_ptr<WatchedStore>> kv = open_index(disk, options);
   if (!kv) return kv.error();
-  out.kv = std::move(*kv);
 
-  WriteBatch batch;
-  batch.put(store_keys::fence(), {});
-  Result<StoreRecord> record = recover_store_record(*out.kv, boot_id, batch);
-  if (!record) return record.error();
-  out.record = *record;
-  if (Result<std::string> note = out.kv->get(store_keys::note())) {
-    out.note = ByteReader(*note).u64();
-    batch.erase(store_keys::note());
+  Result<void> done;
+  if (!(*kv)->damage()) done = recover_records(disk, options, boot_id, **kv, out);
+  if ((*kv)->damage()) {
+    const auto open = [&](const std::string& path) { return open_kv(disk, options, path); };
+    done = salvage_store(disk, folder, std::move(*kv), open);
+    if (!done) return done.error();
+    kv = open_index(disk, options);
+    if (!kv) return kv.error();
+    out.note = 0;  // it would tell the masters that no chunk was lost
+    done = recover_records(disk, options, boot_id, **kv, out);
   }
-  Result<std::vector<BodyId>> doomed = doomed_bodies(*out.kv);
-  if (!doomed) return doomed.error();
-  out.doomed = std::move(*doomed);
-
-  Result<SegmentsFound> segments = find_segments(disk, *out.kv, log_folder);
-  if (!segments) return segments.error();
-  out.next_segment = segments->next;
-  uint32_t segment_blocks = static_cast<uint32_t>(options.segment_size_bytes / kBlockSizeBytes);
-  Result<void> usable = recover_segments(disk, *out.kv, segment_blocks, *segments, batch);
-  if (!usable) return usable.error();
-  Result<void> counted = count_freed(*out.kv, *segments, batch);
-  if (!counted) return counted.error();
-  out.segments.assign(segments->records.begin(), segments->records.end());
-  Result<void> written = out.kv->write(batch, /*sync=*/true);
-  if (!written) return written.error();
+  if (!done) return done.error();
+  out.kv = std::move(*kv);
   return out;
 }
 

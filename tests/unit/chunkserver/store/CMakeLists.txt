@@ -10,6 +10,7 @@ cairn_test(chunk_store_test
     store_crash_test.cc
     store_durability_test.cc
     store_fault_test.cc
+    store_index_test.cc
     store_install_test.cc
     store_parts_test.cc
     store_random_test.cc

@@ -95,7 +95,7 @@ inline void expect_no_leak(StoreUnderTest& t, Workload& work) {
   for (const auto& [key, value] : records_of(t)) {
     if (letters.size() < 40) letters += key[0];
   }
-  EXPECT_EQ(letters, store_keys::store() + store_keys::fence());
+  EXPECT_EQ(letters, store_keys::store() + store_keys::starts() + store_keys::fence());
   EXPECT_TRUE(t.disk().list(t.options.folder + "/log")->empty());
   t.new_world();
 }

@@ -45,7 +45,7 @@ class OrphanedData : public StorePartsTest, public testing::WithParamInterface<D
     std::unique_ptr<KvIterator> it = parts->kv->iterate();
     for (it->seek(""); it->valid(); it->next())
       letters += it->key()[0];
-    EXPECT_EQ(letters, store_keys::store() + store_keys::fence());
+    EXPECT_EQ(letters, store_keys::store() + store_keys::starts() + store_keys::fence());
     EXPECT_TRUE(disk.list("/store/log")->empty());
     EXPECT_EQ(parts->numbers.chunks(), 0u);
   }
