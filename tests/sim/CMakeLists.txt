@@ -3,6 +3,7 @@ cairn_library(random_workload
   SOURCES
     clone_user.cc
     cold_user.cc
+    damaged_block.cc
     file_model.cc
     kernel_history.cc
     kernel_locks.cc
@@ -26,6 +27,7 @@ cairn_library(random_workload
     workload_names.cc
     workload_ops.cc
     workload_run.cc
+    workload_tables.cc
   DEPS cairn::client cairn::master_check cairn::sim_cluster cairn::sim_kernel)
 
 cairn_test(sim_test
@@ -39,6 +41,7 @@ cairn_test(sim_test
     coded_repair_test.cc
     coded_space_test.cc
     crowded_directory_test.cc
+    damaged_tables_test.cc
     data_sync_test.cc
     dead_writer_test.cc
     end_to_end_test.cc
@@ -89,6 +92,8 @@ cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 40 ARGS --copies)
 # With one, three and five masters.
 cairn_seeds_test(sim_masters_seeds_a PROGRAM cairn_sim SEED 1001 COUNT 100)
 cairn_seeds_test(sim_masters_seeds_b PROGRAM cairn_sim SEED 1101 COUNT 100)
+# Only damaged tables.
+cairn_seeds_test(sim_tables_seeds PROGRAM cairn_sim SEED 1 COUNT 20 ARGS --faults tables)
 # A copy is finished while its previous version is being deleted.
 cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 # Mounts change names locally.

@@ -49,10 +49,11 @@ enum Fault : uint32_t {
   kLookups = 1 << 19,  // name lookups take seconds or fail, while a node has to connect again
   // After the other faults, in an eighth of the seeds: a chunkserver returns after it was replaced or removed.
   kLateReturn = 1 << 20,
+  kTables = 1 << 21,  // a bit changes in the tables of a chunkserver or follower
 };
 inline constexpr uint32_t kKindsOfFaults = 11;  // all except for kRough and those that need several masters
 inline constexpr uint32_t kKindsOfGroup = 7;
-inline constexpr uint32_t kAllFaults = (1u << 21) - 1;
+inline constexpr uint32_t kAllFaults = (1u << 22) - 1;
 uint32_t default_faults();
 // For example "kill-server,pause". Returns false if a name is unknown.
 bool parse_faults(std::string_view text, uint32_t& faults);

@@ -184,8 +184,10 @@ void WorkloadRun::next_fault() {
   // Without kRough, there is one fault at a time, with a pause to recover.
   TimePoint now = cluster_.simulator().now();
   if (now < calm_at_ + (rough_ ? Duration::zero() : quiet_time_)) return;
-  if (!rough_ && dead_sessions_.need_calm(now)) return;
+  if (damage_.node || (!rough_ && dead_sessions_.need_calm(now))) return;
   quiet_time_ = 2s + some_time(4s);
+  if ((options_.faults & kTables) != 0 && (options_.faults == kTables || random_->chance(1, 16)))
+    return damage_tables();
   const uint64_t kinds = kKindsOfFaults + (group() ? kKindsOfGroup : 0);
   uint64_t drawn = random_->below(kinds + 1);
   uint32_t kind =

@@ -169,7 +169,7 @@ bool WorkloadRun::masters_are_open() {
 void WorkloadRun::compare_states() {
   for (size_t i = 0; i < cluster_.masters() && !failed(); ++i) {
     MasterServer* server = cluster_.master_server(i);
-    if (!server || !server->open()) continue;
+    if (!server || !server->open() || &cluster_.master(i) == damage_.node) continue;
     Result<uint64_t> hash = server->machine().state_hash();
     if (!hash) return fail(cluster_.master(i).name() + ": " + hash.error().message());
     uint64_t index = server->machine().applied_index();

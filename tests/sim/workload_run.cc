@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "tests/sim/damaged_block.h"
 
 namespace cairn {
 
@@ -20,7 +21,8 @@ constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus 
 constexpr std::string_view kNameOfFault[] = {
     "kill-server", "kill-master", "kill-mount", "power-server", "power-master", "power-all", "partition",
     "reset",       "pause",       "full",       "rot",          "rough",        "transfer",  "members",
-    "isolate",     "wall",        "kill-most",  "stop-master",  "master-disk",  "lookups",   "late-return"};
+    "isolate",     "wall",        "kill-most",  "stop-master",  "master-disk",  "lookups",   "late-return",
+    "tables"};
 
 SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
@@ -29,6 +31,7 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
   cluster.simulator.latency_max = std::chrono::microseconds(100 + random->below(4000));
   cluster.simulator.pool_max = std::chrono::microseconds(50 + random->below(3000));
   if (options.events && options.story) cluster.simulator.trace = options.story;
+  cluster.master.state.open_kv = cluster.server.store.open_kv = open_damageable_store;
   cluster.client.names_local = options.names;
   if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
@@ -186,6 +189,7 @@ void WorkloadRun::abandon(size_t mount) {
 }
 
 void WorkloadRun::watch_bounds() {
+  tend_damage();
   if (!cluster_.fatal().empty()) fail(cluster_.fatal());
   if (group()) compare_states();
   for (const auto& [number, running] : running_) {
@@ -257,6 +261,8 @@ std::string WorkloadRun::at_end() {
     if (!failed() && work_left()) next_fault();
     if (cluster_.simulator().now() > deadline) fail("the workers have not ended after 600 s");
   }
+  while (damage_.node && !failed())
+    run_for(1s);
   run_late_return();
   if (failed()) return failure_;
   heal_all();

@@ -54,6 +54,12 @@ class WorkloadRun {
     TimePoint at{};
     TimePoint began{};
   };
+  struct TableDamage {  // until it is repaired
+    SimNode* node = nullptr;
+    TimePoint since{};
+    TimePoint next{};  // when the next step of the repair is due
+    bool restarted = false;
+  };
   // Names a running operation, and checks its time limit.
   class Running {
    public:
@@ -124,6 +130,14 @@ class WorkloadRun {
   void disturb_lookups();
   void heal_lookups();
 
+  // workload_tables.cc
+  SimNode* node_for_damage();
+  void damage_tables();
+  void restart_damaged();
+  bool tend_damaged_master(size_t master);
+  bool tend_damaged_server(ChunkServer& server);
+  void tend_damage();
+
   // workload_ops.cc
   Task<void> work(Worker& worker);
   Task<void> one(FileSystem& fs, Worker& worker);
@@ -191,6 +205,7 @@ class WorkloadRun {
   TimePoint handed_over_at_{};
   TimePoint told_until_{};  // earlier changes are on the masters' disks
   DeadSessions dead_sessions_;
+  TableDamage damage_;
   std::array<uint64_t, 2> lives_{1, 1};
   std::deque<Worker> workers_;
   std::multimap<TimePoint, std::function<void()>> later_;

@@ -151,7 +151,7 @@ void SimCluster::start_master(size_t i) {
   settings.make_cluster = i == 0 && !group_made_;
   settings.join = !settings.make_cluster;
   settings.expected_servers = static_cast<uint32_t>(options_.chunkservers);
-  settings.state.open_kv = open_memory_store;
+  if (!settings.state.open_kv) settings.state.open_kv = open_memory_store;
   settings.program = "cairn-master";
   settings.on_fatal = [this, i](const Error& error) {
     if (fatal_.empty()) fatal_ = master(i).name() + ": " + error.message();
@@ -165,7 +165,7 @@ void SimCluster::start_server(size_t i) {
   settings.listen = servers_[i]->name() + ":" + std::to_string(kServerPort);
   for (const Address& address : addresses())
     settings.masters.push_back(to_string(address));
-  settings.store.open_kv = open_memory_store;
+  if (!settings.store.open_kv) settings.store.open_kv = open_memory_store;
   settings.program = "cairn-chunkserver";
   servers_[i]->start([settings](World& world) { return std::make_shared<ServerProgram>(world, settings); });
 }
