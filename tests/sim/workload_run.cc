@@ -19,10 +19,9 @@ constexpr Duration kWallErrorMax = 20s;
 constexpr Duration kChangeEnds = 120s;                 // without other faults
 constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus the possible cost of a stall
 constexpr std::string_view kNameOfFault[] = {
-    "kill-server", "kill-master", "kill-mount", "power-server", "power-master", "power-all", "partition",
-    "reset",       "pause",       "full",       "rot",          "rough",        "transfer",  "members",
-    "isolate",     "wall",        "kill-most",  "stop-master",  "master-disk",  "lookups",   "late-return",
-    "tables"};
+    "kill-server", "kill-master", "kill-mount",  "power-server", "power-master", "power-all", "partition", "reset",
+    "pause",       "full",        "rot",         "rough",        "transfer",     "members",   "isolate",   "wall",
+    "kill-most",   "stop-master", "master-disk", "lookups",      "late-return",  "tables"};
 
 SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
