@@ -324,6 +324,12 @@ void ValueLog::punched(const SegmentPtr& segment, uint32_t blocks) {
   changed(segment);
 }
 
+void ValueLog::still_dead(const SegmentPtr& segment, uint32_t blocks) {
+  if (find(segment->number) != segment) return;
+  segment->dead_blocks += blocks;
+  dead_blocks_ += blocks;
+}
+
 bool ValueLog::removable(const Segment& segment) const {
   if (segment.active || segment.live_blocks > 0 || segment.record.live_blocks > 0) return false;
   if (segment.uncommitted_blocks > 0 || !segment.writes_running.empty() || segment.syncing) return false;

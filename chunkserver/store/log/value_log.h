@@ -156,6 +156,8 @@ class ValueLog {
   // To turn a segment's short ranges into holes, call take_dead() before, and punched() with its result afterwards.
   uint32_t take_dead(Segment& segment);
   void punched(const SegmentPtr& segment, uint32_t blocks);
+  // Instead of punched(), after a failure.
+  void still_dead(const SegmentPtr& segment, uint32_t blocks);
   // Call it after removing or rewriting segments, so that writers can use the space.
   Task<void> show_freed_space();
   // Waits until all reads that began before the call have finished.

@@ -124,7 +124,8 @@ Task<Result<void>> BatchQueue::write(std::shared_ptr<BatchWriter> writer) {
     if (!written.failed_with(ErrorCode::kNoSpace)) break;
     log_warning("store.no_space", "directory={} try={}", health_.folder(), tries);
     Result<void> reclaimed = co_await segments_.reclaim();
-    if (reclaimed) reclaimed = co_await segments_.punch_dead(log_.most_dead());
+    // Rewriting a segment would take the space that the batch needs.
+    if (reclaimed && !log_.keeps_extents()) reclaimed = co_await segments_.punch_dead(log_.most_dead());
     Result<void> slept = co_await io_.sleep_for(kFullDiskPause);
     if (!reclaimed || !slept) break;
   }

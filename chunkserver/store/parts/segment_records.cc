@@ -81,7 +81,10 @@ Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
   uint32_t dead = log_.take_dead(*segment);
   Result<std::vector<bool>> live = co_await reader_.run(
       [number, blocks = log_.segment_blocks()](const KvStore& kv) { return live_blocks_of(kv, number, blocks); });
-  if (!live) co_return live.error();
+  if (!live) {
+    log_.still_dead(segment, dead);
+    co_return live.error();
+  }
   co_await log_.wait_for_readers();
   if (log_.find(number) != segment) co_return Result<void>{};
   auto free_gaps = [file = segment->file, live = std::move(*live), rewrites = log_.keeps_extents()]() -> Result<void> {
@@ -90,6 +93,7 @@ Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
   };
   Result<void> punched = co_await log_pool_.run(std::move(free_gaps));
   if (!punched && log_.find(number) == segment) {
+    log_.still_dead(segment, dead);
     health_.fail_if_disk(punched.error());
     co_return punched.error();
   }
