@@ -141,7 +141,9 @@ Description describe_one(const RestoreTrashOp& op) {
                    .inodes = {{op.inode, RecallKind::kAttributes}},
                    .rights = {{op.directory, Need::kManage}, {op.new_parent, Need::kManage}},
                    .about_trees = true};
-  if (op.file) what.inodes.push_back({op.file, RecallKind::kAttributes});
+  if (!op.file) return what;
+  what.inodes.push_back({op.file, RecallKind::kAttributes});
+  what.rights.push_back({op.file, Need::kOwnOrWrite});  // as for LinkOp: the file may be outside of the exports by now
   return what;
 }
 Description describe_one(const PurgeTrashOp& op) {
