@@ -383,7 +383,9 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   location.open = chunk.chunk.state == ChunkState::kOpen;
   location.limit = chunk.limit;
   const uint32_t length = chunk.chunk.length;
-  location.cut_off_bytes = std::min(chunk.chunk.allocated_bytes, length - std::min(length, chunk.limit));
+  // Trimming a shared coded chunk would decode it, and free nothing.
+  if (!chunk.chunk.is_coded() || !(chunk.frozen || chunk.chunk.refs > 1))
+    location.cut_off_bytes = std::min(chunk.chunk.allocated_bytes, length - std::min(length, chunk.limit));
   if (!location.open && !parts.room.restoring())
     set_lineage(location, chunk.chunk, parts.room.core.machine().cluster());
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);
