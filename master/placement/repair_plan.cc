@@ -197,9 +197,13 @@ class Planner {
     plan_.steps.push_back(planned);
   }
 
+  // If no other server can take a broken replica, its own server joins again.
   void plan_open(const Standing& s) {
     if (s.redundancy.copies_to_add() > 0) {
+      const size_t planned = plan_.steps.size();
       copy_to_another(RepairStep::Kind::kJoin, s, first(s.dead, s.broken));
+      if (plan_.steps.size() > planned || s.broken.empty() || !is_free(s.broken.front(), s.chunk->bytes)) return;
+      if (const ServerView* from = source(s)) copy(RepairStep::Kind::kJoin, s, from, s.broken.front(), std::nullopt);
     } else if (const ServerView* moved = leaving(s)) {
       copy_to_another(RepairStep::Kind::kJoin, s, moved->server);
     }

@@ -133,6 +133,13 @@ TEST(Repair, OpenChunkGetsAJoiner) {
   EXPECT_EQ(join[0].replaced, ServerId{3});
 }
 
+TEST(Repair, OpenChunkIsRepairedInPlaceIfThereIsNoOtherServer) {
+  const std::vector<RepairStep> join = plan(servers(3), {chunk(1, {on(1), on(2, State::kMissing), on(3)}, true)});
+  ASSERT_THAT(join, SizeIs(1));
+  EXPECT_EQ(join[0].kind, Kind::kJoin);
+  EXPECT_EQ(join[0].target, ServerId{2});
+}
+
 TEST(Repair, OpenChunkIsNotMovedNorShed) {
   EXPECT_THAT(plan(servers(5), {chunk(1, {on(1), on(2), on(3), on(4)}, true)}), IsEmpty());
 }
