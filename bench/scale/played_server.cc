@@ -92,6 +92,8 @@ ReplicaStatus PlayedServer::status_of(ChunkId chunk) {
   return {.chunk = chunk,
           .version = 1,
           .state = ChunkState::kSealed,
+          .sequence = 1,
+          .synced_sequence = 1,
           .length = bytes,
           .allocated_bytes = bytes,
           .inode = LargeCluster::inode(chunk.value - 1)};

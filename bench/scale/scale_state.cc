@@ -97,7 +97,8 @@ class Generator {
                       .highest_version = kFirstVersion,
                       .refs = 1,
                       .goal = root_.attributes.goal,
-                      .min_copies = root_.attributes.min_copies};
+                      .min_copies = root_.attributes.min_copies,
+                      .sequence = 1};
     for (uint64_t file = 0; file < cluster_.files; ++file) {
       chunk.length = chunk.allocated_bytes = LargeCluster::bytes(file);
       chunk.owner = LargeCluster::inode(file);

@@ -14,7 +14,9 @@ struct Source {
   PartLayout layout;
 
   bool is_copy() const { return static_cast<bool>(where.copy.server); }
-  Stored copy() const { return {where.copy, where.capability, where.chunk, where.version, layout.chunk_bytes()}; }
+  Stored copy() const {
+    return {where.copy, where.capability, where.chunk, where.version, layout.chunk_bytes(), where.sequence};
+  }
   Stored part(uint8_t number) const {
     return {where.parts.servers.at(number), where.capability, part_id(where.chunk, number), where.version,
             layout.part_bytes(number)};

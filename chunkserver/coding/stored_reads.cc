@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "chunkserver/replication/version_rule.h"
 #include "common/base/crc32c.h"
 #include "common/rpc/rpc_typed.h"
 
@@ -52,11 +53,15 @@ Task<Result<Blocks>> StoredReads::read_once(Stored stored, uint32_t offset, uint
   std::vector<uint32_t> actual;
   if (is_local(stored.server.server)) {
     Result<void> intact;
-    if (verify) intact = co_await store_.verify(stored.id, stored.version, offset, length);
+    if (stored.sequence > 0) {
+      const Result<ReplicaStatus> status = co_await store_.status(stored.id);
+      intact = check_has_writes(status, stored.version, stored.sequence);
+    }
+    if (intact && verify) intact = co_await store_.verify(stored.id, stored.version, offset, length);
     if (!intact) co_return intact.error();
     read = co_await store_.read(stored.id, stored.version, offset, length);
   } else {
-    ChunkReadRequest request{stored.capability, stored.id, stored.version, offset, length};
+    ChunkReadRequest request{stored.capability, stored.id, stored.version, offset, length, stored.sequence};
     request.verify = verify;
     read = co_await read_remote(stored.server, std::move(request), &actual);
   }
@@ -112,6 +117,8 @@ Task<Result<Ranges>> StoredReads::map(Stored stored) {
       is_local(stored.server.server) ? store_.map(stored.id, stored.version) : map_remote(stored);
   Result<ChunkMap> map = co_await std::move(asking);
   if (!map) co_return map.error().in(name_of(stored));
+  if (Result<void> has = check_has_writes(map->status, stored.version, stored.sequence); !has)
+    co_return has.error().in(name_of(stored));
   const auto is_whole = [](const ChunkMap::Range& range) { return range.offset % kBlockSizeBytes == 0; };
   if (map->status.length != stored.length || !map->status.complete || !std::ranges::all_of(map->data, is_whole))
     co_return Error(ErrorCode::kBadMessage, name_of(stored) + ": wrong length, or incomplete");

@@ -132,6 +132,11 @@ Task<Result<ReplicaStatus>> ChunkCopier::finish(RunPtr run, uint32_t length_byte
 Task<Result<ReplicaStatus>> ChunkCopier::do_copy(RunPtr run) {
   Result<ChunkMapReply> map = co_await fetch_map(run);
   if (!map) co_return map.error();
+  const Result<void> current = check_has_writes(map->status, run->order.version, run->order.sequence);
+  if (!current)
+    co_return current.error().in("chunk " + to_string(run->order.chunk) + " on " + run->order.source.address);
+  // Each read asks for this, because the source may restart with an earlier state of its disk.
+  run->order.sequence = map->status.synced_sequence;
   std::vector<ChunkId> relatives;
   if (bytes_of(map->data) > kCopiedWholeBytes) relatives = co_await common_relatives(run);
   const ChunkId nearest = relatives.empty() ? ChunkId{} : relatives.front();
@@ -304,7 +309,7 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
   const CopyChunkRequest& order = run->order;
   Result<ChunkPeers::Client> client = peers_.client(order.source.address);
   if (!client) co_return client.error();
-  ChunkReadRequest request{order.capability, order.chunk, order.version, piece.offset, piece.length};
+  ChunkReadRequest request{order.capability, order.chunk, order.version, piece.offset, piece.length, order.sequence};
   TransferWindow::Ticket ticket = co_await window_.enter(piece.length);
   RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
   options.answer_bytes_hint = piece.length;

@@ -69,6 +69,13 @@ Error refusal(SyncVerdict verdict, const ReplicaView& view, uint64_t version, ui
   return Error(code, describe(view) + asked(version, sequence));
 }
 
+Result<void> check_has_writes(const Result<ReplicaStatus>& status, uint64_t version, uint64_t sequence) {
+  if (!status) return status.error();
+  const ReplicaView view = view_of(*status);
+  if (view.version != version || view.taken >= sequence) return {};
+  return Error(ErrorCode::kMissingWrites, describe(view) + asked(version, sequence));
+}
+
 ReplicaAck acknowledge(ServerId server, uint64_t incarnation, const ReplicaView& view) {
   return {.server = server, .incarnation = incarnation, .sequence = view.taken, .synced_sequence = view.synced};
 }

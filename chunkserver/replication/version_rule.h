@@ -7,6 +7,7 @@
 
 #include "common/base/error.h"
 #include "common/base/ids.h"
+#include "common/base/result.h"
 #include "common/proto/messages.h"
 
 namespace cairn {
@@ -51,6 +52,10 @@ SyncVerdict judge_sync(const ReplicaView& view, uint64_t version, uint64_t seque
 // The error for a refused request. kWait becomes kMissingWrites, because the waiting is over.
 Error refusal(WriteVerdict verdict, const ReplicaView& view, uint64_t version, uint64_t sequence);
 Error refusal(SyncVerdict verdict, const ReplicaView& view, uint64_t version, uint64_t sequence);
+
+// Call this before a read. kMissingWrites if the replica has this version, but not all writes up to `sequence`: it has
+// restarted, or it is outdated ("Versions" 16). The read itself reports another version.
+Result<void> check_has_writes(const Result<ReplicaStatus>& status, uint64_t version, uint64_t sequence);
 
 // kNotFound becomes kMissingWrites, because a chunk that does not exist lacks all writes. `sequence` tells the writer
 // where to continue.

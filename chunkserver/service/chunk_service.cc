@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "chunkserver/replication/version_rule.h"
 #include "common/base/log.h"
 #include "common/base/units.h"
 
@@ -91,10 +92,8 @@ Task<Result<Answer<ChunkReadReply>>> ChunkService::read(ChunkReadRequest request
                                              std::to_string(request.offset));
   }
   if (request.sequence > 0) {
-    Result<ReplicaStatus> status = co_await parts_.store.status(request.chunk);
-    if (status && status->version == request.version && status->sequence < request.sequence)
-      co_return Error(ErrorCode::kMissingWrites,
-                      "this replica has only writes up to " + std::to_string(status->sequence) + " so far");
+    const Result<ReplicaStatus> status = co_await parts_.store.status(request.chunk);
+    if (Result<void> has = check_has_writes(status, request.version, request.sequence); !has) co_return has.error();
   }
   if (request.verify) {
     Result<void> intact = co_await parts_.store.verify(request.chunk, request.version, request.offset, request.length);

@@ -17,6 +17,7 @@ cairn_library(master_chunks
     compare/comparisons.cc
     compare/page_comparer.cc
     compare/reports.cc
+    compare/sequences.cc
     garbage.cc
     overview.cc
     repair/balancer.cc

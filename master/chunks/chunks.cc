@@ -1,6 +1,7 @@
 #include "master/chunks/chunks.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "master/chunks/cold/cold_scan.h"
 #include "master/chunks/compare/audit.h"
 #include "master/chunks/compare/reports.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/chunks/garbage.h"
 #include "master/chunks/overview.h"
 #include "master/chunks/repair/balancer.h"
@@ -65,7 +67,7 @@ struct Chunks::Parts {
         idle(room, raises, unheld),
         restored(room),
         refused(room),
-        pages(room, restored, refused),
+        pages(room, raises, restored, refused),
         comparisons(room, pages, restored),
         audit(room, pages),
         reports(room, comparisons, refused, [this] { server_came(); }),
@@ -145,6 +147,7 @@ void Chunks::start_leading() {
   parts.idle.start();
   parts.down.start();
   if (room.options.dump_interval_ms > 0) parts.backups.start();
+  parts.tasks.spawn(begin_sequences(&room, &parts.tasks));
   parts.tasks.spawn(parts.tell_sums(room.leadership));
 }
 
@@ -329,7 +332,9 @@ Task<Result<ChunkGrant>> Chunks::renew_grant(SessionId session, ChunkId chunk) {
 }
 
 void Chunks::report_bad(ReportBadReplicaRequest request) {
-  if (error_code_from_wire(request.error) != ErrorCode::kCorrupt) return;
+  const ErrorCode error = error_code_from_wire(request.error);
+  if (error == ErrorCode::kMissingWrites) parts_->tasks.spawn(check_refusing_replica(&parts_->room, request.chunk));
+  if (error != ErrorCode::kCorrupt) return;
   parts_->tasks.spawn(parts_->room.mark_bad(request.server, {{.chunk = request.chunk, .version = request.version}}));
 }
 
@@ -382,6 +387,7 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   location.version = chunk.chunk.version;
   location.open = chunk.chunk.state == ChunkState::kOpen;
   location.limit = chunk.limit;
+  location.sequence = chunk.chunk.sequence;
   const uint32_t length = chunk.chunk.length;
   // Trimming a shared coded chunk would decode it, and free nothing.
   if (!chunk.chunk.is_coded() || !(chunk.frozen || chunk.chunk.refs > 1))
@@ -399,6 +405,13 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
     (good ? location.replicas : doubtful).push_back(parts.room.address_of(replica.server));
   }
   std::ranges::move(doubtful, std::back_inserter(location.replicas));
+  // Without a sequence number, a reader cannot recognize an outdated replica. So it gets no server that is down or has
+  // just returned, unless there are no others.
+  const auto is_compared = [&servers = parts.room.servers](const ReplicaAddress& replica) {
+    return servers.alive(replica.server) && servers.find(replica.server)->proven;
+  };
+  if (location.sequence == 0 && std::ranges::any_of(location.replicas, is_compared))
+    std::erase_if(location.replicas, std::not_fn(is_compared));
   return location;
 }
 

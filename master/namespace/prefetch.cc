@@ -52,6 +52,8 @@ void touch_more(const RecordReader& reader, const CommitOp& op) {
     reader.chunk(chunk.chunk);
     reader.ref(op.inode, chunk.index);
   }
+  for (const CommitOp::Overwritten& chunk : op.overwritten)
+    reader.chunk(chunk.chunk);
 }
 void touch_more(const RecordReader& reader, const ReleaseOrphansOp& op) {
   for (InodeId inode : op.inodes)
@@ -99,6 +101,10 @@ void touch_command(const RecordReader& reader, const UnshareChunk& c) {
   reader.inode(c.inode);
   reader.ref(c.inode, c.index);
   reader.chunk(c.chunk);
+}
+void touch_command(const RecordReader& reader, const NoteSequences& c) {
+  for (const NoteSequences::Item& item : c.chunks)
+    reader.chunk(item.chunk);
 }
 // The other commands are rare, or need only one chunk or records that are in memory.
 template <class C>

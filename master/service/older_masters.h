@@ -8,10 +8,16 @@
 
 namespace cairn {
 
-// Masters up to 0.3.0 do not know these fields. They stop at UpgradeTrees, even if they are downgraded while they
-// are behind in the log.
+// Older masters stop at the command that permits these fields, even if they are downgraded while they are behind in the
+// log: those up to 0.4.0 at NoteSequences, those up to 0.3.0 at UpgradeTrees.
 inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
-  if (core.machine().counters().trees.upgraded) return;
+  const CounterRecord counters = core.machine().counters();
+  if (auto* commit = std::get_if<CommitOp>(&op); commit && !counters.needs_level_11) {
+    commit->overwritten.clear();
+    for (CommitOp::Chunk& chunk : commit->chunks)
+      chunk.sequence = 0;
+  }
+  if (counters.trees.upgraded) return;
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = false;
   if (auto* set = std::get_if<SetTreeOp>(&op); set && set->schedule) set->schedule->by_admin = false;
   if (auto* rmdir = std::get_if<RmdirOp>(&op)) rmdir->removal = 0;

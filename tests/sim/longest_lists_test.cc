@@ -25,14 +25,16 @@ std::vector<MetaOp> longest_operations() {
                               .allocated_bytes = kChunkSizeBytes,
                               .trimmed = true,
                               .length = kChunkSizeBytes,
-                              .seal = true};
+                              .seal = true,
+                              .sequence = kAny};
   const FileLock lock{.session = SessionId{kAny}, .owner = kAny, .start = kAny, .end = kAny, .pid = UINT32_MAX};
   return {
       CommitOp{.inode = inode,
                .size_at_least = kMaxFileSizeBytes,
                .mtime = INT64_MAX,
                .chunks = std::vector<CommitOp::Chunk>(kCommitChunksMax, chunk),
-               .reservations = std::vector<CommitOp::Reservation>(kReservationsMax, {kAny, kAny, true})},
+               .reservations = std::vector<CommitOp::Reservation>(kReservationsMax, {kAny, kAny, true}),
+               .overwritten = std::vector<CommitOp::Overwritten>(kCommitChunksMax, {ChunkId{kAny}, kAny, kAny})},
       CreateOp{.parent = inode, .name = name, .type = FileType::kSymlink, .symlink_target = std::string(4095, 't')},
       SetXattrOp{.inode = inode, .name = name, .value = std::string(kMaxXattrValueBytes, 'v')},
       ReplaceLocksOp{.inode = inode, .locks = std::vector<FileLock>(kInodeLocksMax, lock)},

@@ -96,7 +96,7 @@ Task<Result<std::vector<Finding>>> compare(RealWorld& world, std::vector<Address
     }
     for (const UnknownChunk& chunk : page->old) {
       findings.push_back(
-          {.what = "replica-old", .text = words(chunk) + " has an old version on " + address, .remedy = kCopied});
+          {.what = "replica-old", .text = words(chunk) + " is outdated on " + address, .remedy = kCopied});
     }
     for (const UnknownChunk& chunk : page->unknown) {
       findings.push_back({.weight = Finding::Weight::kNote,

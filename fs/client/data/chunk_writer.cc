@@ -392,7 +392,11 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::s
          "chunk={} version={} failed={} reason={}", chain.chunk, chain.version,
          failed.empty() ? std::string("none") : to_string(failed.front()), quoted(reason));
   while (!tasks_.stop_requested()) {
-    ReplicaFailedRequest request{.chunk = chain.chunk, .version = chain.version, .failed = failed, .reason = reason};
+    ReplicaFailedRequest request{.chunk = chain.chunk,
+                                 .version = chain.version,
+                                 .failed = failed,
+                                 .reason = reason,
+                                 .synced_sequence = writes_.synced()};
     auto reply = co_await master_.replica_failed(std::move(request));
     if (!reply && !is_temporary(reply.code())) {
       break_with(reply.error());

@@ -77,6 +77,7 @@ class ChunkWriter {
   const std::optional<Error>& broken() const { return broken_; }
   bool durable() const { return writes_.synced() >= writes_.last(); }
   uint64_t last_sequence() const { return writes_.last(); }  // of the last write that was taken
+  uint64_t synced_sequence() const { return writes_.synced(); }  // the writes up to it are on disk on all replicas
   uint64_t unsynced_bytes() const { return writes_.bytes(); }
   // End of the furthest byte in the chunk, and whether it has been truncated to `limit`.
   uint32_t length() const { return length_; }

@@ -71,7 +71,8 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
     } else if (code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout) {
       servers_.note_failure(replica, asked);
     }
-    if (code == ErrorCode::kCorrupt) co_await report_bad(place.chunk, place.version, replica.server);
+    const bool outdated = code == ErrorCode::kMissingWrites && place.sequence > 0 && !place.own;
+    if (code == ErrorCode::kCorrupt || outdated) co_await report_bad(place.chunk, place.version, replica.server, code);
     co_return answer.error().in("reading " + to_string(place.chunk) + " from " + replica.address);
   }
   servers_.note_success(replica);
@@ -151,8 +152,7 @@ Task<Result<void>> ReplicaReader::read_map(ReplicaAddress replica, ChunkPlace pl
   co_return Result<void>();
 }
 
-Task<void> ReplicaReader::report_bad(ChunkId chunk, uint64_t version, ServerId server) {
-  const ErrorCode error = ErrorCode::kCorrupt;
+Task<void> ReplicaReader::report_bad(ChunkId chunk, uint64_t version, ServerId server, ErrorCode error) {
   log_warning("client.bad_replica", "chunk={} version={} server={} error={}", chunk, version, server, to_string(error));
   ReportBadReplicaRequest request{
       .chunk = chunk, .version = version, .server = server, .error = static_cast<uint16_t>(error)};

@@ -1,5 +1,6 @@
-// ReplicaReader reads from the replicas of chunks. It verifies each answer, reports wrong checksums to the masters, and
-// records in the ServerPool how each server has responded. A read gives up on a slow replica early if there are others.
+// ReplicaReader reads from the replicas of chunks. It verifies each answer, reports wrong checksums and outdated
+// replicas to the masters, and records in the ServerPool how each server has responded. A read gives up on a slow
+// replica early if there are others.
 //
 // Event-loop thread only. Must outlive all calls, as must their `out` arguments.
 #pragma once
@@ -55,7 +56,7 @@ class ReplicaReader {
   static Result<Payload> take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size, uint32_t limit);
   Task<Result<Answer<ChunkMapReply>>> ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
                                               TimePoint deadline);
-  Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server);
+  Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server, ErrorCode error = ErrorCode::kCorrupt);
 
   World& world_;
   ChunkMaster& master_;

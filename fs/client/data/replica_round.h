@@ -28,6 +28,7 @@ struct ChunkPlace {  // where one chunk is, for one read
   // Of a coded chunk. `replicas` are then the servers of the parts: each can decode any range.
   std::optional<ChunkParts> parts;
   bool renewed = false;  // the masters were asked again after this read had failed
+  bool own = false;      // this mount is writing the chunk, and sends missing writes again
 };
 
 // Whether the replica has another version than the ChunkPlace, or no longer has the chunk.

@@ -22,7 +22,7 @@ size_t size_of(const MetaOp& op) {
   if (const auto* create = std::get_if<CreateOp>(&op)) bytes += create->symlink_target.size();
   if (const auto* xattr = std::get_if<SetXattrOp>(&op)) bytes += xattr->name.size() + xattr->value.size();
   if (const auto* commit = std::get_if<CommitOp>(&op))
-    bytes += commit->chunks.size() * 64 + commit->reservations.size() * 24;
+    bytes += commit->chunks.size() * 64 + (commit->reservations.size() + commit->overwritten.size()) * 24;
   return bytes;
 }
 

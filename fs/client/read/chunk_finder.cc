@@ -25,6 +25,7 @@ ChunkPlace place_of(const ChunkLocation& location) {
   return {.chunk = location.chunk,
           .version = location.version,
           .limit = location.limit,
+          .sequence = location.sequence,
           .replicas = location.parts ? servers_of_parts(*location.parts) : location.replicas,
           .capability = location.capability,
           .lineage = location.unique_lineage ? location.lineage : 0,
@@ -78,6 +79,7 @@ Task<Result<ChunkPlace>> ChunkFinder::find(uint64_t index) {
     // Own writes are read only after all replicas have accepted them. The read includes their sequence, because a
     // replica that has restarted since may have lost what was not on disk.
     place.sequence = open->last_sequence();
+    place.own = true;
     Result<void> accepted = co_await open->wait_accepted(shared_.master.request_deadline());
     if (!accepted) co_return accepted.error();
     co_await open->renew_capability();
@@ -130,6 +132,8 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
       Result<void> answered = co_await ask(*replica, *place);
       if (answered) co_return answered;
       replicas.failed(answered.error());
+      // The next layout no longer names an outdated replica.
+      if (answered.failed_with(ErrorCode::kMissingWrites) && !place->own) forget();
     }
     if (replicas.error()) last = *replicas.error();
     forget();

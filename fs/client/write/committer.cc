@@ -297,7 +297,8 @@ std::vector<CommitOp::Chunk> Committer::chunks_to_commit(const Written& written,
                      .allocated_bytes = writer.allocated_bytes(),
                      .trimmed = writer.trimmed() && !chunk.committed_trim,  // once: a later truncation sets a new limit
                      .length = length,
-                     .seal = sealed});
+                     .seal = sealed,
+                     .sequence = writer.synced_sequence()});
   };
   const std::map<uint64_t, WrittenChunk>& open = chunks_.all();
   if (seal) {  // nothing has been written since
@@ -317,6 +318,7 @@ std::vector<CommitOp::Chunk> Committer::chunks_to_commit(const Written& written,
 // includes the time, because a file with some new content must not look unchanged.
 Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, TimePoint until, Versions* refused) {
   std::vector<CommitOp::Chunk> items = chunks_to_commit(written, seal);
+  std::vector<CommitOp::Overwritten> overwritten = chunks_.overwritten(items);
   size_t next = 0;
   const bool stays = !seal && stays_ahead(kind);
   pending_.commit_begins();
@@ -328,6 +330,9 @@ Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Time
     size_t end = std::min(items.size(), next + kCommitChunksMax);
     op.chunks.assign(items.begin() + static_cast<ptrdiff_t>(next), items.begin() + static_cast<ptrdiff_t>(end));
     next = end;
+    for (; !overwritten.empty() && op.overwritten.size() < kCommitChunksMax; overwritten.pop_back())
+      op.overwritten.push_back(overwritten.back());
+    const bool more = next < items.size() || !overwritten.empty();
     // The file may have been truncated since, by this mount or another one.
     uint64_t size = std::min(written.attributes.size, pending_.size());
     if (next < items.size()) size = std::min(size, items[next].index * kChunkSizeBytes);
@@ -345,8 +350,9 @@ Task<Result<void>> Committer::commit(Kind kind, Written written, bool seal, Time
       pending_.grow_to(std::min(size, inode_.attributes.size));
       co_return what_was_lost(written);
     }
-    if (next < items.size() && errors_.session_ended_since(written.began)) co_return what_was_lost(written);
-  } while (next < items.size());
+    if (more && errors_.session_ended_since(written.began)) co_return what_was_lost(written);
+  } while (next < items.size() || !overwritten.empty());
+  chunks_.forget_overwritten();
   pending_.committed(written.attributes);
   co_return Result<void>();
 }

@@ -49,7 +49,23 @@ void WrittenChunks::committed(const CommitOp::Chunk& item) {
 }
 
 void WrittenChunks::forget_complete() {
-  std::erase_if(news_.changed, [this](uint64_t index) { return chunks_.at(index).complete(); });
+  for (auto it = news_.changed.begin(); it != news_.changed.end();) {
+    const auto index = it++;
+    const WrittenChunk& chunk = chunks_.at(*index);
+    if (chunk.complete()) overwritten_.insert(news_.changed.extract(index));
+  }
+}
+
+std::vector<CommitOp::Overwritten> WrittenChunks::overwritten(const std::vector<CommitOp::Chunk>& items) const {
+  std::vector<uint64_t> indexes;
+  std::ranges::set_union(overwritten_, news_.changed, std::back_inserter(indexes));
+  std::vector<CommitOp::Overwritten> all;
+  for (const uint64_t index : indexes) {
+    const WrittenChunk& chunk = chunks_.at(index);
+    if (chunk.attached() && !std::ranges::binary_search(items, index, {}, &CommitOp::Chunk::index))
+      all.push_back({chunk.writer->chunk(), chunk.writer->version(), chunk.writer->synced_sequence()});
+  }
+  return all;
 }
 
 uint64_t WrittenChunks::unsynced_bytes() const {
@@ -81,6 +97,7 @@ void WrittenChunks::retire(uint64_t index) {
   }
   writer.report_to(nullptr);
   news_.changed.erase(index);
+  overwritten_.erase(index);
   if (let_go_ && let_go_->size() == kLetGoMax) let_go_.reset();
   if (let_go_) let_go_->push_back(index);
   retired_.push_back({.writer = std::move(found->second.writer), .committed = found->second.committed_version != 0});

@@ -60,6 +60,10 @@ class WrittenChunks {
   // Indexes of chunks with something to sync or commit, and possibly others.
   const std::set<uint64_t>& changed() const { return news_.changed; }
   void forget_complete();  // removes complete() chunks from changed()
+  // The sequence numbers of chunks that were written since the last forget_overwritten(), except for those in `items`,
+  // which are in ascending order. They never need a commit of their own: the one for the file's time includes them.
+  std::vector<CommitOp::Overwritten> overwritten(const std::vector<CommitOp::Chunk>& items) const;
+  void forget_overwritten() { overwritten_.clear(); }
   uint64_t unsynced_bytes() const;
   // The error of a broken chunk that has lost data. Retires broken chunks that have lost none.
   std::optional<Error> broken();
@@ -97,6 +101,7 @@ class WrittenChunks {
 
   ChunkNews news_;
   std::map<uint64_t, WrittenChunk> chunks_;  // by their index in the file
+  std::set<uint64_t> overwritten_;           // have left changed() since the last commit
   std::map<uint64_t, ReleasedChunk> released_;
   std::optional<std::vector<uint64_t>> let_go_ = std::vector<uint64_t>();
   std::vector<Retired> retired_;  // not stopped yet

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "master/chunks/compare/sequences.h"
 #include "master/chunks/writing/cold_room.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
@@ -91,6 +92,7 @@ Task<Result<Raises::Raised>> Decoder::replace_parts(ChunkId id, SessionId sessio
     raised.sequence = status.sequence;
     raised.length = status.length;
   }
+  finish.sequence = sequence_for_log(room_, raised.sequence);
   Result<ReplyBody> finished(Error(ErrorCode::kTooFewReplicas, "a copy could not be built"));
   if (for_writer || failed->empty()) finished = co_await room_.core.propose(std::move(finish));
   if (!finished) {

@@ -4,6 +4,7 @@
 
 #include "common/base/part_id.h"
 #include "master/chunks/cold/cold_status.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/placement/parts_plan.h"
 
@@ -89,7 +90,8 @@ Task<Result<void>> Encoder::build(ChunkEntry entry, ServerId source, PartSet par
                               .chunk = entry.id,
                               .version = chunk.version,
                               .copy = room_.address_of(source),
-                              .parts = from_parts.parts};
+                              .parts = from_parts.parts,
+                              .sequence = chunk.sequence};
   std::vector<ServerId> involved = servers_in(parts.parts);
   involved.push_back(source);
   std::vector<BuildOrder> orders;
@@ -136,13 +138,16 @@ Task<Result<void>> Encoder::finish(ChunkEntry entry, PartSet parts) {
 Task<Result<bool>> Encoder::encode(ChunkId id) {
   Result<ChunkRecord> found = co_await room_.record(id);
   if (!found) co_return found.error();
-  const ChunkEntry entry{id, std::move(*found)};
+  ChunkEntry entry{id, std::move(*found)};
   const ChunkRecord& chunk = entry.chunk;
   if (cold_form(chunk) != ColdForm::kWaiting || chunk.pending)
     co_return Error(ErrorCode::kConflict, "it no longer waits");
   const Redundancy redundancy = chunk.redundancy([this](ServerId server) { return room_.servers.alive(server); });
   if (!redundancy.all_usable() || redundancy.is_under_goal())
     co_return Error(ErrorCode::kConflict, "it lacks copies, which come first");
+  const Result<uint64_t> sequence = co_await check_replicas(&room_, entry);
+  if (!sequence) co_return sequence.error();
+  entry.chunk.sequence = *sequence;
   const Result<bool> in_trash = co_await is_only_in_trash(chunk);
   if (!in_trash) co_return in_trash.error();
   Result<Measured> measured = Measured();

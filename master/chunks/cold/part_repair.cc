@@ -30,7 +30,8 @@ Task<Result<void>> place_part(ChunkRoom& room, Raises& raises, Garbage& garbage,
   if (!replaces_garbage) co_return replaces_garbage.error();
   std::vector<Raises::Answer> copied;
   if (step.source)
-    copied = co_await raises.order_copies(step.stored(), step.version, step.source, {step.target}, true, pace, true);
+    copied = co_await raises.order_copies(step.stored(), step.version, /*sequence=*/0, step.source, {step.target}, true,
+                                          pace, true);
   // Also after a failed copy, because the part may be damaged.
   Result<void> built;
   if (copied.empty()) built = co_await rebuild_part(room, *chunk, step, pace);

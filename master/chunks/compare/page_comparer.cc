@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/part_id.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
 
 namespace cairn {
@@ -19,11 +20,18 @@ constexpr uint32_t kRecordsMax = 8192;
 ServerId back_from(const ChunkRecord& chunk, const ReplicaStatus& status, ServerId here,
                    const std::vector<ServerId>& formerly) {
   if (status.version != chunk.version || !status.complete || chunk.pending) return {};
+  if (status.sequence < chunk.sequence) return {};
   if (const ReplicaRecord* named = chunk.replica_on(here))
     return named->state == ReplicaState::kMissing || named->state == ReplicaState::kBad ? here : ServerId();
   const auto named = std::ranges::find_if(
       chunk.replicas, [&](const ReplicaRecord& replica) { return contains(formerly, replica.server); });
   return named == chunk.replicas.end() ? ServerId() : named->server;
+}
+
+// The record after MoveReplicas.
+ChunkRecord as_moved(ChunkRecord chunk, ServerId from, ServerId to) {
+  *std::ranges::find(chunk.replicas, from, &ReplicaRecord::server) = {.server = to};
+  return chunk;
 }
 
 AdoptReplicas::Item adopted_item(const ReplicaStatus& status) {
@@ -54,6 +62,7 @@ struct PageComparer::Differences {
   bool knows_moves = false;        // all masters know MoveReplicas
 
   std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
+  std::vector<ChunkEntry> unsure;            // the replica has this version, but may lack writes
   std::vector<AddGarbage::Item> garbage;
   std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
   ChunkId newer;                                              // is newer than its record: the masters are behind
@@ -114,10 +123,13 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
   const ServerId former = chunk && knows_moves ? back_from(*chunk, status, page.server, formerly) : ServerId();
   if (former) {
     moved[former].push_back({status.chunk, status.version, static_cast<uint8_t>(status.verified)});
+    if (may_be_outdated(status, *chunk, true)) unsure.push_back({status.chunk, as_moved(*chunk, former, page.server)});
   } else if (!replica && !pending) {
     if (whole_of(status.chunk) < page.next_chunk) garbage.push_back({.chunk = status.chunk, .version = status.version});
   } else if (replica && status.version < chunk->version && replica->state == ReplicaState::kCurrent) {
     doubt(status.chunk, *chunk);
+  } else if (replica && replica->state == ReplicaState::kCurrent && may_be_outdated(status, *chunk, !routine)) {
+    unsure.push_back({status.chunk, *chunk});
   }
 }
 
@@ -218,6 +230,34 @@ Task<Result<void>> PageComparer::follow_moves(ChunkPass* pass, Differences* foun
   co_return Result<void>();
 }
 
+// If all servers start together, the others may not have registered yet. So a new server waits for them for a while.
+Task<Result<void>> PageComparer::find_outdated(ChunkPass* pass, std::vector<ChunkEntry> chunks) {
+  const Result<ComparedReplicas> compared = co_await compare_replicas(&room_, std::move(chunks));
+  if (!compared) co_return compared.error();
+  const Result<void> recorded = co_await record_comparison(&room_, &*compared);
+  if (!recorded) co_return recorded;
+  if (const auto own = compared->outdated.find(pass->server); own != compared->outdated.end())
+    pass->missing += own->second.size();
+  for (const NoteSequences::Item& uneven : compared->uneven)
+    co_await even_out(uneven);
+  const LiveServer* live = room_.servers.find(pass->server);
+  const bool is_new = live && room_.now() < live->since + std::chrono::milliseconds(room_.options.server_gone_ms);
+  if (compared->lacks_answers && is_new && !pass->routine)
+    co_return Error(ErrorCode::kUnavailable, "waiting for the servers of other replicas");
+  co_return Result<void>();
+}
+
+// The chunks of ended sessions are left to their recovery. If the version bump fails, the writer asks for another one.
+Task<void> PageComparer::even_out(NoteSequences::Item uneven) {
+  const Semaphore::Permit lock = co_await room_.lock(uneven.chunk);
+  const Result<ChunkRecord> chunk = co_await room_.record(uneven.chunk);
+  const bool same = chunk && chunk->version == uneven.version && chunk->state == ChunkState::kOpen && !chunk->pending;
+  if (!same || !room_.core.machine().session(chunk->session)) co_return;
+  const Result<Raises::Raised> raised =
+      co_await raises_.raise(uneven.chunk, chunk->session, {}, false, {}, uneven.sequence);
+  if (!raised) room_.chunk_log.failed("master.repair_failed", raised.error(), "chunk={}", uneven.chunk);
+}
+
 Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   const ServerId server = pass->server;
   if (found->newer) co_return refused_.refuse(server, found->newer);
@@ -229,6 +269,7 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   if (done && !found->adopted_parts.empty())
     done = co_await restored_.adopt_parts(server, std::move(found->adopted_parts));
   if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);
+  if (done && !room_.restoring()) done = co_await find_outdated(pass, std::move(found->unsure));
   if (!done) co_return done;
   // A repair logs its copy when that is complete.
   std::erase_if(found->garbage,

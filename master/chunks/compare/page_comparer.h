@@ -12,6 +12,7 @@
 #include "master/chunks/chunk_room.h"
 #include "master/chunks/servers/refused_servers.h"
 #include "master/chunks/servers/restored_chunks.h"
+#include "master/chunks/writing/raises.h"
 
 namespace cairn {
 
@@ -31,8 +32,12 @@ class PageComparer {
  public:
   static constexpr size_t kThreads = 2;
 
-  PageComparer(ChunkRoom& room, RestoredChunks& restored, RefusedServers& refused)
-      : room_(room), restored_(restored), refused_(refused), pool_(room.core.world().make_pool("compare", kThreads)) {}
+  PageComparer(ChunkRoom& room, Raises& raises, RestoredChunks& restored, RefusedServers& refused)
+      : room_(room),
+        raises_(raises),
+        restored_(restored),
+        refused_(refused),
+        pool_(room.core.world().make_pool("compare", kThreads)) {}
 
   // Refuses the server if it has chunks that these masters never created: kWrongCluster.
   Task<Result<void>> check_newest(ServerId server);
@@ -45,9 +50,13 @@ class PageComparer {
   // Those of the chunks that the server lacks now, or has in a lower version.
   Task<Result<std::vector<MarkReplicas::Item>>> lacking(ServerId server, std::vector<MarkReplicas::Item> chunks);
   Task<Result<void>> follow_moves(ChunkPass* pass, Differences* found);
+  Task<Result<void>> find_outdated(ChunkPass* pass, std::vector<ChunkEntry> chunks);
+  // Bumps the version of an open chunk, and fills the replicas that lack the writes up to `uneven.sequence`.
+  Task<void> even_out(NoteSequences::Item uneven);
   Task<Result<void>> resolve(ChunkPass* pass, Differences* found);
 
   ChunkRoom& room_;
+  Raises& raises_;
   RestoredChunks& restored_;
   RefusedServers& refused_;
   std::unique_ptr<BlockingPool> pool_;  // not ChunkRoom::look(), so that repair never waits for a comparison

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "master/chunks/cold/part_repair.h"
+#include "master/chunks/compare/sequences.h"
 
 namespace cairn {
 
@@ -106,6 +107,7 @@ Task<bool> RepairSteps::carry_out(RepairStep step) {
 }
 
 Task<Result<void>> RepairSteps::copy(RepairStep step) {
+  Result<uint64_t> sequence = uint64_t{0};
   {
     // From now on, no writer gets the chunk under this version, because Handovers::take() looks at `running`. A writer
     // that got it earlier is noticed here. One that comes later gets a new version, and the copy is discarded.
@@ -115,11 +117,14 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
     if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();
     // It has followed a relative since the step was planned.
     if (step.need == RepairNeed::kMove && step.replaced && !found->replica_on(*step.replaced)) co_return Result<void>();
+    sequence = found->sequence;
+    if (needs_comparing(room_, *found)) sequence = co_await check_replicas(&room_, {step.chunk, *found});
+    if (!sequence) co_return sequence.error();
   }
   Result<bool> replaces_garbage = co_await garbage_.hold(step.target, step.chunk, step.version);
   if (!replaces_garbage) co_return replaces_garbage.error();
-  std::vector<Raises::Answer> copied =
-      co_await raises_.order_copies(step.chunk, step.version, step.source, {step.target}, true, pace_of(step), true);
+  std::vector<Raises::Answer> copied = co_await raises_.order_copies(step.chunk, step.version, *sequence, step.source,
+                                                                     {step.target}, true, pace_of(step), true);
   if (copied.empty()) co_return Error(ErrorCode::kUnavailable, "copying to chunkserver " + to_string(step.target));
   Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
@@ -147,6 +152,10 @@ Task<Result<void>> RepairSteps::drop(RepairStep step) {
   Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
+  if (needs_comparing(room_, *found)) {  // the copies that stay may be outdated
+    const Result<uint64_t> checked = co_await check_replicas(&room_, {step.chunk, *found});
+    if (!checked) co_return checked.error();
+  }
   SetReplicas set{.chunk = step.chunk, .expected_version = step.version, .replicas = {}};
   for (const ReplicaRecord& replica : found->replicas) {
     if (replica.server != step.replaced) set.replicas.push_back({.server = replica.server, .state = replica.state});

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/part_id.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
 #include "master/namespace/keys.h"
 
@@ -37,8 +38,8 @@ UnknownChunk told(const ChunkEntry& entry) {
           .replicas = 1};
 }
 
-// Blocks: call it on a pool thread.
-Result<CheckServerReply> compare_page(const Machine& machine, const Page& page) {
+// Adds the chunks whose replicas may lack writes to `unsure`. Blocks: call it on a pool thread.
+Result<CheckServerReply> compare_page(const Machine& machine, const Page& page, std::vector<ChunkEntry>& unsure) {
   CheckServerReply reply;
   reply.held = page.held.size();
   const std::unique_ptr<KvIterator> records = machine.records();
@@ -54,6 +55,8 @@ Result<CheckServerReply> compare_page(const Machine& machine, const Page& page) 
     if (replica) {
       const bool old = replica->state == ReplicaState::kCurrent && status.version < chunk->version;
       if (old && !chunk->pending) reply.old.push_back(told(status));
+      if (replica->state == ReplicaState::kCurrent && may_be_outdated(status, *chunk, /*with_open=*/false))
+        unsure.push_back({status.chunk, *chunk});
     } else if (!(chunk && chunk->pending) && whole_of(status.chunk) < page.next_chunk && !page.copying &&
                !to_be_deleted(status.chunk)) {
       reply.unknown.push_back(told(status));
@@ -94,6 +97,16 @@ Result<std::vector<UnknownChunk>> still_expected(const Machine& machine, ServerI
   return missing;
 }
 
+// Those of the chunks whose replicas on this server lack writes.
+Task<Result<std::vector<UnknownChunk>>> outdated_on(ChunkRoom* room, ServerId server, std::vector<ChunkEntry> chunks) {
+  Result<ComparedReplicas> compared = co_await compare_replicas(room, chunks);
+  if (!compared) co_return compared.error();
+  std::vector<UnknownChunk> outdated;
+  for (const MarkReplicas::Item& item : compared->outdated[server])
+    outdated.push_back(told(*std::ranges::find(chunks, item.chunk, &ChunkEntry::id)));
+  co_return outdated;
+}
+
 }  // namespace
 
 Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest request) {
@@ -119,9 +132,13 @@ Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest 
   server = room.servers.find(request.server);
   page.copying = page.copying || !server || server->copies_running > 0;
   const ChunkId end = page.end;
-  auto compare = [page = std::move(page)](Machine& machine) { return compare_page(machine, page); };
+  auto unsure = std::make_shared<std::vector<ChunkEntry>>();  // shared with the pool's thread
+  auto compare = [page = std::move(page), unsure](Machine& machine) { return compare_page(machine, page, *unsure); };
   Result<CheckServerReply> reply = co_await room.look(std::move(compare));
   if (!reply) co_return reply.error();
+  const Result<std::vector<UnknownChunk>> outdated = co_await outdated_on(&room, request.server, std::move(*unsure));
+  if (!outdated) co_return outdated.error();
+  reply->old.insert(reply->old.end(), outdated->begin(), outdated->end());
   // Ask the server again, because chunks may have arrived after it made its list.
   std::vector<ChunkId> doubtful;  // ascending
   for (const UnknownChunk& chunk : reply->missing)

@@ -67,13 +67,14 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest re
     co_return Error(ErrorCode::kStale, chunk + " no longer belongs to this session");
   note_failures(request, full);
   const std::vector<ServerId> without = full ? std::vector<ServerId>() : request.failed;
-  Result<Raises::Raised> raised = co_await raises_.raise(request.chunk, request.session, without, full, {});
+  Result<Raises::Raised> raised =
+      co_await raises_.raise(request.chunk, request.session, without, full, {}, request.synced_sequence);
   if (raised.failed_with(ErrorCode::kNoSpace)) {
     if (new_chunks_.room_comes()) co_return room_is_being_freed();
     // The writer will give up its unwritten data. Some replicas may have accepted a part of it, but not on disk. Make
     // the replicas equal before the writer gets the error: what is read after its next fsync must be the same on every
     // replica, and survive a power failure. Until this succeeds, the writer keeps asking.
-    Result<void> recovered = co_await raises_.recover_given_up(request.chunk);
+    Result<void> recovered = co_await raises_.recover_given_up(request.chunk, request.synced_sequence);
     if (!recovered) co_return recovered.error();
   }
   if (!raised) co_return raised.error();

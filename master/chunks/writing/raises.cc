@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/chunks/writing/cold_room.h"
 #include "master/placement/choose.h"
 
@@ -79,12 +80,16 @@ Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std
   auto reply = co_await room_.order(target, request, room_.now() + patience);
   while (round->patient && reply.failed_with(ErrorCode::kWait) && room_.current(leadership))
     reply = co_await room_.order(target, request, room_.now() + patience);
+  // Chunkservers up to 0.4.0 do not check their source.
+  if (reply && reply->status.sequence < request.sequence)
+    reply = Error(ErrorCode::kMissingWrites, "the source is outdated");
   if (reply) {
     doubted_.erase({chunk, target});  // the new copy replaces the doubtful one
     round->answers.push_back({.server = target, .incarnation = reply->incarnation, .status = reply->status});
   } else {
     if (reply.failed_with(ErrorCode::kCorrupt)) co_await doubt_source(chunk, source);
     if (reply.failed_with(ErrorCode::kNoSpace)) found_full(chunk, target, version);
+    if (reply.failed_with(ErrorCode::kMissingWrites)) co_await check_refusing_replica(&room_, chunk);
     room_.chunk_log.failed("master.copy_failed", reply.error(), "chunk={} version={} source={} target={}", chunk,
                            version, source, target);
   }
@@ -112,9 +117,9 @@ Task<void> Raises::mark_doubted(ChunkId chunk, uint64_t version, const ChunkReco
   }
 }
 
-Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t version, ServerId source,
-                                                       std::vector<ServerId> targets, bool seal, uint64_t pace,
-                                                       bool patient) {
+Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t version, uint64_t sequence,
+                                                       ServerId source, std::vector<ServerId> targets, bool seal,
+                                                       uint64_t pace, bool patient) {
   auto round = std::make_shared<Round>(room_.core.world().executor());
   round->waiting = targets;
   round->patient = patient;
@@ -124,7 +129,8 @@ Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t v
       .source = room_.address_of(source),
       .capability = room_.sign(chunk, version, SessionId{}, CapabilityRights::kCopy | CapabilityRights::kRead),
       .seal = seal,
-      .bytes_per_second = pace};
+      .bytes_per_second = pace,
+      .sequence = sequence};
   for (ServerId target : targets)
     tasks_.spawn(order_copy_one(request, target, round));
   while (!round->waiting.empty() && !tasks_.stop_requested())
@@ -174,7 +180,7 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
 }
 
 Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std::vector<ServerId> without, bool full,
-                                           std::vector<ServerId> joiners) {
+                                           std::vector<ServerId> joiners, uint64_t synced) {
   Result<ChunkRecord> found = co_await room_.record(chunk);
   if (!found) co_return found.error();
   ChunkRecord record = std::move(*found);
@@ -216,6 +222,13 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   std::vector<Answer> answers = co_await order_raise(chunk, record.version, begun->version, survivors, enough);
   if (answers.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
+  const uint64_t highest =
+      std::ranges::max(answers, {}, [](const Answer& one) { return one.status.sequence; }).status.sequence;
+  // The replicas of a sealed chunk must be equal, also if its record has no sequence number.
+  if (record.state == ChunkState::kSealed && record.sequence == 0) record.sequence = highest;
+  record.sequence = std::max(record.sequence, synced);
+  if (highest < record.sequence)
+    co_return Error(ErrorCode::kTooFewReplicas, "only outdated replicas of chunk " + to_string(chunk) + " answer");
   if (session) {
     Result<Raised> raised =
         co_await finish_for_writer(chunk, begun->version, std::move(record), std::move(answers), joiners, all_full);
@@ -237,14 +250,14 @@ void Raises::forget_old() {
 }
 
 // The survivors need not be equal: the writer still has everything after the last durable point, and sends it again
-// from the lowest sequence number of the new set.
+// from the lowest sequence number of the new set. A survivor that lacks durable writes is filled like a joiner.
 Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t version, ChunkRecord record,
                                                        std::vector<Answer> answers, std::vector<ServerId> joiners,
                                                        bool survivors_leave) {
   std::vector<Answer> members;
   std::vector<ServerId> to_fill = std::move(joiners);
   for (Answer& answer : answers) {
-    if (answer.found) {
+    if (answer.found && answer.status.sequence >= record.sequence) {
       members.push_back(std::move(answer));
     } else if (!survivors_leave) {
       to_fill.push_back(answer.server);
@@ -263,7 +276,8 @@ Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t v
     };
     const Answer* source = &*std::ranges::max_element(members, {}, rank);
     std::vector<Answer> filled;
-    if (!to_fill.empty()) filled = co_await order_copies(chunk, version, source->server, to_fill, false);
+    if (!to_fill.empty())
+      filled = co_await order_copies(chunk, version, source->status.sequence, source->server, to_fill, false);
     if (survivors_leave) members.clear();
     std::ranges::move(filled, std::back_inserter(members));
     for (const Answer& answer : members) {
@@ -276,7 +290,7 @@ Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t v
                                                     std::to_string(record.min_copies) + " replicas of chunk " +
                                                     to_string(chunk) + " can take writes");
   }
-  FinishRaise finish{.chunk = chunk, .version = version};
+  FinishRaise finish{.chunk = chunk, .version = version, .sequence = sequence_for_log(room_, raised.sequence)};
   for (const Answer& answer : members) {
     finish.replicas.push_back(answer.spec());
     raised.replicas.push_back(answer.server);
@@ -298,19 +312,21 @@ bool Raises::same_bytes(const Answer& a, const Answer& b) {
 }
 
 // What the writer intended is unknown. So the replica with the most data is the source, and the others are made equal
-// to it. Verified replicas come first; after a power failure it is the one with the most data on disk.
+// to it. Only among equals do verified replicas come first: one whose disk has returned to an earlier state may be
+// verified, too.
 Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t version, ChunkRecord record,
                                                      std::vector<Answer> answers, bool full) {
   std::erase_if(answers, [](const Answer& answer) { return !answer.found; });
   if (answers.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " has any data");
-  auto rank = [](const Answer& answer) { return std::pair(answer.status.verified, answer.status.sequence); };
+  auto rank = [](const Answer& answer) { return std::pair(answer.status.sequence, answer.status.verified); };
   // If space is short, copy as little as possible: the source is the state that most replicas have, and if several are
-  // equally common, the one with the least data. Nothing durable is lost, because all replicas have it, and the writer,
-  // which is alive, gave up the rest.
-  auto alike = [&answers](const Answer& answer) {
+  // equally common, the one with the least data. Nothing durable is lost, because only outdated replicas lack it, and
+  // the writer, which is alive, gave up the rest.
+  auto alike = [&answers, &record](const Answer& answer) {
     auto count = std::ranges::count_if(answers, [&](const Answer& other) { return same_bytes(answer, other); });
-    return std::tuple(answer.status.verified, count, UINT64_MAX - answer.status.sequence);
+    return std::tuple(answer.status.sequence >= record.sequence, answer.status.verified, count,
+                      UINT64_MAX - answer.status.sequence);
   };
   const Answer source =
       full ? *std::ranges::max_element(answers, {}, alike) : *std::ranges::max_element(answers, {}, rank);
@@ -324,7 +340,8 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
       others.push_back(answer.server);
     }
   }
-  std::vector<Answer> copied = co_await order_copies(chunk, version, source.server, others, true);
+  std::vector<Answer> copied =
+      co_await order_copies(chunk, version, source.status.sequence, source.server, others, true);
   for (const Answer& answer : copied)
     finish.replicas.push_back(answer.spec());
   const size_t wanted = record.redundancy().copies_to_keep();
@@ -340,6 +357,7 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
     raised.replicas.push_back(replica.server);
   }
   finish.seal = FinishRaise::Seal{.length = source.status.length, .allocated_bytes = source.status.allocated_bytes};
+  finish.sequence = sequence_for_log(room_, source.status.sequence);
   Result<ReplyBody> finished = co_await room_.core.propose(std::move(finish));
   if (!finished) co_return finished.error();
   room_.chunk_log.done(ChunkLog::Done::kRecovered, 1, "master.recovered", "chunk={} version={} source={} replicas={}",
@@ -370,7 +388,7 @@ Task<Result<void>> Raises::recover_locked(ChunkId chunk, bool left_only) {
 
 // A chunk that belongs to no file is never read, and is removed with its session. But a commit may be under way that
 // adds it to a file. A version that the writer does not learn makes that commit fail, unless it comes first.
-Task<Result<void>> Raises::recover_given_up(ChunkId chunk) {
+Task<Result<void>> Raises::recover_given_up(ChunkId chunk, uint64_t synced) {
   Result<ChunkRecord> found = co_await room_.record(chunk);
   if (found && found->refs == 0) {
     Result<Raised> bumped = co_await raise(chunk, found->session);
@@ -379,7 +397,7 @@ Task<Result<void>> Raises::recover_given_up(ChunkId chunk) {
   }
   if (!found) co_return found.error();
   if (found->refs == 0) co_return Result<void>();
-  Result<Raised> raised = co_await raise(chunk, SessionId{}, {}, true);
+  Result<Raised> raised = co_await raise(chunk, SessionId{}, {}, true, {}, synced);
   if (raised) co_return Result<void>();
   room_.chunk_log.failed("master.settling_failed", raised.error(), "chunk={}", chunk);
   // There is not even enough space to make the replicas equal. The writer gets kNoSpace, and repair completes the

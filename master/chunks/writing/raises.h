@@ -40,9 +40,9 @@ class Raises {
   // Bumps the chunk's version. With a session, this session can then write. Without one, the chunk is recovered and
   // sealed. The caller holds the chunk's lock. `without`: servers to leave out. `full`: a live writer has met servers
   // without free space (found_full()); kNoSpace if too few others have some. kConflict for a coded chunk, which needs
-  // a Decoder.
+  // a Decoder. `synced`: replicas without the writes up to this one are outdated, whatever the record says.
   Task<Result<Raised>> raise(ChunkId chunk, SessionId session, std::vector<ServerId> without = {}, bool full = false,
-                             std::vector<ServerId> joiners = {});
+                             std::vector<ServerId> joiners = {}, uint64_t synced = 0);
   // Gives up the pending version bump of a coded chunk, if it has one. The parts have not recorded the version.
   Task<Result<void>> abandon_decoding(ChunkId chunk, ChunkRecord record);
   // The server had no space for what was written to the chunk under this version.
@@ -53,13 +53,13 @@ class Raises {
   Task<Result<void>> recover(ChunkId chunk, bool left_only = false);
   // Likewise, for a caller that holds the chunk's lock.
   Task<Result<void>> recover_locked(ChunkId chunk, bool left_only = false);
-  // The writer is alive, and gives up what it has not made durable. The caller holds the chunk's lock.
-  Task<Result<void>> recover_given_up(ChunkId chunk);
+  // The writer is alive, and gives up its writes after `synced`. The caller holds the chunk's lock.
+  Task<Result<void>> recover_given_up(ChunkId chunk, uint64_t synced);
   Task<Result<OpenChunkReply>> open_reply(ChunkId chunk, SessionId session, Raised raised);
-  // Makes each of `targets` equal to the source at that version, and returns those that succeeded. `pace`: bytes per
-  // second; 0: no limit.
+  // Makes each of `targets` equal to the source at that version, and returns those that succeeded. The source must have
+  // the writes up to `sequence`. `pace`: bytes per second; 0: no limit.
   // `patient`: wait for as long as a copy advances. Not in a version bump, for which clients wait.
-  Task<std::vector<Answer>> order_copies(ChunkId chunk, uint64_t version, ServerId source,
+  Task<std::vector<Answer>> order_copies(ChunkId chunk, uint64_t version, uint64_t sequence, ServerId source,
                                          std::vector<ServerId> targets, bool seal, uint64_t pace = 0,
                                          bool patient = false);
   // When writers may ask for another version bump.
@@ -84,6 +84,7 @@ class Raises {
   Task<void> order_copy_one(CopyChunkRequest request, ServerId target, std::shared_ptr<Round> round);
   // The server refused writes to this chunk for lack of space, and would probably do so again.
   bool is_full(ChunkId chunk, ServerId server) const;
+  // For both finish functions, `record.sequence` is what a replica must have to count.
   // `survivors_leave`: they only serve as sources for the joiners.
   Task<Result<Raised>> finish_for_writer(ChunkId chunk, uint64_t version, ChunkRecord record,
                                          std::vector<Answer> answers, std::vector<ServerId> joiners,

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "master/chunks/compare/sequences.h"
 #include "master/chunks/writing/cold_room.h"
 #include "master/namespace/chunk_table.h"
 #include "master/placement/choose.h"
@@ -61,6 +62,10 @@ Task<void> Unsharing::clone_at(ServerId server, std::shared_ptr<Copy> unsharing)
     Result<void> sealed = co_await seal_at(server, clone.source, clone.source_version);
     if (sealed) made = co_await room_.order(server, std::move(clone));
   }
+  if (made && made->status.sequence < unsharing->part.chunk.sequence) {
+    made = Error(ErrorCode::kMissingWrites, "the replica is outdated");
+    co_await check_refusing_replica(&room_, unsharing->part.id);
+  }
   if (made) {
     unsharing->made.push_back({.server = server, .incarnation = made->incarnation, .status = made->status});
   } else {
@@ -102,7 +107,7 @@ Task<Result<void>> Unsharing::clone_elsewhere(size_t missing, std::shared_ptr<Co
     co_return Error(unsharing->lack, "copying chunk " + to_string(part.id) + ": " + chosen.error().message());
   }
   std::vector<Raises::Answer> filled =
-      co_await raises_.order_copies(part.id, part.chunk.version, sources.front(), *chosen, true);
+      co_await raises_.order_copies(part.id, part.chunk.version, part.chunk.sequence, sources.front(), *chosen, true);
   std::vector<ServerId> targets;
   for (const Raises::Answer& answer : filled)
     targets.push_back(answer.server);
@@ -143,6 +148,11 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   Result<ChunkRecord> record = co_await in_copies(part.id);
   if (!record) co_return record.error();
   part.chunk = std::move(*record);
+  if (needs_comparing(room_, part.chunk)) {
+    const Result<uint64_t> sequence = co_await check_replicas(&room_, {part.id, part.chunk});
+    if (!sequence) co_return sequence.error();
+    part.chunk.sequence = *sequence;
+  }
   UnshareChunk command{.inode = inode, .index = part.index, .chunk = part.id};
   Result<MutationReply> begun = co_await room_.core.propose_for<MutationReply>(command);
   if (!begun) co_return begun.error();

@@ -67,6 +67,7 @@ void become_coded(ChunkRecord& chunk) {
   chunk.version = set.version;
   chunk.highest_version = std::max(chunk.highest_version, set.version);
   chunk.session = {};
+  chunk.sequence = 0;  // decoded copies begin to count again
   chunk.replicas.clear();
   chunk.pending.reset();
 }

@@ -156,7 +156,8 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare) {
                    .allocated_bytes = unshare.allocated_bytes,
                    .owner = unshare.inode,
                    .index = unshare.index,
-                   .replicas = std::move(*replicas)};
+                   .replicas = std::move(*replicas),
+                   .sequence = shared->sequence};
   add_wish(copy, inode->cold_goal, tx.context().wall_ns);
   write_chunk(tx, unshare.copy, nullptr, copy);
   ChunkRef own = *ref;

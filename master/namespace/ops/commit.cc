@@ -67,8 +67,20 @@ Result<bool> commit_chunk(OpContext& op, InodeRecord& inode, const CommitOp::Chu
   // and is sealed later.
   if (c.seal && !chunk.pending && chunk.redundancy().all_usable()) chunk.state = ChunkState::kSealed;
   tx.put_ref(id, c.index, *ref);
+  // Mounts up to 0.4.0 report no sequence number. An earlier one must then not count as the last.
+  const bool last_is_unknown = c.seal && c.sequence == 0;
+  chunk.sequence = last_is_unknown ? 0 : std::max(chunk.sequence, c.sequence);
   if (chunk != *before) write_chunk(tx, c.chunk, &*before, chunk);
   return moved;
+}
+
+void commit_overwritten(OpContext& op, const CommitOp::Overwritten& c) {
+  const std::optional<ChunkRecord> before = op.tx.chunk(c.chunk);
+  if (!before || before->state != ChunkState::kOpen || !check_ownership(*before, op.session, c.version)) return;
+  if (c.sequence <= before->sequence) return;
+  ChunkRecord chunk = *before;
+  chunk.sequence = c.sequence;
+  write_chunk(op.tx, c.chunk, &*before, chunk);
 }
 
 Result<void> reserve(InodeRecord& inode, const CommitOp::Reservation& range) {
@@ -110,6 +122,8 @@ Result<MutationReply> apply_op(OpContext& op, const CommitOp& commit) {
     if (!done) return done.error();
     moved = moved || *done;
   }
+  for (const CommitOp::Overwritten& chunk : commit.overwritten)
+    commit_overwritten(op, chunk);
   count_reserved(op.tx, *inode, before);
   if (commit.mtime) a.mtime = *commit.mtime;
   a.writer_ahead = commit.stays_ahead;

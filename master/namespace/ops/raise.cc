@@ -165,6 +165,7 @@ Reply apply_command(Transaction& tx, const FinishRaise& raise) {
 
   ChunkRecord after = *before;
   after.version = raise.version;
+  after.sequence = std::max(after.sequence, raise.sequence);
   after.pending.reset();
   become_replicated(after);
   after.replicas.clear();

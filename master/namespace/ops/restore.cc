@@ -30,6 +30,7 @@ void adopt_newer(ChunkRecord& chunk, const AdoptReplicas::Item& item, ReplicaRec
   chunk.state = ChunkState::kOpen;
   chunk.session = session;
   chunk.length = item.length;
+  chunk.sequence = 0;  // it may have been coded and decoded since
   chunk.replicas = {replica};
 }
 

@@ -19,6 +19,7 @@ cairn_test(master_chunks_test
     repair_test.cc
     reports_test.cc
     restored_chunks_test.cc
+    sequences_test.cc
     server_care_test.cc
     times_test.cc
     unsharing_test.cc

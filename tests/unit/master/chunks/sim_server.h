@@ -131,7 +131,7 @@ class SimServer {
     Task<Result<RaiseVersionReply>> copy(CopyChunkRequest request, RpcRequest) {
       Result<void> taken = co_await take("copy " + to_string(request.chunk) + " from " + request.source.address);
       if (!taken) co_return taken.error();
-      self.hold(request.chunk, request.version, kMiB);
+      self.hold(request.chunk, request.version, kMiB, std::max<uint64_t>(request.sequence, 1));
       co_return status_of(request.chunk);
     }
     Task<Result<RaiseVersionReply>> seal(SealChunkRequest request, RpcRequest) {
@@ -154,7 +154,8 @@ class SimServer {
       Result<void> taken = co_await take("clone " + to_string(request.source) + " as " + to_string(request.target));
       if (!taken) co_return taken.error();
       if (!self.chunks.contains(request.source)) co_return Error(ErrorCode::kNotFound, "nothing to clone");
-      self.hold(request.target, request.target_version, self.chunks[request.source].length);
+      const ReplicaStatus source = self.chunks[request.source];
+      self.hold(request.target, request.target_version, source.length, source.sequence);
       co_return status_of(request.target);
     }
     Task<Result<StatChunksReply>> stat(StatChunksRequest request, RpcRequest) {

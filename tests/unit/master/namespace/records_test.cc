@@ -202,6 +202,23 @@ TEST(Records, GetANewFormatOnlyWithColdData) {
   expect_damage_is_refused(counters);
 }
 
+TEST(Records, GetANewFormatOnlyWithSequenceNumbers) {
+  ChunkRecord chunk = full_chunk();
+  const std::string released = encode(chunk);
+  chunk.sequence = 9;
+  EXPECT_EQ(encode(chunk), "\4" + released.substr(1) + std::string("\0\0\0\0\0\0\11", 7));
+  EXPECT_EQ(round_trip(chunk), chunk);
+  expect_damage_is_refused(chunk);
+  ASSERT_TRUE(decode(released, chunk));
+  EXPECT_EQ(chunk, full_chunk());
+
+  for (const bool level_10 : {false, true}) {
+    const CounterRecord counters{.trees = {.needs_level_10 = level_10}, .needs_level_11 = true};
+    EXPECT_EQ(encode(counters).front(), 6);
+    EXPECT_EQ(round_trip(counters), counters);
+  }
+}
+
 TEST(Records, GetANewFormatOnlyWithStampsOrTrees) {
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4}, {1, 3, 1, 4});
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4, 5}, {2, 3, 1, 4, 5});
