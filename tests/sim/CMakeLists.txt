@@ -13,6 +13,7 @@ cairn_library(random_workload
     kernel_stores.cc
     lock_history.cc
     lost_names.cc
+    server_image.cc
     submount_user.cc
     tree_model.cc
     tree_run.cc
@@ -25,6 +26,7 @@ cairn_library(random_workload
     workload_master_disk.cc
     workload_masters.cc
     workload_names.cc
+    workload_old_disk.cc
     workload_ops.cc
     workload_run.cc
     workload_tables.cc
@@ -59,6 +61,7 @@ cairn_test(sim_test
     lost_replicas_test.cc
     lost_session_test.cc
     many_chunks_test.cc
+    old_disk_test.cc
     one_open_file_test.cc
     open_files_test.cc
     own_changes_test.cc

@@ -4,13 +4,12 @@
 #include <gtest/gtest.h>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "common/kv/folder.h"
 #include "tests/sim/repair_fixture.h"
+#include "tests/sim/server_image.h"
 
 namespace cairn {
 namespace {
@@ -20,7 +19,6 @@ using namespace std::chrono_literals;
 class LostReplicas : public RepairFixture {
  protected:
   static constexpr size_t kServers = 4;
-  using Image = std::map<std::string, std::optional<std::string>>;  // by path; directories have no content
 
   void start(uint64_t seed) {
     SimClusterOptions options{.masters = 3, .chunkservers = kServers};
@@ -61,23 +59,8 @@ class LostReplicas : public RepairFixture {
     EXPECT_TRUE(!cleanly || simulator().run_until([&] { return stopped; }, 60s));
     cluster_->server(server).crash(Crash::kProcess);
   }
-  void read_image(Disk& disk, const std::string& path, Image& image) {  // NOLINT(misc-no-recursion)
-    const Result<std::vector<std::string>> names = disk.list(path);
-    image[path] = names ? std::nullopt : std::optional(read_file(disk, path).value());
-    for (const std::string& name : names.value_or(std::vector<std::string>()))
-      read_image(disk, std::string(path).append("/").append(name), image);
-  }
-  Image image_of(size_t server) {
-    Image image;
-    read_image(cluster_->server(server).memory_disk(), "/data", image);
-    return image;
-  }
-  void replace_disk(size_t server, const Image& image) {
-    Disk& disk = cluster_->server(server).memory_disk();
-    ASSERT_TRUE(disk.remove_tree("/data"));
-    for (const auto& [path, content] : image)
-      ASSERT_TRUE(content ? write_file(disk, path, *content) : make_durable_folder(disk, path));
-  }
+  ServerImage image_of(size_t server) { return ServerImage(cluster_->server(server).memory_disk()); }
+  void replace_disk(size_t server, const ServerImage& image) { image.write_to(cluster_->server(server).memory_disk()); }
 
   // Each chunk has three current replicas, and the servers have exactly these.
   void expect_settled() {
@@ -139,7 +122,7 @@ TEST_F(LostReplicas, AreFoundWhateverHappensToDisksAroundElections) {
     const size_t server = random.below(kServers);
     const size_t other = (server + 1) % kServers;
     stop(server, seed % 3 != 0);
-    const Image old = image_of(server);
+    const ServerImage old = image_of(server);
     cluster_->start_server(server);
     simulator().run_for(3s);
     add_files(8);
@@ -148,7 +131,7 @@ TEST_F(LostReplicas, AreFoundWhateverHappensToDisksAroundElections) {
     simulator().run_for(40s);
 
     stop(server, random.chance(3, 4));
-    if (seed % 4 == 0) replace_disk(server, {{"/data", std::nullopt}});
+    if (seed % 4 == 0) replace_disk(server, ServerImage());
     if (seed % 4 == 1 || seed % 4 == 2) replace_disk(server, old);
     if (seed % 4 == 3) {  // the two swap their disks, and one of these is old
       stop(other);

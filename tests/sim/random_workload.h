@@ -50,10 +50,12 @@ enum Fault : uint32_t {
   // After the other faults, in an eighth of the seeds: a chunkserver returns after it was replaced or removed.
   kLateReturn = 1 << 20,
   kTables = 1 << 21,  // a bit changes in the tables of a chunkserver or follower
+  // A chunkserver's disk returns to an earlier state. No other fault begins until its chunks are repaired.
+  kOldServerDisk = 1 << 22,
 };
 inline constexpr uint32_t kKindsOfFaults = 11;  // all except for kRough and those that need several masters
 inline constexpr uint32_t kKindsOfGroup = 7;
-inline constexpr uint32_t kAllFaults = (1u << 22) - 1;
+inline constexpr uint32_t kAllFaults = (1u << 23) - 1;
 uint32_t default_faults();
 // For example "kill-server,pause". Returns false if a name is unknown.
 bool parse_faults(std::string_view text, uint32_t& faults);

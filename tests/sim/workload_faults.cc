@@ -185,7 +185,9 @@ void WorkloadRun::next_fault() {
   TimePoint now = cluster_.simulator().now();
   if (now < calm_at_ + (rough_ ? Duration::zero() : quiet_time_)) return;
   if (damage_.node || (!rough_ && dead_sessions_.need_calm(now))) return;
+  if (old_disk_is_being_repaired()) return;
   quiet_time_ = 2s + some_time(4s);
+  if (old_disk_fault()) return;
   if ((options_.faults & kTables) != 0 && (options_.faults == kTables || random_->chance(1, 16)))
     return damage_tables();
   const uint64_t kinds = kKindsOfFaults + (group() ? kKindsOfGroup : 0);

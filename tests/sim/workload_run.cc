@@ -19,9 +19,9 @@ constexpr Duration kWallErrorMax = 20s;
 constexpr Duration kChangeEnds = 120s;                 // without other faults
 constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus the possible cost of a stall
 constexpr std::string_view kNameOfFault[] = {
-    "kill-server", "kill-master", "kill-mount",  "power-server", "power-master", "power-all", "partition", "reset",
-    "pause",       "full",        "rot",         "rough",        "transfer",     "members",   "isolate",   "wall",
-    "kill-most",   "stop-master", "master-disk", "lookups",      "late-return",  "tables"};
+    "kill-server", "kill-master", "kill-mount",  "power-server", "power-master", "power-all", "partition",      "reset",
+    "pause",       "full",        "rot",         "rough",        "transfer",     "members",   "isolate",        "wall",
+    "kill-most",   "stop-master", "master-disk", "lookups",      "late-return",  "tables",    "old-server-disk"};
 
 SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster;
@@ -260,6 +260,7 @@ std::string WorkloadRun::at_end() {
     if (!failed() && work_left()) next_fault();
     if (cluster_.simulator().now() > deadline) fail("the workers have not ended after 600 s");
   }
+  wait_for_repair_of_old_disk();
   while (damage_.node && !failed())
     run_for(1s);
   run_late_return();

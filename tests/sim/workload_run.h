@@ -19,6 +19,7 @@
 #include "tests/sim/dead_sessions.h"
 #include "tests/sim/lost_names.h"
 #include "tests/sim/random_workload.h"
+#include "tests/sim/server_image.h"
 #include "tests/support/saved_master.h"
 #include "tests/support/sim_cluster.h"
 
@@ -106,6 +107,12 @@ class WorkloadRun {
   void run_late_return();
   void work_for(Duration duration);
   void remove_absent_server(ServerId server);
+
+  // workload_old_disk.cc
+  size_t server_with_old_disk() const { return seed_ % cluster_.servers(); }
+  bool old_disk_fault();  // true: no other fault is to begin now
+  bool old_disk_is_being_repaired();
+  void wait_for_repair_of_old_disk();
 
   // workload_masters.cc
   bool group() const { return cluster_.masters() > 1; }
@@ -218,6 +225,8 @@ class WorkloadRun {
   std::optional<SavedMaster> saved_master_;
   std::map<uint64_t, uint64_t> states_;  // hash of the masters' state after each log entry
   bool rotten_ = false;                  // a byte has flipped
+  std::optional<ServerImage> server_snapshot_;
+  bool has_old_disk_ = false;  // a chunkserver has, and is not repaired yet
   SimCluster cluster_;
   std::optional<ColdUser> cold_;
 };
