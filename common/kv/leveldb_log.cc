@@ -155,14 +155,23 @@ Result<void> check_named_files(const ManifestFile& file, const std::vector<std::
                file.path + ": damaged, or the log or table number " + std::to_string(*missing.begin()) + " is missing");
 }
 
-// Whether a batch with a sequence number in (above, up_to] begins after `from`. The numbers tell this log's batches
-// from a LevelDB log that a user has stored in a value.
+// Where the fragment at `at` ends according to its header, even if its data is damaged. `at` if there is no header.
+uint64_t claimed_end(std::string_view content, uint64_t at) {
+  ByteReader header(content.substr(at + sizeof(uint32_t)));
+  const uint64_t end = at + kHeaderBytes + header.u16();
+  const uint8_t type = header.u8();
+  return type >= kWhole && type <= kLast && (end - 1) / kLogBlockBytes == at / kLogBlockBytes ? end : at;
+}
+
+// Whether a batch with a sequence number in (above, up_to] begins after the damaged fragment at `from`. A user may have
+// stored a LevelDB log in a value, so this skips the data of fragments. If their headers are lost, the numbers tell.
 bool has_batch_after(std::string_view content, uint64_t from, uint64_t above, uint64_t up_to) {
-  for (uint64_t at = from + 1; at + kHeaderBytes + sizeof(uint64_t) <= content.size(); at++) {
+  for (uint64_t at = from, next = 0; at + kHeaderBytes + sizeof(uint64_t) <= content.size(); at = next) {
     const uint64_t number = ByteReader(content.substr(at + kHeaderBytes)).u64();
-    if (number <= above || number > up_to) continue;
-    const uint8_t type = fragment_at(content, at).type;
+    const uint8_t type = at > from && number > above && number <= up_to ? fragment_at(content, at).type : 0;
     if (type == kWhole || type == kFirst) return true;
+    const bool has_header = at == from || at % kLogBlockBytes == 0;
+    next = std::max(at + 1, has_header ? claimed_end(content, at) : 0);
   }
   return false;
 }
@@ -274,7 +283,8 @@ Result<void> cut_torn_tails(Disk& disk, const std::string& folder, bool closed_l
     if (number_of(name) >= manifest->manifest.oldest_log.value_or(0)) {
       const uint64_t highest =
           std::max({numbers.end, numbers_before.end, manifest->manifest.last_sequence}) + content->size();
-      if (batches_synced && scan.damaged && has_batch_after(*content, scan.end, numbers.end, highest))
+      const uint64_t lowest = std::max(numbers.end, numbers_before.end);
+      if (batches_synced && scan.damaged && has_batch_after(*content, scan.intact, lowest, highest))
         return Error(ErrorCode::kCorrupt, path + ": damaged at byte " + std::to_string(scan.end));
       // The previous log's end may be missing without a trace, if it was never synced or the disk lost synced data.
       const bool follows = numbers_before.end == 0 ? closed_logs_synced : numbers.first == numbers_before.end;

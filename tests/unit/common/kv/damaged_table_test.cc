@@ -142,6 +142,26 @@ TEST_F(DamagedTable, ALogInAValueIsNotTakenForLaterBatches) {
   EXPECT_EQ(store_->get(key_of(0)).value_or(""), "first");
 }
 
+// A user runs LevelDB on Cairn, and its sequence numbers are just above the store's own.
+TEST_F(DamagedTable, ATornBatchIsCutEvenIfItContainsALogWithLaterNumbers) {
+  for (int i = 0; i < 3; ++i)
+    put(i, "before");
+  ASSERT_TRUE(store_->checkpoint("earlier", {}));
+  for (int i = 0; i < 3; ++i)
+    put(i, "of the user");
+  const std::string users = read_file(disk_, newest(".log")).value().substr(0, 1000);
+  store_.reset();
+  ASSERT_TRUE(disk_.remove_tree("db"));
+  ASSERT_TRUE(disk_.rename("earlier", "db"));
+  reopen();
+  put(7, users + std::string(40'000, 'x') + users + std::string(1000, 'x'));  // in two fragments
+  const std::string log = newest(".log");
+  store_.reset();
+  ASSERT_TRUE(disk_.flip_byte(log, 41'500));
+  reopen();
+  EXPECT_EQ(store_->get(key_of(0)).value_or(""), "before");
+}
+
 TEST_F(DamagedTable, DamageInTheLastRecordOfTheManifestDeletesNothing) {
   store_.reset();
   const std::string manifest = newest("MANIFEST-");
