@@ -141,7 +141,7 @@ struct MarkReplica {
   ReplicaState expected = ReplicaState::kJoining, state = ReplicaState::kCurrent;
   uint64_t incarnation = 0;           // as in ReplicaSpec
 };
-// Sets ChunkRecord::sequence of sealed chunks that have none. Skips those whose version or state has changed. An empty
+// Raises ChunkRecord::sequence of sealed chunks. Skips those whose version or state has changed. An empty
 // one is logged before any other command contains a sequence number, to lock out masters up to 0.4.0.
 struct NoteSequences {
   struct Item { ChunkId chunk; uint64_t version = 0, sequence = 0; };

@@ -1,5 +1,4 @@
 // A chunkserver returns after it was replaced or removed, and other servers have died meanwhile.
-#include "master/core/command_codec.h"
 #include "tests/sim/coded_fixture.h"
 
 namespace cairn {
@@ -40,16 +39,8 @@ class ReturnedServer : public CodedTest {
       kill(server);
     pass(20s);
   }
-  // Returns when the record has the last sequence number, also if the commit has not reported it.
   void seal() {
     ASSERT_TRUE(soon([&] { return chunk_of("f").chunk.state == ChunkState::kSealed; }));
-    const ChunkEntry entry = chunk_of("f");
-    const size_t server = holder("f", 0);
-    const uint64_t sequence = on_server(server, store(server).status(entry.id)).value().sequence;
-    Proposal note{.bytes = encode_command(NoteSequences{{{entry.id, entry.chunk.version, sequence}}})};
-    const auto noted = std::make_shared<std::optional<Result<Committed>>>();
-    cluster().master().spawn(keep_result(cluster().master_server()->log().propose(std::move(note)), noted));
-    pass(1s);
     ASSERT_NE(chunk_of("f").chunk.sequence, 0U);
   }
 };

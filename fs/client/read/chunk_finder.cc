@@ -12,6 +12,8 @@ namespace cairn {
 
 namespace {
 constexpr int kRoundsMax = 4;  // each over all replicas, with a new layout
+// Without a sequence number, a layout omits servers that are being compared, until the others count as down (3 s).
+constexpr int kRoundsWithoutSequence = 8;
 constexpr Duration kRoundPause = std::chrono::milliseconds(100);
 constexpr int kRoundPauseDoublings = 3;
 // A stream reads this much from one replica: enough for few seeks, and its read-ahead still keeps several disks busy.
@@ -120,11 +122,13 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   Error last(ErrorCode::kIo);
   TimePoint give_up = clock.now() + kRaiseWait;
   bool moved = false;
-  for (int round = 0; round < kRoundsMax || (moved && clock.now() < give_up); ++round) {
+  int rounds = kRoundsMax;
+  for (int round = 0; round < rounds || (moved && clock.now() < give_up); ++round) {
     Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
     place->renewed = round > 0;
+    if (place->sequence == 0 && !place->parts) rounds = kRoundsWithoutSequence;
     if (place->parts) notice_repairs(*place->parts);
     const uint64_t choice = shared_.master.session().value + offset / kStripeBytes;
     ReplicaRound replicas = shared_.replicas.begin_round(*place, choice, round == 0);

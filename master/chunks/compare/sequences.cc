@@ -16,7 +16,10 @@ constexpr Duration kSequencesWait = std::chrono::seconds(1);
 constexpr Duration kSequencesWaitPerChunk = std::chrono::milliseconds(10);
 
 // The complete replicas that servers have reported.
-using Statuses = std::map<ChunkId, std::map<ServerId, ReplicaStatus>>;
+struct Statuses {
+  std::map<ChunkId, std::map<ServerId, ReplicaStatus>> of;
+  ServerId silent;  // a server that counts as up, and has not answered
+};
 using ChunksByServer = std::map<ServerId, std::vector<ChunkId>>;
 
 // Not an order: the server must not count as down if its connection is only pausing after a restart.
@@ -26,9 +29,12 @@ Task<void> ask_for_statuses(ChunkRoom* room, ServerId server, std::vector<ChunkI
     const TimePoint deadline = room->now() + kSequencesWait + kSequencesWaitPerChunk * static_cast<int>(batch.size());
     StatChunksRequest request{.header = room->header(server), .chunks = std::move(batch)};
     auto answer = co_await typed_call(*room->servers.find(server)->client, std::move(request), {.deadline = deadline});
-    if (!answer) co_return;
+    if (!answer) {
+      statuses->silent = server;
+      co_return;
+    }
     for (const ReplicaStatus& status : answer->reply.chunks) {
-      if (status.complete) (*statuses)[status.chunk][server] = status;
+      if (status.complete) statuses->of[status.chunk][server] = status;
     }
   }
 }
@@ -81,7 +87,7 @@ Task<Result<std::vector<Suspect>>> suspects_of(ChunkRoom* room, ChunkId id, Spre
   if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) co_return chunk.error();
   if (!chunk || chunk->version != version) co_return suspects;
   const bool sealed = chunk->state == ChunkState::kSealed;
-  const uint64_t must_have = sealed && chunk->sequence == 0 ? spread.highest() : chunk->sequence;
+  const uint64_t must_have = sealed ? std::max(spread.highest(), chunk->sequence) : chunk->sequence;
   const uint64_t others_have = sealed ? 0 : spread.synced_by_others();
   for (const auto& [server, status] : spread.replicas) {
     if (status.sequence < std::max(must_have, others_have) && is_current_on(*chunk, server))
@@ -97,7 +103,7 @@ Task<void> judge_suspects(ChunkRoom* room, std::vector<Suspect> suspects, Compar
     chunks[suspect.server].push_back(suspect.chunk);
   Statuses statuses = co_await ask_all_for_statuses(room, std::move(chunks));
   for (const Suspect& suspect : suspects) {
-    const std::map<ServerId, ReplicaStatus>& answers = statuses[suspect.chunk];
+    const std::map<ServerId, ReplicaStatus>& answers = statuses.of[suspect.chunk];
     const auto answer = answers.find(suspect.server);
     if (answer == answers.end() || answer->second.version != suspect.version) continue;
     if (answer->second.sequence < suspect.must_have) {
@@ -132,7 +138,8 @@ uint64_t sequence_for_log(const ChunkRoom& room, uint64_t sequence) {
 
 bool may_be_outdated(const ReplicaStatus& status, const ChunkRecord& chunk, bool with_open) {
   if (is_part(status.chunk) || chunk.is_coded() || status.version != chunk.version) return false;
-  return status.sequence < chunk.sequence || (chunk.state == ChunkState::kSealed ? chunk.sequence == 0 : with_open);
+  if (chunk.state == ChunkState::kSealed) return chunk.sequence == 0 || status.sequence != chunk.sequence;
+  return status.sequence < chunk.sequence || with_open;
 }
 
 bool needs_comparing(const ChunkRoom& room, const ChunkRecord& chunk) {
@@ -149,12 +156,14 @@ Task<Result<ComparedReplicas>> compare_replicas(ChunkRoom* room, std::vector<Chu
     }
   }
   Statuses statuses = co_await ask_all_for_statuses(room, std::move(held));
-  ComparedReplicas compared;
+  ComparedReplicas compared{.silent = statuses.silent};
   std::vector<Suspect> suspects;
   for (const ChunkEntry& entry : chunks) {
     const ChunkRecord& chunk = entry.chunk;
-    Spread spread(statuses[entry.id], chunk.version);
-    if (chunk.state == ChunkState::kSealed && chunk.sequence == 0) {
+    Spread spread(statuses.of[entry.id], chunk.version);
+    // A record from a metadata dump may lack later writes of the same version.
+    const bool too_low = chunk.sequence == 0 || (!spread.replicas.empty() && spread.highest() > chunk.sequence);
+    if (chunk.state == ChunkState::kSealed && too_low) {
       // Only one disk may be outdated, so the higher of two numbers is right.
       if (spread.replicas.size() < std::min<size_t>(2, chunk.redundancy().copies())) {
         compared.lacks_answers = true;
@@ -192,6 +201,10 @@ Task<Result<uint64_t>> check_replicas(ChunkRoom* room, ChunkEntry entry) {
   const Result<void> recorded = co_await record_comparison(room, &*compared);
   if (!recorded) co_return recorded.error();
   if (!compared->outdated.empty()) co_return chunk_conflict(entry.id, "a replica is outdated");
+  if (compared->lacks_answers && compared->silent) {
+    co_return Error(ErrorCode::kUnavailable, "chunkserver " + to_string(compared->silent) +
+                                                 " has not reported its replica of chunk " + to_string(entry.id));
+  }
   co_return compared->learned.empty() ? entry.chunk.sequence : compared->learned.front().sequence;
 }
 

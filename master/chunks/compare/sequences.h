@@ -26,12 +26,13 @@ bool needs_comparing(const ChunkRoom& room, const ChunkRecord& chunk);
 
 struct ComparedReplicas {
   std::map<ServerId, std::vector<MarkReplicas::Item>> outdated;
-  // Sealed chunks whose records have no sequence number, with the highest one of their replicas.
+  // Sealed chunks whose records have no sequence number or too low a one, with the highest one of their replicas.
   std::vector<NoteSequences::Item> learned;
   // Open chunks of which one replica lacks writes that all others have on disk, up to this number. It is outdated, or
   // the writer has yet to send them again.
   std::vector<NoteSequences::Item> uneven;
   bool lacks_answers = false;  // a sealed chunk without a sequence number had too few answers to compare
+  ServerId silent;             // a server that counts as up, and has not answered
 };
 // Asks all replicas of these chunks, and changes nothing. The records may be old. Servers that are down or do not
 // answer are skipped.
@@ -40,7 +41,7 @@ Task<Result<ComparedReplicas>> compare_replicas(ChunkRoom* room, std::vector<Chu
 Task<Result<void>> record_comparison(ChunkRoom* room, const ComparedReplicas* compared);
 
 // Both steps for one chunk. Returns the sequence number that a source must have, or kConflict if a replica was
-// outdated: then the record has changed.
+// outdated: then the record has changed. kUnavailable if the number is unknown because a running server is silent.
 Task<Result<uint64_t>> check_replicas(ChunkRoom* room, ChunkEntry entry);
 // The same, after a replica has refused a read because it lacks writes.
 Task<void> check_refusing_replica(ChunkRoom* room, ChunkId chunk);

@@ -118,7 +118,7 @@ Reply apply_command(Transaction& tx, const NoteSequences& note) {
   for (const NoteSequences::Item& item : note.chunks) {
     const std::optional<ChunkRecord> before = tx.chunk(item.chunk);
     if (!before || before->version != item.version || before->state != ChunkState::kSealed) continue;
-    if (before->sequence != 0 || before->is_coded()) continue;
+    if (before->sequence >= item.sequence || before->is_coded()) continue;
     ChunkRecord after = *before;
     after.sequence = item.sequence;
     write_chunk(tx, item.chunk, &*before, after);

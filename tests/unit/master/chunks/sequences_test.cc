@@ -56,6 +56,27 @@ TEST_F(Sequences, ReplicasWithoutARecordedNumberAreComparedWithEachOther) {
   expect_repaired();
 }
 
+// As after a recovery from a dump that lacks later writes of the same version.
+TEST_F(Sequences, ARecordedNumberThatIsTooLowIsRaised) {
+  write(/*closed=*/false);
+  held(1).sequence = held(1).synced_sequence = kLast;
+  commit(/*seal=*/true);
+  for (uint64_t id = 2; id <= 3; ++id)
+    held(id).sequence = held(id).synced_sequence = kLast + 2;
+  restart(2);
+  servers_.run_for(10s);
+  EXPECT_EQ(record().sequence, kLast + 2);
+  EXPECT_EQ(held(1).sequence, kLast + 2);
+}
+
+TEST_F(Sequences, NoReplicaIsDroppedWhileTheUpToDateOnesAreSilent) {
+  write();
+  servers_[2].stat_delay = servers_[3].stat_delay = 1h;
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = file_.inode, .goal = 1}));
+  servers_.run_for(30s);
+  EXPECT_EQ(record().redundancy().copies(), 3U);
+}
+
 TEST_F(Sequences, AComparisonWaitsForServersThatStartLater) {
   write();
   servers_[2].stat_delay = servers_[3].stat_delay = 1h;
