@@ -1,9 +1,10 @@
-"""Upgrades a cluster from an earlier release to this one and back, server by server, while programs use it. Builds
-the earlier release first.
+"""Upgrades a cluster from an earlier release to this one, server by server, while programs use it. Masters go back
+while one of them is still old. Builds the earlier release first.
 
     upgrade_test.py [VERSION|COMMIT...]        default: all versions below
 """
 
+import contextlib
 import errno
 import json
 import os
@@ -25,7 +26,7 @@ from upkeep_test import HEAVY, Load
 
 class Release(NamedTuple):
     commit: str
-    goes_back: bool = True  # a downgrade is possible when all masters are new
+    goes_back: bool = True  # its chunkserver opens a directory that this release has used
     has_trees: bool = False  # it has a trash, snapshots and quotas
     remounts: bool = False  # `cairn remount` can replace the process of its mounts
     has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
@@ -124,23 +125,36 @@ def an_old_mount_is_not_reported(cluster, old_mount, new_mount):
     refused("older version", "trace", old_mount, "--past")
 
 
-def there_and_back(cluster, old, release):
-    goes_back = release.goes_back
-    cluster.use(old)
-    cluster.up()
-    assert os.readlink(f"/proc/{cluster.pid('master')}/exe").startswith(os.path.realpath(old)), "it is not the release that runs"
-    mnt = cluster.mount()
-    make_varied_tree(f"{mnt}/tree")
+@contextlib.contextmanager
+def old_cluster(old):
+    """Yields a cluster of the earlier release, and its mount with the directory `tree`."""
+    cluster = Mixed(chunkservers=4, masters=3)
+    try:
+        cluster.use(old)
+        cluster.up()
+        assert os.readlink(f"/proc/{cluster.pid('master')}/exe").startswith(os.path.realpath(old)), "it is not the release that runs"
+        mount = cluster.mount()
+        make_varied_tree(f"{mount}/tree")
+        yield cluster, mount
+        cluster.check_logs()
+    except BaseException:
+        cluster.logs()
+        raise
+    finally:
+        cluster.use(old)
+        cluster.clean()
+
+
+def upgrade_under_load(cluster, old, mnt, release):
     if not release.has_cold_data:
         old_servers_are_not_reported(cluster)
     os.mkdir(f"{mnt}/load")
     with Load(f"{mnt}/load", workers=2, **HEAVY) as load:
         load.wait_for_steps(6)
-        if not goes_back:  # a downgrade is possible until the last master is new
-            first = cluster.masters_in_order()[:2]
-            cluster.restart(first, NEW)
-            load.wait_for_steps(6)
-            cluster.restart(first, old)
+        first = cluster.masters_in_order()[:2]  # a downgrade is possible until the last master is new
+        cluster.restart(first, NEW)
+        load.wait_for_steps(6)
+        cluster.restart(first, old)
         cluster.restart_all(NEW)
         other = cluster.mount("new")
         for writer, reader in ((mnt, other), (other, mnt)):
@@ -152,18 +166,12 @@ def there_and_back(cluster, old, release):
         with Load(f"{other}/second", workers=1) as second:
             second.wait_for_steps()
         cluster.umount(other)
-        if goes_back:
-            cluster.restart_all(old)
         load.end()
         print(f"        the longest step of a program took {load.slowest:.1f} s", flush=True)
     run([os.path.join(old, "cairn"), "sync", mnt])
     load.check_all()
-    if goes_back:
-        cluster.restart_all(NEW)
-        load.check_all()
     checked = run([os.path.join(NEW, "cairn"), "fsck", "--master", cluster.masters()], check=False)
     assert checked.returncode == 0, checked.stdout
-    return mnt
 
 
 def new_features_cover_old_files(cluster, old, old_mount):
@@ -205,7 +213,6 @@ def new_features_cover_old_files(cluster, old, old_mount):
 def old_trees_survive(cluster, old, old_mount):
     """The earlier release creates a trash, a snapshot and a quota. Both releases then use them, with any leader."""
     old_cairn, tree = os.path.join(old, "cairn"), f"{old_mount}/tree"
-    cluster.restart_all(old)
     before = describe(tree)
     for words in (["trash", "set", tree, "1d"], ["quota", "set", tree, "--bytes", "100M"], ["snapshot", "create", tree, "old"]):
         run([old_cairn, *words])
@@ -276,7 +283,6 @@ def coding_waits_for_the_upgrade(cluster, old, old_mount, goes_back):
 def old_cold_data_survives(cluster, old, old_mount):
     """The earlier release codes a file, and keeps its previous version in a snapshot and a file in the trash."""
     old_cairn, top = os.path.join(old, "cairn"), f"{old_mount}/cold"
-    cluster.restart_all(old)
     data = os.urandom(3 * MIB)
     os.mkdir(top)
     run([old_cairn, "trash", "set", top, "1d"])
@@ -357,22 +363,16 @@ def main():
         if release.remounts:
             a_remount_keeps_open_files(old)
             print(f"ok      remount from {name}", flush=True)
-        cluster = Mixed(chunkservers=4, masters=3)
-        try:
-            old_mount = there_and_back(cluster, old, release)
-            if release.has_cold_data:
-                old_cold_data_survives(cluster, old, old_mount)
-            else:
-                (old_trees_survive if release.has_trees else new_features_cover_old_files)(cluster, old, old_mount)
+        with old_cluster(old) as (cluster, old_mount):
+            upgrade_under_load(cluster, old, old_mount, release)
+            if not release.has_trees:
+                new_features_cover_old_files(cluster, old, old_mount)
+            if not release.has_cold_data:
                 coding_waits_for_the_upgrade(cluster, old, old_mount, release.goes_back)
-            cluster.check_logs()
-            print(f"ok      from {name}{', and back' if release.goes_back else ''}", flush=True)
-        except BaseException:
-            cluster.logs()
-            raise
-        finally:
-            cluster.use(old)
-            cluster.clean()
+        if release.has_trees:
+            with old_cluster(old) as (cluster, old_mount):
+                (old_cold_data_survives if release.has_cold_data else old_trees_survive)(cluster, old, old_mount)
+        print(f"ok      from {name}", flush=True)
 
 
 if __name__ == "__main__":
