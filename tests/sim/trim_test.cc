@@ -12,7 +12,7 @@ Task<Result<AttributesView>> set_size(FS& fs, InodeId file, uint64_t size) {
   return fs.set_attributes(file, changes);
 }
 
-Task<Result<uint64_t>> clone_file(FS& fs, InodeId source, std::string name) {
+Task<Result<uint64_t>> copy_to_new_file(FS& fs, InodeId source, std::string name) {
   const Result<FS::Opened> from = co_await fs.open(source, {.read = true});
   if (!from) co_return from.error();
   const Result<OpenFile> to = co_await make_open_file(fs, std::move(name));
@@ -69,7 +69,7 @@ TEST_F(Trim, LeavesSnapshotsAndClonesWhole) {
     return on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, op); });
   };
   ASSERT_TRUE(snapshot(false));
-  ASSERT_TRUE(on_mount<uint64_t>([&](FS& fs) { return clone_file(fs, whole.inode, "clone"); }));
+  ASSERT_TRUE(on_mount<uint64_t>([&](FS& fs) { return copy_to_new_file(fs, whole.inode, "clone"); }));
   resize("f", kKept);
   pass(2min);
   expect_content(".snapshots/s/f", whole.content);
