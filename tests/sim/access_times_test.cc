@@ -68,7 +68,7 @@ TEST_F(OldAccessTime, ATimeThatAnotherMountSetsAfterTheReadStays) {
 TEST_F(OldAccessTime, TheReaderDoesNotWaitForAStoppedMount) {
   cluster_.mount_node(1).pause();
   const TimePoint before = cluster_.simulator().now();
-  const auto sync = [before](FS& fs) { return fs.sync_all(before + 60s); };  // reports the access time
+  const auto sync = [](FS& fs) { return fs.sync_all(kNever); };  // reports the access time
   ASSERT_TRUE(*cluster_.run<Result<void>>(0, sync));
   EXPECT_EQ(read_at_, atime(0));
   EXPECT_LT(cluster_.simulator().now() - before, 1s);

@@ -72,6 +72,7 @@ def systemd_takes_the_units(cluster):
         path = os.path.join(units, name)
         text = open(path).read().replace("=cairn", f"={prefix}/bin/cairn").replace(f"Directory={prefix}/bin/", "Directory=")
         text = text.replace(f"User={prefix}/bin/cairn", "User=root").replace("/bin/cairn-disk-health", "/sbin/cairn-disk-health")
+        text = text.replace(f"{prefix}/bin/cairn-servers.target", "cairn-servers.target")
         with open(path, "w") as f:
             f.write(text)
     for name in names:
