@@ -57,9 +57,15 @@ Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t 
   return left;
 }
 
-Result<void> rewrite_live_blocks(SegmentFile& file, const std::vector<bool>& live) {
+Result<void> rewrite_live_blocks(SegmentFile& file, const std::vector<bool>& live, uint32_t step_blocks,
+                                 const std::function<void()>& free_old) {
   constexpr uint32_t kRunBlocksMax = kMiB / kBlockSizeBytes;
-  for (uint32_t block = 0; block < live.size();) {
+  for (uint32_t block = 0, step_end = step_blocks; block < live.size();) {
+    if (block >= step_end) {
+      if (Result<void> synced = file.sync(); !synced) return synced;
+      free_old();
+      step_end += step_blocks;
+    }
     uint32_t run = 0;
     while (run < kRunBlocksMax && block + run < live.size() && live[block + run])
       ++run;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "chunkserver/store/log/segment_file.h"
@@ -20,7 +21,9 @@ Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, ui
 Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t gap_blocks_min);
 
 // Writes the live blocks again at the same offsets, so that a disk that keeps extents (DiskSpace) frees the holes
-// between them. No record changes, and shared blocks stay shared. A crash leaves the same bytes at any moment.
-Result<void> rewrite_live_blocks(SegmentFile& file, const std::vector<bool>& live);
+// between them. No record changes, and shared blocks stay shared. A crash leaves the same bytes at any moment. Calls
+// `free_old` after every `step_blocks` of the file, so that the new blocks never need more space than that.
+Result<void> rewrite_live_blocks(SegmentFile& file, const std::vector<bool>& live, uint32_t step_blocks,
+                                 const std::function<void()>& free_old);
 
 }  // namespace cairn

@@ -464,10 +464,14 @@ Task<Result<std::vector<uint32_t>>> ValueLog::reclaim(uint64_t bytes_max) {
   co_return removed;
 }
 
+std::function<void()> ValueLog::freed_space_shower() const {
+  return [&disk = world_.disk(), folder = folder_] { disk.show_freed_space(folder); };
+}
+
 Task<void> ValueLog::show_freed_space() {
   if (!keeps_extents_) co_return;
-  (void)co_await pool_.run([&disk = world_.disk(), folder = folder_] {
-    disk.show_freed_space(folder);
+  (void)co_await pool_.run([show = freed_space_shower()] {
+    show();
     return Result<void>();
   });
 }

@@ -160,6 +160,8 @@ class ValueLog {
   void still_dead(const SegmentPtr& segment, uint32_t blocks);
   // Call it after removing or rewriting segments, so that writers can use the space.
   Task<void> show_freed_space();
+  // The same as a blocking function, for a pool.
+  std::function<void()> freed_space_shower() const;
   // Waits until all reads that began before the call have finished.
   Task<void> wait_for_readers();
   // A read on a pool holds a pin from looking up its extents until it has the data. A read that completes on the event

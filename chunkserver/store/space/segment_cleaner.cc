@@ -98,8 +98,8 @@ Task<Result<bool>> SegmentCleaner::clean_one() {
     bool has_room = space_.free_bytes() > 2 * segment_bytes;
     if (!may_move || !pays || !has_room) {
       const uint64_t live_bytes = uint64_t{worst.live_blocks} * kBlockSizeBytes;
-      // A rewrite needs new space before it frees any. The key-value store must keep the rest.
-      if (log_.keeps_extents() && live_bytes > space_.disk_free_bytes() / 2) co_return false;
+      // Each step of a rewrite needs new space before it frees any.
+      if (log_.keeps_extents() && std::min(live_bytes, kReserveStepBytes) > space_.disk_free_bytes()) co_return false;
       Result<void> punched = co_await segments_.punch_dead(segment);
       if (!punched) co_return punched.error();
       if (!crowded) pause_after(live_bytes);
