@@ -76,11 +76,11 @@ Task<void> NameRecalls::expire_everything() {
 }
 
 // A name that the kernel has received for another inode since is no longer among the places.
-Task<void> NameRecalls::drop_names_of(InodeRef removed) {
-  for (KernelInode::Place& place : removed->places()) {
+Task<void> NameRecalls::drop_names_of(InodeRef gone) {
+  for (KernelInode::Place& place : gone->places()) {
     InodeRef directory = inodes_.get(place.directory);
     const bool idle = !would_block(*directory) && directory->name_call() == NameCall::kNone;
-    if (idle && directory->names().inode_of(place.name) == removed->id())
+    if (idle && directory->names().inode_of(place.name) == gone->id())
       (void)co_await try_name(directory, std::move(place.name), false);
   }
 }

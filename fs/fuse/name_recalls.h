@@ -30,8 +30,8 @@ class NameRecalls {
   Task<void> expire_names_of(InodeRef inode);
   Task<void> expire_everything();
 
-  // Drops the names that the kernel still has for a removed file. They would keep the file in the kernel.
-  Task<void> drop_names_of(InodeRef removed);
+  // Drops the names that the kernel still has for a file that was really removed, or a directory that was really moved.
+  Task<void> drop_names_of(InodeRef gone);
 
   // Waits until the kernel has applied the answer to a change of names in the directory, because it holds the lock
   // until then. `name` must be one that it knows there. Returns false if it was not possible to wait for the lock.

@@ -183,6 +183,11 @@ Task<void> Notifier::drop_range(InodeRef inode, ByteRange range) {
   co_await pages_.drop_range(std::move(inode), range);
 }
 
+Task<void> Notifier::drop_moved(InodeId directory) {
+  UnderWay counted(*this);
+  co_await names_.drop_names_of(inodes_.get(directory));
+}
+
 Task<void> Notifier::wait_for_link(InodeRef inode, KernelInode::Link link) {
   UnderWay counted(*this);
   bool applied = false;

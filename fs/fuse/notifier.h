@@ -47,6 +47,9 @@ class Notifier final : public KernelCaches {
   // Drops pages that a WRITE has changed without the kernel's cache. No WRITE may be filling one of them in part.
   Task<void> drop_range(InodeRef inode, ByteRange range);
 
+  // Drops the old name of a directory that another mount has moved. Does not wait long for the old parent's lock.
+  Task<void> drop_moved(InodeId directory);
+
   // Makes the kernel forget those inodes that no program uses. Returns false if the kernel does not support it (before
   // 6.18).
   Task<bool> let_go(std::vector<InodeId> inodes);

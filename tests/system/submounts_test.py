@@ -86,6 +86,20 @@ def changes_of_names_keep_files_in_the_kernel(cluster):
         assert os.readlink(f"/proc/self/fd/{file.fileno()}") == f"{mount}/set/file"
 
 
+def a_directory_that_another_mount_has_moved_can_be_renamed(cluster):
+    """The kernel still has the directory under its old name, and cannot move it during a rename."""
+    cluster.up()
+    other, mount = cluster.mount("other"), cluster.mount()
+    for name in ("old/moved", "new", "third"):
+        os.makedirs(f"{other}/{name}")
+    for target in ("old", "third"):
+        os.stat(f"{mount}/old/moved")
+        os.rename(f"{other}/old/moved", f"{other}/new/moved")
+        os.rename(f"{mount}/new/moved", f"{mount}/{target}/moved")
+        assert os.listdir(f"{other}/{target}") == ["moved"]
+
+
 if __name__ == "__main__":
     main([a_submount_survives_others, a_submount_survives_others_on_an_old_kernel,
-          a_submount_of_a_read_only_mount_survives_others, changes_of_names_keep_files_in_the_kernel])
+          a_submount_of_a_read_only_mount_survives_others, changes_of_names_keep_files_in_the_kernel,
+          a_directory_that_another_mount_has_moved_can_be_renamed])

@@ -89,7 +89,12 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   const InodeId found = entry ? entry->attributes.inode : InodeId();
   if (entry && !found) mount.moves.name_is_missing(reply.caller(), parent);
   if (found && entry->attributes.type == FileType::kDirectory) {
-    if (InodeId from = mount.moves.moves_from(found, parent)) co_await mount.moves.wait_for_locks(reply.caller(), from);
+    if (const InodeId from = mount.moves.moves_from(found, parent)) {
+      // The kernel cannot move the directory here if this lookup is part of a rename: that holds the necessary lock.
+      if (mount.inodes.find(found)->parent() == from) co_await mount.notifier.drop_moved(found);
+      co_await mount.moves.wait_for_locks(reply.caller(), from);
+      entry->valid_for = entry->name_valid_for = {};  // a recall may have passed
+    }
   }
   mount.answers.looked_up(reply, *directory, name, std::move(entry));
 }
