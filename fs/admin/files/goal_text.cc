@@ -68,7 +68,7 @@ std::string describe_missing_cold_goal(const FileGoal& file, const FileGoal& dir
   const ColdGoal wanted = directory.cold.value_or(ColdGoal());
   if (!wanted.form.is_set() || file.cold.value_or(ColdGoal()).form.is_set()) return {};
   return fmt::format(
-      "{0} lacks the cold goal of its directory, which only new files inherit, not moved ones; "
+      "{0} lacks the cold goal of its directory, which only new files inherit; unless that is intended, "
       "'cairn goal set -r {0} --cold {1}' sets it",
       path, to_string(wanted));
 }
