@@ -24,6 +24,11 @@ struct Fragment {
   uint64_t end = 0;
 };
 
+// LevelDB masks checksums, because the CRC of data that contains CRCs is weak.
+uint32_t unmasked(uint32_t checksum) {
+  return std::rotr(checksum - 0xa282ead8u, 17);
+}
+
 // The valid fragment at `at`; type 0 if there is none.
 Fragment fragment_at(std::string_view content, uint64_t at) {
   ByteReader header(content.substr(at));
@@ -33,9 +38,7 @@ Fragment fragment_at(std::string_view content, uint64_t at) {
   uint64_t end = at + kHeaderBytes + length;
   uint64_t block_end = at / kLogBlockBytes * kLogBlockBytes + kLogBlockBytes;
   if (!header.ok() || type < kWhole || type > kLast || end > block_end || end > content.size()) return {};
-  // LevelDB masks checksums, because the CRC of data that contains CRCs is weak.
-  uint32_t crc = std::rotr(masked - 0xa282ead8u, 17);
-  if (crc32c(content.substr(at + 6, 1 + length)) != crc) return {};
+  if (crc32c(content.substr(at + 6, 1 + length)) != unmasked(masked)) return {};
   return {type, end};
 }
 
@@ -163,15 +166,24 @@ uint64_t claimed_end(std::string_view content, uint64_t at) {
   return type >= kWhole && type <= kLast && (end - 1) / kLogBlockBytes == at / kLogBlockBytes ? end : at;
 }
 
+// Whether the fragment at `at` would be valid if it ended at `end`, so that only its length is damaged.
+bool checksum_fits(std::string_view content, uint64_t at, uint64_t end) {
+  return end >= at + kHeaderBytes &&
+         crc32c(content.substr(at + 6, end - at - 6)) == unmasked(ByteReader(content.substr(at)).u32());
+}
+
 // Whether a batch with a sequence number in (above, up_to] begins after the damaged fragment at `from`. A user may have
-// stored a LevelDB log in a value, so this skips the data of fragments. If their headers are lost, the numbers tell.
+// stored a LevelDB log in a value, so this ignores the data of fragments. If their headers are lost, the numbers tell.
 bool has_batch_after(std::string_view content, uint64_t from, uint64_t above, uint64_t up_to) {
-  for (uint64_t at = from, next = 0; at + kHeaderBytes + sizeof(uint64_t) <= content.size(); at = next) {
+  uint64_t header = from, data_end = from;
+  for (uint64_t at = from; at + kHeaderBytes + sizeof(uint64_t) <= content.size(); ++at) {
     const uint64_t number = ByteReader(content.substr(at + kHeaderBytes)).u64();
     const uint8_t type = at > from && number > above && number <= up_to ? fragment_at(content, at).type : 0;
-    if (type == kWhole || type == kFirst) return true;
-    const bool has_header = at == from || at % kLogBlockBytes == 0;
-    next = std::max(at + 1, has_header ? claimed_end(content, at) : 0);
+    if ((type == kWhole || type == kFirst) && (at >= data_end || checksum_fits(content, header, at))) return true;
+    if (at == from || at % kLogBlockBytes == 0) {
+      header = at;
+      data_end = claimed_end(content, at);
+    }
   }
   return false;
 }

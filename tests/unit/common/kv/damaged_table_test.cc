@@ -123,7 +123,7 @@ TEST_F(DamagedTable, ALogIsNotCutBeforeASyncedBatch) {
     put(i, std::string(1000, 'c'));
   store_.reset();
   const std::string log = newest(".log");
-  for (const uint64_t at : {4, 500, 1500}) {
+  for (const uint64_t at : {4, 5, 500, 1500}) {  // 4 and 5 are the length of the first batch
     ASSERT_TRUE(disk_.flip_byte(log, at));
     EXPECT_TRUE(try_open().failed_with(ErrorCode::kCorrupt)) << at;
     ASSERT_TRUE(disk_.flip_byte(log, at));
