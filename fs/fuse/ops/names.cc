@@ -79,6 +79,7 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   }
   InodeRef directory = mount.inodes.get(parent);
   directory->name_looked_up();
+  const InodeId had = directory->names().inode_of(name);
   if (mount.moves.must_wait(reply.caller(), parent)) co_await mount.moves.wait_for_move(reply.caller());
   Result<Entry> entry = Entry{};
   if (reply.tries_again()) {
@@ -91,7 +92,8 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   if (found && entry->attributes.type == FileType::kDirectory) {
     if (const InodeId from = mount.moves.moves_from(found, parent)) {
       // The kernel cannot move the directory here if this lookup is part of a rename: that holds the necessary lock.
-      if (mount.inodes.find(found)->parent() == from) co_await mount.notifier.drop_moved(found);
+      // But if it was here a moment ago, this mount has just moved it away, and its other name is the right one.
+      if (found != had && mount.inodes.find(found)->parent() == from) co_await mount.notifier.drop_moved(found);
       co_await mount.moves.wait_for_locks(reply.caller(), from);
       entry->valid_for = entry->name_valid_for = {};  // a recall may have passed
     }
