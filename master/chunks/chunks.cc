@@ -372,6 +372,7 @@ Task<void> Chunks::mark_seals() {
   (void)co_await core.propose(MarkSeals{});
 }
 
+// A recovery raises the floor. It can go back to attributes that a file had with other content. A cluster that is
 // restored from a copy repeats all its counters, but not its marks.
 static void set_lineage(ChunkLocation& location, const ChunkRecord& chunk, const ClusterRecord& cluster) {
   const uint64_t mark = chunk.seal_mark != 0 ? chunk.seal_mark : cluster.first_seal_mark;

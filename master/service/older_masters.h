@@ -17,6 +17,7 @@ inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
     for (CommitOp::Chunk& chunk : commit->chunks)
       chunk.sequence = 0;
   }
+  if (auto* restore = std::get_if<RestoreTrashOp>(&op); restore && !counters.trees.keeps_links) restore->file = {};
   if (counters.trees.upgraded) return;
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = false;
   if (auto* set = std::get_if<SetTreeOp>(&op); set && set->schedule) set->schedule->by_admin = false;
