@@ -189,8 +189,12 @@ Task<std::vector<std::string>> Trees::warnings() {
     co_return std::vector<std::string>();
   const ClusterRecord cluster = core_.machine().cluster();
   const auto [total, free] = chunks_.overview().space(cluster.default_goal, cluster.default_min_copies);
-  TreeSituation situation{
-      .now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
+  // With too few servers nothing can be written, but deleting snapshots would not help.
+  const bool writable = std::ranges::count_if(chunks_.overview().servers(), &ServerStatus::alive) >=
+                        std::min<int64_t>(cluster.default_min_copies, core_.machine().counters().servers);
+  TreeSituation situation{.now = core_.world().clock().wall().ns,
+                          .nearly_full = writable && free < total / kNearlyFullPart,
+                          .failures = {}};
   for (const auto& [directory, failure] : schedules_.failures())
     situation.failures[directory] = failure.reason;
   auto ask = [situation](Machine& machine, ReadMode mode) {

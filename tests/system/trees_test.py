@@ -169,5 +169,19 @@ def the_commands_of_the_manual_work(cluster):
     assert read(f"{mount}/home/alice/notes.txt.restored") == read(f"{mount}/home/alice/found/project/main.c") == b"old\n"
 
 
+def an_outage_is_not_a_reason_to_delete_snapshots(cluster):
+    cluster.up()
+    mount = cluster.mount()
+    write_synced(f"{mount}/file", 1)
+    cairn("snapshot", "create", mount, "kept")
+    os.unlink(f"{mount}/file")
+    cluster.umount(mount)
+    for name in ("chunkserver-1", "chunkserver-2"):
+        cluster.kill(name)
+    wait_for("two servers to be down", lambda: sum(server["alive"] for server in cluster.status()["servers"]) == 1)
+    assert not [warning for warning in cluster.status()["warnings"] if "snapshot delete" in warning]
+
+
 if __name__ == "__main__":
-    main([a_full_cluster_names_what_to_delete, a_metadata_dump_has_all_of_it, mistakes_get_one_clear_message, the_commands_of_the_manual_work])
+    main([a_full_cluster_names_what_to_delete, a_metadata_dump_has_all_of_it, mistakes_get_one_clear_message, the_commands_of_the_manual_work,
+          an_outage_is_not_a_reason_to_delete_snapshots])
