@@ -20,7 +20,7 @@ struct Stored {
   std::string capability;
   ChunkId id;
   uint64_t version = 0;
-  uint32_t length = 0;  // what it must have; a server with another length has something else
+  uint32_t length = 0;    // what it must have; a server with another length has something else
   uint64_t sequence = 0;  // a copy must have the writes up to this one
 };
 

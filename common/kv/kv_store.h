@@ -96,8 +96,8 @@ class KvStore {
   // The same without waiting for the disk; kAgain if that is impossible.
   virtual Result<std::string> get_cached(std::string_view key) const = 0;
   virtual std::unique_ptr<KvIterator> iterate() const = 0;
-  // For saving what is left of a damaged store. Skips damaged records, and may show older or erased ones in their place,
-  // so confirm each key with get().
+  // For saving what is left of a damaged store. Skips damaged records, and may show older or erased ones in their
+  // place, so confirm each key with get().
   virtual std::unique_ptr<KvIterator> iterate_past_damage() const { return iterate(); }
   virtual Result<void> write(const WriteBatch& batch, bool sync) = 0;
   // Copies everything up to the last write to a new directory `target`, which open() of the same kind of store accepts.

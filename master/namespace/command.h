@@ -113,7 +113,7 @@ struct FinishRaise {
   uint64_t version = 0;
   std::vector<ReplicaSpec> replicas;  // in the order of the chain
   std::optional<Seal> seal;
-  uint64_t sequence = 0;              // as in ChunkRecord
+  uint64_t sequence = 0;  // as in ChunkRecord
 };
 // Rule 14: the last writer `from` has released the chunk at this version, and `to` continues under it. No version bump
 // is needed, because everything that `from` has sent is on disk on every replica. kConflict if anything else has
@@ -144,7 +144,10 @@ struct MarkReplica {
 // Raises ChunkRecord::sequence of sealed chunks. Skips those whose version or state has changed. An empty
 // one is logged before any other command contains a sequence number, to lock out masters up to 0.4.0.
 struct NoteSequences {
-  struct Item { ChunkId chunk; uint64_t version = 0, sequence = 0; };
+  struct Item {
+    ChunkId chunk;
+    uint64_t version = 0, sequence = 0;
+  };
   std::vector<Item> chunks;
 };
 // A server has reported these chunks as bad or missing. Chunks are skipped if their record does not name the server, or
@@ -168,7 +171,10 @@ struct RemoveGarbage { ServerId server; std::vector<ChunkId> chunks; };
 // A part replaces the recorded one, which becomes garbage. Items are skipped if they are not garbage, or if their chunk
 // is not sealed at this version and sequence number, which the server has reported for them.
 struct ReuseGarbage {
-  struct Item { ChunkId chunk; uint64_t version = 0, sequence = 0; };
+  struct Item {
+    ChunkId chunk;
+    uint64_t version = 0, sequence = 0;
+  };
   ServerId server;
   std::vector<Item> chunks;
 };

@@ -190,8 +190,8 @@ Task<std::vector<std::string>> Trees::warnings() {
   const ClusterRecord cluster = core_.machine().cluster();
   const auto [total, free] = chunks_.overview().space(cluster.default_goal, cluster.default_min_copies);
   // With too few servers nothing can be written, but deleting snapshots would not help.
-  const bool writable = std::ranges::count_if(chunks_.overview().servers(), &ServerStatus::alive) >=
-                        std::min<int64_t>(cluster.default_min_copies, core_.machine().counters().servers);
+  const auto alive = static_cast<uint64_t>(std::ranges::count_if(chunks_.overview().servers(), &ServerStatus::alive));
+  const bool writable = alive >= std::min<uint64_t>(cluster.default_min_copies, core_.machine().counters().servers);
   TreeSituation situation{.now = core_.world().clock().wall().ns,
                           .nearly_full = writable && free < total / kNearlyFullPart,
                           .failures = {}};

@@ -234,7 +234,8 @@ TEST_F(SlowLink, IsLeftToAClientThatArrivesDuringARepair) {
   const double beside = read_files(4);
   EXPECT_LT(beside, 1.8 * alone);
   EXPECT_GT(short_of(*cluster_, 3), 0u);
-  for (int seconds = 0; seconds < 120 && short_of(*cluster_, 3) > 0; ++seconds) {  // it also advances if the clients stay
+  for (int seconds = 0; seconds < 120 && short_of(*cluster_, 3) > 0;
+       ++seconds) {  // it also advances if the clients stay
     seconds_of(write_small_file(fs(), "small" + std::to_string(seconds)));
     sim().run_for(1s);
   }
