@@ -8,7 +8,8 @@ namespace cairn {
 // and then remembers no address.
 void WorkloadRun::disturb_lookups() {
   Simulator& simulator = cluster_.simulator();
-  const bool failing = random_->chance(1, 2);
+  // At the start, mounts have not looked up the chunkservers yet, and could not reach any of them.
+  const bool failing = random_->chance(1, 2) && result_.faults > 0;
   const Duration delay = failing && random_->chance(1, 2) ? Duration::zero() : 1s + some_time(6s);
   SimNode& node = any_node(true);
   tell(fmt::format("fault: lookups {} after {} ms, for {}", failing ? "fail" : "succeed", delay / 1ms, node.name()));
