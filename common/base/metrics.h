@@ -43,6 +43,8 @@ class Metrics {
   Counter& counter(std::string_view name, std::string_view help, const Labels& labels = {});
   Gauge& gauge(std::string_view name, std::string_view help, const Labels& labels = {});
   Histogram& histogram(std::string_view name, std::string_view help, std::vector<double> bounds, const Labels& labels = {});
+  // Removes all gauges with this name, for labels that come and go. References to them become invalid.
+  void remove_gauges(std::string_view name);
   // Each render() first calls `callback` on its own thread, to update gauges.
   void on_collect(std::function<void()> callback);
   // Prometheus text format 0.0.4.

@@ -18,6 +18,7 @@ struct StatusRequest {
   sessionsAfter @0 :UInt64 $as("SessionId");  # return sessions with higher ids
   sessionsMax @1 :UInt32;         # at most; 0: from a command of 0.1.0, which expects all sessions in one answer
   coldLabel @2 :Text $omitDefault;  # for which ColdStatus describes the placement of parts
+  judgesCertificates @3 :Bool;    # the command warns about `certificates` itself, so `warnings` omits them
 }
 
 struct ServerStatus {
@@ -57,6 +58,7 @@ struct SessionStatus {
   exclusiveLeases @7 :UInt64;
   unansweredRecalls @8 :UInt64;   # recalls that it has not answered
   restarts @9 :Sessions.MountRestarts $omitDefault;
+  certificateExpires @10 :Int64;  # or its CA, if that is earlier; 0: no TLS, or unknown
 }
 
 struct ChunkHealth {
@@ -72,6 +74,23 @@ struct ChunkHealth {
   overGoal @7 :UInt64;
   garbage @8 :UInt64;             # not part of any file; to be deleted
   counting @9 :Bool;              # still counting: the numbers of chunks without enough copies are lower bounds
+}
+
+struct CertificateUse {
+  # A certificate, and one program that uses it.
+
+  holder @0 :Text;                # such as "chunkserver 10.0.0.4:9500" or "mount laptop:/mnt/cairn"
+  role @1 :Text;                  # in the certificate, as for `cairn cluster issue --role`
+  name @2 :Text;                  # in the certificate
+  issued @3 :Int64;               # 0: unknown
+  expires @4 :Int64;
+  authorityExpires @5 :Int64;     # the earliest end of the certificates that it depends on; 0: unknown
+}
+
+struct ExpiringCertificates {
+  warnBeforeMs @0 :UInt64;        # master.certificate_warning
+  uses @1 :List(CertificateUse);  # that end within this time: servers first, then the most urgent mounts
+  omitted @2 :UInt64;             # number of further ones
 }
 
 struct StatusReply {
@@ -97,6 +116,7 @@ struct StatusReply {
   backupTrouble @18 :Text;        # why the chunkservers have no recent metadata backup; empty: none is known
   backupAgeMs @19 :UInt64;        # a rescue would lose the changes of this time, at least 1; 0: no backup is known
   cold @20 :Cold.ColdStatus $optional;  # null: a master up to 0.3.0
+  certificates @21 :ExpiringCertificates $optional;  # null: a master up to 0.4.0
 }
 
 struct InfoRequest {

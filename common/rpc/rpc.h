@@ -74,6 +74,8 @@ class RpcConnection {
   // The name in the client's certificate; empty if it has none.
   virtual std::string certificate_name() const { return {}; }
   virtual PeerRole role() const { return PeerRole::kClient; }
+  // Of the client; none without TLS, or if the connection has ended.
+  virtual std::optional<CertificateTerm> certificate() const { return std::nullopt; }
 };
 
 using RpcHandler = std::function<Task<Result<RpcMessage>>(RpcRequest)>;
@@ -99,6 +101,8 @@ class RpcServer {
   void set_cluster(ClusterId cluster);
   // Can be called for several addresses. Returns the address with the actual port.
   Result<Address> listen(const Address& address);
+  // The connections that are open. The pointers are valid until the caller suspends.
+  std::vector<const RpcConnection*> connections() const;
   // Stops accepting, closes all connections, and waits for the handlers.
   Task<void> stop();
 
@@ -155,6 +159,8 @@ class RpcClient {
   bool connected() const;
   // The time of the quickest exchange of hellos; zero before the first one.
   Duration round_trip() const;
+  // The number of packets that this side has sent again on the main connection; 0 if there is none.
+  uint64_t retransmissions() const;
   // When calls stopped waiting for the first lookup of the server's name. kNever while they wait; zero if none had to.
   TimePoint looked_up_at() const;
   // For later connections.

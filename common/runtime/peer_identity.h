@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/base/ids.h"
+#include "common/runtime/clock.h"
 
 namespace cairn {
 
@@ -20,6 +21,14 @@ struct PeerIdentity {
   PeerRole role = PeerRole::kClient;
   std::string name;  // "rack-3-7"; for logs
   bool operator==(const PeerIdentity&) const = default;
+};
+
+// How long a certificate that is in use can still be used.
+struct CertificateTerm {
+  PeerIdentity identity;
+  WallTime issued;
+  WallTime expires;
+  WallTime authority_expires;  // the earliest end of the certificates that it depends on; zero: unknown
 };
 
 }  // namespace cairn

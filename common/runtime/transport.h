@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -66,6 +67,10 @@ class Stream {
   virtual std::string peer() const = 0;  // for logs
   // The identity that the other side has proved; null without TLS.
   virtual const PeerIdentity* identity() const { return nullptr; }
+  // Of the other side; none without TLS.
+  virtual std::optional<CertificateTerm> certificate() const { return std::nullopt; }
+  // The number of packets that this side has sent again. 0 if unknown, as after move_to_thread().
+  virtual uint64_t retransmissions() const { return 0; }
   // With TLS, the connection's authorization can end: common/tls checks the certificates again when the credentials
   // change or one expires. `callback` then gets the reason, at most once, and ends the connection as its protocol
   // requires. kUnauthorized: the other side would be refused now. kAgain: this side has a new certificate, so a new
@@ -96,6 +101,8 @@ class Transport {
   virtual Result<std::unique_ptr<Listener>> listen(const Address& address) = 0;
   // Of this side's certificate; zero without TLS.
   virtual WallTime certificate_expires() const { return {}; }
+  // Of this side; none without TLS.
+  virtual std::optional<CertificateTerm> certificate() const { return std::nullopt; }
 };
 
 }  // namespace cairn
