@@ -1,57 +1,74 @@
 # Alert rules for Prometheus. docs/monitoring.md explains what to do about each.
 #
-# Only the leading master exports cairn_cluster_... After a change of the leader, its series end and new ones begin.
-# "max without (instance)" combines them into one series, and the last value within two minutes bridges the gap, so that
-# the time of an alert ("for") continues.
+# A cluster is identified by the labels "cluster", "namespace" and "job" of its masters; any of them may be missing.
+# Every rule aggregates by exactly these. So one cluster cannot hide the trouble of another, and the labels of a single
+# master ("instance", "pod", "node") do not reach the alert.
+#
+# Only the leading master exports cairn_cluster_... After an election, its series end and new ones begin. The last
+# value within two minutes bridges the gap, so that the time of an alert ("for") continues.
 groups:
   - name: cairn
     rules:
       - alert: CairnNoLeader
-        expr: sum(cairn_master_leading) == 0 or absent(cairn_master_leading)
+        # The clusters that have masters, except those with a leader. Masters that do not answer count too: targets
+        # that were masters within a day, masters whose target has disappeared (deleted pods), and jobs named for them.
+        expr: >-
+          count by (cluster, namespace, job) (
+            (up and on (job, instance) last_over_time(cairn_master_leading[1d]))
+            or (last_over_time(cairn_master_leading[1d]) unless on (instance) up)
+            or up{job=~"cairn.*master.*"} == 0
+          ) unless on (cluster, namespace, job) cairn_master_leading == 1
+          or absent_over_time(cairn_master_leading[1d])
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: No master leads, so nothing can be opened or changed
+      - alert: CairnClustersShareLabels
+        expr: sum by (cluster, namespace, job) (cairn_master_leading) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} clusters have the same labels, and hide each other's alerts; give each a label 'cluster'"
       - alert: CairnDataLost
-        expr: max without (instance) (last_over_time(cairn_cluster_chunks_reachable{health="lost"}[2m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_chunks_reachable{health="lost"}[2m])) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} chunks have no copy that can be reached"
       - alert: CairnSingleCopies
-        expr: max without (instance) (last_over_time(cairn_cluster_chunks_reachable{health="single_copy"}[2m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_chunks_reachable{health="single_copy"}[2m])) > 0
         for: 15m
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} chunks have had a single copy that can be reached for a quarter of an hour"
       - alert: CairnUnderGoal
-        expr: max without (instance) (last_over_time(cairn_cluster_chunks_reachable{health="under_goal"}[2m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_chunks_reachable{health="under_goal"}[2m])) > 0
         for: 6h
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} chunks have had too few copies for hours"
       - alert: CairnChunkserverSilent
-        expr: max without (instance) (last_over_time(cairn_cluster_chunkservers{state="silent"}[2m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_chunkservers{state="silent"}[2m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} chunkservers have not been heard of for minutes"
       - alert: CairnDiskFailed
-        expr: max without (instance) (last_over_time(cairn_cluster_disks_failed[2m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_disks_failed[2m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} data directories of chunkservers are left out"
       - alert: CairnNearlyFull
         expr: >-
-          max without (instance) (last_over_time(cairn_cluster_space_free_bytes[2m]))
-          / max without (instance) (last_over_time(cairn_cluster_space_total_bytes[2m])) < 0.1
-          or max without (instance) (last_over_time(cairn_cluster_full_in_seconds[2m])) < 7 * 86400
+          max by (cluster, namespace, job) (last_over_time(cairn_cluster_space_free_bytes[2m]))
+          / max by (cluster, namespace, job) (last_over_time(cairn_cluster_space_total_bytes[2m])) < 0.1
+          or max by (cluster, namespace, job) (last_over_time(cairn_cluster_full_in_seconds[2m])) < 7 * 86400
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: The chunkservers are nearly full, or will be within a week
       - alert: CairnCodingBlocked
-        expr: max without (instance) (last_over_time(cairn_cluster_coding_blocked[2m])) > 0
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_coding_blocked[2m])) > 0
         for: 6h
         labels: {severity: warning}
         annotations:
@@ -62,7 +79,7 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} runs out in less than two weeks"
       - alert: CairnMountRestarts
-        expr: sum without (instance) (increase(cairn_master_mount_restarts_total{cause="failure"}[1h])) > 2.5
+        expr: sum by (cluster, namespace, job) (increase(cairn_master_mount_restarts_total{cause="failure"}[1h])) > 2.5
         labels: {severity: warning}
         annotations:
           summary: Processes of mounts keep crashing or hanging

@@ -103,7 +103,7 @@ cairn_system_test(install_test install_test.py READS deploy docs)
 cairn_system_test(manual_test manual_test.py READS deploy docs)
 # Builds earlier releases from the repository's history, once per build directory.
 cairn_system_test(upgrade_test upgrade_test.py LABELS long NEEDS failing_disk)
-cairn_system_test(monitoring_test monitoring_test.py READS deploy/monitoring)
+cairn_system_test(monitoring_test monitoring_test.py READS deploy/monitoring tests/system/alert_cases.yml)
 cairn_system_test(join_test join_test.py READS deploy)
 cairn_system_test(small_cluster_test small_cluster_test.py READS deploy docs)
 cairn_system_test(packages_test packages_test.py READS deploy)

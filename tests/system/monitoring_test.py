@@ -43,6 +43,10 @@ def prometheus():
     return program
 
 
+def promtool():
+    return os.path.join(os.path.dirname(prometheus()), "promtool")
+
+
 class Prometheus:
     def __init__(self, folder, targets):
         program = prometheus()
@@ -54,7 +58,7 @@ class Prometheus:
         jobs = "".join(f"  - job_name: {job}\n    static_configs:\n      - targets: {json.dumps(addresses)}\n" for job, addresses in targets.items())
         with open(os.path.join(folder, "prometheus.yml"), "w") as f:
             f.write(f"global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [alerts.yml]\nscrape_configs:\n{jobs}")
-        run([program.replace("prometheus/usr/bin/prometheus", "prometheus/usr/bin/promtool"), "check", "config", f"{folder}/prometheus.yml"])
+        run([promtool(), "check", "config", f"{folder}/prometheus.yml"])
         self.process = subprocess.Popen([program, f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/series",
                                          f"--web.listen-address={self.address}"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
                                         stderr=open(f"{folder}/prometheus.err", "w"))
@@ -81,6 +85,21 @@ class Prometheus:
     def end(self):
         self.process.kill()
         self.process.wait()
+
+
+def every_query_keeps_clusters_apart(_):
+    with open(os.path.join(MONITORING, "alerts.yml")) as f:
+        queries = re.findall(r"(?ms)^ +expr:(.*?)^ +(?:for|labels):", f.read())
+    with open(os.path.join(MONITORING, "dashboard.json")) as f:
+        queries += [target["expr"] for panel in json.load(f)["panels"] for target in panel["targets"]]
+    for query in queries:
+        other = re.search(r"\b(sum|max|min|avg|count|group)\b(?! by \(cluster, namespace, job\b)", query)
+        assert not other, f"use '{other[1]} by (cluster, namespace, job)' in {query}"
+        assert "cairn_cluster_" not in query or " by (" in query, f"an election restarts {query}"
+
+
+def alerts_belong_to_one_cluster_and_outlast_elections(_):
+    run([promtool(), "test", "rules", os.path.join(os.path.dirname(os.path.abspath(__file__)), "alert_cases.yml")])
 
 
 def what_the_cluster_says_is_understood(cluster):
@@ -319,5 +338,6 @@ def the_age_of_the_last_scrub_survives_a_restart(cluster):
     assert scrub("age_seconds") == 0, "scrubbing is off"
 
 
-main([what_the_cluster_says_is_understood, alerts_and_sums_do_not_depend_on_who_leads, each_alert_ends_when_what_the_manual_says_is_done,
+main([every_query_keeps_clusters_apart, alerts_belong_to_one_cluster_and_outlast_elections,
+      what_the_cluster_says_is_understood, alerts_and_sums_do_not_depend_on_who_leads, each_alert_ends_when_what_the_manual_says_is_done,
       the_age_of_the_last_scrub_survives_a_restart])

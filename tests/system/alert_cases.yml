@@ -1,0 +1,73 @@
+# Cases for "promtool test rules", which monitoring_test.py runs. Each series has one value per minute.
+rule_files: [../../deploy/monitoring/alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: the leader of one cluster does not count for the others
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_leading{job="a", instance="1", pod="m-0"}', values: 1x20}
+      - {series: 'cairn_master_leading{job="a", instance="2", pod="m-1"}', values: 0x20}
+      - {series: 'cairn_master_leading{job="b", instance="3"}', values: 0x20}
+      - {series: 'cairn_master_leading{job="a", instance="4", cluster="c"}', values: 0x20}
+      - {series: 'cairn_master_leading{job="a", instance="5", namespace="d"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (alertname, cluster, namespace, job) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="CairnNoLeader", job="b"}', value: 1}
+          - {labels: '{alertname="CairnNoLeader", job="a", cluster="c"}', value: 1}
+          - {labels: '{alertname="CairnNoLeader", job="a", namespace="d"}', value: 1}
+
+  - name: masters that are down, have disappeared or have never answered do not lead
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_leading{job="well", instance="1"}', values: 1x20}
+      - {series: 'up{job="well", instance="1"}', values: 1x20}
+      - {series: 'cairn_master_leading{job="down", instance="2"}', values: 1 1 stale}
+      - {series: 'up{job="down", instance="2"}', values: 1 1 0x18}
+      - {series: 'cairn_master_leading{job="deleted", instance="3"}', values: 1 1 stale}
+      - {series: 'up{job="deleted", instance="3"}', values: 1 1 stale}
+      - {series: 'up{job="cairn-master", instance="4"}', values: 0x20}
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="CairnNoLeader", alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{job="down"}', value: 1}
+          - {labels: '{job="deleted"}', value: 1}
+          - {labels: '{job="cairn-master"}', value: 1}
+
+  - name: no master at all
+    interval: 1m
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="CairnNoLeader"}', value: 1}]
+
+  - name: clusters that share their labels are reported until one gets a label of its own
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_leading{job="a", instance="1"}', values: 1x15 stale}
+      - {series: 'cairn_master_leading{job="a", instance="2"}', values: 1x15 stale}
+      - {series: 'cairn_master_leading{job="a", instance="1", cluster="x"}', values: _x16 1x10}
+      - {series: 'cairn_master_leading{job="a", instance="2", cluster="y"}', values: _x16 1x10}
+      - {series: 'up{job="a", instance="1", cluster="x"}', values: _x16 1x10}
+      - {series: 'up{job="a", instance="2", cluster="y"}', values: _x16 1x10}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS)
+        eval_time: 14m
+        exp_samples: [{labels: '{alertname="CairnClustersShareLabels"}', value: 1}]
+      - {expr: ALERTS, eval_time: 20m, exp_samples: []}
+
+  - name: an election between pods does not restart an alert
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_leading{job="a", instance="1", pod="m-0", node="x"}', values: 1x9 0x10}
+      - {series: 'cairn_master_leading{job="a", instance="2", pod="m-1", node="y"}', values: 0x9 1x10}
+      - series: 'cairn_cluster_chunks_reachable{health="single_copy", job="a", instance="1", pod="m-0", node="x"}'
+        values: 7x9 stale
+      - series: 'cairn_cluster_chunks_reachable{health="single_copy", job="a", instance="2", pod="m-1", node="y"}'
+        values: _x10 7x10
+    promql_expr_test:
+      - expr: count by (alertname, alertstate, job, pod) (ALERTS)
+        eval_time: 16m
+        exp_samples: [{labels: '{alertname="CairnSingleCopies", alertstate="firing", job="a"}', value: 1}]
