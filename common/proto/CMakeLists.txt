@@ -7,7 +7,8 @@ target_link_libraries(cairn_kj_fix PUBLIC capnp::static)
 add_library(cairn::kj_fix ALIAS cairn_kj_fix)
 
 # A schema follows those that it imports, because the plain types are defined in this order.
-cairn_capnp(schemas types.capnp trees.capnp changes.capnp meta.capnp activity.capnp sessions.capnp chunk.capnp
+cairn_capnp(schemas events.capnp
+  types.capnp trees.capnp changes.capnp meta.capnp activity.capnp sessions.capnp chunk.capnp
   cold.capnp control.capnp admin.capnp)
 
 # Writes the plain types, and the functions that convert them.

@@ -33,6 +33,7 @@ struct ServerStatus {
   chunksLeft @8 :UInt64;          # while draining: chunks that still have to be moved
   maintenanceMs @9 :UInt64;       # time left until it is expected back; 0: not in maintenance
   labels @10 :List(Text) $omitDefault;
+  host @11 :Text $omitDefault;    # name of its machine; empty: a server up to 0.4.0
 }
 
 struct RepairStatus {
@@ -269,6 +270,7 @@ struct MasterStatusReply {
   diskFreeBytes @17 :UInt64;      # of the disk with the log
   diskTotalBytes @18 :UInt64;     # 0: unknown
   probeMs @19 :UInt32;            # a mount should ask the leader at most this often; 0: no limit
+  host @20 :Text $omitDefault;    # name of its machine; empty: a master up to 0.4.0
 }
 
 struct AddMasterRequest {
@@ -425,6 +427,11 @@ struct LockInfo {
   waits @2 :Bool;                 # the session waits for the lock; otherwise it has it
 }
 
+struct LockedFile {
+  inode @0 :UInt64 $as("InodeId");
+  path @1 :Data;                  # one of its names, from the root of the cluster
+}
+
 struct ListLocksRequest {
   # Locks of one inode, including those that only the holder of its exclusive lease knows. 0: all that the master knows.
 
@@ -435,6 +442,7 @@ struct ListLocksReply {
   locks @0 :List(LockInfo);
   sessions @1 :List(SessionName); # all that occur in `locks`
   more @2 :Bool;                  # there are more locks than fit here
+  files @3 :List(LockedFile) $omitDefault;  # those in `locks` whose path was found
 }
 
 struct BreakLocksRequest {

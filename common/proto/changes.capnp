@@ -239,6 +239,7 @@ struct FileLock {
   start @4 :UInt64;
   end @5 :UInt64 = 0x7fffffffffffffff;  # the last byte; 2^63 - 1: up to the end of the file
   pid @6 :UInt32;                 # of the process that set the lock, on the session's machine
+  program @7 :Data $omitDefault;  # name of that process; empty: unknown
 }
 
 struct SetLockOp {

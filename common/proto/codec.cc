@@ -10,6 +10,7 @@
 #include "common/proto/chunk.capnp.h"
 #include "common/proto/codec_wire.h"
 #include "common/proto/control.capnp.h"
+#include "common/proto/events.capnp.h"
 #include "common/proto/meta.capnp.h"
 #include "common/proto/sessions.capnp.h"
 #include "common/proto/trees.capnp.h"

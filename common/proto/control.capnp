@@ -59,6 +59,7 @@ struct RegisterServerRequest {
   formerly @9 :List(UInt64) $as("ServerId") $omitDefault;  # servers that its data directories belonged to before
   proof @10 :UInt64;              # the newest one from a leader, if the server has lost no chunks since; 0: none
   buildsParts @11 :Bool;          # it knows the requests of cold.capnp
+  host @12 :Text $omitDefault;    # name of its machine, for people
 }
 
 struct RegisterServerReply {

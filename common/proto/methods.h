@@ -110,6 +110,7 @@ CAIRN_METHOD(291, "break_locks", BreakLocksRequest, BreakLocksReply, kAdmins)
 CAIRN_METHOD(292, "why", WhyRequest, WhyReply, kClients)
 CAIRN_METHOD(293, "repair_metadata", RepairMetadataRequest, RepairMetadataReply, kAdmins)
 CAIRN_METHOD(294, "check_server", CheckServerRequest, CheckServerReply, kAdmins)
+CAIRN_METHOD(295, "events", EventsRequest, EventsReply, kAdmins)
 // `cairn rescue` to chunkserver, with the certificate of a master
 CAIRN_METHOD(283, "list_chunks", ListChunksRequest, ListChunksReply, kMasters)
 CAIRN_METHOD(284, "read_kept_dump", ReadKeptDumpRequest, ChunkReadReply, kMasters)

@@ -86,6 +86,8 @@ struct RpcServerOptions {
   uint32_t requests_per_connection_max = 1024;         // likewise
   uint32_t connections_max = 4096;                     // further ones are refused (kOverload)
   Duration hello_timeout = std::chrono::seconds(5);
+  // If set, it calls the handlers of the requests that are audited (see RpcServer::handle()). `name` is the method's.
+  std::function<Task<Result<RpcMessage>>(std::string name, RpcHandler handler, RpcRequest request)> run_audited = {};
 };
 
 class RpcServer {

@@ -276,7 +276,9 @@ Task<void> RpcServer::Impl::run(ConnectionPtr connection, Handling handling, Rpc
     const bool noted = method->describe != nullptr && !connection->was_refused();
     const std::string said = noted ? method->describe(request.message) : std::string();
     Result<void> admitted = admit(*connection, *method);
-    if (admitted) {
+    if (admitted && !said.empty() && options.run_audited) {
+      result = co_await options.run_audited(method->name, method->handler, std::move(request));
+    } else if (admitted) {
       result = co_await method->handler(std::move(request));
     } else {
       result = admitted.error();

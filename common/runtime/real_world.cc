@@ -1,8 +1,11 @@
 #include "common/runtime/real_world.h"
 
+#include <array>
+#include <climits>
 #include <deque>
 #include <optional>
 #include <signal.h>
+#include <unistd.h>
 #include <utility>
 
 #include <boost/asio/signal_set.hpp>
@@ -127,6 +130,10 @@ class RealWorldImpl final : public RealWorld {
     return std::make_unique<ThreadPool>(loop_, name, threads);
   }
   std::string boot_id() override { return boot_id_; }
+  std::string host_name() override {
+    std::array<char, HOST_NAME_MAX + 1> name{};
+    return ::gethostname(name.data(), HOST_NAME_MAX) == 0 ? name.data() : "";
+  }
 
   int run(Task<int> main) override {
     CHECK(!ran_);

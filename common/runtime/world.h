@@ -29,6 +29,8 @@ class World {
   virtual std::unique_ptr<BlockingPool> make_pool(std::string name, size_t threads) = 0;
   // A text that changes when the machine restarts, but not when the process does (/proc/sys/kernel/random/boot_id).
   virtual std::string boot_id() = 0;
+  // The machine's name, for people. Empty if it has none.
+  virtual std::string host_name() { return {}; }
 };
 
 }  // namespace cairn

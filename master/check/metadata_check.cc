@@ -48,6 +48,7 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kGarbage:
     case keys::Kind::kSessionLocks:
     case keys::Kind::kCloneLink:
+    case keys::Kind::kEvent:
     case keys::Kind::kTrash:
     case keys::Kind::kTrashPlace:
     case keys::Kind::kAccount:

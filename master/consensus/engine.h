@@ -92,7 +92,7 @@ class StateMachine {
 //   9: trash, snapshots and quotas
 //   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
 //   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise; KeepRemovedLinks and
-//       RestoreTrashOp::file; ReuseGarbage
+//       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage
 inline constexpr uint8_t kApplyLevel = 11;
 
 class Peers;

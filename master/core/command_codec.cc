@@ -33,6 +33,7 @@ static void visit(auto& io, EndSession& v) {
 }
 static void visit(auto& io, RegisterServer& v) {
   io(v.server, v.address, v.domain, v.program, v.boot_id, v.incarnation);
+  if (io.has_more(!v.host.empty())) io(v.host);
 }
 static void visit(auto& io, RemoveServer& v) {
   io(v.server);
@@ -180,6 +181,9 @@ static void visit(auto& io, FillDirectory& v) {
 static void visit(auto&, UpgradeTrees&) {}
 static void visit(auto&, KeepRemovedLinks&) {}
 static void visit(auto&, MarkSeals&) {}
+static void visit(auto& io, NoteEvents& v) {
+  io(v.first, v.records);
+}
 static void visit(auto& io, MarkCold::Item& v) {
   io(v.chunk, v.version, v.since_s);
 }

@@ -29,6 +29,7 @@ enum class Ability : uint8_t {
   kLogBackups = 10,    // FinishKeptLog
   kColdData = 10,      // cold goals and parts
   kReuseGarbage = 11,  // ReuseGarbage
+  kEvents = 11,        // NoteEvents
   kSealMarks = 11,     // MarkSeals
   kRemovedLinks = 11,  // KeepRemovedLinks
   kSequences = 11,     // NoteSequences, and the fields that need it

@@ -22,6 +22,7 @@ cairn_library(master_namespace
     ops/cluster.cc
     ops/commit.cc
     ops/create.cc
+    ops/events.cc
     ops/exports.cc
     ops/garbage.cc
     ops/grant.cc

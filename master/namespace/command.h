@@ -57,6 +57,13 @@ struct Tick {};
 // From now on, sealing gives a chunk a random mark, which disk caches need (docs/decisions/030-disk-cache.md). Not an
 // error if it is repeated.
 struct MarkSeals {};
+inline constexpr size_t kEventsMax = 1000;
+// Stores events for `cairn events` (master/events/), and removes all but the newest kEventsMax. A leader numbers the
+// events of its term, so repeating the command changes nothing.
+struct NoteEvents {
+  uint64_t first = 0;  // the number of the first record
+  std::vector<std::string> records;
+};
 
 // ---------------------------------------------------------------- sessions
 
@@ -75,6 +82,7 @@ struct RegisterServer {
   ServerId server;
   std::string address, domain, program, boot_id;
   uint64_t incarnation = 0;
+  std::string host = {};  // only in a state with needs_level_11
 };
 // Removes a server without chunks (otherwise kNotEmpty).
 struct RemoveServer { ServerId server; };
@@ -460,7 +468,7 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences>;
+                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

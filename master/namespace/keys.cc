@@ -110,6 +110,9 @@ std::string garbage_due(ServerId server, uint64_t due_ms, ChunkId chunk) {
 std::string work(uint64_t number) {
   return prefix(Kind::kWork, number);
 }
+std::string event(uint64_t term, uint64_t number) {
+  return pair(Kind::kEvent, term, number);
+}
 
 std::string locks(InodeId inode) {
   return prefix(Kind::kLocks, inode.value);
@@ -222,6 +225,7 @@ bool is_looked_up(std::string_view key) {
     case Kind::kBlock:
     case Kind::kTrash:
     case Kind::kTrashAge:
+    case Kind::kEvent:
     case Kind::kAccount:
       return false;
     default:

@@ -48,6 +48,7 @@ enum class Kind : char {
   kTrash = 'b',          // due time, inode
   kTrashAge = 'T',       // index of the log entry, 1 for a directory or 0, inode
   kTrashPlace = 'U',     // directory, inode
+  kEvent = 'E',          // term, number
   kAccount = 'u',        // AccountKind as u64, number
 };
 
@@ -72,6 +73,7 @@ std::string server(ServerId server);
 std::string garbage(ServerId server, ChunkId chunk);
 std::string garbage_due(ServerId server, uint64_t due_ms, ChunkId chunk);
 std::string work(uint64_t number);
+std::string event(uint64_t term, uint64_t number);
 std::string locks(InodeId inode);
 std::string session_locks(SessionId session, InodeId inode);
 std::string tree(InodeId directory);

@@ -37,6 +37,8 @@ constexpr uint8_t kColdCountersFormat = 5;
 // Refs with a stamp and a cold goal. Chunk records with `shared`, ColdState and parts.
 constexpr uint8_t kColdFormat = 3;
 
+// Server records with the fields of version 2 and `host`.
+constexpr uint8_t kHostFormat = 3;
 // Counters with the fields of version 5 and needs_level_10, in a state with needs_level_11.
 constexpr uint8_t kLevel11Format = 6;
 // Chunk records with the fields of version 3, `seal_mark` and `sequence`.
@@ -255,12 +257,14 @@ static void visit(auto& io, ServerRecord& v, uint8_t format) {
   if (format < kUpkeepFormat) return;
   io.fixed(v.draining);
   io(v.maintenance_until_ms);
+  if (format >= kHostFormat) io(v.host);
 }
 std::string encode(const ServerRecord& r) {
+  if (!r.host.empty()) return encode_record(r, kHostFormat);
   return encode_record(r, r.draining || r.maintenance_until_ms != 0 ? kUpkeepFormat : kFormat);
 }
 Result<void> decode(std::string_view bytes, ServerRecord& r) {
-  return decode_record(bytes, r, "server record", kUpkeepFormat);
+  return decode_record(bytes, r, "server record", kHostFormat);
 }
 
 static void visit(auto& io, GarbageRecord& v, uint8_t /*format*/) {

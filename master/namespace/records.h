@@ -181,6 +181,7 @@ struct ServerRecord {
   uint64_t registered_ms = 0;         // log time
   bool draining = false;              // its chunks are moved elsewhere
   uint64_t maintenance_until_ms = 0;  // log time; 0: not in maintenance
+  std::string host = {};              // name of its machine; empty: unknown
 };
 
 struct GarbageRecord {

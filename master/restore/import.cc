@@ -57,6 +57,8 @@ class Loader {
       case keys::Kind::kLocks:
       case keys::Kind::kSessionLocks:
         return {};  // a restored cluster starts without locks
+      case keys::Kind::kEvent:
+        return {};  // the events after the dump are lost, and the list must not have a gap
       case keys::Kind::kCounters:
         return take_counters(value);
       case keys::Kind::kTrash:

@@ -97,6 +97,7 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare);
 Reply apply_command(Transaction& tx, const RepairMetadata& repair);
 Reply apply_command(Transaction& tx, const PassChunk& pass);
 Reply apply_command(Transaction& tx, const NoteSequences& note);
+Reply apply_command(Transaction& tx, const NoteEvents& note);
 Reply apply_command(Transaction& tx, const TendTrees& tend);
 Reply apply_command(Transaction& tx, const MakeSnapshots& make);
 Reply apply_command(Transaction& tx, const DeleteSnapshots& remove);

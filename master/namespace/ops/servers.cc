@@ -19,6 +19,7 @@ Reply apply_command(Transaction& tx, const RegisterServer& server) {
   record.address = server.address;
   record.domain = server.domain;
   record.program = server.program;
+  record.host = server.host;
   record.boot_id = server.boot_id;
   record.incarnation = server.incarnation;
   record.registered_ms = tx.counters().log_time_ms;
