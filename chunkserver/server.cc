@@ -57,16 +57,20 @@ struct Found {
   ChosenFolders folders;
   StoreIdentity identity;
   ServerState state;
+  std::vector<DisksBelow> disks;  // for each usable directory
 };
-Result<Found> find_server(Disk& disk, const std::vector<std::string>& folders, const FolderRules& rules,
-                          const std::vector<ServerId>& others_here) {
-  Result<ChosenFolders> chosen = choose_data_folders(disk, folders, rules);
+Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
+  Result<ChosenFolders> chosen = choose_data_folders(disk, settings.folders, settings.folder_rules);
   if (!chosen) return chosen.error();
+  const std::vector<ServerId> others_here = settings.others_here.value_or(std::vector<ServerId>());
   Result<StoreIdentity> identity = find_identity(disk, chosen->usable, others_here);
   if (!identity) return identity.error();
   Result<ServerState> state = load_server_state(disk, chosen->usable);
   if (!state) return state.error();
-  return Found{std::move(*chosen), *identity, *state};
+  std::vector<DisksBelow> disks;
+  for (const std::string& folder : chosen->usable)
+    disks.push_back(settings.disks_below ? settings.disks_below(folder) : DisksBelow());
+  return Found{std::move(*chosen), *identity, *state, std::move(disks)};
 }
 
 bool is_wildcard(const Address& address) {
@@ -136,18 +140,18 @@ Task<Result<void>> ChunkServer::open_store() {
   p.pool = world_.make_pool("start", 1);
   Disk& disk = world_.disk();
   Result<Found> found =
-      co_await p.pool->run([&disk, folders = settings_.folders, rules = settings_.folder_rules,
-                            others = settings_.others_here.value_or(std::vector<ServerId>())]() -> Result<Found> {
-        return find_server(disk, folders, rules, others);
-      });
+      co_await p.pool->run([&disk, settings = settings_]() -> Result<Found> { return find_server(disk, settings); });
   if (!found) co_return found.error();
   StoreIdentity identity = found->identity;
   if (!identity.server) identity.server = ServerId(world_.random().next_id());
 
   const std::vector<std::string>& usable = found->folders.usable;
   std::vector<StoreOptions> options(usable.size(), settings_.store);
-  for (size_t i = 0; i < options.size(); ++i)
+  const std::vector<DiskIdentity> disks = identify_disks(found->disks, world_.boot_id());
+  for (size_t i = 0; i < options.size(); ++i) {
     options[i].folder = usable[i];
+    options[i].disk = disks[i];
+  }
   Result<std::unique_ptr<ChunkStore>> store(nullptr);
   std::vector<KnownFolder> in_use;
   const bool alone = !settings_.others_here;

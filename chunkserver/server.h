@@ -31,7 +31,7 @@ struct ChunkServerSettings {
   std::string domain;                // failure domain; empty: not configured
   std::vector<std::string> labels;   // labels that files can prefer
   int64_t disk_shared_by = 1;        // chunkservers that use these disks; each reports its share of the space
-  StoreOptions store;                // for each directory; its `folder` is ignored
+  StoreOptions store;                // for each directory; its `folder` and `disk` are ignored
   ScrubberOptions scrubber;
   uint64_t connection_memory_bytes = 64 * kMiB;
   uint32_t connections_max = 4096;
@@ -41,6 +41,8 @@ struct ChunkServerSettings {
   std::optional<std::vector<ServerId>> others_here;
   // As in ServerAgentOptions.
   std::function<DiskFacts(const std::string& folder)> disk_facts;
+  // Finds the filesystem and the physical disks of a directory; blocking. If it is empty, they are unknown.
+  std::function<DisksBelow(const std::string& folder)> disks_below;
   // Receives the names whose certificates the masters have revoked. May be empty.
   std::function<void(std::vector<RevokedName>)> on_revoked;
   // Called once, on the event loop, if the server cannot continue: it belongs to another cluster than its masters, or

@@ -107,6 +107,8 @@ SpaceReport ServerAgent::space() {
   report.total_bytes = space.total_bytes / options_.disk_shared_by;
   report.free_bytes = space.free_bytes / options_.disk_shared_by;
   report.freeing_bytes = space.freeing_bytes / options_.disk_shared_by;
+  report.shared_by = static_cast<uint32_t>(options_.disk_shared_by);
+  report.parts_apart = space.parts_apart;
   report.chunks = space.chunks;
   report.stores = space.stores;
   report.stores_failed = space.stores_failed;
@@ -117,7 +119,7 @@ SpaceReport ServerAgent::space() {
     if (disk.load) disk.load = rates_[disk.folder].update(*disk.load, now_ms);
     auto known = facts_.find(disk.folder);
     if (known == facts_.end()) continue;
-    disk.device = known->second.device;
+    disk.description = known->second.device;
     disk.smart = known->second.smart;
   }
   return report;

@@ -13,6 +13,7 @@ cairn_library(chunk_store
     verified_blocks.cc
     disks/chunk_places.cc
     disks/data_disks.cc
+    disks/disk_identity.cc
     disks/disk_leveller.cc
     disks/disk_watch.cc
     disks/merged_listing.cc

@@ -25,6 +25,7 @@
 #include <string>
 #include <vector>
 
+#include "chunkserver/store/disks/disk_identity.h"
 #include "common/base/buffer.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
@@ -64,6 +65,7 @@ struct StoreOptions {
   uint64_t reserve_bytes = 256 * kMiB;          // not for writers: LevelDB's merges and deletions need it
   uint64_t clean_bytes_per_second = 32 * kMiB;  // for moving data (segment_cleaner.h); 0: only punch holes
   bool watched = false;                         // stop using a disk that hangs or has become very slow (disk_watch.h)
+  DiskIdentity disk;                            // of `folder`
 };
 
 // The file that a chunk belongs to: a hint for rebuilding a lost namespace.
@@ -132,6 +134,8 @@ struct StoreSpace {
   uint64_t chunks = 0;
   uint32_t stores = 1;
   uint32_t stores_failed = 0;
+  // It is known that no two parts of one coded chunk share a physical disk. Always false before watch_parts().
+  bool parts_apart = false;
 };
 
 class ChunkStore {
@@ -260,6 +264,9 @@ class ChunkStore {
   // `callback` runs on the event loop for each chunk that the store finds damaged or unreadable in its own work, or
   // that was lost with its disk.
   virtual void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) = 0;
+  // Begins to look for parts of one chunk that share a physical disk, and to move them apart. `on_together` runs on the
+  // event loop whenever StoreSpace::parts_apart turns false. Call it once, and not for the stores of disks().
+  virtual void watch_parts(std::function<void()> on_together) = 0;
 };
 
 }  // namespace cairn

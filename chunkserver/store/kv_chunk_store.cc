@@ -29,6 +29,7 @@ Task<Result<std::unique_ptr<ChunkStore>>> ChunkStore::open(World& world, StoreOp
 KvChunkStore::KvChunkStore(World& world, const StoreOptions& options, RecoveredStore recovered)
     : world_(world),
       identity_(recovered.identity),
+      disk_(options.disk),
       note_(recovered.note),
       parts_(world, options, std::move(recovered)) {}
 
@@ -85,7 +86,9 @@ std::vector<DiskReport> KvChunkStore::disk_reports() {
            .chunks = own.chunks,
            .state = failed() ? "failed" : "ok",
            .reason = failed() ? parts_.health.failure()->message() : "",
-           .load = load}};
+           .load = load,
+           .device = disk_.device,
+           .filesystem = disk_.filesystem}};
 }
 
 Task<Result<void>> KvChunkStore::drain_disk(std::string folder, bool) {

@@ -100,6 +100,7 @@ class KvChunkStore final : public ChunkStore {
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) override {
     parts_.health.on_bad_chunk(std::move(callback));
   }
+  void watch_parts(std::function<void()>) override {}
 
  private:
   friend class ChunkStore;  // for open()
@@ -107,6 +108,7 @@ class KvChunkStore final : public ChunkStore {
 
   World& world_;
   StoreIdentity identity_;
+  const DiskIdentity disk_;
   const uint64_t note_;
   uint64_t next_note_ = 0;
   Load moved_;  // only bytes, since the start

@@ -20,9 +20,12 @@ struct DiskReport {
   chunks @4 :UInt64;
   state @5 :Text;                 # "ok", "draining", "empty", "slow", "failed"
   reason @6 :Text;                # of the state, for people
-  device @7 :Text;                # description of the disk by the operating system
+  description @7 :Text;           # of the disk, by the operating system
   smart @8 :Text;                 # the disk's own health report; empty: unknown
   load @9 :Activities.Load $optional;  # since the previous heartbeat; null: a chunkserver up to 0.3.0
+  device @10 :UInt64;             # equal for directories on one physical disk, also in different chunkservers; differs
+                                  # between machines, and changes when the machine restarts; 0: unknown, or up to 0.4.0
+  filesystem @11 :UInt64;         # likewise, for directories on one filesystem
 }
 
 struct SpaceReport {
@@ -34,6 +37,8 @@ struct SpaceReport {
   failures @5 :List(Text);        # one per failed directory: "DIRECTORY: reason"
   disks @6 :List(DiskReport) $omitDefault;  # omitted in StatusReply, where they might not fit
   freeingBytes @7 :UInt64;        # deleted data that is about to be freed; an estimate. freeBytes may include a part
+  partsApart @8 :Bool;            # the server knows that no two of its parts of one chunk share a physical disk
+  sharedBy @9 :UInt32;            # the sizes above, but not those in `disks`, were divided by this; 0: up to 0.4.0
 }
 
 struct CapabilityKey {

@@ -6,6 +6,7 @@ cairn_library(sim_world
     memory_disk_file.cc
     memory_journal.cc
     memory_store.cc
+    mounted_disks.cc
     persistent_map.cc
     sim_network.cc
     sim_pool.cc

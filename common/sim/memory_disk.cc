@@ -59,7 +59,7 @@ MemoryDisk::NodePtr MemoryDisk::make_node(bool folder) {
 }
 
 Result<void> MemoryDisk::check_working(const std::string& doing) const {
-  if (failing_ || frozen_) return Error(ErrorCode::kIo, doing + ": the disk has failed");
+  if (failing_ || frozen_ || detached_) return Error(ErrorCode::kIo, doing + ": the disk has failed");
   return {};
 }
 
@@ -403,6 +403,11 @@ bool MemoryDisk::failing() const {
 void MemoryDisk::set_frozen(bool frozen) {
   std::lock_guard lock(mutex_);
   frozen_ = frozen;
+}
+
+void MemoryDisk::set_detached(bool detached) {
+  std::lock_guard lock(mutex_);
+  detached_ = detached;
 }
 
 void MemoryDisk::set_capacity(uint64_t capacity_bytes) {

@@ -77,6 +77,8 @@ class MemoryDisk final : public Disk {
   // While the disk is frozen, every operation fails with kIo and is not counted. The simulator freezes the disk while
   // it destroys a crashed program: destructors must not write what a killed process would not have written.
   void set_frozen(bool frozen);
+  // The same for a disk that is pulled out of its machine. It stays detached after crash() and heal().
+  void set_detached(bool detached);
 
   void set_capacity(uint64_t capacity_bytes);
   // The value of DiskSpace::keeps_extents. Call it before the disk is used. Holes still free their space.
@@ -143,6 +145,7 @@ class MemoryDisk final : public Disk {
   bool failing_ = false;
   bool fail_next_sync_ = false;
   bool frozen_ = false;
+  bool detached_ = false;
   bool nothing_cached_ = false;
   bool keeps_extents_ = false;
   DiskSpeed speed_;

@@ -57,11 +57,11 @@ void SimPool::run_one(const std::shared_ptr<State>& state) {
   Job job = std::move(state->waiting.front());
   state->waiting.pop_front();
   SimNode& node = state->node;
-  node.memory_disk().take_cost();  // discards the cost of earlier operations
+  node.disks().take_cost();  // discards the cost of earlier operations
   job.work();
   job.work = nullptr;
   const SimOptions& options = node.simulator().options();
-  Duration cost = node.memory_disk().take_cost();
+  Duration cost = node.disks().take_cost();
   if (!options.pool_works_late) cost += Simulator::draw(*node.machine_random_, options.pool_min, options.pool_max);
   node.schedule(cost, Simulator::EventKind::kPool, "done", 0, [state, done = std::move(job.done)]() mutable {
     --state->pending;

@@ -226,7 +226,7 @@ SimNode::SimNode(Simulator& simulator, std::string name, uint64_t index, SimNode
       index_(index),
       options_(options),
       machine_random_(make_seeded_random(simulator.seeds_->next_u64())),
-      disk_(options.disk_bytes),
+      disks_(options.disk_bytes),
       metrics_(std::make_unique<Metrics>()),
       loop_(std::make_unique<Loop>(*this)),
       transport_(simulator.network_->make_transport(*this)) {
@@ -318,7 +318,8 @@ void SimNode::crash(Crash kind) {
   for (SimPool* pool : pools_)
     pool->crash();
   loop_->forget_all();
-  disk_.set_frozen(true);
+  for (size_t i = 0; i < disks_.size(); ++i)
+    disks_.at(i).set_frozen(true);
   // Destroy events first: the permits, streams and promises that they own may refer to the program's objects, but not
   // the other way round. Then destroy the test's tasks, which may refer to the program.
   simulator_.take_events(*this).clear();
@@ -326,14 +327,18 @@ void SimNode::crash(Crash kind) {
   program_.reset();
   simulator_.network_->forget_names(*this);
   CHECK(pools_.empty());  // the program must own all its pools
-  disk_.set_frozen(false);
-  if (!power) {
-    disk_.fail_write_back();
-    return;
+  for (size_t i = 0; i < disks_.size(); ++i) {
+    MemoryDisk& one = disks_.at(i);
+    one.set_frozen(false);
+    if (power) {
+      one.crash(kind == Crash::kPowerKeepsPart ? machine_random_.get() : nullptr);
+    } else {
+      one.fail_write_back();
+    }
   }
+  if (!power) return;
   powered_ = false;
   ++boots_;
-  disk_.crash(kind == Crash::kPowerKeepsPart ? machine_random_.get() : nullptr);
 }
 
 bool SimNode::survives() {

@@ -27,6 +27,7 @@
 #include "common/runtime/task_group.h"
 #include "common/runtime/world.h"
 #include "common/sim/memory_disk.h"
+#include "common/sim/mounted_disks.h"
 
 namespace cairn {
 
@@ -158,14 +159,15 @@ class SimNode final : public World {
   Executor& executor() override;
   Clock& clock() override;
   Random& random() override { return *random_; }
-  Disk& disk() override { return disk_; }
+  Disk& disk() override { return disks_; }
   Transport& transport() override { return *transport_; }
   Metrics& metrics() override { return *metrics_; }
   std::unique_ptr<BlockingPool> make_pool(std::string name, size_t threads) override;
   std::string boot_id() override;
 
   const std::string& name() const { return name_; }
-  MemoryDisk& memory_disk() { return disk_; }
+  MemoryDisk& memory_disk() { return disks_.at(0); }  // the root disk
+  MountedDisks& disks() { return disks_; }
   Simulator& simulator() { return simulator_; }
   SimLink& uplink() { return uplink_; }
   SimLink& downlink() { return downlink_; }
@@ -227,7 +229,7 @@ class SimNode final : public World {
   Factory factory_;
   std::unique_ptr<Random> random_;          // for the program; a new one for each start
   std::unique_ptr<Random> machine_random_;  // for lost disk data, the clock's start time, and pool delays
-  MemoryDisk disk_;
+  MountedDisks disks_;
   SimLink uplink_;
   SimLink downlink_;
   std::unique_ptr<Metrics> metrics_;

@@ -93,7 +93,7 @@ void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
     for (const DiskReport& disk : server.space.disks) {
       const bool good = disk.state == "ok";
       const uint64_t used = disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
-      std::string what = disk.device + (disk.smart.empty() ? "" : ", SMART: " + disk.smart);
+      std::string what = disk.description + (disk.smart.empty() ? "" : ", SMART: " + disk.smart);
       if (!disk.reason.empty()) what += (what.empty() ? "" : "; ") + disk.reason;
       table.add({to_string(server.server), server.address, disk.folder,
                  in_colour(disk.state, good                     ? Colour::kGood

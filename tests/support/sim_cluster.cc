@@ -162,12 +162,40 @@ void SimCluster::start_master(size_t i) {
 void SimCluster::start_server(size_t i) {
   ChunkServerSettings settings = options_.server;
   settings.folders = {"/data"};
+  for (size_t disk = 1; disk < disks(i); ++disk)
+    settings.folders.push_back("/disk" + std::to_string(disk) + "/data");
+  settings.disks_below = [node = servers_[i]](const std::string& folder) {
+    const std::string name = "disk" + std::to_string(node->disks().number_of(folder));
+    return DisksBelow{name, std::vector<std::string>(1, name)};
+  };
   settings.listen = servers_[i]->name() + ":" + std::to_string(kServerPort);
   for (const Address& address : addresses())
     settings.masters.push_back(to_string(address));
   if (!settings.store.open_kv) settings.store.open_kv = open_memory_store;
   settings.program = "cairn-chunkserver";
   servers_[i]->start([settings](World& world) { return std::make_shared<ServerProgram>(world, settings); });
+}
+
+size_t SimCluster::add_disk(size_t i, uint64_t capacity_bytes) {
+  const size_t disk = disks(i);
+  servers_[i]->disks().mount("/disk" + std::to_string(disk),
+                             capacity_bytes == 0 ? options_.chunkserver_disk_bytes : capacity_bytes);
+  return disk;
+}
+
+void SimCluster::set_disk_lost(size_t i, size_t disk, bool lost) {
+  const bool ran = servers_[i]->running();
+  if (ran) servers_[i]->crash(Crash::kProcess);
+  servers_[i]->disks().at(disk).set_detached(lost);
+  if (lost) {
+    lost_disks_.emplace(i, disk);
+  } else {
+    lost_disks_.erase(std::pair(i, disk));
+  }
+  bool has_disk = false;
+  for (size_t one = 0; one < disks(i); ++one)
+    has_disk = has_disk || !lost_disks_.contains(std::pair(i, one));
+  if (ran && has_disk) start_server(i);
 }
 
 void SimCluster::start_mount(size_t i) {

@@ -12,7 +12,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "chunkserver/server.h"
@@ -82,6 +84,15 @@ class SimCluster {
   ChunkServer* chunk_server(size_t i);
   size_t registered_servers();
 
+  // ---- the disks of a chunkserver
+  // It begins with disk 0, for the directory /data. Returns the number N of the new disk, for /diskN/data, which the
+  // chunkserver uses from its next start on. `capacity_bytes` 0: chunkserver_disk_bytes.
+  size_t add_disk(size_t i, uint64_t capacity_bytes = 0);
+  size_t disks(size_t i) { return servers_[i]->disks().size(); }
+  // Pulls a disk out, or puts it back with its data. A chunkserver that runs is killed and started again, because its
+  // store would still answer from memory. Without any disk, it stays down until the test starts it.
+  void set_disk_lost(size_t i, size_t disk, bool lost);
+
   // ---- the group of masters
   // True for members, and for masters that are being added; false for removed ones. A program that starts gets the
   // addresses of all wanted masters.
@@ -137,6 +148,7 @@ class SimCluster {
   Simulator simulator_;
   std::vector<Master> masters_;
   std::vector<SimNode*> servers_;
+  std::set<std::pair<size_t, size_t>> lost_disks_;  // chunkserver and disk
   std::vector<SimNode*> mounts_;
   std::vector<SimNode*> kernels_;
   SimNode* administrator_ = nullptr;

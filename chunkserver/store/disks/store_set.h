@@ -77,6 +77,7 @@ class StoreSet final : public ChunkStore {
   Task<Result<void>> drain_disk(std::string folder, bool draining) override;
   std::vector<ChunkStore*> disks() override;
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) override;
+  void watch_parts(std::function<void()>) override {}
 
   // In the order of the configuration.
   std::vector<KnownFolder> folders() const { return disks_.folders(); }

@@ -177,7 +177,7 @@ boost::json::array disks_json(ClusterId cluster, const std::vector<ServerStatus>
                        {"total_bytes", disk.total_bytes},
                        {"free_bytes", disk.free_bytes},
                        {"chunks", disk.chunks},
-                       {"device", disk.device},
+                       {"device", disk.description},
                        {"smart", disk.smart}});
     }
   }
