@@ -224,6 +224,9 @@ struct CheckStopReply {
   takersNeeded @6 :UInt32;        # number that new files need, but at most those that are available now
   next @7 :UInt64 $as("ChunkId");  # last chunk of this page
   last @8 :Bool;
+  unconfirmed @9 :List(UInt64) $as("ServerId");
+  # The first few chunkservers that seem to be up, but do not count: asked for this page, they did not answer, are
+  # shutting down, or have lost chunks that the leader does not know of yet.
 }
 
 enum MasterRole {
@@ -245,6 +248,8 @@ struct MasterMember {
 
 struct MasterStatusRequest {
   # Every master answers this request, not only the leader.
+
+  tick @0 :Bool;                  # a leader first adds an entry to its log, which shows whether the others advance
 }
 
 struct MasterStatusReply {
@@ -271,6 +276,9 @@ struct MasterStatusReply {
   diskTotalBytes @18 :UInt64;     # 0: unknown
   probeMs @19 :UInt32;            # a mount should ask the leader at most this often; 0: no limit
   host @20 :Text $omitDefault;    # name of its machine; empty: a master up to 0.4.0
+  stalled @21 :Bool;              # it lacks entries, and has applied none for seconds, or has just started
+  stopping @22 :Bool;             # it is shutting down
+  machine @23 :Text;              # the same for all servers on one kernel; empty: a master up to 0.4.0
 }
 
 struct AddMasterRequest {

@@ -202,6 +202,7 @@ struct StatChunksRequest {
 struct StatChunksReply {
   chunks @0 :List(Types.ReplicaStatus);  # those that exist on this chunkserver
   incarnation @1 :UInt64;
+  doubtful @2 :Bool;              # it is shutting down, or has lost chunks that it has not reported yet
 }
 
 struct ChunkMapRequest {

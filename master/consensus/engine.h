@@ -92,7 +92,7 @@ class StateMachine {
 //   9: trash, snapshots and quotas
 //   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
 //   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise; KeepRemovedLinks and
-//       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage
+//       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile
 inline constexpr uint8_t kApplyLevel = 11;
 
 class Peers;
@@ -170,6 +170,7 @@ struct LogStatus {
   uint64_t disk_total_bytes = 0;  // 0 until first checked
   bool member = false;      // of the group, as far as this master knows
   bool removed = false;     // another master has reported that this one was removed
+  bool stalled = false;     // it does not keep up with the log (StallWatch)
 };
 
 enum class GroupRole : uint8_t { kVoter = 0, kStandby = 1, kSpare = 2 };
@@ -198,6 +199,9 @@ class ReplicatedLog {
   // After success, the state includes everything that any master had acknowledged before the call. kNotLeader,
   // kCancelled.
   virtual Task<Result<void>> read_barrier() = 0;
+
+  // A leader adds an entry without commands, unless another entry is under way. Only working masters apply it.
+  virtual void add_tick() = 0;
 
   // The group of masters. A change is committed when the call returns; repeating it does nothing. kNotLeader.
   // kUnavailable: leadership was lost in the meantime. kTimeout: the change may still happen. kBusy: another change is

@@ -220,6 +220,10 @@ void RaftLog::submit_empty() {
   submit(entry, {});
 }
 
+void RaftLog::add_tick() {
+  if (leading_ && !stopping_ && !steps_.stopped() && entries_.in_flight() == 0) submit_empty();
+}
+
 // While leadership is being transferred for lack of space, callers retry with the next leader.
 Error RaftLog::no_space(std::string where) const {
   return group_.is_stepping_aside() ? Error(ErrorCode::kNotLeader) : Error(ErrorCode::kNoSpace, std::move(where));

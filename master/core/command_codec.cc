@@ -160,6 +160,9 @@ static void visit(auto& io, FinishKeptDump& v) {
 static void visit(auto& io, FinishKeptLog& v) {
   io(v.inode, v.size, v.first_index);
 }
+static void visit(auto& io, DropKeptFile& v) {
+  io(v.inode);
+}
 static void visit(auto&, FinishRestore&) {}
 static void visit(auto&, AcceptRestore&) {}
 static void visit(auto& io, AttachFound& v) {

@@ -263,6 +263,10 @@ struct FinishKeptLog {
   uint64_t size = 0;
   uint64_t first_index = 0;
 };
+// Removes a dump or log that has lost a chunk. kConflict: it has lost none.
+struct DropKeptFile {
+  InodeId inode;
+};
 
 // ---------------------------------------------------------------- file locks (ops/locks.cc)
 
@@ -468,7 +472,7 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents>;
+                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -17,14 +17,18 @@ std::vector<KeptFile> kept_files(const RecordReader& records) {
   return files;
 }
 
-bool is_readable(const RecordReader& records, const KeptFile& file) {
-  const std::optional<InodeRecord> record = file.whole ? records.inode(file.inode()) : std::nullopt;
+bool has_lost_chunk(const RecordReader& records, InodeId file) {
+  const std::optional<InodeRecord> record = records.inode(file);
   for (uint64_t index = 0; record && index < record->chunk_count; ++index) {
-    const std::optional<ChunkRef> ref = records.ref(file.inode(), index);
+    const std::optional<ChunkRef> ref = records.ref(file, index);
     const std::optional<ChunkRecord> chunk = ref ? records.chunk(ref->chunk) : std::nullopt;
-    if (!chunk || chunk->redundancy().level() == Redundancy::Level::kUnreadable) return false;
+    if (!chunk || chunk->redundancy().level() == Redundancy::Level::kUnreadable) return true;
   }
-  return record.has_value();
+  return false;
+}
+
+bool is_readable(const RecordReader& records, const KeptFile& file) {
+  return file.whole && records.inode(file.inode()) && !has_lost_chunk(records, file.inode());
 }
 
 }  // namespace cairn

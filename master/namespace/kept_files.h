@@ -21,7 +21,9 @@ struct KeptFile {
 
 // The oldest first.
 std::vector<KeptFile> kept_files(const RecordReader& records);
-// Whether the file is whole, and each of its chunks has a current replica.
+// Whether one of the file's chunks has no current replica.
+bool has_lost_chunk(const RecordReader& records, InodeId file);
+// Whether the file is whole, and has lost no chunk.
 bool is_readable(const RecordReader& records, const KeptFile& file);
 
 }  // namespace cairn

@@ -261,6 +261,13 @@ std::vector<std::string> SeenGroup::warnings() const {
   return out;
 }
 
+MasterLosses survivable_masters(const SeenGroup& group) {
+  const size_t there = group.leader ? group.voters_there() : 0;
+  const size_t needed = group.voters() / 2 + 1;
+  return {.survives = static_cast<uint32_t>(there - std::min(there, needed)),
+          .voters = static_cast<uint32_t>(group.voters())};
+}
+
 std::string role_name(const SeenGroup& group, const SeenMaster& master) {
   if (group.is_removed(master)) return "removed";
   if (!master.member) return master.says && master.says->joining ? "waits to be added" : "";

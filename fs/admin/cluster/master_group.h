@@ -41,6 +41,14 @@ struct SeenGroup {
   std::vector<std::string> warnings() const;
 };
 
+struct MasterLosses {
+  uint32_t survives = 0;  // any so many more masters may fail now
+  uint32_t voters = 0;
+};
+// For the "1 of 3 masters" of the status. Takes the result of look_at_masters(), which is ClusterStatus::group. Only
+// voters that advance count. Without a leader, `survives` is 0.
+MasterLosses survivable_masters(const SeenGroup& group);
+
 // Such as "voter" or "removed"; empty if unknown.
 std::string role_name(const SeenGroup& group, const SeenMaster& master);
 

@@ -43,6 +43,11 @@ Result<InodeRecord> seal(Transaction& tx, InodeId id, uint64_t size) {
   return dump;
 }
 
+void remove_kept_file(Transaction& tx, InodeId id) {
+  tx.erase(keys::inode(id));
+  push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = id});
+}
+
 }  // namespace
 
 Reply apply_command(Transaction& tx, const BeginKeptDump&) {
@@ -88,8 +93,7 @@ Reply apply_command(Transaction& tx, const FinishKeptDump& finish) {
     if (file.whole && kept < kKept) {
       kept += !file.is_log();
     } else if (file.whole || file.inode() < finish.inode || !tx.counters().trees.needs_level_10) {
-      tx.erase(keys::inode(file.inode()));
-      push_work(tx, {.kind = WorkRecord::Kind::kRemoveInode, .inode = file.inode()});
+      remove_kept_file(tx, file.inode());
     }
   }
   return ReplyBody{EmptyReply{}};
@@ -102,6 +106,15 @@ Reply apply_command(Transaction& tx, const FinishKeptLog& finish) {
   log->attributes.data_change = finish.first_index;
   tx.put_inode(*log);
   tx.counters().trees.needs_level_10 = true;  // older masters would take the log for a dump, and remove the dumps
+  return ReplyBody{EmptyReply{}};
+}
+
+Reply apply_command(Transaction& tx, const DropKeptFile& drop) {
+  if (!is_kept_dump(drop.inode))
+    return Error(ErrorCode::kInvalid, "inode " + to_string(drop.inode) + " is not a metadata backup");
+  if (!has_lost_chunk(tx, drop.inode)) return Error(ErrorCode::kConflict, "the metadata backup has lost no chunk");
+  remove_kept_file(tx, drop.inode);
+  tx.counters().needs_level_11 = true;
   return ReplyBody{EmptyReply{}};
 }
 
