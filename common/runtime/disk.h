@@ -77,6 +77,8 @@ class Disk {
   virtual Result<void> remove_tree(const std::string& path) = 0;                 // succeeds if it does not exist
   virtual Result<void> rename(const std::string& from, const std::string& to) = 0;
   virtual Result<void> link(const std::string& from, const std::string& to) = 0;
+  // Whether both paths are hard links to one file. False if that is not known.
+  virtual bool is_same_file(const std::string& /*first*/, const std::string& /*second*/) { return false; }
   virtual Result<void> sync_folder(const std::string& folder) = 0;
   virtual Result<DiskSpace> space(const std::string& folder) = 0;
   // Btrfs shows freed space only after its next transaction, up to 30 s later. This ends the current one.

@@ -233,6 +233,12 @@ class PosixDisk final : public Disk {
     return {};
   }
 
+  bool is_same_file(const std::string& first, const std::string& second) override {
+    struct stat one{}, other{};
+    return ::stat(first.c_str(), &one) == 0 && ::stat(second.c_str(), &other) == 0 && one.st_dev == other.st_dev &&
+           one.st_ino == other.st_ino;
+  }
+
   Result<void> sync_folder(const std::string& folder) override {
     OwnedFile fd(retried([&] { return ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
     if (!fd || ::fsync(fd.fd()) != 0) return errno_error("syncing the directory " + folder);

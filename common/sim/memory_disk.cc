@@ -273,6 +273,13 @@ Result<void> MemoryDisk::link(const std::string& from, const std::string& to) {
   return change_names(doing, {{{place->folder, place->name, *node}}});
 }
 
+bool MemoryDisk::is_same_file(const std::string& first, const std::string& second) {
+  std::lock_guard lock(mutex_);
+  Result<NodePtr> one = find_node(first, "examining " + first);
+  Result<NodePtr> other = find_node(second, "examining " + second);
+  return one && other && *one == *other;
+}
+
 Result<void> MemoryDisk::sync_folder(const std::string& folder) {
   std::lock_guard lock(mutex_);
   Result<NodePtr> node = find_folder(folder, "syncing the directory " + folder);

@@ -50,6 +50,7 @@ class MemoryDisk final : public Disk {
   Result<void> remove_tree(const std::string& path) override;
   Result<void> rename(const std::string& from, const std::string& to) override;
   Result<void> link(const std::string& from, const std::string& to) override;
+  bool is_same_file(const std::string& first, const std::string& second) override;
   Result<void> sync_folder(const std::string& folder) override;
   Result<DiskSpace> space(const std::string& folder) override;
   Result<std::unique_ptr<FolderLock>> lock_folder(const std::string& folder) override;
