@@ -34,6 +34,13 @@ namespace cairn {
 std::string toml_text(std::string_view text);
 std::string toml_list(const std::vector<std::string>& values);
 
+// The strings and lists of strings in a TOML text, by "section.key". `name` is the name of the file in errors.
+using TomlKeys = std::map<std::string, std::vector<std::string>>;
+Result<TomlKeys> read_toml_keys(std::string_view toml, std::string_view name);
+// The text with `value`, in TOML syntax, for "section.key". All other lines stay as they are. kInvalid if the layout
+// of the text does not allow that.
+Result<std::string> with_toml_key(std::string_view toml, std::string_view key, std::string_view value);
+
 struct TextRule {
   std::vector<std::string> one_of = {};  // empty: any text
   bool required = false;                 // must be set and not be empty

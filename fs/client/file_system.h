@@ -19,6 +19,7 @@
 
 #include "common/base/buffer.h"
 #include "common/base/units.h"
+#include "common/base/wait.h"
 #include "common/proto/messages.h"
 #include "common/runtime/world.h"
 #include "fs/client/cache/cache_options.h"
@@ -134,6 +135,14 @@ class LockWait {
     if (callback_) callback_();
   }
   void when_given_up(std::function<void()> callback) { callback_ = std::move(callback); }
+
+  // The time that the call has waited for its turn, which says nothing about the speed of the cluster.
+  struct Queued {
+    TimePoint from{};
+    std::optional<TimePoint> until = {};  // none: it still waits
+    std::vector<Wait> before = {};        // the call's other waits up to `from`
+  };
+  std::optional<Queued> queued;
 
  private:
   bool given_up_ = false;
