@@ -9,7 +9,6 @@
 #include <boost/json.hpp>
 
 #include "common/coding/code.h"
-#include "common/namespace/snapshot_inodes.h"
 #include "fs/admin/files/goals.h"
 #include "fs/admin/files/mounted_file.h"
 #include "fs/admin/json/cold_json.h"
@@ -34,7 +33,7 @@ struct GoalArguments {
 
 // Uses stderr, so that the output keeps one line per path. Errors only leave the note out.
 void compare_with_directory(const std::string& path, const MountedFile& file, const FileGoal& goal) {
-  if (in_snapshot(file.inode) || (goal.cold && goal.cold->form.is_set())) return;
+  if (is_in_snapshot(file) || (goal.cold && goal.cold->form.is_set())) return;
   std::error_code failed;
   const std::string above = std::filesystem::canonical(path, failed).parent_path();
   if (failed) return;

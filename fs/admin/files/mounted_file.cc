@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/runtime/owned_file.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/mounts/mount_tools.h"
 
@@ -63,6 +64,10 @@ Result<MountedFile> find_file(const std::string& path, const std::string& given,
   }
   file.cluster = Cluster(std::move(*masters), *id);
   return file;
+}
+
+bool is_in_snapshot(const MountedFile& file) {
+  return in_snapshot(file.inode);
 }
 
 }  // namespace cairn

@@ -17,6 +17,8 @@ struct MountedFile {
   Cluster cluster;  // of the file's mount
 };
 
+bool is_in_snapshot(const MountedFile& file);
+
 struct FindOptions {
   bool follow = false;  // if `path` is a symbolic link
   bool cached = false;  // accept an old size: for a new one, the masters may have to wait for other mounts
