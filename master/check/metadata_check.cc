@@ -39,6 +39,8 @@ bool well_formed(std::string_view key) {
     case keys::Kind::kSnapshot:
     case keys::Kind::kBlock:
     case keys::Kind::kFill:
+    case keys::Kind::kPlace:
+    case keys::Kind::kAmount:
       return key.size() == 1 + kId;
     case keys::Kind::kInode:
     case keys::Kind::kServerChunk:

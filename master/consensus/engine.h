@@ -92,7 +92,8 @@ class StateMachine {
 //   9: trash, snapshots and quotas
 //   10: UnlinkOp::removal, UnlinkOp::under_lock, RmdirOp::removal, UpgradeTrees, FinishKeptLog
 //   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise; KeepRemovedLinks and
-//       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile
+//       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile;
+//       TakeCensus
 inline constexpr uint8_t kApplyLevel = 11;
 
 class Peers;

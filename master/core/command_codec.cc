@@ -184,6 +184,9 @@ static void visit(auto& io, FillDirectory& v) {
 static void visit(auto&, UpgradeTrees&) {}
 static void visit(auto&, KeepRemovedLinks&) {}
 static void visit(auto&, MarkSeals&) {}
+static void visit(auto& io, TakeCensus& v) {
+  io(v.again);
+}
 static void visit(auto& io, NoteEvents& v) {
   io(v.first, v.records);
 }

@@ -30,6 +30,7 @@ enum class Ability : uint8_t {
   kColdData = 10,      // cold goals and parts
   kReuseGarbage = 11,  // ReuseGarbage
   kEvents = 11,        // NoteEvents
+  kCensus = 11,        // TakeCensus
   kDropBackups = 11,   // DropKeptFile
   kSealMarks = 11,     // MarkSeals
   kRemovedLinks = 11,  // KeepRemovedLinks

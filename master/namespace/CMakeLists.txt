@@ -2,6 +2,8 @@
 cairn_library(master_namespace
   SOURCES
     accounts.cc
+    census/census.cc
+    census/census_records.cc
     chunk_lists.cc
     chunk_table.cc
     claims.cc

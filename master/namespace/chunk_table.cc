@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "master/namespace/census/census.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
 #include "master/namespace/history.h"
@@ -72,6 +73,7 @@ static void write_record_and_indexes(Transaction& tx, ChunkId id, const ChunkRec
     }
   }
   count_chunk(tx.counters(), after, 1);
+  follow_in_census(tx, id, before, &after);
   for (const ReplicaRecord& piece : after.pieces()) {
     if (piece.server && (before == nullptr || !before->is_on(piece.server)))
       tx.put(keys::server_chunk(piece.server, id), {});
@@ -132,6 +134,7 @@ Result<ChunkGrant> grant_chunk(Transaction& tx, ChunkRecord chunk, const std::ve
 
 void forget_chunk(Transaction& tx, ChunkId id, const ChunkRecord& chunk) {
   count_chunk(tx.counters(), chunk, -1);
+  follow_in_census(tx, id, &chunk, nullptr);
   for (const ReplicaRecord& piece : chunk.pieces())
     tx.erase(keys::server_chunk(piece.server, id));
   if (needs_attention(chunk)) tx.erase(keys::attention(id));

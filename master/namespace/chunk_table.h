@@ -1,6 +1,6 @@
 // Chunk records, and what is derived from them: the indexes (by server, by session, chunks that need attention), the
-// counters, the garbage on servers, and the references from files. Every change of a chunk record must go through here.
-// Functions on a Transaction.
+// counters, the census, the garbage on servers, and the references from files. Every change of a chunk record must go
+// through here. Functions on a Transaction.
 #pragma once
 
 #include <cstdint>

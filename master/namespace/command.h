@@ -460,6 +460,11 @@ struct AdoptParts {
   std::vector<Item> parts;
 };
 
+// Counts the next chunks by their spread (census/census.h).
+struct TakeCensus {
+  bool again = false;  // first forget all counts, and take the places from the servers' records
+};
+
 // An unused command number.
 template <int kNumber>
 struct ReservedCommand {};
@@ -472,7 +477,8 @@ using CommandVariant =
                  UnshareChunk, ReservedCommand<30>, RepairMetadata, PassChunk, SetServerCare, SetBalancing, NameLabel,
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
-                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile>;
+                 AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile,
+                 TakeCensus>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -145,6 +145,12 @@ std::string version_list(uint64_t epoch, std::string_view version_key) {
 std::string block(uint64_t number) {
   return prefix(Kind::kBlock, number);
 }
+std::string place(ServerId server) {
+  return prefix(Kind::kPlace, server.value);
+}
+std::string amount(uint64_t spread) {
+  return prefix(Kind::kAmount, spread);
+}
 std::string fill(InodeId directory) {
   return prefix(Kind::kFill, directory.value);
 }
@@ -225,6 +231,8 @@ bool is_looked_up(std::string_view key) {
     case Kind::kBlock:
     case Kind::kTrash:
     case Kind::kTrashAge:
+    case Kind::kPlace:
+    case Kind::kAmount:
     case Kind::kEvent:
     case Kind::kAccount:
       return false;

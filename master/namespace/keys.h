@@ -48,6 +48,8 @@ enum class Kind : char {
   kTrash = 'b',          // due time, inode
   kTrashAge = 'T',       // index of the log entry, 1 for a directory or 0, inode
   kTrashPlace = 'U',     // directory, inode
+  kPlace = 'P',          // server
+  kAmount = 'Q',         // Spread::packed()
   kEvent = 'E',          // term, number
   kAccount = 'u',        // AccountKind as u64, number
 };
@@ -83,6 +85,8 @@ std::string version(std::string_view live_key, uint64_t epoch);
 std::string versions(std::string_view live_key);  // the prefix of all its versions
 std::string version_list(uint64_t epoch, std::string_view version_key);
 std::string block(uint64_t number);
+std::string place(ServerId server);
+std::string amount(uint64_t spread);
 std::string fill(InodeId directory);
 std::string clone_link(InodeId clone, InodeId source);
 std::string trash(uint64_t due_ms, InodeId inode);

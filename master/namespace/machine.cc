@@ -59,7 +59,8 @@ Result<std::vector<Reply>> Machine::apply(const LogEntry& entry) {
 Result<void> Machine::Impl::load() {
   for (keys::Kind kind :
        {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer, keys::Kind::kLocks,
-        keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount, keys::Kind::kBlock}) {
+        keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount, keys::Kind::kBlock, keys::Kind::kPlace,
+        keys::Kind::kAmount}) {
     Result<void> decoded;
     const std::string prefix = keys::prefix(kind);
     Result<void> read = scan_store(store, prefix, prefix, [&](std::string_view key, std::string_view value) {
@@ -115,6 +116,10 @@ Result<void> Machine::Impl::update_tables(std::string_view key, const std::optio
       return update_table(tables.trees.accounts, keys::account_of(key), value);
     case keys::Kind::kBlock:
       return update_table(tables.trees.blocks, keys::first_id(key), value);
+    case keys::Kind::kPlace:
+      return update_table(tables.census.places, ServerId{keys::first_id(key)}, value);
+    case keys::Kind::kAmount:
+      return update_table(tables.census.amounts, keys::first_id(key), value);
     case keys::Kind::kCluster:
       CHECK(value);
       return decode(*value, tables.cluster.emplace());
@@ -184,6 +189,8 @@ void Machine::Impl::publish(Transaction& tx, WriteBatch& batch, uint64_t removal
   }
   std::lock_guard memory_guard(memory_lock);
   tables.removals += removals;
+  for (const ServerId server : tx.weakened)
+    tables.census.weakened_at[server] = tx.context().index;
   for (const auto& [key, value] : tx.changes()) {
     // These records were just encoded, so decoding cannot fail.
     CHECK(update_tables(key, value).has_value());

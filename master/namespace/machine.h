@@ -24,6 +24,7 @@
 #include "common/kv/kv_store.h"
 #include "common/locks/inode_locks.h"
 #include "common/proto/messages.h"
+#include "master/namespace/census/census_records.h"
 #include "master/namespace/command.h"
 #include "master/namespace/record_reader.h"
 #include "master/namespace/records.h"
@@ -167,6 +168,7 @@ class Machine {
   uint64_t promised_inodes() const;
   Result<ServerRecord> server(ServerId server) const;      // kNotFound
   std::vector<ServerEntry> servers() const;
+  Census census() const;
 
   // ------------------------------------------------------------ file locks
   // Always in memory. Excludes locks of ended sessions.

@@ -327,6 +327,11 @@ Result<ServerRecord> Machine::server(ServerId server) const {
   return found->second;
 }
 
+Census Machine::census() const {
+  std::shared_lock lock(impl_->memory_lock);
+  return {impl_->tables.census, impl_->tables.counters.census_next};
+}
+
 std::vector<ServerEntry> Machine::servers() const {
   std::shared_lock lock(impl_->memory_lock);
   std::vector<ServerEntry> all;

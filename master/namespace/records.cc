@@ -322,7 +322,9 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
     io(v.cold.chunks.at(form), v.cold.bytes.at(form));
   io(v.cold.parts_bytes, v.cold.saved_bytes, v.cold.begun);
   io.implied(v.needs_level_11, format >= kLevel11Format);
-  if (format >= kLevel11Format) io.fixed(v.trees.needs_level_10);
+  if (format < kLevel11Format) return;
+  io.fixed(v.trees.needs_level_10);
+  if (io.has_more(v.census_next != 0)) io(v.census_next);
 }
 static uint8_t format_of(const CounterRecord& r) {
   if (r.needs_level_11) return kLevel11Format;

@@ -13,6 +13,8 @@ namespace cairn {
 
 Transaction::Transaction(const KvStore& store, RecordCache& cache, const LogContext& context, const Tables& before)
     : RecordReader(before.trees),
+      places(before.census.places),
+      amounts(before.census.amounts),
       store_(store),
       cache_(cache),
       context_(context),
@@ -111,6 +113,8 @@ void Transaction::finish() {
   write(snapshots, keys::snapshot);
   write(accounts, keys::account);
   write(blocks, keys::block);
+  write(places, keys::place);
+  write(amounts, keys::amount);
   put(keys::counters(), encode(counters_));
 }
 
@@ -133,6 +137,8 @@ void Transaction::savepoint() {
   snapshots.savepoint();
   accounts.savepoint();
   blocks.savepoint();
+  places.savepoint();
+  amounts.savepoint();
   growth.clear();
   counters_saved_ = counters_;
   inline_removals_saved_ = inline_removals_left_;
@@ -152,6 +158,8 @@ void Transaction::rollback() {
   snapshots.rollback();
   accounts.rollback();
   blocks.rollback();
+  places.rollback();
+  amounts.rollback();
   growth.clear();
   known_spans.clear();
   known_trees.clear();

@@ -14,6 +14,7 @@
 
 #include "common/kv/kv_store.h"
 #include "common/locks/inode_locks.h"
+#include "master/namespace/census/census_records.h"
 #include "master/namespace/record_cache.h"
 #include "master/namespace/record_reader.h"
 
@@ -41,6 +42,7 @@ class Transaction final : public RecordReader {
     std::map<ServerId, ServerRecord> servers;
     std::map<InodeId, InodeLocks> locks;
     TreeTables trees;
+    CensusTables census;
     uint64_t files_changed_at = 0;  // Machine::files_changed_at()
     uint64_t removals = 0;          // Machine::removals()
   };
@@ -93,6 +95,10 @@ class Transaction final : public RecordReader {
 
   // What was added to accounts with limits since the last savepoint(), modulo 2^64 (pay() in accounts.h).
   std::map<AccountId, AccountChange> growth;
+  // Only for census/census.h.
+  Table<ServerId, ServerPlace> places;
+  Table<uint64_t, ChunkAmount> amounts;
+  std::vector<ServerId> weakened;  // see CensusTables::weakened_at; rollback() keeps them, which does no harm
 
  protected:
   Result<std::optional<std::string>> load(std::string_view key) const override;

@@ -49,8 +49,8 @@ Task<Statuses> ask_all_for_statuses(ChunkRoom* room, ChunksByServer chunks) {
 }
 
 // What the replicas of one version have reported.
-struct Spread {
-  Spread(const std::map<ServerId, ReplicaStatus>& statuses, uint64_t version) {
+struct ReplicaSequences {
+  ReplicaSequences(const std::map<ServerId, ReplicaStatus>& statuses, uint64_t version) {
     for (const auto& [server, status] : statuses) {
       if (status.version == version) replicas.emplace_back(server, status);
     }
@@ -80,7 +80,7 @@ struct Suspect {
 
 // Writes may have been under way when the replicas were asked, so the record must be read after that. If it is sealed
 // under the same version, no replica had accepted a write that the others may lack.
-Task<Result<std::vector<Suspect>>> suspects_of(ChunkRoom* room, ChunkId id, Spread spread) {
+Task<Result<std::vector<Suspect>>> suspects_of(ChunkRoom* room, ChunkId id, ReplicaSequences spread) {
   std::vector<Suspect> suspects;
   const uint64_t version = spread.replicas.front().second.version;
   const Result<ChunkRecord> chunk = co_await room->record(id);
@@ -160,7 +160,7 @@ Task<Result<ComparedReplicas>> compare_replicas(ChunkRoom* room, std::vector<Chu
   std::vector<Suspect> suspects;
   for (const ChunkEntry& entry : chunks) {
     const ChunkRecord& chunk = entry.chunk;
-    Spread spread(statuses.of[entry.id], chunk.version);
+    ReplicaSequences spread(statuses.of[entry.id], chunk.version);
     // A record from a metadata dump may lack later writes of the same version.
     const bool too_low = chunk.sequence == 0 || (!spread.replicas.empty() && spread.highest() > chunk.sequence);
     if (chunk.state == ChunkState::kSealed && too_low) {

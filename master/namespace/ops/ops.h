@@ -93,6 +93,7 @@ Reply apply_command(Transaction& tx, const GrantKeptDumpChunk& grant);
 Reply apply_command(Transaction& tx, const FinishKeptDump& finish);
 Reply apply_command(Transaction& tx, const FinishKeptLog& finish);
 Reply apply_command(Transaction& tx, const DropKeptFile& drop);
+Reply apply_command(Transaction& tx, const TakeCensus& take);
 Reply apply_command(Transaction& tx, const BreakLocks& locks);
 Reply apply_command(Transaction& tx, const UnshareChunk& unshare);
 Reply apply_command(Transaction& tx, const RepairMetadata& repair);

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "master/namespace/census/census.h"
 #include "master/namespace/history.h"
 #include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
@@ -312,6 +313,7 @@ Result<InodeRecord> lost_and_found(Transaction& tx) {
 
 Reply apply_command(Transaction& tx, const RepairMetadata& repair) {
   if (Result<void> done = run(tx, repair); !done) return done.error();
+  void_census(tx);  // whatever has damaged the records may have gone past it
   return ReplyBody{EmptyReply{}};
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "master/namespace/census/census.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
@@ -119,6 +120,7 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
                                       .opened_ms = counters.log_time_ms,
                                       .renewed_ms = counters.log_time_ms,
                                       .ended = true});
+  void_census(tx);
   cluster->keys.clear();
   cluster->version_floor = std::max(cluster->version_floor, begin.first);
   cluster->restore = RestoreRecord{

@@ -1,6 +1,7 @@
 // Chunkservers in the log. Whether one is up is not in the log: only the leader knows.
 #include <algorithm>
 
+#include "master/namespace/census/census.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 
@@ -24,6 +25,7 @@ Reply apply_command(Transaction& tx, const RegisterServer& server) {
   record.incarnation = server.incarnation;
   record.registered_ms = tx.counters().log_time_ms;
   tx.put(keys::server(server.server), encode(record));
+  add_to_census(tx, server.server, record);
   return ReplyBody{result};
 }
 

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "common/base/bytes.h"
+#include "master/namespace/census/census.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/ops/ops.h"
@@ -186,6 +187,7 @@ bool forget_server_step(Transaction& tx, WorkRecord& work, uint32_t& budget) {
     write_chunk(tx, id, &*before, after);
   }
   if (!spend(budget, held.size())) return false;
+  remove_from_census(tx, work.server);
   const std::string garbage = keys::prefix(keys::Kind::kGarbage, work.server.value);
   const std::vector<std::string> queued = keys_at(tx, garbage, work.cut.first_index, budget);
   for (const std::string& key : queued)
