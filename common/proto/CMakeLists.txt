@@ -9,7 +9,7 @@ add_library(cairn::kj_fix ALIAS cairn_kj_fix)
 # A schema follows those that it imports, because the plain types are defined in this order.
 cairn_capnp(schemas events.capnp
   types.capnp trees.capnp changes.capnp meta.capnp activity.capnp sessions.capnp chunk.capnp
-  cold.capnp control.capnp admin.capnp)
+  survival.capnp cold.capnp control.capnp admin.capnp)
 
 # Writes the plain types, and the functions that convert them.
 cairn_batch(generator generator/main.cc generator/schemas.cc generator/write_codecs.cc generator/write_structs.cc)

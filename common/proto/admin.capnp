@@ -5,6 +5,7 @@ using Cxx = import "/capnp/c++.capnp";
 using Types = import "/common/proto/types.capnp";
 using Changes = import "/common/proto/changes.capnp";
 using Sessions = import "/common/proto/sessions.capnp";
+using Survivals = import "/common/proto/survival.capnp";
 using Cold = import "/common/proto/cold.capnp";
 using Control = import "/common/proto/control.capnp";
 using Types.as;
@@ -19,6 +20,7 @@ struct StatusRequest {
   sessionsMax @1 :UInt32;         # at most; 0: from a command of 0.1.0, which expects all sessions in one answer
   coldLabel @2 :Text $omitDefault;  # for which ColdStatus describes the placement of parts
   judgesCertificates @3 :Bool;    # the command warns about `certificates` itself, so `warnings` omits them
+  without @4 :List(UInt64) $as("ServerId") $omitDefault;  # `survival` counts these chunkservers as down
 }
 
 struct ServerStatus {
@@ -118,6 +120,7 @@ struct StatusReply {
   backupAgeMs @19 :UInt64;        # a rescue would lose the changes of this time, at least 1; 0: no backup is known
   cold @20 :Cold.ColdStatus $optional;  # null: a master up to 0.3.0
   certificates @21 :ExpiringCertificates $optional;  # null: a master up to 0.4.0
+  survival @22 :Survivals.Survival $optional;  # null: a master up to 0.4.0
 }
 
 struct InfoRequest {
@@ -187,6 +190,7 @@ struct CareForServerRequest {
 struct CareForServerReply {
   chunks @0 :UInt64;              # on the chunkserver
   warning @1 :Text;               # for people: a reason against it
+  lessSafe @2 :Text $omitDefault; # for people: losses that the data will no longer survive
 }
 
 struct SetBalancingRequest {

@@ -12,6 +12,7 @@ cairn_library(admin
     cluster/revocations.cc
     cluster/servers.cc
     cluster/status.cc
+    cluster/survival_text.cc
     doctor/bundle.cc
     doctor/cluster_checks.cc
     doctor/examination.cc
@@ -31,6 +32,7 @@ cairn_library(admin
     json/doctor_json.cc
     json/json_text.cc
     json/locks_json.cc
+    json/survival_json.cc
     json/trees_json.cc
     local/cluster_place.cc
     local/local_cluster.cc

@@ -7,6 +7,7 @@
 
 #include "fs/admin/cluster/health.h"
 #include "fs/admin/json/cold_json.h"
+#include "fs/admin/json/survival_json.h"
 
 namespace cairn {
 
@@ -158,6 +159,7 @@ boost::json::array json_of_masters(const SeenGroup& group) {
 boost::json::object status_json(const ClusterStatus& status) {
   boost::json::object out = status.leader ? json_with_leader(*status.leader, status.group, status.warnings)
                                           : json_without_leader(status.group, status.leader.error(), status.warnings);
+  out["survives"] = survival_json(status);
   const Health health = health_of(status);
   out["health"] = {{"level", health.level}, {"summary", health.summary}, {"advice", health.advice}};
   return out;

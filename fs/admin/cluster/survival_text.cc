@@ -1,0 +1,55 @@
+#include "fs/admin/cluster/survival_text.h"
+
+#include <fmt/format.h>
+#include <string_view>
+
+#include "common/base/quantity.h"
+#include "common/coding/code.h"
+
+namespace cairn {
+
+namespace {
+
+std::string any_of_kind(uint8_t count, std::string_view kind) {
+  return count == 0 ? fmt::format("no {}", kind) : fmt::format("any {} {}{}", count, kind, count == 1 ? "" : "s");
+}
+
+}  // namespace
+
+Survival survival_of(const Result<StatusReply>& leader) {
+  if (!leader) return {.unknown_because = "no master leads"};
+  return leader->survival.value_or(Survival{.unknown_because = "the leading master runs " + leader->program});
+}
+
+// Chunkservers are named only where they tell more than machines.
+std::string losses_text(const Losses& losses) {
+  if (!losses.readable) return "nothing, because some data cannot be read now";
+  std::string text = any_of_kind(losses.disks, "disk");
+  if (losses.chunkservers > losses.machines) text += ", " + any_of_kind(losses.chunkservers, "chunkserver");
+  text += ", " + any_of_kind(losses.machines, "machine");
+  for (const DomainLosses& level : losses.domains)
+    text += fmt::format(", {} like \"{}\"", any_of_kind(level.count, "domain"), level.example);
+  return text;
+}
+
+std::string survival_text(const Survival& survival) {
+  return survival.known ? losses_text(survival.losses) : "not known, because " + survival.unknown_because;
+}
+
+std::string survival_line(const ClusterStatus& status) {
+  const std::string data = survival_text(survival_of(status.leader));
+  if (!status.leader) return data;
+  const MasterLosses masters = survivable_masters(status.group);
+  return fmt::format("{}; {} of {} master{}", data, masters.survives, masters.voters, masters.voters == 1 ? "" : "s");
+}
+
+std::vector<std::string> survival_notes(const Survival& survival) {
+  std::vector<std::string> notes = survival.notes;
+  for (const GoalLosses& apart : survival.apart) {
+    notes.push_back(fmt::format("counted apart, {} with goal {} survives: {}", human_bytes(apart.bytes),
+                                name_of_cold_goal(apart.goal), losses_text(apart.losses)));
+  }
+  return notes;
+}
+
+}  // namespace cairn
