@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "master/check/account_check.h"
+#include "master/check/census_check.h"
 #include "master/check/chunk_check.h"
 #include "master/check/counted_objects.h"
 #include "master/check/findings.h"
@@ -138,6 +139,7 @@ class Checker {
   Findings findings_;
   CountedObjects objects_;
   ListSums list_sums_;
+  CensusCheck census_;
   CounterRecord counters_;  // as recorded
   std::string counters_seen_;
   bool has_cluster_ = false;
@@ -268,6 +270,7 @@ void Checker::judge_totals(const TrashIndexCheck& trash_index) {
     wanted.*next.at = std::max(counters_.*next.at, least);
   }
   if (counters_.cold != report_.counted.cold) add_difference(text, "the sums of cold data differ from its chunks");
+  if (!census_.matches(counters_)) add_difference(text, "the census of what the data survives differs from the chunks");
   wanted.cold = report_.counted.cold;
   correct_tree_totals(report_.counted.trees, wanted.trees, text);
   if (counters_.trees.trash_index == TrashIndex::kComplete && !trash_index.matches()) {
@@ -287,6 +290,7 @@ Result<CheckReport> Checker::run(const std::optional<AnsweringServers>& answerin
   SnapshotCheck snapshots(objects_, findings_, report_.counted.trees);
   Result<void> read = read_all([&](keys::Kind kind, std::string_view key, std::string_view value) {
     gather(kind, key, value);
+    census_.read(kind, key, value, counters_);
     snapshots.gather(kind, key, value);
   });
   if (!read) return read.error();
