@@ -36,6 +36,7 @@ cairn_library(master_chunks
     servers/restored_chunks.cc
     servers/server_care.cc
     servers/server_table.cc
+    survival/survival_watch.cc
     writing/decodings.cc
     writing/failed_replicas.cc
     writing/handovers.cc
@@ -45,4 +46,5 @@ cairn_library(master_chunks
     writing/recovery.cc
     writing/recovery_list.cc
     writing/unsharing.cc
-  DEPS cairn::master_core cairn::master_leases cairn::master_placement cairn::rpc cairn::proto cairn::runtime cairn::base)
+  DEPS cairn::master_core cairn::master_leases cairn::master_placement cairn::master_survival
+    cairn::rpc cairn::proto cairn::runtime cairn::base)

@@ -23,6 +23,7 @@
 #include "master/chunks/servers/fill_forecast.h"
 #include "master/chunks/servers/remove_server.h"
 #include "master/chunks/servers/server_care.h"
+#include "master/chunks/survival/survival_watch.h"
 #include "master/chunks/writing/cold_room.h"
 #include "master/chunks/writing/decodings.h"
 #include "master/chunks/writing/failed_replicas.h"
@@ -74,7 +75,8 @@ struct Chunks::Parts {
         keys(room),
         backups(room),
         down(room),
-        overview(room, down, repair, balancer, restored, refused, forecast, backups),
+        survival(room, down, repair),
+        overview(room, down, survival, repair, balancer, restored, refused, forecast, backups),
         tasks(room.make_tasks()) {}
   // Retries what failed while a chunkserver was missing.
   void server_came();
@@ -105,6 +107,7 @@ struct Chunks::Parts {
   CapabilityKeys keys;
   Backups backups;
   DownCopies down;
+  SurvivalWatch survival;
   FillForecast forecast;
   Overview overview;
   NewestOpen::Table opens;
@@ -146,6 +149,7 @@ void Chunks::start_leading() {
   parts.reuse.start();
   parts.idle.start();
   parts.down.start();
+  parts.survival.start();
   if (room.options.dump_interval_ms > 0) parts.backups.start();
   parts.tasks.spawn(begin_sequences(&room, &parts.tasks));
   parts.tasks.spawn(parts.tell_sums(room.leadership));
@@ -172,6 +176,7 @@ Task<void> Chunks::stop() {
   co_await parts.room.servers.stop();  // pending orders end now
   parts.room.work.notify_all();
   // Stop each part before those that it uses.
+  co_await parts.survival.stop();
   co_await parts.decodings.stop();
   co_await parts.cold.stop();
   co_await parts.balancer.stop();
@@ -491,7 +496,7 @@ Task<Result<CheckStopReply>> Chunks::check_stop(CheckStopRequest request) {
 }
 
 Task<Result<CareForServerReply>> Chunks::care_for_server(CareForServerRequest request) {
-  return cairn::care_for_server(parts_->room, std::move(request));
+  return cairn::care_for_server(parts_->room, parts_->survival, std::move(request));
 }
 
 Task<Result<EmptyReply>> Chunks::set_balancing(SetBalancingRequest request) {

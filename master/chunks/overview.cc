@@ -1,6 +1,7 @@
 #include "master/chunks/overview.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "master/chunks/cold/cold_status.h"
 #include "master/placement/storable.h"
@@ -14,11 +15,12 @@ constexpr uint64_t kServersToKeepSpace = 32;
 constexpr Duration kSpaceKept = std::chrono::seconds(1);
 }  // namespace
 
-Overview::Overview(const ChunkRoom& room, const DownCopies& down, const Repair& repair, const Balancer& balancer,
-                   const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast,
-                   const Backups& backups)
+Overview::Overview(const ChunkRoom& room, const DownCopies& down, const SurvivalWatch& survival, const Repair& repair,
+                   const Balancer& balancer, const RestoredChunks& restored, const RefusedServers& refused,
+                   const FillForecast& forecast, const Backups& backups)
     : room_(room),
       down_(down),
+      survival_(survival),
       repair_(repair),
       balancer_(balancer),
       restored_(restored),
@@ -51,7 +53,7 @@ RepairStatus Overview::repair_status() const {
 }
 
 ColdStatus Overview::cold(const std::string& label) const {
-  return cold_status(room_, label);
+  return cold_status(room_, survival_, label);
 }
 
 std::vector<ServerStatus> Overview::servers() const {
@@ -166,6 +168,7 @@ std::vector<std::string> Overview::warnings() const {
   if (chunks.under_goal > 0 && now.under_goal > 0)
     out.push_back(std::to_string(now.under_goal) + " chunks have fewer copies " + (coded ? "or parts " : "") +
                   "than their goal");
+  std::ranges::move(survival_.judge().warnings, std::back_inserter(out));
   return out;
 }
 

@@ -20,14 +20,15 @@
 #include "master/chunks/servers/fill_forecast.h"
 #include "master/chunks/servers/refused_servers.h"
 #include "master/chunks/servers/restored_chunks.h"
+#include "master/chunks/survival/survival_watch.h"
 
 namespace cairn {
 
 class Overview {
  public:
-  Overview(const ChunkRoom& room, const DownCopies& down, const Repair& repair, const Balancer& balancer,
-           const RestoredChunks& restored, const RefusedServers& refused, const FillForecast& forecast,
-           const Backups& backups);
+  Overview(const ChunkRoom& room, const DownCopies& down, const SurvivalWatch& survival, const Repair& repair,
+           const Balancer& balancer, const RestoredChunks& restored, const RefusedServers& refused,
+           const FillForecast& forecast, const Backups& backups);
 
   std::vector<ServerStatus> servers() const;
   std::vector<ServerStatus> servers_with_disks() const;
@@ -43,6 +44,8 @@ class Overview {
   // read now.
   ChunkHealth health() const { return health_of(room_.core.machine().counters()); }
   ChunkHealth reachable() const { return down_.reachable(); }
+  // As if the servers `without` were down.
+  Survival survival(std::span<const ServerId> without = {}) const { return survival_.judge(without).survival; }
   std::vector<std::string> warnings() const;
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
   // servers that have it, and once they are full on all. The total grows by what cold goals save.
@@ -64,6 +67,7 @@ class Overview {
 
   const ChunkRoom& room_;
   const DownCopies& down_;
+  const SurvivalWatch& survival_;
   const Repair& repair_;
   const Balancer& balancer_;
   const RestoredChunks& restored_;

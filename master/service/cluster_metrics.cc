@@ -1,5 +1,6 @@
 #include "master/service/cluster_metrics.h"
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 
@@ -30,6 +31,32 @@ ServerCounts count(const std::vector<ServerStatus>& servers) {
   return out;
 }
 
+// `survival` is nullopt on a master that does not lead.
+void update_survival_metrics(Metrics& metrics, const std::optional<Survival>& survival) {
+  metrics.gauge("cairn_cluster_survival_known", "1 if the leader knows which losses the data survives")
+      .set(survival ? static_cast<double>(survival->known) : kUnknown);
+  const Survival judged = survival.value_or(Survival());
+  const auto if_known = [&judged](uint64_t value) { return judged.known ? static_cast<double>(value) : kUnknown; };
+  const auto set_losses = [&metrics](const std::string& kind, double value) {
+    const char* help = "Losses of this kind that all data survives now, except data whose goal asks for less";
+    metrics.gauge("cairn_cluster_survives", help, {{"loss", kind}}).set(value);
+  };
+  set_losses("disks", if_known(judged.losses.disks));
+  set_losses("chunkservers", if_known(judged.losses.chunkservers));
+  set_losses("machines", if_known(judged.losses.machines));
+  for (uint8_t level = 1; level <= Spread::kDomainLevels; ++level) {
+    const auto found = std::ranges::find(judged.losses.domains, level, &DomainLosses::level);
+    set_losses("domains_" + std::to_string(level), found == judged.losses.domains.end() ? kUnknown : found->count);
+  }
+  const auto set_bytes = [&](const char* reason, uint64_t bytes) {
+    const char* help = "Data that survives less than its goal asks for, counting one copy";
+    metrics.gauge("cairn_cluster_below_goal_bytes", help, {{"reason", reason}}).set(if_known(bytes));
+  };
+  set_bytes("lacking", judged.lacking_bytes);
+  set_bytes("away", judged.away_bytes);
+  set_bytes("misplaced", judged.misplaced_bytes);
+}
+
 }  // namespace
 
 void update_cluster_metrics(Metrics& metrics, MasterCore* core, const Overview* overview) {
@@ -55,6 +82,7 @@ void update_cluster_metrics(Metrics& metrics, MasterCore* core, const Overview* 
   set("cairn_cluster_chunks_reachable", reachable, told(now.under_goal), {{"health", "under_goal"}});
   set("cairn_cluster_chunks_reachable", reachable, told(now.at_risk), {{"health", "single_copy"}});
   set("cairn_cluster_chunks_reachable", reachable, told(now.lost), {{"health", "lost"}});
+  update_survival_metrics(metrics, leads ? std::optional(overview->survival()) : std::nullopt);
 
   const ServerCounts servers = count(leads ? overview->servers() : std::vector<ServerStatus>());
   const char* state = "Chunkservers by state; a draining one can also count as up";

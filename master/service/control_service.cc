@@ -129,6 +129,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   reply.reachable = chunks_.overview().reachable();
   reply.servers = chunks_.overview().servers();
   reply.repair = chunks_.overview().repair_status();
+  reply.survival = chunks_.overview().survival(request.without);
   reply.cold = chunks_.overview().cold(request.cold_label);
   reply.full_in_ms = static_cast<uint64_t>(chunks_.overview().full_in().value_or(Duration()) / 1ms);
   reply.backup_trouble = chunks_.backup_trouble();

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <fmt/format.h>
-#include <map>
+#include <optional>
 
 #include "master/placement/parts_plan.h"
 
@@ -12,22 +12,6 @@ namespace {
 
 constexpr uint64_t kShortOfSpacePart = 10;  // space is short while less than a tenth is free
 constexpr Duration kColdAfterIfShort = std::chrono::hours(1);
-
-uint8_t most_parts_on_a_machine(const ClusterView& view, uint8_t label) {
-  std::map<uint64_t, uint8_t> parts;
-  uint8_t most = 0;
-  for (const ServerId server : plan_parts(view, kFourPlusTwo, label, 0))
-    most = std::max(most, ++parts[view.machine_of(*view.find(server))]);
-  return most;
-}
-
-bool each_machine_has(uint32_t disks, const ChunkRoom& room, const ClusterView& view) {
-  std::map<uint64_t, uint32_t> found;
-  for (const ServerView& server : view.servers()) {
-    if (server.takes_chunks()) found[view.machine_of(server)] += room.servers.find(server.server)->space.stores;
-  }
-  return std::ranges::all_of(found, [disks](const auto& machine) { return machine.second >= disks; });
-}
 
 }  // namespace
 
@@ -60,13 +44,15 @@ std::string coding_obstacle(const ChunkRoom& room) {
   return {};
 }
 
-ColdStatus cold_status(const ChunkRoom& room, const std::string& label) {
+ColdStatus cold_status(const ChunkRoom& room, const SurvivalWatch& survival, const std::string& label) {
   const ColdCounters cold = room.core.machine().counters().cold;
   const ClusterView view = room.servers.view();
   const std::vector<std::string> labels = room.core.machine().cluster().labels;
   const auto named = std::ranges::find(labels, label);
-  const uint8_t most =
-      most_parts_on_a_machine(view, named == labels.end() ? 0 : static_cast<uint8_t>(named - labels.begin() + 1));
+  const auto number = static_cast<uint8_t>(named == labels.end() ? 0 : named - labels.begin() + 1);
+  const Result<SurvivalFacts> facts = survival.facts();
+  const std::optional<Losses> losses = facts ? losses_of_coded(*facts, number) : std::nullopt;
+  const bool survives_two = losses && (view.is_one_machine() ? losses->chunkservers : losses->machines) >= 2;
   return {.warm_bytes = cold.bytes_in(ColdForm::kWarm),
           .copies_bytes = cold.bytes_in(ColdForm::kCopies),
           .waiting_bytes = cold.bytes_in(ColdForm::kWaiting),
@@ -76,10 +62,12 @@ ColdStatus cold_status(const ChunkRoom& room, const std::string& label) {
           .decoding_bytes = cold.bytes_in(ColdForm::kDecoding),
           .parts_bytes = cold.parts_bytes,
           .after_ms = static_cast<uint64_t>(cold_after(room) / std::chrono::milliseconds(1)),
-          .parts_per_machine = most,
+          .parts_per_machine = static_cast<uint8_t>(survives_two ? 1 : 2),
           .one_machine = view.is_one_machine(),
-          .disks_apart = each_machine_has(most, room, view),
-          .obstacle = coding_obstacle(room)};
+          .disks_apart = losses && losses->disks >= 2,
+          .obstacle = coding_obstacle(room),
+          .survives = losses,
+          .warning = facts ? warning_about_coding(*facts, number) : ""};
 }
 
 }  // namespace cairn

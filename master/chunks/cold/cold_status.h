@@ -6,6 +6,7 @@
 #include <string>
 
 #include "master/chunks/chunk_room.h"
+#include "master/chunks/survival/survival_watch.h"
 
 namespace cairn {
 
@@ -14,6 +15,6 @@ Duration cold_after(const ChunkRoom& room);
 // Why no chunk may be coded now, with the remedy. Empty: nothing is in the way.
 std::string coding_obstacle(const ChunkRoom& room);
 // `label`: as in StatusRequest::cold_label.
-ColdStatus cold_status(const ChunkRoom& room, const std::string& label);
+ColdStatus cold_status(const ChunkRoom& room, const SurvivalWatch& survival, const std::string& label);
 
 }  // namespace cairn

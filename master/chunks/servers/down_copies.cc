@@ -1,8 +1,10 @@
 #include "master/chunks/servers/down_copies.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
+#include "master/namespace/census/census.h"
 #include "master/namespace/chunk_table.h"
 
 namespace cairn {
@@ -36,7 +38,7 @@ ChunkHealth DownCopies::reachable() const {
                                           &CounterRecord::lost, &CounterRecord::over_goal}) {
     uint64_t sum = counters.*total;
     for (const Server& server : servers_)
-      sum += server.change.*total;
+      sum += server.found.change.*total;
     // Totals change while lists are read. So the sum may be slightly off, even below zero.
     counters.*total = static_cast<uint64_t>(std::max<int64_t>(static_cast<int64_t>(sum), 0));
   }
@@ -44,6 +46,24 @@ ChunkHealth DownCopies::reachable() const {
   health.counting = !std::ranges::all_of(servers_, &Server::counted) ||
                     (starting_ && room_.servers.alive_count() < room_.servers.ids().size());
   return health;
+}
+
+// Each list assumes that the servers before it are down, so none counts after the first that is not valid.
+DownCopies::Read DownCopies::read_since(const std::map<ServerId, uint64_t>& weakened_at) const {
+  Read read;
+  bool valid = true;
+  for (const Server& server : servers_) {
+    const LiveServer* live = room_.servers.find(server.server);
+    if (live == nullptr || live->heard != server.heard) break;
+    read.chunks.lacking.add(server.found.chunks.lacking);
+    const auto weakened = weakened_at.find(server.server);
+    valid = valid && server.counted && (weakened == weakened_at.end() || weakened->second <= server.read_after);
+    if (!valid) continue;
+    read.servers.push_back(server.server);
+    for (const auto& [spread, amount] : server.found.chunks.left)
+      read.chunks.left[spread].add(amount);
+  }
+  return read;
 }
 
 Task<void> DownCopies::run(uint64_t leadership) {
@@ -71,8 +91,27 @@ void DownCopies::update_servers() {
   }
   for (ServerId id : room_.servers.ids()) {
     if (!room_.servers.alive(id) && std::ranges::find(servers_, id, &Server::server) == servers_.end())
-      servers_.push_back({.server = id, .change = {}});
+      servers_.push_back({.server = id});
   }
+}
+
+void DownCopies::judge(const ChunkRecord& chunk, ServerId server, const std::vector<ServerId>& before,
+                       const std::map<ServerId, ServerPlace>& places, Findings& found) {
+  if (chunk.refs == 0) return;  // granted, but not used by a file
+  const auto was_up = [&](ServerId id) { return !contains(before, id); };
+  const auto is_up = [&](ServerId id) { return id != server && was_up(id); };
+  const Redundancy with = chunk.redundancy(was_up);
+  const Redundancy without = chunk.redundancy(is_up);
+  --counter_of(found.change, with.level());
+  ++counter_of(found.change, without.level());
+  if (!is_in_census(chunk)) return;
+  const auto place_of = [&](ServerId id) {
+    const auto place = places.find(id);
+    return place != places.end() && is_up(id) ? &place->second : nullptr;
+  };
+  const ChunkAmount amount{.chunks = 1, .bytes = chunk.allocated_bytes};
+  found.chunks.left[spread_of(chunk, place_of).packed()].add(amount);
+  if (without.is_under_goal() && !with.is_under_goal()) found.chunks.lacking.add(amount);
 }
 
 Task<void> DownCopies::count(size_t index, uint64_t leadership) {
@@ -83,21 +122,19 @@ Task<void> DownCopies::count(size_t index, uint64_t leadership) {
   for (size_t i = 0; i < index; ++i)
     before.push_back(servers_[i].server);
   struct Page {
-    CounterRecord change;
+    Findings found;
     ChunkId last;
   };
+  const uint64_t read_after = room_.core.machine().applied_index();
+  const TimePoint heard = room_.servers.find(server)->heard;
+  const auto census = std::make_shared<const Census>(room_.core.machine().census());
   Page page;
   do {
-    auto ask = [server, before, page](Machine& machine) mutable -> Result<Page> {
+    auto ask = [server, before, census, page](Machine& machine) mutable -> Result<Page> {
       Result<std::vector<ChunkEntry>> entries = machine.chunks_on(server, page.last, kListedAtOnce);
       if (!entries) return entries.error();
-      auto was_up = [&](ServerId id) { return !contains(before, id); };
-      auto is_up = [&](ServerId id) { return id != server && was_up(id); };
-      for (const ChunkEntry& entry : *entries) {
-        if (entry.chunk.refs == 0) continue;  // granted, but not used by a file
-        --counter_of(page.change, entry.chunk.redundancy(was_up).level());
-        ++counter_of(page.change, entry.chunk.redundancy(is_up).level());
-      }
+      for (const ChunkEntry& entry : *entries)
+        judge(entry.chunk, server, before, census->places, page.found);
       page.last = entries->size() < kListedAtOnce ? ChunkId{} : entries->back().id;
       return page;
     };
@@ -111,12 +148,14 @@ Task<void> DownCopies::count(size_t index, uint64_t leadership) {
     }
     page = *read;
     // During the first count, an incomplete result is better than none.
-    if (!servers_[index].counted) servers_[index].change = page.change;
+    if (!servers_[index].counted) servers_[index].found = page.found;
   } while (page.last);
   const TimePoint now = room_.now();
   servers_[index] = {.server = server,
-                     .change = page.change,
+                     .found = std::move(page.found),
                      .counted = true,
+                     .read_after = read_after,
+                     .heard = heard,
                      .due = now + std::max<Duration>(kCountAgain, (now - began) * kPauseAfterCount)};
 }
 

@@ -3,17 +3,20 @@
 //
 // It reads the chunk lists of the servers that are down, in the order in which they went down, and stores how each one
 // changes the totals, given those before it. If another server goes down, only its own list must be read. To follow
-// repairs and clients, a list is read again after 2 s, or after ten times the duration of the count.
+// repairs and clients, a list is read again after 2 s, or after ten times the duration of the count. The same pass
+// finds what these chunks still survive.
 //
 // Event-loop thread only. Await stop() before destroying it.
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <vector>
 
 #include "common/proto/messages.h"
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_room.h"
+#include "master/survival/survival_facts.h"
 
 namespace cairn {
 
@@ -31,13 +34,28 @@ class DownCopies {
   // and more chunks may lack copies.
   ChunkHealth reachable() const;
 
+  struct Read {
+    std::vector<ServerId> servers;
+    ChunksBesideDown chunks;
+  };
+  // The servers whose lists are complete and still valid, and what these show. See CensusTables::weakened_at.
+  Read read_since(const std::map<ServerId, uint64_t>& weakened_at) const;
+
  private:
+  struct Findings {
+    CounterRecord change;  // to the totals; wraps around below zero
+    ChunksBesideDown chunks;
+  };
   struct Server {
     ServerId server;
-    CounterRecord change;  // to the totals; wraps around below zero
-    bool counted = false;  // its list was read to the end
-    TimePoint due{};       // when to read it again
+    Findings found;
+    bool counted = false;     // its list was read to the end
+    uint64_t read_after = 0;  // the last log entry before that began
+    TimePoint heard{};        // LiveServer::heard then
+    TimePoint due{};          // when to read it again
   };
+  static void judge(const ChunkRecord& chunk, ServerId server, const std::vector<ServerId>& before,
+                    const std::map<ServerId, ServerPlace>& places, Findings& found);
   Task<void> run(uint64_t leadership);
   void update_servers();
   Task<void> count(size_t index, uint64_t leadership);

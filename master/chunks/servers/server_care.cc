@@ -43,7 +43,8 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
 
 }  // namespace
 
-Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerRequest request) {
+Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const SurvivalWatch& survival,
+                                                 CareForServerRequest request) {
   Result<ServerRecord> record = room.core.machine().server(request.server);
   if (!record) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
   CareForServerReply reply;
@@ -57,6 +58,11 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, CareForServerR
   }
   Result<void> able = room.core.require(Ability::kServerCare);
   if (!able) co_return able.error();
+  if (drains) {
+    const Result<SurvivalFacts> facts = survival.facts();
+    reply.less_safe = facts ? warning_about_leaving(*facts, request.server)
+                            : "what the data will survive is not known, because " + facts.error().context;
+  }
   SetServerCare care{
       .server = request.server, .draining = record->draining, .maintenance_until_ms = record->maintenance_until_ms};
   if (request.care == ServerCare::kMaintenance) {

@@ -1,6 +1,7 @@
 cairn_test(master_namespace_test
   SOURCES
     attributes_test.cc
+    census_test.cc
     chunk_test.cc
     clone_test.cc
     clone_tree_test.cc

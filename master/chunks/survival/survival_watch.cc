@@ -1,0 +1,129 @@
+#include "master/chunks/survival/survival_watch.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <map>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kWatchEvery = std::chrono::seconds(1);
+constexpr int kPauseInCensus = 3;  // times the duration of a step: other changes keep three quarters of the log's time
+
+// One unknown disk may be any disk.
+std::set<uint64_t> physical_disks(const SpaceReport& space) {
+  std::set<uint64_t> disks;
+  for (const DiskReport& disk : space.disks) {
+    if (disk.state != "failed") disks.insert(disk.device);
+  }
+  return disks.contains(0) ? std::set<uint64_t>() : disks;
+}
+}  // namespace
+
+void SurvivalWatch::start() {
+  servers_due_ = room_.now() + std::chrono::milliseconds(room_.options.server_dead_ms);
+  movable_chunks_ = 0;
+  tasks_.spawn(run(room_.leadership));
+}
+
+// The servers of a machine that has rebooted report its new boot id one after the other. So different ids only mean
+// different machines if both servers are up.
+SurvivalWatch::Fit SurvivalWatch::fit_of(const Census& census) const {
+  if (census.next == kNoCensus) return Fit::kWrong;
+  Fit fit = Fit::kExact;
+  std::map<std::string, uint64_t> machines;
+  std::map<uint64_t, std::string> boot_ids;
+  for (const auto& [id, record] : room_.core.machine().servers()) {
+    const auto found = census.places.find(id);
+    if (found == census.places.end() || found->second.domain != record.domain) return Fit::kWrong;
+    if (record.boot_id.empty()) continue;
+    const uint64_t machine = found->second.machine;
+    if (machines.try_emplace(record.boot_id, machine).first->second != machine) return Fit::kWrong;
+    if (room_.servers.alive(id) && boot_ids.try_emplace(machine, record.boot_id).first->second != record.boot_id)
+      fit = Fit::kTooClose;
+  }
+  return fit;
+}
+
+Result<void> SurvivalWatch::check_usable(const Census& census) const {
+  const auto unknown = [](std::string because) { return Error(ErrorCode::kBusy, std::move(because)); };
+  if (room_.restoring()) return unknown("the restored metadata is being compared with the chunkservers");
+  if (census.next == kNoCensus && !room_.core.all_have(Ability::kCensus))
+    return unknown("not all masters have shown that they run 0.5.0 or later");
+  const bool fits = fit_of(census) != Fit::kWrong;
+  if (!fits || census.next != kCensusComplete) {
+    const double done = fits ? static_cast<double>(census.next) : 0;
+    const auto all = static_cast<double>(room_.core.machine().counters().next_chunk);
+    return unknown(fmt::format("the masters are counting where the chunks are ({:.0f} %)", 100 * done / all));
+  }
+  const auto has_reported = [this](ServerId id) { return room_.servers.find(id)->reported; };
+  if (room_.now() < servers_due_ && !std::ranges::all_of(room_.servers.ids(), has_reported))
+    return unknown("the leader is new, and has not heard all chunkservers yet");
+  return {};
+}
+
+JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place) const {
+  using enum JudgedServer::Presence;
+  const LiveServer* live = room_.servers.find(id);
+  if (live == nullptr) return {.address = to_string(id), .place = place, .presence = kRemoved};
+  const bool checked = live->reported && !live->ask_again;
+  return {.address = live->address,
+          .place = place,
+          .presence = !room_.servers.alive(id) ? kDown
+                      : checked                ? kPresent
+                                               : kUnchecked,
+          .disks = physical_disks(live->space),
+          .parts_apart = live->space.parts_apart};
+}
+
+Result<SurvivalFacts> SurvivalWatch::facts(std::span<const ServerId> without) const {
+  Census census = room_.core.machine().census();
+  if (const Result<void> usable = check_usable(census); !usable) return usable.error();
+  DownCopies::Read read = down_.read_since(census.weakened_at);
+  std::map<ServerId, JudgedServer> servers;
+  for (const auto& [id, place] : census.places) {
+    JudgedServer& server = servers[id] = judged_server(id, place);
+    if (contains(without, id)) server.presence = JudgedServer::Presence::kDown;
+    if (contains(read.servers, id)) server.presence = JudgedServer::Presence::kDownAndRead;
+  }
+  return SurvivalFacts{.view = room_.servers.view(),
+                       .layout = LossLayout(std::move(servers)),
+                       .recorded = std::move(census.amounts),
+                       .down = std::move(read.chunks),
+                       .default_goal = room_.core.machine().cluster().default_goal};
+}
+
+Judgement SurvivalWatch::judge(std::span<const ServerId> without) const {
+  const Result<SurvivalFacts> known = facts(without);
+  return known ? judge_survival(*known) : Judgement{.survival = {.unknown_because = known.error().context}};
+}
+
+Task<void> SurvivalWatch::run(uint64_t leadership) {
+  while (room_.current(leadership)) {
+    const Census census = room_.core.machine().census();
+    const bool again = fit_of(census) != Fit::kExact;
+    Duration pause = kWatchEvery;
+    if (!again && census.next == kCensusComplete) {
+      hasten_moves();
+    } else if (room_.core.all_have(Ability::kCensus)) {
+      const TimePoint began = room_.now();
+      if (again) log_info("master.census", "chunks={}", room_.core.machine().counters().chunks);
+      const Result<ReplyBody> counted = co_await room_.core.propose(TakeCensus{.again = again});
+      if (counted) pause = std::min(pause, (room_.now() - began) * kPauseInCensus);
+    }
+    const Result<void> slept = co_await tasks_.sleep_for(pause);
+    if (!slept) co_return;
+  }
+}
+
+// Otherwise repair would find misplaced chunks only in its hourly pass.
+void SurvivalWatch::hasten_moves() {
+  const Judgement judgement = judge();
+  if (!judgement.survival.known) return;
+  if (judgement.movable_chunks > std::exchange(movable_chunks_, judgement.movable_chunks)) repair_.goals_change();
+}
+
+}  // namespace cairn

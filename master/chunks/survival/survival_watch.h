@@ -1,0 +1,53 @@
+// SurvivalWatch gathers the facts for the judgement of survival (master/survival): the census, and what the
+// chunkservers have reported. It has the census taken when there is none, or when a server's place has changed. And it
+// tells repair when misplaced chunks can move.
+//
+// Event-loop thread only. Await stop() before destroying it.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "common/runtime/task_group.h"
+#include "master/chunks/chunk_room.h"
+#include "master/chunks/repair/repair.h"
+#include "master/chunks/servers/down_copies.h"
+#include "master/survival/survival.h"
+
+namespace cairn {
+
+class SurvivalWatch {
+ public:
+  SurvivalWatch(ChunkRoom& room, const DownCopies& down, Repair& repair)
+      : room_(room), down_(down), repair_(repair), tasks_(room.make_tasks()) {}
+  // Call this whenever this master becomes the leader.
+  void start();
+  Task<void> stop() { return tasks_.stop(); }
+
+  // As if the servers `without` were down. If the facts are not known, the error's text completes "not known, because".
+  Result<SurvivalFacts> facts(std::span<const ServerId> without = {}) const;
+  Judgement judge(std::span<const ServerId> without = {}) const;
+
+ private:
+  enum class Fit : uint8_t {
+    kExact,
+    kTooClose,  // it takes two machines for one, which errs on the safe side
+    kWrong,
+  };
+  Fit fit_of(const Census& census) const;
+  Result<void> check_usable(const Census& census) const;
+  JudgedServer judged_server(ServerId id, const ServerPlace& place) const;
+
+  Task<void> run(uint64_t leadership);
+  void hasten_moves();
+
+  ChunkRoom& room_;
+  const DownCopies& down_;
+  Repair& repair_;
+  TimePoint servers_due_{};  // chunkservers have had their time to find this leader
+  uint64_t movable_chunks_ = 0;
+  TaskGroup tasks_;
+};
+
+}  // namespace cairn

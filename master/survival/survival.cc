@@ -1,0 +1,127 @@
+#include "master/survival/survival.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <map>
+#include <ranges>
+#include <set>
+
+#include "common/coding/code.h"
+#include "master/survival/best_spreads.h"
+#include "master/survival/shortfalls.h"
+
+namespace cairn {
+
+namespace {
+
+void lower(std::optional<Spread>& weakest, const Spread& spread) {
+  weakest = weakest ? weaker_of(*weakest, spread) : spread;
+}
+
+// The weakest spreads now, by Goal::copies(). A chunk is never weaker in the records than it is without the servers
+// that are down, so the census needs no correction for these chunks. Nullopt: only reading the chunks of an absent
+// server can tell whether all are readable.
+std::optional<std::map<uint8_t, Spread>> weakest_by_goal(const SurvivalFacts& facts) {
+  std::map<uint8_t, Spread> weakest;
+  std::set<uint8_t> unreadable;
+  for (const AmountsBySpread* amounts : {&facts.recorded, &facts.down.left}) {
+    for (const uint64_t packed : *amounts | std::views::keys) {
+      const Spread spread = Spread::unpack(packed);
+      if (spread.fatal[Spread::kPiece] == 0) unreadable.insert(spread.goal.copies());
+      const Spread left = facts.layout.without_absent(spread);
+      Spread& of_goal = weakest.try_emplace(spread.goal.copies(), left).first->second;
+      of_goal = weaker_of(of_goal, left);
+    }
+  }
+  const auto is_in_doubt = [&](const Spread& spread) {
+    return spread.fatal[Spread::kPiece] == 0 && !unreadable.contains(spread.goal.copies());
+  };
+  if (std::ranges::any_of(weakest | std::views::values, is_in_doubt)) return std::nullopt;
+  return weakest;
+}
+
+uint64_t bytes_with_goal(const AmountsBySpread& amounts, uint8_t copies) {
+  uint64_t bytes = 0;
+  for (const auto& [packed, amount] : amounts)
+    bytes += Spread::unpack(packed).goal.copies() == copies ? amount.bytes : 0;
+  return bytes;
+}
+
+// Without data nothing is unreadable, even if no chunkserver is up.
+Spread spread_of_new_files(const SurvivalFacts& facts) {
+  Spread spread = best_spread(facts.view, facts.layout, facts.default_goal, Takers::kUp);
+  spread.fatal[Spread::kPiece] = std::max<uint8_t>(spread.fatal[Spread::kPiece], 1);
+  return spread;
+}
+
+}  // namespace
+
+Judgement judge_survival(const SurvivalFacts& facts) {
+  Judgement judgement = judge_shortfalls(facts);
+  Survival& survival = judgement.survival;
+  const auto weakest = weakest_by_goal(facts);
+  if (!weakest) {
+    survival = {.unknown_because = "the masters are still checking the chunks of chunkservers that are or were down",
+                .notes = std::move(survival.notes)};
+    return judgement;
+  }
+  const bool apart = facts.layout.are_parts_apart();
+  std::optional<Spread> of_most;
+  for (const auto& [copies, spread] : *weakest) {
+    if (spread.fatal_at_goal() >= facts.default_goal.copies()) {
+      lower(of_most, spread);
+    } else {
+      survival.apart.push_back({.goal = Goal(copies),
+                                .bytes = bytes_with_goal(facts.recorded, copies),
+                                .losses = facts.layout.losses_of(spread, apart)});
+    }
+  }
+  survival.known = true;
+  survival.losses = facts.layout.losses_of(of_most ? *of_most : spread_of_new_files(facts), apart);
+  return judgement;
+}
+
+std::optional<Losses> losses_of_coded(const SurvivalFacts& facts, uint8_t label) {
+  const auto weakest = weakest_by_goal(facts);
+  if (!weakest) return std::nullopt;
+  Spread spread = best_spread(facts.view, facts.layout, Goal(kFourPlusTwo.number, label), Takers::kWithRoom);
+  if (spread.fatal[Spread::kPiece] == 0) return std::nullopt;
+  if (!facts.layout.would_parts_be_apart()) spread.fatal[Spread::kPiece] = spread.fatal[Spread::kServer];
+  if (const auto stored = weakest->find(kFourPlusTwo.number); stored != weakest->end())
+    spread = weaker_of(spread, stored->second);
+  return facts.layout.losses_of(spread, facts.layout.are_parts_apart());
+}
+
+std::string warning_about_coding(const SurvivalFacts& facts, uint8_t label) {
+  const Goal goal(kFourPlusTwo.number, label);
+  const Spread best = best_spread(facts.view, facts.layout, goal, Takers::kAll);
+  const Spread promised = promised_spread(facts, goal);
+  for (const size_t kind : facts.layout.domain_kinds()) {
+    if (best.fatal.at(kind) >= promised.fatal.at(kind)) continue;
+    return fmt::format("coded data will not survive the loss of {}, although copies do: {}",
+                       facts.layout.name_of(kind, 1), kTooFewDomains);
+  }
+  return {};
+}
+
+std::string warning_about_leaving(const SurvivalFacts& facts, ServerId server) {
+  std::set<uint8_t> goals;
+  for (const uint64_t packed : facts.recorded | std::views::keys)
+    goals.insert(Spread::unpack(packed).goal.byte());
+  std::set<std::string> changes;
+  for (const uint8_t byte : goals) {
+    const Goal goal = Goal::from_byte(byte);
+    const Spread with = best_spread(facts.view, facts.layout, goal, Takers::kAll);
+    const Spread without = best_spread(facts.view, facts.layout, goal, Takers::kAll, server);
+    if (without.lacks_pieces()) continue;  // the chunks stay on the server
+    for (const size_t kind : promised_kinds(facts)) {
+      if (without.fatal.at(kind) >= with.fatal.at(kind)) continue;
+      changes.insert(fmt::format("data with goal {} will no longer survive the loss of {}", name_of_cold_goal(goal),
+                                 facts.layout.name_of(kind, without.fatal.at(kind))));
+    }
+  }
+  return fmt::format("{}", fmt::join(changes, "; "));
+}
+
+}  // namespace cairn
