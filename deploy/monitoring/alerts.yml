@@ -47,6 +47,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} chunks have had too few copies for hours"
+      - alert: CairnDataMisplaced
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_below_goal_bytes{reason="misplaced"}[2m])) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B survive fewer losses than their goal asks for; see 'cairn status'"
+      - alert: CairnSurvivalUnknown
+        expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_survival_known[2m])) == 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: The leader has not known for hours which losses the data survives
       - alert: CairnChunkserverSilent
         expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_chunkservers{state="silent"}[2m])) > 0
         for: 5m

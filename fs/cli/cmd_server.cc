@@ -10,6 +10,7 @@
 
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/servers.h"
+#include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -50,6 +51,8 @@ Task<int> remove_named(RealWorld& world, Cluster cluster, std::vector<ServerId> 
     for (InodeId inode : reply->lost_inodes)
       print_line("{}", inode.value);
   }
+  const Survival survival = co_await ask_survival(world, cluster.masters, {});
+  if (survival.known) print_line("survives now: {}", survival_text(survival));
   co_return kExitOk;
 }
 
@@ -81,7 +84,9 @@ Task<int> care_for_servers(RealWorld& world, Cluster cluster, std::vector<Server
       continue;
     }
     print_line("{}: {}", id, what_happens(change, *reply));
-    if (!reply->warning.empty()) print_line("{} {}", in_colour("warning:", Colour::kWarning), reply->warning);
+    for (const std::string& warning : {reply->warning, reply->less_safe}) {
+      if (!warning.empty()) print_line("{} {}", in_colour("warning:", Colour::kWarning), warning);
+    }
   }
   co_return status;
 }

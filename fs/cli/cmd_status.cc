@@ -10,6 +10,7 @@
 
 #include "fs/admin/cluster/health.h"
 #include "fs/admin/cluster/status.h"
+#include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -103,7 +104,18 @@ void print_versions(const StatusReply& status, const SeenGroup& group) {
   print_line("\nseveral versions run: {}", fmt::format("{}", fmt::join(versions, "; ")));
 }
 
-void print(const StatusReply& status, const SeenGroup& group, const std::vector<std::string>& warnings) {
+void print_verdict(const ClusterStatus& status) {
+  const Survival survival = survival_of(status.leader);
+  print_line("\nsurvives: {}", survival_line(status));
+  for (const std::string& note : survival_notes(survival))
+    print_line("  {}", note);
+  for (const std::string& warning : status.warnings)
+    print_line("{} {}", in_colour("warning:", Colour::kWarning), warning);
+  if (status.warnings.empty())
+    print_line("{}{}", in_colour("healthy", Colour::kGood), survival.known ? "" : ", as far as is known");
+}
+
+void print(const StatusReply& status, const SeenGroup& group) {
   print_line("cluster {}, {}, {} files and directories, goal {}\n", status.cluster, status.program, status.inodes,
              status.default_goal.copies());
   print_masters(group);
@@ -150,10 +162,6 @@ void print(const StatusReply& status, const SeenGroup& group, const std::vector<
   }
   if (!status.restricted) print_line("\nevery client may do everything, also as root; 'cairn export' restricts access");
   print_versions(status, group);
-  print_line("");
-  for (const std::string& warning : warnings)
-    print_line("{} {}", in_colour("warning:", Colour::kWarning), warning);
-  if (warnings.empty()) print_line("{}", in_colour("healthy", Colour::kGood));
 }
 
 Task<int> show_status(RealWorld& world, std::vector<Address> masters, bool json) {
@@ -166,7 +174,10 @@ Task<int> show_status(RealWorld& world, std::vector<Address> masters, bool json)
       complain(warning);
     co_return kExitNotRunning;
   }
-  if (!json) print(*status.leader, status.group, status.warnings);
+  if (!json) {
+    print(*status.leader, status.group);
+    print_verdict(status);
+  }
   co_return status.warnings.empty() ? kExitOk : kExitDegraded;
 }
 

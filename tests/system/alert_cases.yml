@@ -36,6 +36,20 @@ tests:
           - {labels: '{job="deleted"}', value: 1}
           - {labels: '{job="cairn-master"}', value: 1}
 
+  - name: data that is misplaced, or whose survival is not known, is reported after hours
+    interval: 1m
+    input_series:
+      - {series: 'cairn_cluster_below_goal_bytes{job="a", reason="misplaced"}', values: 4096x370}
+      - {series: 'cairn_cluster_below_goal_bytes{job="b", reason="away"}', values: 4096x370}
+      - {series: 'cairn_cluster_survival_known{job="a"}', values: 1x370}
+      - {series: 'cairn_cluster_survival_known{job="c"}', values: 0x370}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{job!="", alertstate="firing"})
+        eval_time: 365m
+        exp_samples:
+          - {labels: '{alertname="CairnDataMisplaced", job="a"}', value: 1}
+          - {labels: '{alertname="CairnSurvivalUnknown", job="c"}', value: 1}
+
   - name: no master at all
     interval: 1m
     promql_expr_test:

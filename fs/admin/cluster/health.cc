@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <fmt/core.h>
 
+#include "fs/admin/cluster/survival_text.h"
+
 namespace cairn {
 
 namespace {
@@ -25,7 +27,12 @@ Health health_of(const ClusterStatus& status) {
             .summary = "No master leads, so programs that use the cluster have to wait.",
             .advice = "Start the masters that do not answer, and check the network between them."};
   }
-  if (status.warnings.empty()) return {.level = "healthy", .summary = "The cluster is healthy.", .advice = ""};
+  if (status.warnings.empty()) {
+    const bool known = survival_of(status.leader).known;
+    return {.level = "healthy",
+            .summary = known ? "The cluster is healthy." : "The cluster is healthy, as far as is known.",
+            .advice = ""};
+  }
   const ChunkHealth& chunks = reachable_of(*status.leader);
   Health health{.level = "critical", .summary = "", .advice = advice_for(status)};
   if (chunks.lost > 0) {

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "fs/admin/cluster/ask_masters.h"
+#include "fs/admin/cluster/survival_text.h"
 
 namespace cairn {
 
@@ -36,6 +37,12 @@ Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> master
   if (!expiry.empty()) warnings.push_back(std::move(expiry));
   if (leader) warnings.insert(warnings.end(), leader->warnings.begin(), leader->warnings.end());
   co_return ClusterStatus{.leader = std::move(leader), .group = std::move(group), .warnings = std::move(warnings)};
+}
+
+Task<Survival> ask_survival(RealWorld& world, std::vector<Address> masters, std::vector<ServerId> without) {
+  const StatusRequest request{.sessions_max = 1, .without = std::move(without)};
+  const Result<StatusReply> status = co_await ask_masters(world, std::move(masters), request, kAskLimit);
+  co_return survival_of(status);
 }
 
 // Masters up to 0.2.0 do not count reachable replicas.

@@ -5,6 +5,7 @@
 
 #include "common/base/quantity.h"
 #include "common/coding/code.h"
+#include "fs/admin/cluster/survival_text.h"
 
 namespace cairn {
 
@@ -76,14 +77,10 @@ std::string describe_missing_cold_goal(const FileGoal& file, const FileGoal& dir
 std::string describe_coding(const ColdStatus& cluster, bool now) {
   if (!cluster.obstacle.empty()) return "the files stay in copies for now, because " + cluster.obstacle;
   const std::string when = now ? "now" : duration_text(cluster.after_ms) + " after their last write";
-  const char* unit = cluster.one_machine ? "chunkserver" : "machine";
   std::string text = "chunks of 1 MiB and more are coded " + when + ", and then take 1.5 times their size\n";
-  if (cluster.parts_per_machine == 1) {
-    text += fmt::format("they survive the loss of any two {}s", unit);
-  } else {
-    text += fmt::format("they survive the loss of any one {0}{1}; surviving two lost {0}s takes six", unit,
-                        cluster.disks_apart ? ", or of any two disks" : "");
-  }
+  text += cluster.survives ? "coded data survives: " + losses_text(*cluster.survives)
+                           : "what coded data survives is not known now; 'cairn status' says why";
+  if (!cluster.warning.empty()) text += "\nwarning: " + cluster.warning;
   if (cluster.one_machine) text += "\nall chunkservers are on one machine, so nothing survives its loss";
   return text;
 }

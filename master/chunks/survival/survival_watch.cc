@@ -11,6 +11,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kWatchEvery = std::chrono::seconds(1);
+constexpr Duration kJudgeEvery = std::chrono::seconds(10);
 constexpr int kPauseInCensus = 3;  // times the duration of a step: other changes keep three quarters of the log's time
 
 // One unknown disk may be any disk.
@@ -121,6 +122,8 @@ Task<void> SurvivalWatch::run(uint64_t leadership) {
 
 // Otherwise repair would find misplaced chunks only in its hourly pass.
 void SurvivalWatch::hasten_moves() {
+  if (room_.now() < judged_ + kJudgeEvery) return;
+  judged_ = room_.now();
   const Judgement judgement = judge();
   if (!judgement.survival.known) return;
   if (judgement.movable_chunks > std::exchange(movable_chunks_, judgement.movable_chunks)) repair_.goals_change();

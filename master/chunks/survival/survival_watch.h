@@ -46,6 +46,7 @@ class SurvivalWatch {
   const DownCopies& down_;
   Repair& repair_;
   TimePoint servers_due_{};  // chunkservers have had their time to find this leader
+  TimePoint judged_{};       // by hasten_moves()
   uint64_t movable_chunks_ = 0;
   TaskGroup tasks_;
 };
