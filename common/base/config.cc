@@ -75,7 +75,68 @@ std::string shortened(std::string_view text) {
   return std::string(text.substr(0, kShownMax)) + "...";
 }
 
+Result<toml::table> parse_toml(std::string_view toml, std::string_view name) {
+  try {
+    return toml::parse(toml);
+  } catch (const toml::parse_error& error) {
+    return Error(ErrorCode::kInvalid, fmt::format("{}:{}: {}", name, error.source().begin.line, error.description()));
+  }
+}
+
+// The offset of a line, numbered from 1. Past the last line, the size of the text.
+size_t start_of_line(std::string_view text, size_t line) {
+  size_t at = 0;
+  for (; line > 1 && at < text.size(); --line)
+    at = std::min(text.find('\n', at), text.size() - 1) + 1;
+  return at;
+}
+
 }  // namespace
+
+Result<TomlKeys> read_toml_keys(std::string_view toml, std::string_view name) {
+  const Result<toml::table> parsed = parse_toml(toml, name);
+  if (!parsed) return parsed.error();
+  TomlKeys keys;
+  for (const auto& [section, table] : *parsed) {
+    if (!table.is_table()) continue;
+    for (const auto& [key, node] : *table.as_table()) {
+      std::vector<std::string>& values = keys[fmt::format("{}.{}", section.str(), key.str())];
+      if (node.is_string()) values.push_back(node.as_string()->get());
+      if (!node.is_array()) continue;
+      for (const toml::node& element : *node.as_array())
+        values.push_back(element.value_or(std::string()));
+    }
+  }
+  return keys;
+}
+
+Result<std::string> with_toml_key(std::string_view toml, std::string_view key, std::string_view value) {
+  std::string text(toml);
+  if (!text.empty() && !text.ends_with('\n')) text += '\n';
+  const std::string line = fmt::format("{} = {}\n", last_part(key), value);
+  const Result<toml::table> before = parse_toml(text, key);
+  const Result<toml::table> assignment = parse_toml(line, key);
+  if (!before || !assignment) return before ? assignment.error() : before.error();
+  const toml::table* section = (*before)[section_name(key)].as_table();
+  if (section == nullptr) {
+    text += fmt::format("[{}]\n{}", section_name(key), line);
+  } else if (const toml::node* old = section->get(last_part(key))) {
+    const size_t begin = start_of_line(text, old->source().begin.line);
+    text.replace(begin, start_of_line(text, old->source().end.line + 1) - begin, line);
+  } else {
+    size_t last = section->source().begin.line;
+    for (const auto& [name, node] : *section)
+      last = std::max<size_t>(last, node.source().end.line);
+    text.insert(start_of_line(text, last + 1), line);
+  }
+  // With dotted keys or inline tables, such an edit means something else.
+  toml::table expected = *before;
+  toml::table* changed = expected.emplace<toml::table>(section_name(key)).first->second.as_table();
+  if (changed != nullptr) changed->insert_or_assign(last_part(key), *assignment->get(last_part(key)));
+  const Result<toml::table> after = parse_toml(text, key);
+  if (after && *after == expected) return text;
+  return Error(ErrorCode::kInvalid, fmt::format("cannot edit this layout: set {} = {} by hand", key, value));
+}
 
 ConfigScheme::ConfigScheme(std::string title) : title_(std::move(title)) {}
 
@@ -288,14 +349,10 @@ struct ConfigScheme::Walk {
 };
 
 Result<void> ConfigScheme::load_text(std::string_view toml, std::string_view name) {
-  toml::table parsed;
-  try {
-    parsed = toml::parse(toml);
-  } catch (const toml::parse_error& error) {
-    return Error(ErrorCode::kInvalid, fmt::format("{}:{}: {}", name, error.source().begin.line, error.description()));
-  }
+  const Result<toml::table> parsed = parse_toml(toml, name);
+  if (!parsed) return parsed.error();
   Walk walk{*this, name};
-  walk.table(parsed, "");
+  walk.table(*parsed, "");
   return refuse_if_any(walk.problems);
 }
 

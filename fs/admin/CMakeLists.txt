@@ -49,8 +49,11 @@ cairn_library(admin
     mounts/unmount.cc
     progress.cc
     setup/cluster_files.cc
+    setup/config_file.cc
     setup/join.cc
+    setup/join_rules.cc
     setup/join_token.cc
+    setup/systemd_unit.cc
     trees/carried_settings.cc
     trees/claims.cc
     trees/clones.cc

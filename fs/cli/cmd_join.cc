@@ -63,12 +63,24 @@ Result<JoinToken> read_token(const std::string& named) {
   return decode_token(text);
 }
 
+// An option that was given, but is for another role; empty: none.
+std::string option_of_other_role(const JoinOptions& options, PeerRole role) {
+  const bool chunkserver = role == PeerRole::kChunkserver;
+  if (!chunkserver && !options.disks.empty()) return "--disk";
+  if (!chunkserver && !options.domain.empty()) return "--domain";
+  if (!chunkserver && !options.labels.empty()) return "--label";
+  if (!chunkserver && role != PeerRole::kMaster && !options.address.empty()) return "--address";
+  return role != PeerRole::kClient && !options.mountpoint.empty() ? "--mount" : "";
+}
+
 int join(const JoinArguments& arguments) {
   Result<JoinToken> token = read_token(arguments.token);
   if (!token) return complain("join", token.error(), kExitUsage);
   const std::string role(to_string(token->role));
   if (!arguments.role.empty() && arguments.role != role)
     return complain("join: the token is for the role " + role + ", not " + arguments.role, kExitUsage);
+  if (const std::string option = option_of_other_role(arguments, token->role); !option.empty())
+    return complain("join: the token is for the role " + role + ", which does not use " + option, kExitUsage);
   const JoinReport report{.step = print_step,
                           .warning = [](const std::string& line) { complain("join: warning: " + line); }};
   Result<void> done = join_cluster(*token, arguments, report);
@@ -92,7 +104,7 @@ void add_join_command(CLI::App& app, Action& action) {
       "--address", arguments->address,
       "Address of this machine for the other servers: HOST or HOST:PORT (default: found automatically)");
   command->add_option("--mount", arguments->mountpoint, "Client: mount the cluster on this directory, now and at boot");
-  command->add_flag("--force", arguments->force, "Replace an existing configuration and certificate");
+  command->add_flag("--force", arguments->force, "Replace the certificate, or change the options of a stopped server");
   command->footer(
       "Examples:\n"
       "  cairn cluster token ~/cairn-ca --role chunkserver | ssh root@host4 cairn join --disk /disk1 --disk /disk2\n"

@@ -37,6 +37,8 @@ void configuration(std::string_view text) {
   scheme.duration("b.time", &time, {}, "");
   scheme.list("list", &list, {}, "");
   (void)scheme.load_text(text, "file");
+  const Result<std::string> edited = with_toml_key(text, "store.labels", R"(["a"])");
+  if (edited) CHECK(read_toml_keys(*edited, "file")->at("store.labels") == std::vector<std::string>{"a"});
   (void)scheme.set(text);
 }
 

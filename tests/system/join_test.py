@@ -45,6 +45,23 @@ def one_command_a_machine(c):
     desk.run("cp -a /usr/sbin /mnt/cairn/ && cairn sync && diff -r --no-dereference /usr/sbin /mnt/cairn/sbin")
 
 
+def the_same_join_changes_nothing(c):
+    """Also with a new token for the same name, and after the administrator has changed other settings."""
+    desk = c.hosts["desk"]
+    state = "find /etc/cairn -type f -printf '%p %i %T@\\n' | sort; systemctl show --property=MainPID cairn-master cairn-chunkserver cairn-mount@mnt-cairn"
+    desk.write("/root/token", token(desk, "client", "--name", "desk"))
+    desk.run("cairn join --force --mount /mnt/cairn /root/token && echo CAIRN_MOUNT_OPTIONS=rw >>/etc/cairn/mount.conf")
+    desk.write("/root/token", token(desk, "client", "--name", "desk", "--force"))
+    c.hosts["s3"].write("/root/token", token(desk, "chunkserver"))
+    c.hosts["s3"].run("cairn join --force /root/token && printf '[log]\\nlevel = \"info\"\\n' >>/etc/cairn/chunkserver.toml")
+    for name, words in (("m2", ""), ("m2", "--force"), ("s3", "--force --disk /disk2=flash --disk /disk1"), ("desk", "--mount /mnt/cairn")):
+        host = c.hosts[name]
+        before = host.run(state)
+        output = host.run(f"cairn join /root/token {words} 2>&1")
+        assert "nothing changed" in output and host.run(state) == before, (name, output)
+        assert ("systemctl restart" in output) == (name != "m2"), output
+
+
 def a_mountpoint_may_have_any_name(c):
     desk = c.hosts["desk"]
     desk.write("/root/token", token(desk, "client"))
@@ -65,10 +82,13 @@ def wrong_words_are_refused(c):
     for words, status, text in ((f"'{good[:-20]}'", 2, "incomplete"), ("nonsense", 2, "neither a token"), ("</dev/null", 2, "begins with"),
                                 ("/root/good --role master", 2, "chunkserver"), ("/root/good", 1, "--force"),
                                 ("/root/good --force --disk /nowhere", 1, "/nowhere"), ("/root/good --force --disk /home/disk", 1, "ProtectHome"),
-                                ("/root/good --force --disk /closed/disk", 1, "cannot write there")):
+                                ("/root/good --force --disk /closed/disk", 1, "would lose its data in /disk1/cairn"),
+                                ("/root/good --force --domain other", 1, "systemctl stop"), ("/root/good --mount /mnt", 2, "--mount")):
         done = s1.attempt("cairn join " + words)
         assert done[0] == status and text in done[1], (words[-40:], done)
     assert c.hosts["s1"].attempt("systemctl is-active cairn-chunkserver")[0] == 0
+    closed = s1.attempt("systemctl stop cairn-chunkserver; cairn join /root/good --force --disk /disk1 --disk /disk2 --disk /closed/disk")
+    assert closed[0] == 1 and "cannot write there" in closed[1], closed
 
 
 def data_in_hidden_places_is_refused_by_both(c):
@@ -83,12 +103,14 @@ def data_in_hidden_places_is_refused_by_both(c):
       mkdir -p /etc/systemd/system/cairn-chunkserver.service.d
       printf '[Service]\nProtectHome=no\n' >/etc/systemd/system/cairn-chunkserver.service.d/home.conf
       systemctl daemon-reload""")
-    assert "is up" in s1.run("cairn join /root/good --force --disk /home/disk && systemctl restart cairn-chunkserver")
+    assert "is up" in s1.run("cairn join /root/good --force --disk /disk1 --disk /disk2=flash --disk /home/disk")
+    wait_for("the new disk", lambda: "/home/disk/cairn" in c.hosts["desk"].run("cairn server disks"))
 
 
 def without_a_disk_the_directory_is_named(c):
     s2 = c.hosts["s2"]
     s2.write("/root/token", token(c.hosts["desk"], "chunkserver"))
+    s2.run("systemctl stop cairn-chunkserver; rm /etc/cairn/chunkserver.toml")
     assert "/var/lib/cairn/chunks, on the system disk" in s2.run("cairn join --force /root/token 2>&1")
 
 
@@ -96,8 +118,8 @@ def main():
     folder = tempfile.mkdtemp(prefix="join-test-", dir=BUILD)
     cluster = Cluster(folder)
     try:
-        for step in (one_command_a_machine, a_mountpoint_may_have_any_name, wrong_words_are_refused, data_in_hidden_places_is_refused_by_both,
-                     without_a_disk_the_directory_is_named):
+        for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name, wrong_words_are_refused,
+                     data_in_hidden_places_is_refused_by_both, without_a_disk_the_directory_is_named):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)
     except NotHere as missing:

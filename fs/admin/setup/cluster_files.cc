@@ -5,8 +5,10 @@
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
+#include <fmt/format.h>
 #include <fstream>
 #include <iterator>
+#include <sstream>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <utility>
@@ -63,6 +65,27 @@ Result<void> write_file(const std::string& path, const std::string& text, mode_t
   return result;
 }
 
+Result<std::string> read_if_exists(const std::string& path) {
+  std::ifstream in(path);
+  if (!in && errno != ENOENT) return errno_error(path);
+  std::ostringstream text;
+  text << in.rdbuf();
+  return text.str();
+}
+
+std::vector<std::string> addresses_in(std::string list) {
+  std::ranges::replace_if(list, [](char c) { return c == ',' || c == '"' || c == '\''; }, ' ');
+  std::istringstream words(list);
+  return {std::istream_iterator<std::string>(words), {}};
+}
+
+std::vector<std::string> united(std::vector<std::string> first, const std::vector<std::string>& more) {
+  for (const std::string& value : more) {
+    if (std::ranges::find(first, value) == first.end()) first.push_back(value);
+  }
+  return first;
+}
+
 namespace {
 
 std::string remembered_folder() {
@@ -84,13 +107,12 @@ std::string read_masters_file(const std::string& folder) {
 Result<void> write_certificate_files(const JoinToken& token, const std::string& folder, bool in_place, bool force) {
   const std::string file = folder + "/" + std::string(to_string(token.role));
   const bool server = token.role == PeerRole::kMaster || token.role == PeerRole::kChunkserver;
-  // The key first: a program that finds the certificate needs both.
+  // The certificate last: a program that finds it needs the rest, and `cairn join` takes it as proof of the rest.
   Result<void> written = write_file(file + ".key", token.key, server && !in_place ? kServersKey : kSecret, force);
-  if (written) written = write_file(file + ".crt", token.certificate, kPublic, force);
-  if (!written || in_place) return written;
-  written = write_file(folder + "/ca.crt", token.authority, kPublic, true);
-  if (!written || token.masters.empty()) return written;
-  return write_file(folder + kMastersFile, token.masters + "\n", kPublic, true);
+  if (written && !in_place) written = write_file(folder + "/ca.crt", token.authority, kPublic, true);
+  if (written && !in_place && !token.masters.empty())
+    written = write_file(folder + kMastersFile, token.masters + "\n", kPublic, true);
+  return written ? write_file(file + ".crt", token.certificate, kPublic, force) : written;
 }
 
 }  // namespace
@@ -156,13 +178,18 @@ Result<JoinToken> token_for(const std::string& authority, PeerRole role, const s
   return issued->token;
 }
 
-Result<void> take_certificate(const JoinToken& token, const std::string& folder, bool force) {
-  Result<std::string> authority = read_pem_file(folder + "/ca.crt");
-  if (!force && authority && *authority != token.authority)
-    return Error(ErrorCode::kExists,
-                 folder + "/ca.crt belongs to another cluster, which this machine may still use; --force replaces it");
+Result<void> take_certificate(JoinToken token, const std::string& folder) {
+  // Both files also serve the machine's other roles, and may be newer than the token.
+  const Result<std::string> trusted = read_if_exists(folder + "/ca.crt");
+  if (!trusted) return trusted.error();
+  const bool known = trusted->contains(token.authority);
+  if (known || token.authority.contains(*trusted)) {
+    const std::vector<std::string> all = united(addresses_in(read_masters_file(folder)), addresses_in(token.masters));
+    token.masters = fmt::format("{}", fmt::join(all, ","));
+  }
+  if (known) token.authority = *trusted;
   Result<void> made = make_folder(folder);
-  return made ? write_certificate_files(token, folder, false, force) : made;
+  return made ? write_certificate_files(token, folder, false, true) : made;
 }
 
 Result<std::vector<CertificateFile>> find_certificates(const std::string& path) {

@@ -35,10 +35,18 @@ Result<IssuedCertificate> issue_into_folder(const std::string& authority, PeerRo
 // The same, as a token for `cairn join`.
 Result<JoinToken> token_for(const std::string& authority, PeerRole role, const std::string& name, uint32_t days,
                             bool force);
-// Writes the token's certificate into a machine's directory. kExists if the directory has another one, unless `force`.
-Result<void> take_certificate(const JoinToken& token, const std::string& folder, bool force);
+// Writes the token's certificate into a machine's directory, and adds the token's masters to those listed there.
+Result<void> take_certificate(JoinToken token, const std::string& folder);
 // kExists if the file exists with another text, unless `force`: then it is replaced atomically.
 Result<void> write_file(const std::string& path, const std::string& text, mode_t mode, bool force);
+
+// Empty if the file does not exist.
+Result<std::string> read_if_exists(const std::string& path);
+
+// Splits a list of addresses at commas, blanks and quotes.
+std::vector<std::string> addresses_in(std::string list);
+// The values of `first`, then those of `more` that it lacks.
+std::vector<std::string> united(std::vector<std::string> first, const std::vector<std::string>& more);
 
 struct CertificateFile {
   std::string path;

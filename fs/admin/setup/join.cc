@@ -1,7 +1,7 @@
 #include "fs/admin/setup/join.h"
 
+#include <algorithm>
 #include <cctype>
-#include <cstdio>
 #include <filesystem>
 #include <fmt/format.h>
 #include <grp.h>
@@ -10,18 +10,21 @@
 #include <pwd.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/base/config.h"
 #include "common/http/http_client.h"
+#include "common/runtime/boot_clock.h"
 #include "common/runtime/data_place.h"
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ask_masters.h"
+#include "fs/admin/cluster/master_group.h"
 #include "fs/admin/run_on_loop.h"
 #include "fs/admin/setup/cluster_files.h"
+#include "fs/admin/setup/join_rules.h"
+#include "fs/admin/setup/systemd_unit.h"
 #include "fs/admin/trees/mounted_directory.h"
-#include "fs/mount/exec_arguments.h"
 
 namespace cairn {
 
@@ -29,26 +32,10 @@ namespace {
 
 namespace stdfs = std::filesystem;
 
-constexpr uint16_t kChunkserverPort = 9410;
 constexpr Duration kUpLimit = std::chrono::seconds(60);
 constexpr Duration kGroupLimit = std::chrono::minutes(10);
-constexpr const char* kConfigFolder = "/etc/cairn/";
-constexpr const char* kDataFolder = "/var/lib/cairn";
-
-// Runs a program that writes to our standard output.
-Result<void> run_program(std::vector<std::string> words) {
-  const std::vector<char*> argv = argument_pointers(words);
-  const pid_t child = ::fork();
-  if (child < 0) return errno_error("starting " + words.front());
-  if (child == 0) {
-    ::execvp(argv[0], argv.data());
-    ::_exit(127);
-  }
-  int status = 0;
-  ::waitpid(child, &status, 0);
-  if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return {};
-  return Error(ErrorCode::kIo, fmt::format("'{}' failed", fmt::join(words, " ")));
-}
+constexpr Duration kLookAgain = std::chrono::milliseconds(200);
+constexpr const char* kConfigFolder = "/etc/cairn";
 
 // The address from which this machine reaches the masters.
 Result<std::string> own_address(const std::vector<Address>& masters) {
@@ -76,8 +63,10 @@ Result<std::string> own_address(const std::vector<Address>& masters) {
                "no route to the masters at " + to_text(masters) + ": specify this machine's address with --address");
 }
 
-// Adds the default port if --address has none.
-Result<std::string> address_here(const JoinOptions& options, const std::vector<Address>& masters, uint16_t port) {
+// Adds the default port if --address has none. Empty: the configuration keeps its address.
+Result<std::string> address_here(const JoinOptions& options, const ConfigFile& config,
+                                 const std::vector<Address>& masters, uint16_t port) {
+  if (options.address.empty() && !config.is_new()) return std::string();
   if (parse_address(options.address)) return options.address;
   Result<std::string> host = options.address.empty() ? own_address(masters) : options.address;
   if (!host) return host;
@@ -85,11 +74,6 @@ Result<std::string> address_here(const JoinOptions& options, const std::vector<A
   if (!parse_address(address))
     return Error(ErrorCode::kInvalid, "'" + options.address + "' is not a valid address: use HOST or HOST:PORT");
   return address;
-}
-
-// All addresses of this machine, IPv4 or IPv6.
-std::string listen_on(const std::string& address) {
-  return fmt::format("{}:{}", address.starts_with('[') ? "[::]" : "0.0.0.0", parse_address(address)->port);
 }
 
 bool can_write(const passwd& user, const std::string& folder) {
@@ -122,98 +106,57 @@ Result<void> give_to_servers(const std::string& folder) {
 Result<void> check_visible(const std::string& folder) {
   std::optional<HiddenPlace> place = place_units_hide(folder);
   if (!place) return {};
-  const std::string show = "systemctl show --value --property=" + place->setting + " cairn-chunkserver 2>/dev/null";
-  std::unique_ptr<std::FILE, int (*)(std::FILE*)> output(::popen(show.c_str(), "re"), ::pclose);
-  char value[16] = "";
-  const bool known = output && std::fgets(value, sizeof value, output.get()) != nullptr && value[0] != '\n';
-  if (!known || std::string_view(value).starts_with("no")) return {};
+  const std::string value = SystemdUnit("cairn-chunkserver").property(place->setting);
+  if (value.empty() || value.starts_with("no")) return {};
   return hidden_from_service(folder, *place);
 }
 
-struct DataDirectories {
-  std::vector<std::string> all, labels;  // in the format of the configuration
-};
-
-// Creates a directory on each disk. Not the mount point itself: it also exists while the disk is not mounted.
-// "DISK=LABEL" assigns a label.
-Result<DataDirectories> make_directories(const std::vector<std::string>& disks, const JoinReport& report) {
+bool is_on_system_disk(const std::string& path) {
   struct stat root{};
-  (void)::stat("/", &root);
-  if (disks.empty()) {
-    const std::string folder = std::string(kDataFolder) + "/chunks";
-    Result<void> made = give_to_servers(folder);
-    if (!made) return made.error();
-    struct stat status{};
-    if (::stat(folder.c_str(), &status) == 0 && status.st_dev == root.st_dev)
-      report.warning("data will be stored in " + folder +
-                     ", on the system disk; to use other disks: cairn join --force --disk DIRECTORY");
-    return DataDirectories{.all = {folder}, .labels = {}};
-  }
-  DataDirectories out;
-  for (const std::string& named : disks) {
-    struct stat status{};
-    const size_t at = ::stat(named.c_str(), &status) == 0 ? std::string::npos : named.rfind('=');
-    const std::string disk = named.substr(0, at);
-    if (::stat(disk.c_str(), &status) != 0 || !S_ISDIR(status.st_mode))
-      return Error(ErrorCode::kNotFound, disk + " is not a directory: create it, and mount the disk there");
-    if (status.st_dev == root.st_dev) report.step("note: " + disk + " is on the system disk");
-    out.all.push_back(stdfs::absolute(disk).lexically_normal() / "cairn");
-    Result<void> made = check_data_place(out.all.back());
-    if (made) made = check_visible(out.all.back());
-    if (made) made = give_to_servers(out.all.back());
-    if (!made) return made.error();
-    if (at != std::string::npos) out.labels.push_back(out.all.back() + named.substr(at));
-  }
-  return out;
+  struct stat status{};
+  return ::stat("/", &root) == 0 && ::stat(path.c_str(), &status) == 0 && status.st_dev == root.st_dev;
 }
 
-Result<void> start_unit(const std::string& unit, const JoinReport& report) {
-  if (!stdfs::exists("/run/systemd/system"))
-    return Error(ErrorCode::kNotSupported,
-                 "systemd is not running: the configuration is complete, start " + unit + " by hand");
-  report.step("starting " + unit);
-  return run_program({"systemctl", "enable", "--now", unit});
+// Adds the data directory for "DISK" or "DISK=LABEL". It is not the mount point itself, which also exists while the
+// disk is not mounted. DISK may also be one of the directories that are `used` already.
+Result<void> add_disk(const std::string& named, const std::vector<std::string>& used, WantedChunkserver& wanted) {
+  std::error_code ignored;
+  const size_t at = stdfs::exists(named, ignored) ? std::string::npos : named.rfind('=');
+  if (named.empty() || at == 0 || at == named.size() - 1)
+    return Error(ErrorCode::kInvalid, "'" + named + "' is not a valid disk: use DIRECTORY or DIRECTORY=LABEL");
+  const stdfs::path disk = without_trailing_slashes(stdfs::absolute(named.substr(0, at)).lexically_normal());
+  const auto is_used = [&used](const stdfs::path& path) {
+    return std::ranges::find(used, path.string()) != used.end();
+  };
+  const std::string folder = is_used(disk) ? disk : disk / "cairn";
+  if (!is_used(folder)) {
+    if (!stdfs::is_directory(disk, ignored))
+      return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
+    if (const std::optional<std::string> place = unmounted_above(folder))
+      return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
+    Result<void> fits = check_data_place(folder);
+    if (fits) fits = check_visible(folder);
+    if (!fits) return fits;
+  }
+  wanted.directories = united(wanted.directories, {folder});
+  if (at != std::string::npos) wanted.directory_labels = united(wanted.directory_labels, {folder + named.substr(at)});
+  return {};
 }
 
 // Waits until the server reports that it is healthy.
-Task<Result<void>> wait_healthy(RealWorld& world, uint16_t port) {
+Task<Result<void>> wait_healthy(RealWorld& world, Address address) {
   const TimePoint until = world.clock().now() + kUpLimit;
-  const Address address{.host_or_path = "127.0.0.1", .port = port};
+  if (address.host_or_path == "0.0.0.0") address.host_or_path = "127.0.0.1";
+  if (address.host_or_path == "::") address.host_or_path = "::1";
   TaskGroup pauses(world.executor(), world.clock());
   while (true) {
     Result<HttpAnswer> answer =
         co_await ask_http(world, address, "/health", world.clock().now() + std::chrono::seconds(2));
     if (answer && answer->status == 200) co_return Result<void>();
-    Result<void> slept = co_await pauses.sleep_for(std::chrono::milliseconds(200));
+    Result<void> slept = co_await pauses.sleep_for(kLookAgain);
     if (!slept || world.clock().now() >= until)
       co_return answer ? Error(ErrorCode::kTimeout, answer->body) : answer.error();
   }
-}
-
-// ---------------------------------------------------------------- each role
-
-Result<void> join_chunkserver(const JoinOptions& options, const std::vector<Address>& masters,
-                              const JoinReport& report) {
-  Result<std::string> address = address_here(options, masters, kChunkserverPort);
-  if (!address) return address.error();
-  Result<DataDirectories> directories = make_directories(options.disks, report);
-  if (!directories) return directories.error();
-  std::vector<std::string> texts;
-  for (const Address& master : masters)
-    texts.push_back(to_text({master}));
-  std::string config = fmt::format(
-      "# Made by cairn join. Every key: /usr/share/doc/cairn/config/chunkserver.toml\n"
-      "[chunkserver]\nlisten = \"{}\"\nadvertise = {}\nmasters = {}\nhttp = \"127.0.0.1:{}\"\n",
-      listen_on(*address), toml_text(*address), toml_list(texts), kChunkserverPort + 1);
-  if (!options.domain.empty()) config += "domain = " + toml_text(options.domain) + "\n";
-  if (!options.labels.empty()) config += "labels = " + toml_list(options.labels) + "\n";
-  config += "[store]\ndirectories = " + toml_list(directories->all) + "\n";
-  if (!directories->labels.empty()) config += "labels = " + toml_list(directories->labels) + "\n";
-  Result<void> done = write_file(std::string(kConfigFolder) + "chunkserver.toml", config, 0644, options.force);
-  if (done) done = start_unit("cairn-chunkserver", report);
-  if (done) done = run_on_loop(wait_healthy, kChunkserverPort + 1);
-  if (done) report.step("the chunkserver " + *address + " is up");
-  return done;
 }
 
 // Uses the certificate that was just installed; commands would use one of an administrator or a client.
@@ -226,34 +169,32 @@ Task<Result<void>> ask_as_master(RealWorld& world, std::vector<Address> masters,
   co_return reply ? Result<void>() : reply.error();
 }
 
-Result<void> join_master(const JoinOptions& options, const std::vector<Address>& masters, const JoinReport& report) {
-  Result<std::string> address = address_here(options, masters, kMasterPort);
-  if (!address) return address.error();
-  std::vector<Address> others;
-  for (const Address& master : masters)
-    if (master != *parse_address(*address)) others.push_back(master);
-  const bool there = !others.empty() && run_on_loop(ask_as_master<MasterStatusRequest>, others, MasterStatusRequest{},
-                                                    kAskLimit, kMasterAttempt);
-  const bool first = masters.front() == *parse_address(*address);
-  if (!there && !first)
-    return Error(ErrorCode::kUnavailable, "no master answers at " + to_text(others) + ": run 'cairn join' on " +
-                                              to_text({masters.front()}) + " first, which creates the cluster");
-  const std::string config = fmt::format(
-      "# Made by cairn join. Every key: /usr/share/doc/cairn/config/master.toml\n"
-      "[master]\nfolder = \"{}/master\"\nlisten = \"{}\"\nadvertise = {}\nhttp = \"127.0.0.1:{}\"\n",
-      kDataFolder, listen_on(*address), toml_text(*address), kMasterPort + 1);
-  const std::string path = std::string(kConfigFolder) + "master.toml";
-  Result<void> done = give_to_servers(kDataFolder);
-  if (done) done = write_file(path, config, 0644, options.force);
-  if (done) done = run_program({"cairn-master", "--config", path, "--prepare", there ? "--join" : "--init"});
-  if (done) done = start_unit("cairn-master", report);
-  if (done && there) {
-    report.step("adding it to the other masters");
-    done = run_on_loop(ask_as_master<AddMasterRequest>, others, AddMasterRequest{.address = *address}, kGroupLimit,
-                       std::chrono::seconds(30));
+// Waits until a master leads and the one at `own` answers. Returns whether that one is a voter.
+Task<Result<bool>> wait_for_group(RealWorld& world, std::vector<Address> masters, Address own) {
+  Result<std::shared_ptr<Credentials>> used = use_tls(world, client_tls_settings(), PeerRole::kMaster, {});
+  if (!used) co_return used.error();
+  const std::string address = to_text({own});
+  masters.insert(masters.begin(), own);  // a master with several addresses appears with the first
+  const TimePoint until = world.clock().now() + kUpLimit;
+  TaskGroup pauses(world.executor(), world.clock());
+  while (true) {
+    const SeenGroup group = co_await look_at_masters(world, masters);
+    const auto self = std::ranges::find_if(
+        group.masters, [&address](const SeenMaster& master) { return master.address == address && master.says; });
+    if (self != group.masters.end() && group.is_removed(*self)) {
+      co_return Error(ErrorCode::kConflict, "the master " + address +
+                                                " was removed, or has the data of another group: stop it, empty its "
+                                                "directory, and join again");
+    }
+    if (self != group.masters.end() && group.leader)
+      co_return self->is_voter() && self->member->master == self->says->master;
+    Result<void> slept = co_await pauses.sleep_for(kLookAgain);
+    if (slept && world.clock().now() < until) continue;
+    co_return Error(ErrorCode::kUnavailable,
+                    self == group.masters.end()
+                        ? "the master does not answer at " + address + ": see 'journalctl -u cairn-master'"
+                        : "the master " + address + " runs, but no master leads: see 'cairn master status'");
   }
-  if (done) report.step("the master " + *address + " is up" + (there ? "" : ": it created a new cluster"));
-  return done;
 }
 
 // Escapes the path as `systemd-escape --path` does (systemd.unit(5)).
@@ -268,16 +209,201 @@ std::string mount_unit(const std::string& mountpoint) {
   return "cairn-mount@" + name;
 }
 
-Result<void> join_client(const JoinOptions& options, const std::vector<Address>& masters, const JoinReport& report) {
-  if (options.mountpoint.empty()) {
-    report.step("done; mount the cluster with 'cairn mount " + to_text(masters) + " DIRECTORY'");
-    return {};
+// One run of `cairn join`. Each role checks everything that it can before it changes anything.
+class Join {
+ public:
+  Join(const JoinToken& token, std::vector<Address> masters, bool install, const JoinOptions& options,
+       const JoinReport& report)
+      : token_(token), masters_(std::move(masters)), install_(install), options_(options), report_(report) {}
+
+  // These return the outcome, for the last line of the output.
+  Result<std::string> as_chunkserver();
+  Result<std::string> as_master();
+  Result<std::string> as_client();
+  Result<std::string> as_admin();
+  bool changed() const { return changed_; }
+
+ private:
+  static Result<ConfigFile> load_config(const std::string& role);
+  Result<WantedChunkserver> wanted_chunkserver(const ConfigFile& config) const;
+  Result<void> make_directory(const std::string& folder) const;
+  Result<bool> must_create_cluster(const Address& own, const std::vector<Address>& others, bool enabled) const;
+  Result<void> install_certificate();
+  Result<void> save(const ConfigFile& config);
+  Result<void> start(const SystemdUnit& unit, const std::string& config_path);
+
+  const JoinToken& token_;
+  const std::vector<Address> masters_;
+  const bool install_;  // the token is new to this machine. Otherwise its list of masters may be outdated
+  const JoinOptions& options_;
+  const JoinReport& report_;
+  bool changed_ = false;
+};
+
+Result<ConfigFile> Join::load_config(const std::string& role) {
+  return ConfigFile::load(fmt::format("{}/{}.toml", kConfigFolder, role),
+                          fmt::format("# Made by cairn join. Every key: /usr/share/doc/cairn/config/{}.toml\n", role));
+}
+
+Result<void> Join::install_certificate() {
+  if (!install_) return {};
+  changed_ = true;
+  return take_certificate(token_, kSystemTlsFolder);
+}
+
+Result<void> Join::save(const ConfigFile& config) {
+  const Result<bool> written = config.save();
+  if (!written) return written.error();
+  changed_ = changed_ || *written;
+  return {};
+}
+
+Result<void> Join::start(const SystemdUnit& unit, const std::string& config_path) {
+  if (unit.started_before_change_of(config_path)) {
+    report_.warning(fmt::format(
+        "{0} has changed since {1} started, and takes effect at its next start: run 'systemctl restart {1}' when {2}",
+        config_path, unit.name(), token_.role == PeerRole::kClient ? "it is idle" : "'cairn ok-to-stop' allows it"));
   }
-  const std::string config = "CAIRN_MASTERS=" + to_text(masters) + "\n";
-  Result<void> done = write_file(std::string(kConfigFolder) + "mount.conf", config, 0644, true);
-  if (done) done = start_unit(mount_unit(options.mountpoint), report);
-  if (done) report.step("mounted on " + options.mountpoint);
-  return done;
+  const bool active = unit.active();
+  if (active && unit.enabled()) return {};
+  if (!active) report_.step("starting " + unit.name());
+  const Result<void> started = unit.enable_and_start();
+  changed_ = changed_ || !active || unit.enabled();
+  return started;
+}
+
+Result<WantedChunkserver> Join::wanted_chunkserver(const ConfigFile& config) const {
+  const Result<std::string> address = address_here(options_, config, masters_, kChunkserverPort);
+  if (!address) return address.error();
+  WantedChunkserver wanted{.address = *address, .domain = options_.domain, .labels = united({}, options_.labels)};
+  for (const std::string& disk : options_.disks) {
+    const Result<void> added = add_disk(disk, config.list("store.directories"), wanted);
+    if (!added) return added.error();
+  }
+  if (options_.disks.empty() && config.list("store.directories").empty())
+    wanted.directories = {std::string(kServerDataFolder) + "/chunks"};
+  return wanted;
+}
+
+Result<void> Join::make_directory(const std::string& folder) const {
+  const Result<void> made = give_to_servers(folder);
+  if (!made || !is_on_system_disk(folder)) return made;
+  if (options_.disks.empty()) {
+    report_.warning("data will be stored in " + folder +
+                    ", on the system disk; administration.md explains how to add disks and remove this one");
+  } else {
+    report_.step("note: " + folder + " is on the system disk");
+  }
+  return {};
+}
+
+Result<std::string> Join::as_chunkserver() {
+  Result<ConfigFile> config = load_config("chunkserver");
+  if (!config) return config.error();
+  const Result<WantedChunkserver> wanted = wanted_chunkserver(*config);
+  if (!wanted) return wanted.error();
+  const std::vector<std::string> used = config->list("store.directories");
+  const SystemdUnit unit("cairn-chunkserver");
+  Result<void> done = configure_chunkserver(*config, *wanted);
+  if (done) done = check_changes(*config, unit.name(), options_.force, unit.has_process());
+  if (install_ || config->list("chunkserver.masters").empty())
+    config->extend_list("chunkserver.masters", addresses_in(to_text(masters_)));
+  // A used directory that is missing must stay so: its disk is not mounted.
+  for (const std::string& folder : wanted->directories) {
+    if (done && std::ranges::find(used, folder) == used.end()) done = make_directory(folder);
+  }
+  if (done) done = save(*config);
+  if (done) done = install_certificate();
+  if (done) done = start(unit, config->path());
+  const Result<Address> http = parse_address(config->text("chunkserver.http"));
+  if (done && http) done = run_on_loop(wait_healthy, *http);
+  if (!done) return done.error();
+  return "the chunkserver " + configured_address(*config, "chunkserver") + " is up";
+}
+
+// For a master without data. Its unit is `enabled` only if it has had data, because that is the last step of a join.
+Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Address>& others, bool enabled) const {
+  const bool answered = !others.empty() && run_on_loop(ask_as_master<MasterStatusRequest>, others,
+                                                       MasterStatusRequest{}, kAskLimit, kMasterAttempt);
+  if (answered) return false;
+  if (own != masters_.front()) {
+    return Error(ErrorCode::kUnavailable, "no master answers at " + to_text(others) + ": run 'cairn join' on " +
+                                              to_text({masters_.front()}) + " first, which creates the cluster");
+  }
+  if (!enabled) return true;
+  return Error(ErrorCode::kUnavailable,
+               "this master has lost its data, and no other master answers: mount its disk, start the other masters, "
+               "or see recovery.md. To create an empty cluster instead, first run 'systemctl disable --now "
+               "cairn-master'");
+}
+
+Result<std::string> Join::as_master() {
+  Result<ConfigFile> config = load_config("master");
+  if (!config) return config.error();
+  const Result<std::string> wanted = address_here(options_, *config, masters_, kMasterPort);
+  if (!wanted) return wanted.error();
+  const SystemdUnit unit("cairn-master");
+  Result<void> done = configure_master(*config, *wanted);
+  if (done) done = check_changes(*config, unit.name(), options_.force, unit.has_process());
+  if (!done) return done.error();
+  const std::string address = configured_address(*config, "master");
+  const Result<Address> own = parse_address(address);
+  if (!own) return own.error().in(config->path() + ": master.advertise");
+  done = install_certificate();  // needed to ask the other masters
+  if (!done) return done.error();
+  std::vector<Address> others = masters_;
+  std::erase(others, *own);
+  const bool prepared = master_is_prepared(*config);
+  const Result<bool> creates = prepared ? Result<bool>(false) : must_create_cluster(*own, others, unit.enabled());
+  if (!creates) return creates.error();
+  if (config->is_new()) done = give_to_servers(kServerDataFolder);
+  if (done) done = save(*config);
+  if (done && (!prepared || !unit.has_process())) {  // also completes an interrupted preparation
+    changed_ = true;
+    done = run_program({"cairn-master", "--config", config->path(), "--prepare", *creates ? "--init" : "--join"});
+  }
+  if (done) done = start(unit, config->path());
+  if (!done) return done.error();
+  const Result<bool> votes = run_on_loop(wait_for_group, others, *own);
+  if (!votes) return votes.error();
+  if (!*votes) {
+    changed_ = true;
+    report_.step("adding it to the other masters");
+    others.push_back(*own);
+    done = run_on_loop(ask_as_master<AddMasterRequest>, others, AddMasterRequest{.address = address}, kGroupLimit,
+                       std::chrono::seconds(30));
+    if (!done) return done.error();
+  }
+  return "the master " + address + " is up" + (*creates ? ": it created a new cluster" : "");
+}
+
+Result<std::string> Join::as_client() {
+  const std::string path = std::string(kConfigFolder) + "/mount.conf";
+  const Result<std::string> before = read_if_exists(path);
+  if (!before) return before.error();
+  const bool mounts = !options_.mountpoint.empty();
+  const bool has_masters = ("\n" + *before).contains("\nCAIRN_MASTERS=");
+  const std::string text = with_mount_masters(*before, addresses_in(to_text(masters_)));
+  Result<void> done;
+  if (mounts && text != *before && (install_ || !has_masters)) {
+    changed_ = true;
+    done = write_file(path, text, 0644, true);
+  }
+  if (done) done = install_certificate();
+  if (done && mounts) done = start(SystemdUnit(mount_unit(options_.mountpoint)), path);
+  if (!done) return done.error();
+  if (!mounts) return "done; mount the cluster with 'cairn mount " + to_text(masters_) + " DIRECTORY'";
+  // The unit also mounts if no master answers.
+  struct statvfs space{};
+  if (::statvfs(options_.mountpoint.c_str(), &space) != 0)
+    return errno_error(options_.mountpoint + " is mounted, but does not work (see 'cairn doctor')");
+  return "mounted on " + options_.mountpoint;
+}
+
+Result<std::string> Join::as_admin() {
+  const Result<void> done = install_certificate();
+  if (!done) return done.error();
+  return std::string("done; 'cairn status' shows the cluster");
 }
 
 }  // namespace
@@ -287,12 +413,17 @@ Result<void> join_cluster(const JoinToken& token, const JoinOptions& options, co
   if (!masters) return masters.error();
   if (::geteuid() != 0)
     return Error(ErrorCode::kPermission, "must run as root: it writes to /etc/cairn and starts a systemd unit");
-  Result<void> done = take_certificate(token, kSystemTlsFolder, options.force);
-  if (done && token.role == PeerRole::kMaster) done = join_master(options, *masters, report);
-  if (done && token.role == PeerRole::kChunkserver) done = join_chunkserver(options, *masters, report);
-  if (done && token.role == PeerRole::kClient) done = join_client(options, *masters, report);
-  if (done && token.role == PeerRole::kAdmin) report.step("done; 'cairn status' shows the cluster");
-  return done;
+  const Result<CertificateChoice> choice = choose_certificate(token, kConfigFolder, options.force, wall_time_now());
+  if (!choice) return choice.error();
+  if (!choice->note.empty()) report.step("note: " + choice->note);
+  Join join(token, std::move(*masters), choice->install, options, report);
+  const Result<std::string> outcome = token.role == PeerRole::kMaster        ? join.as_master()
+                                      : token.role == PeerRole::kChunkserver ? join.as_chunkserver()
+                                      : token.role == PeerRole::kClient      ? join.as_client()
+                                                                             : join.as_admin();
+  if (!outcome) return outcome.error();
+  report.step(*outcome + (join.changed() ? "" : "; nothing changed"));
+  return {};
 }
 
 }  // namespace cairn

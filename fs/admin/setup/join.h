@@ -11,21 +11,23 @@
 
 namespace cairn {
 
+// On a machine that has joined before, empty options keep their value.
 struct JoinOptions {
   std::string address;              // of a server: HOST or HOST:PORT; empty: found automatically
   std::string domain;               // of a chunkserver
   std::vector<std::string> disks;   // of a chunkserver: DIRECTORY or DIRECTORY=LABEL
   std::vector<std::string> labels;  // of a chunkserver
   std::string mountpoint;           // of a client; empty: mounts nothing
-  bool force = false;               // replace an existing configuration and certificate
+  bool force = false;               // change an existing configuration, and replace the certificate
 };
 
 struct JoinReport {
   ReportStep step, warning;
 };
 
-// Steps that are already done are skipped, so that the same call can continue after a failure. The programs that it
-// starts write to the standard output of this process.
+// Steps that are already done are skipped, so the same call continues after a failure, and changes nothing after a
+// success. It never restarts a service; join_rules.h has the changes that it refuses. The programs that it starts write
+// to the standard output of this process.
 Result<void> join_cluster(const JoinToken& token, const JoinOptions& options, const JoinReport& report);
 
 }  // namespace cairn

@@ -1,0 +1,156 @@
+#include "fs/admin/setup/join_rules.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <fmt/format.h>
+#include <optional>
+
+#include "common/runtime/data_place.h"
+#include "common/tls/certificate.h"
+#include "common/tls/credentials.h"
+#include "fs/admin/cluster/masters.h"
+#include "fs/admin/setup/cluster_files.h"
+
+namespace cairn {
+
+namespace {
+
+// The certificate of a role in this directory, if a program could use it now.
+std::optional<CertificateInfo> working_certificate(const std::string& folder, PeerRole role, WallTime now) {
+  const std::string file = fmt::format("{}/{}", folder, to_string(role));
+  const Result<std::shared_ptr<Credentials>> loaded =
+      Credentials::load({.ca = folder + "/ca.crt", .certificate = file + ".crt", .key = file + ".key"}, role, now);
+  if (!loaded) return std::nullopt;
+  const Result<std::vector<CertificateInfo>> infos = read_certificates((*loaded)->pems().certificate);
+  return infos && infos->front().not_after.ns > now.ns ? std::optional(infos->front()) : std::nullopt;
+}
+
+// While the certificate authority is being replaced, one side has both.
+Result<void> check_authority(const JoinToken& token, const std::string& config_folder, bool force) {
+  const std::string path = config_folder + "/tls/ca.crt";
+  const Result<std::string> known = read_if_exists(path);
+  if (!known) return known.error();
+  if (known->contains(token.authority) || token.authority.contains(*known)) return {};
+  for (const char* name : {"/master.toml", "/chunkserver.toml", "/mount.conf"}) {
+    std::error_code ignored;
+    if (!std::filesystem::exists(config_folder + name, ignored)) continue;
+    return Error(ErrorCode::kExists,
+                 fmt::format("{} belongs to another cluster or certificate authority, which the service of {}{} needs. "
+                             "To move this machine, remove it from that cluster, disable the service, and delete that "
+                             "file. To replace the authority, see security.md",
+                             path, config_folder, name));
+  }
+  if (force) return {};
+  return Error(ErrorCode::kExists,
+               path + " belongs to another cluster, which this machine may still use; --force replaces it");
+}
+
+// False also for a directory that is missing, because its disk may not be mounted.
+bool is_surely_empty(const std::string& path) {
+  std::error_code failed;
+  return std::filesystem::is_empty(path, failed) && !failed && !unmounted_above(path);
+}
+
+void set_address(ConfigFile& config, const std::string& section, const std::string& address, uint16_t http_port) {
+  if (address.empty() || address == configured_address(config, section)) return;
+  const char* all_addresses = address.starts_with('[') ? "[::]" : "0.0.0.0";
+  config.set_text(section + ".listen", fmt::format("{}:{}", all_addresses, parse_address(address)->port));
+  config.set_text(section + ".advertise", address);
+  if (config.is_new()) config.set_text(section + ".http", fmt::format("127.0.0.1:{}", http_port));
+}
+
+}  // namespace
+
+Result<CertificateChoice> choose_certificate(const JoinToken& token, const std::string& config_folder, bool force,
+                                             WallTime now) {
+  const Result<std::vector<CertificateInfo>> infos = read_certificates(token.certificate);
+  if (!infos) return infos.error().in("the token's certificate");
+  const CertificateInfo& offered = infos->front();
+  const bool expired = offered.not_after.ns <= now.ns;
+  const std::string file = fmt::format("{}/tls/{}.crt", config_folder, to_string(token.role));
+  const std::optional<CertificateInfo> own = working_certificate(config_folder + "/tls", token.role, now);
+  if (own && own->serial == offered.serial) return CertificateChoice{};
+  if (own && own->identity == offered.identity) {
+    const bool outdated = expired || offered.not_before.ns < own->not_before.ns;
+    if (outdated || !force) {
+      return CertificateChoice{
+          .install = false,
+          .note = fmt::format("keeping {}, which is valid until {}; {}", file, date_of(own->not_after),
+                              expired    ? "the token has expired"
+                              : outdated ? "the token is older"
+                                         : "--force installs the token's certificate")};
+    }
+  }
+  if (expired) {
+    return Error(ErrorCode::kUnauthorized, "the token expired on " + date_of(offered.not_after) +
+                                               ": create a new one with 'cairn cluster token'");
+  }
+  const Result<void> trusted = check_authority(token, config_folder, force);
+  if (!trusted) return trusted.error();
+  if (own && !force) return Error(ErrorCode::kExists, file + " has another name than the token; --force replaces it");
+  return CertificateChoice{.install = true, .note = {}};
+}
+
+bool master_is_prepared(const ConfigFile& config) {
+  std::error_code ignored;
+  return std::filesystem::exists(config.text("master.folder") + "/identity", ignored);
+}
+
+std::string configured_address(const ConfigFile& config, const std::string& section) {
+  const std::string advertised = config.text(section + ".advertise");
+  return advertised.empty() ? config.text(section + ".listen") : advertised;
+}
+
+Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& wanted) {
+  set_address(config, "chunkserver", wanted.address, kChunkserverPort + 1);
+  if (!wanted.domain.empty()) config.set_text("chunkserver.domain", wanted.domain);
+  if (!wanted.labels.empty()) config.set_list("chunkserver.labels", wanted.labels);
+  if (wanted.directories.empty()) return {};
+  for (const std::string& used : config.list("store.directories")) {
+    if (std::ranges::find(wanted.directories, used) != wanted.directories.end() || is_surely_empty(used)) continue;
+    return Error(ErrorCode::kNotEmpty,
+                 fmt::format("the chunkserver would lose its data in {0}. To add disks, also give --disk {0}. To give "
+                             "it up afterwards, run 'cairn server drain ID --disk {0}', and when it is empty, remove "
+                             "it from store.directories in {1}",
+                             used, config.path()));
+  }
+  config.set_list("store.directories", wanted.directories);
+  config.set_list("store.labels", wanted.directory_labels);
+  return {};
+}
+
+Result<void> configure_master(ConfigFile& config, const std::string& address) {
+  const std::string before = configured_address(config, "master");
+  if (!config.is_new() && !address.empty() && address != before && master_is_prepared(config)) {
+    return Error(ErrorCode::kNotEmpty,
+                 fmt::format("the cluster knows this master as {}, so its address cannot change. To move one of "
+                             "several masters, run 'cairn master remove {}', stop it, empty {}, and join again",
+                             before, before, config.text("master.folder")));
+  }
+  if (config.is_new()) config.set_text("master.folder", std::string(kServerDataFolder) + "/master");
+  set_address(config, "master", address, kMasterPort + 1);
+  return {};
+}
+
+Result<void> check_changes(const ConfigFile& config, const std::string& unit, bool force, bool running) {
+  if (config.changes().empty() || (!running && (force || config.is_new()))) return {};
+  const std::string stop =
+      running ? "run 'systemctl stop " + unit + "' when 'cairn ok-to-stop' allows it, then " : "to do that, ";
+  return Error(running ? ErrorCode::kBusy : ErrorCode::kExists,
+               fmt::format("this would change {} in {}; {}repeat this command with --force",
+                           fmt::join(config.changes(), ", and "), config.path(), stop));
+}
+
+std::string with_mount_masters(const std::string& text, const std::vector<std::string>& masters) {
+  constexpr std::string_view kKey = "\nCAIRN_MASTERS=";
+  std::string lines = "\n" + text;
+  if (!lines.contains(kKey)) lines += fmt::format("{}\n", lines.ends_with('\n') ? kKey.substr(1) : kKey);
+  const size_t begin = lines.rfind(kKey) + kKey.size();
+  const size_t length = std::min(lines.find('\n', begin), lines.size()) - begin;
+  const std::vector<std::string> known = addresses_in(lines.substr(begin, length));
+  const std::vector<std::string> all = united(known, masters);
+  if (all != known) lines.replace(begin, length, fmt::format("{}", fmt::join(all, ",")));
+  return lines.substr(1);
+}
+
+}  // namespace cairn

@@ -1,0 +1,51 @@
+// What `cairn join` may change on a machine that has joined before. These functions read files, but write none, so
+// that a refused join leaves the machine as it was. Blocking.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/runtime/clock.h"
+#include "fs/admin/setup/config_file.h"
+#include "fs/admin/setup/join_token.h"
+
+namespace cairn {
+
+inline constexpr uint16_t kChunkserverPort = 9410;
+inline constexpr const char* kServerDataFolder = "/var/lib/cairn";
+
+struct CertificateChoice {
+  bool install = false;  // false: the machine keeps its certificate
+  std::string note;      // why the token's is not installed; empty if it is the same
+};
+// Chooses between the token's certificate and the one in the directory `tls` of `config_folder`. An older or expired
+// one never replaces one that works. Without `force`, the token's replaces only one that does not work.
+Result<CertificateChoice> choose_certificate(const JoinToken& token, const std::string& config_folder, bool force,
+                                             WallTime now);
+
+// Empty fields keep their value in the configuration.
+struct WantedChunkserver {
+  std::string address = {}, domain = {};
+  std::vector<std::string> labels = {};
+  std::vector<std::string> directories = {};
+  std::vector<std::string> directory_labels = {};  // DIRECTORY=LABEL; all of them, if `directories` is not empty
+};
+// kNotEmpty if a directory that may contain data would no longer be used.
+Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& wanted);
+// `address`: empty keeps it. kNotEmpty if a master that has data would get another address.
+Result<void> configure_master(ConfigFile& config, const std::string& address);
+// The address that others use. `section`: "master" or "chunkserver".
+std::string configured_address(const ConfigFile& config, const std::string& section);
+// Whether the master's directory belongs to a cluster.
+bool master_is_prepared(const ConfigFile& config);
+
+// Changes of an existing configuration need `force`, and a server that is stopped: only the administrator can know
+// when it may restart. `unit`: the server's systemd unit.
+Result<void> check_changes(const ConfigFile& config, const std::string& unit, bool force, bool running);
+
+// The text of mount.conf with these masters added to CAIRN_MASTERS. Its other lines stay.
+std::string with_mount_masters(const std::string& text, const std::vector<std::string>& masters);
+
+}  // namespace cairn
