@@ -10,6 +10,7 @@ cairn_library(admin
     cluster/masters.cc
     cluster/ok_to_stop.cc
     cluster/revocations.cc
+    cluster/server_names.cc
     cluster/servers.cc
     cluster/status.cc
     cluster/survival_text.cc

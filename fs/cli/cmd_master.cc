@@ -97,7 +97,8 @@ int finish(const std::string& what, const Result<Reply>& reply, bool json, boost
 Task<int> remove_from_group(RealWorld& world, std::vector<Address> masters, std::string target, bool json) {
   SeenGroup group = co_await look_at_masters(world, masters);
   Result<MasterId> id = find_master(group, target);
-  if (!id) co_return complain("master remove", id.error(), kExitUsage);
+  if (!id)
+    co_return complain("master remove", id.error(), id.failed_with(ErrorCode::kInvalid) ? kExitUsage : kExitFailed);
   Result<void> reply = co_await remove_master(world, std::move(masters), *id);
   const int status = finish("master remove " + target, reply, json, {{"master", to_string(*id)}},
                             "removed; stop its process, and do not give its directory to another master");
@@ -111,7 +112,8 @@ Task<int> transfer(RealWorld& world, std::vector<Address> masters, std::string t
   MasterId to = best_successor(group);
   if (!target.empty()) {
     Result<MasterId> id = find_master(group, target);
-    if (!id) co_return complain("master transfer", id.error(), kExitUsage);
+    if (!id)
+      co_return complain("master transfer", id.error(), id.failed_with(ErrorCode::kInvalid) ? kExitUsage : kExitFailed);
     to = *id;
   }
   Result<MasterId> reply = co_await transfer_leadership(world, std::move(masters), to);
@@ -161,7 +163,9 @@ void add_master_commands(CLI::App& app, Action& action) {
     return run_with_masters("master add", arguments->masters, add_to_group, *address, arguments->json);
   });
   CLI::App* remove_command = add("remove", "Remove a master from the group permanently");
-  remove_command->add_option("id", arguments->target, "Id or address of the master")->required();
+  remove_command
+      ->add_option("id", arguments->target, "Id or address of the master; the first digits of the id are enough")
+      ->required();
   set_action(*remove_command, action, [arguments] {
     return run_with_masters("master remove", arguments->masters, remove_from_group, arguments->target, arguments->json);
   });
@@ -179,8 +183,9 @@ void add_master_commands(CLI::App& app, Action& action) {
     return run_master_program("master recover", std::move(words));
   });
   CLI::App* transfer_command = add("transfer", "Make another master the leader");
-  transfer_command->add_option("id", arguments->target,
-                               "Id or address of the new leader (default: any master that is up to date)");
+  transfer_command->add_option(
+      "id", arguments->target,
+      "Address, id or first digits of the new leader (default: any master that is up to date)");
   set_action(*transfer_command, action, [arguments] {
     return run_with_masters("master transfer", arguments->masters, transfer, arguments->target, arguments->json);
   });

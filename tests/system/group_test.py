@@ -198,7 +198,7 @@ def the_leader_is_removed_and_a_wiped_master_added_again(cluster):
         leader = "master"
         make_leader(cluster, leader)
         address = cluster.programs()[leader]["address"]
-        refused(cluster, "remove", "123", words=["'123'", *voters(cluster)])
+        refused(cluster, "remove", "nowhere", words=["'nowhere'", *voters(cluster)])
         command(cluster, "remove", address)
         assert address not in voters(cluster) and len(voters(cluster)) == 2
         assert wait_for("a leader", cluster.leader) != leader

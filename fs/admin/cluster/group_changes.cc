@@ -1,12 +1,12 @@
 #include "fs/admin/cluster/group_changes.h"
 
 #include <algorithm>
-#include <charconv>
 #include <fmt/core.h>
 #include <optional>
 
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ask_masters.h"
+#include "fs/admin/cluster/server_names.h"
 
 namespace cairn {
 
@@ -44,18 +44,17 @@ std::string progress_of(const SeenGroup& group, const std::string& address) {
 }  // namespace
 
 Result<MasterId> find_master(const SeenGroup& group, const std::string& text) {
-  MasterId id;
-  auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), id.value, 16);
-  if (failed != std::errc() || end != text.data() + text.size()) id = {};
-  if (!group.leader && id) return id;  // without a leader the request fails with a better message
-  std::string known;
+  std::vector<MasterId> ids;
+  std::vector<ServerName> names;
   for (const SeenMaster& master : group.masters) {
     if (!master.member) continue;
-    if (master.member->master == id || master.address == text) return master.member->master;
-    known += (known.empty() ? "" : ", ") + to_string(master.member->master) + " (" + master.address + ")";
+    ids.push_back(master.member->master);
+    names.push_back({.id = to_string(ids.back()), .address = master.address});
   }
-  return Error(ErrorCode::kInvalid, "no master of the group has the id or address '" + text + "'" +
-                                        (known.empty() ? "" : "; the masters are " + known));
+  if (names.empty()) return Error(ErrorCode::kUnavailable, "no master answers; see 'cairn master status'");
+  const Result<size_t> found = find_by_name(names, text, "master");
+  if (!found) return found.error();
+  return ids[*found];
 }
 
 MasterId best_successor(const SeenGroup& group) {

@@ -9,7 +9,7 @@
 
 namespace cairn {
 
-// `text` is an id or an address, as `cairn master status` shows them. kInvalid if it names no member.
+// Finds a member by its address or the first digits of its id. Otherwise kInvalid; kUnavailable if none is known.
 Result<MasterId> find_master(const SeenGroup& group, const std::string& text);
 // The master that can lead best after the current leader. Zero: there is none.
 MasterId best_successor(const SeenGroup& group);

@@ -6,6 +6,7 @@
 
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/ask_masters.h"
+#include "fs/admin/cluster/server_names.h"
 
 namespace cairn {
 
@@ -19,29 +20,27 @@ bool is_at(const std::string& name, const std::string& address) {
   return at && (at->host_or_path == name || (named && *at == *named));
 }
 
-bool begins_so(const std::string& name, const std::string& id) {
-  return !name.empty() && id.starts_with(name);
-}
-
 // Selects the servers at a host or address, else the one whose id starts with `name`.
 Result<void> choose(const std::string& name, const std::vector<ServerStatus>& servers, const SeenGroup& group,
                     StoppingServers& chosen) {
-  StoppingServers at, begins;
+  StoppingServers found;
+  std::vector<ServerName> names;
+  std::vector<SeenMaster> members;
   for (const ServerStatus& server : servers) {
-    if (is_at(name, server.address)) at.servers.push_back(server);
-    if (begins_so(name, to_string(server.server))) begins.servers.push_back(server);
+    if (is_at(name, server.address)) found.servers.push_back(server);
+    names.push_back({.id = to_string(server.server), .address = server.address});
   }
   for (const SeenMaster& master : group.masters) {
     if (!master.member) continue;
-    if (is_at(name, master.address)) at.masters.push_back(master);
-    if (begins_so(name, to_string(master.member->master))) begins.masters.push_back(master);
+    if (is_at(name, master.address)) found.masters.push_back(master);
+    names.push_back({.id = to_string(master.member->master), .address = master.address});
+    members.push_back(master);
   }
-  const size_t ids = begins.servers.size() + begins.masters.size();
-  StoppingServers& found = at.servers.size() + at.masters.size() > 0 ? at : begins;
-  if (&found == &begins && ids != 1) {
-    return Error(ErrorCode::kInvalid, ids > 1
-                                          ? "'" + name + "' matches several servers: use more digits of the id"
-                                          : "unknown server '" + name + "'; 'cairn status' shows ids and addresses");
+  if (found.servers.empty() && found.masters.empty()) {
+    const Result<size_t> index = find_by_name(names, name, "server");
+    if (!index) return index.error();
+    if (*index < servers.size()) found.servers.push_back(servers[*index]);
+    if (*index >= servers.size()) found.masters.push_back(members[*index - servers.size()]);
   }
   for (ServerStatus& server : found.servers) {
     if (std::ranges::find(chosen.servers, server.server, &ServerStatus::server) == chosen.servers.end())

@@ -1,28 +1,16 @@
 #include "fs/admin/cluster/servers.h"
 
 #include <algorithm>
-#include <fmt/format.h>
 #include <iterator>
-#include <ranges>
 
 #include "fs/admin/cluster/ask_masters.h"
+#include "fs/admin/cluster/server_names.h"
 
 namespace cairn {
 
 namespace {
 
 constexpr Duration kRemoveLimit = std::chrono::seconds(60);  // the master checks every chunk of the server
-
-constexpr size_t kListedMax = 10;  // chunkservers in an error message; `cairn status` lists all
-
-std::string describe_servers(const std::vector<ServerStatus>& servers) {
-  if (servers.empty()) return "the cluster has none";
-  std::string list;
-  for (const ServerStatus& server : servers | std::views::take(kListedMax))
-    list += (list.empty() ? "" : ", ") + to_string(server.server) + " (" + server.address + ")";
-  if (servers.size() > kListedMax) list += fmt::format(" and {} more (cairn status)", servers.size() - kListedMax);
-  return "the chunkservers are " + list;
-}
 
 }  // namespace
 
@@ -40,17 +28,12 @@ Task<Result<std::vector<ServerStatus>>> list_servers(RealWorld& world, Cluster c
 }
 
 Result<ServerId> choose_server(const std::vector<ServerStatus>& servers, const std::string& name) {
-  std::vector<ServerId> found;
-  const Result<Address> address = parse_address(name);  // with or without "tcp:"
+  std::vector<ServerName> names;
   for (const ServerStatus& server : servers)
-    if ((address && server.address == to_string(*address)) ||
-        (!name.empty() && to_string(server.server).starts_with(name)))
-      found.push_back(server.server);
-  if (found.size() == 1) return found.front();
-  if (found.size() > 1)
-    return Error(ErrorCode::kInvalid, "'" + name + "' matches several chunkservers: use more digits of the id");
-  return Error(ErrorCode::kInvalid,
-               "no chunkserver has the id or address '" + name + "'; " + describe_servers(servers));
+    names.push_back({.id = to_string(server.server), .address = server.address});
+  const Result<size_t> found = find_by_name(names, name, "chunkserver");
+  if (!found) return found.error();
+  return servers[*found].server;
 }
 
 Task<Result<CareForServerReply>> care_for_server(RealWorld& world, Cluster cluster, ServerId server,

@@ -1,0 +1,34 @@
+#include "fs/admin/cluster/server_names.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "fs/admin/cluster/group_changes.h"
+
+namespace cairn {
+namespace {
+
+TEST(ServerNames, AnAmbiguousNameIsRefusedWithItsCandidates) {
+  const std::vector<ServerName> servers{{"ab12000000000001", "tcp:10.0.0.1:9410"},
+                                        {"ab34000000000002", "tcp:10.0.0.2:9410"},
+                                        {"cd56000000000003", "tcp:10.0.0.2:9410"}};
+  EXPECT_EQ(*find_by_name(servers, "AB3", "chunkserver"), 1U);
+  EXPECT_EQ(*find_by_name(servers, "10.0.0.1:9410", "chunkserver"), 0U);
+  EXPECT_EQ(find_by_name(servers, "ab", "chunkserver").error().context,
+            "'ab' matches several chunkservers: ab12000000000001 (10.0.0.1:9410), ab34000000000002 (10.0.0.2:9410); "
+            "use more digits");
+  EXPECT_THAT(find_by_name(servers, "10.0.0.2:9410", "chunkserver").error().context, testing::EndsWith("use an id"));
+  for (const char* unknown : {"", "12", "ab120000000000010"})
+    EXPECT_TRUE(find_by_name(servers, unknown, "chunkserver").failed_with(ErrorCode::kInvalid)) << unknown;
+}
+
+TEST(ServerNames, TheFirstDigitsNameAMaster) {
+  SeenGroup group;
+  for (const uint64_t id : {0x1200000000000001ULL, 0x12ULL})
+    group.masters.push_back({.address = "10.0.0.1:9400", .member = MasterMember{.master = MasterId(id)}});
+  EXPECT_EQ(*find_master(group, "12"), MasterId(0x1200000000000001));
+  EXPECT_EQ(*find_master(group, "00"), MasterId(0x12));
+}
+
+}  // namespace
+}  // namespace cairn
