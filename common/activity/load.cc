@@ -44,8 +44,13 @@ void keep_heaviest(std::vector<LoadRow>& rows, size_t count) {
   rows.resize(count);
 }
 
+bool is_lock_wait(const CallRecord& call) {
+  return !call.waits.empty() && call.waits.front().kind == WaitKind::kLock;
+}
+
 void keep_slowest(std::vector<CallRecord>& calls, size_t count) {
-  std::ranges::sort(calls, std::greater<>(), &CallRecord::duration_us);
+  std::ranges::sort(calls, std::greater<>(),
+                    [](const CallRecord& call) { return std::pair(!is_lock_wait(call), call.duration_us); });
   if (calls.size() > count) calls.resize(count);
 }
 

@@ -174,6 +174,7 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
   if (!right) co_return right;
   Using state(*this, inode);
   const SessionId session = master_.session();
+  const TimePoint began = world_.clock().now();
   uint64_t place = 0;
   for (bool first = true;; first = false) {
     {
@@ -205,9 +206,11 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
         co_return told;
       }
     }
-    const NamedWait named(world_.executor().causes(), world_.clock());
+    if (const TimePoint now = world_.clock().now(); !wait->queued)
+      wait->queued = LockWait::Queued{.from = now, .before = world_.executor().causes().explain(began, now)};
+    wait->queued->until.reset();
     Result<void> waited = co_await wait_at_master(inode, lock, wait, place);
-    named.end(WaitKind::kLock);
+    wait->queued->until = world_.clock().now();
     --state->waiting;
     if (!waited) co_return waited;
   }

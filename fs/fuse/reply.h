@@ -83,6 +83,8 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   void leave_to_caller(size_t bytes);
   // For the requests of `cairn top` and `cairn trace` themselves.
   void do_not_count() { what_.activity = nullptr; }
+  // The call may wait for a lock, which does not count as slowness.
+  void may_queue(std::shared_ptr<const LockWait> wait) { what_.call.lock_wait = std::move(wait); }
 
   // These return false if the kernel no longer wants the answer. Then undo what was counted or opened for it.
   bool error(int error_number);

@@ -87,6 +87,23 @@ def locks_and_a_missing_leader_are_named(cluster):
     assert waits(past(two), "leader"), past(two)
 
 
+def an_interrupted_wait_for_a_lock_is_named_and_is_not_latency(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    with open(f"{mnt}/f", "w") as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        with running(["flock", f"{mnt}/f", "true"]) as waiter:
+            wait_for("the waiter", lambda: "waits" in cairn("lock", "ls", f"{mnt}/f"))
+            cairn("top", mnt, "--json")  # takes a second, and the mount goes on counting
+            waiter.kill()
+            waiter.wait(PATIENCE)
+        loads = []
+        wait_for("the load", lambda: loads.append(json.loads(cairn("top", mnt, "--json"))["total"]) or loads[-1] != loads[0] or len(loads) > 20)
+    call, = [call for call in past(mnt) if call["call"] == "setlkw" and call["result"] == "EINTR"]
+    assert call["waits"][0]["for"] == "lock", call
+    assert max(load["wait_us_per_second"] for load in loads) < call["duration_us"] / 2, (loads, call)
+
+
 def users_see_only_their_own_calls(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -113,4 +130,4 @@ def a_slow_reader_loses_lines_and_delays_no_call(cluster):
 
 
 main([a_command_shows_only_its_own_calls, a_stopped_mount_that_holds_a_lease_is_named, locks_and_a_missing_leader_are_named,
-      users_see_only_their_own_calls, a_slow_reader_loses_lines_and_delays_no_call])
+      an_interrupted_wait_for_a_lock_is_named_and_is_not_latency, users_see_only_their_own_calls, a_slow_reader_loses_lines_and_delays_no_call])

@@ -64,6 +64,23 @@ void MountActivity::refresh(TimePoint now) {
   noted_from_ = tallies_.empty() ? recorded_from_ : Duration::zero();
 }
 
+Duration MountActivity::time_queued(const LockWait& wait, TimePoint now) {
+  return wait.queued ? wait.queued->until.value_or(now) - wait.queued->from : Duration::zero();
+}
+
+// Causes cannot explain the wait for a lock: a signal ends it from another task, and waiters wake each other.
+std::vector<Wait> MountActivity::explain(const Call& call, Duration took, TimePoint now) const {
+  const Causes& causes = tasks_.executor().causes();
+  if (!call.lock_wait || !call.lock_wait->queued) return causes.explain(now - took, now);
+  const LockWait::Queued& queued = *call.lock_wait->queued;
+  std::vector<Wait> waits = causes.explain(queued.until.value_or(now), now);
+  add_wait(waits, {.kind = WaitKind::kLock, .time_us = to_microseconds(time_queued(*call.lock_wait, now))});
+  for (const Wait& wait : queued.before)
+    add_wait(waits, wait);
+  keep_longest(waits);
+  return waits;
+}
+
 void MountActivity::note(const Call& call, const Load& load, Duration took, TimePoint now, int error) {
   if (now >= refresh_at_) refresh(now);
   if (error == kProofAccepted) return;  // a part of a command's ioctl
@@ -77,14 +94,14 @@ void MountActivity::record(const Call& call, const Load& load, Duration took, Ti
   const bool slow = took >= slow_.threshold();
   if (!traced && !slow) return;
   PlacedCall placed{.record = {.began = tasks_.clock().wall().ns - took.count(),
-                               .duration_us = load.wait_us,
+                               .duration_us = to_microseconds(took),
                                .uid = program->uid,
                                .process = program->process,
                                .program = program->name,
                                .call = name_of_call(call.opcode),
                                .error = static_cast<uint16_t>(error),
                                .bytes = static_cast<uint32_t>(load.read_bytes + load.written_bytes),
-                               .waits = tasks_.executor().causes().explain(now - took, now)},
+                               .waits = explain(call, took, now)},
                     .place = place_of_call(inodes_, call.inode, call.name ? call.name : "")};
   if (traced) readers_.add(placed);
   if (!slow) return;

@@ -6,7 +6,9 @@
 
 #include <cstdint>
 #include <linux/fuse.h>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include "common/activity/load.h"
 #include "common/runtime/task_group.h"
@@ -29,13 +31,15 @@ class MountActivity final : public ActivitySource {
     uint32_t thread = 0;  // 0: unknown
     InodeId inode;
     const char* name = nullptr;  // in the directory `inode`, if the call has one
+    std::shared_ptr<const LockWait> lock_wait = nullptr;  // shared with the operation
   };
-  // `error`: an errno, or 0. `bytes`: of the data that was moved.
+  // `error`: an errno, or 0. `bytes`: of the data that was moved. The load leaves out the wait for a lock.
   void ended(const Call& call, Duration took, TimePoint now, int error, uint32_t bytes) {
+    const Duration queued = call.lock_wait ? time_queued(*call.lock_wait, now) : Duration::zero();
     const Load load{.calls = 1,
                     .read_bytes = call.opcode == FUSE_READ ? bytes : 0,
                     .written_bytes = call.opcode == FUSE_WRITE ? bytes : 0,
-                    .wait_us = static_cast<uint64_t>(took.count()) / 1000};
+                    .wait_us = static_cast<uint64_t>((took - queued).count()) / 1000};
     sum_ += load;
     if (took >= noted_from_) note(call, load, took, now, error);
   }
@@ -49,6 +53,8 @@ class MountActivity final : public ActivitySource {
   void watched() override;
 
  private:
+  static Duration time_queued(const LockWait& wait, TimePoint now);
+  std::vector<Wait> explain(const Call& call, Duration took, TimePoint now) const;
   void note(const Call& call, const Load& load, Duration took, TimePoint now, int error);
   void record(const Call& call, const Load& load, Duration took, TimePoint now, int error);
   // Ends what has expired, and computes the thresholds again.

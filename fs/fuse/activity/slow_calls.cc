@@ -23,7 +23,7 @@ CallRecord PlacedCall::shown_to(const Viewer& viewer) const {
 }
 
 void SlowCalls::advance(TimePoint now) {
-  if (periods_.empty() || now >= periods_.back().began + kSlowPeriod) periods_.push_back({.began = now, .calls = {}});
+  if (periods_.empty() || now >= periods_.back().began + kSlowPeriod) periods_.push_back({.began = now});
   while (now >= periods_.front().began + kSlowPeriod + kSlowKeptFor)
     periods_.pop_front();
 }
@@ -35,18 +35,21 @@ Duration SlowCalls::threshold() const {
 
 void SlowCalls::add(PlacedCall call) {
   if (std::chrono::microseconds(call.record.duration_us) < threshold()) return;
-  std::vector<PlacedCall>& calls = periods_.back().calls;
+  const bool lock_wait = is_lock_wait(call.record);
+  std::vector<PlacedCall>& calls = lock_wait ? periods_.back().lock_waits : periods_.back().calls;
   const auto duration = [](const PlacedCall& one) { return one.record.duration_us; };
   const auto place = std::ranges::upper_bound(calls, duration(call), std::greater<>(), duration);
   calls.insert(place, std::move(call));
-  if (calls.size() > kCallsPerPeriod) calls.pop_back();
+  if (calls.size() > (lock_wait ? kLockWaitsPerPeriod : kCallsPerPeriod)) calls.pop_back();
 }
 
 std::vector<CallRecord> SlowCalls::seen_by(const Viewer& viewer, size_t count) const {
   std::vector<CallRecord> seen;
   for (const Period& period : periods_) {
-    for (const PlacedCall& call : period.calls) {
-      if (call.is_seen_by(viewer)) seen.push_back(call.shown_to(viewer));
+    for (const std::vector<PlacedCall>* calls : {&period.calls, &period.lock_waits}) {
+      for (const PlacedCall& call : *calls) {
+        if (call.is_seen_by(viewer)) seen.push_back(call.shown_to(viewer));
+      }
     }
   }
   keep_slowest(seen, count);

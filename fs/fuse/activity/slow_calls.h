@@ -1,4 +1,5 @@
-// SlowCalls keeps the slowest calls of each ten minutes, for an hour. Event-loop thread only.
+// SlowCalls keeps the slowest calls of each ten minutes, for an hour. A few waits for file locks are kept apart, so
+// that they cannot displace other calls. Event-loop thread only.
 #pragma once
 
 #include <deque>
@@ -21,19 +22,20 @@ struct PlacedCall {
 class SlowCalls {
  public:
   static constexpr size_t kCallsPerPeriod = 20;
+  static constexpr size_t kLockWaitsPerPeriod = 5;
 
   // Begins a new period if it is time. Call it before add().
   void advance(TimePoint now);
   // add() drops quicker calls.
   Duration threshold() const;
   void add(PlacedCall call);
-  // The slowest first.
+  // The slowest first, lock waits last.
   std::vector<CallRecord> seen_by(const Viewer& viewer, size_t count) const;
 
  private:
   struct Period {
     TimePoint began{};
-    std::vector<PlacedCall> calls;  // the slowest first
+    std::vector<PlacedCall> calls = {}, lock_waits = {};  // the slowest first
   };
   std::deque<Period> periods_;  // the newest last
 };

@@ -41,6 +41,7 @@ Task<void> set_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock, b
     waiting->reply = &reply;
     ++mount.lock_waits;
     wait = std::shared_ptr<LockWait>(waiting, &waiting->wait);
+    reply.may_queue(wait);
     reply.when_interrupted([&mount, waiting] { mount.tasks.spawn(give_up(mount, waiting)); });
     at_stop = mount.tasks.on_stop([waiting] { waiting->wait.give_up(); });
   }

@@ -125,6 +125,18 @@ TEST_F(CallCounts, ASlowCallIsKeptForAnHourBesideSlowerOnes) {
   EXPECT_EQ(slow_.seen_by(admin_, 100).size(), SlowCalls::kCallsPerPeriod);
 }
 
+TEST_F(CallCounts, LongWaitsForLocksDoNotHideASlowCall) {
+  call(5, kRootInode, 2ms);
+  for (uint64_t us = 1'000'000; us < 1'000'100; ++us)
+    slow_.add({.record = {.duration_us = us, .waits = {{.kind = WaitKind::kLock, .time_us = us}}}, .place = {}});
+  call(5, kRootInode, 3ms);
+  const std::vector<CallRecord> seen = slow_.seen_by(admin_, 100);
+  ASSERT_EQ(seen.size(), 2 + SlowCalls::kLockWaitsPerPeriod);
+  EXPECT_EQ(seen[0].duration_us, 3000U);
+  EXPECT_EQ(seen[1].duration_us, 2000U);
+  EXPECT_EQ(seen[2].duration_us, 1'000'099U);
+}
+
 TEST_F(CallCounts, ASlowReaderLearnsHowManyCallsItHasLost) {
   const TraceRequest request{.reader = 1, .own_family = true};
   ASSERT_TRUE(readers_.read(admin_, 5, request, loop_.now())->began);
