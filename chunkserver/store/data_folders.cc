@@ -7,6 +7,7 @@
 #include "chunkserver/store/index_age.h"
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/kv/folder.h"
 
@@ -61,7 +62,7 @@ Look look_at(Disk& disk, const std::string& folder) {
   Look look;
   Result<bool> there = disk.exists(folder);
   if (!there) {
-    look.wrong = there.error().message();
+    look.wrong = in_words(there.error());
     return look;
   }
   look.there = *there;

@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 
 #include "common/base/bytes.h"
+#include "common/base/error_words.h"
 #include "common/runtime/data_place.h"
 #include "common/runtime/resource_limits.h"
 
@@ -51,7 +52,7 @@ ExaminedDisk examine_disk(Disk& disk, const Clock& clock, const std::string& fol
   const Result<Duration> took = time_of_sync(disk, clock, path);
   (void)disk.remove(path);
   if (took) out.sync_us = to_microseconds(*took);
-  if (!took) out.error = took.error().message();
+  if (!took) out.error = in_words(took.error());
   return out;
 }
 

@@ -314,9 +314,11 @@ Task<Error> ClientCore::receive(ConnectionPtr connection) {
 }
 
 Error ClientCore::named(Error error) const {
-  // The address may belong to another kind of program.
-  if (error.code == ErrorCode::kNotSupported && error.context.starts_with("unknown method") && server_hello_)
-    error.context = fmt::format("{} at {}: {}", server_hello_->program, to_string(address_), error.context);
+  // Servers of all versions answer with the number of the method, which means nothing to users.
+  if (error.code == ErrorCode::kNotSupported && error.context.starts_with("unknown method") && server_hello_) {
+    error.context = fmt::format("{} at {} does not know this request: it is another kind of server, or too old",
+                                server_hello_->program, to_string(address_));
+  }
   return error;
 }
 

@@ -263,8 +263,7 @@ Error ClientCore::late(const PendingCall& call) const {
   if (call.state == PendingCall::State::kWaiting) how = ready_ ? "no memory free to send to" : "no connection to";
   if (call.state == PendingCall::State::kNew) how = "the deadline passed before the call to";
   auto waited = std::chrono::duration_cast<std::chrono::milliseconds>(world_.clock().now() - call.started).count();
-  return Error(ErrorCode::kTimeout,
-               fmt::format("{} {} (method {}, {} ms)", how, to_string(address_), call.method, waited));
+  return Error(ErrorCode::kTimeout, fmt::format("{} {} (waited {} ms)", how, to_string(address_), waited));
 }
 
 void ClientCore::watch_deadline(const PendingCall& call) {

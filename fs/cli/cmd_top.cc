@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/error_words.h"
 #include "common/runtime/boot_clock.h"
 #include "fs/admin/activity/activity.h"
 #include "fs/admin/json/activity_json.h"
@@ -144,7 +145,7 @@ std::vector<std::string> top_screen(const Result<ActivityReply>& reply, const To
     tabs += i == view ? "\033[7m" + tab + "\033[0m" : tab;
   }
   std::vector<std::string> lines{
-      reply ? total_line(*reply, arguments) : in_colour(reply.error().message(), Colour::kBad).shown(), tabs,
+      reply ? total_line(*reply, arguments) : in_colour(in_words(reply.error()), Colour::kBad).shown(), tabs,
       fmt::format(" sorted by {}; keys: a any, c calls, r read, w written, t time, q quit",
                   arguments.sort.empty() ? "any" : arguments.sort),
       ""};

@@ -6,6 +6,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include "common/base/error_words.h"
 #include "fs/admin/json/json_text.h"
 
 namespace cairn {
@@ -96,7 +97,7 @@ int complain(std::string_view what, int status) {
 }
 
 int complain(std::string_view what, const Error& error, int status) {
-  return complain(fmt::format("{}: {}", what, error.context.empty() ? error.message() : error.context), status);
+  return complain(fmt::format("{}: {}", what, reason_of(error)), status);
 }
 
 int complain_about(std::string_view command, std::string_view path, const Error& error) {

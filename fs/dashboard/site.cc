@@ -2,6 +2,7 @@
 
 #include <string_view>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "fs/admin/cluster/masters.h"
 #include "fs/admin/json/json_text.h"
@@ -31,7 +32,7 @@ HttpResponse refusal(int status, const std::string& why) {
 HttpResponse response_of(PageAnswer answer) {
   if (answer) return json_response(200, std::move(*answer));
   const Error& error = answer.error();
-  return refusal(is_leader_missing(error) ? 503 : 422, error.context.empty() ? error.message() : error.context);
+  return refusal(is_leader_missing(error) ? 503 : 422, reason_of(error));
 }
 
 HttpResponse file_response(const std::string& path) {

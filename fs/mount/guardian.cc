@@ -409,14 +409,14 @@ int run_guarded(const GuardedMount& mount, const std::function<int(GuardianLink&
 
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
-    log_error("guardian.socket_failed", "errno={}", errno);
+    log_error("guardian.socket_failed", "error={}", quoted(std::generic_category().message(errno)));
     return 1;
   }
   LoopWatch::Shared loop = LoopWatch::make();
   pid_t guardian = ::getpid();
   pid_t pid = ::fork();
   if (pid < 0) {
-    log_error("guardian.fork_failed", "errno={}", errno);
+    log_error("guardian.fork_failed", "error={}", quoted(std::generic_category().message(errno)));
     return 1;
   }
   if (pid == 0) {

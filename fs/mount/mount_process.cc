@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/base/log_thread.h"
 #include "common/runtime/notify_ready.h"
@@ -107,7 +108,7 @@ Task<int> MountProcess::run() {
   endless_tasks_.spawn(watch_signals());
   Result<void> started = co_await start();
   if (!started) {
-    readiness_.failed(started.error().context.empty() ? started.error().message() : started.error().context);
+    readiness_.failed(reason_of(started.error()));
     log_error("mount.failed", "mountpoint={} error={}", quoted(options_.mountpoint), quoted(started.error().message()));
     if (options_.succession) {  // the mount and its session must stay for the next attempt
       flush_log(std::chrono::seconds(1));

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "common/base/build_info.h"
+#include "common/base/error_words.h"
 #include "common/base/printable.h"
 #include "common/runtime/posix_disk.h"
 #include "fs/client/master/end_session.h"
@@ -142,7 +143,7 @@ int serve(MountOptions options, GuardianLink& guardian, Readiness& readiness) {
   set_build_info(world->metrics(), options.client.program);
   Result<std::shared_ptr<Credentials>> secured = secure(*world, options);
   if (!secured) {
-    readiness.failed(secured.error().message());
+    readiness.failed(in_words(secured.error()));
     return 1;
   }
   DiskCacheOptions& cache = options.client.disk_cache;

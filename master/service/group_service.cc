@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/proto/codec.h"
 #include "master/service/own_group.h"
@@ -124,7 +125,7 @@ Task<Result<JoinAnswer>> GroupService::invite(std::string address, TimePoint dea
   }
   // Do not return the original code: the caller would take it for a problem of the leader, and retry for hours.
   if (answered.failed_with(ErrorCode::kUnavailable) || answered.failed_with(ErrorCode::kTimeout))
-    co_return Error(ErrorCode::kNotFound, "no master answers at " + address + ": " + answered.error().message());
+    co_return Error(ErrorCode::kNotFound, "no master answers at " + address + ": " + in_words(answered.error()));
   if (!answered) co_return answered.error().in("asking the master at " + address + " to join");
   Result<JoinAnswer> answer = decode_join_answer(answered->message);
   if (!answer) co_return answer.error();
@@ -155,7 +156,7 @@ Result<void> GroupService::check_own_address() const {
 // A master that has lost its disk returns with another id.
 Task<Result<void>> GroupService::remove_predecessor(std::string address, TimePoint deadline) {
   const Result<MasterStatusReply> successor = co_await ask_status(core_.world(), address, program_);
-  if (!successor) co_return Error(ErrorCode::kNotFound, successor.error().message());
+  if (!successor) co_return Error(ErrorCode::kNotFound, in_words(successor.error()));
   for (const GroupMember& member : core_.log().members()) {
     if (member.address != successor->address || member.master == successor->master || !successor->joining) continue;
     log_warning("master.replacing", "master={} address={}", member.master, member.address);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/trees/retention.h"
@@ -55,7 +56,7 @@ Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories) {
 
 void Schedules::failed(InodeId directory, const Error& error) {
   Failure& failure = failures_[directory];
-  const std::string reason = error.context.empty() ? error.message() : error.context;
+  const std::string reason = reason_of(error);
   if (failure.reason != reason) log_warning("master.snapshot_failed", "inode={} error={}", directory, quoted(reason));
   failure = {reason, core_.world().clock().now() + kScheduleRetry};
 }

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -39,7 +40,7 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
     if (!opened) {
       log_error("store_set.unusable", "directory={} error={}", folder, quoted(opened.error().message()));
       last = opened.error();
-      unusable_.push_back(folder + ": " + opened.error().message());
+      unusable_.push_back(folder + ": " + in_words(opened.error()));
       continue;
     }
     const StoreIdentity& found = (*opened)->identity();

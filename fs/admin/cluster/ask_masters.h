@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "common/proto/methods.h"
+#include "common/rpc/leader_hint.h"
 #include "common/rpc/rpc_typed.h"
 #include "fs/admin/cluster/masters.h"
 #include "fs/client/master/leader_finder.h"
@@ -37,6 +38,8 @@ Task<Result<typename Method<Request>::Reply>> ask_masters(RealWorld& world, Clus
     reply = co_await finder.ask_once(request, deadline, attempt);
   } while (!reply && is_masters_trouble(reply.code()) && world.clock().now() < finder.extended(deadline));
   co_await finder.stop();
+  if (reply.failed_with(ErrorCode::kNotLeader) && parse_leader_hint(reply.error().context))
+    reply = Error(ErrorCode::kNotLeader, "the leader keeps changing: try again, or see 'cairn master status'");
   co_return reply;
 }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/quantity.h"
 #include "common/base/units.h"
 #include "common/proto/methods.h"
@@ -85,12 +86,12 @@ Task<void> GroupSearch::ask(Place* place) {
     } else {
       const Hello* hello = place->client->server_hello();
       seen.is_chunkserver = hello && hello->program.starts_with("cairn-chunkserver");
-      seen.error = answer.error().message();
+      seen.error = in_words(answer.error());
       if (answer.failed_with(ErrorCode::kCancelled)) seen.error = "no answer yet";
       if (seen.is_chunkserver) seen.error = "it is a chunkserver, not a master";
     }
   } else {
-    seen.error = secured.error().message();
+    seen.error = in_words(secured.error());
   }
   place->done = true;
   changed_.notify_all();

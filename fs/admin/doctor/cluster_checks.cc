@@ -7,6 +7,7 @@
 #include <ranges>
 #include <set>
 
+#include "common/base/error_words.h"
 #include "common/base/quantity.h"
 #include "common/tls/credentials.h"
 #include "fs/admin/cluster/health.h"
@@ -73,7 +74,7 @@ class ClusterChecks {
     begin("health");
     const ClusterStatus& status = seen_.status;
     const Health health = health_of(status);
-    if (!status.leader) add("no_leader", true, {status.leader.error().message()}, health.advice);
+    if (!status.leader) add("no_leader", true, {in_words(status.leader.error())}, health.advice);
     for (const std::string& warning : status.warnings)
       add("status", true, {warning}, "'cairn status' shows the servers and chunks");
     if (!status.leader) return;

@@ -22,6 +22,7 @@
 #include <utility>
 
 #include "common/base/config.h"
+#include "common/base/error_words.h"
 #include "common/proto/methods.h"
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/owned_file.h"
@@ -427,7 +428,7 @@ Result<void> LocalCluster::wait_for_servers(const ReportStep& report) const {
     }
     const Duration waited = boot_time_now() - began;
     if (waited >= kStartLimit) {
-      const std::string why = status ? "" : ". The master's answer: " + status.error().message();
+      const std::string why = status ? "" : ". The master's answer: " + in_words(status.error());
       return Error(ErrorCode::kTimeout, fmt::format("{} of {} chunkservers came up within {} s; see {}/log{}", alive,
                                                     servers_.size(), kStartLimit / 1s, folder(), why));
     }

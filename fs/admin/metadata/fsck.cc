@@ -7,6 +7,7 @@
 #include <string>
 #include <unistd.h>
 
+#include "common/base/error_words.h"
 #include "common/base/part_id.h"
 #include "common/runtime/owned_file.h"
 #include "common/runtime/task_group.h"
@@ -64,7 +65,7 @@ Task<Result<std::vector<Finding>>> repair(RealWorld& world, std::vector<Address>
       const RepairOutcome& outcome = reply->outcomes[i - begin];
       findings[i].repaired = outcome.error == 0;
       if (outcome.error != 0)
-        findings[i].why_not = Error(error_code_from_wire(outcome.error), outcome.context).message();
+        findings[i].why_not = in_words(Error(error_code_from_wire(outcome.error), outcome.context));
     }
   }
   co_return findings;
@@ -142,7 +143,7 @@ Task<void> check_servers(RealWorld& world, std::vector<Address> masters, FsckRep
       report.add_note({.weight = Finding::Weight::kNote,
                        .what = "chunkserver",
                        .text = "the chunks on " + address + " were not compared" + (found ? " again: " : ": ") +
-                               left.error().message()});
+                               in_words(left.error())});
       left = found;
     }
     if (!found) continue;

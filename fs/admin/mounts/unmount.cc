@@ -8,6 +8,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 
+#include "common/base/error_words.h"
 #include "common/http/http_client.h"
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/task_group.h"
@@ -23,7 +24,7 @@ constexpr int kSuccessorWaitMs = 5000;
 
 // Like Error::in(), but names the code of an error without a context.
 Error failure_of(const std::string& step, const Error& error) {
-  return Error(error.code, step + ": " + (error.context.empty() ? error.message() : error.context));
+  return Error(error.code, step + ": " + reason_of(error));
 }
 
 Task<Result<void>> sync_mount(RealWorld& world, MountRecord record) {

@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/namespace/operations.h"
 #include "fs/client/trees/quota_retry.h"
@@ -168,7 +169,7 @@ Task<Result<void>> MasterLink::try_open_session(TimePoint deadline) {
   for (const Address& address : options_.masters)
     names += (names.empty() ? "" : ", ") + to_string(address);
   ErrorCode code = is_masters_trouble(last.code) ? ErrorCode::kUnavailable : last.code;
-  co_return Error(code, "no session with a master at " + names + ": " + last.message());
+  co_return Error(code, "no session with a master at " + names + ": " + in_words(last));
 }
 
 Duration MasterLink::valid_left() const {

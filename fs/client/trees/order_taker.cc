@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/error_words.h"
 #include "common/runtime/future.h"
 
 namespace cairn {
@@ -130,7 +131,7 @@ Task<void> OrderTaker::carry_out(uint64_t generation) {
   } else if (order_.kind == OrderKind::kFreeze) {
     done = co_await freeze(generation);
   }
-  if (!done) report.failure = done.error().message();
+  if (!done) report.failure = in_words(done.error());
   while (is_current(generation)) {
     Result<Order> reported = co_await master_.ask_session(report, world_.clock().now() + kMasterAttempt);
     if (reported) co_return;

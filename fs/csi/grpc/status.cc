@@ -3,6 +3,7 @@
 #include <climits>
 #include <string>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/base/printable.h"
 
@@ -41,7 +42,7 @@ grpc::StatusCode code_of(ErrorCode code) {
 grpc::Status status_of(const Result<void>& outcome) {
   if (outcome) return grpc::Status::OK;
   const Error& error = outcome.error();
-  return {code_of(error.code), printable(error.context.empty() ? error.message() : error.context)};
+  return {code_of(error.code), printable(reason_of(error))};
 }
 
 grpc::Status finish_call(std::string_view method, std::string_view subject, const Result<void>& outcome) {

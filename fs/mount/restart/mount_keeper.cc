@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/runtime/notify_ready.h"
 #include "fs/fuse/leading_number.h"
 
@@ -75,7 +76,7 @@ class HoldKeeper final : public MountKeeper {
 
   Result<std::optional<Offer>> look() override {
     Result<OwnedFile> connected = connect_for_messages(socket_);
-    if (!connected) return Error(connected.code(), connected.error().message() + "; start 'cairn hold' first");
+    if (!connected) return Error(connected.code(), in_words(connected.error()) + "; start 'cairn hold' first");
     connection_ = std::move(*connected);
     Result<SocketMessage> answer = ask("look " + mountpoint_, kLookWait);
     if (!answer) return answer.error();

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/runtime/boot_clock.h"
 #include "fs/fuse/leading_number.h"
@@ -62,7 +63,7 @@ std::optional<Remounts::Request> Remounts::step() {
     return std::nullopt;
   }
   request_.program = std::move(message->files.front());
-  if (Result<void> begun = begin_check(); !begun) refuse(begun.error().message());
+  if (Result<void> begun = begin_check(); !begun) refuse(in_words(begun.error()));
   return std::nullopt;
 }
 
@@ -132,7 +133,7 @@ Result<Duration> request_remount(const std::string& socket) {
   const OwnedFile program(::open("/proc/self/exe", O_RDONLY | O_CLOEXEC));
   if (!program) return errno_error("/proc/self/exe");
   Result<OwnedFile> watchdog = connect_for_messages(socket);
-  if (!watchdog) return Error(ErrorCode::kUnavailable, watchdog.error().message());
+  if (!watchdog) return Error(ErrorCode::kUnavailable, in_words(watchdog.error()));
   send_message(watchdog->fd(), "remount", std::array{program.fd()});
   std::optional<SocketMessage> outcome = receive_message(watchdog->fd(), kOutcomeWait);
   if (!outcome) return Error(ErrorCode::kTimeout, "the new process is not ready yet; see the mount's log");

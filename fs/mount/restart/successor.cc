@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/printable.h"
 #include "common/runtime/boot_clock.h"
 #include "common/runtime/posix_disk.h"
@@ -72,7 +73,7 @@ Result<void> check_successor(const MountOptions& options, int memory) {
   }
   std::unique_ptr<RealWorld> world = RealWorld::make({});
   Result<std::shared_ptr<Credentials>> secured = use_tls(*world, options.tls, PeerRole::kClient, options.tls_folders);
-  if (!secured) return Error(secured.code(), secured.error().message());
+  if (!secured) return Error(secured.code(), in_words(secured.error()));
   world->run(try_masters(world.get(), std::move(client), &able));
   return able;
 }

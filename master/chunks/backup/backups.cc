@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "master/chunks/backup/backup_file.h"
 #include "master/core/dump_maker.h"
@@ -92,7 +93,7 @@ Task<void> Backups::keep_series(uint64_t leadership, bool logs) {
     Result<void> done = bytes ? Result<void>() : bytes.error();
     if (done) done = co_await read_files();
     if (!room_.current(leadership)) co_return;
-    series.failure = done ? "" : done.error().message();
+    series.failure = done ? "" : in_words(done.error());
     if (done) {
       if (logs) log_info("master.log_kept", "bytes={}", *bytes);
       if (!logs) log_info("master.dump_kept", "bytes={}", *bytes);

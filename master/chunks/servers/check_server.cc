@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/part_id.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
@@ -72,7 +73,7 @@ Result<CheckServerReply> compare_page(const Machine& machine, const Page& page, 
 
 // A chunkserver's error must not look like one of this master, or the client would look for another master.
 Error of_server(const Error& error) {
-  return error.code == ErrorCode::kNotLeader ? error : Error(ErrorCode::kIo, error.message());
+  return error.code == ErrorCode::kNotLeader ? error : Error(ErrorCode::kIo, in_words(error));
 }
 
 Task<void> wait_for_first_contact(ChunkRoom& room, ServerId id) {

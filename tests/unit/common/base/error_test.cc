@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <set>
 
+#include "common/base/error_words.h"
 #include "common/base/result.h"
 
 namespace cairn {
@@ -58,6 +59,13 @@ TEST(Error, InPutsWhatTheCallerWasDoingInFront) {
   EXPECT_EQ(error.in("writing x").message(), "no_space: writing x: disk full");
   EXPECT_EQ(Error(ErrorCode::kNoSpace).in("writing x").message(), "no_space: writing x");
   EXPECT_EQ(Error(ErrorCode::kNoSpace).message(), "no_space");
+}
+
+TEST(Error, InWordsHasNoNameOfACode) {
+  for (uint16_t number = 0; number < 200; ++number)
+    EXPECT_EQ(reason_of(error_code_from_wire(number)).find('_'), std::string::npos) << number;
+  EXPECT_EQ(in_words(Error(ErrorCode::kIo, "/disk1")), "input/output error: /disk1");
+  EXPECT_EQ(reason_of(Error(ErrorCode::kIo, "the disk is gone")), "the disk is gone");
 }
 
 TEST(Error, OfTheLastSystemCallNamesItsReason) {

@@ -23,7 +23,7 @@ class RpcClientFault : public PlayedServerTest {
     TimePoint begin = world.clock().now();
     answer = co_await call_briefly(kHold, text("slow"), 30ms);
     EXPECT_TRUE(answer.failed_with(ErrorCode::kTimeout));
-    EXPECT_THAT(answer.error().context, HasSubstr("no answer from " + to_string(address)));
+    EXPECT_THAT(answer.error().context, HasSubstr("no answer from " + to_string(address) + " (waited "));
     EXPECT_GE(world.clock().now() - begin, 30ms);
     EXPECT_LT(world.clock().now() - begin, patience(5s));
     // The late answer is dropped, and the connection remains usable.

@@ -97,7 +97,8 @@ class Rpc : public RpcTest {
     EXPECT_EQ(answer.error().context, "disk 3 is full");
     answer = co_await call(kUnknown, text(""));
     EXPECT_TRUE(answer.failed_with(ErrorCode::kNotSupported));
-    EXPECT_EQ(answer.error().context, "test-server 1 at " + to_string(address) + ": unknown method 99");
+    EXPECT_EQ(answer.error().context, "test-server 1 at " + to_string(address) +
+                                          " does not know this request: it is another kind of server, or too old");
     EXPECT_TRUE(client->connected());
   }
 
