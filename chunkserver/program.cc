@@ -12,6 +12,7 @@
 
 #include <CLI/CLI.hpp>
 
+#include "chunkserver/agent/disks_below.h"
 #include "chunkserver/server.h"
 #include "chunkserver/servers_by_label.h"
 #include "chunkserver/store/data_folders.h"
@@ -183,6 +184,7 @@ Task<int> live(RealWorld& world, Settings all, std::shared_ptr<Credentials> cred
   Promise<int> ended(world.executor());
   settings.store.watched = true;
   settings.disk_facts = facts_of_disk;
+  settings.disks_below = find_disks_below;
   settings.on_hang = end_at_once;
   if (credentials)
     settings.on_revoked = [credentials](std::vector<RevokedName> revoked) {

@@ -2,6 +2,7 @@
 cairn_library(chunk_agent
   SOURCES
     disk_facts.cc
+    disks_below.cc
     server_agent.cc
     server_state.cc
     state_keeper.cc

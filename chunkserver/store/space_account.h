@@ -1,9 +1,11 @@
 // SpaceAccount computes the free space for writers. The disk is asked regularly; in between, each accepted byte is
-// counted, so that a write is not accepted if there is no space to store it later.
+// counted, so that a write is not accepted if there is no space to store it later. Directories on one
+// filesystem cannot see each other's accounts, so each takes an equal share of the space above the reserve.
 //
 // Pure. Owned by the store, on the event loop.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "common/runtime/disk.h"
@@ -16,7 +18,8 @@ enum class SpaceFor : uint8_t { kNewData, kRecovery };
 
 class SpaceAccount {
  public:
-  explicit SpaceAccount(uint64_t reserve_bytes) : reserve_bytes_(reserve_bytes) {}
+  explicit SpaceAccount(uint64_t reserve_bytes, uint32_t directories = 1)
+      : reserve_bytes_(reserve_bytes), directories_(directories) {}
 
   // Call it before asking the disk. `memory_only_bytes`: accepted data that takes no disk space yet.
   // `reserved_ahead_bytes`: space that the value log has reserved but not used.
@@ -26,9 +29,10 @@ class SpaceAccount {
     charged_before_ = charged_;
   }
   void end_sample(DiskSpace space) {
-    total_bytes_ = space.total_bytes;
+    total_bytes_ = space.total_bytes / directories_;
     disk_free_bytes_ = space.free_bytes;
-    uint64_t plus = space.free_bytes + reserved_ahead_bytes_;
+    const uint64_t reserve_left = std::min(space.free_bytes, reserve_bytes_);
+    uint64_t plus = reserve_left + (space.free_bytes - reserve_left) / directories_ + reserved_ahead_bytes_;
     sampled_bytes_ = plus > memory_only_bytes_ ? plus - memory_only_bytes_ : 0;
     // The disk's answer may or may not include what was accepted in the meantime: keep counting it.
     charged_ -= charged_before_;
@@ -41,7 +45,7 @@ class SpaceAccount {
   }
   uint64_t free_bytes() const { return bytes_above(reserve_bytes_); }
   uint64_t total_bytes() const { return total_bytes_; }
-  // The disk's latest answer, including the reserve.
+  // The disk's latest answer, including the reserve and the shares of other directories.
   uint64_t disk_free_bytes() const { return disk_free_bytes_; }
 
  private:
@@ -50,6 +54,7 @@ class SpaceAccount {
   }
 
   const uint64_t reserve_bytes_;
+  const uint32_t directories_;
   uint64_t total_bytes_ = 0;
   uint64_t disk_free_bytes_ = 0;
   uint64_t sampled_bytes_ = 0;  // including the reserve

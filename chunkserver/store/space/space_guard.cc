@@ -9,7 +9,7 @@ constexpr Duration kSampleAge = 1s;
 
 }  // namespace
 
-SpaceGuard::SpaceGuard(World& world, BlockingPool& pool, uint64_t reserve_bytes, const StoreFlusher& flusher,
+SpaceGuard::SpaceGuard(World& world, BlockingPool& pool, SpaceAccount account, const StoreFlusher& flusher,
                        const ValueLog& log, StoreHealth& health, std::function<void()> reclaim)
     : world_(world),
       pool_(pool),
@@ -17,7 +17,7 @@ SpaceGuard::SpaceGuard(World& world, BlockingPool& pool, uint64_t reserve_bytes,
       log_(log),
       health_(health),
       reclaim_(std::move(reclaim)),
-      account_(reserve_bytes),
+      account_(account),
       sampled_(world.executor()) {}
 
 bool SpaceGuard::outdated() const {

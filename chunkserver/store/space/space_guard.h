@@ -19,7 +19,7 @@ namespace cairn {
 class SpaceGuard {
  public:
   // Calls `reclaim` when space is short, and when it is time for the next sample().
-  SpaceGuard(World& world, BlockingPool& pool, uint64_t reserve_bytes, const StoreFlusher& flusher, const ValueLog& log,
+  SpaceGuard(World& world, BlockingPool& pool, SpaceAccount account, const StoreFlusher& flusher, const ValueLog& log,
              StoreHealth& health, std::function<void()> reclaim);
 
   // Call it before accepting data; zero and truncate writes do not. If the account has too little, waits for a new

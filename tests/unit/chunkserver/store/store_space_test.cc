@@ -10,7 +10,8 @@ class SpaceGuardTest : public StorePartsTest {};
 TEST_F(SpaceGuardTest, RefusesDataForWhichTheDiskHasNoSpace) {
   disk.set_capacity(disk.space("/")->total_bytes - disk.space("/")->free_bytes + 1 * kMiB);
   int reclaims = 0;
-  SpaceGuard space(*world, *parts->read_pool, 0, parts->flusher, parts->log, parts->health, [&] { ++reclaims; });
+  SpaceGuard space(*world, *parts->read_pool, SpaceAccount(0), parts->flusher, parts->log, parts->health,
+                   [&] { ++reclaims; });
   EXPECT_TRUE(world->wait(space.take(600 * kKiB)));
   EXPECT_EQ(reclaims, 0);
   EXPECT_TRUE(world->wait(space.take(2 * kMiB)).failed_with(ErrorCode::kNoSpace));

@@ -1,0 +1,79 @@
+#include "chunkserver/agent/disks_below.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <linux/btrfs.h>
+#include <linux/magic.h>
+#include <set>
+#include <span>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
+
+#include "common/runtime/owned_file.h"
+
+namespace cairn {
+namespace {
+
+constexpr int kDeviceLayersMax = 16;  // ends a cycle of links
+
+bool add_disks_of(const std::filesystem::path& block_device, int layers_left, std::set<std::string>& disks);
+
+// The same for each block device that has a link in this directory.
+bool add_disks_in(const std::filesystem::path& folder, int layers_left, std::set<std::string>& disks) {
+  std::error_code failed;
+  std::filesystem::directory_iterator link(folder, failed);
+  for (; !failed && link != std::filesystem::directory_iterator(); link.increment(failed)) {
+    if (!add_disks_of(link->path(), layers_left, disks)) return false;
+  }
+  return !failed;
+}
+
+// Returns false if some are unknown.
+bool add_disks_of(const std::filesystem::path& block_device, int layers_left, std::set<std::string>& disks) {
+  std::error_code failed;
+  std::filesystem::path whole = std::filesystem::canonical(block_device, failed);
+  if (failed || layers_left == 0) return false;
+  if (std::filesystem::exists(whole / "partition", failed)) whole = whole.parent_path();
+  const std::filesystem::path below = whole / "slaves";
+  const bool is_stacked = std::filesystem::exists(below, failed) && !std::filesystem::is_empty(below, failed);
+  if (failed) return false;
+  if (is_stacked) return add_disks_in(below, layers_left - 1, disks);
+  disks.insert(whole.filename().string());
+  return true;
+}
+
+// Each subvolume has its own st_dev, which names no block device.
+DisksBelow below_btrfs(const OwnedFile& directory) {
+  btrfs_ioctl_fs_info_args info{};
+  if (::ioctl(directory.fd(), BTRFS_IOC_FS_INFO, &info) != 0) return {};
+  const auto hex = [&info](size_t first, size_t count) {
+    return fmt::format("{:02x}", fmt::join(std::span(info.fsid).subspan(first, count), ""));
+  };
+  const std::string uuid = fmt::format("{}-{}-{}-{}-{}", hex(0, 4), hex(4, 2), hex(6, 2), hex(8, 2), hex(10, 6));
+  std::set<std::string> disks;
+  if (!add_disks_in("/sys/fs/btrfs/" + uuid + "/devices", kDeviceLayersMax, disks)) disks.clear();
+  return {.filesystem = uuid, .devices = {disks.begin(), disks.end()}};
+}
+
+}  // namespace
+
+std::vector<std::string> physical_disks(const std::filesystem::path& block_device) {
+  std::set<std::string> disks;
+  if (!add_disks_of(block_device, kDeviceLayersMax, disks)) return {};
+  return {disks.begin(), disks.end()};
+}
+
+DisksBelow find_disks_below(const std::string& folder) {
+  const OwnedFile directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  struct stat status{};
+  struct statfs filesystem{};
+  if (!directory || ::fstat(directory.fd(), &status) != 0 || ::fstatfs(directory.fd(), &filesystem) != 0) return {};
+  if (static_cast<uint32_t>(filesystem.f_type) == BTRFS_SUPER_MAGIC) return below_btrfs(directory);
+  const std::string number = fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev));
+  return {.filesystem = number, .devices = physical_disks("/sys/dev/block/" + number)};
+}
+
+}  // namespace cairn

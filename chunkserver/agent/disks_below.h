@@ -1,0 +1,20 @@
+// Finds the filesystem and the physical disks of a directory, through sysfs. Blocking.
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "chunkserver/store/disks/disk_identity.h"
+
+namespace cairn {
+
+// The subvolumes of a Btrfs are one filesystem. The disks are unknown without sysfs, and for filesystems that name no
+// block device, such as ZFS, tmpfs and overlayfs.
+DisksBelow find_disks_below(const std::string& folder);
+
+// The kernel's names of the whole disks below a block device, sorted, given its directory in sysfs. Looks through
+// partitions, logical volumes, encryption and software RAID. A loop device is a disk. None if sysfs cannot be read.
+std::vector<std::string> physical_disks(const std::filesystem::path& block_device);
+
+}  // namespace cairn

@@ -1,0 +1,63 @@
+#include "chunkserver/agent/disks_below.h"
+
+#include <fstream>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <stdlib.h>
+
+namespace cairn {
+namespace {
+
+// A tree like /sys/devices.
+class DisksBelowTest : public testing::Test {
+ protected:
+  DisksBelowTest() {
+    std::string name = testing::TempDir() + "cairn-sysfs-XXXXXX";
+    top = ::mkdtemp(name.data());
+  }
+  ~DisksBelowTest() override { std::filesystem::remove_all(top); }
+
+  void add_device(const std::string& name, const std::vector<std::string>& on = {}) {
+    std::filesystem::create_directories(top / name / "slaves");
+    for (const std::string& below : on)
+      std::filesystem::create_symlink(top / below, top / name / "slaves" / (top / below).filename());
+  }
+  void add_partition(const std::string& path) {
+    std::filesystem::create_directories(top / path);
+    std::ofstream(top / path / "partition") << "1\n";
+  }
+  std::filesystem::path top;
+};
+
+TEST_F(DisksBelowTest, PartitionsVolumesAndArraysLeadToTheirWholeDisks) {
+  for (const char* disk : {"sda", "sdb", "loop0"})
+    add_device(disk);
+  for (const char* partition : {"sda/sda1", "sda/sda2", "sdb/sdb1", "md0/md0p1"})
+    add_partition(partition);
+  add_device("dm-0", {"sda/sda2"});
+  add_device("dm-1", {"dm-0"});
+  add_device("md0", {"sda/sda1", "sdb/sdb1"});
+  EXPECT_THAT(physical_disks(top / "sda/sda1"), testing::ElementsAre("sda"));
+  EXPECT_THAT(physical_disks(top / "dm-1"), testing::ElementsAre("sda"));
+  EXPECT_THAT(physical_disks(top / "md0/md0p1"), testing::ElementsAre("sda", "sdb"));
+  EXPECT_THAT(physical_disks(top / "loop0"), testing::ElementsAre("loop0"));
+}
+
+TEST_F(DisksBelowTest, OneUnreadableDeviceMakesAllUnknown) {
+  add_device("sda");
+  add_device("md0", {"sda", "gone"});
+  add_device("dm-0", {"dm-0"});
+  for (const char* device : {"md0", "dm-0", "none"})
+    EXPECT_THAT(physical_disks(top / device), testing::IsEmpty()) << device;
+}
+
+TEST_F(DisksBelowTest, DirectoriesOfOneFilesystemHaveItsName) {
+  add_device("sda");
+  EXPECT_EQ(find_disks_below(top).filesystem, find_disks_below(top / "sda").filesystem);
+  EXPECT_NE(find_disks_below(top).filesystem, find_disks_below("/proc").filesystem);
+  EXPECT_THAT(find_disks_below("/proc").devices, testing::IsEmpty());
+  EXPECT_EQ(find_disks_below(top / "none").filesystem, "");
+}
+
+}  // namespace
+}  // namespace cairn
