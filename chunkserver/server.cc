@@ -248,6 +248,7 @@ Task<Result<void>> ChunkServer::start() {
     parts_->chunks->forget(chunk);
     parts_->agent->report_bad(chunk);
   });
+  p.store->watch_parts([this] { parts_->agent->report_now(); });
   p.agent->start();
   if (settings_.store.watched && settings_.folders.size() == 1 && !settings_.others_here) {
     p.watch.emplace(world_, p.folders.front(), [this](const Error& error) {

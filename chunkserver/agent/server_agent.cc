@@ -83,6 +83,10 @@ void ServerAgent::report_bad(ChunkId chunk) {
   const bool fits = bad_.size() < kBadChunksMax;
   if (fits) bad_.insert(chunk);
   proof_.found_bad(fits);
+  report_now();
+}
+
+void ServerAgent::report_now() {
   for (auto& master : masters_)
     master->next_heartbeat = TimePoint{};
   kick_.notify_all();
@@ -207,6 +211,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   request.labels = options_.labels;
   request.formerly = store_.identity().formerly;
   request.space = space();
+  const bool parts_were_apart = request.space.parts_apart;
   request.proof = proof_.value();
   request.builds_parts = true;
   master.losses = proof_.losses();
@@ -220,7 +225,8 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   learn_revoked(reply.revocations, std::move(reply.revoked));
   Duration interval = reply.heartbeat_ms == 0 ? kHeartbeatDefault : std::chrono::milliseconds(reply.heartbeat_ms);
   master.heartbeat = std::clamp(interval, kHeartbeatMin, kHeartbeatMax);
-  master.next_heartbeat = world_.clock().now() + master.heartbeat;
+  const bool outdated = parts_were_apart && !store_.space().parts_apart;
+  master.next_heartbeat = world_.clock().now() + (outdated ? Duration::zero() : master.heartbeat);
   heard_leader(master);
   log_info("agent.registered", "master={} cluster={} term={} incarnation={}", to_string(master.client.address()),
            reply.cluster, reply.term, kept_.incarnation);

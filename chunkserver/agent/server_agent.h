@@ -87,6 +87,8 @@ class ServerAgent {
   void start();
   // Sends a heartbeat that contains this chunk immediately.
   void report_bad(ChunkId chunk);
+  // Sends a heartbeat immediately.
+  void report_now();
   // Makes the term durable, for ChunkAccess::set_keeper().
   Task<Result<void>> keep_term(uint64_t term);
   // Number of masters that know this start of the server.

@@ -18,6 +18,7 @@ cairn_library(chunk_store
     disks/disk_watch.cc
     disks/merged_listing.cc
     disks/move_gate.cc
+    disks/part_watch.cc
     disks/scrub_position.cc
     disks/scrubber.cc
     disks/store_set.cc

@@ -31,9 +31,11 @@ KvChunkStore::KvChunkStore(World& world, const StoreOptions& options, RecoveredS
       identity_(recovered.identity),
       disk_(options.disk),
       note_(recovered.note),
-      parts_(world, options, std::move(recovered)) {}
+      parts_(world, options, std::move(recovered)),
+      part_watch_(world, *this, {.may_be_shared = [this](ChunkId part) { return may_have_sibling(part); }}) {}
 
 Task<void> KvChunkStore::close() {
+  co_await part_watch_.stop();
   if (!parts_.health.closing()) co_await parts_.close(next_note_);
 }
 
@@ -56,6 +58,22 @@ Task<Result<void>> KvChunkStore::join_cluster(ClusterId cluster) {
   co_return Result<void>{};
 }
 
+Task<Result<void>> KvChunkStore::begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
+                                               ChunkId) {
+  Result<void> began = co_await parts_.installer.begin(chunk, version, sequence, owner);
+  if (began) co_await part_watch_.check(chunk);
+  co_return began;
+}
+
+Task<bool> KvChunkStore::may_have_sibling(ChunkId part) {
+  const std::vector<ChunkId> siblings = siblings_of(part);
+  for (const ChunkId sibling : siblings) {
+    const Result<ReplicaStatus> found = co_await status(sibling);
+    if (!found.failed_with(ErrorCode::kNotFound)) co_return true;
+  }
+  co_return false;
+}
+
 // ---- state and disks
 
 StoreSpace KvChunkStore::space() {
@@ -65,6 +83,7 @@ StoreSpace KvChunkStore::space() {
   out.stores = failed() ? 0 : 1;
   out.stores_failed = failed() ? 1 : 0;
   if (failed()) return out;
+  out.parts_apart = part_watch_.apart();
   // Dead data counts as free, because it is reclaimed when space is needed.
   out.free_bytes = parts_.space.free_bytes() + parts_.log.dead_bytes() + parts_.merger.reclaimable_bytes();
   out.freeing_bytes = parts_.purger.queued_bytes() + parts_.reclaimer.freeing_bytes();

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "chunkserver/store/chunk_store.h"
+#include "chunkserver/store/disks/part_watch.h"
 #include "chunkserver/store/parts/store_parts.h"
 
 namespace cairn {
@@ -77,9 +78,7 @@ class KvChunkStore final : public ChunkStore {
     return parts_.cloner.clone(source, source_version, target, target_version, owner);
   }
   Task<Result<void>> begin_install(ChunkId chunk, uint64_t version, uint64_t sequence, OwnerHint owner,
-                                   ChunkId) override {
-    return parts_.installer.begin(chunk, version, sequence, owner);
-  }
+                                   ChunkId) override;
   Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,
                           std::vector<uint32_t> checksums) override {
     moved_.written_bytes += payload_size(data);
@@ -100,11 +99,13 @@ class KvChunkStore final : public ChunkStore {
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) override {
     parts_.health.on_bad_chunk(std::move(callback));
   }
-  void watch_parts(std::function<void()>) override {}
+  void watch_parts(std::function<void()> on_together) override { part_watch_.start(std::move(on_together)); }
 
  private:
   friend class ChunkStore;  // for open()
   KvChunkStore(World& world, const StoreOptions& options, RecoveredStore recovered);
+  // True unless it is certain that the store has no other part of this part's chunk.
+  Task<bool> may_have_sibling(ChunkId part);
 
   World& world_;
   StoreIdentity identity_;
@@ -113,6 +114,7 @@ class KvChunkStore final : public ChunkStore {
   uint64_t next_note_ = 0;
   Load moved_;  // only bytes, since the start
   StoreParts parts_;
+  PartWatch part_watch_;
 };
 
 }  // namespace cairn

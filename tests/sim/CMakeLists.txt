@@ -39,6 +39,7 @@ cairn_test(sim_test
     claims_test.cc
     clone_test.cc
     coded_conversion_test.cc
+    coded_disks_test.cc
     coded_files_test.cc
     coded_repair_test.cc
     coded_space_test.cc

@@ -35,6 +35,7 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
   for (StoreOptions& one : options) {
     std::string folder = one.folder;
     const bool watched = one.watched;
+    const DiskIdentity disk = one.disk;
     Result<std::unique_ptr<ChunkStore>> opened = co_await ChunkStore::open(world_, std::move(one), identity);
     if (!opened && is_the_configurations(opened.code())) co_return opened.error();
     if (!opened) {
@@ -55,7 +56,7 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
                       fmt::format("{} is a copy of {}: they have the same store id", folder, member->folder));
     }
     const uint32_t number = size();
-    members_.push_back(std::make_unique<Member>(Member{folder, std::move(*opened)}));
+    members_.push_back(std::make_unique<Member>(Member{folder, std::move(*opened), disk}));
     if (!watched) continue;
     auto given_up = [this, number](const Error& error) { return give_up(number, error); };
     members_.back()->watch = std::make_unique<DiskWatch>(world_, folder, std::move(given_up));
@@ -90,6 +91,45 @@ Task<void> DataDisks::close() {
 bool DataDisks::accepts_chunks(uint32_t number) const {
   const Member& member = *members_[number];
   return !member.out && !member.draining && member.store->space().free_bytes >= kChunkSizeBytes;
+}
+
+double DataDisks::percent_used(uint32_t number) const {
+  const uint64_t filesystem = members_[number]->disk.filesystem;
+  double total = 0, free = 0;
+  for (uint32_t other = 0; other < size(); ++other) {
+    const bool is_beside = in_use(other) && filesystem != 0 && members_[other]->disk.filesystem == filesystem;
+    if (other != number && !is_beside) continue;
+    const StoreSpace space = store(other).space();
+    total += static_cast<double>(space.total_bytes);
+    free += static_cast<double>(space.free_bytes);
+  }
+  return total == 0 ? 0 : 100 - 100 * free / total;
+}
+
+bool DataDisks::shares_disk(uint32_t number, const std::vector<uint32_t>& others) const {
+  const DiskIdentity& own = members_[number]->disk;
+  return std::ranges::any_of(others, [&](uint32_t other) {
+    const DiskIdentity& its = members_[other]->disk;
+    return other == number || (own.device != 0 && own.device == its.device) ||
+           (own.filesystem != 0 && own.filesystem == its.filesystem);
+  });
+}
+
+bool DataDisks::may_share_disk(uint32_t number, const std::vector<uint32_t>& others) const {
+  const auto is_unknown = [this](uint32_t one) { return members_[one]->disk.device == 0; };
+  if (others.empty()) return false;
+  return is_unknown(number) || std::ranges::any_of(others, is_unknown) || shares_disk(number, others);
+}
+
+std::optional<uint32_t> DataDisks::choose_apart(const std::vector<uint32_t>& siblings) {
+  for (const bool other_disk : {true, false}) {
+    std::vector<uint32_t> except = siblings;
+    for (uint32_t number = 0; number < size(); ++number) {
+      if (!accepts_chunks(number) || (other_disk && shares_disk(number, siblings))) except.push_back(number);
+    }
+    if (const std::optional<uint32_t> chosen = choose(except)) return chosen;
+  }
+  return choose();
 }
 
 // Random, weighted by free space, so that a nearly full disk still gets its share, and an empty new one does not get
@@ -213,9 +253,20 @@ std::vector<std::string> DataDisks::failures() const {
   return failures;
 }
 
+std::string DataDisks::describe_sharing(uint32_t number) const {
+  std::string others;
+  for (uint32_t other = 0; other < size(); ++other) {
+    if (other == number || !in_use(other) || !shares_disk(number, {other})) continue;
+    if (!others.empty()) return "on the same disk as " + others + " and others";
+    others = folder(other);
+  }
+  return others.empty() ? "" : "on the same disk as " + others;
+}
+
 std::vector<DiskReport> DataDisks::reports() {
   std::vector<DiskReport> reports;
-  for (const auto& member : members_) {
+  for (uint32_t number = 0; number < size(); ++number) {
+    const Member* member = members_[number].get();
     for (DiskReport& report : member->store->disk_reports()) {
       if (member->out) {
         report.state = "failed";
@@ -223,6 +274,7 @@ std::vector<DiskReport> DataDisks::reports() {
       } else if (member->draining) {
         report.state = report.chunks == 0 ? "empty" : "draining";
       }
+      if (report.reason.empty()) report.reason = describe_sharing(number);
       reports.push_back(std::move(report));
     }
   }

@@ -1,4 +1,4 @@
-// DataDisks has the data directories of a chunkserver, with one store per disk. It chooses a directory for each new
+// DataDisks has the data directories of a chunkserver, each with its store. It chooses a directory for each new
 // chunk, and stops using those that fail, hang, or are much too slow. They stay out of use until the next open().
 // The last directory stays in use if it only hangs or is slow, unless `goes_on_empty` is set.
 //
@@ -58,6 +58,15 @@ class DataDisks {
   std::optional<uint32_t> choose(const std::vector<uint32_t>& except = {});
   // True if the directory is in use, is not being drained, and has space for a whole chunk.
   bool accepts_chunks(uint32_t number) const;
+  // Of the directory's whole filesystem, so that directories on one filesystem are equally full.
+  double percent_used(uint32_t number) const;
+  // True if the directory is known to be on the same physical disk as one of `others`, or is one of them.
+  bool shares_disk(uint32_t number, const std::vector<uint32_t>& others) const;
+  // Also true if the disk of one of them is unknown.
+  bool may_share_disk(uint32_t number, const std::vector<uint32_t>& others) const;
+  // As choose(), for a part whose siblings are in these directories. Prefers another disk, then another directory, as
+  // long as that accepts chunks.
+  std::optional<uint32_t> choose_apart(const std::vector<uint32_t>& siblings);
 
   struct InUse {
     uint32_t number = 0;
@@ -76,6 +85,7 @@ class DataDisks {
   struct Member {
     std::string folder;
     std::unique_ptr<ChunkStore> store;
+    DiskIdentity disk;
     bool out = false;
     bool draining = false;
     std::string why_out;  // if the store itself has not failed
@@ -84,6 +94,8 @@ class DataDisks {
   };
   template <class T>
   static Task<void> answer(Task<Result<T>> request, Promise<T> promise, Waiters& waiters);
+  // For DiskReport::reason. Empty if no other directory in use is on its disk.
+  std::string describe_sharing(uint32_t number) const;
   void check(uint32_t number);
   void take_out(uint32_t number, std::string why);
   // Stops using a directory whose disk hangs or is much too slow. Returns false if it stays in use as the last one.

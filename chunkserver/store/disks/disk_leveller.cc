@@ -7,22 +7,18 @@
 
 #include "chunkserver/store/family_copy.h"
 #include "common/base/log.h"
+#include "common/base/part_id.h"
 
 namespace cairn {
 
 namespace {
 constexpr Duration kPeriod = std::chrono::seconds(10);
-constexpr Duration kPauseForParts = std::chrono::minutes(30);  // after a pass that had to leave parts where they are
+constexpr Duration kPauseIfStuck = std::chrono::minutes(30);  // after a pass that found no better place for any chunk
 constexpr size_t kChunksAPart = 32;
 constexpr uint32_t kPieceBytes = kMiB;
 // Rebalancing begins when one disk is this much fuller than another, and ends when the difference is kEndPercent.
 constexpr double kBeginPercent = 10;
 constexpr double kEndPercent = 2;
-
-double percent_used(const StoreSpace& space) {
-  if (space.total_bytes == 0) return 0;
-  return 100 - 100.0 * static_cast<double>(space.free_bytes) / static_cast<double>(space.total_bytes);
-}
 
 }  // namespace
 
@@ -33,11 +29,13 @@ bool is_newer(const ReplicaStatus& a, const ReplicaStatus& b) {
   return rank(a) > rank(b);
 }
 
-DiskLeveller::DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing)
+DiskLeveller::DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, PartWatch& part_watch, Routing routing)
     : world_(world),
       disks_(disks),
       gate_(gate),
+      part_watch_(part_watch),
       routing_(std::move(routing)),
+      moving_(world.executor()),
       wanted_(world.executor()),
       tasks_(world.executor(), world.clock()) {}
 
@@ -62,8 +60,23 @@ std::vector<uint32_t> DiskLeveller::others_with_room(uint32_t except) const {
   for (uint32_t number = 0; number < disks_.size(); ++number) {
     if (number != except && disks_.accepts_chunks(number)) others.push_back(number);
   }
-  std::ranges::sort(others, {}, [this](uint32_t number) { return percent_used(store(number).space()); });
+  std::ranges::sort(others, {}, [this](uint32_t number) { return disks_.percent_used(number); });
   return others;
+}
+
+std::optional<uint32_t> DiskLeveller::apart_from(const std::vector<uint32_t>& siblings, uint32_t except) const {
+  for (const uint32_t number : others_with_room(except)) {
+    if (!disks_.shares_disk(number, siblings)) return number;
+  }
+  return std::nullopt;
+}
+
+Task<void> DiskLeveller::separate(ChunkId part) {
+  const Mutex::Permit permit = co_await moving_.lock();
+  const Result<std::optional<uint32_t>> from = co_await routing_.locate(part);
+  const Result<std::vector<uint32_t>> siblings = co_await routing_.locate_siblings(part);
+  if (!from || !*from || !siblings || !disks_.shares_disk(**from, *siblings)) co_return;
+  if (const std::optional<uint32_t> to = apart_from(*siblings, **from)) (void)co_await move(part, **from, *to);
 }
 
 Task<bool> DiskLeveller::move_some() {
@@ -76,9 +89,11 @@ Task<bool> DiskLeveller::move_some() {
   double most = 0, least = 100;
   for (const DataDisks::InUse& disk : disks_.all_in_use()) {
     if (disk.draining) continue;
-    const double used = percent_used(store(disk.number).space());
+    const double used = disks_.percent_used(disk.number);
     least = std::min(least, used);
-    if (!fullest || used > most) {
+    // Directories on one filesystem are equally full.
+    if (!fullest || used > most ||
+        (used == most && store(disk.number).space().chunks > store(*fullest).space().chunks)) {
       fullest = disk.number;
       most = used;
     }
@@ -94,32 +109,35 @@ Task<bool> DiskLeveller::move_from(uint32_t from, size_t count, bool draining) {
   const ChunkId after = after_[from];
   Result<ChunkPage> page = co_await disks_.ask(from, store(from).list(after, std::max<size_t>(count, kChunksAPart)));
   if (!page) co_return false;
-  bool moved = false, left_parts = false;
+  bool moved = false, left_some = false;
   for (const ReplicaStatus& chunk : page->chunks) {
     if (count == 0 || tasks_.stop_requested()) co_return moved;
     after_[from] = chunk.chunk;
-    const std::vector<uint32_t> siblings = co_await routing_.locate_siblings(chunk.chunk);
+    const Mutex::Permit permit = co_await moving_.lock();
+    const Result<std::vector<uint32_t>> siblings = co_await routing_.locate_siblings(chunk.chunk);
     const std::vector<uint32_t> others = others_with_room(from);
-    const auto apart =
-        std::ranges::find_if(others, [&](uint32_t one) { return std::ranges::count(siblings, one) == 0; });
     if (others.empty()) co_return false;
-    const uint32_t to = apart == others.end() ? others.front() : *apart;
+    const std::optional<uint32_t> apart = siblings ? apart_from(*siblings, from) : std::nullopt;
+    const uint32_t to = apart.value_or(others.front());
     if (!usable(from) || !usable(to)) co_return false;
-    const double gain = percent_used(store(from).space()) - percent_used(store(to).space());
-    const bool stays = !draining && !siblings.empty() && (apart == others.end() || gain <= kEndPercent);
-    left_parts |= stays;
+    const double gain = disks_.percent_used(from) - disks_.percent_used(to);
+    const bool stays = !draining && (!apart || gain <= kEndPercent);
+    left_some |= stays;
     if (!chunk.complete || stays) continue;
-    Result<void> done = co_await move_family(chunk.chunk, from, to);
-    if (done) {
-      moved = true;
-      --count;
-    } else if (!done.failed_with(ErrorCode::kNotFound) && !done.failed_with(ErrorCode::kConflict)) {
-      log_warning("disk.chunk_not_moved", "chunk={} error={}", chunk.chunk, quoted(done.error().message()));
-    }
+    const bool done = co_await move(chunk.chunk, from, to);
+    moved |= done;
+    if (done) --count;
   }
   if (page->last) after_[from] = ChunkId{};
-  if (page->last && left_parts && !moved) paused_until_ = world_.clock().now() + kPauseForParts;
+  if (page->last && left_some && !moved) paused_until_ = world_.clock().now() + kPauseIfStuck;
   co_return moved || !page->last;
+}
+
+Task<bool> DiskLeveller::move(ChunkId chunk, uint32_t from, uint32_t to) {
+  const Result<void> done = co_await move_family(chunk, from, to);
+  if (!done && !done.failed_with(ErrorCode::kNotFound) && !done.failed_with(ErrorCode::kConflict))
+    log_warning("disk.chunk_not_moved", "chunk={} error={}", chunk, quoted(done.error().message()));
+  co_return done.has_value();
 }
 
 // Each original stays until the next member is copied, because the old directory must compare the two. The newest
@@ -168,6 +186,10 @@ Task<Result<void>> DiskLeveller::switch_to_copy(ReplicaStatus copied, uint32_t f
   const ChunkId chunk = copied.chunk;
   // If the original's directory is out of use, the copy may already serve requests.
   if (!usable(from) || !usable(to)) co_return ErrorCode::kConflict;
+  if (is_part(chunk)) {
+    const Result<std::vector<uint32_t>> siblings = co_await routing_.locate_siblings(chunk);
+    if (!siblings || disks_.may_share_disk(to, *siblings)) part_watch_.suspect();
+  }
   const bool idle = co_await gate_.close(chunk);
   Result<void> done = Error(ErrorCode::kConflict);
   if (idle) done = co_await unchanged(copied, to);
@@ -180,6 +202,7 @@ Task<Result<void>> DiskLeveller::switch_to_copy(ReplicaStatus copied, uint32_t f
   if (done) routing_.redirect(chunk, to);
   gate_.open();
   if (!done && usable(from)) (void)co_await disks_.ask(to, store(to).remove(chunk, copied.version));
+  if (done) co_await part_watch_.check(chunk);  // the copy of a sibling may have begun during the switch
   co_return done;
 }
 

@@ -1,6 +1,8 @@
 // DiskLeveller moves chunks between the data directories of one server: out of directories that are being drained, and
 // from fuller to emptier ones, for example after a disk was added. All directories remain in use meanwhile.
-// Rebalancing begins when their usage differs by more than 10 percentage points, and ends at 2.
+// Rebalancing begins when their usage differs by more than 10 percentage points, and ends at 2. It also moves parts
+// that PartWatch has found on one physical disk. Only draining brings two parts of a chunk together, and only if no
+// other disk has space.
 //
 // It makes a durable copy, and then holds back the chunk's requests (MoveGate) until the original is removed. If the
 // chunk has changed since the copy began, the original stays, and the chunk is tried again later. Open chunks move,
@@ -18,6 +20,7 @@
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/disks/data_disks.h"
 #include "chunkserver/store/disks/move_gate.h"
+#include "chunkserver/store/disks/part_watch.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 
@@ -31,14 +34,17 @@ class DiskLeveller {
  public:
   struct Routing {
     std::function<Task<Result<std::optional<uint32_t>>>(ChunkId)> locate;  // the directory that serves the chunk
-    std::function<Task<std::vector<uint32_t>>(ChunkId)> locate_siblings;   // those with other parts of its chunk
+    // Those with other parts of its chunk.
+    std::function<Task<Result<std::vector<uint32_t>>>(ChunkId)> locate_siblings;
     std::function<void(ChunkId, uint32_t number)> redirect;
   };
-  DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, Routing routing);
+  DiskLeveller(World& world, DataDisks& disks, MoveGate& gate, PartWatch& part_watch, Routing routing);
 
   void start();
   // Call it when a directory is to be drained.
   void hurry() { wanted_.notify_all(); }
+  // Moves the part if it shares a disk with another part of its chunk, and a disk without one has space.
+  Task<void> separate(ChunkId part);
   Task<void> stop();
 
  private:
@@ -48,10 +54,13 @@ class DiskLeveller {
   // Does a part of the work. Returns false if there is none, or if it is not possible now.
   Task<bool> move_some();
   // Moves up to `count` chunks, continuing after after_. Returns false if there is nothing more to move now.
-  // Only `draining` puts two parts of a chunk on one disk.
   Task<bool> move_from(uint32_t from, size_t count, bool draining);
   // The other directories with space for a chunk, the one with the lowest percentage in use first.
   std::vector<uint32_t> others_with_room(uint32_t except) const;
+  // The first of them on another disk than all `siblings`.
+  std::optional<uint32_t> apart_from(const std::vector<uint32_t>& siblings, uint32_t except) const;
+  // move_family(), which logs unexpected errors. Returns true if the chunk has moved. The caller holds moving_.
+  Task<bool> move(ChunkId chunk, uint32_t from, uint32_t to);
   // Moves the chunk and its relatives, which then share their blocks in the new directory.
   Task<Result<void>> move_family(ChunkId chunk, uint32_t from, uint32_t to);
   // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`, unless the
@@ -72,10 +81,12 @@ class DiskLeveller {
   World& world_;
   DataDisks& disks_;
   MoveGate& gate_;
+  PartWatch& part_watch_;
   Routing routing_;
   bool levelling_ = false;
   TimePoint paused_until_{};    // for levelling, not for draining
   std::vector<ChunkId> after_;  // by directory number: the last chunk that was looked at
+  Mutex moving_;                // one move at a time, from the choice of its target on
   Condition wanted_;
   TaskGroup tasks_;
 };

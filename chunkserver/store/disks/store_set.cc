@@ -6,7 +6,6 @@
 
 #include "chunkserver/store/owned_task.h"
 #include "common/base/part_id.h"
-#include "common/coding/code.h"
 
 namespace cairn {
 namespace {
@@ -25,10 +24,13 @@ StoreSet::StoreSet(World& world)
       listing_(world.clock(), disks_, places_),
       placed_(world.executor()),
       gate_(world),
-      leveller_(world, disks_, gate_,
+      leveller_(world, disks_, gate_, part_watch_,
                 {.locate = [this](ChunkId chunk) { return locate(chunk); },
                  .locate_siblings = [this](ChunkId chunk) { return locate_siblings(chunk); },
                  .redirect = [this](ChunkId chunk, uint32_t number) { places_.put(chunk, number); }}),
+      part_watch_(world, *this,
+                  {.may_be_shared = [this](ChunkId part) { return may_be_shared(part); },
+                   .separate = [this](ChunkId part) { return leveller_.separate(part); }}),
       tasks_(world.executor(), world.clock()) {}
 
 Task<Result<std::unique_ptr<ChunkStore>>> StoreSet::open_set(World& world, std::vector<StoreOptions> options,
@@ -47,6 +49,7 @@ Task<Result<std::unique_ptr<ChunkStore>>> StoreSet::open_set(World& world, std::
 Task<void> StoreSet::close() {
   placed_.notify_all();
   co_await leveller_.stop();
+  co_await part_watch_.stop();
   co_await disks_.close();
   co_await tasks_.stop();
 }
@@ -84,6 +87,12 @@ uint64_t StoreSet::note() const {
   for (const DataDisks::InUse& one : disks_.all_in_use())
     notes.insert(disks_.store(one.number).note());
   return notes.size() == 1 && *notes.begin() != 0 ? *notes.begin() ^ members_hash() : 0;
+}
+
+StoreSpace StoreSet::space() {
+  StoreSpace space = disks_.space();
+  space.parts_apart = part_watch_.apart();
+  return space;
 }
 
 std::vector<ChunkStore*> StoreSet::disks() {
@@ -127,32 +136,54 @@ Task<Result<std::optional<uint32_t>>> StoreSet::locate(ChunkId chunk) {
   co_return best;
 }
 
-Task<std::vector<uint32_t>> StoreSet::locate_siblings(ChunkId chunk) {
-  std::vector<ChunkId> siblings;
-  for (uint8_t number = 0; number < kPartsMax && is_part(chunk); ++number) {
-    if (number != part_number(chunk)) siblings.push_back(part_id(whole_of(chunk), number));
-  }
+Task<std::vector<uint32_t>> StoreSet::places_of_siblings(ChunkId chunk) {
+  const std::vector<ChunkId> siblings = siblings_of(chunk);
   for (const ChunkId sibling : siblings)
     (void)co_await locate(sibling);  // fills places_; ignores failing disks
   // Read places_ after the last await: another part of the chunk may have been placed meanwhile.
   std::vector<uint32_t> numbers;
   for (const ChunkId sibling : siblings) {
-    if (const std::optional<uint32_t> number = places_.find(sibling)) numbers.push_back(*number);
+    const std::optional<uint32_t> number = places_.find(sibling);
+    if (number && disks_.in_use(*number)) numbers.push_back(*number);
   }
   co_return numbers;
+}
+
+Task<Result<std::vector<uint32_t>>> StoreSet::locate_siblings(ChunkId chunk) {
+  const std::vector<ChunkId> siblings = siblings_of(chunk);
+  std::vector<uint32_t> numbers;
+  for (const ChunkId sibling : siblings) {
+    const Result<std::optional<uint32_t>> number = co_await locate(sibling);
+    if (!number) co_return number.error();
+    if (!*number) continue;
+    const Result<ReplicaStatus> found = co_await disks_.ask(**number, disks_.store(**number).status(sibling));
+    if (!found.failed_with(ErrorCode::kNotFound) && disks_.in_use(**number)) numbers.push_back(**number);
+  }
+  co_return numbers;
+}
+
+Task<bool> StoreSet::may_be_shared(ChunkId part) {
+  const Result<std::vector<uint32_t>> siblings = co_await locate_siblings(part);
+  const Result<std::optional<uint32_t>> own = co_await locate(part);
+  if (!siblings || !own) co_return true;
+  co_return own->has_value() && disks_.may_share_disk(**own, *siblings);
 }
 
 Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred) {
   Result<std::optional<uint32_t>> found = co_await locate(chunk);
   if (!found) co_return found.error();
   if (*found) co_return **found;
-  std::vector<uint32_t> avoided;
-  if (is_part(chunk)) avoided = co_await locate_siblings(chunk);
+  std::vector<uint32_t> siblings;
+  if (is_part(chunk)) siblings = co_await places_of_siblings(chunk);
   // Another request may have placed it in the meantime.
   std::optional<uint32_t> known = places_.find(chunk);
   if (known && disks_.in_use(*known)) co_return *known;
-  std::optional<uint32_t> chosen = preferred && disks_.accepts_chunks(*preferred) ? preferred : disks_.choose(avoided);
-  if (!avoided.empty() && !(chosen && disks_.accepts_chunks(*chosen))) chosen = disks_.choose();
+  std::optional<uint32_t> chosen = preferred;
+  if (!siblings.empty()) {
+    chosen = disks_.choose_apart(siblings);
+  } else if (!preferred || !disks_.accepts_chunks(*preferred)) {
+    chosen = disks_.choose();
+  }
   if (!chosen) co_return Error(ErrorCode::kIo, "all data directories have failed or are being drained");
   places_.put(chunk, *chosen);
   placed_.notify_all();
@@ -162,6 +193,7 @@ Task<Result<uint32_t>> StoreSet::locate_or_place(ChunkId chunk, std::optional<ui
 // Reports all chunks that the failed directory is known to have, or can still list. The leader's comparison finds
 // the others.
 Task<void> StoreSet::report_lost(uint32_t number, bool hangs) {
+  part_watch_.suspect();  // leftovers of interrupted moves now replace its parts
   Error error(ErrorCode::kIo, disks_.folder(number) + " has failed");
   ChunkId after;
   while (!tasks_.stop_requested()) {
@@ -321,6 +353,7 @@ Task<Result<void>> StoreSet::begin_install(ChunkId chunk, uint64_t version, uint
   // A concurrent removal of the old copy must not erase the place of this one.
   removing_.erase(chunk);
   places_.put(chunk, *number);
+  co_await part_watch_.check(chunk);
   co_return done;
 }
 

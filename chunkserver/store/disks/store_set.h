@@ -1,5 +1,5 @@
-// StoreSet combines several data directories, with one store per disk, into one ChunkStore. A new chunk goes to a
-// random directory, weighted by free space; a part avoids directories with other parts of its chunk. If a disk fails,
+// StoreSet combines several data directories, each with its store, into one ChunkStore. A new chunk goes to a random
+// directory, weighted by free space; a part avoids physical disks with other parts of its chunk. If a disk fails,
 // the set stops using its directory and reports its chunks as bad, so that they are restored in other directories. If
 // the disk hangs or is too slow (StoreOptions::watched), the set reports only the chunks in ChunkPlaces. The leader
 // then compares all chunks, and finds the others. Requests for such chunks then fail with kNotFound, not kIo, and
@@ -23,6 +23,7 @@
 #include "chunkserver/store/disks/data_disks.h"
 #include "chunkserver/store/disks/disk_leveller.h"
 #include "chunkserver/store/disks/merged_listing.h"
+#include "chunkserver/store/disks/part_watch.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 
@@ -71,13 +72,13 @@ class StoreSet final : public ChunkStore {
   Task<Result<ReplicaStatus>> finish_install(ChunkId chunk, uint64_t version, uint32_t length_bytes,
                                              Installed as) override;
   Task<Result<void>> abandon_install(ChunkId chunk, uint64_t version) override;
-  StoreSpace space() override { return disks_.space(); }
+  StoreSpace space() override;
   std::vector<std::string> failures() const override { return disks_.failures(); }
   std::vector<DiskReport> disk_reports() override { return disks_.reports(); }
   Task<Result<void>> drain_disk(std::string folder, bool draining) override;
   std::vector<ChunkStore*> disks() override;
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) override;
-  void watch_parts(std::function<void()>) override {}
+  void watch_parts(std::function<void()> on_together) override { part_watch_.start(std::move(on_together)); }
 
   // In the order of the configuration.
   std::vector<KnownFolder> folders() const { return disks_.folders(); }
@@ -94,8 +95,13 @@ class StoreSet final : public ChunkStore {
   Task<Result<std::optional<uint32_t>>> locate(ChunkId chunk);
   // The same, but chooses a directory if the chunk does not exist: `preferred`, if that accepts chunks.
   Task<Result<uint32_t>> locate_or_place(ChunkId chunk, std::optional<uint32_t> preferred = std::nullopt);
-  // The directories with other parts of the same chunk. None if `chunk` is not a part.
-  Task<std::vector<uint32_t>> locate_siblings(ChunkId chunk);
+  // The directories in use that were chosen for other parts of the same chunk, even if their copies have not begun or
+  // were abandoned. None if `chunk` is not a part.
+  Task<std::vector<uint32_t>> places_of_siblings(ChunkId chunk);
+  // Those that really have such a part, complete or not.
+  Task<Result<std::vector<uint32_t>>> locate_siblings(ChunkId chunk);
+  // As in PartWatch::Disks.
+  Task<bool> may_be_shared(ChunkId part);
   // Differs for each set of directories in use.
   uint64_t members_hash() const;
   Task<void> report_lost(uint32_t number, bool hangs);
@@ -110,6 +116,7 @@ class StoreSet final : public ChunkStore {
   Condition placed_;  // a new chunk got a directory: wakes writes that arrived before its first one
   MoveGate gate_;
   DiskLeveller leveller_;
+  PartWatch part_watch_;
   TaskGroup tasks_;
 };
 

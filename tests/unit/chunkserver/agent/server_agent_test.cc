@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/base/part_id.h"
 #include "tests/unit/chunkserver/replication/chunk_cluster.h"
 
 namespace cairn {
@@ -257,6 +258,24 @@ TEST(ServerAgent, BadChunkIsReportedAtOnceAndOnce) {
   EXPECT_THAT(cluster.master().heartbeats[0].bad_chunks, testing::ElementsAre(kChunk));
   ASSERT_TRUE(cluster.sim().run_until([&] { return cluster.master().heartbeats.size() == 2; }, 60s));
   EXPECT_THAT(cluster.master().heartbeats[1].bad_chunks, testing::IsEmpty());
+}
+
+Task<void> begin_part(ChunkStore* store, uint8_t number) {
+  (void)co_await store->begin_install(part_id(kChunk, number), 1, 0, {});
+}
+
+TEST(ServerAgent, ASecondPartOnADiskIsReportedImmediately) {
+  ChunkCluster cluster(1);
+  cluster.master().heartbeat_ms = 30'000;
+  cluster.start();
+  std::vector<HeartbeatRequest>& heartbeats = cluster.master().heartbeats;
+  heartbeats.clear();
+  cluster.node(0).spawn(begin_part(&cluster.server(0).store(), 0));
+  ASSERT_TRUE(cluster.sim().run_until([&] { return !heartbeats.empty(); }, 60s));
+  EXPECT_TRUE(heartbeats[0].space.parts_apart);
+  cluster.node(0).spawn(begin_part(&cluster.server(0).store(), 1));
+  ASSERT_TRUE(cluster.sim().run_until([&] { return heartbeats.size() == 2; }, 1s));
+  EXPECT_FALSE(heartbeats[1].space.parts_apart);
 }
 
 TEST(ServerAgent, MasterOfAnotherClusterEndsIt) {

@@ -7,6 +7,7 @@ cairn_test(chunk_store_test
     erased_test.cc
     extent_map_test.cc
     orphaned_data_test.cc
+    physical_disks_test.cc
     store_crash_test.cc
     store_durability_test.cc
     store_fault_test.cc

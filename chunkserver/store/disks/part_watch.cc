@@ -1,0 +1,102 @@
+#include "chunkserver/store/disks/part_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/part_id.h"
+#include "common/coding/code.h"
+
+namespace cairn {
+namespace {
+
+constexpr size_t kPartsInPage = 500;
+constexpr Duration kRestAfterPage = std::chrono::milliseconds(50);  // at most 10,000 records per second
+// The pause between two listings is a multiple of the last one's duration, within these limits.
+constexpr int kListingPauseFactor = 9;
+constexpr Duration kListingPauseMin = std::chrono::seconds(10);
+constexpr Duration kListingPauseMax = std::chrono::hours(1);
+
+}  // namespace
+
+std::vector<ChunkId> siblings_of(ChunkId chunk) {
+  std::vector<ChunkId> siblings;
+  for (uint8_t number = 0; number < kPartsMax && is_part(chunk); ++number) {
+    if (number != part_number(chunk)) siblings.push_back(part_id(whole_of(chunk), number));
+  }
+  return siblings;
+}
+
+PartWatch::PartWatch(World& world, ChunkStore& store, Disks disks)
+    : clock_(world.clock()),
+      store_(store),
+      disks_(std::move(disks)),
+      suspected_(world.executor()),
+      tasks_(world.executor(), world.clock()) {}
+
+void PartWatch::start(std::function<void()> on_together) {
+  on_together_ = std::move(on_together);
+  tasks_.on_stop([this] { suspected_.notify_all(); });
+  tasks_.spawn(run());
+}
+
+Task<void> PartWatch::check(ChunkId chunk) {
+  if (!is_part(chunk) || !on_together_) co_return;
+  const bool shared = co_await disks_.may_be_shared(chunk);
+  if (shared) suspect();
+}
+
+void PartWatch::suspect() {
+  suspected_since_listing_began_ = true;
+  if (!std::exchange(apart_, false)) return;
+  suspected_.notify_all();
+  on_together_();
+}
+
+Task<void> PartWatch::run() {
+  for (;;) {
+    const TimePoint began = clock_.now();
+    suspected_since_listing_began_ = false;
+    const bool none_left = co_await separate_all();
+    // A part that has arrived meanwhile may have a lower id than the listing had reached.
+    apart_ = none_left && !suspected_since_listing_began_;
+    const Duration pause = apart_ ? Duration::zero() : (clock_.now() - began) * kListingPauseFactor;
+    while (apart_ && !tasks_.stop_requested())
+      co_await suspected_.wait();
+    const Result<void> slept = co_await tasks_.sleep_for(std::clamp(pause, kListingPauseMin, kListingPauseMax));
+    if (!slept) co_return;
+  }
+}
+
+Task<bool> PartWatch::separate_all() {
+  bool none_left = true;
+  ChunkId after(kFirstPartId.value - 1);
+  for (;;) {
+    const Result<ChunkPage> page = co_await store_.list(after, kPartsInPage);
+    if (!page) co_return false;
+    for (const ReplicaStatus& part : page->chunks) {
+      // The parts of a chunk are listed in a row. Of each pair, it is enough to check the second.
+      const bool follows_sibling = whole_of(after) == whole_of(part.chunk);
+      after = part.chunk;
+      if (!follows_sibling) continue;
+      if (!disks_.separate || tasks_.stop_requested()) co_return false;
+      const bool separated = co_await separate(part);
+      none_left = none_left && separated;
+    }
+    if (page->last || page->chunks.empty()) co_return none_left;
+    const Result<void> rested = co_await tasks_.sleep_for(kRestAfterPage);
+    if (!rested) co_return false;
+  }
+}
+
+// Rests for as long as the move took, which leaves the disks to clients for half of the time.
+Task<bool> PartWatch::separate(ReplicaStatus part) {
+  bool shared = co_await disks_.may_be_shared(part.chunk);
+  if (!shared || !part.complete) co_return !shared;
+  const TimePoint began = clock_.now();
+  co_await disks_.separate(part.chunk);
+  if (const Duration took = clock_.now() - began; took > Duration::zero()) (void)co_await tasks_.sleep_for(took);
+  shared = co_await disks_.may_be_shared(part.chunk);
+  co_return !shared;
+}
+
+}  // namespace cairn
