@@ -36,6 +36,7 @@ cairn_library(master_chunks
     servers/restored_chunks.cc
     servers/server_care.cc
     servers/server_table.cc
+    servers/shared_filesystems.cc
     survival/survival_watch.cc
     writing/decodings.cc
     writing/failed_replicas.cc

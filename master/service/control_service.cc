@@ -142,8 +142,9 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
     reply.warnings.push_back(std::to_string(reply.sessions.size()) + " of " + std::to_string(reply.sessions_total) +
                              " sessions are listed: upgrade 'cairn' on this machine to list all");
   }
-  std::ranges::move(disk_warnings(reply.servers, cluster.default_goal, cluster.default_min_copies),
-                    std::back_inserter(reply.warnings));
+  std::ranges::move(
+      disk_warnings(chunks_.overview().servers_with_disks(), cluster.default_goal, cluster.default_min_copies),
+      std::back_inserter(reply.warnings));
   if (!core_.damage().empty()) reply.warnings.push_back("the master's " + core_.damage());
   if (core_.log().status().disk_low)
     reply.warnings.push_back("the disk of the master's log is full: the master accepts only changes that free space");

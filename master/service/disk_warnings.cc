@@ -3,12 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <map>
+#include <span>
 
 #include "common/base/units.h"
 
 namespace cairn {
 
 namespace {
+
+constexpr size_t kSharedDisksNamed = 5;  // and directories in each of these warnings
 
 // Such as "71.3 GiB".
 std::string approximate_size(uint64_t bytes) {
@@ -52,6 +57,30 @@ void add_nearly_full(std::vector<std::string>& out, const std::vector<const Serv
   }
 }
 
+void add_shared(std::vector<std::string>& out, const std::vector<ServerStatus>& servers) {
+  size_t shared = 0;
+  for (const ServerStatus& server : servers) {
+    if (!server.alive) continue;
+    std::map<uint64_t, std::vector<std::string>> by_disk;
+    for (const DiskReport& disk : server.space.disks) {
+      const uint64_t id = disk.device != 0 ? disk.device : disk.filesystem;
+      if (id != 0 && disk.state != "failed") by_disk[id].push_back(disk.folder);
+    }
+    for (const auto& [id, folders] : by_disk) {
+      if (folders.size() < 2 || ++shared > kSharedDisksNamed) continue;
+      const auto named = std::span(folders).first(std::min(folders.size(), kSharedDisksNamed));
+      out.push_back(fmt::format(
+          "chunkserver {} has {} data directories on one disk ({}{}), which count as one: check that all "
+          "its disks are mounted, or drain and remove all but one of these directories",
+          server.address, folders.size(), fmt::join(named, ", "), named.size() < folders.size() ? ", ..." : ""));
+    }
+  }
+  if (shared > kSharedDisksNamed) {
+    out.push_back(
+        fmt::format("{} disks in all have several data directories: 'cairn server disks' lists them", shared));
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies) {
@@ -74,6 +103,7 @@ std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers,
       nearly.push_back(&server);
     }
   }
+  add_shared(out, servers);
   add_full(out, full, alive);
   add_nearly_full(out, nearly, alive);
   size_t with_room = alive - full.size();

@@ -4,6 +4,7 @@ and write. There may be no errors and no wrong data, and every file must have al
 import contextlib
 import json
 import os
+import pathlib
 import random
 import re
 import shutil
@@ -373,6 +374,23 @@ def a_directory_is_emptied_into_the_others_of_its_server(cluster):
     assert done.returncode == 1 and "/nowhere" in done.stdout, done.stdout
 
 
+def a_disk_with_several_directories_and_chunkservers_counts_once(cluster):
+    cluster.configure({})
+    folders = [os.path.join(cluster.folder, f"disk{i}") for i in range(2)]
+    for folder in folders:
+        os.mkdir(folder)
+    use_directories(cluster, "chunkserver-1", folders)
+    for config in pathlib.Path(cluster.dir, "config").glob("chunkserver-*.toml"):
+        config.write_text(re.sub(r"(?m)^disk_shared_by = .*$", "", config.read_text()))
+    cluster.up()
+    size = shutil.disk_usage(cluster.folder).total
+    wait_for("the disk to count once",
+             lambda: abs(sum(one["total_bytes"] for one in cluster.status()["servers"]) - size) < size / 100)
+    named = [text for text in cluster.status()["warnings"] if "on one disk" in text]
+    assert len(named) == 1 and ", ".join(folders) in named[0], named
+    assert f"on the same disk as {folders[1]}" in care(cluster, "disks")
+
+
 def write_resting_files(mnt):
     """Files that no program changes or removes, so that only repair can restore their copies."""
     paths = [f"{mnt}/resting-{i}" for i in range(12)]
@@ -480,7 +498,8 @@ if __name__ == "__main__":
         sys.exit(77)
     in_own_network()
     with contextlib.suppress(KeyboardInterrupt):
-        main([a_directory_is_emptied_into_the_others_of_its_server, a_disk_that_hangs_is_left_out_and_its_server_goes_on,
+        main([a_disk_with_several_directories_and_chunkservers_counts_once,
+              a_directory_is_emptied_into_the_others_of_its_server, a_disk_that_hangs_is_left_out_and_its_server_goes_on,
               a_chunkserver_goes_on_when_its_only_disk_is_well_again, files_lie_where_their_label_is,
               files_are_read_and_written_beside_a_server_at_a_hundredth_of_its_speed, servers_come_and_go_while_programs_work],
              only_by_name=[for_long])

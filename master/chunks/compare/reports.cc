@@ -120,7 +120,7 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
   bool was_silent = !room_.servers.alive(request.server);
   server->heard = room_.now();
   if (was_silent) came_();
-  server->space = request.space;
+  server->space = room_.servers.share_of(request.server, request.space);
   if (server->freed.reported(request.space)) {
     room_.need.freed(room_.now());
     room_.full.freed(request.server, room_.now());

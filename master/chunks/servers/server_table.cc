@@ -52,13 +52,21 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.program = request.program;
   server.builds_parts = request.builds_parts;
   server.incarnation = request.incarnation;
-  server.space = request.space;
+  server.space = share_of(request.server, request.space);
   server.freed.reported(request.space);
   server.heard = world_.clock().now();
   server.slow_until = {};
   server.since = server.heard;
   server.promised_bytes = 0;
   if (moved) connect(request.server, server);
+}
+
+// A server that restarts keeps its share, so that the sums do not change meanwhile.
+SpaceReport ServerTable::share_of(ServerId server, const SpaceReport& report) {
+  return filesystems_.share_of(server, report, [this](ServerId id) {
+    const LiveServer* other = find(id);
+    return other && health(*other) != ServerHealth::kDead;
+  });
 }
 
 void ServerTable::expect(ServerId id, const ServerRecord& record) {
@@ -89,6 +97,7 @@ void ServerTable::forget(ServerId server) {
   if (found == servers_.end()) return;
   retired_.push_back(std::move(found->second.client));
   servers_.erase(found);
+  filesystems_.forget(server);
 }
 
 LiveServer* ServerTable::find(ServerId server) {

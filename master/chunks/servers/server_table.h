@@ -18,6 +18,7 @@
 #include "common/runtime/clock.h"
 #include "common/runtime/world.h"
 #include "master/chunks/servers/freed_space.h"
+#include "master/chunks/servers/shared_filesystems.h"
 #include "master/namespace/records.h"
 #include "master/placement/cluster_view.h"
 #include "master/placement/server_lottery.h"
@@ -62,6 +63,8 @@ class ServerTable {
 
   // The server has registered. It is known from now on, and alive.
   void registered(const RegisterServerRequest& request);
+  // The server's report, with only its share of filesystems that other servers use too.
+  SpaceReport share_of(ServerId server, const SpaceReport& report);
   // Adds a server from the records when this master becomes the leader. It counts as down until it registers, and gets
   // its full time to do so.
   void expect(ServerId server, const ServerRecord& record);
@@ -111,6 +114,7 @@ class ServerTable {
   Patience patience_;
   std::vector<std::string> labels_;
   std::map<ServerId, LiveServer> servers_;
+  SharedFilesystems filesystems_;
   std::optional<ServerLottery> lottery_;  // if there are many servers; replaced every kLotteryFor
   TimePoint lottery_until_{};
   std::vector<std::unique_ptr<RpcClient>> retired_;  // for previous addresses; calls may be under way

@@ -21,6 +21,7 @@ cairn_test(master_chunks_test
     restored_chunks_test.cc
     sequences_test.cc
     server_care_test.cc
+    shared_filesystems_test.cc
     survival_watch_test.cc
     times_test.cc
     unsharing_test.cc

@@ -26,6 +26,16 @@ TEST(DiskWarnings, RoomOnEveryDiskIsNoNews) {
   EXPECT_THAT(disk_warnings({}, 3, 2), IsEmpty());
 }
 
+TEST(DiskWarnings, DirectoriesOfOneServerOnOneDiskAreNamed) {
+  ServerStatus a = server("a", 50 * kGiB), b = server("b", 50 * kGiB);
+  a.space.disks = {{.folder = "/1", .device = 7}, {.folder = "/2", .device = 8}, {.folder = "/3"}, {.folder = "/4"}};
+  b.space.disks = {{.folder = "/1", .device = 7}, {.folder = "/2", .state = "failed", .device = 7}};
+  EXPECT_THAT(disk_warnings({a, b}, 2, 1), IsEmpty());
+  a.space.disks.push_back({.folder = "/5", .device = 7});
+  EXPECT_THAT(disk_warnings({a, b}, 2, 1), ElementsAre(HasSubstr("a has 2 data directories on one disk (/1, /5)")));
+  EXPECT_EQ(disk_warnings(std::vector(100, a), 2, 1).size(), 6U);
+}
+
 TEST(DiskWarnings, AServerIsNamedBeforeItIsFull) {
   EXPECT_THAT(disk_warnings({server("a", 9 * kGiB), server("b", 50 * kGiB)}, 2, 1),
               ElementsAre("chunkserver a is nearly full: 91 %, 9.0 GiB left"));
