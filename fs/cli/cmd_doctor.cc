@@ -63,10 +63,8 @@ int doctor_speed(const DoctorArguments& arguments) {
   for (const SpeedResult& result : *results) {
     std::string name = result.name;
     std::ranges::replace(name, '_', ' ');
-    const bool local = result.bottleneck.kind == WaitKind::kOther;
     print_line("{:<12} {:>7.0f} {:<8} bottleneck: {} ({:.0f} % of the time)", name, result.per_second,
-               result.unit + "/s", local ? "this machine's processor" : describe(result.bottleneck),
-               100 * result.share);
+               result.unit + "/s", result.bottleneck_text(), 100 * result.share);
     print_line("{:<29} -> {}", "", result.remedy);
   }
   return kExitOk;

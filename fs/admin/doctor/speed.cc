@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
+#include <fstream>
 #include <map>
 #include <memory>
 #include <sys/statvfs.h>
@@ -11,7 +12,6 @@
 #include <utility>
 
 #include "common/runtime/causes.h"
-#include "fs/admin/activity/call_summary.h"
 #include "fs/admin/activity/call_trace.h"
 
 namespace cairn {
@@ -35,7 +35,7 @@ std::string remedy_for(WaitKind kind) {
     case WaitKind::kNetwork:
       return "check the link's speed and round trip, and whether the processors of both machines are busy";
     case WaitKind::kServer:
-      return "the server's processor is busy; 'cairn top' shows its other users";
+      return "check whether the server's processor is busy; 'cairn top' shows its other users";
     case WaitKind::kNotReported:
       return "upgrade the server to see more";
     case WaitKind::kMemory:
@@ -47,21 +47,13 @@ std::string remedy_for(WaitKind kind) {
   }
 }
 
-// The time outside of the mount's calls counts as kOther.
-void find_bottleneck(const CallSummary& summary, Duration took, SpeedResult& result) {
-  const uint64_t whole_us = std::max({summary.time_us, to_microseconds(took), uint64_t{1}});
-  std::map<WaitKind, uint64_t> by_kind{{WaitKind::kOther, whole_us - summary.time_us}};
-  const auto kind_of = [](const Wait& wait) { return wait.kind == WaitKind::kDiskQueue ? WaitKind::kDisk : wait.kind; };
-  for (const Wait& wait : summary.waits)
-    by_kind[kind_of(wait)] += wait.time_us;
-  const auto [kind, us] = *std::ranges::max_element(by_kind, {}, [](const auto& entry) { return entry.second; });
-  for (const Wait& wait : summary.waits) {
-    if (kind_of(wait) == kind && wait.time_us > result.bottleneck.time_us) result.bottleneck = wait;
-  }
-  result.bottleneck.kind = kind;
-  result.bottleneck.time_us = us;
-  result.share = static_cast<double>(us) / static_cast<double>(whole_us);
-  result.remedy = remedy_for(kind);
+// Since the machine has booted; zero if unknown.
+Duration busy_processor_time() {
+  std::ifstream file("/proc/stat");
+  std::string name;
+  int64_t user = 0, nice = 0, system = 0, idle = 0, io_wait = 0, interrupts = 0, soft_interrupts = 0, stolen = 0;
+  file >> name >> user >> nice >> system >> idle >> io_wait >> interrupts >> soft_interrupts >> stolen;
+  return Duration(1s) / ::sysconf(_SC_CLK_TCK) * (user + nice + system + interrupts + soft_interrupts + stolen);
 }
 
 // A short transfer sets no errno.
@@ -106,13 +98,13 @@ class SpeedTest {
       return is_whole(::pwrite(file.fd(), data_.data(), kMiB, static_cast<off_t>(mib * kMiB)), kMiB) &&
              ((mib + 1) % kSpeedSyncEveryMiB != 0 || sync());
     };
-    const Result<uint64_t> written = measure("large_write", "MiB", most, write, sync);
+    const Result<uint64_t> written = measure("large_write", "MiB", "write", most, write, sync);
     if (!written) return written.error();
     ::posix_fadvise(file.fd(), 0, 0, POSIX_FADV_DONTNEED);
     const auto read = [&](uint64_t mib) {
       return is_whole(::pread(file.fd(), data_.data(), kMiB, static_cast<off_t>(mib * kMiB)), kMiB);
     };
-    const Result<uint64_t> got = measure("large_read", "MiB", *written, read);
+    const Result<uint64_t> got = measure("large_read", "MiB", "read", *written, read);
     return got ? Result<void>() : got.error();
   }
 
@@ -123,7 +115,7 @@ class SpeedTest {
       return file && is_whole(::write(file.fd(), data_.data(), kSmallBytes), kSmallBytes);
     };
     const auto sync = [this] { return ::fsync(OwnedFile(::open(folder_.c_str(), O_RDONLY | O_CLOEXEC)).fd()) == 0; };
-    const Result<uint64_t> made = measure("small_files", "files", kSpeedFilesMax, create, sync);
+    const Result<uint64_t> made = measure("small_files", "files", "create", kSpeedFilesMax, create, sync);
     return made ? Result<void>() : made.error();
   }
 
@@ -133,16 +125,18 @@ class SpeedTest {
     const auto append = [&](uint64_t) {
       return is_whole(::write(file.fd(), data_.data(), kSmallBytes), kSmallBytes) && ::fsync(file.fd()) == 0;
     };
-    const Result<uint64_t> synced = measure("fsync", "syncs", kSpeedFilesMax, append);
+    const Result<uint64_t> synced = measure("fsync", "syncs", "fsync", kSpeedFilesMax, append);
     return synced ? Result<void>() : synced.error();
   }
 
   // Repeats `step` until the time is over, at most `most` times. Both functions set errno if they return false.
-  Result<uint64_t> measure(const char* name, const char* unit, uint64_t most, const std::function<bool(uint64_t)>& step,
-                           const std::function<bool()>& finish = nullptr) {
+  // `call`: one that the trace must contain.
+  Result<uint64_t> measure(const char* name, const char* unit, const char* call, uint64_t most,
+                           const std::function<bool(uint64_t)>& step, const std::function<bool()>& finish = nullptr) {
     CallSummary summary;
     collect(summary);
     summary = {};
+    const Duration busy_before = busy_processor_time();
     const TimePoint began = boot_time_now();
     uint64_t count = 0;
     for (TimePoint now = began, collected = began; count < most && now < began + part_time_; now = boot_time_now()) {
@@ -159,19 +153,22 @@ class SpeedTest {
     }
     if (finish && !finish()) return errno_error(folder_);
     const Duration took = boot_time_now() - began;
+    const Duration busy = busy_processor_time() - busy_before;
     collect(summary);
     SpeedResult result{.name = name,
                        .unit = unit,
                        .per_second = static_cast<double>(count) / std::chrono::duration<double>(took).count()};
-    find_bottleneck(summary, took, result);
+    const bool all_calls = summary.lost == 0 && summary.by_call.contains(call);
+    find_bottleneck({.calls = std::move(summary), .all_calls = all_calls, .took = took, .processor_time = busy},
+                    result);
     results_.push_back(std::move(result));
     return count;
   }
 
-  // Calls that are missing after an error count as kOther.
   void collect(CallSummary& summary) {
     for (bool more = true; more;) {
-      const TraceReply reply = trace_.next().value_or(TraceReply());
+      const TraceReply reply = trace_.next().value_or(TraceReply{.began = true});
+      summary.lost += reply.began ? 1 : reply.lost;
       for (const CallRecord& call : reply.calls)
         summary.add(call);
       more = reply.more;
@@ -188,6 +185,42 @@ class SpeedTest {
 };
 
 }  // namespace
+
+std::string SpeedResult::bottleneck_text() const {
+  if (!known) return "unknown";
+  // This is the time that neither side accounts for.
+  if (bottleneck.kind == WaitKind::kNetwork) return describe(bottleneck) + ", or a busy machine at either end";
+  return bottleneck.kind == WaitKind::kOther ? "this machine's processor" : describe(bottleneck);
+}
+
+// Time without a recorded wait counts for the processor only if no call is missing, and a processor was working.
+void find_bottleneck(const SpeedEvidence& evidence, SpeedResult& result) {
+  const CallSummary& calls = evidence.calls;
+  const uint64_t whole_us = std::max({calls.time_us, to_microseconds(evidence.took), uint64_t{1}});
+  std::map<WaitKind, uint64_t> by_kind{{WaitKind::kOther, whole_us - calls.time_us}};
+  const auto kind_of = [](const Wait& wait) { return wait.kind == WaitKind::kDiskQueue ? WaitKind::kDisk : wait.kind; };
+  for (const Wait& wait : calls.waits)
+    by_kind[kind_of(wait)] += wait.time_us;
+  const uint64_t other_us = by_kind[WaitKind::kOther];
+  const uint64_t processor_us = evidence.all_calls ? std::min(other_us, to_microseconds(evidence.processor_time)) : 0;
+  const uint64_t unexplained_us = other_us - processor_us;
+  by_kind[WaitKind::kOther] = processor_us;
+  const auto [kind, us] = *std::ranges::max_element(by_kind, {}, [](const auto& entry) { return entry.second; });
+  result.known = us > unexplained_us;
+  result.share = static_cast<double>(std::max(us, unexplained_us)) / static_cast<double>(whole_us);
+  if (!result.known) {
+    result.bottleneck = {.time_us = unexplained_us};
+    result.remedy = evidence.all_calls ? "'cairn doctor' and 'cairn trace' show more"
+                                       : "the mount has not reported all calls: measure at its mountpoint, or again";
+    return;
+  }
+  for (const Wait& wait : calls.waits) {
+    if (kind_of(wait) == kind && wait.time_us > result.bottleneck.time_us) result.bottleneck = wait;
+  }
+  result.bottleneck.kind = kind;
+  result.bottleneck.time_us = us;
+  result.remedy = remedy_for(kind);
+}
 
 Result<std::vector<SpeedResult>> measure_speed(const std::string& path, Duration time, const ShowProgress& show,
                                                const std::function<bool()>& stop) {

@@ -9,6 +9,7 @@
 #include "common/base/result.h"
 #include "common/base/wait.h"
 #include "common/runtime/clock.h"
+#include "fs/admin/activity/call_summary.h"
 #include "fs/admin/progress.h"
 
 namespace cairn {
@@ -19,9 +20,22 @@ struct SpeedResult {
   double per_second = 0;
   // Its time is that of all waits of this kind, and its names are those of the longest one.
   Wait bottleneck;
-  double share = 0;  // of the time
+  bool known = true;  // false: `bottleneck` is the time that nothing explains
+  double share = 0;   // of the time
   std::string remedy;
+
+  std::string bottleneck_text() const;
 };
+
+// What is known about the time of one measurement.
+struct SpeedEvidence {
+  CallSummary calls;
+  bool all_calls = false;  // the trace lacks none
+  Duration took{};
+  Duration processor_time{};  // that all programs of this machine have used meanwhile
+};
+// Sets the bottleneck, its share and its remedy. Pure.
+void find_bottleneck(const SpeedEvidence& evidence, SpeedResult& result);
 
 // Removes its files at the end. Ends early with kInterrupted when `stop` returns true.
 Result<std::vector<SpeedResult>> measure_speed(const std::string& path, Duration time, const ShowProgress& show,

@@ -25,6 +25,7 @@ boost::json::object speed_json(const std::vector<SpeedResult>& results) {
                      {"unit", result.unit},
                      {"per_second", result.per_second},
                      {"bottleneck", wait_json(result.bottleneck)},
+                     {"known", result.known},
                      {"share", result.share},
                      {"remedy", result.remedy}});
   }

@@ -65,7 +65,9 @@ bool TraceReaders::offer(const Program& program, Duration took, int error, TimeP
 
 void TraceReaders::add(const PlacedCall& call) {
   for (auto& [key, reader] : readers_) {
-    if (!reader.wants_offered || !call.is_seen_by(key.first)) continue;
+    // A file without a name (O_TMPFILE, or deleted) is in no directory, but its calls delay the traced command.
+    const bool own_unplaced = reader.filter.own_family && !call.place.path.empty() && call.place.path.front() != '/';
+    if (!reader.wants_offered || !(own_unplaced || call.is_seen_by(key.first))) continue;
     if (reader.bytes < kQueuedBytesMax) {
       reader.push(call.shown_to(key.first));
     } else {
