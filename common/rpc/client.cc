@@ -46,6 +46,10 @@ Duration RpcClient::round_trip() const {
   return quickest == Duration::max() ? Duration::zero() : quickest;
 }
 
+uint64_t RpcClient::retransmissions() const {
+  return core_->retransmissions();
+}
+
 TimePoint RpcClient::looked_up_at() const {
   TimePoint latest = core_->looked_up_at();
   for (const std::shared_ptr<ClientCore>& lane : lanes_)

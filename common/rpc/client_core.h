@@ -114,6 +114,7 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   const Address& address() const { return address_; }
   bool connected() const { return ready_; }
   Duration round_trip() const { return round_trip_; }  // Duration::max(): unknown
+  uint64_t retransmissions() const { return connection_ ? connection_->stream->retransmissions() : 0; }
   TimePoint looked_up_at() const { return looked_up_at_; }
   const Hello* server_hello() const { return server_hello_ ? &*server_hello_ : nullptr; }
   void set_cluster(ClusterId cluster) { options_.hello.cluster = cluster; }

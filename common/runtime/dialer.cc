@@ -73,6 +73,7 @@ class Dialer::UnconfirmedStream final : public Stream {
   }
   void close() override { stream_->close(); }
   std::string peer() const override { return stream_->peer(); }
+  uint64_t retransmissions() const override { return stream_->retransmissions(); }
   MovedStream move_to_thread() override { return stream_->move_to_thread(); }
 
  private:

@@ -121,6 +121,12 @@ class SocketStream final : public Stream {
     std::exchange(thread_, nullptr)->post([close_socket, moved = std::move(moved_)] { close_socket(*moved); });
   }
   std::string peer() const override { return peer_; }
+  uint64_t retransmissions() const override {
+    tcp_info info{};
+    socklen_t size = sizeof(info);
+    if (socket_->closed() || ::getsockopt(socket_->fd(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return 0;
+    return info.tcpi_total_retrans;
+  }
   MovedStream move_to_thread() override {
     std::shared_ptr<AsioLoop> thread = threads_ && !socket_->closed() ? threads_->take() : nullptr;
     if (!thread) return {};
@@ -291,6 +297,10 @@ Task<Result<std::shared_ptr<WaitableFd>>> TcpTransport::connect_socket(SocketAdd
   Dialling dialling{*made};
   const std::shared_ptr<WaitableFd>& socket = dialling.socket;
   if (::connect(fd, to.get(), to.size) == 0) co_return std::exchange(dialling.socket, nullptr);
+  if (errno == EACCES && to.family() == AF_UNIX) {
+    co_return Error(ErrorCode::kUnauthorized,
+                    "connecting to " + name + ": this user may not use the socket: act as its owner, or as root");
+  }
   // EAGAIN: the queue of a Unix socket is full. No event reports when it has space again, so treat it as unavailable.
   if (errno != EINPROGRESS) co_return broken("connecting to " + name, errno);
   ScopedTimer timer(loop_, deadline,

@@ -110,6 +110,7 @@ class SecureStream final : public Stream {
   }
   std::string peer() const override { return plain_->peer(); }
   const PeerIdentity* identity() const override { return &identity_; }
+  uint64_t retransmissions() const override { return plain_->retransmissions(); }
   MovedStream move_to_thread() override {
     MovedStream moved = plain_->move_to_thread();
     if (!moved.stream) return moved;
