@@ -72,7 +72,7 @@ test_packages=(
   "${database_packages[@]}" "${package_packages[@]}" "${csi_test_packages[@]}"
   python3 git make curl ca-certificates xz-utils
   fio rsync sqlite3 "$postgresql" attr acl borgbackup restic
-  iproute2 procps psmisc strace btrfs-progs
+  iproute2 iptables procps psmisc strace btrfs-progs
   nodejs podman podman-compose "$container_names" runc busybox-static
   chromium chromium-driver python3-selenium fonts-dejavu-core openssl  # the dashboard
   mmdebstrap  # a fresh Debian 12, to install Cairn on

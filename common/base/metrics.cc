@@ -101,6 +101,12 @@ Histogram& Metrics::histogram(std::string_view name, std::string_view help, std:
   return *handle;
 }
 
+void Metrics::remove_gauges(std::string_view name) {
+  std::scoped_lock lock(impl_->mutex);
+  if (std::erase_if(impl_->gauges, [name](const auto& entry) { return entry.first.first == name; }) == 0) return;
+  impl_->registry.Remove(prometheus::BuildGauge().Name(std::string(name)).Register(impl_->registry));
+}
+
 void Metrics::on_collect(std::function<void()> callback) {
   CHECK(callback);
   std::scoped_lock lock(impl_->mutex);

@@ -384,6 +384,14 @@ Result<Address> RpcServer::listen(const Address& address) {
   return added->address();
 }
 
+std::vector<const RpcConnection*> RpcServer::connections() const {
+  std::vector<const RpcConnection*> open;
+  for (const auto& [id, connection] : impl_->connections) {
+    if (connection->open()) open.push_back(connection.get());
+  }
+  return open;
+}
+
 Task<void> RpcServer::stop() {
   impl_->stopping = true;
   for (auto& listener : impl_->listeners)

@@ -30,6 +30,9 @@ class ServerConnection final : public RpcConnection {
   const std::optional<PeerIdentity>& identity() const { return identity_; }
   std::string certificate_name() const override { return identity_ ? identity_->name : std::string(); }
   PeerRole role() const override { return identity_ ? identity_->role : PeerRole::kClient; }
+  std::optional<CertificateTerm> certificate() const override {
+    return stream_ ? stream_->certificate() : std::nullopt;
+  }
   bool was_refused() const { return role_refused_; }
   // True on the first call: only the first request that the client's role does not permit is logged.
   bool first_refusal() { return !std::exchange(role_refused_, true); }

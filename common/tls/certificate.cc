@@ -126,7 +126,9 @@ Result<KeyPair> make_key_pair(const Contents& contents, X509* issuer, EVP_PKEY* 
 WallTime wall_of(const ASN1_TIME* time) {
   std::tm parts{};
   if (ASN1_TIME_to_tm(time, &parts) != 1) return {};
-  return {static_cast<int64_t>(::timegm(&parts)) * kNsPerSecond};
+  // WallTime ends in 2262, but a certificate without a planned end has the year 9999 (RFC 5280, 4.1.2.5).
+  constexpr int64_t kSecondsMax = 9'000'000'000;
+  return {std::clamp<int64_t>(::timegm(&parts), 0, kSecondsMax) * kNsPerSecond};
 }
 
 }  // namespace
@@ -316,6 +318,34 @@ Result<CertificateInfo> info_of(X509* certificate) {
   info.cluster = identity->cluster;
   info.identity = std::move(*identity);
   return info;
+}
+
+Result<CertificateTerm> term_of(X509* certificate, const std::vector<CertificatePtr>& authorities) {
+  Result<CertificateInfo> info = info_of(certificate);
+  if (!info) return info.error();
+  if (!info->identity) return Error(ErrorCode::kInvalid, "this is an authority's certificate, not a program's");
+  CertificateTerm term{
+      .identity = *info->identity, .issued = issued_at(*info), .expires = info->not_after, .authority_expires = {}};
+  const auto end = [](X509* one) { return wall_of(X509_get0_notAfter(one)); };
+  for (size_t depth = 0; depth < authorities.size(); ++depth) {
+    X509* issuer = nullptr;  // of several, verification uses one that is still valid
+    for (const CertificatePtr& one : authorities) {
+      if (X509_check_issued(one.get(), certificate) == X509_V_OK && (!issuer || end(one.get()) > end(issuer)))
+        issuer = one.get();
+    }
+    if (!issuer || issuer == certificate) break;
+    term.authority_expires = depth == 0 ? end(issuer) : std::min(term.authority_expires, end(issuer));
+    certificate = issuer;
+  }
+  return term;
+}
+
+Result<CertificateTerm> read_term(std::string_view pem, std::string_view ca_pem) {
+  const Result<std::vector<CertificatePtr>> own = parse_certificates(pem);
+  if (!own) return own.error();
+  const Result<std::vector<CertificatePtr>> authorities = parse_certificates(ca_pem);
+  if (!authorities) return authorities.error();
+  return term_of(own->front().get(), *authorities);
 }
 
 }  // namespace cairn

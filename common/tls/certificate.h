@@ -56,6 +56,8 @@ inline WallTime issued_at(const CertificateInfo& info) {
 }
 // All certificates in a PEM text. kInvalid if there are none, or if one is not from Cairn.
 Result<std::vector<CertificateInfo>> read_certificates(std::string_view pem);
+// Of a program's certificate, with the CA certificates in `ca_pem` that it depends on. Checks no signature.
+Result<CertificateTerm> read_term(std::string_view pem, std::string_view ca_pem);
 
 // "2027-03-01 12:00 UTC"
 std::string date_of(WallTime time);

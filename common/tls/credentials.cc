@@ -103,10 +103,8 @@ Result<void> Credentials::still_valid(WallTime now) const {
                                        " on, but this machine's clock says " + date_of(now) + ": set the clock");
 }
 
-std::string Credentials::warning(WallTime now) const {
-  if (context_->not_after.ns - now.ns > kWarnBefore.count()) return {};
-  return fmt::format("the certificate in {} {} on {}: issue a new one (cairn cluster issue)", files_.certificate,
-                     now <= context_->not_after ? "expires" : "expired", date_of(context_->not_after));
+CertificateTerm Credentials::term() const {
+  return *term_of(SSL_CTX_get0_certificate(context_->ssl.get()), *context_->authorities);  // parse() has checked it
 }
 
 Result<std::shared_ptr<const TlsContext>> Credentials::read(const TlsFiles& files, PeerRole role, WallTime now) {
@@ -154,10 +152,12 @@ Result<std::shared_ptr<const TlsContext>> Credentials::parse(TlsPems pems, PeerR
   if (SSL_CTX_use_certificate(ssl->get(), own->front().get()) != 1 ||
       SSL_CTX_use_PrivateKey(ssl->get(), key->get()) != 1)
     return openssl_error(ErrorCode::kUnauthorized, files.certificate);
+  auto trusted = std::make_shared<const std::vector<CertificatePtr>>(std::move(*authorities));
   return std::make_shared<const TlsContext>(TlsContext{.ssl = std::move(*ssl),
                                                        .identity = *info->identity,
                                                        .not_before = info->not_before,
                                                        .not_after = info->not_after,
+                                                       .authorities = std::move(trusted),
                                                        .pems = std::move(pems)});
 }
 

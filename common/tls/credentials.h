@@ -51,8 +51,7 @@ class Credentials {
   WallTime expires() const;
   // kUnauthorized if the certificate has expired or is not valid yet. The context contains the path and the date.
   Result<void> still_valid(WallTime now) const;
-  // A warning for people, from kWarnBefore the expiry on; otherwise empty.
-  std::string warning(WallTime now) const;
+  CertificateTerm term() const;
   const TlsFiles& files() const { return files_; }
   const TlsPems& pems() const;  // of the current version
   // `callback` is called when a new version was loaded.

@@ -21,8 +21,7 @@ class OpenPeers::Peer final : public Stream {
         certificate_(std::move(secured.certificate)),
         side_(side),
         context_(std::move(context)) {
-    Result<CertificateInfo> info = info_of(certificate_.get());
-    if (info) not_after_ = info->not_after;
+    read_term();
   }
   ~Peer() override { all_->peers_.erase(number_); }
 
@@ -33,12 +32,14 @@ class OpenPeers::Peer final : public Stream {
   void close() override { stream_->close(); }
   std::string peer() const override { return stream_->peer(); }
   const PeerIdentity* identity() const override { return stream_->identity(); }
+  std::optional<CertificateTerm> certificate() const override { return term_; }
+  uint64_t retransmissions() const override { return stream_->retransmissions(); }
   MovedStream move_to_thread() override { return stream_->move_to_thread(); }
   void on_revoked(std::function<void(const Error&)> callback) override { revoked_ = std::move(callback); }
 
   // Returns whether the certificate was verified, which takes time.
   bool judge(const std::shared_ptr<const TlsContext>& context, WallTime now) {
-    if (gone_ || (context == context_ && now <= not_after_)) return false;
+    if (gone_ || (context == context_ && now <= term_.expires)) return false;
     Result<void> accepted = check_again(*context, certificate_.get(), side_ == TlsSession::Side::kDial, now);
     if (!accepted) {
       revoke(accepted.error());
@@ -46,10 +47,13 @@ class OpenPeers::Peer final : public Stream {
       revoke(Error(ErrorCode::kAgain, "this side has a new certificate"));
     }
     context_ = context;
+    read_term();
     return true;
   }
 
  private:
+  // The end of the CA can change with the context.
+  void read_term() { term_ = term_of(certificate_.get(), *context_->authorities).value_or(CertificateTerm()); }
   static bool same_certificate(const TlsContext& a, const TlsContext& b) {
     return X509_cmp(SSL_CTX_get0_certificate(a.ssl.get()), SSL_CTX_get0_certificate(b.ssl.get())) == 0;
   }
@@ -65,7 +69,7 @@ class OpenPeers::Peer final : public Stream {
   CertificatePtr certificate_;
   TlsSession::Side side_;
   std::shared_ptr<const TlsContext> context_;  // of the last check
-  WallTime not_after_;
+  CertificateTerm term_;
   bool gone_ = false;
   std::function<void(const Error&)> revoked_;
 };

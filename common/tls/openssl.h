@@ -39,5 +39,7 @@ Result<KeyPtr> parse_key(std::string_view pem);
 // The URI in the alternative names that begins with "cairn://". None if there are several.
 std::optional<std::string> cairn_uri(X509* certificate);
 Result<CertificateInfo> info_of(X509* certificate);
+// See read_term().
+Result<CertificateTerm> term_of(X509* certificate, const std::vector<CertificatePtr>& authorities);
 
 }  // namespace cairn

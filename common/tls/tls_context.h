@@ -15,6 +15,7 @@ struct TlsContext {
   PeerIdentity identity;
   WallTime not_before;
   WallTime not_after;
+  std::shared_ptr<const std::vector<CertificatePtr>> authorities;  // shared like `ssl`
   std::shared_ptr<const std::vector<RevokedName>> revoked;  // null: no names are revoked
   TlsPems pems = {};
 };

@@ -185,8 +185,8 @@ class TlsTransport final : public Transport {
               "(next to a server's certificate, if there is one); to connect without TLS, set tls.mode = \"off\""));
   }
 
-  WallTime certificate_expires() const override {
-    return shared_.credentials ? shared_.credentials->expires() : WallTime();
+  std::optional<CertificateTerm> certificate() const override {
+    return shared_.credentials ? std::optional(shared_.credentials->term()) : std::nullopt;
   }
 
   Result<std::unique_ptr<Listener>> listen(const Address& address) override {

@@ -85,6 +85,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cold data stays in copies; 'cairn status' gives the reason
+      - alert: CairnCertificateNeedsRenewal
+        # A renewed certificate's series just ends. The count ends the last alerts without waiting for that.
+        expr: >-
+          min by (cluster, namespace, job, certificate, holder)
+            (last_over_time(cairn_cluster_certificate_expires_timestamp_seconds[2m]))
+          and on (cluster, namespace, job)
+          max by (cluster, namespace, job) (last_over_time(cairn_cluster_certificates_expiring[2m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The certificate {{ $labels.certificate }} of {{ $labels.holder }} stops working at
+            {{ $value | humanizeTimestamp }}; 'cairn status' gives the remedy
       - alert: CairnCertificateExpires
         expr: cairn_tls_certificate_expires_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

@@ -15,6 +15,7 @@ cairn_library(admin
     cluster/status.cc
     cluster/survival_text.cc
     doctor/bundle.cc
+    doctor/certificate_files.cc
     doctor/cluster_checks.cc
     doctor/examination.cc
     doctor/machine_checks.cc
@@ -68,7 +69,7 @@ cairn_library(admin
     trees/trash.cc
     trees/trash_restore.cc
   DEPS cairn::tree_listings cairn::master_check cairn::master_commands cairn::mount cairn::http cairn::client cairn::rpc
-    cairn::json cairn::dump cairn::proto cairn::tls cairn::runtime cairn::base cairn::version)
+    cairn::examine cairn::json cairn::dump cairn::proto cairn::tls cairn::runtime cairn::base cairn::version)
 cairn_cold_library(admin)
 
 # These sort all names of a tree, so they need optimization. tree_listings is a part of admin: each calls the other.

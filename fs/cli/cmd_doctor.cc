@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "common/runtime/boot_clock.h"
 #include "fs/admin/activity/activity.h"
 #include "fs/admin/cluster/servers.h"
 #include "fs/admin/doctor/bundle.h"
@@ -109,6 +110,7 @@ int run_doctor(const DoctorArguments& arguments) {
   } else {
     diagnosis.findings.push_back(
         {"health", "no_cluster", false, "only this machine was checked", masters.error().context});
+    check_stored_certificates(find_stored_certificates({}), wall_time_now(), diagnosis);
   }
   if (!arguments.bundle.empty())
     return doctor_bundle(arguments.bundle, diagnosis, examination, masters.value_or(std::vector<Address>()));

@@ -31,6 +31,7 @@ struct MasterArguments {
 
 Task<int> show_group(RealWorld& world, std::vector<Address> masters, bool json) {
   SeenGroup group = co_await look_at_masters(world, masters);
+  if (group.no_access && !json) co_return complain("master status", *group.no_access);
   std::vector<std::string> warnings = group.warnings();
   if (json) {
     boost::json::object out{{"leader", group.leader ? group.masters[*group.leader].address : ""},
@@ -45,7 +46,7 @@ Task<int> show_group(RealWorld& world, std::vector<Address> masters, bool json) 
     for (const SeenMaster& master : group.outdated)
       print_line("{} does not belong to a master of this group; remove it from your configuration", master.address);
   }
-  if (!group.leader) co_return kExitNotRunning;
+  if (!group.leader) co_return group.no_access ? kExitFailed : kExitNotRunning;
   co_return warnings.empty() ? kExitOk : kExitDegraded;
 }
 
@@ -96,6 +97,7 @@ int finish(const std::string& what, const Result<Reply>& reply, bool json, boost
 
 Task<int> remove_from_group(RealWorld& world, std::vector<Address> masters, std::string target, bool json) {
   SeenGroup group = co_await look_at_masters(world, masters);
+  if (group.no_access) co_return complain("master remove", *group.no_access);
   Result<MasterId> id = find_master(group, target);
   if (!id)
     co_return complain("master remove", id.error(), id.failed_with(ErrorCode::kInvalid) ? kExitUsage : kExitFailed);
@@ -109,6 +111,7 @@ Task<int> remove_from_group(RealWorld& world, std::vector<Address> masters, std:
 
 Task<int> transfer(RealWorld& world, std::vector<Address> masters, std::string target, bool json) {
   SeenGroup group = co_await look_at_masters(world, masters);
+  if (group.no_access) co_return complain("master transfer", *group.no_access);
   MasterId to = best_successor(group);
   if (!target.empty()) {
     Result<MasterId> id = find_master(group, target);

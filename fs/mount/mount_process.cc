@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
+#include <filesystem>
 #include <sys/prctl.h>
 #include <unistd.h>
 #include <utility>
@@ -99,6 +100,7 @@ MountProcess::MountProcess(RealWorld& world, MountOptions options, std::shared_p
       tasks_(world.executor(), world.clock()),
       endless_tasks_(world.executor(), world.clock()) {
   record_.log_file = options_.log_file;
+  if (credentials_) record_.tls_folder = std::filesystem::path(credentials_->files().certificate).parent_path();
   options_.client.mountpoint = options_.mountpoint;
 }
 

@@ -1,6 +1,7 @@
 # The handlers of all requests to a master.
 cairn_library(master_service
   SOURCES
+    certificate_watch.cc
     cluster_metrics.cc
     control_locks.cc
     control_service.cc

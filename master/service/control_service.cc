@@ -20,7 +20,7 @@ constexpr size_t kSessionBytes = 128;  // without its strings
 }  // namespace
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
-                               ClientRights& rights, std::string program)
+                               ClientRights& rights, CertificateWatch& certificates, std::string program)
     : core_(core),
       chunks_(chunks),
       leases_(kept.leases),
@@ -30,6 +30,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       sessions_(sessions),
       trees_(trees),
       rights_(rights),
+      certificates_(certificates),
       exports_(core, kept, sessions),
       program_(std::move(program)) {}
 
@@ -45,7 +46,10 @@ void ControlService::add(RpcServer& server, Function answer) {
 void ControlService::add_handlers(RpcServer& server) {
   add<RegisterServerRequest>(server,
                              [this](auto request, auto) { return chunks_.register_server(std::move(request)); });
-  add<HeartbeatRequest>(server, [this](auto request, auto) { return chunks_.heartbeat(std::move(request)); });
+  add<HeartbeatRequest>(server, [this](auto request, auto rpc) {
+    certificates_.heard(request.server, *rpc.connection);
+    return chunks_.heartbeat(std::move(request));
+  });
   add<ChunkReportRequest>(server, [this](auto request, auto) { return chunks_.chunk_report(std::move(request)); });
   add<RemoveServerRequest>(server, [this](auto request, auto) { return chunks_.remove_server(request); });
   add<CareForServerRequest>(server, [this](auto request, auto) { return chunks_.care_for_server(std::move(request)); });
@@ -148,6 +152,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   if (!core_.damage().empty()) reply.warnings.push_back("the master's " + core_.damage());
   if (core_.log().status().disk_low)
     reply.warnings.push_back("the disk of the master's log is full: the master accepts only changes that free space");
+  certificates_.add_to(reply, request);
   co_return reply;
 }
 

@@ -15,6 +15,7 @@
 #include "master/core/core.h"
 #include "master/leases/lease_table.h"
 #include "master/leases/open_files.h"
+#include "master/service/certificate_watch.h"
 #include "master/service/export_control.h"
 #include "master/sessions/sessions.h"
 #include "master/trees/trees.h"
@@ -24,7 +25,7 @@ namespace cairn {
 class ControlService {
  public:
   ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
-                 ClientRights& rights, std::string program);
+                 ClientRights& rights, CertificateWatch& certificates, std::string program);
   void add_handlers(RpcServer& server);
   // Called when certificates have been revoked, before their sessions are ended.
   void on_revoked(std::function<void()> callback) { revoked_ = std::move(callback); }
@@ -61,6 +62,7 @@ class ControlService {
   Sessions& sessions_;
   Trees& trees_;
   ClientRights& rights_;
+  CertificateWatch& certificates_;
   ExportControl exports_;
   std::string program_;
   std::function<void()> revoked_;

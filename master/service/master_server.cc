@@ -40,7 +40,8 @@ struct MasterServices {
         trees(core, kept, sessions, chunks),
         rights(core, kept.leases, kept.open_files),
         meta(core, kept, sessions, chunks, trees, rights, settings.inodes_max),
-        control(core, chunks, kept, sessions, trees, rights, settings.program),
+        certificates(core, sessions, settings.certificate_warning),
+        control(core, chunks, kept, sessions, trees, rights, certificates, settings.program),
         exports(core, settings.program),
         group(core, cluster, std::move(advertised), settings.program),
         examiner(core.world(), [folder = settings.folder] { return std::vector{folder}; }) {}
@@ -51,6 +52,7 @@ struct MasterServices {
   Trees trees;
   ClientRights rights;
   MetaService meta;
+  CertificateWatch certificates;
   ControlService control;
   ExportService exports;
   GroupService group;
@@ -78,6 +80,7 @@ struct MasterServer::Impl {
   Task<void> become_voter();
   Result<void> listen();
   Result<void> health() const;
+  std::optional<ExpiringCertificates> expiring_certificates() const;
   Task<HttpResponse> answer_ready();
   void leadership(bool leading, Term term);
   Task<void> start_serving(Term term);
@@ -226,6 +229,7 @@ void MasterServer::Impl::serve() {
                            .requests_per_connection_max = kRequestsPerConnectionMax,
                            .connections_max = settings.connections_max};
   server = std::make_unique<RpcServer>(world, options);
+  services->certificates.watch(*server);
   services->meta.add_handlers(*server);
   services->control.add_handlers(*server);
   services->control.on_revoked([this] { tell_revoked(); });
@@ -407,6 +411,7 @@ Result<void> MasterServer::Impl::listen() {
   http = std::make_unique<HttpServer>(world.executor(), world.clock(), world.plain_transport());
   http->handle("/metrics", metrics_page(world.metrics(), [this] {
                  update_cluster_metrics(world.metrics(), core.get(), leads ? &services->chunks.overview() : nullptr);
+                 update_certificate_metrics(world.metrics(), expiring_certificates());
                }));
   http->handle("/health", health_page([this] { return health(); }));
   http->handle_action("/ready", [this] { return answer_ready(); });
@@ -421,6 +426,11 @@ Result<void> MasterServer::Impl::health() const {
                  "this master was removed from its group, whose leader is at " + status.leader_address);
   if (status.leading || status.leader) return {};
   return Error(ErrorCode::kNotLeader, "this master knows of no leading master");
+}
+
+std::optional<ExpiringCertificates> MasterServer::Impl::expiring_certificates() const {
+  if (!leads) return std::nullopt;
+  return services->certificates.expiring(services->chunks.overview().servers());
 }
 
 // A follower cannot tell how far behind it is, so it asks the leader.

@@ -62,6 +62,8 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.text("master.http", &s.master.http_listen, {}, "Address for /metrics, /health and /ready; empty: off.");
   scheme.duration("master.poll", &s.poll, {.max = std::chrono::milliseconds(10)},
                   "How long the event loop polls for more work before it sleeps.");
+  scheme.duration("master.certificate_warning", &s.master.certificate_warning, {.max = std::chrono::days(3650)},
+                  "The status warns this long before the certificate of a server or mount expires.");
   scheme.section("consensus", "Replication of the log between several masters (Raft).");
   scheme.duration("consensus.election_timeout", &s.master.election_timeout,
                   {.min = std::chrono::milliseconds(100), .max = std::chrono::seconds(60)},

@@ -50,6 +50,26 @@ tests:
           - {labels: '{alertname="CairnDataMisplaced", job="a"}', value: 1}
           - {labels: '{alertname="CairnSurvivalUnknown", job="c"}', value: 1}
 
+  - name: a certificate is named across an election, and until it is renewed
+    interval: 1m
+    input_series:
+      - series: 'cairn_cluster_certificate_expires_timestamp_seconds{job="a", pod="m-0", certificate="client/c", holder="mount h:/m"}'
+        values: 86400x4 stale
+      - series: 'cairn_cluster_certificate_expires_timestamp_seconds{job="a", pod="m-1", certificate="client/c", holder="mount h:/m"}'
+        values: _x6 86400x3 stale
+      - {series: 'cairn_cluster_certificates_expiring{job="a", pod="m-0"}', values: 1x4 stale}
+      - {series: 'cairn_cluster_certificates_expiring{job="a", pod="m-1"}', values: _x5 0 1x3 0x5}
+    alert_rule_test:
+      - alertname: CairnCertificateNeedsRenewal
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: a, certificate: client/c, holder: "mount h:/m"}
+            exp_annotations:
+              summary: >-
+                The certificate client/c of mount h:/m stops working at 1970-01-02 00:00:00 +0000 UTC; 'cairn status'
+                gives the remedy
+      - {alertname: CairnCertificateNeedsRenewal, eval_time: 10m, exp_alerts: []}
+
   - name: no master at all
     interval: 1m
     promql_expr_test:

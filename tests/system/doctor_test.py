@@ -1,4 +1,4 @@
-"""`cairn doctor` names problems that the tests cause. mtu_test.py has a link that drops large packets."""
+"""`cairn doctor` names problems that the tests cause. mtu_test.py has a link that drops packets."""
 
 import json
 import os
@@ -7,7 +7,7 @@ import tarfile
 
 from disks_test import Disk
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
-from tree_tools import attempt, cairn
+from tree_tools import ALICE, attempt, cairn
 from workloads import on_a_terminal, program
 
 WRONG_CLOCK = os.path.realpath(os.path.join(BIN, "..", "tests", "libwrong_clock.so"))
@@ -54,11 +54,15 @@ def a_delayed_disk_is_named_by_doctor_trace_and_top(cluster):
         wait_for("the doctor", lambda: "chunks-2 of chunkserver chunkserver-2.sock takes" in doctor(cluster)[1].get("slow_disk", ""))
 
         def bottleneck():
-            tests = json.loads(cairn("doctor", "--speed", mnt, "--seconds", "2", "--json"))["tests"]
+            tests = json.loads(cairn("doctor", "--speed", link, "--seconds", "2", "--json"))["tests"]
             assert [test["name"] for test in tests] == ["large_write", "large_read", "small_files", "fsync"], tests
             return tests[-1]["bottleneck"]["text"] == f"chunkserver chunkserver-2.sock: disk {directory}"
 
+        link = os.path.join(cluster.folder, "link")
+        os.mkdir(f"{mnt}/below")
+        os.symlink(f"{mnt}/below", link)
         wait_for("the bottleneck", bottleneck)
+        os.rmdir(f"{mnt}/below")
         assert os.listdir(mnt) == []
         assert f"chunkserver-2.sock: disk {directory}" in cairn("trace", mnt, "--past")
 
@@ -110,5 +114,60 @@ def a_bundle_has_logs_but_no_secrets(cluster):
     assert done.returncode == 1 and "exists" in done.stdout, done.stdout
 
 
+def issue(cluster, role, name, days, out):
+    cairn("cluster", "issue", f"{cluster.dir}/tls", "--role", role, "--name", name, "--days", str(days), "--out", out, "--force")
+
+
+def certificates_that_end_soon_are_named_until_they_are_renewed(cluster):
+    cluster.tcp, cluster.master_count, cluster.chunkservers = True, 3, 1
+    cluster.up()
+    keys = f"{cluster.folder}/keys"
+
+    def renew(days):
+        issue(cluster, "client", "laptop", days, keys)
+        for role in "master", "chunkserver":
+            issue(cluster, role, "local", days, f"{cluster.dir}/tls")
+
+    def holders():
+        return [use["holder"] for use in cluster.status()["certificates"]["expiring"]]
+
+    renew(29)
+    mnt = cluster.mount(options=f"tls_dir={keys}")
+    found = wait_for("the leader, the followers (which share a host), the chunkserver and the mount", lambda: len(found := holders()) == 4 and found)
+    assert f"chunkserver {cluster.programs()['chunkserver-1']['address']}" in found and found[-1].endswith(f":{mnt}"), found
+    status = cluster.status()
+    assert [one for one in status["warnings"] if "'laptop' expires on 20" in one and mnt in one and "cairn cluster issue" in one], status
+    assert status["sessions"][0]["certificate_expires"] == status["certificates"]["expiring"][-1]["expires"], status
+    said = attempt("doctor", "--master", cluster.masters()).stdout
+    assert said.count("'laptop' expires") == 1 and f"{keys}/client.crt" in said, said
+    renew(31)
+    wait_for("the warnings to end", lambda: not holders())
+    assert "expiry" not in doctor(cluster)[1]
+    # The files count even if nothing runs.
+    cluster.umount(mnt)
+    issue(cluster, "client", "laptop", 2, keys)
+    said = attempt("doctor", "--master", f"unix:{cluster.folder}/none.sock", env={**os.environ, "CAIRN_TLS_DIR": keys}).stdout
+    assert "'laptop' expires" in said and f"{keys}/client.crt" in said, said
+
+
+def a_user_without_access_is_told_that_and_nothing_else(cluster):
+    cluster.up()
+    keys, empty = f"{cluster.folder}/keys", f"{cluster.folder}/empty"
+    cairn("cluster", "init", f"{cluster.folder}/ca")
+    cairn("cluster", "issue", f"{cluster.folder}/ca", "--role", "client", "--name", "laptop", "--out", keys)
+    for path in cluster.folder, keys:
+        os.chmod(path, 0o755)
+    for folder, reason in (keys, "client.key"), (empty, "may not use the socket"):
+        how = {"uid": ALICE, "cwd": "/", "env": {"CAIRN_TLS_DIR": folder, "HOME": empty}}
+        done = attempt("doctor", "--json", "--master", cluster.masters(), **how)
+        findings = [one for one in json.loads(done.stdout)["findings"] if one["area"] != "machine"]
+        assert done.returncode == 3 and [one["check"] for one in findings] == ["no_access"] and reason in findings[0]["remedy"], done.stdout
+        for command in ["status"], ["master", "status"], ["master", "remove", "1"], ["master", "transfer"], ["ok-to-stop", "1"]:
+            done = attempt(*command, "--master", cluster.masters(), **how)
+            assert done.returncode == 1 and reason in done.stdout and done.stdout.count("\n") == 1, (command, done.returncode, done.stdout)
+        assert json.loads(attempt("status", "--json", "--master", cluster.masters(), **how).stdout)["health"]["level"] == "unknown"
+
+
 main([a_wrong_clock_and_dead_servers_are_named, a_delayed_disk_is_named_by_doctor_trace_and_top, a_measurement_shows_progress_and_cleans_up,
-      a_bundle_has_logs_but_no_secrets])
+      a_bundle_has_logs_but_no_secrets, certificates_that_end_soon_are_named_until_they_are_renewed,
+      a_user_without_access_is_told_that_and_nothing_else])

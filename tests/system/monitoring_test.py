@@ -282,7 +282,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         all_well()
         print("        a certificate expires soon, and is renewed", flush=True)
         certificate("3")
-        comes("CairnCertificateExpires")
+        comes("CairnCertificateExpires", "CairnCertificateNeedsRenewal")
         certificate("300")
         all_well()
         print("        two servers are lost for good, and others take their place", flush=True)

@@ -1,6 +1,9 @@
 """A network path that silently drops full-sized packets, like a link with a smaller MTU whose router's ICMP messages
 are lost. Programs that use it must notice, log the reason, and continue without the server behind it.
-rpc_narrow_path_test.cc checks how long that takes. Uses network namespaces that this test creates (it needs root)."""
+rpc_narrow_path_test.cc checks how long that takes. `cairn doctor` must name such a path, and one that loses a few of all
+packets. Uses network namespaces that this test creates (it needs root).
+
+    mtu_test.py [NAME...]"""
 
 import json
 import os
@@ -67,7 +70,6 @@ def write(path):
 
 
 def a_server_behind_a_narrow_link(hosts):
-    hosts.start_all()
     write(os.path.join(hosts.mnt, "before"))
     hosts.network.narrow(3)
     waits = [write(os.path.join(hosts.mnt, f"file-{i}")) for i in range(30)]
@@ -91,13 +93,29 @@ def the_doctor_names_the_narrow_link(hosts):
     assert found and f"master {hosts.masters}" in found[0]["text"] and "MTU" in found[0]["remedy"], done.stdout
 
 
+def the_doctor_names_the_server_whose_packets_are_lost(hosts):
+    def lossy():
+        said = hosts.cairn(CLIENT, "doctor", "--master", hosts.masters, "--json", check=False).stdout
+        return [one["text"] for one in json.loads(said[said.index("{"):])["findings"] if one["check"] == "packet_loss"]
+
+    assert not lossy()
+    rule = ["INPUT", "-s", address(CLIENT), "-p", "tcp", "-m", "statistic", "--mode", "nth", "--every", "10", "--packet", "9", "-j", "DROP"]
+    run(hosts.inside(2, ["iptables", "-A", *rule]))
+    found = wait_for("the finding", lossy)
+    run(hosts.inside(2, ["iptables", "-D", *rule]))
+    assert f"chunkserver {address(2)}:9410" in found[0] and found[0].count("are lost") == 1, found
+
+
 def main():
     network = Net()
     hosts = None
     try:
         network.make()
         hosts = Hosts(network)
-        for test in (a_server_behind_a_narrow_link, the_doctor_names_the_narrow_link):
+        hosts.start_all()
+        for test in (the_doctor_names_the_server_whose_packets_are_lost, a_server_behind_a_narrow_link, the_doctor_names_the_narrow_link):
+            if sys.argv[1:] and test.__name__ not in sys.argv[1:]:
+                continue
             test(hosts)
             print(f"ok      {test.__name__}", flush=True)
     except BaseException:

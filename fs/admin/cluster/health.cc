@@ -22,6 +22,11 @@ std::string advice_for(const ClusterStatus& status) {
 }  // namespace
 
 Health health_of(const ClusterStatus& status) {
+  if (status.group.no_access) {
+    return {.level = "unknown",
+            .summary = "This program has no access to the cluster, so the cluster's health is not known.",
+            .advice = status.group.no_access->context};
+  }
   if (!status.leader) {
     return {.level = "down",
             .summary = "No master leads, so programs that use the cluster have to wait.",

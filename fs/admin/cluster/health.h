@@ -11,7 +11,7 @@
 namespace cairn {
 
 struct Health {
-  std::string level;    // "healthy", "warning", "critical", or "down": no master leads
+  std::string level;    // "healthy", "warning", "critical", "down": no master leads, or "unknown": no access
   std::string summary;  // one sentence
   std::string advice;   // what to do first; may be empty
 };

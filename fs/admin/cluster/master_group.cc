@@ -61,6 +61,7 @@ class GroupSearch {
 
   RealWorld& world_;
   std::list<Place> places_;
+  std::optional<Error> refusal_;  // the last one
   TimePoint patient_until_{};
   Condition changed_;
   TaskGroup tasks_;
@@ -89,8 +90,11 @@ Task<void> GroupSearch::ask(Place* place) {
       seen.error = in_words(answer.error());
       if (answer.failed_with(ErrorCode::kCancelled)) seen.error = "no answer yet";
       if (seen.is_chunkserver) seen.error = "it is a chunkserver, not a master";
+      const bool refused = answer.failed_with(ErrorCode::kUnauthorized) || answer.failed_with(ErrorCode::kWrongCluster);
+      if (refused && !seen.is_chunkserver) refusal_ = answer.error();
     }
   } else {
+    refusal_ = secured.error();
     seen.error = in_words(secured.error());
   }
   place->done = true;
@@ -148,6 +152,8 @@ bool GroupSearch::knows_enough() const {
 
 SeenGroup GroupSearch::result() const {
   SeenGroup group;
+  if (std::ranges::none_of(places_, [](const Place& place) { return place.seen.says.has_value(); }))
+    group.no_access = refusal_;
   const MasterStatusReply* says = best();
   const MasterId leader = says && says->leading ? says->master : MasterId();
   for (const Place& place : places_) {
@@ -226,6 +232,7 @@ size_t SeenGroup::voters_there() const {
 }
 
 std::vector<std::string> SeenGroup::warnings() const {
+  if (no_access) return {no_access->context};
   std::vector<std::string> out;
   for (const SeenMaster& master : masters) {
     if (!master.says) {

@@ -27,6 +27,10 @@ struct SeenGroup {
   std::vector<SeenMaster> outdated;  // given addresses that do not answer and belong to no member
   std::optional<size_t> leader;      // index of the one with the highest term among those that report to lead
 
+  // Set if no master answered, and the certificates or this user's rights prevented a connection. The masters may well
+  // be running then.
+  std::optional<Error> no_access;
+
   const MasterStatusReply* leading() const { return leader ? &*masters[*leader].says : nullptr; }
   // The master runs and believes that it belongs to a group, but it was removed, or a recovery replaced its group.
   bool is_removed(const SeenMaster& master) const;

@@ -132,7 +132,11 @@ Result<std::shared_ptr<Credentials>> use_client_tls(RealWorld& world, const std:
   TlsSettings settings = client_tls_settings();
   if (settings.mode != "auto" && settings.mode != "on" && settings.mode != "off")
     return Error(ErrorCode::kInvalid, "CAIRN_TLS is '" + settings.mode + "': use auto, on or off");
-  return use_tls(world, settings, PeerRole::kAdmin, client_tls_folders(masters));
+  Result<std::shared_ptr<Credentials>> loaded = use_tls(world, settings, PeerRole::kAdmin, client_tls_folders(masters));
+  if (!loaded.failed_with(ErrorCode::kAccess)) return loaded;
+  return Error(ErrorCode::kAccess, loaded.error().context +
+                                       ": run this command as root, or put a certificate for this user ('cairn cluster "
+                                       "issue') into ~/.config/cairn/tls");
 }
 
 }  // namespace cairn

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "common/examine/certificate_expiry.h"
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/cluster/survival_text.h"
 
@@ -13,7 +14,7 @@ namespace {
 constexpr uint32_t kSessionsAPage = 2000;
 
 Task<Result<StatusReply>> ask_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
-  StatusRequest request{.sessions_max = all_sessions ? kSessionsAPage : kSessionsShown};
+  StatusRequest request{.sessions_max = all_sessions ? kSessionsAPage : kSessionsShown, .judges_certificates = true};
   Result<StatusReply> status = co_await ask_masters(world, masters, request, kAskLimit);
   if (!status) co_return status;
   while (all_sessions && status->more_sessions && !status->sessions.empty()) {
@@ -26,17 +27,30 @@ Task<Result<StatusReply>> ask_status(RealWorld& world, std::vector<Address> mast
   co_return status;
 }
 
+void add_certificates(ClusterStatus& status, World& world) {
+  const ExpiringCertificates unreported{.warn_before_ms = Credentials::kWarnBefore / 1ms};
+  status.certificates = status.leader ? status.leader->certificates.value_or(unreported) : unreported;
+  const WallTime now = world.clock().wall();
+  if (const std::optional<CertificateTerm> own = world.transport().certificate(); own && !status.group.no_access)
+    add_if_expiring(status.certificates, use_of("this command", *own), now);
+  for (const CertificateWarning& warning : certificate_warnings(status.certificates, now)) {
+    status.certificate_warnings.push_back(warning.sentence());
+    status.warnings.push_back(warning.sentence());
+  }
+}
+
 }  // namespace
 
 Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> masters, bool all_sessions) {
-  Result<std::shared_ptr<Credentials>> own = use_client_tls(world, masters);
   Result<StatusReply> leader = co_await ask_status(world, masters, all_sessions);
   SeenGroup group = co_await look_at_masters(world, masters);
+  if (leader) group.no_access.reset();
+  if (group.no_access) leader = *group.no_access;
   std::vector<std::string> warnings = group.warnings();
-  std::string expiry = own && *own ? (*own)->warning(world.clock().wall()) : std::string();
-  if (!expiry.empty()) warnings.push_back(std::move(expiry));
   if (leader) warnings.insert(warnings.end(), leader->warnings.begin(), leader->warnings.end());
-  co_return ClusterStatus{.leader = std::move(leader), .group = std::move(group), .warnings = std::move(warnings)};
+  ClusterStatus status{.leader = std::move(leader), .group = std::move(group), .warnings = std::move(warnings)};
+  add_certificates(status, world);
+  co_return status;
 }
 
 Task<Survival> ask_survival(RealWorld& world, std::vector<Address> masters, std::vector<ServerId> without) {

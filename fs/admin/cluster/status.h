@@ -14,11 +14,12 @@ inline constexpr uint32_t kSessionsShown = 50;
 struct ClusterStatus {
   Result<StatusReply> leader;  // an error if no master leads
   SeenGroup group;
-  // About the masters and this machine's certificate, followed by those of the leader. Empty: healthy.
+  // About the masters, then those of the leader, then about certificates. Empty: healthy.
   std::vector<std::string> warnings;
+  ExpiringCertificates certificates;              // those that the leader reports, and this command's
+  std::vector<std::string> certificate_warnings;  // these are also in `warnings`
 };
-// With all sessions, or only the first kSessionsShown. Warns about the certificate only in the first request of a
-// world.
+// With all sessions, or only the first kSessionsShown.
 Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> masters, bool all_sessions);
 
 // What the data survives now, as if the chunkservers `without` were down. An error makes it not known.

@@ -9,6 +9,7 @@
 
 #include "common/base/error_words.h"
 #include "common/base/quantity.h"
+#include "common/examine/certificate_expiry.h"
 #include "common/tls/credentials.h"
 #include "fs/admin/cluster/health.h"
 
@@ -18,6 +19,7 @@ namespace {
 
 constexpr size_t kCasesNamedMax = 3;
 constexpr Duration kRoundTripSlow = 5ms;
+constexpr int kPingsResentMin = 3;  // a single pause of a virtual machine is not a loss
 constexpr Duration kClockOffsetMax = 2s;
 constexpr uint64_t kMasterSyncSlowUs = 20'000;        // a hard disk
 constexpr uint64_t kChunkserverSyncSlowUs = 100'000;  // an overloaded or failing one
@@ -35,6 +37,18 @@ std::string version_of(const std::string& program) {
   return program.substr(program.rfind(' ') + 1);
 }
 
+// Adds the files of this machine to `expiring`, and reports all. `cluster`: 0 if it is not known.
+void report_expiry(ExpiringCertificates expiring, const std::vector<StoredCertificate>& stored, ClusterId cluster,
+                   WallTime now, Diagnosis& diagnosis) {
+  ExpiringCertificates files{.warn_before_ms = expiring.warn_before_ms};
+  for (const StoredCertificate& file : stored) {
+    if (!cluster || file.term.identity.cluster == cluster) add_if_expiring(files, use_of(file.path, file.term), now);
+  }
+  expiring.uses.insert(expiring.uses.begin(), files.uses.begin(), files.uses.end());
+  for (const CertificateWarning& warning : certificate_warnings(expiring, now))
+    diagnosis.findings.push_back({"certificates", "expiry", true, warning.text, warning.remedy});
+}
+
 class ClusterChecks {
  public:
   ClusterChecks(const Examination& examination, Diagnosis& diagnosis) : seen_(examination), diagnosis_(diagnosis) {
@@ -47,6 +61,7 @@ class ClusterChecks {
   }
 
   void run() {
+    if (seen_.status.group.no_access) return report_no_access(*seen_.status.group.no_access);
     diagnosis_.has_leader = seen_.status.leader.has_value();
     check_health();
     check_network();
@@ -70,13 +85,22 @@ class ClusterChecks {
     diagnosis_.findings.push_back({area_, check, problem, std::move(text), std::move(remedy)});
   }
 
+  void report_no_access(const Error& error) {
+    begin("certificates");
+    add("no_access", true, {"this command has no access to the cluster, so only this machine was checked"},
+        error.context);
+    report_expiry(seen_.status.certificates, seen_.stored_certificates, {}, seen_.now, diagnosis_);
+  }
+
   void check_health() {
     begin("health");
     const ClusterStatus& status = seen_.status;
     const Health health = health_of(status);
     if (!status.leader) add("no_leader", true, {in_words(status.leader.error())}, health.advice);
-    for (const std::string& warning : status.warnings)
-      add("status", true, {warning}, "'cairn status' shows the servers and chunks");
+    for (const std::string& warning : status.warnings) {
+      if (std::ranges::count(status.certificate_warnings, warning) == 0)
+        add("status", true, {warning}, "'cairn status' shows the servers and chunks");
+    }
     if (!status.leader) return;
     Cases silent;
     for (const SessionStatus& session : status.leader->sessions) {
@@ -92,6 +116,7 @@ class ClusterChecks {
   void check_network() {
     begin("network");
     Cases unreached;
+    Cases lossy;
     Cases mute;
     Cases refused;
     Cases large;
@@ -99,11 +124,14 @@ class ClusterChecks {
     for (const ProbedServer& server : seen_.servers) {
       const bool refuses = server.error && (server.error->code == ErrorCode::kUnauthorized ||
                                             server.error->code == ErrorCode::kWrongCluster);
-      if (server.reach == Reach::kNone) {
+      if (server.pings_resent >= kPingsResentMin) {  // this also explains probes that have failed
+        lossy.push_back(fmt::format("packets to or from {} are lost: {} of {} had to be sent again", server.name(),
+                                    server.pings_resent, server.pings));
+      } else if (server.reach == Reach::kNone) {
         unreached.push_back(fmt::format("{} cannot be reached from here ({})", server.name(), text_of_error(server)));
       } else if (server.reach == Reach::kConnection && refuses) {
         refused.push_back(fmt::format("{} refuses this command ({})", server.name(), text_of_error(server)));
-      } else if (server.reach == Reach::kConnection && !server.works) {
+      } else if (server.reach == Reach::kConnection && (!server.works || server.pings > 1)) {
         mute.push_back(server.name() + " accepts connections, but does not answer");
       } else if (server.reach != Reach::kAll) {
         large.push_back("large messages to " + server.name() + " are lost, but small ones arrive");
@@ -114,6 +142,8 @@ class ClusterChecks {
     }
     add("unreachable", true, unreached,
         "check that it runs, that its name resolves here, and that no firewall blocks its port");
+    add("packet_loss", true, lossy,
+        "look for errors and drops on the links and switches between the two machines ('ip -s link', 'mtr')");
     add("refused", true, refused, "check the certificates and the clocks of both machines");
     add("no_answer", true, mute, "check whether its process is stopped, and the MTU of the links to it");
     add("large_messages", true, large,
@@ -151,20 +181,27 @@ class ClusterChecks {
         "synchronize it ('timedatectl set-ntp true'): certificates, file times and schedules depend on it");
   }
 
-  // The status warns about the certificate of this command.
   void check_certificates() {
     begin("certificates");
-    Cases expiring;
+    const Result<StatusReply>& leader = seen_.status.leader;
+    ExpiringCertificates expiring = seen_.status.certificates;
+    Cases unreported;
     Cases unexamined;
     for (const ProbedServer& server : seen_.servers) {
-      const WallTime expires{server.examined ? server.examined->certificate_expires : 0};
-      if (expires.ns != 0 && Duration(expires.ns - seen_.now.ns) < Credentials::kWarnBefore)
-        expiring.push_back(fmt::format("the certificate of {} expires on {}", server.name(), date_of(expires)));
       if (server.reach == Reach::kAll && server.error && server.error->code == ErrorCode::kUnauthorized)
-        unexamined = {"the clocks, certificates and disks of the servers were not checked"};
+        unexamined = {"the clocks and disks of the servers were not checked"};
+      if (leader && leader->certificates) continue;
+      if (seen_.uses_tls && leader) unreported = {"the leader does not report the certificates of mounts and servers"};
+      if (!server.examined || server.examined->certificate_expires == 0) continue;
+      add_if_expiring(expiring,
+                      {.holder = server.name(),
+                       .role = server.is_master ? "master" : "chunkserver",
+                       .expires = server.examined->certificate_expires},
+                      seen_.now);
     }
-    add("expiry", true, expiring,
-        "issue a new one with 'cairn cluster issue', and replace the files; no restart is needed");
+    report_expiry(std::move(expiring), seen_.stored_certificates, leader ? leader->cluster : ClusterId(), seen_.now,
+                  diagnosis_);
+    add("expiry_not_reported", false, unreported, "upgrade the masters, or run 'cairn doctor' on each machine");
     add("not_administrator", false, unexamined, "run this command with an administrator's certificate");
   }
 
@@ -294,6 +331,10 @@ class ClusterChecks {
 
 void check_examination(const Examination& examination, Diagnosis& diagnosis) {
   ClusterChecks(examination, diagnosis).run();
+}
+
+void check_stored_certificates(const std::vector<StoredCertificate>& stored, WallTime now, Diagnosis& diagnosis) {
+  report_expiry({.warn_before_ms = Credentials::kWarnBefore / 1ms}, stored, {}, now, diagnosis);
 }
 
 }  // namespace cairn

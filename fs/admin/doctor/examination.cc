@@ -13,7 +13,10 @@ namespace cairn {
 namespace {
 
 constexpr size_t kProbesAtOnce = 32;
-constexpr int kPings = 3;
+// Enough to notice a loss of 5 %. A lost packet costs 0.2 s, so the test ends early when the loss is certain.
+constexpr int kPingsMax = 200;
+constexpr int kPingsResentMax = 6;
+constexpr Duration kPingsTime = 5s;
 constexpr Duration kPingLimit = 3s;
 constexpr Duration kDiskProbeLimit = 20s;
 constexpr size_t kLargePingBytes = 64 * kKiB;  // many packets, but only 0.1 s at 10 Mbit/s
@@ -27,11 +30,17 @@ Task<Result<void>> ping(World& world, RpcClient& client, size_t bytes) {
   co_return answer ? Result<void>() : answer.error();
 }
 
+// Asks the kernel for retransmissions, because the time of an answer also depends on how busy the server is. With a
+// single packet under way, TCP waits at least 0.2 s for its acknowledgement, which even a busy machine's kernel sends.
 Task<Result<void>> probe_network(World& world, RpcClient& client, ProbedServer& server) {
   server.round_trip = Duration::max();
-  for (int i = 0; i < kPings; ++i) {
+  const TimePoint until = world.clock().now() + kPingsTime;
+  while (server.pings < kPingsMax && server.pings_resent < kPingsResentMax && world.clock().now() < until) {
     const TimePoint began = world.clock().now();
+    const uint64_t resent = client.retransmissions();
     const Result<void> answered = co_await ping(world, client, 0);
+    // The first one also connects.
+    if (server.pings++ > 0 && client.retransmissions() > resent) ++server.pings_resent;
     if (!answered) {
       const auto stream = co_await world.plain_transport().connect(client.address(), world.clock().now() + kPingLimit);
       if (stream) server.reach = ProbedServer::Reach::kConnection;
@@ -85,6 +94,7 @@ Task<void> probe_next_servers(World& world, Probing& probing) {
 
 std::vector<ProbedServer> servers_to_probe(const ClusterStatus& status) {
   std::vector<ProbedServer> servers;
+  if (status.group.no_access) return servers;
   for (const SeenMaster& master : status.group.masters) {
     const bool heard = master.member && master.member->silent_ms < kMasterSilentMs && status.group.leader;
     servers.push_back({.is_master = true,
@@ -104,6 +114,7 @@ std::vector<ProbedServer> servers_to_probe(const ClusterStatus& status) {
 }  // namespace
 
 Task<Examination> examine_cluster(RealWorld& world, std::vector<Address> masters, ShowProgress show) {
+  std::vector<StoredCertificate> stored = find_stored_certificates(masters);
   ClusterStatus status = co_await cluster_status(world, std::move(masters), true);
   std::vector<ProbedServer> servers = servers_to_probe(status);
   ProgressLine progress(std::move(show));
@@ -115,6 +126,8 @@ Task<Examination> examine_cluster(RealWorld& world, std::vector<Address> masters
   co_await tasks.stop();
   co_return Examination{.status = std::move(status),
                         .servers = std::move(servers),
+                        .stored_certificates = std::move(stored),
+                        .uses_tls = world.transport().certificate().has_value(),
                         .now = world.clock().wall(),
                         .program = "cairn " + std::string(version())};
 }

@@ -7,6 +7,7 @@
 
 #include "common/runtime/brief_address.h"
 #include "fs/admin/cluster/status.h"
+#include "fs/admin/doctor/certificate_files.h"
 #include "fs/admin/progress.h"
 
 namespace cairn {
@@ -26,6 +27,8 @@ struct ProbedServer {
   Reach reach = Reach::kNone;
   std::optional<Error> error;  // why it was not reached, or not examined
   Duration round_trip{};
+  int pings = 0;         // of one packet each
+  int pings_resent = 0;  // of these, because the packet or its acknowledgement did not arrive
   std::optional<ExamineReply> examined;
   Duration clock_ahead{};  // of this machine's clock
   Duration clock_error{};  // of that measurement
@@ -36,6 +39,8 @@ struct ProbedServer {
 struct Examination {
   ClusterStatus status;
   std::vector<ProbedServer> servers;
+  std::vector<StoredCertificate> stored_certificates;
+  bool uses_tls = false;  // this command
   WallTime now;
   std::string program;  // this command, with its version
 };

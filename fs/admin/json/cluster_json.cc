@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "common/base/quantity.h"
 #include "fs/admin/cluster/health.h"
 #include "fs/admin/json/cold_json.h"
 #include "fs/admin/json/survival_json.h"
@@ -25,6 +26,24 @@ boost::json::object space_json(const StatusReply& status) {
   return {{"total_bytes", total},
           {"free_bytes", free},
           {"full_in_ms", status.full_in_ms != 0 ? boost::json::value(status.full_in_ms) : nullptr}};
+}
+
+boost::json::value date_json(int64_t ns) {
+  return ns == 0 ? boost::json::value(nullptr) : boost::json::value(utc_text(ns));
+}
+
+boost::json::object certificates_json(const ExpiringCertificates& certificates) {
+  boost::json::array uses;
+  for (const CertificateUse& use : certificates.uses) {
+    uses.push_back({{"holder", use.holder},
+                    {"role", use.role},
+                    {"name", use.name},
+                    {"expires", date_json(use.expires)},
+                    {"authority_expires", date_json(use.authority_expires)}});
+  }
+  return {{"warn_before_ms", certificates.warn_before_ms},
+          {"expiring", std::move(uses)},
+          {"omitted", certificates.omitted}};
 }
 
 boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group,
@@ -59,6 +78,7 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
                         {"shared_leases", session.shared_leases},
                         {"exclusive_leases", session.exclusive_leases},
                         {"unanswered_recalls", session.unanswered_recalls},
+                        {"certificate_expires", date_json(session.certificate_expires)},
                         {"restarts", session.restarts.count},
                         {"restart_reason", session.restarts.reason},
                         {"restart_ago_ms", session.restarts.ago_ms}});
@@ -160,6 +180,7 @@ boost::json::object status_json(const ClusterStatus& status) {
   boost::json::object out = status.leader ? json_with_leader(*status.leader, status.group, status.warnings)
                                           : json_without_leader(status.group, status.leader.error(), status.warnings);
   out["survives"] = survival_json(status);
+  if (status.leader) out["certificates"] = certificates_json(status.certificates);
   const Health health = health_of(status);
   out["health"] = {{"level", health.level}, {"summary", health.summary}, {"advice", health.advice}};
   return out;

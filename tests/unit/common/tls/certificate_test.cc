@@ -126,13 +126,25 @@ TEST_F(CredentialsTest, AdminMayDoWhatAClientMay) {
   EXPECT_TRUE(Credentials::load(certificates.issue(PeerRole::kAdmin, "one"), PeerRole::kClient, kTestNow));
 }
 
-TEST_F(CredentialsTest, TheEndIsSaidThirtyDaysBeforeAndWhenItHasCome) {
+TEST(CertificateTerm, OnlyTheAuthorityThatHasIssuedItCounts) {
+  const KeyPair ending = *make_authority(kTestCluster, kTestNow, 10);
+  const KeyPair next = *make_authority(kTestCluster, kTestNow, 1000);
+  const auto days_of_authority = [&](const KeyPair& issuer) {
+    const KeyPair own = *issue_certificate(issuer, PeerRole::kClient, "one", kTestNow, 90);
+    return (read_term(own.certificate, next.certificate + ending.certificate)->authority_expires.ns - kTestNow.ns) /
+           kDayNs;
+  };
+  EXPECT_EQ(days_of_authority(ending), 10);
+  EXPECT_EQ(days_of_authority(next), 1000);
+  EXPECT_FALSE(read_term(next.certificate, next.certificate));
+  EXPECT_FALSE(read_term("", ""));
+}
+
+TEST_F(CredentialsTest, AnExpiredCertificateIsNoLongerValid) {
   auto credentials = certificates.credentials(PeerRole::kClient, "one");
   auto in_days = [](int64_t days) { return WallTime{kTestNow.ns + days * kDayNs}; };
-  EXPECT_EQ(credentials->warning(in_days(59)), "");
-  EXPECT_THAT(credentials->warning(in_days(61)), testing::HasSubstr("one.crt expires on"));
+  EXPECT_EQ(credentials->term().expires, in_days(90));
   EXPECT_TRUE(credentials->still_valid(in_days(90)));
-  EXPECT_THAT(credentials->warning(in_days(91)), testing::HasSubstr("one.crt expired on"));
   Result<void> ended = credentials->still_valid(in_days(91));
   ASSERT_TRUE(ended.failed_with(ErrorCode::kUnauthorized));
   EXPECT_THAT(ended.error().context, testing::HasSubstr("expired on " + date_of(credentials->expires())));

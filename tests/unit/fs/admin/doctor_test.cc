@@ -5,6 +5,7 @@
 #include "fs/admin/doctor/cluster_checks.h"
 #include "fs/admin/doctor/machine_checks.h"
 #include "fs/admin/doctor/secrets.h"
+#include "fs/admin/doctor/speed.h"
 
 namespace cairn {
 namespace {
@@ -66,6 +67,7 @@ TEST_F(Doctor, DomainsCountInsteadOfMachines) {
 TEST_F(Doctor, DisksCertificatesVersionsAndBackups) {
   examined(0).disks[0].sync_us = examined(1).disks[0].sync_us = 30'000;
   examined(3).disks[0].system = true;
+  seen_.status.certificates.warn_before_ms = 1000;
   examined(5).certificate_expires = 1;
   add_server("a", false).program = "cairn 2";
   seen_.status.leader->backup_trouble = "no space";
@@ -98,6 +100,107 @@ TEST_F(Doctor, AThousandServersMakeOneShortFinding) {
   }
   ASSERT_EQ(findings(), Checks{"unreachable!"});
   EXPECT_TRUE(diagnosis_.findings[0].text.ends_with("; and 997 more"));
+}
+
+TEST_F(Doctor, WithoutAccessNothingElseIsBlamed) {
+  seen_.status.leader = *(seen_.status.group.no_access = Error(ErrorCode::kAccess, "client.key: Permission denied"));
+  seen_.status.warnings = seen_.status.group.warnings();
+  EXPECT_EQ(findings(), Checks{"no_access!"});
+  EXPECT_TRUE(diagnosis_.has_leader);
+  EXPECT_EQ(diagnosis_.checked, std::vector<std::string>{"certificates"});
+}
+
+TEST_F(Doctor, RepeatedRetransmissionsAreLossButOnePauseIsNot) {
+  seen_.servers[1].pings = 200;
+  seen_.servers[1].pings_resent = 1;
+  EXPECT_EQ(findings(), Checks{});
+  seen_.servers[1].pings_resent = 6;
+  EXPECT_EQ(findings(), Checks{"packet_loss!"});
+  seen_.servers[1].reach = ProbedServer::Reach::kSmall;
+  EXPECT_EQ(findings(), Checks{"packet_loss!"});
+}
+
+class DoctorCertificates : public Doctor {
+ protected:
+  static constexpr int64_t kDay = 86'400'000'000'000;
+  DoctorCertificates() {
+    seen_.now = {1000 * kDay};
+    seen_.status.certificates.warn_before_ms = 30 * kDay / 1'000'000;
+    seen_.status.leader->cluster = ClusterId(1);
+    seen_.status.leader->certificates.emplace();
+  }
+  CertificateUse& use(const std::string& holder, const std::string& name, int64_t days_left) {
+    return seen_.status.certificates.uses.emplace_back(CertificateUse{.holder = holder,
+                                                                      .role = "client",
+                                                                      .name = name,
+                                                                      .issued = kDay,
+                                                                      .expires = (1000 + days_left) * kDay,
+                                                                      .authority_expires = 9000 * kDay});
+  }
+};
+
+TEST_F(DoctorCertificates, ThousandsOfMountsMakeFewFindings) {
+  for (int i = 0; i < 1000; ++i)
+    use(fmt::format("mount node{}:/m", i), "shared", 3);
+  for (int i = 0; i < 1000; ++i)
+    use("mount laptop:/m", std::to_string(i), 4);
+  seen_.status.certificates.omitted = 19;
+  ASSERT_EQ(findings(), Checks{"expiry!"});
+  ASSERT_EQ(diagnosis_.findings.size(), 21U);
+  EXPECT_TRUE(diagnosis_.findings[0].text.ends_with("mount node4:/m, and 995 more)")) << diagnosis_.findings[0].text;
+  EXPECT_TRUE(diagnosis_.findings[0].remedy.contains("--role client --name shared"));
+  EXPECT_TRUE(diagnosis_.findings[20].text.starts_with("1000 more")) << diagnosis_.findings[20].text;
+}
+
+TEST_F(DoctorCertificates, RenewalIsNotAdvisedIfTheAuthorityEnds) {
+  use("mount a:/m", "a", 5).authority_expires = 1005 * kDay;
+  use("mount b:/m", "b", 500).authority_expires = 1005 * kDay;
+  ASSERT_EQ(findings(), Checks{"expiry!"});
+  ASSERT_EQ(diagnosis_.findings.size(), 1U);
+  EXPECT_EQ(diagnosis_.findings[0].text,
+            "the cluster's certificate authority expires on 1972-10-02 00:00 UTC (mount a:/m, mount b:/m)");
+}
+
+TEST_F(DoctorCertificates, TheSettingIsNamedForAShortLivedCertificate) {
+  use("mount a:/m", "a", 5).issued = 999 * kDay;
+  use("mount b:/m", "b", 5);
+  ASSERT_EQ(findings(), Checks{"expiry!"});
+  EXPECT_TRUE(diagnosis_.findings.at(0).remedy.contains("master.certificate_warning"));
+  EXPECT_FALSE(diagnosis_.findings.at(1).remedy.contains("master.certificate_warning"));
+}
+
+TEST_F(DoctorCertificates, FilesOfOtherClustersAreIgnored) {
+  seen_.stored_certificates = {{.path = "/c.crt", .term = {.identity = {.cluster = ClusterId(2)}, .expires = {kDay}}}};
+  EXPECT_EQ(findings(), Checks{});
+  seen_.stored_certificates[0].term.identity.cluster = ClusterId(1);
+  ASSERT_EQ(findings(), Checks{"expiry!"});
+  EXPECT_TRUE(diagnosis_.findings[0].text.contains("expired on 1970-01-02 00:00 UTC (/c.crt)"));
+}
+
+TEST_F(DoctorCertificates, AnOlderLeaderIsNotTakenForAGoodResult) {
+  seen_.status.leader->certificates.reset();
+  seen_.uses_tls = true;
+  EXPECT_EQ(findings(), Checks{"expiry_not_reported"});
+}
+
+TEST(CertificateFiles, DirectoriesOfConfiguredMountsAreFound) {
+  EXPECT_EQ(tls_folders_in("cairn#m /a cairn ro,tls_dir=/one,cache=1G 0 0\n  # m /b cairn tls_dir=/old\n\n"
+                           "CAIRN_MOUNT_OPTIONS=\"tls_dir=/two\""),
+            (std::vector<std::string>{"/one", "/two"}));
+}
+
+TEST(Bottleneck, TheProcessorIsNamedOnlyWithEvidence) {
+  const auto bottleneck = [](uint64_t disk_us, bool all_calls, Duration processor_time) {
+    SpeedEvidence evidence{.all_calls = all_calls, .took = 1s, .processor_time = processor_time};
+    evidence.calls.add({.duration_us = disk_us, .waits = {{.kind = WaitKind::kDisk, .time_us = disk_us}}});
+    SpeedResult result;
+    find_bottleneck(evidence, result);
+    return result.bottleneck_text();
+  };
+  EXPECT_EQ(bottleneck(1000, true, 1s), "this machine's processor");
+  EXPECT_EQ(bottleneck(1000, false, 1s), "unknown");
+  EXPECT_EQ(bottleneck(1000, true, 100ms), "unknown");
+  EXPECT_EQ(bottleneck(900'000, false, 1s), describe({.kind = WaitKind::kDisk}));
 }
 
 TEST(MachineChecks, AnOldKernelIsANoteAndAFailedUnitIsAProblem) {

@@ -1,0 +1,48 @@
+// CertificateWatch knows when the certificates of all masters, chunkservers and mounts end. They all connect to the
+// leader, which sees their certificates in the handshake, and they connect again when they have loaded a new one. So
+// they need not report anything, and their version does not matter.
+//
+// Loop thread only. Its answers are complete only on the leader.
+#pragma once
+
+#include <map>
+#include <unordered_map>
+#include <vector>
+
+#include "common/base/metrics.h"
+#include "common/rpc/rpc.h"
+#include "master/core/core.h"
+#include "master/sessions/sessions.h"
+
+namespace cairn {
+
+class CertificateWatch {
+ public:
+  CertificateWatch(MasterCore& core, const Sessions& sessions, Duration warn_before)
+      : core_(core), sessions_(sessions), warn_before_(warn_before) {}
+  // Call it before the first request. The server must exist while the other functions are used.
+  void watch(const RpcServer& server) { server_ = &server; }
+  // For each heartbeat. The certificate is remembered, because its end may be the reason why a chunkserver is down.
+  void heard(ServerId server, const RpcConnection& connection);
+
+  // `servers`: the cluster's chunkservers. The size of the result is limited.
+  ExpiringCertificates expiring(const std::vector<ServerStatus>& servers) const;
+  // Adds the certificates to a reply that has its chunkservers and sessions.
+  void add_to(StatusReply& reply, const StatusRequest& request) const;
+
+ private:
+  std::map<SessionId, CertificateTerm> of_sessions() const;
+  std::string master_at(const std::string& peer) const;
+
+  MasterCore& core_;
+  const Sessions& sessions_;
+  const Duration warn_before_;
+  const RpcServer* server_ = nullptr;
+  uint64_t term_ = 0;  // of chunkservers_: they may have been renewed under another leader
+  std::unordered_map<ServerId, CertificateTerm> chunkservers_;
+};
+
+// `expiring`: none if this master does not lead.
+void update_certificate_metrics(Metrics& metrics, const std::optional<ExpiringCertificates>& expiring);
+
+}  // namespace cairn
