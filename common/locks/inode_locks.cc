@@ -9,6 +9,7 @@ namespace cairn {
 namespace {
 
 constexpr uint8_t kFormat = 1;
+constexpr uint8_t kProgramsFormat = 2;  // each lock ends with the name of its program
 
 auto order_of(const FileLock& lock) {
   return std::tuple(lock.kind, lock.session, lock.owner, lock.start);
@@ -37,6 +38,7 @@ Result<void> check_lock(const FileLock& lock) {
   if (lock.start > lock.end || lock.end > kLockRangeEnd) return Error(ErrorCode::kInvalid, "invalid lock range");
   bool whole = lock.start == 0 && lock.end == kLockRangeEnd;
   if (lock.kind == LockKind::kFlock && !whole) return Error(ErrorCode::kInvalid, "a flock must cover the whole file");
+  if (lock.program.size() > kLockProgramBytesMax) return Error(ErrorCode::kInvalid, "the program's name is too long");
   return {};
 }
 
@@ -128,7 +130,8 @@ void InodeLocks::add(const FileLock& lock) {
 
 std::string encode(const InodeLocks& locks) {
   ByteWriter w(16 + locks.all().size() * 32);
-  w.u8(kFormat);
+  const bool programs = std::ranges::any_of(locks.all(), [](const FileLock& lock) { return !lock.program.empty(); });
+  w.u8(programs ? kProgramsFormat : kFormat);
   w.varint(locks.all().size());
   for (const FileLock& lock : locks.all()) {
     w.varint(lock.session.value);
@@ -138,6 +141,7 @@ std::string encode(const InodeLocks& locks) {
     w.varint(lock.start);
     w.varint(lock.end - lock.start);
     w.varint(lock.pid);
+    if (programs) w.string(lock.program);
   }
   return w.take();
 }
@@ -145,7 +149,8 @@ std::string encode(const InodeLocks& locks) {
 Result<void> decode(std::string_view bytes, InodeLocks& locks) {
   ByteReader r(bytes);
   locks = {};
-  if (r.u8() != kFormat) return Error(ErrorCode::kCorrupt, "locks: unknown format");
+  const uint8_t format = r.u8();
+  if (format != kFormat && format != kProgramsFormat) return Error(ErrorCode::kCorrupt, "locks: unknown format");
   for (uint64_t left = r.varint(); left > 0 && r.ok(); --left) {
     FileLock lock;
     lock.session = SessionId{r.varint()};
@@ -155,6 +160,7 @@ Result<void> decode(std::string_view bytes, InodeLocks& locks) {
     lock.start = r.varint();
     lock.end = lock.start + r.varint();
     lock.pid = static_cast<uint32_t>(r.varint());
+    if (format == kProgramsFormat) lock.program = r.string();
     lock.kind = static_cast<LockKind>(kind);
     lock.mode = static_cast<LockMode>(mode);
     bool known = (kind == 1 || kind == 2) && (mode == 2 || mode == 3);

@@ -16,8 +16,9 @@
 
 namespace cairn {
 
-// Further locks are refused with kNoLocks. Each change writes the record of all locks, which takes up to 64 KiB.
+// Further locks are refused with kNoLocks. Each change writes the record of all locks, which takes up to 96 KiB.
 inline constexpr size_t kInodeLocksMax = 2048;
+inline constexpr size_t kLockProgramBytesMax = 15;  // as in /proc/PID/comm
 
 struct LockOwner {
   SessionId session;
@@ -26,7 +27,7 @@ struct LockOwner {
   auto operator<=>(const LockOwner&) const = default;
 };
 LockOwner owner_of(const FileLock& lock);
-// kInvalid: an empty or impossible range, or a flock for a part of the file.
+// kInvalid: an empty or impossible range, a flock for a part of the file, or a program name that is too long.
 Result<void> check_lock(const FileLock& lock);
 // Whether the locks conflict: the same kind, different owners, a common byte, and at least one of them exclusive.
 bool in_the_way(const FileLock& a, const FileLock& b);

@@ -31,14 +31,15 @@ std::string range_of(const FileLock& lock) {
   return std::to_string(lock.start) + "-" + (lock.end == kLockRangeEnd ? "end" : std::to_string(lock.end));
 }
 
-void print(const std::vector<LockInfo>& locks, const SessionNames& sessions) {
-  TextTable table({"INODE", "KIND", "MODE", "BYTES", "STATE", "MOUNT", "PID"});
+void print(const std::vector<LockInfo>& locks, const SessionNames& sessions,
+           const std::vector<LockedFile>& files = {}) {
+  TextTable table({"INODE", "KIND", "MODE", "BYTES", "STATE", "MOUNT", "PID", "PROGRAM", files.empty() ? "" : "PATH"});
   for (const LockInfo& info : locks) {
     const FileLock& lock = info.lock;
     table.add({std::to_string(info.inode.value), lock_kind_name(lock.kind),
                lock.mode == LockMode::kExclusive ? "exclusive" : "shared", range_of(lock),
                info.waits ? in_colour("waits", Colour::kWarning) : "held", sessions.words(lock.session),
-               std::to_string(lock.pid)});
+               std::to_string(lock.pid), lock.program.empty() ? "?" : lock.program, locked_path(files, info.inode)});
   }
   table.print();
 }
@@ -54,7 +55,7 @@ Task<int> show_locks(RealWorld& world, Cluster cluster, InodeId inode, LockArgum
   } else if (reply->locks.empty()) {
     print_line("no locks{}", inode ? "" : " known to the masters (a mount with an exclusive lease keeps its own)");
   } else {
-    print(reply->locks, sessions);
+    print(reply->locks, sessions, reply->files);
     if (reply->more) print_line("... and more");
   }
   co_return kExitOk;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "master/access/file_paths.h"
 #include "master/service/control_service.h"
 
 namespace cairn {
@@ -66,6 +67,9 @@ Task<Result<ListLocksReply>> ControlService::list_locks(ListLocksRequest request
     }
   }
   reply.sessions = names_of(sessions);
+  // A path would show the names above a client's export.
+  if (!reply.locks.empty() && !rights_.restricted(*rpc.connection))
+    reply.files = co_await find_paths(&core_, std::move(inodes));
   co_return reply;
 }
 

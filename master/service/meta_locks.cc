@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
+#include "master/service/older_masters.h"
 
 namespace cairn {
 
@@ -34,6 +35,7 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
   if (able && may_conflict()) able = co_await prepare(session, inode, interest, deadline);
   if (!able) co_return able.error();
   if (leases_.term() != term) co_return core_.not_leader();
+  clear_fields_unknown_to_group(core_, request.op);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), what.frees_space);
   if (!reply) co_return reply;
   locks_.changed(inode);

@@ -17,6 +17,11 @@ inline void clear_fields_unknown_to_group(MasterCore& core, MetaOp& op) {
     for (CommitOp::Chunk& chunk : commit->chunks)
       chunk.sequence = 0;
   }
+  if (auto* set = std::get_if<SetLockOp>(&op); set && !counters.needs_level_11) set->lock.program.clear();
+  if (auto* replace = std::get_if<ReplaceLocksOp>(&op); replace && !counters.needs_level_11) {
+    for (FileLock& lock : replace->locks)
+      lock.program.clear();
+  }
   if (auto* restore = std::get_if<RestoreTrashOp>(&op); restore && !counters.trees.keeps_links) restore->file = {};
   if (counters.trees.upgraded) return;
   if (auto* snapshot = std::get_if<SnapshotOp>(&op)) snapshot->extended = false;

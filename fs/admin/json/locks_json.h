@@ -38,8 +38,11 @@ class SessionNames {
   std::map<SessionId, SessionName> names_;
 };
 
+// Empty if it is not known.
+std::string locked_path(const std::vector<LockedFile>& files, InodeId inode);
 const char* lock_kind_name(LockKind kind);
-boost::json::array locks_json(const std::vector<LockInfo>& locks, const SessionNames& sessions);
+boost::json::array locks_json(const std::vector<LockInfo>& locks, const SessionNames& sessions,
+                              const std::vector<LockedFile>& files = {});
 boost::json::object locks_json(const ListLocksReply& reply);
 
 }  // namespace cairn

@@ -44,6 +44,9 @@ class MountActivity final : public ActivitySource {
     if (took >= noted_from_) note(call, load, took, now, error);
   }
 
+  // The program of a thread that waits for an answer. Valid until the next call.
+  const Program& program_of(uint32_t thread, TimePoint now) { return *programs_.of(thread, now); }
+
   static bool answers(uint16_t method);
   // Answers the ioctl of a command, which `thread` has made on `directory`.
   Result<std::string> answer(uint16_t method, const std::string& message, InodeId directory, const User& user,

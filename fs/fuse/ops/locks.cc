@@ -2,6 +2,8 @@
 #include <memory>
 #include <utility>
 
+#include "common/locks/inode_locks.h"
+#include "fs/fuse/activity/mount_activity.h"
 #include "fs/fuse/ops/ops.h"
 
 namespace cairn::fuse_ops {
@@ -32,6 +34,10 @@ Task<void> set_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock, b
   if (waits && mount.lock_waits >= kWaitingMax) {
     reply.error(ENOLCK);
     co_return;
+  }
+  if (lock.mode != LockMode::kUnlock) {
+    const Program& program = mount.activity.program_of(lock.pid, mount.clock.now());
+    if (program.process != 0) lock.program = program.name.substr(0, kLockProgramBytesMax);
   }
   std::shared_ptr<Waiting> waiting;  // shared with the task that a signal starts
   std::shared_ptr<LockWait> wait;

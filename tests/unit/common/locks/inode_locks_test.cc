@@ -101,8 +101,22 @@ TEST(InodeLocks, DamagedBytesAreNoLocks) {
   EXPECT_EQ(read, locks);
   for (size_t length = 0; length < bytes.size(); ++length)
     EXPECT_FALSE(decode(std::string_view(bytes).substr(0, length), read)) << length;
-  bytes[0] = 2;
+  bytes[0] = 3;
   EXPECT_TRUE(decode(bytes, read).failed_with(ErrorCode::kCorrupt));
+}
+
+TEST(InodeLocks, OnlyLocksWithAProgramNeedTheSecondFormat) {
+  const std::string fields("\1\2\3\0\0\0\0\0\0\0\1\2\4\0\5", 15);
+  FileLock held{.session = SessionId{2}, .owner = 3, .start = 4, .end = 4, .pid = 5};
+  for (const std::string& bytes : {"\1" + fields, "\2" + fields + "\2vi"}) {
+    InodeLocks read;
+    ASSERT_TRUE(decode(bytes, read));
+    EXPECT_EQ(read.all(), std::vector{held});
+    EXPECT_EQ(encode(read), bytes);
+    held.program = "vi";
+  }
+  held.program.resize(kLockProgramBytesMax + 1);
+  EXPECT_FALSE(check_lock(held));
 }
 
 // A simple model: the mode of each byte, for each owner.

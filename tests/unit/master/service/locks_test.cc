@@ -296,6 +296,23 @@ TEST_F(Locks, ListingAndWhyShowWhoHoldsAndWhoWaits) {
   EXPECT_THAT(why->locks, SizeIs(2));
 }
 
+TEST_F(Locks, ListingHasPathAndProgramAlsoAfterAnElection) {
+  const CreateOp mkdir{.parent = kRootInode, .name = "d", .type = FileType::kDirectory, .mode = 0755};
+  const InodeId directory = anna_.mutate(mkdir).value().attributes.inode;
+  ASSERT_TRUE(anna_.mutate(RenameOp{.parent = kRootInode, .name = "x", .new_parent = directory, .new_name = "z"}));
+  FileLock named = lock(kExclusive);
+  named.program = "sqlite3";
+  set(anna_, named);
+  set(anna_, lock(kShared), other_);
+  master_.restart();
+  bert_.reconnect();
+  const ListLocksReply all = bert_.ask(ListLocksRequest{}).value();
+  ASSERT_THAT(all.locks, SizeIs(2));
+  EXPECT_EQ(all.locks[0].lock.program, "sqlite3");
+  EXPECT_EQ(all.locks[1].lock.program, "");
+  EXPECT_THAT(all.files, ::testing::UnorderedElementsAre(LockedFile{file_, "/d/z"}, LockedFile{other_, "/y"}));
+}
+
 TEST_F(Locks, ClaimsOfLocksInSomebodysWayAreRefused) {
   set(anna_, lock(kExclusive));
   EXPECT_TRUE(bert_.mutate(ReplaceLocksOp{.inode = file_, .locks = {lock(kShared)}}).failed_with(ErrorCode::kConflict));
