@@ -207,6 +207,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   request.domain = options_.domain;
   request.program = options_.program;
   request.incarnation = kept_.incarnation;
+  request.host = world_.host_name();
   request.boot_id = world_.boot_id();
   request.labels = options_.labels;
   request.formerly = store_.identity().formerly;

@@ -73,6 +73,7 @@ std::vector<ServerStatus> Overview::servers() const {
                         // Until its chunks are counted: all that it has reported.
                         .chunks_left = repair_.chunks_on(id).value_or(server->draining ? server->space.chunks : 0),
                         .labels = server->labels};
+    status.host = server->host;
     status.space.disks.clear();  // too many for one answer
     if (servers.in_maintenance(*server))
       status.maintenance_ms = static_cast<uint64_t>((server->back_by - room_.now()) / 1ms);

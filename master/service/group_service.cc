@@ -68,6 +68,7 @@ Task<Result<MasterStatusReply>> GroupService::master_status(MasterStatusRequest,
   reply.master = log.master;
   reply.address = address_;
   reply.program = program_;
+  reply.host = core_.world().host_name();
   reply.leading = core_.leading();
   reply.joining = !log.member;
   reply.term = log.term;

@@ -52,6 +52,7 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
   for (const ServerStatus& server : status.servers) {
     servers.push_back({{"server", to_string(server.server)},
                        {"address", server.address},
+                       {"host", server.host},
                        {"domain", domain_or_host(server)},
                        {"program", server.program},
                        {"alive", server.alive},
@@ -153,6 +154,7 @@ boost::json::array json_of_masters(const SeenGroup& group) {
                             {"role", role_name(group, master)}};
     if (master.says) {
       const MasterStatusReply& says = *master.says;
+      one["host"] = says.host;
       one["joining"] = says.joining;
       one["program"] = says.program;
       one["term"] = says.term;

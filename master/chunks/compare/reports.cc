@@ -42,7 +42,7 @@ uint64_t Reports::proof_of(ServerId server) const {
 Task<Result<RegisterServerResult>> Reports::record(RegisterServer command, bool proven) {
   const Result<ServerRecord> known = room_.core.machine().server(command.server);
   const auto fields = [](const auto& of) {
-    return std::tie(of.address, of.domain, of.program, of.boot_id, of.incarnation);
+    return std::tie(of.address, of.domain, of.program, of.boot_id, of.incarnation, of.host);
   };
   if (proven && known && fields(*known) == fields(command)) {
     const Result<void> leads = co_await room_.core.log().read_barrier();
@@ -74,6 +74,7 @@ Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest
                          .program = request.program,
                          .boot_id = request.boot_id,
                          .incarnation = request.incarnation};
+  if (room_.core.machine().counters().needs_level_11) command.host = request.host;
   // A delayed copy of an earlier request must not restore a proof that this one voids.
   if (!registering_.insert(request.server).second)
     co_return Error(ErrorCode::kOverload, "chunkserver " + to_string(request.server) + " is already registering");

@@ -45,6 +45,7 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   LiveServer& server = servers_[request.server];
   bool moved = server.address != request.address || !server.client;
   server.address = request.address;
+  server.host = request.host;
   server.domain = request.domain;
   server.place = Domain(request.domain, request.boot_id);
   server.labels = request.labels;
@@ -73,6 +74,7 @@ void ServerTable::expect(ServerId id, const ServerRecord& record) {
   LiveServer& server = servers_[id];
   bool moved = server.address != record.address || !server.client;
   server.address = record.address;
+  server.host = record.host;
   server.domain = record.domain;
   server.place = Domain(record.domain, record.boot_id);
   // It is down from the beginning, and dead only after its full time.

@@ -27,6 +27,7 @@ namespace cairn {
 
 struct LiveServer {
   std::string address, domain, program;
+  std::string host;  // empty: unknown
   std::vector<std::string> labels;
   std::vector<ServerId> formerly;  // previous owners of its data directories
   Domain place;

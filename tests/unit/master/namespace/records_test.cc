@@ -138,6 +138,7 @@ TEST(Records, DamageIsRefused) {
   expect_damage_is_refused(SessionRecord{.host = "h"});
   expect_damage_is_refused(SessionRecord{.keeps_journal = true, .numbers = InodeNumbers({{5, 6}})});
   expect_damage_is_refused(ServerRecord{.address = "a"});
+  expect_damage_is_refused(ServerRecord{.address = "a", .host = "h"});
   expect_damage_is_refused(GarbageRecord{1, 2});
   expect_damage_is_refused(OrphanRecord{{SessionId{1}, SessionId{2}}});
   expect_damage_is_refused(WorkRecord{});
