@@ -22,6 +22,7 @@ cairn_library(admin
     doctor/secrets.cc
     doctor/speed.cc
     doctor/tool_output.cc
+    events/events.cc
     files/file_info.cc
     files/goal_text.cc
     files/goals.cc

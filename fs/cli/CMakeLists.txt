@@ -10,6 +10,7 @@ cairn_executable(cairn
     cmd_completion.cc
     cmd_dashboard.cc
     cmd_doctor.cc
+    cmd_events.cc
     cmd_export.cc
     cmd_fsck.cc
     cmd_goal.cc

@@ -55,6 +55,7 @@ void add_top_command(CLI::App& app, Action& action);
 // `traced`: the words after "--", when the action runs.
 void add_trace_command(CLI::App& app, Action& action, const std::vector<std::string>& traced);
 void add_doctor_command(CLI::App& app, Action& action);
+void add_events_command(CLI::App& app, Action& action);
 void add_dashboard_command(CLI::App& app, Action& action);
 void add_ok_to_stop_command(CLI::App& app, Action& action);
 void add_info_command(CLI::App& app, Action& action);

@@ -27,6 +27,7 @@ int main(int argc, char** argv) {
   std::vector<std::string> traced;
   cairn::add_trace_command(app, action, traced);
   cairn::add_doctor_command(app, action);
+  cairn::add_events_command(app, action);
   cairn::add_dashboard_command(app, action);
   cairn::add_ok_to_stop_command(app, action);
   cairn::add_info_command(app, action);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <functional>
 #include <utility>
 
 #include "common/base/log.h"
@@ -11,6 +12,7 @@
 #include "common/runtime/task_group.h"
 #include "master/consensus/master_folder.h"
 #include "master/core/core.h"
+#include "master/events/events.h"
 #include "master/service/cluster_metrics.h"
 #include "master/service/control_service.h"
 #include "master/service/export_service.h"
@@ -39,7 +41,8 @@ struct MasterServices {
         chunks(core, kept.unheld, settings.chunks, [this] { return sessions.older_mount(); }),
         trees(core, kept, sessions, chunks),
         rights(core, kept.leases, kept.open_files),
-        meta(core, kept, sessions, chunks, trees, rights, settings.inodes_max),
+        events(core, [this] { return chunks.overview().servers(); }),
+        meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max),
         certificates(core, sessions, settings.certificate_warning),
         control(core, chunks, kept, sessions, trees, rights, certificates, settings.program),
         exports(core, settings.program),
@@ -51,6 +54,7 @@ struct MasterServices {
   Chunks chunks;
   Trees trees;
   ClientRights rights;
+  Events events;
   MetaService meta;
   CertificateWatch certificates;
   ControlService control;
@@ -228,6 +232,7 @@ void MasterServer::Impl::serve() {
   RpcServerOptions options{.hello = {.cluster = cluster, .program = settings.program},
                            .requests_per_connection_max = kRequestsPerConnectionMax,
                            .connections_max = settings.connections_max};
+  options.run_audited = std::bind_front(&Events::run_audited, &services->events);
   server = std::make_unique<RpcServer>(world, options);
   services->certificates.watch(*server);
   services->meta.add_handlers(*server);
@@ -235,6 +240,7 @@ void MasterServer::Impl::serve() {
   services->control.on_revoked([this] { tell_revoked(); });
   services->exports.add_handlers(*server);
   services->group.add_handlers(*server);
+  services->events.add_handler_to(*server);
   services->examiner.add_handler_to(*server);
   RaftPeers::add_handlers(*server, [this] { return log.get(); });
   serving = true;
@@ -332,6 +338,7 @@ Task<void> MasterServer::Impl::start_serving(Term term) {
   services->chunks.start_leading();
   services->trees.start_leading();
   core->set_serving(true);
+  services->events.start_leading();
   log_info("master.serving", "term={}", term);
 }
 
@@ -382,6 +389,7 @@ Task<void> MasterServer::Impl::close() {
   }
   if (server) co_await server->stop();
   if (services) {
+    co_await services->events.stop();
     co_await services->exports.stop();
     co_await services->rights.stop();
     co_await services->trees.stop();

@@ -18,9 +18,10 @@ constexpr uint32_t kEntriesWithChunksMax = 1000;
 }  // namespace
 
 MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Trees& trees,
-                         ClientRights& rights, uint64_t inodes_max)
+                         ClientRights& rights, Events& events, uint64_t inodes_max)
     : core_(core),
       rights_(rights),
+      events_(events),
       table_(kept.leases),
       open_files_(kept.open_files),
       turns_(kept.turns),
@@ -256,7 +257,9 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   } else if (describe(request.op).locks != LockChange::kNone) {
     reply = co_await locks_.change(std::move(request), rpc.deadline);
   } else {
+    std::optional<TreeAction> action = tree_action_of(request.op);
     reply = co_await mutations_.apply(std::move(request), rpc.deadline);
+    if (reply && action) co_await events_.record(session, std::move(*action));
   }
   if (!reply || !claimed) co_return reply;
   ticket->reset();

@@ -12,6 +12,7 @@
 #include "master/access/client_rights.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
+#include "master/events/events.h"
 #include "master/service/journals.h"
 #include "master/service/meta_decisions.h"
 #include "master/service/meta_leases.h"
@@ -28,7 +29,7 @@ class MetaService {
  public:
   // `inodes_max`: see MetaDecisions.
   MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Trees& trees,
-              ClientRights& rights, uint64_t inodes_max);
+              ClientRights& rights, Events& events, uint64_t inodes_max);
   void add_handlers(RpcServer& server);
 
  private:
@@ -107,6 +108,7 @@ class MetaService {
 
   MasterCore& core_;
   ClientRights& rights_;
+  Events& events_;
   LeaseTable& table_;
   OpenFiles& open_files_;
   NameTurns& turns_;

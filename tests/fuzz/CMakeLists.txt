@@ -5,7 +5,7 @@ target_link_libraries(cairn_replay_main PRIVATE cairn_warnings)
 cairn_fuzzer(codec_fuzz SOURCES codec_fuzz.cc CORPUS corpus/codec DEPS cairn::proto)
 cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS cairn::rpc)
 cairn_fuzzer(master_disk_fuzz SOURCES master_disk_fuzz.cc CORPUS corpus/master_disk
-  DEPS cairn::master_core cairn::master_consensus cairn::master_namespace)
+  DEPS cairn::master_core cairn::master_events cairn::master_consensus cairn::master_namespace)
 cairn_fuzzer(chunk_disk_fuzz SOURCES chunk_disk_fuzz.cc CORPUS corpus/chunk_disk DEPS cairn::chunk_agent cairn::chunk_store)
 cairn_fuzzer(cache_disk_fuzz SOURCES cache_disk_fuzz.cc CORPUS corpus/cache_disk DEPS cairn::client cairn::sim_world)
 cairn_fuzzer(user_input_fuzz

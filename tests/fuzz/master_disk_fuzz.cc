@@ -7,10 +7,12 @@
 #include <string_view>
 
 #include "common/base/check.h"
+#include "common/locks/inode_locks.h"
 #include "common/namespace/posix_acl.h"
 #include "master/consensus/log_record.h"
 #include "master/consensus/raft_message.h"
 #include "master/core/command_codec.h"
+#include "master/events/event_list.h"
 #include "master/namespace/records.h"
 #include "master/namespace/reply_codec.h"
 #include "master/proto/log_entry.h"
@@ -29,9 +31,12 @@ void record(std::string_view bytes) {
   CHECK(encode(twice) == said);
 }
 
-// Shares a reader with the counters, so that the first bytes in the corpus keep their meaning.
+// These share a reader with the counters, so that the first bytes in the corpus keep their meaning.
 void counters_and_trees(std::string_view bytes) {
   record<CounterRecord>(bytes);
+  record<InodeLocks>(bytes);
+  if (ClusterEvent once, twice; decode_event(bytes, once))
+    CHECK(decode_event(encode_event(once), twice) && twice == once);
 #define CAIRN_READ(type) record<type>(bytes);
   CAIRN_TREE_RECORDS(CAIRN_READ)
 #undef CAIRN_READ

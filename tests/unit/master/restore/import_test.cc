@@ -109,6 +109,20 @@ TEST_F(ImportTest, AMasterRecoversWhatWasExported) {
   EXPECT_EQ(recovered->folder.identity().master, MasterId{9});
 }
 
+TEST_F(ImportTest, EventsOfTheDumpAreDropped) {
+  const auto has_events = [](const Machine& machine) {
+    const std::unique_ptr<KvIterator> records = machine.records();
+    records->seek("E");
+    return records->valid() && records->key().starts_with('E');
+  };
+  apply(NoteEvents{.records = {"event"}});
+  ASSERT_TRUE(has_events(*machine_));
+  ASSERT_TRUE(import(dump()));
+  MachineAdapter adapter(disk_, {.open_kv = open_memory_store});
+  ASSERT_TRUE(recover_master(disk_, {.folder = "/restored", .cluster = kCluster}, "boot", adapter));
+  EXPECT_FALSE(has_events(adapter.machine()));
+}
+
 TEST_F(ImportTest, OnlyTheDeletionsOfPartsStayPending) {
   const GrantChunksOp grant{.goal = 1, .placements = {{ServerId{1}}}};
   const ChunkId chunk =

@@ -1,0 +1,29 @@
+#include "fs/admin/events/events.h"
+
+#include <utility>
+
+#include "common/base/quantity.h"
+#include "fs/admin/cluster/ask_masters.h"
+
+namespace cairn {
+
+Task<Result<EventsReply>> list_events(RealWorld& world, Cluster cluster) {
+  Result<EventsReply> reply = co_await ask_masters(world, std::move(cluster), EventsRequest{}, kAskLimit);
+  if (reply.failed_with(ErrorCode::kNotSupported))
+    co_return Error(ErrorCode::kNotSupported, "the leading master keeps no events: upgrade the masters to 0.5.0");
+  co_return reply;
+}
+
+boost::json::object events_json(const EventsReply& reply) {
+  boost::json::array events;
+  for (const ClusterEvent& event : reply.events) {
+    boost::json::object one{{"time", utc_text(event.time_ns)}, {"kind", event.kind}, {"text", event.text}};
+    if (event.server != 0) one["server"] = to_string(ServerId(event.server));
+    events.push_back(std::move(one));
+  }
+  boost::json::value since;
+  if (!reply.events.empty()) since = utc_text(reply.events.front().time_ns);
+  return {{"complete_since", std::move(since)}, {"stored", reply.stored}, {"events", std::move(events)}};
+}
+
+}  // namespace cairn

@@ -1,0 +1,8 @@
+# The last events of the cluster, for `cairn events` and the dashboard.
+cairn_library(master_events
+  SOURCES
+    action_texts.cc
+    event_list.cc
+    events.cc
+    server_watch.cc
+  DEPS cairn::master_access cairn::master_core cairn::master_namespace cairn::rpc cairn::proto cairn::runtime cairn::base)

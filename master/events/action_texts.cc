@@ -1,0 +1,120 @@
+#include "master/events/action_texts.h"
+
+#include <fmt/core.h>
+#include <utility>
+#include <vector>
+
+#include "common/base/quantity.h"
+#include "common/proto/codec.h"
+#include "common/proto/methods.h"
+#include "common/runtime/brief_address.h"
+#include "master/access/file_paths.h"
+
+namespace cairn {
+
+namespace {
+
+std::string words_of_id(MasterCore& core, ServerId id) {
+  const Result<ServerRecord> server = core.machine().server(id);
+  return server ? chunkserver_words(*server) : "chunkserver " + to_string(id);
+}
+
+std::string words_of_id(MasterCore& core, MasterId id) {
+  for (const GroupMember& member : core.log().members()) {
+    if (member.master == id) return master_words(member.address);
+  }
+  return "master " + to_string(id);
+}
+
+std::string care_words(MasterCore& core, const CareForServerRequest& request) {
+  const std::string disk = request.folder.empty() ? "" : request.folder + " of ";
+  const std::string server = words_of_id(core, request.server);
+  if (request.care == ServerCare::kDrain) return "began to drain " + disk + server;
+  if (request.care == ServerCare::kUndrain) return "cancelled the drain of " + disk + server;
+  if (request.for_ms == 0) return "ended the maintenance of " + server;
+  return fmt::format("began {} of maintenance of {}", duration_text(request.for_ms), server);
+}
+
+std::string export_words(const SetExportRequest& request) {
+  return fmt::format("{} {} to {}", request.remove ? "stopped exporting" : "exported", request.rule.path,
+                     request.rule.client);
+}
+
+// Empty if the method has no words of its own.
+std::string request_words(MasterCore& core, MethodId method, const std::string& message) {
+  const auto as = [&]<class Request>(const Request&) {
+    return method == Method<Request>::kId ? decode<Request>(message) : Result<Request>(ErrorCode::kNotFound);
+  };
+  if (const auto care = as(CareForServerRequest{})) return care_words(core, *care);
+  if (const auto remove = as(RemoveServerRequest{}))
+    return "removed " + words_of_id(core, remove->server) + (remove->force ? " with --force" : "");
+  if (const auto set = as(SetBalancingRequest{})) return set->off ? "turned rebalancing off" : "turned rebalancing on";
+  if (const auto add = as(AddMasterRequest{})) return "added " + master_words(add->address);
+  if (const auto remove = as(RemoveMasterRequest{})) return "removed " + words_of_id(core, remove->master);
+  if (const auto transfer = as(TransferLeadershipRequest{}))
+    return "asked for " + (transfer->to ? words_of_id(core, transfer->to) : "another master") + " as the leader";
+  if (const auto revoke = as(RevokeRequest{})) return "revoked the certificates of " + revoke->name;
+  if (const auto set = as(SetExportRequest{})) return export_words(*set);
+  if (as(AcceptRestoreRequest{})) return "accepted the restored metadata";
+  if (as(RepairMetadataRequest{})) return "requested repairs of the metadata";
+  return {};
+}
+
+std::string quota_words(const SetQuotaOp& op) {
+  const char* const verb = op.remove ? "removed" : "set";
+  if (op.account.kind == AccountKind::kTree) return fmt::format("{} the quota of", verb);
+  return fmt::format("{} the quota of {} {} in", verb, op.account.kind == AccountKind::kUser ? "user" : "group",
+                     op.account.number);
+}
+
+std::string settings_words(const SetTreeOp& op) {
+  if (op.trash_ms || op.trash_limit_ms) return "changed the trash settings of";
+  return "changed the snapshot settings of";
+}
+
+}  // namespace
+
+std::string chunkserver_words(const ServerRecord& server) {
+  return "chunkserver " + brief_address(server.address) + (server.host.empty() ? "" : " (" + server.host + ")");
+}
+
+std::string master_words(const std::string& address) {
+  return "master " + brief_address(address);
+}
+
+std::string administrator_words(const RpcConnection& connection) {
+  const std::string name = connection.certificate_name();
+  const Result<Address> peer = parse_address(connection.peer());
+  const bool remote = peer && peer->kind == Address::Kind::kTcp;
+  return (name.empty() ? "an administrator" : name) + " on " + (remote ? peer->host_or_path : "the master's machine");
+}
+
+Task<std::string> action_words(MasterCore* core, MethodId method, std::string name, std::string message) {
+  if (method == Method<BreakLocksRequest>::kId) {
+    const InodeId inode = decode<BreakLocksRequest>(message).value_or(BreakLocksRequest{}).inode;
+    const std::string file = co_await file_words(core, inode);
+    co_return "broke the locks of " + file;
+  }
+  const std::string words = request_words(*core, method, message);
+  co_return words.empty() ? "requested " + name : words;
+}
+
+std::optional<TreeAction> tree_action_of(const MetaOp& op) {
+  if (const auto* quota = std::get_if<SetQuotaOp>(&op); quota && quota->user.admin)
+    return TreeAction{quota->user.uid, quota_words(*quota), quota->directory};
+  if (const auto* tree = std::get_if<SetTreeOp>(&op); tree && tree->user.admin)
+    return TreeAction{tree->user.uid, settings_words(*tree), tree->directory};
+  const auto* snapshot = std::get_if<SnapshotOp>(&op);
+  if (!snapshot || !snapshot->user.admin) return std::nullopt;
+  return TreeAction{snapshot->user.uid,
+                    fmt::format("{} the snapshot {} of", snapshot->remove ? "deleted" : "took", snapshot->name),
+                    snapshot->directory};
+}
+
+Task<std::string> file_words(MasterCore* core, InodeId inode) {
+  std::vector<InodeId> one{inode};
+  const std::vector<LockedFile> found = co_await find_paths(core, std::move(one));
+  co_return found.empty() ? "inode " + to_string(inode) : found.front().path;
+}
+
+}  // namespace cairn
