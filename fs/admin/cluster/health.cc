@@ -40,8 +40,12 @@ Health health_of(const ClusterStatus& status) {
   }
   const ChunkHealth& chunks = reachable_of(*status.leader);
   Health health{.level = "critical", .summary = "", .advice = advice_for(status)};
-  if (chunks.lost > 0) {
+  const std::optional<Survival>& survival = status.leader->survival;
+  if (chunks.lost > 0 || (survival && survival->known && !survival->losses.readable)) {
     health.summary = "Some data cannot be read.";
+  } else if (chunks.counting || (survival && !survival->known)) {
+    if (chunks.at_risk == 0) health.level = "warning";
+    health.summary = "The cluster needs attention. It is not known yet whether all data can be read.";
   } else if (chunks.at_risk > 0) {
     health.summary = "All data can be read, but some has only one copy left.";
   } else {

@@ -1,0 +1,21 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "fs/admin/cluster/health.h"
+
+namespace cairn {
+namespace {
+
+TEST(HealthSummary, PromisesReadableDataOnlyIfTheLeaderHasJudgedSo) {
+  const auto summary = [](Survival survival) {
+    StatusReply leader;
+    leader.survival = std::move(survival);
+    return std::string(health_of({.leader = leader, .warnings = {"a chunkserver is down"}}).summary);
+  };
+  EXPECT_THAT(summary({.known = false}), ::testing::HasSubstr("not known"));
+  EXPECT_EQ(summary({.known = true, .losses = {.readable = false}}), "Some data cannot be read.");
+  EXPECT_THAT(summary({.known = true, .losses = {.readable = true}}), ::testing::StartsWith("All data can be read"));
+}
+
+}  // namespace
+}  // namespace cairn
