@@ -29,7 +29,8 @@ std::variant<HttpRequest, HttpRefusal> parse_http_head(std::string_view head) {
                      .keep_alive = parser.keep_alive(),
                      .host = parser.get()[http::field::host],
                      .origin = parser.get()[http::field::origin],
-                     .authorization = parser.get()[http::field::authorization]};
+                     .authorization = parser.get()[http::field::authorization],
+                     .fetch_site = parser.get()["Sec-Fetch-Site"]};
 }
 
 std::string query_value(std::string_view query, std::string_view name) {

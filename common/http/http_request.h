@@ -18,6 +18,7 @@ struct HttpRequest {
   std::string host = {};  // this and the next two: the headers of these names
   std::string origin = {};
   std::string authorization = {};
+  std::string fetch_site = {};  // Sec-Fetch-Site
   std::string peer = {};  // set by the server
 };
 

@@ -69,12 +69,13 @@ class WebStream final : public Stream {
 
 class WebListener final : public Listener {
  public:
-  WebListener(std::unique_ptr<Listener> plain, SSL_CTX* context) : plain_(std::move(plain)), context_(context) {}
+  WebListener(std::unique_ptr<Listener> plain, const ContextPtr& context)
+      : plain_(std::move(plain)), context_(context) {}
 
   Task<Result<std::unique_ptr<Stream>>> accept() override {
     Result<std::unique_ptr<Stream>> stream = co_await plain_->accept();
     if (!stream) co_return stream;
-    SslPtr ssl(SSL_new(context_));
+    SslPtr ssl(SSL_new(context_.get()));
     if (!ssl) co_return openssl_error(ErrorCode::kIo, "accepting a connection");
     co_return std::unique_ptr<Stream>(std::make_unique<WebStream>(std::move(*stream), std::move(ssl)));
   }
@@ -83,12 +84,27 @@ class WebListener final : public Listener {
 
  private:
   std::unique_ptr<Listener> plain_;
-  SSL_CTX* context_;
+  const ContextPtr& context_;  // the transport's current one
 };
 
-class WebTransport final : public Transport {
+class WebTransportOfFiles final : public WebTransport {
  public:
-  WebTransport(Transport& plain, ContextPtr context) : plain_(plain), context_(std::move(context)) {}
+  WebTransportOfFiles(Transport& plain, std::string certificate, std::string key)
+      : plain_(plain), certificate_(std::move(certificate)), key_(std::move(key)) {}
+
+  // Open connections keep their own reference to the previous context.
+  Result<void> reload() override {
+    ContextPtr context(SSL_CTX_new(TLS_server_method()));
+    if (!context || SSL_CTX_set_min_proto_version(context.get(), TLS1_3_VERSION) != 1)
+      return openssl_error(ErrorCode::kIo, "setting up TLS");
+    if (SSL_CTX_use_certificate_chain_file(context.get(), certificate_.c_str()) != 1)
+      return openssl_error(ErrorCode::kInvalid, "reading the certificate " + certificate_);
+    if (SSL_CTX_use_PrivateKey_file(context.get(), key_.c_str(), SSL_FILETYPE_PEM) != 1 ||
+        SSL_CTX_check_private_key(context.get()) != 1)
+      return openssl_error(ErrorCode::kInvalid, "reading the key " + key_ + ", which must belong to the certificate");
+    context_ = std::move(context);
+    return {};
+  }
 
   Task<Result<std::unique_ptr<Stream>>> connect(Address /*address*/, TimePoint /*deadline*/) override {
     co_return Error(ErrorCode::kNotSupported, "this transport only listens");
@@ -96,27 +112,23 @@ class WebTransport final : public Transport {
   Result<std::unique_ptr<Listener>> listen(const Address& address) override {
     Result<std::unique_ptr<Listener>> listener = plain_.listen(address);
     if (!listener) return listener;
-    return std::unique_ptr<Listener>(std::make_unique<WebListener>(std::move(*listener), context_.get()));
+    return std::unique_ptr<Listener>(std::make_unique<WebListener>(std::move(*listener), context_));
   }
 
  private:
   Transport& plain_;
+  const std::string certificate_;
+  const std::string key_;
   ContextPtr context_;
 };
 
 }  // namespace
 
-Result<std::unique_ptr<Transport>> make_web_transport(Transport& plain, const std::string& certificate,
-                                                      const std::string& key) {
-  ContextPtr context(SSL_CTX_new(TLS_server_method()));
-  if (!context || SSL_CTX_set_min_proto_version(context.get(), TLS1_3_VERSION) != 1)
-    return openssl_error(ErrorCode::kIo, "setting up TLS");
-  if (SSL_CTX_use_certificate_chain_file(context.get(), certificate.c_str()) != 1)
-    return openssl_error(ErrorCode::kInvalid, "reading the certificate " + certificate);
-  if (SSL_CTX_use_PrivateKey_file(context.get(), key.c_str(), SSL_FILETYPE_PEM) != 1 ||
-      SSL_CTX_check_private_key(context.get()) != 1)
-    return openssl_error(ErrorCode::kInvalid, "reading the key " + key + ", which must belong to the certificate");
-  return std::unique_ptr<Transport>(std::make_unique<WebTransport>(plain, std::move(context)));
+Result<std::unique_ptr<WebTransport>> make_web_transport(Transport& plain, const std::string& certificate,
+                                                         const std::string& key) {
+  std::unique_ptr<WebTransport> transport = std::make_unique<WebTransportOfFiles>(plain, certificate, key);
+  if (const Result<void> loaded = transport->reload(); !loaded) return loaded.error();
+  return transport;
 }
 
 }  // namespace cairn

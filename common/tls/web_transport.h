@@ -9,9 +9,16 @@
 
 namespace cairn {
 
-// The result can only listen, and a stream allows one read or one write at a time. `plain` must outlive it. The files
-// are PEM, and `certificate` may be followed by its chain. Errors name the file.
-Result<std::unique_ptr<Transport>> make_web_transport(Transport& plain, const std::string& certificate,
-                                                      const std::string& key);
+// It can only listen, and a stream allows one read or one write at a time.
+class WebTransport : public Transport {
+ public:
+  // Reads the files again, for later connections. After an error, the previous certificate stays in use. Blocking.
+  virtual Result<void> reload() = 0;
+};
+
+// `plain` must outlive the result. The files are PEM, and `certificate` may be followed by its chain. Errors name the
+// file.
+Result<std::unique_ptr<WebTransport>> make_web_transport(Transport& plain, const std::string& certificate,
+                                                         const std::string& key);
 
 }  // namespace cairn

@@ -1,6 +1,6 @@
 # `cairn dashboard`: a web server with the page in page/, which is compiled into the program.
-set(page index.html icon.svg style.css activity.js api.js app.js chart.js data.js dialog.js dom.js format.js mounts.js
-  overview.js servers.js)
+set(page index.html icon.svg style.css activity.js api.js app.js chart.js data.js dialog.js doctor.js dom.js events.js
+  format.js mounts.js overview.js servers.js survival.js)
 list(TRANSFORM page PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/page/")
 set(embedded "${CAIRN_GENERATED_DIR}/fs/dashboard/page_files.cc")
 add_custom_command(
@@ -18,6 +18,7 @@ cairn_library(dashboard
   SOURCES
     cluster_pages.cc
     dashboard.cc
+    doctor_runs.cc
     history_sampler.cc
     page_access.cc
     site.cc

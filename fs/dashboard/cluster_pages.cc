@@ -7,6 +7,7 @@
 #include "fs/admin/activity/activity.h"
 #include "fs/admin/cluster/servers.h"
 #include "fs/admin/cluster/status.h"
+#include "fs/admin/events/events.h"
 #include "fs/admin/files/locks.h"
 #include "fs/admin/json/activity_json.h"
 #include "fs/admin/json/cluster_json.h"
@@ -27,6 +28,12 @@ Task<PageAnswer> top_page(RealWorld& world, Masters masters, std::string /*query
   const Result<ActivityReply> activity = co_await cluster_activity(world, std::move(masters), true);
   if (!activity) co_return activity.error();
   co_return boost::json::value(activity_json(*activity));
+}
+
+Task<PageAnswer> events_page(RealWorld& world, Masters masters, std::string /*query*/) {
+  const Result<EventsReply> events = co_await list_events(world, std::move(masters));
+  if (!events) co_return events.error();
+  co_return boost::json::value(events_json(*events));
 }
 
 Task<PageAnswer> locks_page(RealWorld& world, Masters masters, std::string /*query*/) {
@@ -86,7 +93,8 @@ Task<PageAnswer> care_page(RealWorld& world, Masters masters, std::string query)
   const ServerChange change{.care = kCare, .for_ms = *for_ms};
   const Result<CareForServerReply> reply = co_await care_for_server(world, std::move(masters), *server, change);
   if (!reply) co_return reply.error();
-  co_return boost::json::value({{"chunks", reply->chunks}, {"warning", reply->warning}});
+  co_return boost::json::value(
+      {{"chunks", reply->chunks}, {"warning", reply->warning}, {"less_safe", reply->less_safe}});
 }
 
 }  // namespace
@@ -101,6 +109,7 @@ void add_cluster_pages(ApiPages& pages, RealWorld& world, const std::vector<Addr
   };
   add("status", kShared, status_page);
   add("top", kShared, top_page);
+  add("events", kShared, events_page);
   add("locks", kShared, locks_page);
   add("disks", kQuery, disks_page);
   add("ok-to-stop", kQuery, stop_page);

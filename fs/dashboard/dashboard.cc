@@ -1,18 +1,19 @@
 #include "fs/dashboard/dashboard.h"
 
-#include <array>
-#include <climits>
+#include <csignal>
 #include <cstdlib>
 #include <fmt/core.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <utility>
 
+#include "common/base/log.h"
 #include "common/runtime/notify_ready.h"
 #include "common/tls/tls_transport.h"
 #include "common/tls/web_transport.h"
 #include "fs/admin/cluster/masters.h"
 #include "fs/dashboard/cluster_pages.h"
+#include "fs/dashboard/doctor_runs.h"
 #include "fs/dashboard/history_sampler.h"
 #include "fs/dashboard/site.h"
 #include "fs/dashboard/tree_pages.h"
@@ -38,17 +39,30 @@ Result<void> make_private_folder(Disk& disk, const std::string& folder) {
 }
 
 // The token follows the '#', so browsers do not send it with the request for the page.
-std::string link_to(Address address, bool secure, const std::string& token) {
+std::string link_to(World& world, Address address, bool secure, const std::string& token) {
   if (token.empty()) return {};
-  if (address.host_or_path == "0.0.0.0" || address.host_or_path == "::") {
-    std::array<char, HOST_NAME_MAX + 1> name{};
-    if (::gethostname(name.data(), HOST_NAME_MAX) == 0) address.host_or_path = name.data();
-  }
+  if (address.host_or_path == "0.0.0.0" || address.host_or_path == "::") address.host_or_path = world.host_name();
   return fmt::format("{}://{}/#token={}", secure ? "https" : "http", short_address(to_string(address)), token);
 }
 
 Task<PageAnswer> history_page(const HistorySampler& history, std::string query) {
   co_return history.json(query_value(query, "range"));
+}
+
+Task<PageAnswer> doctor_page(DoctorRuns& doctor, bool again) {
+  if (again) doctor.start();
+  co_return boost::json::value(doctor.json());
+}
+
+// Either may be null.
+void reload_certificates(World& world, Credentials* for_cluster, WebTransport* for_browsers) {
+  if (for_cluster) for_cluster->reload(world.clock().wall());
+  if (!for_browsers) return;
+  if (const Result<void> loaded = for_browsers->reload(); loaded) {
+    log_info("dashboard.reloaded", "");
+  } else {
+    log_error("tls.not_reloaded", "error={}", quoted(loaded.error().message()));
+  }
 }
 
 }  // namespace
@@ -61,10 +75,11 @@ Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
                     "on " + short_address(to_string(options.listen)) +
                         ", others could read the token: add --tls-cert and --tls-key, or use 'ssh -L'");
   }
-  Result<std::unique_ptr<Transport>> web = std::unique_ptr<Transport>();
+  Result<std::unique_ptr<WebTransport>> web = std::unique_ptr<WebTransport>();
   if (secure) web = make_web_transport(world.plain_transport(), options.certificate, options.key);
   if (!web) co_return web.error();
-  if (const auto secured = use_client_tls(world, options.masters); !secured) co_return secured.error();
+  const Result<std::shared_ptr<Credentials>> credentials = use_client_tls(world, options.masters);
+  if (!credentials) co_return credentials.error();
   const std::string folder = options.folder.empty() ? default_dashboard_folder() : options.folder;
   const mode_t mask = ::umask(S_IRWXG | S_IRWXO);
   if (const Result<void> made = make_private_folder(world.disk(), folder); !made) co_return made.error();
@@ -77,8 +92,8 @@ Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
     if (listening.code() == ErrorCode::kBusy) listening.error().context += "; choose another port with --listen";
     co_return listening.error();
   }
-  const DashboardLinks links{.change = link_to(server.address(), secure, access->change_token()),
-                             .view = link_to(server.address(), secure, access->view_token())};
+  const DashboardLinks links{.change = link_to(world, server.address(), secure, access->change_token()),
+                             .view = link_to(world, server.address(), secure, access->view_token())};
   const std::string lines = (links.change.empty() ? "" : links.change + "\n") + links.view + "\n";
   if (const Result<void> written = write_file(world.disk(), folder + "/links", lines); !written) {
     co_await server.stop();
@@ -93,12 +108,20 @@ Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
   add_tree_pages(pages, *pool, options.masters, options.mountpoint);
   pages["history"] = {.kind = ApiPage::Kind::kQuery,
                       .answer = [&history](std::string query) { return history_page(history, std::move(query)); }};
+  DoctorRuns doctor(world, options.masters);
+  pages["doctor"] = {.kind = ApiPage::Kind::kQuery,
+                     .answer = [&doctor](const std::string&) { return doctor_page(doctor, false); }};
+  pages["run-doctor"] = {.kind = ApiPage::Kind::kAction,
+                         .answer = [&doctor](const std::string&) { return doctor_page(doctor, true); }};
   Site site(world, *access, std::move(pages));
   server.handle_rest([&site](HttpRequest request) { return site.answer(std::move(request)); });
   ready(links);
   notify_ready();
-  (void)co_await world.next_signal();
-  std::_Exit(0);
+  for (;;) {
+    const int signal = co_await world.next_signal();
+    if (signal != SIGHUP) std::_Exit(0);
+    reload_certificates(world, credentials->get(), web->get());
+  }
 }
 
 }  // namespace cairn

@@ -24,8 +24,8 @@ struct DashboardLinks {
   std::string view;
 };
 
-// Calls `ready` when it listens. Returns only if it cannot start. A signal ends the process immediately, because a
-// request may wait for a mount that hangs. Nothing is lost by that.
+// Calls `ready` when it listens. Returns only if it cannot start. SIGHUP reloads the certificates. SIGINT and SIGTERM
+// end the process immediately, because a request may wait for a mount that hangs. Nothing is lost by that.
 Task<Error> serve_dashboard(RealWorld& world, DashboardOptions options,
                             std::function<void(const DashboardLinks&)> ready);
 

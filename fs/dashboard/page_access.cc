@@ -26,6 +26,14 @@ bool has_token(const HttpRequest& request, const std::string& token) {
 
 }  // namespace
 
+// A proxy may replace Host, so the browser's own verdict comes first. Pages cannot set that header. Browsers send it
+// only over TLS and to loopback addresses.
+bool is_from_other_site(const HttpRequest& request) {
+  if (!request.fetch_site.empty()) return request.fetch_site != "same-origin";
+  const std::string& origin = request.origin;
+  return !origin.empty() && origin != "http://" + request.host && origin != "https://" + request.host;
+}
+
 Result<PageAccess> PageAccess::load(World& world, const std::string& path, bool read_only) {
   Result<std::string> text = path.empty() ? Result<std::string>(ErrorCode::kNotFound) : read_file(world.disk(), path);
   if (text.failed_with(ErrorCode::kNotFound)) {
@@ -43,8 +51,6 @@ Result<PageAccess> PageAccess::load(World& world, const std::string& path, bool 
 }
 
 PageAccess::Right PageAccess::right_of(const HttpRequest& request) const {
-  const std::string& origin = request.origin;
-  if (!origin.empty() && origin != "http://" + request.host && origin != "https://" + request.host) return Right::kNone;
   if (has_token(request, change_token_)) return Right::kChange;
   return has_token(request, view_token_) ? Right::kView : Right::kNone;
 }

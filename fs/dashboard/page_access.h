@@ -10,6 +10,9 @@
 
 namespace cairn {
 
+// Whether the page of another site has made the request. It must then be refused, whatever its token.
+bool is_from_other_site(const HttpRequest& request);
+
 class PageAccess {
  public:
   enum class Right : uint8_t { kNone, kView, kChange };
@@ -18,7 +21,6 @@ class PageAccess {
   // token for viewing is valid. Blocking.
   static Result<PageAccess> load(World& world, const std::string& path, bool read_only);
 
-  // Requests from the page of another site have no right, whatever their token.
   Right right_of(const HttpRequest& request) const;
   const std::string& view_token() const { return view_token_; }
   // Empty if the dashboard is read-only.

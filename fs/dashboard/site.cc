@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::string_view kApiPrefix = "/api/";
 constexpr Duration kSharedFor = 900ms;
+// If a request hangs, as on a stopped mount, those that wait for its answer must not use up the connections.
+constexpr Duration kSharedWaitMax = 15s;
 constexpr std::string_view kSiteHeaders =
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
     "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "
@@ -62,6 +64,8 @@ Task<HttpResponse> Site::answer(HttpRequest request) {
 Task<HttpResponse> Site::answer_api(HttpRequest request, std::string name) {
   const PageAccess::Right right = access_.right_of(request);
   if (right == PageAccess::Right::kNone) co_return refusal(401, "open the link that 'cairn dashboard' has printed");
+  if (is_from_other_site(request))
+    co_return refusal(401, "the request comes from another site; a proxy without TLS must pass on the header Host");
   if (name == "session") co_return json_response(200, {{"may_change", right == PageAccess::Right::kChange}});
   const auto page = pages_.find(name);
   if (page == pages_.end()) co_return refusal(404, "no such page");
@@ -83,7 +87,9 @@ Task<HttpResponse> Site::answer_api(HttpRequest request, std::string name) {
 
 Task<HttpResponse> Site::answer_shared(std::string name) {
   Shared& shared = shared_.try_emplace(name, world_.executor()).first->second;
-  const Semaphore::Permit lock = co_await shared.mutex.lock();
+  const Result<Semaphore::Permit> lock =
+      co_await shared.mutex.acquire_until(1, world_.clock(), world_.clock().now() + kSharedWaitMax);
+  if (!lock) co_return refusal(503, "an earlier request still waits for the masters or for the mount");
   if (world_.clock().now() < shared.until && shared.actions == actions_) co_return shared.response;
   shared.actions = actions_;
   PageAnswer answer = co_await pages_.at(name).answer("");

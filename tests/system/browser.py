@@ -21,9 +21,10 @@ from selenium.webdriver.common.by import By  # noqa: E402
 
 @contextlib.contextmanager
 def dashboard(cluster, *words, listen="0"):
-    """Gives the links that it prints."""
+    """Gives the links that it prints, and sets cluster.dashboard to its process."""
     command = [CAIRN, "dashboard", "--master", cluster.masters(), "--listen", listen, "--state", f"{cluster.folder}/dashboard", *words]
     with open(f"{cluster.dir}/log/dashboard.log", "a") as log, running(command, stdout=subprocess.PIPE, stderr=log, text=True) as process:
+        cluster.dashboard = process
         links = []
         while "#token=" in (line := process.stdout.readline()):
             links.append(line.split()[-1])

@@ -5,6 +5,8 @@ import http.client
 import json
 import os
 import re
+import signal
+import socket
 import ssl
 import urllib.parse
 
@@ -26,6 +28,29 @@ def request(link, path, method="GET", token=None, context=None, **headers):
     return answer.status, answer.read().decode()
 
 
+def new_certificate(key, certificate):
+    """Returns a context that trusts only this one."""
+    run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=test", "-addext",
+         "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
+    return ssl.create_default_context(cafile=certificate)
+
+
+def reload(cluster, event):
+    def count():
+        with open(f"{cluster.dir}/log/dashboard.log") as log:
+            return log.read().count(event)
+
+    before = count()
+    cluster.dashboard.send_signal(signal.SIGHUP)
+    wait_for(event, lambda: count() > before)
+
+
+def the_service_has_a_home_and_reloads(cluster):
+    """systemd sets $HOME, which has the administrator's certificate, only for a unit with User=."""
+    with open(os.path.join(os.path.dirname(__file__), "../../deploy/systemd/cairn-dashboard.service")) as unit:
+        assert {"User=root", "ExecReload=kill -HUP $MAINPID"} <= set(unit.read().splitlines())
+
+
 def only_the_token_gets_in(cluster):
     cluster.up()
     mnt = cluster.mount()
@@ -38,6 +63,11 @@ def only_the_token_gets_in(cluster):
             assert [request(link, path, token=token)[0] for path in ("/api/status", "/api/history?range=day", "/api/x")] == [401] * 3
         assert request(link, drain, "POST", token="")[0] == 401
         assert request(link, drain, "POST", Origin="http://127.0.0.1:1")[0] == 401
+        proxied = {"Origin": "https://cairn.example.org", "Sec-Fetch-Site": "same-origin"}
+        assert request(link, "/api/run-doctor", "POST", **proxied)[0] == 200
+        assert request(link, drain, "POST", token="", **proxied)[0] == 401  # as after DNS rebinding
+        for site in ("same-site", "cross-site"):
+            assert request(link, drain, "POST", **{**proxied, "Sec-Fetch-Site": site})[0] == 401
         assert request(link, drain)[0] == 400
         assert request(view, drain, "POST")[0] == 403
         assert request(link, "/../tokens")[0] == 404
@@ -48,12 +78,16 @@ def only_the_token_gets_in(cluster):
     assert os.stat(f"{cluster.folder}/dashboard/links").st_mode & 0o077 == 0
 
     key, certificate = f"{cluster.folder}/web.key", f"{cluster.folder}/web.crt"
-    run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=test", "-addext",
-         "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
-    context = ssl.create_default_context(cafile=certificate)
+    context = new_certificate(key, certificate)
     with dashboard(cluster, "--tls-cert", certificate, "--tls-key", key) as links:
         assert request(links[0], "/api/status", token=link[-32:], context=context)[0] == 401
         link, view = links
+        os.truncate(certificate, 0)
+        reload(cluster, "tls.not_reloaded")
+        assert request(link, "/api/session", context=context)[0] == 200
+        context = new_certificate(key, certificate)
+        reload(cluster, "dashboard.reloaded")
+        assert request(link, "/api/session", context=context)[0] == 200
     assert os.stat(f"{cluster.folder}/dashboard/tokens").st_mode & 0o077 == 0
     with dashboard(cluster, "--read-only", "--tls-cert", certificate, "--tls-key", key) as (secure,):
         assert secure.startswith("https://") and secure[-32:] == view[-32:]
@@ -117,9 +151,12 @@ def change_servers(page, cluster):
     page.shows("It may stop now", "dialog")
     for verb, state in (("Begin maintenance", "maintenance,"), ("End maintenance", "up"), ("Drain", "draining|emptied"), ("Cancel drain", "up")):
         page.click(verb)
-        page.shows(f"{verb}: chunkserver-2", "dialog")
+        page.shows(f"{verb}: chunkserver-2 ({socket.gethostname()})", "dialog")
+        page.shows("Survives: ", "dialog")
         page.click(verb)
-        wait_for(state, lambda: re.search(f"chunkserver-2\\s+({state})", page.text()))
+        wait_for(state, lambda: re.search(f"chunkserver-2 \\S+\\s+({state})", page.text()))
+        if page.text("dialog[open]"):  # with a warning
+            page.click("Close")
         page.click("chunkserver-2")
     page.click("Close")
     with open(f"{cluster.dir}/log/dashboard.log") as f:
@@ -133,11 +170,46 @@ def break_a_lock(page, cluster, mnt):
         assert run(["flock", "-n", f"{other}/locked", "true"], check=False).returncode == 1
         page.click("mounts")
         page.shows(other)
+        page.shows("/locked")
+        assert re.search(rf" {os.getpid()}  python\S*\s+/locked", cairn("lock", "ls", "--master", cluster.masters()))
         page.click("Break")
+        page.shows("Break all locks of /locked?", "dialog")
+        page.shows(f"python3, pid {os.getpid()} on", "dialog")
         page.click("Break locks")
         page.shows("know no locks")
         run(["flock", "-n", f"{other}/locked", "true"])
         os.dup2(os.open(os.devnull, os.O_WRONLY), held.fileno())  # closing a file with a broken lock fails
+
+
+def see_findings_and_events(page, cluster, link):
+    cairn("server", "balance", "off", "--master", cluster.masters())
+    page.click("overview")
+    page.shows("Survives: " + cluster.status()["survives"]["text"][:3])
+    page.shows("turned rebalancing off")
+    page.click("Show all")
+    for text in ("broke the locks of /locked", "began to drain chunkserver", "took the snapshot a&b of /", "Complete since", "Check again"):
+        page.shows(text)
+    first, second = (json.loads(request(link, "/api/doctor")[1]) for _ in range(2))
+    assert "health" in first["checked"] and not second["running"] and second["age_ms"] >= first["age_ms"], (first, second)
+
+
+def lose_the_dashboard(page, cluster):
+    """Changes the page's clock and deadlines, instead of waiting for them."""
+    def while_it_hangs(before, after, text):
+        page.shows("Survives: ")
+        page.driver.execute_script(before)
+        cluster.dashboard.send_signal(signal.SIGSTOP)
+        try:
+            page.driver.execute_script(after)
+            page.shows(text)
+            assert "Unknown" in page.text("header") and "Unknown" in page.driver.title
+            assert not re.search("healthy|can be read|Survives", page.text()), page.text()
+        finally:
+            cluster.dashboard.send_signal(signal.SIGCONT)
+        page.driver.refresh()
+
+    while_it_hangs("", "const now = Date.now; Date.now = () => now() + 60000", "Everything below is outdated")
+    while_it_hangs("const later = setTimeout; window.setTimeout = (call) => later(call, 500)", "", "server does not answer")
 
 
 def the_page_shows_and_changes_the_cluster(cluster):
@@ -154,6 +226,8 @@ def the_page_shows_and_changes_the_cluster(cluster):
         see_cold_data(page, mnt)
         change_servers(page, cluster)
         break_a_lock(page, cluster, mnt)
+        see_findings_and_events(page, cluster, link)
+        lose_the_dashboard(page, cluster)
         with program(cluster, "<b>x<", "echo x > f; sync f; sleep 0.05", f"{mnt}/{MARKUP}"):
             page.click("activity")
             page.shows("<b>x<")
@@ -171,6 +245,8 @@ def the_page_shows_and_changes_the_cluster(cluster):
         cluster.kill(cluster.leader())
         page.shows("Start the chunkserver that is down")
         page.shows("2 of 3 masters up")
+        events = cairn("events", "--master", cluster.masters())
+        assert re.search(r"(?s)turned rebalancing off.* was elected in term .*complete since", events), events
         cluster.kill(wait_for("a leader", cluster.leader))
         page.shows("No master leads")
         page.click("servers")
@@ -185,4 +261,4 @@ def the_page_shows_and_changes_the_cluster(cluster):
 
 
 if __name__ == "__main__":
-    main([only_the_token_gets_in, the_page_shows_and_changes_the_cluster])
+    main([the_service_has_a_home_and_reloads, only_the_token_gets_in, the_page_shows_and_changes_the_cluster])

@@ -1,6 +1,6 @@
 // The live load, as in `cairn top`, and the slowest calls.
 import { card, choice, h, loaded, table } from "./dom.js";
-import { count, counted, microseconds, rate, shortAddress } from "./format.js";
+import { count, counted, microseconds, rate, shortAddress, timeOfDay } from "./format.js";
 
 const VIEWS = { programs: "Program", directories: "Directory", files: "File", users: "User", mounts: "Mount", chunkservers: "Chunkserver", disks: "Disk" };
 const ROWS_MAX = 15;
@@ -45,7 +45,7 @@ function slowestTable(top) {
       h("small", {}, `${call.program} (${call.user}) on ${call.mount}`)], "name"],
     ["Took", (call) => microseconds(call.duration_us), "number"],
     ["Waited for", waits, "wide"],
-    ["At", (call) => new Date(call.time).toLocaleTimeString(), "number"],
+    ["At", (call) => timeOfDay(call.time), "number"],
   ], top.slowest.slice(0, 10), top.complete ? "No slow calls." : "Waiting for the reports of the mounts …");
 }
 

@@ -1,7 +1,7 @@
 // Quotas, the sizes of trees, snapshots and the trash.
 import { ask, exact } from "./api.js";
 import { closeButton, confirmAction, showDialog } from "./dialog.js";
-import { badge, bar, card, h, loaded, note, render, table } from "./dom.js";
+import { badge, bar, card, h, loaded, note, renderLoaded, table } from "./dom.js";
 import { bytes, count, counted, dateAndTime, duration } from "./format.js";
 
 const QUOTA_LEVELS = { ok: "healthy", full: "critical" };
@@ -86,14 +86,14 @@ async function showTrash(tree, page) {
   showDialog(`Trash of ${tree.path}`, place, h("div", { class: "buttons" }, closeButton()));
   // A directory is restored by its path, so only its newest version can be chosen.
   const mayRestore = (entry, entries) => !entry.directory || entry === entries.find((one) => one.path === entry.path);
-  render(place, loaded(await ask("trash", { path: exact(tree, "path") }), ({ entries, total }) => [table([
+  renderLoaded(place, await ask("trash", { path: exact(tree, "path") }), ({ entries, total }) => [table([
     ["Entry", (entry) => entry.path + (entry.directory ? "/" : ""), "name"],
     ["Size", (entry) => entry.directory ? "–" : bytes(entry.size_bytes), "number"],
     ["Removed", (entry) => dateAndTime(entry.removed), "number"],
     ["Left", (entry) => duration(entry.left_ms), "number"],
     ["", (entry) => page.mayChange && mayRestore(entry, entries) && h("button", { onclick: () => restore(tree, entry) }, "Restore"), "actions"],
   ], entries.reverse(), "The trash is empty."),
-  total > entries.length && note(`These are the newest of ${count(total)} entries. 'cairn trash list' shows all.`)]));
+  total > entries.length && note(`These are the newest of ${count(total)} entries. 'cairn trash list' shows all.`)]);
 }
 
 function trashTable({ trees }, page) {

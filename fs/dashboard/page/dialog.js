@@ -24,11 +24,11 @@ export function closeButton(label = "Close") {
 }
 
 /**
- * Asks, and then sends the action with `query` and the values of the fields. An error stays in the dialog.
- * @param {{title: string, text: string, verb: string, action: string, done: (answer: any) => string, danger?: boolean,
+ * Asks, and then sends the action with `query` and the values of the fields. An error or a warning stays in the dialog.
+ * @param {{title: string, text: string, details?: any, verb: string, action: string, done: (answer: any) => string, danger?: boolean,
  *          query?: object, fields?: {name: string, label: string, value?: string, hint?: string}[]}} what
  */
-export function confirmAction({ title, text, verb, action, done, danger = false, query = {}, fields = [] }) {
+export function confirmAction({ title, text, details, verb, action, done, danger = false, query = {}, fields = [] }) {
   const error = h("p", { class: "error", role: "alert" });
   const submit = h("button", { type: "submit", class: danger ? "danger" : "primary" }, verb);
   const inputs = fields.map(({ name, value, hint }) => h("input", { name, value, placeholder: hint, autocomplete: "off" }));
@@ -39,9 +39,11 @@ export function confirmAction({ title, text, verb, action, done, danger = false,
     submit.removeAttribute("disabled");
     if (answer.error && submit.isConnected && dialog.open) return render(error, answer.error);
     if (submit.isConnected) dialog.close();
-    say(answer.error || done(answer));
+    const warnings = [answer.less_safe, answer.warning].filter(Boolean).map((warning) => h("p", {}, warning));
+    if (warnings.length > 0) showDialog(done(answer), h("div", { class: "banner warning" }, warnings), h("div", { class: "buttons" }, closeButton()));
+    else say(answer.error || done(answer));
     dispatchEvent(new Event("refresh"));
   };
-  showDialog(title, h("form", { onsubmit }, h("p", {}, text), fields.map(({ label }, i) => h("label", {}, label, inputs[i])), error,
+  showDialog(title, h("form", { onsubmit }, h("p", {}, text), details, fields.map(({ label }, i) => h("label", {}, label, inputs[i])), error,
     h("div", { class: "buttons" }, closeButton("Cancel"), submit)));
 }

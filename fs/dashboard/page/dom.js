@@ -1,4 +1,6 @@
 // Builds and updates elements. Strings always become text, never markup.
+import { FRESH_MS, isOld } from "./api.js";
+import { timeOfDay } from "./format.js";
 
 const SVG_TAGS = new Set(["svg", "path", "line"]);
 
@@ -88,8 +90,18 @@ export function table(columns, rows, ifEmpty) {
       h("td", { class: kind, "data-label": label(heading) }, cell(row)))))));
 }
 
-/** Shows the content for an answer of the server, or its error. */
+/** Shows the content for an answer of the server, or its error. An old answer is gray, and has its time. */
 export function loaded(answer, content) {
   if (!answer) return note("Loading …");
-  return answer.error ? h("p", { class: "empty error" }, answer.error) : content(answer);
+  if (answer.error) return h("p", { class: "empty error" }, answer.error);
+  const old = isOld(answer);
+  return [h("div", { class: old && "old" }, content(answer)), old && h("p", { class: "outdated" }, `Outdated: this is from ${timeOfDay(answer.received)}.`)];
+}
+
+/** Like loaded(), for a place that is not refreshed, such as a dialog. */
+export function renderLoaded(place, answer, content) {
+  const draw = () => render(place, loaded(answer, content));
+  clearTimeout(place.timer);
+  place.timer = answer && setTimeout(draw, answer.received + FRESH_MS + 100 - Date.now());
+  draw();
 }

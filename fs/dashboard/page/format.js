@@ -39,6 +39,15 @@ export function dateAndTime(time) {
   return new Date(time).toLocaleString(undefined, { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit" });
 }
 
+export function timeOfDay(time) {
+  return new Date(time).toLocaleTimeString();
+}
+
+/** A server's address, with the name of its machine if that is known. */
+export function serverName({ address, host }) {
+  return host ? `${shortAddress(address)} (${host})` : shortAddress(address);
+}
+
 /** Local clusters have long paths as addresses. */
 export function shortAddress(address) {
   return address.replace(/^tcp:/, "").replace(/(?:unix:\S*\/)?([\w-]+)\.sock\b/g, "$1")

@@ -7,6 +7,8 @@ const ROWS_MAX = 200;
 let filter = "";
 
 const placeOf = (one) => one.host ? `${one.host}:${one.mountpoint}` : `session ${one.session}`;
+const fileOf = (lock) => lock.path || `inode ${lock.inode}`;
+const holderOf = (lock) => `${lock.program ? `${lock.program}, ` : ""}pid ${lock.pid} on ${placeOf(lock)}`;
 
 function mountTable({ sessions }) {
   const mounts = sessions.filter((one) => one.mountpoint && `${placeOf(one)} ${one.program}`.includes(filter));
@@ -23,21 +25,23 @@ function mountTable({ sessions }) {
   mounts.length > ROWS_MAX && note(`These are ${ROWS_MAX} of ${count(mounts.length)} mounts. Use the filter to find others.`)];
 }
 
-function breakLocks(lock) {
+function breakLocks(lock, locks) {
+  const holders = new Set(locks.filter((one) => one.inode === lock.inode && one.state === "held").map(holderOf));
   confirmAction({
-    title: `Break all locks of inode ${lock.inode}?`, verb: "Break locks", danger: true, action: "break-locks", query: { inode: lock.inode },
+    title: `Break all locks of ${fileOf(lock)}?`, verb: "Break locks", danger: true, action: "break-locks", query: { inode: lock.inode },
     text: "Programs that hold them get an I/O error for this file, and may leave it half written.",
-    done: () => `The locks of inode ${lock.inode} are broken.` });
+    details: h("ul", {}, [...holders].map((holder) => h("li", {}, holder))),
+    done: () => `The locks of ${fileOf(lock)} are broken.` });
 }
 
 function lockTable({ locks, more }, page) {
   const range = (lock) => lock.start === 0 && lock.end === undefined ? "all" : `${lock.start} to ${lock.end === undefined ? "the end" : lock.end}`;
   return [table([
-    ["File", (lock) => [`inode ${lock.inode}`, h("small", {}, `pid ${lock.pid} on ${placeOf(lock)}`)], "name"],
+    ["File", (lock) => [fileOf(lock), h("small", {}, holderOf(lock))], "name"],
     ["Lock", (lock) => `${lock.mode} ${lock.kind}`],
     ["Bytes", range],
     ["State", (lock) => badge(lock.state === "held" ? "healthy" : "warning", lock.state)],
-    ["", (lock) => page.mayChange && lock.state === "held" && h("button", { onclick: () => breakLocks(lock) }, "Break"), "actions"],
+    ["", (lock) => page.mayChange && lock.state === "held" && h("button", { onclick: () => breakLocks(lock, locks) }, "Break"), "actions"],
   ], locks.slice(0, ROWS_MAX), "The masters know no locks. A mount that is the only one to use a file keeps its locks itself."),
   (more || locks.length > ROWS_MAX) && note("Further locks are not shown.")];
 }

@@ -1,7 +1,11 @@
-// The overview: health, space, repair, charts, and cold data.
+// The overview: health, space, repair, charts, cold data, findings and events. The server judges; this only shows it.
+import { isOld } from "./api.js";
 import { chart } from "./chart.js";
+import { doctorCard } from "./doctor.js";
 import { bar, card, choice, h, loaded } from "./dom.js";
+import { eventsCard } from "./events.js";
 import { bytes, count, counted, duration, microseconds, rate, shortAddress } from "./format.js";
+import { survival } from "./survival.js";
 
 let range = "hour";
 
@@ -16,9 +20,11 @@ function figure(label, value, ...details) {
 
 function repairFigure({ repair, chunks }) {
   const left = repair.last_copies + repair.under_goal + repair.misplaced + repair.running;
-  const lacking = chunks.reachable.under_goal;
   if (left === 0) {
-    return figure("Chunks", count(chunks.total), h("p", {}, lacking > 0 ? `${count(lacking)} lack a copy` : "all have their copies"));
+    const { counting, lost, single_copy: single, under_goal: lacking } = chunks.reachable;
+    const details = [counting && "still counting", lost > 0 && `${count(lost)} unreadable`, single > 0 && `${count(single)} with a single copy`,
+      lacking > 0 && `${count(lacking)} under-replicated`];
+    return figure("Chunks", count(chunks.total), h("p", {}, details.filter(Boolean).join(", ")));
   }
   const speed = repair.left_ms === null ? "waiting" : `${rate(repair.bytes_per_second)}, about ${duration(repair.left_ms)} left`;
   return figure(repair.balancing ? "Rebalancing" : "Repair", `${counted(left, "chunk")}${repair.more ? "+" : ""}`,
@@ -62,13 +68,13 @@ function charts(history) {
 }
 
 export const overview = {
-  needs: () => ({ history: { range } }),
-  show({ status, history }, page) {
+  needs: () => ({ history: { range }, doctor: {}, events: {} }),
+  show({ status, history, doctor, events }, page) {
     const ranges = choice("Time range", ["hour", "day", "month"], range, (chosen) => {
       range = chosen;
       page.refresh();
     });
-    return [healthBanner(status), h("div", {}, !status.error && figures(status)), card("History", ranges, loaded(history, charts)),
-      !status.error && coldData(status)];
+    return [h("div", { class: "view" }, !isOld(status) && [healthBanner(status), survival(status)]), h("div", {}, !status.error && figures(status)),
+      card("History", ranges, loaded(history, charts)), doctorCard(doctor, page), eventsCard(events, page), !status.error && coldData(status)];
   },
 };
