@@ -63,6 +63,21 @@ TEST_F(HostNames, ConnectionsReturnWhileLookupsFail) {
   EXPECT_EQ(cluster.registered_servers(), 3u);
 }
 
+TEST_F(HostNames, MountThatFindsNoChunkserverPausesBetweenNewChunks) {
+  SimCluster cluster(6);
+  ASSERT_TRUE(cluster.start());
+  cluster.simulator().names().set_failing(true);
+  const auto write_for = [&cluster](const std::string& name, Duration limit) {
+    return cluster.run<Result<InodeId>>(0, [&](FS& fs) { return write_file(fs, name, pattern(100, 8), true); }, limit);
+  };
+  EXPECT_FALSE(write_for("a", 10s).has_value());
+  EXPECT_LT(cluster.master_server()->machine().counters().next_chunk, 100U);
+  cluster.simulator().names().set_failing(false);
+  cluster.simulator().run_for(15s);
+  expect_content(cluster, 0, "a", pattern(100, 8));
+  EXPECT_GT(cluster.server(0).metrics().counter("cairn_chunkserver_written_bytes_total", "").value(), 0);
+}
+
 TEST_F(HostNames, LeaderIsReplacedWhileLookupsFail) {
   SimCluster cluster(4, {.masters = 3});
   ASSERT_TRUE(cluster.start());

@@ -18,6 +18,7 @@ namespace {
 constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid for an hour
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
+constexpr Duration kAnotherPauseMin = std::chrono::milliseconds(10), kAnotherPauseMax = std::chrono::seconds(2);
 }  // namespace
 
 ChunkWriter::ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant,
@@ -443,14 +444,16 @@ void ChunkWriter::begin_chain(ChunkGrant grant) {
 }
 
 // Replaces a new chunk whose servers are all down. This is safe before the first sync: no other client knows the chunk,
-// and this writer still has all of its data.
+// and this writer still has all of its data. The pauses grow, because this mount may be unable to reach any server.
 Task<bool> ChunkWriter::take_another() {
-  if (!another_ || writes_.synced() > 0 || broken_) co_return false;
+  if (another_pause_ > Duration::zero() && writes_.synced() == 0) (void)co_await tasks_.sleep_for(another_pause_);
+  if (!another_ || writes_.synced() > 0 || broken_ || tasks_.stop_requested()) co_return false;
   const ChunkId unusable = grant_.chunk;
   Result<ChunkGrant> grant = co_await another_(unusable, world_.clock().now() + kAnotherWithin);
   if (!grant || broken_ || tasks_.stop_requested()) co_return false;
   log_info("client.chunk_replaced", "chunk={} by={}", unusable, grant->chunk);
   begin_chain(std::move(*grant));
+  another_pause_ = std::clamp(2 * another_pause_, kAnotherPauseMin, kAnotherPauseMax);
   co_return true;
 }
 

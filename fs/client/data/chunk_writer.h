@@ -164,6 +164,7 @@ class ChunkWriter {
   ServerPool& servers_;
   Owner owner_;
   Another another_;
+  Duration another_pause_{};  // before the next replacement
   ChunkNews* news_ = nullptr;
   ChunkGrant grant_;
   RetainedWrites writes_;
