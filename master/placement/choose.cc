@@ -38,12 +38,12 @@ void stands_beside(Choice& choice, const ServerView& other) {
   choice.shared_with_all += shared;
 }
 
+}  // namespace
+
 bool has_room(const ServerView& server, const ChooseRequest& request) {
   return server.room_bytes() >= request.room_bytes &&
          server.room_bytes() / kMiB * 100 >= server.total_bytes / kMiB * request.free_percent;
 }
-
-}  // namespace
 
 Choice beside(const ServerView& server, std::span<const ServerView* const> others, uint8_t label) {
   Choice choice = alone(server, label);

@@ -23,6 +23,7 @@ struct ChooseRequest {
   uint32_t free_percent = 0;              // and with a smaller free share (for copies that are not urgent)
   uint8_t label = 0;                      // of the preferred servers; 0: any
 };
+bool has_room(const ServerView& server, const ChooseRequest& request);
 
 // Reasons against a server, given the servers that have the other copies. The first one weighs most.
 struct Objection {

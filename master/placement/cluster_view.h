@@ -35,11 +35,14 @@ struct ServerView {
   uint64_t copying_bytes = 0;        // their size
   uint32_t copies_max = UINT32_MAX;  // the number of repairs that its clients tolerate
 
-  bool builds_parts = true;  // false: it runs 0.3.0 or earlier
+  bool builds_parts = true;    // false: it runs 0.3.0 or earlier
+  bool several_disks = false;  // it can keep two parts of a chunk on different disks
 
   uint64_t room_bytes() const { return free_bytes > promised_bytes ? free_bytes - promised_bytes : 0; }
   bool is_alive() const { return health == ServerHealth::kAlive; }
   bool takes_chunks() const { return is_alive() && accepts_chunks; }
+  // It takes chunks, or is expected to take them again.
+  bool is_in_layout() const { return health != ServerHealth::kDead && !draining; }
   bool has_label(uint8_t label) const { return label == 0 || (labels & 1u << label) != 0; }
 };
 

@@ -1,13 +1,13 @@
 #include "master/placement/repair_plan.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <utility>
 
 namespace cairn {
 namespace {
 
-constexpr uint64_t kTries = 3;  // how well copies can be spread depends on the first server
 // The percentage of its space that a server keeps free from copies that only improve the placement.
 constexpr uint32_t kFreeForMoves = 5;
 
@@ -54,16 +54,6 @@ std::vector<const ServerView*> without(const std::vector<const ServerView*>& all
   std::vector<const ServerView*> others = all;
   std::erase(others, one);
   return others;
-}
-
-// The copy with the most reasons against its place, given the others.
-Choice worst(const std::vector<const ServerView*>& copies, Goal goal) {
-  Choice worst;
-  for (const ServerView* server : copies) {
-    const Choice choice = beside(*server, without(copies, server), goal.label());
-    if (worst.server == nullptr || choice.against() > worst.against()) worst = choice;
-  }
-  return worst;
 }
 
 // A server whose copy should move elsewhere, or null.
@@ -134,23 +124,29 @@ class Planner {
     return best;
   }
 
-  // The best server for another copy, given the copies that stay. With `worse`: only if it is better than that one.
+  // The best server for another copy, given the copies that stay. With `worse`: only if it is better than that one. A
+  // repair takes the best server that is not busy. A move waits instead of taking a worse one.
   std::optional<Choice> target(const Standing& s, std::optional<ServerId> replaced, const Choice* worse = nullptr) {
-    ChooseRequest request{.free_percent = need_ == RepairNeed::kMove ? kFreeForMoves : 0,
-                          .label = s.chunk->goal.label()};
+    const bool moves = need_ == RepairNeed::kMove;
+    ChooseRequest request{.free_percent = moves ? kFreeForMoves : 0, .label = s.chunk->goal.label()};
     for (ServerId server : s.named)
       (server == replaced ? request.excluded : request.members).push_back(server);
     // The chunk's writer would have to wait for a slow server.
     for (const ServerView& server : rules_.view().servers()) {
       if (s.chunk->open && server.slow) request.excluded.push_back(server.server);
     }
+    const auto best = [&]() -> std::optional<Choice> {
+      const Result<std::vector<Choice>> chosen = choose(rules_.view(), request, seed_ ^ s.chunk->chunk.value);
+      return chosen && !chosen->empty() ? std::optional(chosen->front()) : std::nullopt;
+    };
+    const std::optional<Choice> awaited = moves ? best() : std::nullopt;
     const size_t unusable = request.excluded.size();
     for (const auto& [server, load] : load_) {
       if (!is_free(server, s.chunk->bytes)) request.excluded.push_back(server);
     }
-    Result<std::vector<Choice>> chosen = choose(rules_.view(), request, seed_ ^ s.chunk->chunk.value);
-    if (chosen && !chosen->empty() && (worse == nullptr || chosen->front().against() < worse->against()))
-      return chosen->front();
+    const std::optional<Choice> chosen = best();
+    const bool good = chosen && (!awaited || chosen->objection <= awaited->objection);
+    if (good && (worse == nullptr || chosen->objection < worse->objection)) return chosen;
     busy_ = busy_ || request.excluded.size() > unusable;
     return std::nullopt;
   }
@@ -234,12 +230,12 @@ class Planner {
   }
 
   void place_better(const Standing& s) {
-    const Choice moved = worst(s.sources, s.chunk->goal);
-    if (moved.objection <= rules_.unavoidable(s.chunk->goal)) return;
+    const std::optional<CopyMove> move = rules_.better_place(s.sources, s.chunk->goal.label());
+    if (!move) return;
     const ServerView* from = source(s);
     if (from == nullptr) return;
-    const ServerId replaced = moved.server->server;
-    std::optional<Choice> better = target(s, replaced, &moved);
+    const ServerId replaced = move->from.server->server;
+    std::optional<Choice> better = target(s, replaced, &move->from);
     if (better) copy(RepairStep::Kind::kCopy, s, from, better->server->server, replaced);
   }
 
@@ -270,36 +266,79 @@ class Planner {
 
 }  // namespace
 
+bool takes_moved_copy(const ServerView& server) {
+  return server.takes_chunks() && has_room(server, {.free_percent = kFreeForMoves});
+}
+
 RepairRules::RepairRules(ClusterView view) : view_(std::move(view)) {
   takers_ = static_cast<size_t>(std::ranges::count_if(view_.servers(), &ServerView::takes_chunks));
 }
 
-Objection RepairRules::unavoidable(Goal goal) const {
-  auto [known, is_new] = unavoidable_.try_emplace(goal.byte());
-  if (!is_new) return known->second;
-  known->second = {.same_machine = true, .lacks_label = true, .shared_places = UINT32_MAX};
-  const ChooseRequest request{.count = goal.servers_needed(), .free_percent = kFreeForMoves, .label = goal.label()};
-  for (uint64_t seed = 0; seed < kTries; ++seed) {
-    Result<std::vector<Choice>> chosen = choose(view_, request, seed);
-    if (!chosen || chosen->size() < goal.servers_needed()) return known->second;
-    std::vector<const ServerView*> copies;
-    for (const Choice& choice : *chosen)
-      copies.push_back(choice.server);
-    known->second = std::min(known->second, worst(copies, goal).objection);
+RepairRules::Cost RepairRules::cost_of(std::span<const ServerView* const> copies, uint8_t label) {
+  Cost cost{};
+  for (size_t i = 0; i < copies.size(); ++i) {
+    const Objection one = objection_to(*copies[i], copies.first(i), label);
+    cost = {cost[0] + one.same_machine, cost[1] + one.lacks_label, cost[2] + one.shared_places};
   }
+  return cost;
+}
+
+// Domains and machines form a tree, so the best server for each copy in turn gives the best placement.
+RepairRules::Cost RepairRules::least_cost(size_t copies, uint8_t label) const {
+  auto [known, is_new] = least_costs_.try_emplace({copies, label});
+  if (!is_new) return known->second;
+  std::vector<const ServerView*> left, chosen;
+  for (const ServerView& server : view_.servers()) {
+    if (server.is_in_layout()) left.push_back(&server);
+  }
+  const auto against = [&](const ServerView* server) { return beside(*server, chosen, label).against(); };
+  while (chosen.size() < copies && !left.empty()) {
+    const auto best = std::ranges::min_element(left, {}, against);
+    chosen.push_back(*best);
+    left.erase(best);
+  }
+  return known->second = cost_of(chosen, label);
+}
+
+bool RepairRules::is_misplaced(const RepairChunk& chunk) const {
+  if (chunk.code) return are_parts_misplaced(view_, part_aim(chunk), chunk);
+  std::vector<const ServerView*> copies;
+  for (const RepairReplica& replica : chunk.replicas) {
+    const ServerView* server = view_.find(replica.server);
+    if (server != nullptr && server->is_in_layout()) copies.push_back(server);
+  }
+  return cost_of(copies, chunk.goal.label()) > least_cost(copies.size(), chunk.goal.label());
+}
+
+// Most chunks have the least cost, which spares the search through all servers.
+std::optional<CopyMove> RepairRules::better_place(const std::vector<const ServerView*>& copies, uint8_t label) const {
+  if (cost_of(copies, label) <= least_cost(copies.size(), label)) return std::nullopt;
+  std::vector<Choice> placed;
+  placed.reserve(copies.size());
+  for (const ServerView* copy : copies)
+    placed.push_back(beside(*copy, without(copies, copy), label));
+  std::ranges::sort(placed, std::greater<>(), &Choice::against);
+  for (const Choice& from : placed) {
+    const std::vector<const ServerView*> others = without(copies, from.server);
+    Choice to = from;
+    for (const ServerView& server : view_.servers()) {
+      if (!takes_moved_copy(server) || std::ranges::find(copies, &server) != copies.end()) continue;
+      if (const Choice choice = beside(server, others, label); choice.objection < to.objection) to = choice;
+    }
+    if (to.server != from.server) return CopyMove{.from = from, .to = to};
+  }
+  return std::nullopt;
+}
+
+const PartAim& RepairRules::part_aim(const RepairChunk& chunk) const {
+  const Code code = chunk.code.value();
+  auto [known, is_new] = part_aims_.try_emplace({code.number, chunk.goal.label()});
+  if (is_new) known->second = aim_for_parts(view_, code, chunk.goal.label());
   return known->second;
 }
 
-std::optional<Objection> RepairRules::avoidable(const std::vector<const ServerView*>& copies, Goal goal) const {
-  const Objection objection = worst(copies, goal).objection;
-  return objection > unavoidable(goal) ? std::optional(objection) : std::nullopt;
-}
-
 std::optional<PartStep> RepairRules::part_step(const RepairChunk& chunk) const {
-  const Code code = chunk.code.value();
-  auto [known, is_new] = unavoidable_for_parts_.try_emplace(Goal(code.number, chunk.goal.label()).byte());
-  if (is_new) known->second = unavoidable_for_parts(view_, code, chunk.goal.label());
-  return next_part_step(view_, chunk, known->second);
+  return next_part_step(view_, part_aim(chunk), chunk);
 }
 
 std::optional<RepairNeed> RepairRules::need(const RepairChunk& chunk) const {
@@ -317,7 +356,7 @@ std::optional<RepairNeed> RepairRules::need(const RepairChunk& chunk) const {
   if (leaving(s) != nullptr && another_takes) return RepairNeed::kMove;
   if (chunk.open || s.redundancy.is_under_goal()) return std::nullopt;
   const bool too_many = s.redundancy.is_over_goal() || !s.dead.empty() || !s.broken.empty();
-  if (too_many || (another_takes && avoidable(s.sources, chunk.goal))) return RepairNeed::kMove;
+  if (too_many || (another_takes && better_place(s.sources, chunk.goal.label()))) return RepairNeed::kMove;
   return std::nullopt;
 }
 

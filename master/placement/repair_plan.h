@@ -6,10 +6,12 @@
 // unverified after a power failure.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "common/base/ids.h"
@@ -23,6 +25,14 @@
 
 namespace cairn {
 
+// Whether the server accepts a copy that only improves the placement.
+bool takes_moved_copy(const ServerView& server);
+
+// A copy, and a better server for it. Both are judged beside the other copies.
+struct CopyMove {
+  Choice from, to;
+};
+
 // Judges chunks by one view of the servers. Not thread-safe.
 class RepairRules {
  public:
@@ -30,18 +40,25 @@ class RepairRules {
   const ClusterView& view() const { return view_; }
   // Nullopt if the chunk is in order, or cannot be repaired now.
   std::optional<RepairNeed> need(const RepairChunk& chunk) const;
-  // The worst objection that cannot be avoided among the copies of a chunk with this goal.
-  Objection unavoidable(Goal goal) const;
-  // The worst objection to one of these copies if other servers would be better, otherwise nullopt.
-  std::optional<Objection> avoidable(const std::vector<const ServerView*>& copies, Goal goal) const;
+  // Whether the layout allows a better placement, even if nothing can move now: the chunk is open, or servers are down
+  // or full.
+  bool is_misplaced(const RepairChunk& chunk) const;
+  // The worst placed of these copies for which a better server is available now.
+  std::optional<CopyMove> better_place(const std::vector<const ServerView*>& copies, uint8_t label) const;
   // next_part_step() for a coded chunk.
   std::optional<PartStep> part_step(const RepairChunk& chunk) const;
+  const PartAim& part_aim(const RepairChunk& chunk) const;
 
  private:
+  using Cost = std::array<uint32_t, 3>;  // the objections to all copies, summed as the copies are added
+  static Cost cost_of(std::span<const ServerView* const> copies, uint8_t label);
+  // The cost of the best placement that the layout allows.
+  Cost least_cost(size_t copies, uint8_t label) const;
+
   ClusterView view_;
   size_t takers_ = 0;  // servers that accept chunks, whatever their free space
-  mutable std::map<uint8_t, Objection> unavoidable_;                // by Goal::byte()
-  mutable std::map<uint8_t, PartObjection> unavoidable_for_parts_;  // likewise, with the code's number
+  mutable std::map<std::pair<size_t, uint8_t>, Cost> least_costs_;    // by copies and label
+  mutable std::map<std::pair<uint8_t, uint8_t>, PartAim> part_aims_;  // by code and label
 };
 
 struct RepairStep {

@@ -41,6 +41,10 @@ std::string coding_obstacle(const ChunkRoom& room) {
   }
   if (plan_parts(view, code, 0, 0).empty())
     return fmt::format("fewer than {} machines have free space: add disks, or delete files", code.machines_needed());
+  if (const ServerView* away = awaited_for_parts(view, code)) {
+    return fmt::format("chunkserver {} is {}, and parts need it to survive the loss of a failure domain",
+                       room.address_of(away->server).address, away->is_alive() ? "in maintenance" : "down");
+  }
   return {};
 }
 

@@ -68,8 +68,9 @@ Task<Result<void>> Encoder::postpone(ChunkEntry entry) {
 Task<Result<PartSet>> Encoder::begin(ChunkEntry entry, ServerId source, uint32_t length) {
   const Goal goal = entry.chunk.cold_goal();
   const Code code = code_of(goal).value();
-  std::vector<ServerId> servers =
-      plan_parts(room_.servers.view(), code, goal.label(), room_.core.world().random().next_u64());
+  const ClusterView view = room_.servers.view();
+  if (awaited_for_parts(view, code)) co_return Error(ErrorCode::kConflict, "its parts wait for a failure domain");
+  std::vector<ServerId> servers = plan_parts(view, code, goal.label(), room_.core.world().random().next_u64());
   if (servers.empty()) co_return Error(ErrorCode::kNoSpace, "too few machines have free space");
   // A parity part needs the whole chunk, which the source reads without the network.
   if (const auto own = std::ranges::find(servers, source); own != servers.end()) std::swap(*own, servers.back());

@@ -27,13 +27,11 @@ constexpr size_t kPairsMax = 256;                          // of servers, per pa
 constexpr uint32_t kCandidatesMax = 256;                   // chunks read to find some that can move
 
 // The step that moves a part of the coded chunk, if the part would be placed as well on `to`.
-std::optional<RepairStep> part_move(const ClusterView& view, const RepairChunk& chunk, const ServerView& from,
+std::optional<RepairStep> part_move(const RepairRules& rules, const RepairChunk& chunk, const ServerView& from,
                                     const ServerView& to) {
   const auto held = std::ranges::find(chunk.replicas, from.server, &RepairReplica::server);
   const auto number = static_cast<uint8_t>(held - chunk.replicas.begin());
-  const PartObjection against = objection_to_part(view, chunk, number, to);
-  if (!to.builds_parts || against.crowded || against > objection_to_part(view, chunk, number, from))
-    return std::nullopt;
+  if (!may_move_part(rules.view(), rules.part_aim(chunk), chunk, number, to)) return std::nullopt;
   return RepairStep{.kind = RepairStep::Kind::kPart,
                     .chunk = chunk.chunk,
                     .version = chunk.version,
@@ -242,11 +240,12 @@ void Balancer::begin(const RepairStep& step, uint64_t leadership) {
 Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t most) {
   const uint64_t chunks = room_.core.machine().counters().next_chunk;
   const ChunkId after{room_.core.world().random().below(std::max<uint64_t>(chunks, 1))};
-  auto ask = [move, after, most, view = room_.servers.view(),
+  auto ask = [move, after, most, rules = RepairRules(room_.servers.view()),
               running = room_.running](Machine& machine) mutable -> Result<std::vector<RepairStep>> {
     Result<std::vector<ChunkEntry>> entries = machine.chunks_on(move.from, after, kCandidatesMax);
     if (entries && entries->size() < kCandidatesMax) entries = machine.chunks_on(move.from, ChunkId{}, kCandidatesMax);
     if (!entries) return entries.error();
+    const ClusterView& view = rules.view();
     const ServerView* from = view.find(move.from);
     const ServerView* to = view.find(move.to);
     std::vector<RepairStep> found;
@@ -260,7 +259,8 @@ Task<std::vector<RepairStep>> Balancer::find_chunks(BalanceMove move, size_t mos
       const Redundancy redundancy = chunk.redundancy(is_up);
       if (!redundancy.is_in_order()) continue;
       if (chunk.is_coded()) {
-        if (const auto step = part_move(view, repair_chunk(machine, entry).value(), *from, *to)) found.push_back(*step);
+        if (const auto step = part_move(rules, repair_chunk(machine, entry).value(), *from, *to))
+          found.push_back(*step);
         continue;
       }
       std::vector<const ServerView*> others;

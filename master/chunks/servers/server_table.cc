@@ -27,6 +27,17 @@ uint32_t copies_tolerated(const LiveServer& server) {
   return static_cast<uint32_t>(
       std::clamp<uint64_t>(server.copy_bytes_per_second / kLeastOfACopy, kCopiesMin, UINT32_MAX));
 }
+
+// Servers up to 0.4.0 report no devices, and do not keep parts apart.
+bool uses_several_disks(const SpaceReport& space) {
+  uint64_t first = 0;
+  for (const DiskReport& disk : space.disks) {
+    if (disk.device == 0 || (disk.state != "ok" && disk.state != "slow")) continue;
+    if (first != 0 && disk.device != first) return true;
+    first = disk.device;
+  }
+  return false;
+}
 }  // namespace
 
 ServerTable::ServerTable(World& world, Hello hello, Patience patience)
@@ -193,7 +204,8 @@ ClusterView ServerTable::view() const {
                      .copies_running = server.copies_running,
                      .copying_bytes = server.copying_bytes,
                      .copies_max = copies_tolerated(server),
-                     .builds_parts = server.builds_parts});
+                     .builds_parts = server.builds_parts,
+                     .several_disks = uses_several_disks(server.space)});
   }
   const size_t fallen = wait_for_fallen(views);
   return ClusterView(std::move(views), fallen);

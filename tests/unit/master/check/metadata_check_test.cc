@@ -3,6 +3,7 @@
 #include <functional>
 #include <set>
 
+#include "master/check/placement_audit.h"
 #include "tests/support/check_machine.h"
 #include "tests/unit/master/namespace/machine_fixture.h"
 
@@ -127,8 +128,6 @@ TEST_F(MetadataCheck, SaysWhatThereIs) {
 TEST_F(MetadataCheck, NamesCopiesThatAreNearerThanTheyNeedToBe) {
   EXPECT_EQ(check().notes, 0u) << "with a single machine, copies cannot be apart";
   ASSERT_TRUE(leader.tell(Leader::registration(4, "second")));
-  EXPECT_EQ(check().notes, 0u) << "with two machines, two of the three copies must share one";
-  ASSERT_TRUE(leader.tell(Leader::registration(5, "third")));
   const CheckReport report = check();
   EXPECT_EQ(report.errors, 0u);
   ASSERT_EQ(report.notes, 3u);
@@ -170,6 +169,24 @@ TEST_F(MetadataCheck, JudgesPlacesByLabelAndByTheServersThatAnswer) {
   for (ChunkId chunk : chunks_of(f_))
     change<ChunkRecord>(keys::chunk(chunk), [](ChunkRecord& record) { record.goal = Goal(3, 1); });
   EXPECT_EQ(testing::check_machine(machine(), answering).notes, 1u) << "two of the three chunks must be on flash";
+}
+
+TEST(PlacementAudit, NamesPartsThatAreNearerThanTheyNeedToBe) {
+  const auto fault_of = [](const std::string& rooms, const std::vector<uint64_t>& holders) {
+    std::vector<std::pair<ServerId, ServerRecord>> servers;
+    for (size_t i = 0; i < rooms.size(); ++i) {
+      const std::string host = "host" + std::to_string(i + 1);
+      servers.push_back({ServerId{i + 1}, {.address = host, .domain = "site/" + rooms.substr(i, 1)}});
+    }
+    ChunkRecord chunk{.kind = ChunkKind::kCoded, .parts = PartSet{.code = kFourPlusTwo.number, .length = 4096}};
+    for (const uint64_t holder : holders)
+      chunk.parts.value().parts.push_back({.server = ServerId{holder}});
+    return PlacementAudit(servers, {}, std::nullopt).fault_of(chunk);
+  };
+  EXPECT_EQ(fault_of("aaaabc", {1, 2, 3, 4, 5, 6}), "too many parts in site/a to survive its loss");
+  EXPECT_EQ(fault_of("aaaabc", {1, 2, 5, 5, 6, 6}), "");
+  EXPECT_EQ(fault_of("aaabbb", {1, 2, 3, 4, 5, 6}), "");
+  EXPECT_EQ(fault_of("aaabbb", {1, 2, 3, 4, 5, 5}), "two parts on the machine of host5");
 }
 
 TEST_F(MetadataCheck, FindsAWrongLinkCountAndSaysWhere) {

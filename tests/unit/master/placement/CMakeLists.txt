@@ -6,6 +6,7 @@ cairn_test(master_placement_test
     fallen_together_test.cc
     levelled_test.cc
     parts_plan_test.cc
+    random_layouts_test.cc
     repair_plan_test.cc
     repair_queue_test.cc
     server_lottery_test.cc

@@ -200,6 +200,25 @@ TEST(Repair, CopiesThatStandTogetherArePlacedApartWhereThatCanBe) {
   EXPECT_THAT(plan(view, {chunk(1, {on(1), on(2), on(3)})}), SizeIs(1)) << "another rack is better than the same one";
 }
 
+TEST(Repair, CopiesInOneDomainSpreadEvenIfTwoMustStayTogether) {
+  const std::vector<ServerView> view = {server(1, "a"), server(2, "a"), server(3, "a"), server(4, "b")};
+  EXPECT_EQ(plan(view, {chunk(1, {on(1), on(2), on(3)})}).at(0).target, ServerId{4});
+}
+
+TEST(Repair, CopiesMoveApartAlthoughAnotherHolderIsFull) {
+  std::vector<ServerView> view = {server(1, "a"), server(2, "a"), server(3, "b"), server(4, "c")};
+  view[2].free_bytes = 0;
+  EXPECT_EQ(plan(view, {chunk(1, {on(1), on(2), on(3)})}).at(0).target, ServerId{4});
+}
+
+TEST(Repair, ADrainWaitsForABusyServerInsteadOfPuttingCopiesTogether) {
+  std::vector<ServerView> view = {server(1, "a"), server(2, "b"), server(3, "c"), server(4, "a"), server(5, "c")};
+  view[2].draining = true;
+  view[2].accepts_chunks = false;
+  view[4].copies_running = 5;
+  EXPECT_THAT(plan(view, {chunk(1, {on(1), on(2), on(3)})}, {.copies_per_server_max = 5}), IsEmpty());
+}
+
 TEST(Repair, CopiesGoWhereTheirLabelIs) {
   std::vector<ServerView> view = servers(6);
   for (size_t i = 3; i < 6; ++i)
