@@ -12,4 +12,5 @@ cairn_library(master_placement
     repair_queue.cc
     server_lottery.cc
     storable.cc
+    target_watch.cc
   DEPS cairn::master_redundancy cairn::messages)

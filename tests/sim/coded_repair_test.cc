@@ -248,6 +248,22 @@ TEST_F(CodedRepair, PartsMoveApartWhenThereAreSixMachines) {
   expect_sound_parts();
 }
 
+TEST_F(CodedRepair, DoubledPartsMoveApartWhenTheSixthMachineReturns) {
+  start(quickly(6));
+  make("f", 100'000);
+  ASSERT_NO_FATAL_FAILURE(code_all());
+  pass(6min);  // after a change of goals, the leader looks at all chunks anyway
+  kill(0);
+  ASSERT_TRUE(soon([&] { return is_tidy(); }));
+  revive(0);
+  pass(15s);
+  std::set<size_t> holders;
+  for (size_t number = 0; number < kPartsMax; ++number)
+    holders.insert(holder("f", number));
+  EXPECT_EQ(holders.size(), kPartsMax);
+  expect_sound_parts();
+}
+
 TEST_F(CodedRepair, MaintenanceDelaysTheRebuilding) {
   start(quickly(7));
   make("f", 100'000);

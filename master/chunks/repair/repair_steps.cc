@@ -101,8 +101,9 @@ Task<bool> RepairSteps::carry_out(RepairStep step) {
     room_.retry.failed(chunk, room_.now());
   }
   room_.running.erase(chunk);
-  // Another of its copies may be misplaced, too, or another part lost.
-  if (done && (step.need == RepairNeed::kMove || step.kind == RepairStep::Kind::kPart)) room_.look_again(chunk);
+  // Another of its copies may be misplaced, or another part lost. A repair also takes a worse server if the best one
+  // is busy.
+  if (done && (step.need == RepairNeed::kMove || step.kind != RepairStep::Kind::kJoin)) room_.look_again(chunk);
   co_return done.has_value();
 }
 

@@ -9,6 +9,7 @@ namespace cairn {
 
 namespace {
 constexpr Duration kSurveyPeriod = std::chrono::seconds(2);
+constexpr Duration kMarksGather = std::chrono::milliseconds(20);  // steps that end together cause a single look
 constexpr int kPauseAfterPass = 10;  // times the duration of the pass
 // The list of all chunks contains nothing urgent: reading it takes at most a quarter of a thread's time, and is done
 // rarely.
@@ -19,15 +20,14 @@ constexpr uint32_t kSamples = 8;
 constexpr Duration kPerChunk = std::chrono::microseconds(2);  // until a pass has been timed
 // A changed goal reaches the chunks of a large file within this time.
 constexpr Duration kGoalsChange = std::chrono::minutes(5);
-}  // namespace
+// A new leader waits this long for all servers before it looks for misplaced chunks.
+constexpr Duration kRegistering = std::chrono::seconds(15);
 
-std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry& entry) {
+RepairChunk as_repair_chunk(const ChunkEntry& entry) {
   const ChunkRecord& chunk = entry.chunk;
-  const bool open = chunk.state == ChunkState::kOpen;
-  if (chunk.refs == 0 || (open && !machine.session(chunk.session))) return std::nullopt;
   RepairChunk repair{.chunk = entry.id,
                      .version = chunk.version,
-                     .open = open,
+                     .open = chunk.state == ChunkState::kOpen,
                      .goal = chunk.goal_now(),
                      .bytes = chunk.allocated_bytes,
                      .replicas = {}};
@@ -37,10 +37,19 @@ std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry
     repair.replicas.push_back({.server = replica.server, .state = replica.state});
   return repair;
 }
+}  // namespace
+
+std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry& entry) {
+  const ChunkRecord& chunk = entry.chunk;
+  if (chunk.refs == 0 || (chunk.state == ChunkState::kOpen && !machine.session(chunk.session))) return std::nullopt;
+  return as_repair_chunk(entry);
+}
 
 void RepairSurvey::start() {
   lists_.clear();
   labels_.clear();
+  targets_.reset();
+  started_ = room_.now();
   placement_changed(room_.servers.view());
   const bool many = room_.core.machine().counters().chunks > uint64_t{kSamples} * room_.options.repair_list;
   lists_[{.list = Kind::List::kAll, .server = {}}] = {.due = room_.now() + kSurveyPeriod,
@@ -96,6 +105,25 @@ void RepairSurvey::update_lists() {
     }
   }
   if (placement_changed(view)) lists_[{.list = Kind::List::kAll, .server = {}}] = {.due = room_.now() + kSurveyPeriod};
+  watch_targets(view);
+}
+
+// Servers that register with a new leader have not returned. The first pass, or its samples, follow them.
+void RepairSurvey::watch_targets(const ClusterView& view) {
+  List& all = lists_.at({.list = Kind::List::kAll, .server = {}});
+  const TimePoint soon = room_.now() + kSurveyPeriod;  // servers often return together
+  if (!targets_) {
+    if (std::ranges::all_of(view.servers(), &ServerView::is_alive) || room_.now() >= started_ + kRegistering) {
+      targets_.emplace(view);
+    } else {
+      all.due = std::max(all.due, soon);
+    }
+  } else if (targets_->has_new_target(view)) {
+    all.outdated = all.outdated || all.after;
+    all.due = std::min(all.due, std::max(soon, all.rested));
+    all.pause = {};
+    all.samples = 0;
+  }
 }
 
 // The list that has been due for the longest time. The list of all chunks comes last.
@@ -121,7 +149,8 @@ Task<void> RepairSurvey::run(uint64_t leadership) {
       }
     }
     (void)co_await room_.marked_some.wait_until(room_.clock(), room_.now() + kSurveyPeriod / 4);
-    if (tasks_.stop_requested()) co_return;
+    const Result<void> slept = co_await tasks_.sleep_for(kMarksGather);
+    if (!slept) co_return;
   }
 }
 
@@ -136,7 +165,11 @@ RepairSurvey::Page RepairSurvey::judge(const Machine& machine, const std::vector
     }
     std::optional<RepairChunk> chunk = repair_chunk(machine, entry);
     std::optional<RepairNeed> need = chunk ? rules.need(*chunk) : std::nullopt;
-    if (need) page.found.push_back({.chunk = entry.id, .need = *need});
+    if (need) {
+      page.found.push_back({.chunk = entry.id, .need = *need});
+    } else if (rules.is_misplaced(chunk ? *chunk : as_repair_chunk(entry))) {
+      ++page.stuck;
+    }
   }
   // Chunks that are only granted are on no server yet.
   page.count = static_cast<uint64_t>(
@@ -196,14 +229,18 @@ Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
   const bool all = kind.list == Kind::List::kAll;
   list.took += took;
   list.seen += page->count;
-  list.found += page->found.size();
+  list.found += page->found.size() + page->stuck;
   if (!page->end) {
     list.after = page->last;
     if (all) list.due = room_.now() + took * kPauseInAll;
     co_return;
   }
   const Duration pause = pause_after(kind, list);
-  list = {.due = room_.now() + pause, .counted = list.seen, .pause = pause, .missed = list.missed};
+  list = {.due = room_.now() + pause,
+          .counted = list.seen,
+          .pause = pause,
+          .missed = list.missed,
+          .rested = room_.now() + list.took * kPauseAfterPass};
 }
 
 // One misplaced chunk begins a whole pass.
@@ -221,7 +258,7 @@ Duration RepairSurvey::pause_after(const Kind& kind, const List& list) const {
   if (kind.list != Kind::List::kAll) return std::max<Duration>(kSurveyPeriod, list.took * kPauseAfterPass);
   const Duration seldom = std::max<Duration>(kAllPeriod, list.took * kPauseAfterAll);
   const Duration soon = std::max<Duration>(kSurveyPeriod * 10, list.took * kPauseAfterPass);
-  if (room_.now() <= goals_until_) return soon;
+  if (list.outdated || room_.now() <= goals_until_) return soon;
   if (list.found == 0) return seldom;
   // Only this list contains misplaced chunks. Those that could not be moved this time are found again, after ever
   // longer pauses.

@@ -1,7 +1,7 @@
 // RepairSurvey finds the chunks that need repair, and queues them. It reads two kinds of lists in the records: chunks
 // that are marked as needing attention, and the chunks of each server that is down for longer, drained or in
-// maintenance. Now and then it reads all chunks, to find misplaced copies. A new leader reads only samples of them,
-// unless these show that its predecessor had work left.
+// maintenance. It reads all chunks to find misplaced copies and parts: now and then, and when the servers offer better
+// places. A new leader reads only samples of them, unless these show that its predecessor had work left.
 //
 // Long lists are read and judged on the pool (ChunkRoom::look). Event-loop thread only. Await stop() before destroying
 // it.
@@ -16,6 +16,7 @@
 #include "common/runtime/task_group.h"
 #include "master/chunks/chunk_room.h"
 #include "master/placement/repair_queue.h"
+#include "master/placement/target_watch.h"
 
 namespace cairn {
 
@@ -49,15 +50,18 @@ class RepairSurvey {
     Duration took{};
     uint64_t seen = 0;                // chunks in this pass so far
     std::optional<uint64_t> counted;  // chunks in the previous pass
-    uint64_t found = 0;               // chunks in this pass that need repair
+    uint64_t found = 0;               // chunks in this pass that need repair, now or later
     Duration pause{};                 // between the previous pass and this one
     bool missed = false;              // some chunks did not fit into the queue
     uint32_t samples = 0;             // not 0: only so many pages are read, at random places
+    bool outdated = false;            // the servers have changed during this pass
+    TimePoint rested{};               // a change of the servers begins no pass before this time
   };
   struct Page {
     std::vector<RepairQueue::Entry> found;
     ChunkId last;
     uint64_t count = 0;
+    uint64_t stuck = 0;  // misplaced chunks that cannot move now
     bool end = false;
   };
   static Result<Page> read(const Machine& machine, Kind kind, ChunkId after, uint32_t max, const ClusterView& view);
@@ -68,6 +72,8 @@ class RepairSurvey {
   void update_lists();
   // Whether the servers have changed so that copies may be misplaced now.
   bool placement_changed(const ClusterView& view);
+  // Begins a pass over all chunks if a server has become a better target for some.
+  void watch_targets(const ClusterView& view);
   void sampled(const Page& page, List& list);
   std::optional<Kind> next_due();
   Task<void> read_page(Kind kind, uint64_t leadership);
@@ -82,6 +88,8 @@ class RepairSurvey {
   std::map<Kind, List> lists_;
   size_t placement_ = 0;                 // a hash of the domains of all servers
   std::map<ServerId, uint64_t> labels_;  // of the servers that have registered with this leader
+  std::optional<TargetWatch> targets_;   // set when the servers have had time to register
+  TimePoint started_{};
   TimePoint goals_until_{};
   TaskGroup tasks_;
 };

@@ -77,6 +77,97 @@ TEST(RepairTest, ACopyThatCannotBeMovedApartIsTriedAgainWithinMinutes) {
   EXPECT_NE(servers.record(file.chunk).replica_on(third_rack.id()), nullptr);
 }
 
+// Racks a and b have two servers each. Rack c has one, which the tests make unusable while they write a file.
+class MisplacedCopy : public ::testing::Test {
+ protected:
+  MisplacedCopy() {
+    for (const char* rack : {"a", "a", "b", "b", "c"})
+      servers_.add(rack);
+    servers_.run_for(10s);
+  }
+  SimServer& third_rack() { return servers_[5]; }
+  void write(bool closed = true) {
+    servers_.run_for(5s);
+    file_ = servers_.write("f", closed);
+    servers_.run_for(10s);
+    ASSERT_FALSE(is_apart_after(0s));
+  }
+  bool is_apart_after(Duration time) {
+    servers_.run_for(time);
+    return servers_.record(file_.chunk).replica_on(third_rack().id()) != nullptr;
+  }
+  void care(ServerCare what, uint64_t for_ms = 0) {
+    ASSERT_TRUE(servers_.client.ask(CareForServerRequest{.server = third_rack().id(), .care = what, .for_ms = for_ms}));
+  }
+
+  SimServers servers_{0, {.chunks = {.repair_list = 1}}};
+  SimServers::File file_;
+};
+
+TEST_F(MisplacedCopy, MovesWhenAServerReturns) {
+  third_rack().kill();
+  write();
+  third_rack().start(servers_.master);
+  EXPECT_TRUE(is_apart_after(10s));
+}
+
+TEST_F(MisplacedCopy, MovesWhenAServerReturnsToANewLeader) {
+  third_rack().kill();
+  write();
+  servers_.master.restart();
+  servers_.run_for(20s);
+  third_rack().start(servers_.master);
+  EXPECT_TRUE(is_apart_after(10s));
+}
+
+// Only a pass over all chunks would find the one among so many.
+TEST_F(MisplacedCopy, IsNotSearchedForBecauseServersRegisterWithANewLeader) {
+  third_rack().kill();
+  servers_.run_for(5s);
+  for (int i = 0; i < 16; ++i)
+    ASSERT_TRUE(servers_.client.mutate(GrantChunksOp{.goal = 3, .placements = std::vector<std::vector<ServerId>>(64)}));
+  write();
+  servers_.master.restart();
+  servers_.run_for(4s);
+  third_rack().start(servers_.master);
+  EXPECT_FALSE(is_apart_after(10s));
+}
+
+TEST_F(MisplacedCopy, MovesWhenAFullServerGetsSpace) {
+  third_rack().space.free_bytes = 0;
+  write();
+  third_rack().space.free_bytes = 100 * kGiB;
+  EXPECT_TRUE(is_apart_after(10s));
+}
+
+TEST_F(MisplacedCopy, MovesWhenMaintenanceEnds) {
+  care(ServerCare::kMaintenance, 20'000);
+  write();
+  EXPECT_TRUE(is_apart_after(15s));
+}
+
+TEST_F(MisplacedCopy, MovesWhenADrainIsCancelled) {
+  care(ServerCare::kDrain);
+  write();
+  care(ServerCare::kUndrain);
+  EXPECT_TRUE(is_apart_after(10s));
+}
+
+TEST_F(MisplacedCopy, MovesWhenItsChunkIsSealedAfterTheReturn) {
+  third_rack().kill();
+  write(/*closed=*/false);
+  third_rack().start(servers_.master);
+  servers_.run_for(5s);
+  CommitOp commit{.inode = file_.inode};
+  commit.chunks.push_back({.chunk = file_.chunk,
+                           .version = servers_.record(file_.chunk).version,
+                           .allocated_bytes = kMiB,
+                           .length = kMiB,
+                           .seal = true});
+  ASSERT_TRUE(servers_.client.mutate(std::move(commit)));
+  EXPECT_TRUE(is_apart_after(30s));
+}
+
 // The new leader reads eight pages of one chunk, and must conclude that it has to read all.
 TEST(RepairTest, ANewLeaderFindsTheMisplacedCopiesThatItsPredecessorHasLeft) {
   SimServers servers(0, {.chunks = {.repair_list = 1}});

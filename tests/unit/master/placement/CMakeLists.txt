@@ -11,4 +11,5 @@ cairn_test(master_placement_test
     repair_queue_test.cc
     server_lottery_test.cc
     storable_test.cc
+    target_watch_test.cc
   DEPS cairn::master_placement)
