@@ -126,6 +126,7 @@ struct ChunkServer::Parts {
   std::optional<RpcServer> rpc;
   std::optional<ServerAgent> agent;
   Address address;
+  bool stopping = false;
 };
 
 ChunkServer::ChunkServer(World& world, ChunkServerSettings settings)
@@ -199,7 +200,8 @@ Task<Result<void>> ChunkServer::start() {
     if (known != p.known_folders.end())
       p.scrubbers.push_back(std::make_unique<Scrubber>(world_, *disk, known->folder, settings_.scrubber));
   }
-  ChunkService::Parts service{*p.store, *p.chunks, *p.access, *p.writes, *p.copier, p.budget};
+  const auto is_doubtful = [&p] { return p.stopping || !p.agent || !p.agent->has_reported_losses(); };
+  ChunkService::Parts service{*p.store, *p.chunks, *p.access, *p.writes, *p.copier, p.budget, is_doubtful};
   p.service.emplace(world_, service, p.self);
   RpcServerOptions rpc;
   rpc.hello = hello;
@@ -267,6 +269,7 @@ Task<Result<void>> ChunkServer::start() {
 
 Task<void> ChunkServer::stop() {
   Parts& p = *parts_;
+  p.stopping = true;
   if (p.watch) co_await p.watch->stop();
   for (const auto& scrubber : p.scrubbers)
     co_await scrubber->stop();

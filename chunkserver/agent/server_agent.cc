@@ -103,6 +103,12 @@ size_t ServerAgent::reported_to() const {
   return static_cast<size_t>(std::ranges::count_if(masters_, [](const auto& master) { return master->known; }));
 }
 
+bool ServerAgent::has_reported_losses() {
+  const uint64_t losses = proof_.losses();
+  const auto knows = [losses](const auto& master) { return master->known && master->losses == losses; };
+  return bad_.empty() && std::ranges::any_of(masters_, knows);
+}
+
 SpaceReport ServerAgent::space() {
   StoreSpace space = store_.space();
   SpaceReport report;

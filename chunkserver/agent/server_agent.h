@@ -93,6 +93,8 @@ class ServerAgent {
   Task<Result<void>> keep_term(uint64_t term);
   // Number of masters that know this start of the server.
   size_t reported_to() const;
+  // Whether a leader has heard of every disk and chunk that this process has lost.
+  bool has_reported_losses();
   // Whether a leader has reported that this server has caught up, and the server has not been cut off since.
   Result<void> check_caught_up() const;
   // Closes the connections, and saves the latest log time.

@@ -245,6 +245,7 @@ Task<Result<StatChunksReply>> ChunkService::stat(StatChunksRequest request, RpcR
   if (request.chunks.size() > kStatChunksMax) co_return Error(ErrorCode::kInvalid, "too many chunks in one request");
   StatChunksReply reply;
   reply.incarnation = self_.incarnation;
+  reply.doubtful = parts_.is_doubtful();
   for (ChunkId chunk : request.chunks) {
     Result<ReplicaStatus> status = co_await parts_.store.status(chunk);
     if (status) reply.chunks.push_back(*status);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "chunkserver/replication/chunk_access.h"
@@ -30,6 +31,7 @@ class ChunkService {
     WritePath& writes;
     ChunkCopier& copier;
     CopyBudget& budget;
+    std::function<bool()> is_doubtful;  // for StatChunksReply::doubtful
   };
   ChunkService(World& world, Parts parts, ReplicaIdentity self);
 

@@ -492,7 +492,9 @@ Task<Result<CheckServerReply>> Chunks::check_server(CheckServerRequest request) 
 }
 
 Task<Result<CheckStopReply>> Chunks::check_stop(CheckStopRequest request) {
-  return cairn::check_stop(parts_->room, std::move(request));
+  co_await wait_for_servers();
+  Result<CheckStopReply> reply = co_await cairn::check_stop(parts_->room, std::move(request));
+  co_return reply;
 }
 
 Task<Result<CareForServerReply>> Chunks::care_for_server(CareForServerRequest request) {

@@ -86,6 +86,7 @@ Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> mas
       loss.unwritable += page->unwritable;
       add_few(loss.inodes, page->inodes);
       add_few(loss.missing, page->missing);
+      add_few(loss.unconfirmed, page->unconfirmed);
       loss.takers_left = page->takers_left;
       loss.takers_needed = page->takers_needed;
       request.after = page->next;
@@ -102,7 +103,7 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
     reasons.push_back(fmt::format("{} chunks would have too few replicas for writes (min_copies)", loss.unwritable));
   for (ServerId id : loss.missing) {
     const auto server = std::ranges::find(servers, id, &ServerStatus::server);
-    if (server == servers.end()) continue;
+    if (server == servers.end() || std::ranges::count(loss.unconfirmed, id) > 0) continue;
     reasons.push_back(fmt::format("chunkserver {} has replicas of them, {}", short_address(server->address),
                                   server->alive ? "but is still reporting its chunks"
                                                 : "but is down for " + human_duration_ms(server->silent_ms)));
@@ -117,6 +118,11 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
   if (loss.takers_left < loss.takers_needed) {
     reasons.push_back(fmt::format("new files need {} chunkservers with free space, but {} would be left",
                                   loss.takers_needed, loss.takers_left));
+  }
+  for (const ServerStatus& server : servers) {
+    if (reasons.empty() || std::ranges::count(loss.unconfirmed, server.server) == 0) continue;
+    reasons.push_back("chunkserver " + short_address(server.address) +
+                      " does not count: it does not answer, is shutting down, or has just lost a disk");
   }
 }
 

@@ -1,6 +1,7 @@
 #include "master/chunks/servers/check_stop.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace cairn {
@@ -9,32 +10,69 @@ namespace {
 
 // The maximum time for one answer. The client then requests the next page.
 constexpr Duration kWork = std::chrono::milliseconds(500);
+constexpr Duration kConfirmWait = std::chrono::seconds(2);
 constexpr size_t kNamedMax = 10;
 
 struct Servers {
-  std::vector<ServerId> stopping;
-  std::vector<ServerId> up;       // records may still name a server that was removed
-  std::vector<ServerId> missing;  // their copies do not count: they are down, or have not reported all chunks yet
-  std::vector<ServerId> takers;   // new copies can go there when the others have stopped
+  std::vector<ServerId> stopping;     // without those that are down already
+  std::vector<ServerId> up;           // records may still name a server that was removed
+  std::vector<ServerId> missing;      // their copies do not count: they are down, unconfirmed, or still reporting
+  std::vector<ServerId> unconfirmed;  // their heartbeats are recent, but they have not answered as a sound server does
+  std::vector<ServerId> takers;       // new copies can go there when the others have stopped
   uint32_t takers_now = 0;
 };
+
+// What each server has answered since the question was asked.
+using StopAnswers = std::map<ServerId, Result<StatChunksReply>>;
 
 template <class Id>
 void name(std::vector<Id>& named, Id id) {
   if (named.size() < kNamedMax && std::ranges::find(named, id) == named.end()) named.push_back(id);
 }
 
-Servers servers_without(const ServerTable& table, std::vector<ServerId> stopping) {
-  Servers servers{.stopping = std::move(stopping), .up = {}, .missing = {}, .takers = {}};
+// Not an order: a question must not make a server count as down for clients.
+Task<void> ask_to_confirm(ChunkRoom* room, ServerId id, StopAnswers* answers) {
+  const LiveServer* server = room->servers.find(id);
+  if (!server || !room->core.leading()) co_return;
+  const StatChunksRequest request{.header = room->header(id), .chunks = {}};
+  auto answer = co_await typed_call(*server->client, request, {.deadline = room->now() + kConfirmWait});
+  answers->emplace(id, answer ? Result<StatChunksReply>(std::move(answer->reply)) : answer.error());
+}
+
+// Asks the servers that would stay and seem to be up, and those that are to stop and seem to be down.
+Task<StopAnswers> ask_all_to_confirm(ChunkRoom* room, std::vector<ServerId> stopping) {
+  StopAnswers answers;
+  TaskGroup tasks = room->make_tasks();
+  for (ServerId id : room->servers.ids()) {
+    if (room->servers.alive(id) != contains(stopping, id)) tasks.spawn(ask_to_confirm(room, id, &answers));
+  }
+  co_await tasks.stop();
+  co_return answers;
+}
+
+// A server that is to stop counts as serving its copies unless it is certainly down. Any other one counts only if it
+// has confirmed that, and the records show what it has.
+Servers servers_without(const ServerTable& table, const std::vector<ServerId>& stopping, const StopAnswers& answers) {
+  Servers servers;
   for (ServerId id : table.ids()) {
+    const LiveServer& server = *table.find(id);
+    const auto answer = answers.find(id);
+    const bool answered = answer != answers.end() && answer->second;
     const bool takes = table.takes(id, ChooseRequest{}.room_bytes);
     if (takes) ++servers.takers_now;
-    if (!table.alive(id) || !table.find(id)->reported) {
-      servers.missing.push_back(id);
+    if (contains(stopping, id)) {
+      const bool down =
+          answer != answers.end() && !answered && (table.gone(id) || answer->second.code() == ErrorCode::kUnavailable);
+      (down ? servers.missing : servers.up).push_back(id);
+      if (!down) servers.stopping.push_back(id);
+      if (!down && !table.alive(id)) ++servers.takers_now;  // as after an election, before it has registered
       continue;
     }
-    servers.up.push_back(id);
-    if (!contains(servers.stopping, id) && takes) servers.takers.push_back(id);
+    const bool confirmed = answered && !answer->second->doubtful && answer->second->incarnation == server.incarnation;
+    if (table.alive(id) && !confirmed) name(servers.unconfirmed, id);
+    const bool counts = confirmed && table.alive(id) && server.reported;
+    (counts ? servers.up : servers.missing).push_back(id);
+    if (counts && takes) servers.takers.push_back(id);
   }
   return servers;
 }
@@ -68,8 +106,12 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   }
   if (room.restoring())
     co_return Error(ErrorCode::kBusy, "the restored metadata is being compared with the chunkservers");
-  const Servers servers = servers_without(room.servers, request.servers);
+  const uint64_t leadership = room.leadership;
+  const StopAnswers answers = co_await ask_all_to_confirm(&room, request.servers);
+  if (!room.current(leadership)) co_return room.core.not_leader();
+  const Servers servers = servers_without(room.servers, request.servers, answers);
   CheckStopReply reply;
+  reply.unconfirmed = servers.unconfirmed;
   reply.takers_left = static_cast<uint32_t>(servers.takers.size());
   reply.takers_needed =
       std::min<uint32_t>(room.least_copies(room.core.machine().cluster().default_min_copies), servers.takers_now);

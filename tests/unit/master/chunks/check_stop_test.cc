@@ -81,5 +81,35 @@ TEST_F(CheckStopTest, NewFilesNeedServersToo) {
                   .failed_with(ErrorCode::kNotFound));
 }
 
+TEST_F(CheckStopTest, AServerThatHasJustEndedDoesNotCount) {
+  const SimServers::File file = servers_.write("f");
+  servers_[file.servers[0]].kill();
+  const CheckStopReply reply = check({file.servers[1]});
+  EXPECT_EQ(reply.unwritable, 1U);
+  EXPECT_EQ(reply.unconfirmed, std::vector{ServerId{file.servers[0]}});
+}
+
+TEST_F(CheckStopTest, HeartbeatsDoNotReplaceASoundAnswer) {
+  const SimServers::File file = servers_.write("f");
+  testing::SimServer& other = servers_[file.servers[0]];
+  other.stat_delay = 1min;
+  EXPECT_EQ(check({file.servers[1]}).unwritable, 1U) << "it hangs";
+  other.stat_delay = {};
+  other.doubtful = true;
+  EXPECT_EQ(check({file.servers[1]}).unwritable, 1U) << "it is stopping, or has lost a disk";
+  other.doubtful = false;
+  EXPECT_EQ(check({file.servers[1]}).unwritable, 0U);
+}
+
+TEST_F(CheckStopTest, AServerThatIsStillReportingKeepsItsOnlyCopiesAvailable) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  const ServerId holder{file.servers[0]};
+  servers_[holder.value].stat_delay = 5s;
+  servers_[holder.value].chunks[file.chunk].version = 0;  // so that its comparison asks, and waits
+  ASSERT_TRUE(servers_.client.ask(CheckServerRequest{.server = holder, .report_again = true}));
+  servers_.run_for(2s);
+  EXPECT_EQ(check({holder.value}).unreadable, 1U);
+}
+
 }  // namespace
 }  // namespace cairn
