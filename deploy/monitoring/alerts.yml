@@ -29,6 +29,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} clusters have the same labels, and hide each other's alerts; give each a label 'cluster'"
+      - alert: CairnMasterStalled
+        expr: >-
+          count by (cluster, namespace, job) (cairn_master_advancing == 0)
+          and on (cluster, namespace, job) cairn_master_leading == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} masters run, but do not keep up with the log, so they do not count toward the majority"
       - alert: CairnDataLost
         expr: max by (cluster, namespace, job) (last_over_time(cairn_cluster_chunks_reachable{health="lost"}[2m])) > 0
         for: 1m

@@ -31,6 +31,7 @@ RaftLog::RaftLog(World& world, ReplicatedLogOptions options, StateMachine& machi
       snapshots_(std::move(recovered.checkpoints)),
       changed_(world.executor()),
       time_(world.clock(), recovered.last_log_time_ms),
+      stalls_(recovered.state_index),
       files_(world.make_pool("log-files", 1)),
       writer_(world, *store_,
               {.durable = [this](uint64_t number) { on_written(number); },
@@ -275,6 +276,7 @@ void RaftLog::append(const RaftEntryPtr& entry) {
     Result<LogEntryFields> fields = decode_log_entry_fields(entry->payload);
     if (fields) time_.follow(fields->log_time_ms);
   }
+  if (steps_.leading()) stalls_.expect(entry->index, world_.clock().now());
   entries_.append(entry);
   recent_.add(entry);
 }
@@ -334,6 +336,7 @@ void RaftLog::on_applied(std::vector<AppliedEntry> entries) {
   const bool changed = std::ranges::any_of(entries, [](const AppliedEntry& entry) { return entry.commands > 0; });
   entries_.on_applied(std::move(entries));
   checkpoints_.on_applied(entries_.applied(), changed);
+  stalls_.on_applied(entries_.applied(), world_.clock().now());
   // The state now includes everything that earlier leaders acknowledged. What this one acknowledges was applied before.
   if (first_own_ != 0 && entries_.applied() >= first_own_) reads_.open();
   batcher_.flush();
@@ -344,6 +347,8 @@ void RaftLog::receive(std::string_view bytes) {
   if (steps_.stopped()) return;
   std::optional<RaftMessage> message = others_.take(bytes);
   if (!message) return;
+  if (message->core.type == CAIRN_RAFT_MESSAGE_APPEND_ENTRIES && message->core.term >= term())
+    stalls_.expect(message->core.commit, world_.clock().now());
   switch (message->core.type) {
     case kReadProbe:
       return on_probe(*message);
@@ -381,7 +386,7 @@ void RaftLog::on_offer(const RaftMessage& message) {
   const LogIndex leaders_first = message.core.commit;
   const bool needed = known < leaders_first;
   exchange_.on_offer(message.from, message.from_address, needed);
-  if (needed) return;
+  if (needed) return stalls_.expect(leaders_first, world_.clock().now());
   RaftMessage result;
   result.core.type = CAIRN_RAFT_MESSAGE_APPEND_ENTRIES_RESULT;
   result.core.term = term();
@@ -458,7 +463,8 @@ LogStatus RaftLog::status() const {
           .disk_free_bytes = space_.disk().free_bytes,
           .disk_total_bytes = space_.disk().total_bytes,
           .member = steps_.is_member(steps_.self()),
-          .removed = removal.has_value()};
+          .removed = removal.has_value(),
+          .stalled = steps_.stopped() || stalls_.is_stalled(world_.clock().now())};
 }
 
 }  // namespace cairn

@@ -32,6 +32,7 @@
 #include "master/consensus/read_rounds.h"
 #include "master/consensus/recent_entries.h"
 #include "master/consensus/recovery.h"
+#include "master/consensus/stall_watch.h"
 #include "master/consensus/state_verifier.h"
 
 namespace cairn {
@@ -114,6 +115,7 @@ class RaftLog final : public ReplicatedLog {
 
   // Each part uses only earlier ones, except through callbacks.
   LogTime time_;
+  StallWatch stalls_;
   const std::unique_ptr<BlockingPool> files_;  // spare segments, purging, free space, fetched files
   LogWriter writer_;
   Applier applier_;

@@ -6,6 +6,7 @@
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/proto/codec.h"
+#include "common/proto/voter_state.h"
 #include "master/service/own_group.h"
 
 namespace cairn {
@@ -61,7 +62,20 @@ TimePoint GroupService::bounded(TimePoint deadline) const {
   return std::min(deadline, core_.world().clock().now() + kChangeMax);
 }
 
-Task<Result<MasterStatusReply>> GroupService::master_status(MasterStatusRequest, RpcRequest) {
+Task<Result<MasterStatusReply>> GroupService::master_status(MasterStatusRequest request, RpcRequest) {
+  if (request.tick) core_.log().add_tick();
+  co_return status();
+}
+
+void GroupService::update_metrics() const {
+  const MasterStatusReply own = status();
+  core_.world()
+      .metrics()
+      .gauge("cairn_master_advancing", "1 if this master keeps up with the log and has space for it, else 0")
+      .set(voter_state(&own, nullptr) == VoterState::kCounts);
+}
+
+MasterStatusReply GroupService::status() const {
   LogStatus log = core_.log().status();
   MasterStatusReply reply;
   reply.cluster = cluster_;
@@ -83,6 +97,9 @@ Task<Result<MasterStatusReply>> GroupService::master_status(MasterStatusRequest,
   reply.disk_low = log.disk_low;
   reply.disk_free_bytes = log.disk_free_bytes;
   reply.disk_total_bytes = log.disk_total_bytes;
+  reply.stalled = log.stalled;
+  reply.stopping = stopping_;
+  reply.machine = core_.world().boot_id();
   const uint64_t sessions = std::min(core_.machine().counters().sessions, 100 * kProbingSessions);
   reply.probe_ms = static_cast<uint32_t>(1000 * sessions * sessions / (kProbingSessions * kProbingSessions));
   for (const GroupMember& member : core_.log().members()) {
@@ -92,7 +109,7 @@ Task<Result<MasterStatusReply>> GroupService::master_status(MasterStatusRequest,
                              .match_index = member.match,
                              .silent_ms = log.leading ? member.silent_ms : 0});
   }
-  co_return reply;
+  return reply;
 }
 
 Task<Result<JoinAnswer>> GroupService::invite(std::string address, TimePoint deadline) {

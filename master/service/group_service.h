@@ -16,6 +16,11 @@ class GroupService {
  public:
   GroupService(MasterCore& core, ClusterId cluster, std::string address, std::string program);
   void add_handlers(RpcServer& server);
+  // This master's answer to master_status.
+  MasterStatusReply status() const;
+  // The master no longer counts as a voter from now on.
+  void begin_stopping() { stopping_ = true; }
+  void update_metrics() const;
   Task<void> stop() { return tasks_.stop(); }
 
  private:
@@ -35,6 +40,7 @@ class GroupService {
   ClusterId cluster_;
   std::string address_;
   std::string program_;
+  bool stopping_ = false;
   TaskGroup tasks_;
 };
 

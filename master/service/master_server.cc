@@ -375,6 +375,7 @@ Task<void> MasterServer::Impl::open_again() {
 Task<void> MasterServer::Impl::close() {
   serving = false;
   if (core) core->set_serving(false);
+  if (services) services->group.begin_stopping();
   if (http) co_await http->stop();
   http.reset();
   if (services) services->chunks.stop_leading();
@@ -418,6 +419,7 @@ Result<void> MasterServer::Impl::listen() {
   if (!http_wanted) return http_wanted.error();
   http = std::make_unique<HttpServer>(world.executor(), world.clock(), world.plain_transport());
   http->handle("/metrics", metrics_page(world.metrics(), [this] {
+                 if (services) services->group.update_metrics();
                  update_cluster_metrics(world.metrics(), core.get(), leads ? &services->chunks.overview() : nullptr);
                  update_certificate_metrics(world.metrics(), expiring_certificates());
                }));
@@ -444,10 +446,7 @@ std::optional<ExpiringCertificates> MasterServer::Impl::expiring_certificates() 
 // A follower cannot tell how far behind it is, so it asks the leader.
 Task<HttpResponse> MasterServer::Impl::answer_ready() {
   Result<void> ready = health();
-  if (ready && !log->leading()) {
-    const LogStatus status = log->status();
-    ready = co_await check_caught_up(world, status.leader_address, status.master, settings.program);
-  }
+  if (ready && services && !log->leading()) ready = co_await check_caught_up(world, services->group.status());
   co_return health_page([&ready] { return ready; })({});
 }
 

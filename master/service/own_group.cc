@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "common/proto/voter_state.h"
 #include "common/rpc/rpc_typed.h"
 
 namespace cairn {
@@ -12,7 +13,6 @@ namespace {
 constexpr Duration kStatusWait = std::chrono::seconds(1);
 constexpr Duration kAddingWait = std::chrono::seconds(3);  // the next request continues the work
 constexpr uint64_t kCaughtUpEntries = 1000;
-constexpr uint64_t kCaughtUpSilenceMs = 2000;
 
 bool is_same_address(const std::string& a, const std::string& b) {
   const Result<Address> first = parse_address(a), second = parse_address(b);
@@ -69,14 +69,17 @@ Task<Result<bool>> enter_group(World& world, OwnMaster self, std::vector<std::st
   co_return Error(ErrorCode::kUnavailable, "the master at " + group.front() + " has not created the cluster yet");
 }
 
-Task<Result<void>> check_caught_up(World& world, std::string leader, MasterId self, std::string program) {
-  const Result<MasterStatusReply> status = co_await ask_status(world, leader, std::move(program));
+Task<Result<void>> check_caught_up(World& world, MasterStatusReply self) {
+  const std::string leader = self.leader_address;
+  const Result<MasterStatusReply> status = co_await ask_status(world, leader, self.program);
   if (!status) co_return status.error();
   if (!status->leading) co_return Error(ErrorCode::kNotLeader, "the master at " + leader + " no longer leads");
-  const auto own = std::ranges::find(status->members, self, &MasterMember::master);
+  const auto own = std::ranges::find(status->members, self.master, &MasterMember::master);
   if (own == status->members.end() || own->role != MasterRole::kVoter)
     co_return Error(ErrorCode::kUnavailable, "this master is not a voter yet");
-  if (own->match_index + kCaughtUpEntries < status->committed || own->silent_ms > kCaughtUpSilenceMs)
+  // A master whose disk is nearly full is ready as long as it keeps up.
+  self.disk_low = false;
+  if (own->match_index + kCaughtUpEntries < status->committed || voter_state(&self, &*status) != VoterState::kCounts)
     co_return Error(ErrorCode::kUnavailable, "this master is catching up");
   co_return Result<void>();
 }

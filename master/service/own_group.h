@@ -25,7 +25,7 @@ Result<void> check_group(const std::vector<std::string>& group, const std::strin
 // first one, and all others have answered that they have no data. An error says what it is waiting for.
 Task<Result<bool>> enter_group(World& world, OwnMaster self, std::vector<std::string> group);
 
-// Succeeds if the leader counts this master as a voter that has nearly all of the log.
-Task<Result<void>> check_caught_up(World& world, std::string leader, MasterId self, std::string program);
+// Succeeds if the follower with this status is a voter that has nearly all of its leader's log, and keeps up with it.
+Task<Result<void>> check_caught_up(World& world, MasterStatusReply self);
 
 }  // namespace cairn

@@ -92,6 +92,18 @@ tests:
         exp_samples: [{labels: '{alertname="CairnClustersShareLabels"}', value: 1}]
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
 
+  - name: a master that runs but does not advance
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_leading{job="a", instance="1"}', values: 1x20}
+      - {series: 'cairn_master_advancing{job="a", instance="1"}', values: 1x20}
+      - {series: 'cairn_master_advancing{job="a", instance="2"}', values: 0x9 1x10}
+    promql_expr_test:
+      - expr: count by (alertname, alertstate) (ALERTS)
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="CairnMasterStalled", alertstate="firing"}', value: 1}]
+      - {expr: ALERTS, eval_time: 12m, exp_samples: []}
+
   - name: an election between pods does not restart an alert
     interval: 1m
     input_series:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <optional>
 
 #include "common/runtime/task_group.h"
@@ -88,6 +89,15 @@ Task<Result<MasterId>> add_master(RealWorld& world, std::vector<Address> masters
 }
 
 Task<Result<void>> remove_master(RealWorld& world, std::vector<Address> masters, MasterId master) {
+  // The group could not even undo a removal that leaves it without a majority. Removing a master that is down never
+  // harms, and the leader itself refuses to remove the last voter.
+  const SeenGroup group = co_await probe_masters(world, masters);
+  const auto leaving = std::ranges::find(group.masters, master, &SeenMaster::id);
+  if (group.leader && group.voters() > 1 && leaving != group.masters.end() && leaving->says) {
+    const std::vector<std::string> reasons = group.reasons_against({*leaving}, true);
+    if (!reasons.empty())
+      co_return Error(ErrorCode::kBusy, fmt::format("{}; repair or remove such masters first", fmt::join(reasons, "; ")));
+  }
   RemoveMasterRequest request{.master = master};
   auto reply = co_await ask_masters(world, std::move(masters), request, kChangeLimit, kChangeLimit);
   co_return reply ? Result<void>() : reply.error();

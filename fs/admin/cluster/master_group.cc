@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <list>
+#include <map>
 #include <memory>
 #include <utility>
 
@@ -21,7 +23,8 @@ namespace {
 constexpr Duration kAnswerLimit = std::chrono::seconds(1);
 // For addresses that belong to no member: their machines may be gone, or a master there may be waiting to be added.
 constexpr Duration kOutdatedLimit = std::chrono::milliseconds(300);
-constexpr uint64_t kLagEntries = 10'000;  // more than the log keeps, so the master needs a checkpoint
+constexpr Duration kProbeLimit = std::chrono::seconds(3);
+constexpr Duration kProbePause = std::chrono::milliseconds(50);
 // Masters need little space: with this much left, even a large disk that is nearly full needs no warning.
 constexpr uint64_t kRoomEnoughBytes = 10 * kGiB;
 
@@ -29,12 +32,19 @@ bool is_nearly_full(const MasterStatusReply& says) {
   return says.disk_total_bytes > 0 && says.disk_free_bytes < std::min(says.disk_total_bytes / 10, kRoomEnoughBytes);
 }
 
+bool is_local_only(const std::string& text) {
+  const Result<Address> address = parse_address(text);
+  if (!address) return false;
+  const std::string& host = address->host_or_path;
+  return address->kind == Address::Kind::kUnix || host.starts_with("127.") || host == "localhost" || host == "::1";
+}
+
 // GroupSearch finds the members of the group. The given addresses are only a start, because configurations may still
 // name masters that were replaced.
 class GroupSearch {
  public:
-  explicit GroupSearch(RealWorld& world)
-      : world_(world), changed_(world.executor()), tasks_(world.executor(), world.clock()) {}
+  GroupSearch(RealWorld& world, MasterStatusRequest request)
+      : world_(world), request_(request), changed_(world.executor()), tasks_(world.executor(), world.clock()) {}
 
   Task<SeenGroup> run(std::vector<Address> given);
 
@@ -60,6 +70,7 @@ class GroupSearch {
   SeenGroup result() const;
 
   RealWorld& world_;
+  const MasterStatusRequest request_;
   std::list<Place> places_;
   std::optional<Error> refusal_;  // the last one
   TimePoint patient_until_{};
@@ -81,7 +92,7 @@ Task<void> GroupSearch::ask(Place* place) {
     options.hello.program = "cairn";
     place->client = std::make_unique<RpcClient>(world_, place->address, options);
     RpcClient::CallOptions call{.deadline = world_.clock().now() + kAnswerLimit};
-    auto answer = co_await typed_call(*place->client, MasterStatusRequest{}, call);
+    auto answer = co_await typed_call(*place->client, request_, call);
     if (answer) {
       seen.says = std::move(answer->reply);
     } else {
@@ -221,10 +232,30 @@ size_t SeenGroup::voters() const {
   return static_cast<size_t>(std::ranges::count_if(masters, &SeenMaster::is_voter));
 }
 
+VoterState SeenGroup::state_of(const SeenMaster& master) const {
+  return voter_state(master.says ? &*master.says : nullptr, leading(), required);
+}
+
 bool SeenGroup::votes(const SeenMaster& master) const {
-  const MasterStatusReply* leads = leading();
-  return master.is_voter() && master.says && (!leads || master.says->term == leads->term) &&
-         lag_of(master) <= kLagEntries;
+  return master.is_voter() && state_of(master) == VoterState::kCounts;
+}
+
+std::string SeenGroup::obstacle_of(const SeenMaster& master) const {
+  switch (state_of(master)) {
+    case VoterState::kCounts:
+      break;
+    case VoterState::kSilent:
+      return "does not answer";
+    case VoterState::kStopping:
+      return "is shutting down";
+    case VoterState::kCutOff:
+      return "has no contact with the leader";
+    case VoterState::kBehind:
+      return lag_of(master) > 0 ? fmt::format("is {} changes behind", lag_of(master)) : "does not apply changes";
+    case VoterState::kDiskFull:
+      return "has a full disk";
+  }
+  return {};
 }
 
 size_t SeenGroup::voters_there() const {
@@ -246,8 +277,9 @@ std::vector<std::string> SeenGroup::warnings() const {
     } else if (master.member && master.member->role != MasterRole::kVoter) {
       out.push_back("master " + master.address + " is not a voter yet; to continue: cairn master add " +
                     master.address);
-    } else if (lag_of(master) > kLagEntries) {
-      out.push_back(fmt::format("master {} is {} changes behind", master.address, lag_of(master)));
+    } else if (leader && !votes(master) && state_of(master) != VoterState::kDiskFull) {
+      out.push_back("master " + master.address + " " + obstacle_of(master) +
+                    ", so it does not count; if that lasts, check its disk, network and log, or replace it");
     }
     if (master.says && !master.says->disk_low && is_nearly_full(*master.says)) {
       out.push_back(fmt::format("the disk with the log of master {} is nearly full: {} left", master.address,
@@ -260,6 +292,8 @@ std::vector<std::string> SeenGroup::warnings() const {
   size_t there = voters_there();
   size_t needed = all / 2 + 1;
   if (!leader && all > 0) {
+    there = static_cast<size_t>(
+        std::ranges::count_if(masters, [](const SeenMaster& master) { return master.is_voter() && master.says; }));
     out.push_back(fmt::format("no master leads; {} of {} answer, {} are needed{}", there, all, needed,
                               there < needed ? ". If the others are lost for good: cairn master recover" : ""));
   } else if (all > 1 && there <= needed) {
@@ -267,6 +301,38 @@ std::vector<std::string> SeenGroup::warnings() const {
                               all, needed));
   }
   return out;
+}
+
+std::vector<std::string> SeenGroup::reasons_against(const std::vector<SeenMaster>& leaving, bool removed) const {
+  size_t staying = 0, left = 0;
+  std::vector<std::string> reasons;
+  for (const SeenMaster& master : masters) {
+    if (!master.is_voter() || std::ranges::count(leaving, master.id(), &SeenMaster::id) > 0) continue;
+    ++staying;
+    left += votes(master);
+    if (!votes(master)) reasons.push_back("master " + master.address + " " + obstacle_of(master));
+  }
+  const size_t all = removed ? staying : voters();
+  if (!leader) return {"no master leads at the moment"};
+  if (staying == voters() || left > all / 2) return {};
+  if (voters() == 1) return {"it is the only master: clients could not open or change files"};
+  reasons.insert(reasons.begin(),
+                 fmt::format("{} of {} masters would be left, but {} are needed", left, all, all / 2 + 1));
+  return reasons;
+}
+
+std::string SeenGroup::shared_machine() const {
+  std::map<std::string, std::vector<std::string>> machines;
+  for (const SeenMaster& master : masters) {
+    if (votes(master) && !master.says->machine.empty() && !is_local_only(master.address))
+      machines[master.says->machine].push_back(master.address);
+  }
+  for (const auto& [machine, addresses] : machines) {
+    if (voters() < 3 || addresses.size() < 2 || voters_there() - addresses.size() > voters() / 2) continue;
+    return fmt::format("the masters {} run on one machine, whose loss would stop the cluster",
+                       fmt::join(addresses, ", "));
+  }
+  return {};
 }
 
 MasterLosses survivable_masters(const SeenGroup& group) {
@@ -291,8 +357,30 @@ std::string role_name(const SeenGroup& group, const SeenMaster& master) {
 }
 
 Task<SeenGroup> look_at_masters(RealWorld& world, std::vector<Address> masters) {
-  GroupSearch search(world);
+  GroupSearch search(world, {});
   SeenGroup group = co_await search.run(std::move(masters));
+  co_return group;
+}
+
+Task<SeenGroup> probe_masters(RealWorld& world, std::vector<Address> masters) {
+  TaskGroup tasks(world.executor(), world.clock());
+  const TimePoint until = world.clock().now() + kProbeLimit;
+  uint64_t required = 0;
+  SeenGroup group;
+  const auto may_catch_up = [&group](const SeenMaster& master) {
+    const VoterState state = group.state_of(master);
+    return master.is_voter() && (state == VoterState::kBehind || state == VoterState::kCutOff);
+  };
+  for (;;) {
+    GroupSearch search(world, {.tick = required == 0});
+    group = co_await search.run(masters);
+    if (required == 0 && group.leader) required = group.leading()->last;
+    group.required = required;
+    if ((group.leader && std::ranges::none_of(group.masters, may_catch_up)) || world.clock().now() >= until) break;
+    const Result<void> slept = co_await tasks.sleep_for(kProbePause);
+    if (!slept) break;
+  }
+  co_await tasks.stop();
   co_return group;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/proto/messages.h"
+#include "common/proto/voter_state.h"
 #include "common/runtime/real_world.h"
 
 namespace cairn {
@@ -26,6 +27,7 @@ struct SeenGroup {
   std::vector<SeenMaster> masters;
   std::vector<SeenMaster> outdated;  // given addresses that do not answer and belong to no member
   std::optional<size_t> leader;      // index of the one with the highest term among those that report to lead
+  uint64_t required = 0;             // a voter counts only if it has applied this entry
 
   // Set if no master answered, and the certificates or this user's rights prevented a connection. The masters may well
   // be running then.
@@ -37,12 +39,20 @@ struct SeenGroup {
   // The committed changes that a master has not applied yet; 0 if unknown.
   uint64_t lag_of(const SeenMaster& master) const;
   size_t voters() const;
-  // Whether a master is a voter that answers, is in the leader's term, and has nearly all of the log. The cluster needs
-  // a majority of them.
+  VoterState state_of(const SeenMaster& master) const;
+  // Whether a master is a voter that counts (voter_state()). The cluster needs a majority of them.
   bool votes(const SeenMaster& master) const;
+  // Why a voter does not count, such as "is shutting down"; empty if it counts.
+  std::string obstacle_of(const SeenMaster& master) const;
   size_t voters_there() const;  // for which votes() is true
   // Messages for users: which masters do not answer, and whether one more failure would stop the cluster.
   std::vector<std::string> warnings() const;
+  // Why the masters would lack a majority without `leaving`; empty if they would have one. `removed`: those leave the
+  // group, so fewer are needed.
+  std::vector<std::string> reasons_against(const std::vector<SeenMaster>& leaving, bool removed) const;
+  // Names the masters on a machine whose loss would stop a group of three or more. Empty if there is no such machine,
+  // or if only local programs can reach it, as after `cairn local up`.
+  std::string shared_machine() const;
 };
 
 struct MasterLosses {
@@ -59,5 +69,7 @@ std::string role_name(const SeenGroup& group, const SeenMaster& master);
 // Asks the masters at these addresses and all members that they list. Each has a second to answer. If there is a
 // leader, `masters` holds its group and any other masters that answered.
 Task<SeenGroup> look_at_masters(RealWorld& world, std::vector<Address> masters);
+// The same for decisions. The leader logs an entry, and only voters that apply it within a few seconds count.
+Task<SeenGroup> probe_masters(RealWorld& world, std::vector<Address> masters);
 
 }  // namespace cairn

@@ -126,22 +126,6 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
   }
 }
 
-void add_reasons(const SeenGroup& group, const std::vector<SeenMaster>& stopping, std::vector<std::string>& reasons) {
-  const size_t needed = group.voters() / 2 + 1;
-  const auto voting = std::ranges::count_if(stopping, [&](const SeenMaster& one) { return group.votes(one); });
-  const size_t left = group.voters_there() - static_cast<size_t>(voting);
-  if (voting == 0 || left >= needed) return;
-  if (group.voters() == 1) {
-    reasons.emplace_back("it is the only master: clients could not open or change files");
-    return;
-  }
-  reasons.push_back(fmt::format("{} of {} masters would be left, but {} are needed", left, group.voters(), needed));
-  for (const SeenMaster& master : group.masters) {
-    if (master.is_voter() && !group.votes(master))
-      reasons.push_back("master " + master.address + (master.says ? " is catching up" : " does not answer"));
-  }
-}
-
 }  // namespace
 
 Task<Result<AllServers>> list_all_servers(RealWorld& world, std::vector<Address> masters) {
@@ -162,11 +146,15 @@ Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector
 
 Task<Result<StopVerdict>> judge_stop(RealWorld& world, std::vector<Address> masters, AllServers all,
                                      StoppingServers stopping, ShowProgress show) {
-  Result<CheckStopReply> loss = co_await ask_loss(world, std::move(masters), stopping.servers, std::move(show));
+  Result<CheckStopReply> loss = co_await ask_loss(world, masters, stopping.servers, std::move(show));
   if (!loss) co_return loss.error();
   StopVerdict verdict{.loss = std::move(*loss), .reasons = {}};
   add_reasons(verdict.loss, all.servers, verdict.reasons);
-  add_reasons(all.group, stopping.masters, verdict.reasons);
+  if (stopping.masters.empty()) co_return verdict;
+  // Last, because checking the chunks can take long.
+  const SeenGroup group = co_await probe_masters(world, std::move(masters));
+  for (std::string& reason : group.reasons_against(stopping.masters, false))
+    verdict.reasons.push_back(std::move(reason));
   co_return verdict;
 }
 

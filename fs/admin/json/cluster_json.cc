@@ -172,6 +172,8 @@ boost::json::array json_of_masters(const SeenGroup& group) {
     if (master.member) {
       one["match_index"] = master.member->match_index;
       one["silent_ms"] = master.member->silent_ms;
+      one["counts"] = group.votes(master);
+      if (master.is_voter() && !group.votes(master)) one["obstacle"] = group.obstacle_of(master);
     }
     out.push_back(std::move(one));
   }

@@ -22,4 +22,5 @@ cairn_test(master_consensus_test
     recent_entries_test.cc
     restored_follower_test.cc
     snapshot_store_test.cc
+    stall_test.cc
   DEPS cairn::master_proto cairn::master_consensus cairn::test_machine cairn::group_sim_parts)
