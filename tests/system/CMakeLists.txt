@@ -65,6 +65,7 @@ cairn_system_test(self_start_test self_start_test.py)
 cairn_system_test(group_cut_off_test group_cut_off_test.py)
 cairn_system_test(group_cut_off_long_test group_cut_off_test.py LABELS long ARGS --rounds 4)
 cairn_system_test(status_test status_test.py)
+cairn_system_test(ok_to_stop_test ok_to_stop_test.py)
 cairn_system_test(mtu_test mtu_test.py)
 # Two failovers, a mount that knows only one master, and a replaced master. By hand: failover_test.py --rounds 50.
 cairn_system_test(failover_test failover_test.py)
