@@ -150,7 +150,7 @@ void Chunks::start_leading() {
   parts.idle.start();
   parts.down.start();
   parts.survival.start();
-  if (room.options.dump_interval_ms > 0) parts.backups.start();
+  parts.backups.start();
   parts.tasks.spawn(begin_sequences(&room, &parts.tasks));
   parts.tasks.spawn(parts.tell_sums(room.leadership));
 }

@@ -17,9 +17,30 @@ constexpr Duration kDumpPause = std::chrono::seconds(60);  // after an election,
 constexpr Duration kLogPause = std::chrono::seconds(10);
 constexpr int kLooksPerInterval = 100;
 constexpr Duration kLookPauseMin = std::chrono::milliseconds(100);
+constexpr Duration kLostPause = std::chrono::seconds(1);
 }  // namespace
 
+Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
+  if (room->core.machine().counters().lost == 0 || !room->core.all_have(Ability::kDropBackups)) co_return size_t{0};
+  const auto find_lost = [](const RecordReader& records) -> Result<std::vector<KeptFile>> {
+    std::vector<KeptFile> all = kept_files(records);
+    std::erase_if(all, [&records](const KeptFile& file) { return !has_lost_chunk(records, file.inode()); });
+    return all;
+  };
+  const Result<std::vector<KeptFile>> lost =
+      co_await room->look([find_lost](Machine& machine) { return machine.read(ReadMode::kMayBlock, find_lost); });
+  if (!lost) co_return lost.error();
+  for (const KeptFile& file : *lost) {
+    const Result<ReplyBody> dropped = co_await room->core.propose(DropKeptFile{file.inode()}, true);
+    if (!dropped) co_return dropped.error();
+    log_warning("master.backup_dropped", "inode={}", file.inode());
+  }
+  co_return lost->size();
+}
+
 void Backups::start() {
+  tasks_.spawn(replace_lost(room_.leadership));
+  if (interval() == Duration::zero()) return;
   dumps_ = {.not_before = room_.now() + std::min(interval(), kDumpPause)};
   logs_ = {.not_before = room_.now() + std::min(interval(), kLogPause)};
   tasks_.spawn(run(room_.leadership));
@@ -74,6 +95,17 @@ Task<void> Backups::run(uint64_t leadership) {
     const Result<void> slept = co_await tasks_.sleep_for(interval());
     if (!slept || !room_.current(leadership)) co_return;
     if (!files_.empty()) (void)co_await read_files();
+  }
+}
+
+// A new backup is due when the plan lacks the lost one. During a recovery, copies may still be reported.
+Task<void> Backups::replace_lost(uint64_t leadership) {
+  for (;;) {
+    const Result<void> slept = co_await tasks_.sleep_for(kLostPause);
+    if (!slept || !room_.current(leadership)) co_return;
+    if (room_.restoring()) continue;
+    const Result<size_t> dropped = co_await drop_lost_backups(&room_);
+    if (dropped.value_or(0) > 0 && !files_.empty()) (void)co_await read_files();
   }
 }
 

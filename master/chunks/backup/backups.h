@@ -16,6 +16,10 @@
 
 namespace cairn {
 
+// Removes the backups that have lost a chunk. They are useless, and their chunks would count as lost data. Returns how
+// many there were. Does nothing while a master up to 0.4.0 is in the group.
+Task<Result<size_t>> drop_lost_backups(ChunkRoom* room);
+
 class Backups {
  public:
   explicit Backups(ChunkRoom& room) : room_(room), due_(room.core.world().executor()), tasks_(room.make_tasks()) {}
@@ -38,6 +42,7 @@ class Backups {
     std::string failure;
   };
   Task<void> run(uint64_t leadership);
+  Task<void> replace_lost(uint64_t leadership);
   Task<void> keep_series(uint64_t leadership, bool logs);
   Task<Result<uint64_t>> keep_dump();
   Task<Result<uint64_t>> keep_log();

@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/part_id.h"
 #include "common/coding/part_layout.h"
+#include "master/chunks/backup/backups.h"
 
 namespace cairn {
 
@@ -66,6 +67,8 @@ Task<void> RestoredChunks::run(uint64_t leadership) {
   TimePoint earliest = room_.now() + std::chrono::milliseconds(room_.options.restore_wait_ms);
   while (room_.current(leadership) && room_.restoring()) {
     if (room_.now() >= earliest && not_reported().empty()) {
+      // The dump lists earlier backups, which its masters have deleted since. If this fails, Backups repeats it.
+      (void)co_await drop_lost_backups(&room_);
       Result<ReplyBody> finished = co_await room_.core.propose(FinishRestore{});
       if (finished) log_info("master.restore_settled", "servers={}", room_.core.machine().servers().size());
       if (!finished)

@@ -28,6 +28,24 @@ std::vector<KeptFile> backups_of(SimServers& servers) {
   return servers.master.server()->machine().read(ReadMode::kMayBlock, read).value();
 }
 
+TEST(BackupsTest, ALostBackupIsReplacedAndIsNotLostData) {
+  SimServers servers(3, {.chunks = {.dump_interval_ms = 600'000, .audit_period_ms = 0}});
+  servers.run_for(100s);
+  const InodeId lost = backups_of(servers).at(0).inode();
+  // These servers do not store what the leader writes, so a comparison finds the backup missing.
+  for (uint64_t id = 1; id <= 3; ++id) {
+    servers[id].refuses = ErrorCode::kNotFound;  // they would pretend to copy it
+    ASSERT_TRUE(servers.client.ask(CheckServerRequest{.server = ServerId{id}, .report_again = true}));
+  }
+  servers.run_for(5s);
+  EXPECT_EQ(servers.master.server()->machine().counters().lost, 0U);
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers[id].refuses.reset();
+  servers.run_for(70s);
+  ASSERT_EQ(backups_of(servers).size(), 1U);
+  EXPECT_NE(backups_of(servers).front().inode(), lost);
+}
+
 TEST(BackupsTest, ANewLeaderContinuesTheSchedule) {
   SimServers servers(3, {.chunks = {.dump_interval_ms = 600'000}});
   servers.run_for(100s);

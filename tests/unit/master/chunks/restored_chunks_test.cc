@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "common/sim/memory_store.h"
+#include "master/core/command_codec.h"
 #include "master/core/dump_maker.h"
 #include "master/restore/import.h"
 #include "tests/unit/master/chunks/sim_server.h"
@@ -31,6 +32,10 @@ class RestoredChunksTest : public ::testing::Test {
     const Result<ImportResult> imported = import_dump(node.disk(), options);
     ASSERT_TRUE(imported) << imported.error().message();
     servers_.master.restart_on("/restored");
+  }
+  static Task<void> propose(ReplicatedLog* log, std::string command) {
+    const Result<Committed> done = co_await log->propose({.bytes = std::move(command), .decoded = {}});
+    EXPECT_TRUE(done);
   }
   static RestoreStatusReply status(SimClient& client) {
     auto reply = client.ask(RestoreStatusRequest{.after = {}});
@@ -70,6 +75,29 @@ TEST_F(RestoredChunksTest, WhatNoFileHasStaysUntilItIsAccepted) {
   servers_.run_for(60s);
   EXPECT_FALSE(servers_[1].chunks.contains(later.chunk));
   EXPECT_TRUE(servers_[1].chunks.contains(file.chunk));
+}
+
+TEST_F(RestoredChunksTest, AnEarlierBackupThatIsGoneIsNotLostData) {
+  const SimServers::File file = servers_.write("f");
+  ReplicatedLog& log = servers_.master.server()->log();
+  const auto apply = [&](const Command& command) {
+    servers_.master.node().spawn(propose(&log, encode_command(command)));
+    servers_.run_for(100ms);
+  };
+  apply(BeginKeptDump{});
+  const InodeId backup{kKeptDumpInodeBase + log.status().applied};
+  apply(GrantKeptDumpChunk{backup, {ServerId{1}, ServerId{2}}});
+  apply(FinishKeptDump{backup, 100});
+  ASSERT_EQ(servers_.master.server()->machine().counters().chunks, 2U);
+  take_export();
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers_[id].chunks.erase(file.chunk);
+  restore();
+  SimClient client(servers_.master, "after it");
+  servers_.run_for(20s);
+  const RestoreStatusReply after = status(client);
+  EXPECT_EQ(after.lost_chunks, 1U);
+  EXPECT_EQ(after.lost.at(0).inode, file.inode);
 }
 
 }  // namespace
