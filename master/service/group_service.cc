@@ -17,6 +17,7 @@ constexpr Duration kInviteAgain = std::chrono::milliseconds(200);
 // With this many sessions, each client asks once per second who leads. The pause grows with the square of their number,
 // because the renewals alone load the leader then, and also show that it leads.
 constexpr uint64_t kProbingSessions = 2000;
+constexpr Duration kReopenMax = std::chrono::minutes(5);
 constexpr Duration kChangeMax = std::chrono::minutes(10);
 
 MasterRole role_of(GroupRole role) {
@@ -157,6 +158,18 @@ Task<Result<JoinAnswer>> GroupService::invite(std::string address, TimePoint dea
   co_return answer;
 }
 
+// A new member does not listen while it opens the state that it has fetched, which takes long if that is large.
+bool GroupService::may_be_reopening(const std::string& address) {
+  const TimePoint now = core_.world().clock().now();
+  const Result<Address> wanted = parse_address(address);
+  for (const GroupMember& member : core_.log().members()) {
+    const Result<Address> at = parse_address(member.address);
+    if (member.role == GroupRole::kVoter || !at || !wanted || *at != *wanted) continue;
+    return now < unanswered_since_.try_emplace(member.master, now).first->second + kReopenMax;
+  }
+  return false;
+}
+
 // The other masters reach this one at its address in the group's configuration. It may have moved while it was alone.
 Result<void> GroupService::check_own_address() const {
   std::vector<GroupMember> members = core_.log().members();
@@ -192,7 +205,10 @@ Task<Result<AddMasterReply>> GroupService::add_master(AddMasterRequest request, 
   if (request.replace) reachable = co_await remove_predecessor(request.address, deadline);
   if (!reachable) co_return reachable.error();
   Result<JoinAnswer> invited = co_await invite(request.address, deadline);
+  if (invited.failed_with(ErrorCode::kNotFound) && may_be_reopening(request.address))
+    co_return Error(ErrorCode::kOverload, invited.error().context + "; it may be opening its state");
   if (!invited) co_return invited.error();
+  unanswered_since_.erase(invited->master);
   log_info("master.adding", "master={} address={}", invited->master, invited->address);
   Result<void> added = co_await core_.log().add_member(invited->master, invited->address, deadline);
   if (!added) co_return added.error();

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <string>
 
 #include "common/rpc/rpc_typed.h"
@@ -31,6 +32,8 @@ class GroupService {
   Task<Result<RpcMessage>> join_group(RpcRequest request);
   // Invites the master at `address`. A master that was waiting then belongs to this cluster.
   Task<Result<JoinAnswer>> invite(std::string address, TimePoint deadline);
+  // Whether to keep waiting for the master at `address`, which has not answered an invitation.
+  bool may_be_reopening(const std::string& address);
   Result<void> check_own_address() const;
   Task<Result<void>> remove_predecessor(std::string address, TimePoint deadline);
   // Limits a deadline to kChangeMax from now.
@@ -41,6 +44,7 @@ class GroupService {
   std::string address_;
   std::string program_;
   bool stopping_ = false;
+  std::map<MasterId, TimePoint> unanswered_since_;  // of members that are being added
   TaskGroup tasks_;
 };
 

@@ -1,6 +1,7 @@
 cairn_test(master_service_test
   SOURCES
     ../../common/runtime/test_worlds.cc
+    add_master_test.cc
     disk_warnings_test.cc
     journals_random_test.cc
     journals_test.cc

@@ -8,9 +8,9 @@
 namespace cairn {
 namespace {
 
-using testing::ElementsAre;
-using testing::HasSubstr;
-using testing::IsEmpty;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
 
 ServerStatus server(const std::string& address, uint64_t free_bytes, uint64_t total_bytes = 100 * kGiB) {
   ServerStatus status;
