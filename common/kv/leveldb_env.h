@@ -71,11 +71,14 @@ class LevelDbEnv : public leveldb::Env {
   // The error that makes all writes fail, if there was one.
   std::optional<Error> failure() const;
 
+  // Checksums of tables that earlier processes have written. Call it before LevelDB is opened.
+  void add_sums(TableSums sums) { sums_.merge(sums); }
+
   // The content of a checkpoint: finished tables (to be linked), and how much of each log and manifest (to be copied).
   struct Frozen {
     std::vector<std::string> tables;
     std::map<std::string, uint64_t> copies;
-    TableSums sums;  // of the tables that this process has written
+    TableSums sums;  // of the tables that this process has written, and from add_sums()
   };
   // Call it while no write runs. Files are not removed until thaw().
   Result<Frozen> freeze();

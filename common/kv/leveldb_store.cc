@@ -320,6 +320,7 @@ Result<std::unique_ptr<LevelDbStore>> LevelDbStore::open(Disk& disk, std::string
   if (!ready) return ready.error();
   if (bytes_in(disk, folder) >= kLargeStoreBytes) options.table_bytes *= 4;
   auto impl = std::make_unique<Impl>(disk, std::move(folder), options);
+  impl->env.add_sums(take_table_sums(disk, impl->folder).value_or(TableSums()));
   Result<void> opened = impl->open_db();
   if (!opened) return opened.error();
   return std::unique_ptr<LevelDbStore>(new LevelDbStore(std::move(impl)));

@@ -1,7 +1,8 @@
 // Checksums of a store's tables, calculated while the tables were written. A checkpoint links tables, and its owner
 // needs their checksums to verify them later. With these, it does not have to read all tables first.
 //
-// They are in the file SUMS in the checkpoint's directory until they are taken. The store does not use this file.
+// They are in the file SUMS in the checkpoint's directory until they are taken. A store that is opened takes such a
+// file from its own directory, and passes the checksums on to its checkpoints.
 #pragma once
 
 #include <cstdint>

@@ -178,6 +178,7 @@ Result<bool> Recovery::open_state_in_place() {
   rebooted_ = boot_id->has_value() && **boot_id != boot_id_;
   if (!boot_id->has_value() || rebooted_) return false;
   if (is_marked_damaged(disk_, out_.folder.state_folder()) && can_rebuild_state()) return false;
+  out_.checkpoints->pass_on_sums(out_.folder.state_folder());
   Result<LogIndex> index = machine_.open(out_.folder.state_folder());
   if (!index) {
     log_warning("state.unusable", "directory={} error={}", out_.folder.state_folder(), quoted(index.error().message()));
@@ -213,6 +214,7 @@ Result<bool> Recovery::open_state_from(const Checkpoint* checkpoint) {
     }
     if (!restored) return restored.error();
   }
+  out_.checkpoints->pass_on_sums(out_.folder.state_folder());
   Result<LogIndex> index = machine_.open(out_.folder.state_folder());
   if (index.failed_with(ErrorCode::kCorrupt) && checkpoint != nullptr) {
     log_error("checkpoint.damaged", "directory={} error={}", checkpoint->folder, quoted(index.error().message()));

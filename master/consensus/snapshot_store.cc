@@ -150,8 +150,21 @@ std::string SnapshotStore::encode_manifest(const Checkpoint& checkpoint) const {
   return out.take();
 }
 
-// Tables never change. So the checksum of a table is known if this process has written it or has read it for an earlier
-// checkpoint. One of these tables is verified each time, so that data loss on the disk is noticed before the last good
+// Name and size do not identify a table: a state that was restored from a checkpoint uses later names again.
+void SnapshotStore::pass_on_sums(const std::string& folder) {
+  summed_.clear();
+  for (const Checkpoint& checkpoint : all()) {
+    for (const CheckpointFile& file : checkpoint.files) {
+      if (is_table(file.name) && !summed_.contains(file.name) &&
+          disk_.is_same_file(checkpoint.folder + "/state/" + file.name, folder + "/" + file.name))
+        summed_[file.name] = {.size = file.size, .crc = file.crc};
+    }
+  }
+  if (!summed_.empty()) (void)put_table_sums(disk_, folder, summed_);
+}
+
+// Tables never change. So the checksum of a table is known if this process has written it, or if an earlier checkpoint
+// has it. One of these tables is verified each time, so that data loss on the disk is noticed before the last good
 // checkpoint is removed.
 Result<std::vector<CheckpointFile>> SnapshotStore::sum_files(const std::string& folder) {
   Result<TableSums> written = take_table_sums(disk_, folder);

@@ -56,6 +56,10 @@ class SnapshotStore {
   Result<Checkpoint> make(const Write& write, const std::function<CheckpointMeta(uint64_t)>& position,
                           std::string_view boot_id);
 
+  // Call this before the state in `folder` is opened. Passes it the checksums of the tables that it shares with a
+  // checkpoint, so that the next checkpoint need not read them all. If that fails, they are read.
+  void pass_on_sums(const std::string& folder);
+
   // Removes all checkpoints except the newest two and the one at index `pinned`.
   Result<void> remove_old(uint64_t pinned = 0);
 

@@ -78,6 +78,30 @@ TEST_F(SnapshotStoreTest, ReadsOnlyTheTablesThatAreNotKnownYet) {
   EXPECT_LT(reads_of_making(), all - tables) << "tables of the last checkpoint need not be read again";
 }
 
+TEST_F(SnapshotStoreTest, ARestartDoesNotMakeTheNextCheckpointReadAllTables) {
+  fill(0, 10'000);
+  ASSERT_TRUE(state->compact_all());
+  const Result<Checkpoint> before = make();
+  ASSERT_TRUE(before);
+  state.reset();
+  open_checkpoints();
+  checkpoints->pass_on_sums("/state");
+  open_state("/state");
+  EXPECT_LT(reads_of_making(), 25u);
+  EXPECT_TRUE(checkpoints->restore(*checkpoints->newest(), "/again")) << "the checksums must be right";
+}
+
+TEST_F(SnapshotStoreTest, AnotherTableWithTheSameNameDoesNotInheritTheChecksum) {
+  fill(0, 1000);
+  ASSERT_TRUE(state->compact_all());
+  const Result<Checkpoint> made = make();
+  ASSERT_TRUE(made && disk.make_folder("/other"));
+  for (const CheckpointFile& file : made->files)
+    ASSERT_TRUE(write_file(disk, "/other/" + file.name, std::string(file.size, 'x')));
+  checkpoints->pass_on_sums("/other");
+  EXPECT_TRUE(take_table_sums(disk, "/other").value().empty());
+}
+
 TEST_F(SnapshotStoreTest, ATableThatHasChangedOnDiskIsNoticedInTime) {
   fill(0, 3000);
   ASSERT_TRUE(state->compact_all());
