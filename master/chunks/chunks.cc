@@ -339,6 +339,8 @@ Task<Result<ChunkGrant>> Chunks::renew_grant(SessionId session, ChunkId chunk) {
 void Chunks::report_bad(ReportBadReplicaRequest request) {
   const ErrorCode error = error_code_from_wire(request.error);
   if (error == ErrorCode::kMissingWrites) parts_->tasks.spawn(check_refusing_replica(&parts_->room, request.chunk));
+  if (error == ErrorCode::kOldVersion)
+    parts_->tasks.spawn(check_newer_replica(&parts_->room, request.server, request.chunk));
   if (error != ErrorCode::kCorrupt) return;
   parts_->tasks.spawn(parts_->room.mark_bad(request.server, {{.chunk = request.chunk, .version = request.version}}));
 }
@@ -488,7 +490,7 @@ Task<Result<EmptyReply>> Chunks::accept_restore() {
 }
 
 Task<Result<CheckServerReply>> Chunks::check_server(CheckServerRequest request) {
-  return cairn::check_server(parts_->room, request);
+  return cairn::check_server(parts_->room, parts_->refused, request);
 }
 
 Task<Result<CheckStopReply>> Chunks::check_stop(CheckStopRequest request) {

@@ -138,7 +138,11 @@ Task<void> check_servers(RealWorld& world, std::vector<Address> masters, FsckRep
     Result<std::vector<Finding>> found = co_await compare(world, masters, server, address);
     Result<std::vector<Finding>> left = found;
     if (found && !found->empty() && repairing) left = co_await report_again(world, masters, server, address);
-    if (!left) {
+    if (found.failed_with(ErrorCode::kStale)) {
+      report.compared = false;
+      ++report.errors;
+      report.findings.push_back({.what = "metadata-old", .text = address + ": " + found.error().context});
+    } else if (!left) {
       report.compared = false;
       report.add_note({.weight = Finding::Weight::kNote,
                        .what = "chunkserver",

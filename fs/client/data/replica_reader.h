@@ -50,13 +50,14 @@ class ReplicaReader {
   uint16_t avoided_parts(const ChunkParts& parts) const;
   // Asks one replica which ranges contain data. They end at multiples of 4 KiB.
   Task<Result<void>> read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out);
+  // Asks the masters to check a replica that has failed with `error`.
+  Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server, ErrorCode error = ErrorCode::kCorrupt);
 
  private:
   // Verifies the answer, and cuts the range out of it.
   static Result<Payload> take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size, uint32_t limit);
   Task<Result<Answer<ChunkMapReply>>> ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
                                               TimePoint deadline);
-  Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server, ErrorCode error = ErrorCode::kCorrupt);
 
   World& world_;
   ChunkMaster& master_;

@@ -123,6 +123,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   TimePoint give_up = clock.now() + kRaiseWait;
   bool moved = false;
   int rounds = kRoundsMax;
+  ReportBadReplicaRequest too_new;  // the last replica with a higher version than the masters have named
   for (int round = 0; round < rounds || (moved && clock.now() < give_up); ++round) {
     Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
@@ -135,6 +136,8 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     while (const ReplicaAddress* replica = replicas.next()) {
       Result<void> answered = co_await ask(*replica, *place);
       if (answered) co_return answered;
+      if (answered.failed_with(ErrorCode::kOldVersion))
+        too_new = {.chunk = place->chunk, .version = place->version, .server = replica->server};
       replicas.failed(answered.error());
       // The next layout no longer names an outdated replica.
       if (answered.failed_with(ErrorCode::kMissingWrites) && !place->own) forget();
@@ -161,6 +164,8 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     clock.cancel(timer);
     if (!slept) break;
   }
+  if (last.code == ErrorCode::kOldVersion && too_new.server)
+    co_await shared_.replicas.report_bad(too_new.chunk, too_new.version, too_new.server, last.code);
   log_warning("client.read_failed", "inode={} chunk_index={} error={}", inode_.id(), index, quoted(last.message()));
   co_return Error(ErrorCode::kIo,
                   "chunk " + std::to_string(index) + " of inode " + to_string(inode_.id()) + ": " + last.message());

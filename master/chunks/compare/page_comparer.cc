@@ -51,8 +51,8 @@ struct PageComparer::Differences {
   void judge(const ReplicaStatus& status, const ChunkRecord* chunk);
   void doubt(ChunkId id, const ChunkRecord& chunk);
   void adopt(const ReplicaStatus& status);
-  // For a part, or a copy of a coded chunk. Both return false if judge() must decide.
-  bool take_other_form(const Machine& machine, const ReplicaStatus& status);
+  // For a replica that the record does not name, or with a lower version. Both return false if judge() must decide.
+  bool take_unexpected(const Machine& machine, const ReplicaStatus& status);
   bool adopt_first_part(const ChunkRecord& whole, const ReplicaStatus& status);
 
   HeldPage page;
@@ -85,15 +85,12 @@ void PageComparer::Differences::adopt(const ReplicaStatus& status) {
   }
 }
 
-bool PageComparer::Differences::take_other_form(const Machine& machine, const ReplicaStatus& status) {
-  const bool part = is_part(status.chunk);
-  if (!part && machine.counters().cold.coded_chunks() == 0) return false;
+bool PageComparer::Differences::take_unexpected(const Machine& machine, const ReplicaStatus& status) {
   const Result<ChunkRecord> whole = machine.chunk_uncached(whole_of(status.chunk));
-  if (!whole || whole->refs == 0 || (!part && !whole->is_coded())) return false;
-  if (restore) return adopt_first_part(*whole, status);
-  // Coding replaces all data of a chunk without a new id, so only the version shows that the records are outdated.
-  if (status.version <= std::max({whole->version, whole->highest_version, machine.cluster().version_floor}))
-    return false;
+  if (!whole || whole->refs == 0) return false;
+  if (restore) return (is_part(status.chunk) || whole->is_coded()) && adopt_first_part(*whole, status);
+  // Writing and coding change a chunk without a new id, so only the version shows that the records are outdated.
+  if (!is_newer_than_record(machine, status, *whole)) return false;
   newer = status.chunk;
   return true;
 }
@@ -143,7 +140,7 @@ Result<void> PageComparer::Differences::find(const Machine& machine) {
   for (const ReplicaStatus& status : page.held) {
     const auto entry = std::ranges::lower_bound(*named, status.chunk, {}, &ChunkEntry::id);
     const bool is_named = entry != named->end() && entry->id == status.chunk;
-    if ((!is_named || status.version > entry->chunk.version) && take_other_form(machine, status)) continue;
+    if ((!is_named || status.version > entry->chunk.version) && take_unexpected(machine, status)) continue;
     if (is_named) {
       judge(status, &entry->chunk);
       continue;

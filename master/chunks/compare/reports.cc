@@ -25,7 +25,7 @@ Task<std::optional<std::string>> Reports::lives_elsewhere(ServerId server, std::
   co_return known->address;
 }
 
-uint64_t Reports::proof_of(ServerId server) const {
+uint64_t Reports::hash_of(ServerId server) const {
   const Machine& machine = room_.core.machine();
   const Result<ServerRecord> record = machine.server(server);
   if (!record) return 0;
@@ -37,6 +37,16 @@ uint64_t Reports::proof_of(ServerId server) const {
     proof ^= proof >> 29;
   }
   return std::max<uint64_t>(proof, 1);
+}
+
+// It includes the log time of the state, which only a master with lost entries has not reached.
+uint64_t Reports::proof_of(ServerId server) const {
+  return hash_of(server) ^ room_.core.machine().counters().log_time_ms;
+}
+
+bool Reports::is_valid_proof(ServerId server, uint64_t proof) const {
+  const uint64_t hash = hash_of(server);
+  return proof != 0 && hash != 0 && (proof ^ hash) <= room_.core.machine().counters().log_time_ms;
 }
 
 Task<Result<RegisterServerResult>> Reports::record(RegisterServer command, bool proven) {
@@ -81,7 +91,7 @@ Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest
   const uint64_t leadership = room_.leadership;
   const LiveServer* known = room_.servers.find(request.server);
   const bool doubted = room_.core.machine().restore() || (known != nullptr && known->ask_again);
-  const bool proven = request.proof != 0 && request.proof == proof_of(request.server) && !doubted;
+  const bool proven = is_valid_proof(request.server, request.proof) && !doubted;
   Result<RegisterServerResult> result = co_await record(std::move(command), proven);
   registering_.erase(request.server);
   if (!result) co_return result.error();

@@ -37,6 +37,9 @@ class Reports {
   Task<std::optional<std::string>> lives_elsewhere(ServerId server, std::string address);
   // Changes with each logged registration of the server, and with each recovery of the metadata. 0: an unknown server.
   uint64_t proof_of(ServerId server) const;
+  bool is_valid_proof(ServerId server, uint64_t proof) const;
+  // Of the server's last logged registration, and of the last recovery. 0: the server is unknown.
+  uint64_t hash_of(ServerId server) const;
   // Logs the registration, unless it would change nothing and `proven` is set.
   Task<Result<RegisterServerResult>> record(RegisterServer command, bool proven);
 

@@ -52,6 +52,8 @@ Result<CheckServerReply> compare_page(const Machine& machine, const Page& page, 
   for (const ReplicaStatus& status : page.held) {
     Result<ChunkRecord> chunk = machine.stored(status.chunk);
     if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
+    if (chunk && !is_part(status.chunk) && is_newer_than_record(machine, status, *chunk) && !machine.restore())
+      return Error(ErrorCode::kStale, outdated_metadata_text(to_string(page.server)));
     const ReplicaRecord* replica = chunk ? chunk->replica_on(page.server) : nullptr;
     if (replica) {
       const bool old = replica->state == ReplicaState::kCurrent && status.version < chunk->version;
@@ -110,8 +112,11 @@ Task<Result<std::vector<UnknownChunk>>> outdated_on(ChunkRoom* room, ServerId se
 
 }  // namespace
 
-Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest request) {
+Task<Result<CheckServerReply>> check_server(ChunkRoom& room, const RefusedServers& refused,
+                                            CheckServerRequest request) {
   if (!request.report_again) co_await wait_for_first_contact(room, request.server);
+  if (refused.contains(request.server))
+    co_return Error(ErrorCode::kStale, outdated_metadata_text(to_string(request.server)));
   LiveServer* server = room.servers.find(request.server);
   if (!server) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
   if (room.restoring())
@@ -136,6 +141,8 @@ Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest 
   auto unsure = std::make_shared<std::vector<ChunkEntry>>();  // shared with the pool's thread
   auto compare = [page = std::move(page), unsure](Machine& machine) { return compare_page(machine, page, *unsure); };
   Result<CheckServerReply> reply = co_await room.look(std::move(compare));
+  server = room.servers.find(request.server);
+  if (server && reply.failed_with(ErrorCode::kStale)) server->ask_again = true;  // the comparison refuses it
   if (!reply) co_return reply.error();
   const Result<std::vector<UnknownChunk>> outdated = co_await outdated_on(&room, request.server, std::move(*unsure));
   if (!outdated) co_return outdated.error();

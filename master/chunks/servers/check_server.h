@@ -4,9 +4,11 @@
 
 #include "common/proto/messages.h"
 #include "master/chunks/chunk_room.h"
+#include "master/chunks/servers/refused_servers.h"
 
 namespace cairn {
 
-Task<Result<CheckServerReply>> check_server(ChunkRoom& room, CheckServerRequest request);
+// kStale: the server has files or changes that the masters do not know.
+Task<Result<CheckServerReply>> check_server(ChunkRoom& room, const RefusedServers& refused, CheckServerRequest request);
 
 }  // namespace cairn

@@ -83,13 +83,14 @@ Task<void> DownCopies::run(uint64_t leadership) {
 void DownCopies::update_servers() {
   starting_ = false;
   const auto back = std::ranges::find_if(servers_, [this](const Server& server) {
-    return room_.servers.alive(server.server) || !room_.servers.find(server.server);
+    return room_.servers.alive(server.server) || !room_.core.machine().server(server.server);
   });
   if (back != servers_.end()) {
     ++came_back_;
     servers_.erase(back, servers_.end());
   }
-  for (ServerId id : room_.servers.ids()) {
+  // From the records, because the table lacks refused servers.
+  for (const auto& [id, record] : room_.core.machine().servers()) {
     if (!room_.servers.alive(id) && std::ranges::find(servers_, id, &Server::server) == servers_.end())
       servers_.push_back({.server = id});
   }

@@ -9,9 +9,30 @@ namespace cairn {
 
 namespace {
 constexpr const char* kRemedy =
-    "has files that the masters do not know, because they began empty or with old metadata: stop the masters, and "
-    "restore the metadata (recovery.md, \"When masters are lost\")";
+    "has files or changes that the masters do not know, because they began empty or with old metadata: stop the "
+    "masters, and restore the metadata (recovery.md, \"When masters are lost\")";
 }  // namespace
+
+bool is_newer_than_record(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
+  return chunk.refs > 0 && status.version > std::max(chunk.version, chunk.highest_version) &&
+         status.version > machine.cluster().version_floor;
+}
+
+std::string outdated_metadata_text(const std::string& server) {
+  return "chunkserver " + server + " " + kRemedy;
+}
+
+// The comparison refuses the server. It also takes its proof away, so that a restart of the masters hides nothing.
+Task<void> check_newer_replica(ChunkRoom* room, ServerId server, ChunkId chunk) {
+  if (is_part(chunk) || room->core.machine().restore()) co_return;
+  const StatChunksRequest request{.header = {}, .chunks = {chunk}};
+  const Result<StatChunksReply> held = co_await room->order(server, request);
+  if (!held || held->chunks.empty()) co_return;
+  const Result<ChunkRecord> record = co_await room->record(chunk);
+  LiveServer* live = room->servers.find(server);
+  if (record && live && is_newer_than_record(room->core.machine(), held->chunks.front(), *record))
+    live->ask_again = true;
+}
 
 Result<void> RefusedServers::check(ServerId server, uint64_t incarnation) {
   auto found = servers_.find(server);
@@ -20,7 +41,7 @@ Result<void> RefusedServers::check(ServerId server, uint64_t incarnation) {
     servers_.erase(found);
     return {};
   }
-  return Error(ErrorCode::kWrongCluster, "chunkserver " + to_string(server) + " " + kRemedy);
+  return Error(ErrorCode::kWrongCluster, outdated_metadata_text(to_string(server)));
 }
 
 Result<void> RefusedServers::check_chunks(ServerId server, const std::vector<ReplicaStatus>& chunks) {

@@ -11,6 +11,7 @@ cairn_test(master_chunks_test
     garbage_test.cc
     handovers_test.cc
     idle_chunks_test.cc
+    old_metadata_test.cc
     placement_test.cc
     raises_test.cc
     recovery_list_test.cc
