@@ -96,7 +96,8 @@ Task<Result<void>> remove_master(RealWorld& world, std::vector<Address> masters,
   if (group.leader && group.voters() > 1 && leaving != group.masters.end() && leaving->says) {
     const std::vector<std::string> reasons = group.reasons_against({*leaving}, true);
     if (!reasons.empty())
-      co_return Error(ErrorCode::kBusy, fmt::format("{}; repair or remove such masters first", fmt::join(reasons, "; ")));
+      co_return Error(ErrorCode::kBusy,
+                      fmt::format("{}; repair or remove such masters first", fmt::join(reasons, "; ")));
   }
   RemoveMasterRequest request{.master = master};
   auto reply = co_await ask_masters(world, std::move(masters), request, kChangeLimit, kChangeLimit);

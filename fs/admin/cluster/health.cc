@@ -14,7 +14,7 @@ std::string advice_for(const ClusterStatus& status) {
   const auto down = std::ranges::count_if(status.leader->servers, is_down);
   if (down == 1) return "Start the chunkserver that is down, or remove it if it is lost.";
   if (down > 1) return fmt::format("Start the {} chunkservers that are down.", down);
-  if (status.group.voters_there() < status.group.voters()) 
+  if (status.group.voters_there() < status.group.voters())
     return "Start or repair the masters that do not work; the warnings name them.";
   if (status.leader->repair.running > 0) return "Wait: the chunkservers are restoring the missing copies.";
   return "See the warnings.";

@@ -6,7 +6,8 @@
 
 namespace cairn {
 
-// First asks the other chunkservers, for each page: only those that answer count. kNotFound: there is no such chunkserver.
+// First asks the other chunkservers, for each page: only those that answer count. kNotFound: there is no such
+// chunkserver.
 Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest request);
 
 }  // namespace cairn
