@@ -89,6 +89,7 @@ BENCHMARK(apply_create)->ArgName("leveldb")->Arg(kMemory)->Arg(kLevelDb)->Unit(b
 // The whole life of a file: create, grant, a commit that seals, unlink.
 void apply_small_file(benchmark::State& state) {
   Bench bench(state.range(0));
+  if (state.range(1) != 0) bench.apply({TakeCensus{.again = true}});
   const InodeId directory = bench.directory("d");
   const std::vector<std::vector<ServerId>> placements(kPerEntry, {ServerId{1}, ServerId{2}, ServerId{3}});
   uint64_t files = 0;
@@ -119,7 +120,10 @@ void apply_small_file(benchmark::State& state) {
   }
   state.SetItemsProcessed(static_cast<int64_t>(files));
 }
-BENCHMARK(apply_small_file)->ArgName("leveldb")->Arg(kMemory)->Arg(kLevelDb)->Unit(benchmark::kMicrosecond);
+BENCHMARK(apply_small_file)
+    ->ArgNames({"leveldb", "census"})
+    ->ArgsProduct({{kMemory, kLevelDb}, {0, 1}})
+    ->Unit(benchmark::kMicrosecond);
 
 // An entry with a single change: shows the cost of the entry itself.
 void apply_single(benchmark::State& state) {

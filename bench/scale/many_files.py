@@ -3,8 +3,8 @@
 
   many_files.py --files 10000000 [--servers 1000] [--memory MB] [--steps reboot,lookups,...]
 
-The steps are reboot, lookups, reports, fsck, changes and backup. Each begins with cold caches. Needs a build
-with -DCAIRN_BENCHMARKS=ON, and root for --memory. Uses the ports from 20000 on, one for each server.
+The steps are census, reboot, lookups, reports, fsck, changes and backup. Each begins with cold caches. Needs a
+build with -DCAIRN_BENCHMARKS=ON, and root for --memory. Uses the ports from 20000 on, one for each server.
 """
 
 import argparse
@@ -77,6 +77,24 @@ class Bench:
 
     def wait_compared(self) -> float:
         return wait_for("all reports", lambda: len(self.logged("master.report")) >= self.arguments.servers, step=0.2)
+
+    def survives(self) -> dict[str, object]:
+        words = ["env", "CAIRN_TLS=off", str(self.programs / "cairn"), "status", "--json", "--master", self.address]
+        return dict(json.loads(subprocess.run(words, capture_output=True, check=False).stdout)["survives"])
+
+    def census(self) -> None:
+        """The generated state has no census, like one of 0.4.0."""
+        if self.arguments.programs:
+            return
+        with self.master() as master:
+            took = wait_for("the census", lambda: "counting" not in str(self.survives()["text"]), step=0.5)
+            say("census", took_s=took, cpu_s=cpu_seconds(master.pid))
+            with self.load("servers"):
+                self.wait_compared()
+                wait_for("the judgement", lambda: self.survives()["known"], step=0.5)
+                cpu = cpu_seconds(master.pid)
+                texts = [self.survives()["text"] for _ in range(20)]
+                say("status", master_cpu_ms=(cpu_seconds(master.pid) - cpu) * 1000 / len(texts), survives=texts[-1])
 
     def reboot(self) -> None:
         with self.master():
@@ -159,7 +177,7 @@ def main() -> None:
     parser.add_argument("--servers", type=int, default=1000)
     parser.add_argument("--memory", type=int, help="limit for the master and its page cache, in MB")
     parser.add_argument("--seconds", type=int, default=15, help="for each kind of change")
-    parser.add_argument("--steps", default="reboot,lookups,reports,fsck,changes,backup")
+    parser.add_argument("--steps", default="census,reboot,lookups,reports,fsck,changes,backup")
     arguments = parser.parse_args()
     arguments.dir.mkdir()
     try:
