@@ -164,6 +164,7 @@ cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
 cairn_system_test(snapshot_programs_test snapshot_programs_test.py)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
   ARGS postgresql_starts_from_a_snapshot)
+cairn_system_test(survival_test survival_test.py)
 cairn_system_test(cold_data_test cold_data_test.py)
 cairn_system_test(cold_data_long_test cold_data_test.py LABELS long ARGS with_two_gigabytes)
 cairn_system_test(claims_system_test claims_test.py)

@@ -293,6 +293,7 @@ def old_cold_data_survives(cluster, old, old_mount):
     run([old_cairn, "snapshot", "create", top, "old"])
     os.unlink(f"{top}/removed")
     cluster.restart_all(NEW)
+    wait_for("the old chunks to be counted", lambda: cluster.told()["survives"].get("chunkservers") == 1)
     new_top = cluster.mount("features") + "/cold"
     cairn("trash", "restore", new_top, "removed")
     for directory in (top, new_top):
