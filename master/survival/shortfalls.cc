@@ -125,40 +125,52 @@ class ShortfallFinder {
                                               name_servers(facts_, is_unread)));
   }
 
-  // The reason why the chunks stay where they are, with the remedy. Empty if they can move.
-  std::string obstacle_to_move(Goal goal, size_t kind, uint8_t fatal) {
+  enum class Obstacle : uint8_t { kNone, kLayout, kDowntime, kSpace };
+  Obstacle obstacle_to_move(Goal goal, size_t kind, uint8_t fatal) {
     const auto helps = [&](Takers takers) { return best(goal, takers).fatal.at(kind) > fatal; };
-    if (!helps(Takers::kAll)) return std::string(kTooFewDomains);
-    if (!helps(Takers::kUp)) {
-      const auto is_away = [this](ServerId id, const JudgedServer&) {
-        const ServerView* server = facts_.view.find(id);
-        return server != nullptr && !server->draining && !server->takes_chunks();
-      };
-      return fmt::format("a better place needs {}: end the downtime, or add another", name_servers(facts_, is_away));
-    }
-    if (!helps(Takers::kWithToSpare)) return "the better places are full: add disks there, or delete files";
-    return {};
+    if (!helps(Takers::kAll)) return Obstacle::kLayout;
+    if (!helps(Takers::kUp)) return Obstacle::kDowntime;
+    return helps(Takers::kWithToSpare) ? Obstacle::kNone : Obstacle::kSpace;
   }
 
-  void tell_misplaced(Goal goal, size_t kind, const Misplaced& misplaced) {
-    std::string remedy;
-    if (kind == Spread::kPiece) {
-      const auto shares = [](ServerId, const JudgedServer& server) {
-        return server.presence == Presence::kPresent && !server.parts_apart;
-      };
-      remedy = name_servers(facts_, shares) + " will move them to different disks, if these have free space";
-    } else {
-      remedy = obstacle_to_move(goal, kind, misplaced.fatal);
+  std::string remedy_for(Obstacle obstacle) const {
+    const auto is_away = [this](ServerId id, const JudgedServer&) {
+      const ServerView* server = facts_.view.find(id);
+      return server != nullptr && !server->draining && !server->takes_chunks();
+    };
+    switch (obstacle) {
+      case Obstacle::kLayout:
+        return std::string(kTooFewDomains);
+      case Obstacle::kDowntime:
+        return fmt::format("a better place needs {}: end the downtime, or add another", name_servers(facts_, is_away));
+      case Obstacle::kSpace:
+        return "the better places are full: add disks there, or delete files";
+      case Obstacle::kNone:
+        break;
     }
-    if (remedy.empty()) out_.movable_chunks += misplaced.amount.chunks;
-    out_.survival.repairing = out_.survival.repairing || remedy.empty() || kind == Spread::kPiece;
-    out_.survival.below_goal = true;
-    out_.survival.misplaced_bytes += misplaced.amount.bytes;
-    out_.warnings.push_back(fmt::format(
-        "{}{} with goal {} does not survive the loss of {}, because its {} are too close together: {}",
-        kind == Spread::kPiece ? "up to " : "", human_bytes(misplaced.amount.bytes), name_of_cold_goal(goal),
-        facts_.layout.name_of(kind, misplaced.fatal), code_of(goal) ? "parts" : "copies",
-        remedy.empty() ? "Cairn is moving them, except in chunks that are being written" : remedy));
+    return "Cairn is moving them, except in chunks that are being written";
+  }
+
+  // Downtime only gives a note: a silent server has its own warning, and announced maintenance must have none.
+  void tell_misplaced(Goal goal, size_t kind, const Misplaced& misplaced) {
+    const auto shares_disk = [](ServerId, const JudgedServer& server) {
+      return server.presence == Presence::kPresent && !server.parts_apart;
+    };
+    const bool on_disks = kind == Spread::kPiece;
+    const Obstacle obstacle = on_disks ? Obstacle::kNone : obstacle_to_move(goal, kind, misplaced.fatal);
+    if (obstacle == Obstacle::kNone && !on_disks) out_.movable_chunks += misplaced.amount.chunks;
+    Survival& survival = out_.survival;
+    survival.repairing = survival.repairing || obstacle == Obstacle::kNone;
+    survival.below_goal = true;
+    survival.misplaced_bytes += misplaced.amount.bytes;
+    const std::string remedy =
+        on_disks ? name_servers(facts_, shares_disk) + " will move them to different disks, if these have free space"
+                 : remedy_for(obstacle);
+    (obstacle == Obstacle::kDowntime ? survival.notes : out_.warnings)
+        .push_back(fmt::format(
+            "{}{} with goal {} does not survive the loss of {}, because its {} are too close together: {}",
+            on_disks ? "up to " : "", human_bytes(misplaced.amount.bytes), name_of_cold_goal(goal),
+            facts_.layout.name_of(kind, misplaced.fatal), code_of(goal) ? "parts" : "copies", remedy));
   }
 
   const SurvivalFacts& facts_;
@@ -183,6 +195,8 @@ std::vector<size_t> promised_kinds(const SurvivalFacts& facts) {
 
 Spread promised_spread(const SurvivalFacts& facts, Goal goal) {
   Spread promised = best_spread(facts.view, facts.layout, goal, Takers::kAll);
+  if (goal.label() != 0 && !std::ranges::all_of(facts.layout.servers() | std::views::values, &JudgedServer::labels_known))
+    return {.goal = goal};
   if (!code_of(goal) || promised.lacks_pieces()) return promised;
   const Spread of_two_copies = best_spread(facts.view, facts.layout, Goal(2), Takers::kAll);
   for (size_t kind = Spread::kDomain; kind < Spread::kKinds; ++kind)

@@ -22,22 +22,19 @@ void lower(std::optional<Spread>& weakest, const Spread& spread) {
 // The weakest spreads now, by Goal::copies(). A chunk is never weaker in the records than it is without the servers
 // that are down, so the census needs no correction for these chunks. Nullopt: only reading the chunks of an absent
 // server can tell whether all are readable.
-std::optional<std::map<uint8_t, Spread>> weakest_by_goal(const SurvivalFacts& facts) {
-  std::map<uint8_t, Spread> weakest;
+std::map<uint8_t, std::optional<Spread>> weakest_by_goal(const SurvivalFacts& facts) {
+  std::map<uint8_t, std::optional<Spread>> weakest;
   std::set<uint8_t> unreadable;
   for (const AmountsBySpread* amounts : {&facts.recorded, &facts.down.left}) {
     for (const uint64_t packed : *amounts | std::views::keys) {
       const Spread spread = Spread::unpack(packed);
       if (spread.fatal[Spread::kPiece] == 0) unreadable.insert(spread.goal.copies());
-      const Spread left = facts.layout.without_absent(spread);
-      Spread& of_goal = weakest.try_emplace(spread.goal.copies(), left).first->second;
-      of_goal = weaker_of(of_goal, left);
+      lower(weakest[spread.goal.copies()], facts.layout.without_absent(spread));
     }
   }
-  const auto is_in_doubt = [&](const Spread& spread) {
-    return spread.fatal[Spread::kPiece] == 0 && !unreadable.contains(spread.goal.copies());
-  };
-  if (std::ranges::any_of(weakest | std::views::values, is_in_doubt)) return std::nullopt;
+  for (auto& [copies, spread] : weakest) {
+    if (spread && spread->fatal[Spread::kPiece] == 0 && !unreadable.contains(copies)) spread.reset();
+  }
   return weakest;
 }
 
@@ -60,21 +57,23 @@ Spread spread_of_new_files(const SurvivalFacts& facts) {
 Judgement judge_survival(const SurvivalFacts& facts) {
   Judgement judgement = judge_shortfalls(facts);
   Survival& survival = judgement.survival;
-  const auto weakest = weakest_by_goal(facts);
-  if (!weakest) {
-    survival = {.unknown_because = "the masters are still checking the chunks of chunkservers that are or were down",
-                .notes = std::move(survival.notes)};
-    return judgement;
-  }
   const bool apart = facts.layout.are_parts_apart();
   std::optional<Spread> of_most;
-  for (const auto& [copies, spread] : *weakest) {
-    if (spread.fatal_at_goal() >= facts.default_goal.copies()) {
-      lower(of_most, spread);
+  for (const auto& [copies, spread] : weakest_by_goal(facts)) {
+    const Goal goal(copies);
+    const bool asks_less = Spread{.goal = goal}.fatal_at_goal() < facts.default_goal.copies();
+    if (!spread && !asks_less) {
+      survival = {.unknown_because = "the masters are still checking the chunks of chunkservers that are or were down",
+                  .notes = std::move(survival.notes)};
+      return judgement;
+    }
+    if (!spread) {
+      survival.notes.push_back(fmt::format("it is not known yet whether all data with goal {} can be read", name_of_cold_goal(goal)));
+    } else if (asks_less) {
+      const uint64_t bytes = bytes_with_goal(facts.recorded, copies);
+      survival.apart.push_back({.goal = goal, .bytes = bytes, .losses = facts.layout.losses_of(*spread, apart)});
     } else {
-      survival.apart.push_back({.goal = Goal(copies),
-                                .bytes = bytes_with_goal(facts.recorded, copies),
-                                .losses = facts.layout.losses_of(spread, apart)});
+      lower(of_most, *spread);
     }
   }
   survival.known = true;
@@ -84,12 +83,14 @@ Judgement judge_survival(const SurvivalFacts& facts) {
 
 std::optional<Losses> losses_of_coded(const SurvivalFacts& facts, uint8_t label) {
   const auto weakest = weakest_by_goal(facts);
-  if (!weakest) return std::nullopt;
   Spread spread = best_spread(facts.view, facts.layout, Goal(kFourPlusTwo.number, label), Takers::kWithRoom);
   if (spread.fatal[Spread::kPiece] == 0) return std::nullopt;
   if (!facts.layout.would_parts_be_apart()) spread.fatal[Spread::kPiece] = spread.fatal[Spread::kServer];
-  if (const auto stored = weakest->find(kFourPlusTwo.number); stored != weakest->end())
-    spread = weaker_of(spread, stored->second);
+  if (const auto stored = weakest.find(kFourPlusTwo.number); stored != weakest.end()) {
+    const std::optional<Spread>& of_stored = stored->second;
+    if (!of_stored) return std::nullopt;
+    spread = weaker_of(spread, *of_stored);
+  }
   return facts.layout.losses_of(spread, facts.layout.are_parts_apart());
 }
 

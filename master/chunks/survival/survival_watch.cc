@@ -77,7 +77,8 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
                       : checked                ? kPresent
                                                : kUnchecked,
           .disks = physical_disks(live->space),
-          .parts_apart = live->space.parts_apart};
+          .parts_apart = live->space.parts_apart,
+          .labels_known = live->incarnation != 0};
 }
 
 Result<SurvivalFacts> SurvivalWatch::facts(std::span<const ServerId> without) const {

@@ -78,7 +78,7 @@ void follow_in_census(Transaction& tx, ChunkId id, const ChunkRecord* before, co
   if (tx.counters().census_next == kNoCensus) return;
   if (before != nullptr && !is_in_census(*before)) before = nullptr;
   if (after != nullptr && !is_in_census(*after)) after = nullptr;
-  if (before != nullptr && after != nullptr && is_weakened(*before, *after)) {
+  if (after != nullptr && (before == nullptr || is_weakened(*before, *after))) {
     for (const ReplicaRecord& piece : after->pieces()) {
       if (piece.state == ReplicaState::kCurrent) tx.weakened.push_back(piece.server);
     }

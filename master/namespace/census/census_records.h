@@ -19,8 +19,8 @@ inline constexpr uint64_t kCensusComplete = UINT64_MAX;
 struct CensusTables {
   std::map<ServerId, ServerPlace> places;  // that the spreads are based on; also of servers that are being forgotten
   AmountsBySpread amounts;
-  // The last log entry that took a copy or part from a chunk that this server still has, or changed its goal. Not
-  // stored.
+  // The last log entry that gave this server a new chunk, or took a copy or part from one of its chunks, or changed its
+  // goal. Not stored.
   std::map<ServerId, uint64_t> weakened_at;
 };
 

@@ -37,7 +37,9 @@ TEST_F(CensusTest, CountsAStoreThatHadNoneInStepsWhileItChanges) {
 
 TEST_F(CensusTest, FollowsEachChangeOfAChunk) {
   ASSERT_TRUE(leader.tell(TakeCensus{.again = true}));
+  const uint64_t taken = machine().applied_index();
   const ChunkId id = sealed();
+  EXPECT_GT(machine().census().weakened_at.at(ServerId{3}), taken) << "its list of chunks has changed";
   EXPECT_EQ(weakest().fatal[Spread::kDomain], 3);
   RegisterServer beside = Leader::registration(6);
   beside.domain = "d1";

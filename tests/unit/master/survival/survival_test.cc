@@ -78,6 +78,18 @@ TEST(Survival, LowerGoalsAreCountedApart) {
   EXPECT_EQ(survival.apart[0].bytes, kMiB);
   EXPECT_EQ(survival.apart[0].losses.machines, 0);
   EXPECT_FALSE(survival.below_goal);
+
+  site.servers[1].presence = Presence::kUnchecked;
+  EXPECT_EQ(site.losses().machines, 1);
+  EXPECT_THAT(site.judge().survival.apart, IsEmpty()) << "it may be readable or not";
+}
+
+TEST(Survival, NothingIsPromisedForALabelWhileAServerHasNotToldItsLabels) {
+  Site site({"a", "a", "a", "b"});
+  site.store(Goal(3, 1), {0, 1, 2});
+  site.servers[0].presence = Presence::kDown;
+  site.servers[0].labels_known = false;
+  EXPECT_EQ(site.judge().survival.misplaced_bytes, 0u);
 }
 
 TEST(Survival, AClusterOnOneDiskIsToldSoWithoutAWarning) {
@@ -112,7 +124,8 @@ TEST(Survival, AWarningNamesWhatKeepsCopiesTogether) {
   site.full = {3};
   EXPECT_THAT(site.judge().warnings, ElementsAre(HasSubstr("are full")));
   site.servers[3].presence = Presence::kDownAndRead;
-  EXPECT_THAT(site.judge().warnings, ElementsAre(HasSubstr("needs chunkserver s3")));
+  EXPECT_THAT(site.judge().survival.notes, ElementsAre(HasSubstr("needs chunkserver s3")));
+  EXPECT_THAT(site.judge().warnings, IsEmpty()) << "maintenance must not cause a warning";
   EXPECT_FALSE(site.judge().survival.repairing);
 }
 
