@@ -107,7 +107,8 @@ std::vector<DiskReport> KvChunkStore::disk_reports() {
            .reason = failed() ? parts_.health.failure()->message() : "",
            .load = load,
            .device = disk_.device,
-           .filesystem = disk_.filesystem}};
+           .filesystem = disk_.filesystem,
+           .members = disk_.members}};
 }
 
 Task<Result<void>> KvChunkStore::drain_disk(std::string folder, bool) {

@@ -26,6 +26,7 @@ struct DiskReport {
   device @10 :UInt64;             # equal for directories on one physical disk, also in different chunkservers; differs
                                   # between machines, and changes when the machine restarts; 0: unknown, or up to 0.4.0
   filesystem @11 :UInt64;         # likewise, for directories on one filesystem
+  members @12 :List(UInt64) $omitDefault;  # if `device` stands for several disks, as in an array: the number of each
 }
 
 struct SpaceReport {

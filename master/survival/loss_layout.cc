@@ -80,10 +80,12 @@ void LossLayout::count_absent() {
 bool LossLayout::may_servers_share_disks() const {
   std::map<uint64_t, std::set<uint64_t>> machines;  // with the disks so far; empty: one of them is not known
   for (const JudgedServer& server : servers_ | std::views::values | std::views::filter(is_present)) {
-    const auto [machine, first] = machines.try_emplace(server.place.machine, server.disks);
+    std::set<uint64_t> disks = server.disks;
+    if (!disks.empty()) disks.insert(server.members.begin(), server.members.end());
+    const auto [machine, first] = machines.try_emplace(server.place.machine, disks);
     if (first) continue;
-    if (machine->second.empty() || server.disks.empty()) return true;
-    for (const uint64_t disk : server.disks) {
+    if (machine->second.empty() || disks.empty()) return true;
+    for (const uint64_t disk : disks) {
       if (!machine->second.insert(disk).second) return true;
     }
   }

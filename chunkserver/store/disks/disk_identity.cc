@@ -37,6 +37,9 @@ std::vector<DiskIdentity> identify_disks(const std::vector<DisksBelow>& director
     const std::set<std::string> disks = connected_disks(own, directories);
     DiskIdentity identity;
     if (!disks.empty()) identity.device = number_for_name(boot_id, *disks.begin());
+    for (const std::string& disk : disks) {
+      if (disks.size() > 1) identity.members.push_back(number_for_name(boot_id, disk));
+    }
     identity.filesystem = number_for_name(boot_id, own.filesystem);
     if (identity.filesystem != 0) {
       identity.directories =

@@ -16,6 +16,7 @@ struct DisksBelow {
 // The same as numbers, which also differ between machines. 0: unknown.
 struct DiskIdentity {
   uint64_t device = 0;
+  std::vector<uint64_t> members;  // if `device` stands for several disks: the number of each
   uint64_t filesystem = 0;
   uint32_t directories = 1;  // of this chunkserver on the filesystem; each gets an equal share of its space
 };

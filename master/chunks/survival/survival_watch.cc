@@ -71,6 +71,9 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
   const LiveServer* live = room_.servers.find(id);
   if (live == nullptr) return {.address = to_string(id), .place = place, .presence = kRemoved};
   const bool checked = live->reported && !live->ask_again;
+  std::set<uint64_t> members;
+  for (const DiskReport& disk : live->space.disks)
+    members.insert(disk.members.begin(), disk.members.end());
   return {.address = live->address,
           .place = place,
           .presence = !room_.servers.alive(id) ? kDown
@@ -78,6 +81,7 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
                                                : kUnchecked,
           .disks = physical_disks(live->space),
           .parts_apart = live->space.parts_apart,
+          .members = std::move(members),
           .labels_known = live->incarnation != 0};
 }
 

@@ -17,6 +17,7 @@ TEST(DiskIdentity, DirectoriesThatAreConnectedThroughADiskHaveOneDevice) {
   const std::vector<DiskIdentity> found = identify_disks(below, "boot");
   EXPECT_EQ(found[0].device, found[2].device) << "the volume fs3 spans both disks";
   EXPECT_NE(found[0].device, found[4].device);
+  EXPECT_EQ(found[0].members.size(), 2U);
   EXPECT_NE(found[0].filesystem, found[2].filesystem);
   EXPECT_EQ(found[1].directories, 2U);
   EXPECT_EQ(found[2].directories, 1U);

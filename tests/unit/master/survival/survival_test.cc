@@ -106,6 +106,15 @@ TEST(Survival, AClusterOnOneDiskIsToldSoWithoutAWarning) {
   EXPECT_THAT(judged.warnings, IsEmpty());
 }
 
+TEST(Survival, VolumesOfTwoServersThatOverlapCountAsOneDisk) {
+  Site site({"", "", ""});
+  site.servers[1].place.machine = 1;
+  site.store(3, {0, 1, 2});
+  EXPECT_EQ(site.losses().disks, 2);
+  site.servers[0].members = {1, 2};
+  EXPECT_EQ(site.losses().disks, 1);
+}
+
 TEST(Survival, PartsInTwoRoomsGetAWarning) {
   Site site({"a", "a", "a", "b", "b", "b"});
   EXPECT_THAT(warning_about_coding(site.facts(), 0), HasSubstr("will not survive the loss of 1 domain like \"a\""));
