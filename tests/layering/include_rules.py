@@ -100,7 +100,6 @@ PURE = [
     "master/leases/*",
     "master/placement/*",
     "master/redundancy/*",
-    "master/survival/*",
     "chunkserver/store/extent_map.*",
     "chunkserver/replication/version_rule.*",
     PLAIN_TYPES,

@@ -14,6 +14,8 @@ RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
 # the simulator.
 ON_A_MOUNT = ["fs/csi/*", "tests/kubernetes/*", "fs/cli/cmd_trash.cc", "fs/admin/files/warm.cc"] + [
     f"fs/admin/trees/{name}.cc" for name in ("mounted_directory", "quotas", "snapshot_diff", "snapshots", "trash_restore")]
+# Compares with the times that systemd reports.
+BESIDE_SYSTEMD = ["fs/admin/setup/systemd_unit.cc"]
 
 # Pattern in code without comments and literals -> reason, and the files that may use it.
 RAW_SEAMS = [
@@ -22,7 +24,7 @@ RAW_SEAMS = [
     (r"\b(?:steady|system|high_resolution|utc|file)_clock\b",
      "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + ["bench/*", "common/base/log.cc"]),
     (r"\b(?:clock_gettime|gettimeofday|std\s*::\s*time|timerfd_create)\s*\(",
-     "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + ["bench/*"]),
+     "a raw clock: use the Clock of common/runtime", RUNTIME + ON_A_MOUNT + BESIDE_SYSTEMD + ["bench/*"]),
     (r"\bstd\s*::\s*(?:jthread|thread|async)\b(?!\s*::\s*(?:id|hardware_concurrency))|\bpthread_create\b",
      "a raw thread: use the pools of common/runtime", THREADS + ON_A_MOUNT),
     (r"\b(?:random_device|getrandom|getentropy|RAND_bytes|arc4random)\b|\bs?rand\s*\(",
