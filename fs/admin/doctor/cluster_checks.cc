@@ -12,6 +12,7 @@
 #include "common/examine/certificate_expiry.h"
 #include "common/tls/credentials.h"
 #include "fs/admin/cluster/health.h"
+#include "fs/admin/cluster/survival_text.h"
 
 namespace cairn {
 
@@ -331,6 +332,7 @@ class ClusterChecks {
 
 void check_examination(const Examination& examination, Diagnosis& diagnosis) {
   ClusterChecks(examination, diagnosis).run();
+  if (examination.status.leader) diagnosis.survives = survival_line(examination.status);
 }
 
 void check_stored_certificates(const std::vector<StoredCertificate>& stored, WallTime now, Diagnosis& diagnosis) {

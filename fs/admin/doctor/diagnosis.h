@@ -25,6 +25,7 @@ struct Diagnosis {
   std::vector<DoctorFinding> findings;
   std::vector<std::string> checked;  // areas
   bool has_leader = true;
+  std::string survives;  // the line of `cairn status`; empty: the cluster was not examined
 
   bool has_problem() const { return std::ranges::any_of(findings, &DoctorFinding::problem); }
 };
