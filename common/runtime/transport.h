@@ -99,8 +99,6 @@ class Transport {
   virtual Task<Result<std::unique_ptr<Stream>>> connect(Address address, TimePoint deadline) = 0;
   // kBusy if the address is in use. Replaces a Unix socket if no process accepts connections there.
   virtual Result<std::unique_ptr<Listener>> listen(const Address& address) = 0;
-  // Of this side's certificate; zero without TLS.
-  virtual WallTime certificate_expires() const { return {}; }
   // Of this side; none without TLS.
   virtual std::optional<CertificateTerm> certificate() const { return std::nullopt; }
 };
