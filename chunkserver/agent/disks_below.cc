@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <linux/btrfs.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <set>
 #include <span>
@@ -58,6 +59,13 @@ DisksBelow below_btrfs(const OwnedFile& directory) {
   return {.filesystem = uuid, .devices = {disks.begin(), disks.end()}};
 }
 
+// statvfs() reports the quota of a project as its size, so each project counts as a filesystem.
+std::string project_suffix(const OwnedFile& directory) {
+  fsxattr attributes{};
+  const bool has_one = ::ioctl(directory.fd(), FS_IOC_FSGETXATTR, &attributes) == 0 && attributes.fsx_projid != 0;
+  return has_one ? fmt::format("/{}", attributes.fsx_projid) : "";
+}
+
 }  // namespace
 
 std::vector<std::string> physical_disks(const std::filesystem::path& block_device) {
@@ -73,7 +81,7 @@ DisksBelow find_disks_below(const std::string& folder) {
   if (!directory || ::fstat(directory.fd(), &status) != 0 || ::fstatfs(directory.fd(), &filesystem) != 0) return {};
   if (static_cast<uint32_t>(filesystem.f_type) == BTRFS_SUPER_MAGIC) return below_btrfs(directory);
   const std::string number = fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev));
-  return {.filesystem = number, .devices = physical_disks("/sys/dev/block/" + number)};
+  return {.filesystem = number + project_suffix(directory), .devices = physical_disks("/sys/dev/block/" + number)};
 }
 
 }  // namespace cairn
