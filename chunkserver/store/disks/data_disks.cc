@@ -225,7 +225,10 @@ StoreSpace DataDisks::space() {
     }
     StoreSpace one = members_[number]->store->space();
     sum.total_bytes += one.total_bytes;
-    if (!members_[number]->draining) {
+    const auto inherits_share = [filesystem = members_[number]->disk.filesystem](const auto& other) {
+      return filesystem != 0 && other->disk.filesystem == filesystem && !other->out && !other->draining;
+    };
+    if (!members_[number]->draining || std::ranges::any_of(members_, inherits_share)) {
       sum.free_bytes += one.free_bytes;
       sum.freeing_bytes += one.freeing_bytes;
     }

@@ -113,6 +113,8 @@ TEST_F(PhysicalDisksTest, AFilesystemCountsOnceAndAPartitionCountsInFull) {
   EXPECT_EQ(reports[0].device, reports[2].device);
   EXPECT_EQ(reports[0].reason, "on the same disk as /a1/y and others");
   EXPECT_EQ(reports[3].reason, "");
+  ASSERT_TRUE(world.wait(store->drain_disk("/a1/y", true)));
+  EXPECT_GT(store->space().free_bytes, 2.9 * kFilesystemBytes) << "/a1/x can use all of its filesystem";
 }
 
 TEST(SpaceAccount, DirectoriesOnOneFilesystemDoNotPromiseTheSameSpace) {
