@@ -67,10 +67,10 @@ Result<JoinToken> read_token(const std::string& named) {
 std::string option_of_other_role(const JoinOptions& options, PeerRole role) {
   const bool chunkserver = role == PeerRole::kChunkserver;
   if (!chunkserver && !options.disks.empty()) return "--disk";
+  if (role != PeerRole::kClient && !options.mountpoint.empty()) return "--mount";
   if (!chunkserver && !options.domain.empty()) return "--domain";
   if (!chunkserver && !options.labels.empty()) return "--label";
-  if (!chunkserver && role != PeerRole::kMaster && !options.address.empty()) return "--address";
-  return role != PeerRole::kClient && !options.mountpoint.empty() ? "--mount" : "";
+  return !chunkserver && role != PeerRole::kMaster && !options.address.empty() ? "--address" : "";
 }
 
 int join(const JoinArguments& arguments) {
@@ -80,7 +80,7 @@ int join(const JoinArguments& arguments) {
   if (!arguments.role.empty() && arguments.role != role)
     return complain("join: the token is for the role " + role + ", not " + arguments.role, kExitUsage);
   if (const std::string option = option_of_other_role(arguments, token->role); !option.empty())
-    return complain("join: the token is for the role " + role + ", which does not use " + option, kExitUsage);
+    complain("join: warning: the token is for the role " + role + ", which does not use " + option);
   const JoinReport report{.step = print_step,
                           .warning = [](const std::string& line) { complain("join: warning: " + line); }};
   Result<void> done = join_cluster(*token, arguments, report);

@@ -125,11 +125,13 @@ Result<void> add_disk(const std::string& named, const std::vector<std::string>& 
   if (named.empty() || at == 0 || at == named.size() - 1)
     return Error(ErrorCode::kInvalid, "'" + named + "' is not a valid disk: use DIRECTORY or DIRECTORY=LABEL");
   const stdfs::path disk = without_trailing_slashes(stdfs::absolute(named.substr(0, at)).lexically_normal());
-  const auto is_used = [&used](const stdfs::path& path) {
-    return std::ranges::find(used, path.string()) != used.end();
+  const auto is_meant = [&disk](const std::string& configured) {
+    const stdfs::path path = without_trailing_slashes(stdfs::path(configured).lexically_normal());
+    return path == disk || path == disk / "cairn";
   };
-  const std::string folder = is_used(disk) ? disk : disk / "cairn";
-  if (!is_used(folder)) {
+  const auto known = std::ranges::find_if(used, is_meant);
+  const std::string folder = known != used.end() ? *known : (disk / "cairn").string();
+  if (known == used.end()) {
     if (!stdfs::is_directory(disk, ignored))
       return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
     if (const std::optional<std::string> place = unmounted_above(folder))
@@ -227,7 +229,7 @@ class Join {
   static Result<ConfigFile> load_config(const std::string& role);
   Result<WantedChunkserver> wanted_chunkserver(const ConfigFile& config) const;
   Result<void> make_directory(const std::string& folder) const;
-  Result<bool> must_create_cluster(const Address& own, const std::vector<Address>& others, bool enabled) const;
+  Result<bool> must_create_cluster(const Address& own, const std::vector<Address>& others, bool had_data) const;
   Result<void> install_certificate();
   Result<void> save(const ConfigFile& config);
   Result<void> start(const SystemdUnit& unit, const std::string& config_path);
@@ -321,8 +323,8 @@ Result<std::string> Join::as_chunkserver() {
   return "the chunkserver " + configured_address(*config, "chunkserver") + " is up";
 }
 
-// For a master without data. Its unit is `enabled` only if it has had data, because that is the last step of a join.
-Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Address>& others, bool enabled) const {
+// For a master without data. Its unit is enabled or runs only if it `had_data`, because that is the last step of a join.
+Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Address>& others, bool had_data) const {
   const bool answered = !others.empty() && run_on_loop(ask_as_master<MasterStatusRequest>, others,
                                                        MasterStatusRequest{}, kAskLimit, kMasterAttempt);
   if (answered) return false;
@@ -330,7 +332,7 @@ Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Add
     return Error(ErrorCode::kUnavailable, "no master answers at " + to_text(others) + ": run 'cairn join' on " +
                                               to_text({masters_.front()}) + " first, which creates the cluster");
   }
-  if (!enabled) return true;
+  if (!had_data) return true;
   return Error(ErrorCode::kUnavailable,
                "this master has lost its data, and no other master answers: mount its disk, start the other masters, "
                "or see recovery.md. To create an empty cluster instead, first run 'systemctl disable --now "
@@ -354,7 +356,10 @@ Result<std::string> Join::as_master() {
   std::vector<Address> others = masters_;
   std::erase(others, *own);
   const bool prepared = master_is_prepared(*config);
-  const Result<bool> creates = prepared ? Result<bool>(false) : must_create_cluster(*own, others, unit.enabled());
+  if (const std::optional<std::string> place = prepared ? std::nullopt : unmounted_above(config->text("master.folder")))
+    return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
+  const bool had_data = unit.enabled() || unit.has_process();
+  const Result<bool> creates = prepared ? Result<bool>(false) : must_create_cluster(*own, others, had_data);
   if (!creates) return creates.error();
   if (config->is_new()) done = give_to_servers(kServerDataFolder);
   if (done) done = save(*config);

@@ -115,7 +115,15 @@ Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& 
                              used, config.path()));
   }
   config.set_list("store.directories", wanted.directories);
-  config.set_list("store.labels", wanted.directory_labels);
+  // A directory that is named without a label keeps those that it has.
+  std::vector<std::string> labels = wanted.directory_labels;
+  for (const std::string& label : config.list("store.labels")) {
+    const std::string directory = label.substr(0, label.rfind('='));
+    const auto is_for_it = [&directory](const std::string& given) { return given.starts_with(directory + "="); };
+    if (std::ranges::count(wanted.directories, directory) > 0 && std::ranges::none_of(wanted.directory_labels, is_for_it))
+      labels.push_back(label);
+  }
+  config.set_list("store.labels", labels);
   return {};
 }
 

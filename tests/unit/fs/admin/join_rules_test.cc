@@ -109,6 +109,14 @@ TEST_F(JoinRules, AChangeNeedsForceAndAStoppedServerAndKeepsOtherSettings) {
   EXPECT_EQ(*read_if_exists(file.path()), "[chunkserver]\ndomain = \"r2\"\n" + rest);
 }
 
+TEST_F(JoinRules, ADiskThatIsNamedWithoutALabelKeepsItsOwn) {
+  ConfigFile file = config("[store]\ndirectories = ['/a', '/b']\nlabels = ['/a=flash', '/b=disk']\n");
+  ASSERT_TRUE(configure_chunkserver(file, {.directories = {"/a", "/b"}}));
+  EXPECT_THAT(file.changes(), testing::IsEmpty());
+  ASSERT_TRUE(configure_chunkserver(file, {.directories = {"/a", "/b"}, .directory_labels = {"/b=tape"}}));
+  EXPECT_THAT(file.list("store.labels"), testing::UnorderedElementsAre("/a=flash", "/b=tape"));
+}
+
 TEST_F(JoinRules, AMasterWithDataKeepsItsAddress) {
   ConfigFile file = config("[master]\nadvertise = '10.0.0.1:9400'\nfolder = " + toml_text(folder_));
   EXPECT_TRUE(configure_master(file, "10.0.0.2:9400"));
