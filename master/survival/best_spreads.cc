@@ -15,7 +15,7 @@ namespace {
 constexpr uint64_t kSpreadTries = 3;  // in an uneven layout, the result can depend on the first server
 constexpr uint64_t kAmpleBytes = uint64_t{1} << 40;
 
-ClusterView view_of_takers(const ClusterView& view, Takers takers, ServerId leaving) {
+ClusterView view_of_takers(const ClusterView& view, Takers takers, ServerId leaving, Goal goal) {
   std::vector<ServerView> servers = view.servers();
   for (ServerView& server : servers) {
     server.slow = false;
@@ -24,7 +24,7 @@ ClusterView view_of_takers(const ClusterView& view, Takers takers, ServerId leav
     if (takers == Takers::kAll) server.health = ServerHealth::kAlive;
     server.accepts_chunks = !server.draining && (takers == Takers::kAll || server.accepts_chunks);
     if (takers <= Takers::kUp) server.total_bytes = server.free_bytes = kAmpleBytes;
-    if (takers == Takers::kWithToSpare && server.free_bytes < server.total_bytes / 20) server.free_bytes = 0;
+    if (takers == Takers::kWithToSpare && !code_of(goal) && !takes_moved_copy(server)) server.free_bytes = 0;
   }
   return ClusterView(std::move(servers));
 }
@@ -39,7 +39,7 @@ std::vector<ServerId> placement_for(const ClusterView& view, Goal goal, uint64_t
 }  // namespace
 
 Spread best_spread(const ClusterView& view, const LossLayout& layout, Goal goal, Takers takers, ServerId leaving) {
-  const ClusterView of_takers = view_of_takers(view, takers, leaving);
+  const ClusterView of_takers = view_of_takers(view, takers, leaving, goal);
   Spread best;
   for (uint64_t seed = 0; seed < kSpreadTries; ++seed) {
     std::vector<const ServerPlace*> pieces;

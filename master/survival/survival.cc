@@ -98,7 +98,7 @@ std::string warning_about_coding(const SurvivalFacts& facts, uint8_t label) {
   const Goal goal(kFourPlusTwo.number, label);
   const Spread best = best_spread(facts.view, facts.layout, goal, Takers::kAll);
   const Spread promised = promised_spread(facts, goal);
-  for (const size_t kind : facts.layout.domain_kinds()) {
+  for (const size_t kind : promised_kinds(facts)) {
     if (best.fatal.at(kind) >= promised.fatal.at(kind)) continue;
     return fmt::format("coded data will not survive the loss of {}, although copies do: {}",
                        facts.layout.name_of(kind, 1), kTooFewDomains);

@@ -34,6 +34,7 @@ class Repair {
   RepairStatus status() const;
   std::optional<uint64_t> chunks_on(ServerId server) const { return survey_.chunks_on(server); }
   void goals_change() { survey_.goals_change(); }
+  void look_for_misplaced() { survey_.look_for_misplaced(); }
 
  private:
   Task<void> run(uint64_t leadership);

@@ -111,19 +111,23 @@ void RepairSurvey::update_lists() {
 // Servers that register with a new leader have not returned. The first pass, or its samples, follow them.
 void RepairSurvey::watch_targets(const ClusterView& view) {
   List& all = lists_.at({.list = Kind::List::kAll, .server = {}});
-  const TimePoint soon = room_.now() + kSurveyPeriod;  // servers often return together
   if (!targets_) {
     if (std::ranges::all_of(view.servers(), &ServerView::is_alive) || room_.now() >= started_ + kRegistering) {
       targets_.emplace(view);
     } else {
-      all.due = std::max(all.due, soon);
+      all.due = std::max(all.due, room_.now() + kSurveyPeriod);
     }
   } else if (targets_->has_new_target(view)) {
-    all.outdated = all.outdated || all.after;
-    all.due = std::min(all.due, std::max(soon, all.rested));
-    all.pause = {};
-    all.samples = 0;
+    look_for_misplaced();
   }
+}
+
+void RepairSurvey::look_for_misplaced() {
+  List& all = lists_.at({.list = Kind::List::kAll, .server = {}});
+  all.outdated = all.outdated || all.after;
+  all.due = std::min(all.due, std::max(room_.now() + kSurveyPeriod, all.rested));  // servers often return together
+  all.pause = {};
+  all.samples = 0;
 }
 
 // The list that has been due for the longest time. The list of all chunks comes last.

@@ -35,6 +35,8 @@ class RepairSurvey {
   std::optional<uint64_t> chunks_on(ServerId server) const;
   // The goals of files are changing, so misplaced chunks are searched for soon, and more often for a while.
   void goals_change();
+  // Begins a pass over all chunks as soon as the pause after the last one allows. Call it only after start().
+  void look_for_misplaced();
   // True if some chunks did not fit into the queue.
   bool knows_of_more() const;
 

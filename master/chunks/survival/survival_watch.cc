@@ -26,7 +26,7 @@ std::set<uint64_t> physical_disks(const SpaceReport& space) {
 
 void SurvivalWatch::start() {
   servers_due_ = room_.now() + std::chrono::milliseconds(room_.options.server_dead_ms);
-  movable_chunks_ = 0;
+  movable_chunks_.reset();
   tasks_.spawn(run(room_.leadership));
 }
 
@@ -125,13 +125,16 @@ Task<void> SurvivalWatch::run(uint64_t leadership) {
   }
 }
 
-// Otherwise repair would find misplaced chunks only in its hourly pass.
+// Otherwise repair would find misplaced chunks only in its hourly pass. Open chunks cannot move, so they alone
+// cause no pass after an election.
 void SurvivalWatch::hasten_moves() {
   if (room_.now() < judged_ + kJudgeEvery) return;
   judged_ = room_.now();
   const Judgement judgement = judge();
   if (!judgement.survival.known) return;
-  if (judgement.movable_chunks > std::exchange(movable_chunks_, judgement.movable_chunks)) repair_.goals_change();
+  if (judgement.movable_chunks > movable_chunks_.value_or(room_.core.machine().counters().open))
+    repair_.look_for_misplaced();
+  movable_chunks_ = judgement.movable_chunks;
 }
 
 }  // namespace cairn

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -47,7 +48,7 @@ class SurvivalWatch {
   Repair& repair_;
   TimePoint servers_due_{};  // chunkservers have had their time to find this leader
   TimePoint judged_{};       // by hasten_moves()
-  uint64_t movable_chunks_ = 0;
+  std::optional<uint64_t> movable_chunks_;  // at that time
   TaskGroup tasks_;
 };
 
