@@ -14,6 +14,7 @@
 #include "common/base/quantity.h"
 #include "common/runtime/task_group.h"
 #include "fs/admin/cluster/ok_to_stop.h"
+#include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/json/cluster_json.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
@@ -94,8 +95,17 @@ Task<StopAttempt> ask_until_allowed(RealWorld& world, std::vector<Address> maste
   co_return attempt;
 }
 
+Task<void> print_afterwards(RealWorld& world, std::vector<Address> masters, std::vector<ServerStatus> stopping) {
+  std::vector<ServerId> ids;
+  ids.reserve(stopping.size());
+  for (const ServerStatus& server : stopping)
+    ids.push_back(server.server);
+  const Survival survival = co_await ask_survival(world, std::move(masters), std::move(ids));
+  if (survival.known) print_line("the data survives at least this afterwards: {}", survival_text(survival));
+}
+
 Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArguments arguments) {
-  const StopAttempt attempt = co_await ask_until_allowed(world, std::move(masters), arguments);
+  const StopAttempt attempt = co_await ask_until_allowed(world, masters, arguments);
   const auto& [all, chosen, verdict] = attempt;
   if (!all)
     co_return complain("ok-to-stop", all.error(), is_leader_missing(all.error()) ? kExitNotRunning : kExitFailed);
@@ -105,6 +115,8 @@ Task<int> check_stop(RealWorld& world, std::vector<Address> masters, OkToStopArg
     print_json(stop_json(*chosen, *verdict));
   } else {
     print(*chosen, verdict->reasons);
+    if (verdict->reasons.empty() && !chosen->servers.empty())
+      co_await print_afterwards(world, masters, chosen->servers);
   }
   co_return verdict->reasons.empty() ? kExitOk : kExitDegraded;
 }

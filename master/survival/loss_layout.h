@@ -27,7 +27,7 @@ struct JudgedServer {
   std::set<uint64_t> disks;  // DiskReport::device; empty: not known
   bool parts_apart = false;  // SpaceReport::parts_apart
   std::set<uint64_t> members;  // DiskReport::members of all these
-  bool labels_known = true;  // false until it has registered with this leader
+  bool labels_known = true;    // false until it has registered with this leader
 };
 
 class LossLayout {

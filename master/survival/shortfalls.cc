@@ -167,10 +167,10 @@ class ShortfallFinder {
         on_disks ? name_servers(facts_, shares_disk) + " will move them to different disks, if these have free space"
                  : remedy_for(obstacle);
     (obstacle == Obstacle::kDowntime ? survival.notes : out_.warnings)
-        .push_back(fmt::format(
-            "{}{} with goal {} does not survive the loss of {}, because its {} are too close together: {}",
-            on_disks ? "up to " : "", human_bytes(misplaced.amount.bytes), name_of_cold_goal(goal),
-            facts_.layout.name_of(kind, misplaced.fatal), code_of(goal) ? "parts" : "copies", remedy));
+        .push_back(
+            fmt::format("{}{} with goal {} does not survive the loss of {}, because its {} are too close together: {}",
+                        on_disks ? "up to " : "", human_bytes(misplaced.amount.bytes), name_of_cold_goal(goal),
+                        facts_.layout.name_of(kind, misplaced.fatal), code_of(goal) ? "parts" : "copies", remedy));
   }
 
   const SurvivalFacts& facts_;
@@ -198,7 +198,8 @@ std::vector<size_t> promised_kinds(const SurvivalFacts& facts) {
 
 Spread promised_spread(const SurvivalFacts& facts, Goal goal) {
   Spread promised = best_spread(facts.view, facts.layout, goal, Takers::kAll);
-  if (goal.label() != 0 && !std::ranges::all_of(facts.layout.servers() | std::views::values, &JudgedServer::labels_known))
+  if (goal.label() != 0 &&
+      !std::ranges::all_of(facts.layout.servers() | std::views::values, &JudgedServer::labels_known))
     return {.goal = goal};
   if (!code_of(goal) || promised.lacks_pieces()) return promised;
   const Spread of_two_copies = best_spread(facts.view, facts.layout, Goal(2), Takers::kAll);

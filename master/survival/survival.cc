@@ -68,7 +68,8 @@ Judgement judge_survival(const SurvivalFacts& facts) {
       return judgement;
     }
     if (!spread) {
-      survival.notes.push_back(fmt::format("it is not known yet whether all data with goal {} can be read", name_of_cold_goal(goal)));
+      survival.notes.push_back(
+          fmt::format("it is not known yet whether all data with goal {} can be read", name_of_cold_goal(goal)));
     } else if (asks_less) {
       const uint64_t bytes = bytes_with_goal(facts.recorded, copies);
       survival.apart.push_back({.goal = goal, .bytes = bytes, .losses = facts.layout.losses_of(*spread, apart)});

@@ -15,7 +15,9 @@ boost::json::object diagnosis_json(const Diagnosis& diagnosis) {
                         {"text", finding.text},
                         {"remedy", finding.remedy}});
   }
-  return {{"checked", boost::json::value_from(diagnosis.checked)}, {"findings", std::move(findings)}, {"survives", diagnosis.survives}};
+  return {{"checked", boost::json::value_from(diagnosis.checked)},
+          {"findings", std::move(findings)},
+          {"survives", diagnosis.survives}};
 }
 
 boost::json::object speed_json(const std::vector<SpeedResult>& results) {

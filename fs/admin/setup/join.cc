@@ -323,7 +323,8 @@ Result<std::string> Join::as_chunkserver() {
   return "the chunkserver " + configured_address(*config, "chunkserver") + " is up";
 }
 
-// For a master without data. Its unit is enabled or runs only if it `had_data`, because that is the last step of a join.
+// For a master without data. Its unit is enabled or runs only if it `had_data`, because that is the last step of a
+// join.
 Result<bool> Join::must_create_cluster(const Address& own, const std::vector<Address>& others, bool had_data) const {
   const bool answered = !others.empty() && run_on_loop(ask_as_master<MasterStatusRequest>, others,
                                                        MasterStatusRequest{}, kAskLimit, kMasterAttempt);

@@ -120,7 +120,8 @@ Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& 
   for (const std::string& label : config.list("store.labels")) {
     const std::string directory = label.substr(0, label.rfind('='));
     const auto is_for_it = [&directory](const std::string& given) { return given.starts_with(directory + "="); };
-    if (std::ranges::count(wanted.directories, directory) > 0 && std::ranges::none_of(wanted.directory_labels, is_for_it))
+    if (std::ranges::count(wanted.directories, directory) > 0 &&
+        std::ranges::none_of(wanted.directory_labels, is_for_it))
       labels.push_back(label);
   }
   config.set_list("store.labels", labels);
