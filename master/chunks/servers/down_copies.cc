@@ -13,6 +13,12 @@ namespace {
 constexpr Duration kLookEvery = std::chrono::milliseconds(500);
 constexpr Duration kCountAgain = std::chrono::seconds(2);
 constexpr int kPauseAfterCount = 10;  // times the duration of the count
+
+// A refused server is only in the records.
+TimePoint last_heard(const ServerTable& servers, ServerId id) {
+  const LiveServer* live = servers.find(id);
+  return live != nullptr ? live->heard : TimePoint{};
+}
 }  // namespace
 
 ChunkHealth health_of(const CounterRecord& counters) {
@@ -53,8 +59,7 @@ DownCopies::Read DownCopies::read_since(const std::map<ServerId, uint64_t>& weak
   Read read;
   bool valid = true;
   for (const Server& server : servers_) {
-    const LiveServer* live = room_.servers.find(server.server);
-    if (live == nullptr || live->heard != server.heard) break;
+    if (last_heard(room_.servers, server.server) != server.heard) break;
     read.chunks.lacking.add(server.found.chunks.lacking);
     const auto weakened = weakened_at.find(server.server);
     valid = valid && server.counted && (weakened == weakened_at.end() || weakened->second <= server.read_after);
@@ -127,7 +132,7 @@ Task<void> DownCopies::count(size_t index, uint64_t leadership) {
     ChunkId last;
   };
   const uint64_t read_after = room_.core.machine().applied_index();
-  const TimePoint heard = room_.servers.find(server)->heard;
+  const TimePoint heard = last_heard(room_.servers, server);
   const auto census = std::make_shared<const Census>(room_.core.machine().census());
   Page page;
   do {
