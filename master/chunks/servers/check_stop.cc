@@ -77,13 +77,16 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& s
   return servers;
 }
 
-void judge(const ChunkRecord& chunk, const Servers& servers, ServerId of, CheckStopReply& reply) {
+// A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up, because
+// this can change between two pages.
+void judge(const ChunkRecord& chunk, const Servers& servers, const CheckStopRequest& asked, CheckStopReply& reply) {
   auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
-  const auto first = std::ranges::find_if(chunk.pieces(), [&](const ReplicaRecord& replica) {
-    return replica.state == ReplicaState::kCurrent && is_up(replica.server) &&
-           contains(servers.stopping, replica.server);
-  });
-  if (chunk.refs == 0 || first == chunk.pieces().end() || first->server != of) return;
+  const auto is_asked = [&](const ReplicaRecord& replica) {
+    return replica.state == ReplicaState::kCurrent && contains(asked.servers, replica.server);
+  };
+  const auto stops = [&](const ReplicaRecord& replica) { return is_asked(replica) && is_up(replica.server); };
+  if (chunk.refs == 0 || std::ranges::none_of(chunk.pieces(), stops)) return;
+  if (std::ranges::find_if(chunk.pieces(), is_asked)->server != asked.server) return;
   ++reply.chunks;
   const Redundancy after = chunk.redundancy([&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); });
   const auto others = std::ranges::count_if(servers.takers, [&](ServerId id) { return !chunk.replica_on(id); });
@@ -118,11 +121,11 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   reply.next = request.after;
   const TimePoint until = room.now() + kWork;
   while (!reply.last && room.now() < until) {
-    auto ask = [servers, of = request.server, reply](Machine& machine) mutable -> Result<CheckStopReply> {
-      Result<std::vector<ChunkEntry>> entries = machine.chunks_on(of, reply.next, kListedAtOnce);
+    auto ask = [servers, request, reply](Machine& machine) mutable -> Result<CheckStopReply> {
+      Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
       if (!entries) return entries.error();
       for (const ChunkEntry& entry : *entries)
-        judge(entry.chunk, servers, of, reply);
+        judge(entry.chunk, servers, request, reply);
       reply.last = entries->size() < kListedAtOnce;
       if (!entries->empty()) reply.next = entries->back().id;
       return reply;

@@ -32,6 +32,20 @@ class CheckStopTest : public ::testing::Test {
   SimServers servers_{4, {.chunks = {.repair_delay_ms = 600'000}}};
 };
 
+TEST_F(CheckStopTest, AServerThatReturnsBetweenTwoPagesHidesNoChunk) {
+  const SimServers::File file = servers_.write("f", true, 2);
+  const std::vector<ServerId> both{ServerId{file.servers[0]}, ServerId{file.servers[1]}};
+  const auto unreadable_on = [&](ServerId server) {
+    return servers_.client.ask(CheckStopRequest{.servers = both, .server = server}).value().unreadable;
+  };
+  servers_[file.servers[0]].kill();
+  servers_.run_for(5s);
+  const uint64_t in_first_page = unreadable_on(both[0]);
+  servers_[file.servers[0]].start(servers_.master);
+  servers_.run_for(2s);
+  EXPECT_EQ(in_first_page + unreadable_on(both[1]), 1u);
+}
+
 TEST_F(CheckStopTest, OneOfThreeCopiesMayGoAndNoneAfterIt) {
   const SimServers::File file = servers_.write("f");
   const CheckStopReply one = check({file.servers[0]});
