@@ -22,20 +22,30 @@ constexpr Duration kLostPause = std::chrono::seconds(1);
 
 Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
   if (room->core.machine().counters().lost == 0 || !room->core.all_have(Ability::kDropBackups)) co_return size_t{0};
-  const auto find_lost = [](const RecordReader& records) -> Result<std::vector<KeptFile>> {
-    std::vector<KeptFile> all = kept_files(records);
-    std::erase_if(all, [&records](const KeptFile& file) { return !has_lost_chunk(records, file.inode()); });
-    return all;
+  struct Lost {
+    std::vector<KeptFile> files;
+    bool has_readable_dump = false;
   };
-  const Result<std::vector<KeptFile>> lost =
+  const auto find_lost = [](const RecordReader& records) -> Result<Lost> {
+    Lost lost;
+    for (const KeptFile& file : kept_files(records)) {
+      if (has_lost_chunk(records, file.inode())) lost.files.push_back(file);
+      lost.has_readable_dump = lost.has_readable_dump || (!file.is_log() && is_readable(records, file));
+    }
+    return lost;
+  };
+  const Result<Lost> lost =
       co_await room->look([find_lost](Machine& machine) { return machine.read(ReadMode::kMayBlock, find_lost); });
   if (!lost) co_return lost.error();
-  for (const KeptFile& file : *lost) {
+  // The last backups may return with a disk, so they stay until they are replaced.
+  const bool needless = lost->has_readable_dump || room->core.machine().restore() || room->options.dump_interval_ms == 0;
+  if (!needless) co_return lost->files.size();
+  for (const KeptFile& file : lost->files) {
     const Result<ReplyBody> dropped = co_await room->core.propose(DropKeptFile{file.inode()}, true);
     if (!dropped) co_return dropped.error();
     log_warning("master.backup_dropped", "inode={}", file.inode());
   }
-  co_return lost->size();
+  co_return lost->files.size();
 }
 
 void Backups::start() {
@@ -104,8 +114,8 @@ Task<void> Backups::replace_lost(uint64_t leadership) {
     const Result<void> slept = co_await tasks_.sleep_for(kLostPause);
     if (!slept || !room_.current(leadership)) co_return;
     if (room_.restoring()) continue;
-    const Result<size_t> dropped = co_await drop_lost_backups(&room_);
-    if (dropped.value_or(0) > 0 && !files_.empty()) (void)co_await read_files();
+    const Result<size_t> lost = co_await drop_lost_backups(&room_);
+    if (lost.value_or(0) > 0 && !files_.empty()) (void)co_await read_files();
   }
 }
 

@@ -38,10 +38,11 @@ TEST(BackupsTest, ALostBackupIsReplacedAndIsNotLostData) {
     ASSERT_TRUE(servers.client.ask(CheckServerRequest{.server = ServerId{id}, .report_again = true}));
   }
   servers.run_for(5s);
-  EXPECT_EQ(servers.master.server()->machine().counters().lost, 0U);
+  EXPECT_EQ(backups_of(servers).at(0).inode(), lost) << "the only backup may still return";
   for (uint64_t id = 1; id <= 3; ++id)
     servers[id].refuses.reset();
   servers.run_for(70s);
+  EXPECT_EQ(servers.master.server()->machine().counters().lost, 0U);
   ASSERT_EQ(backups_of(servers).size(), 1U);
   EXPECT_NE(backups_of(servers).front().inode(), lost);
 }
