@@ -257,6 +257,10 @@ Task<void> PageComparer::even_out(NoteSequences::Item uneven) {
 
 Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   const ServerId server = pass->server;
+  if (LiveServer* live = found->newer && pass->routine ? room_.servers.find(server) : nullptr) {
+    live->ask_again = true;  // voids its proof first, or it would pass at its next registration
+    co_return Error(ErrorCode::kConflict, "chunk " + to_string(found->newer) + " is newer than its record");
+  }
   if (found->newer) co_return refused_.refuse(server, found->newer);
   Result<std::vector<MarkReplicas::Item>> missing = co_await lacking(server, std::move(found->doubtful));
   if (!missing) co_return missing.error();
