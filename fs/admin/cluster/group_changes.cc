@@ -91,9 +91,11 @@ Task<Result<MasterId>> add_master(RealWorld& world, std::vector<Address> masters
 Task<Result<void>> remove_master(RealWorld& world, std::vector<Address> masters, MasterId master) {
   // The group could not even undo a removal that leaves it without a majority. Removing a master that is down never
   // harms, and the leader itself refuses to remove the last voter.
-  const SeenGroup group = co_await probe_masters(world, masters);
+  SeenGroup group = co_await probe_masters(world, masters);
+  if (!group.leader) group = co_await probe_masters(world, masters);  // an election may be under way
+  if (!group.leader) co_return Error(ErrorCode::kUnavailable, "no master leads; 'cairn master status' shows why");
   const auto leaving = std::ranges::find(group.masters, master, &SeenMaster::id);
-  if (group.leader && group.voters() > 1 && leaving != group.masters.end() && leaving->says) {
+  if (group.voters() > 1 && leaving != group.masters.end() && leaving->says) {
     const std::vector<std::string> reasons = group.reasons_against({*leaving}, true);
     if (!reasons.empty())
       co_return Error(ErrorCode::kBusy,
