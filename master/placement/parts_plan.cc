@@ -158,6 +158,28 @@ bool is_worth_waiting(const PartRules& rules, const Holders& others, const Serve
   return rules.crowded_domains(*rules.best_servers(others, takes_new_part_soon).front(), others) < crowded;
 }
 
+size_t crowded_levels(PartRules rules, const Holders& holders) {
+  size_t crowded = 0;
+  for (auto [level, end] = std::pair(rules.levels.begin, rules.levels.end); level < end; ++level) {
+    rules.levels = {.begin = level, .end = level + 1};
+    crowded += rules.cost(holders).crowded_domains > 0 ? 1 : 0;
+  }
+  return crowded;
+}
+
+// Whether the moves that are possible now make the chunk survive the loss of a domain at one more level.
+bool can_uncrowd_a_level(const PartRules& rules, Holders holders) {
+  const size_t before = crowded_levels(rules, holders);
+  for (const ServerView*& holder : holders) {
+    Holders others = holders;
+    others.erase(others.begin() + (&holder - holders.data()));
+    const uint32_t crowded = rules.crowded_domains(*holder, others);
+    const Holders targets = crowded > 0 ? rules.best_servers(others, takes_new_part) : Holders();
+    if (!targets.empty() && rules.crowded_domains(*targets.front(), others) < crowded) holder = targets.front();
+  }
+  return crowded_levels(rules, holders) < before;
+}
+
 // Unless `improves`, only parts on servers that are being drained move.
 std::optional<PartStep> move_step(const PartRules& rules, const RepairChunk& chunk, bool improves) {
   std::vector<std::tuple<bool, PartObjection, uint8_t>> movable;
@@ -174,7 +196,11 @@ std::optional<PartStep> move_step(const PartRules& rules, const RepairChunk& chu
     Holders targets = rules.best_servers(others, takes_new_part);
     if (targets.empty()) continue;
     const ServerView& target = *targets.front();
-    if (draining ? is_worth_waiting(rules, others, target) : rules.objection(target, others) >= against) continue;
+    const PartObjection there = rules.objection(target, others);
+    if (draining ? is_worth_waiting(rules, others, target) : there >= against) continue;
+    // Half of the way to a safe domain would only give up a machine.
+    const bool costs_a_machine = there.crowded_domains < against.crowded_domains && there.on_machine > against.on_machine;
+    if (!draining && costs_a_machine && !can_uncrowd_a_level(rules, holders_of(rules.view, chunk))) continue;
     return PartStep{
         .number = number, .holder = rules.view.find(chunk.replicas[number].server), .targets = std::move(targets)};
   }
@@ -227,6 +253,8 @@ std::vector<ServerId> plan_parts(const ClusterView& view, const Code& code, uint
 }
 
 const ServerView* awaited_for_parts(const ClusterView& view, const Code& code) {
+  const auto is_away = [](const ServerView& server) { return server.is_in_layout() && !server.takes_chunks(); };
+  if (std::ranges::none_of(view.servers(), is_away)) return nullptr;
   const PartRules rules{.view = view, .code = code, .levels = aim_for_parts(view, code, 0).levels};
   const Holders now = rules.place_all(takes_new_part);
   const uint32_t crowded = rules.cost(now).crowded_domains;

@@ -149,6 +149,13 @@ TEST(PartsPlan, ExistingPartsLeaveACrowdedDomainAndDoNotReturn) {
   EXPECT_EQ(step_for(all, coded_on({1, 2, 5, 5, 6, 6})), "");
 }
 
+TEST(PartsPlan, NoMachineGetsASecondPartUnlessTheChunkCanThenSurviveADomain) {
+  std::vector<ServerView> all = in_domains("aaaabc");
+  EXPECT_NE(step_for(all, coded_on({1, 2, 3, 4, 5, 6})), "");
+  all[5].free_bytes = 0;
+  EXPECT_EQ(step_for(all, coded_on({1, 2, 3, 4, 5, 6})), "");
+}
+
 TEST(PartsPlan, ADrainWaitsForARestartInsteadOfCrowdingADomain) {
   std::vector<ServerView> all = in_domains("aaabcc");
   const RepairChunk chunk = coded_on({1, 2, 4, 4, 5, 5});
