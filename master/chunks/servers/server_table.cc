@@ -187,6 +187,10 @@ bool ServerTable::knows_label(const std::string& label) const {
 }
 
 ClusterView ServerTable::view() const {
+  // During an upgrade, the first server that tells its disks must not attract the doubled parts of all chunks.
+  const bool all_tell_disks = std::ranges::all_of(servers_, [](const auto& entry) {
+    return std::ranges::none_of(entry.second.space.disks, [](const DiskReport& disk) { return disk.filesystem == 0 && disk.state == "ok"; });
+  });
   std::vector<ServerView> views;
   const TimePoint now = world_.clock().now();
   for (const auto& [id, server] : servers_) {
@@ -205,7 +209,7 @@ ClusterView ServerTable::view() const {
                      .copying_bytes = server.copying_bytes,
                      .copies_max = copies_tolerated(server),
                      .builds_parts = server.builds_parts,
-                     .several_disks = uses_several_disks(server.space)});
+                     .several_disks = all_tell_disks && uses_several_disks(server.space)});
   }
   const size_t fallen = wait_for_fallen(views);
   return ClusterView(std::move(views), fallen);
