@@ -10,6 +10,8 @@
 namespace cairn {
 
 namespace {
+constexpr Duration kSameAction = std::chrono::seconds(1);
+constexpr Duration kBeforeTransfer = std::chrono::milliseconds(20);  // for its event to reach the log
 constexpr Duration kWatchPeriod = std::chrono::seconds(1);
 constexpr uint64_t kMasterSilentMs = 3000;  // the default for chunkservers
 }  // namespace
@@ -74,9 +76,25 @@ Task<void> Events::watch(uint64_t term, std::vector<WatchedServer> at_election) 
   }
 }
 
+// A command that needs many requests, such as a repair, must not push all other events out.
+void Events::add_action(std::string text) {
+  const TimePoint now = core_.world().clock().now();
+  const bool continues = text == last_action_ && now < last_action_at_ + kSameAction;
+  last_action_ = text;
+  last_action_at_ = now;
+  if (!continues) list_.add({.kind = "action", .text = std::move(text)});
+}
+
 Task<void> Events::record_action(std::string text) {
-  list_.add({.kind = "action", .text = std::move(text)});
+  add_action(std::move(text));
   co_await list_.store();
+}
+
+// The administrator may move the leadership because this master hangs, so this does not wait for the log.
+Task<void> Events::record_transfer(std::string text) {
+  add_action(std::move(text));
+  tasks_.spawn(list_.store());
+  (void)co_await tasks_.sleep_for(kBeforeTransfer);
 }
 
 Task<Result<RpcMessage>> Events::run_audited(std::string name, RpcHandler handler, RpcRequest request) {
@@ -84,7 +102,7 @@ Task<Result<RpcMessage>> Events::run_audited(std::string name, RpcHandler handle
   const std::string text = administrator_words(*request.connection) + " " + words;
   // After this request, another master leads.
   const bool record_first = core_.leading() && request.method == Method<TransferLeadershipRequest>::kId;
-  if (record_first) co_await record_action(text);
+  if (record_first) co_await record_transfer(text);
   Result<RpcMessage> result = co_await handler(std::move(request));
   if (result && !record_first) co_await record_action(text);
   co_return result;

@@ -32,13 +32,17 @@ class Events {
 
  private:
   Task<Result<EventsReply>> list(EventsRequest request, RpcRequest rpc);
+  void add_action(std::string text);
   Task<void> record_action(std::string text);
+  Task<void> record_transfer(std::string text);
   Task<void> watch(uint64_t term, std::vector<WatchedServer> at_election);
   std::vector<WatchedServer> servers() const;
 
   MasterCore& core_;
   const std::function<std::vector<ServerStatus>()> chunkservers_;
   EventList list_;
+  std::string last_action_;
+  TimePoint last_action_at_{};
   TaskGroup tasks_;
 };
 
