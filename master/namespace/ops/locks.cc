@@ -55,9 +55,13 @@ Result<MutationReply> apply_op(OpContext& op, const ReplaceLocksOp& replace) {
   Result<InodeRecord> inode = find_inode(op.tx, replace.inode);
   if (!inode) return inode.error();
   InodeLocks locks = living_locks(op.tx, replace.inode);
+  const std::vector<FileLock> before = locks.all();
   locks.release_session(op.session);
   for (const FileLock& one : replace.locks) {
-    const FileLock lock = owned_by(op.session, one);
+    FileLock lock = owned_by(op.session, one);
+    for (const FileLock& old : before) {  // a new process of the mount does not know the programs
+      if (lock.program.empty() && old.session == op.session && old.pid == lock.pid) lock.program = old.program;
+    }
     if (lock.mode == LockMode::kUnlock) return Error(ErrorCode::kInvalid, "an unlocked range is not a lock");
     if (Result<void> right = check_lock(lock); !right) return right.error();
     if (locks.conflict(lock)) return Error(ErrorCode::kConflict, "another session holds a conflicting lock");
