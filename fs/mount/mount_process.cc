@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
-#include <filesystem>
 #include <sys/prctl.h>
 #include <unistd.h>
 #include <utility>
@@ -100,7 +99,10 @@ MountProcess::MountProcess(RealWorld& world, MountOptions options, std::shared_p
       tasks_(world.executor(), world.clock()),
       endless_tasks_(world.executor(), world.clock()) {
   record_.log_file = options_.log_file;
-  if (credentials_) record_.tls_folder = std::filesystem::path(credentials_->files().certificate).parent_path();
+  if (credentials_) {
+    const std::string certificate = credentials_->files().certificate;
+    record_.tls_folder = certificate.substr(0, certificate.rfind('/'));
+  }
   options_.client.mountpoint = options_.mountpoint;
 }
 

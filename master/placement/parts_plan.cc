@@ -199,7 +199,8 @@ std::optional<PartStep> move_step(const PartRules& rules, const RepairChunk& chu
     const PartObjection there = rules.objection(target, others);
     if (draining ? is_worth_waiting(rules, others, target) : there >= against) continue;
     // Half of the way to a safe domain would only give up a machine.
-    const bool costs_a_machine = there.crowded_domains < against.crowded_domains && there.on_machine > against.on_machine;
+    const bool costs_a_machine =
+        there.crowded_domains < against.crowded_domains && there.on_machine > against.on_machine;
     if (!draining && costs_a_machine && !can_uncrowd_a_level(rules, holders_of(rules.view, chunk))) continue;
     return PartStep{
         .number = number, .holder = rules.view.find(chunk.replicas[number].server), .targets = std::move(targets)};

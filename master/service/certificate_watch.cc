@@ -109,17 +109,17 @@ void CertificateWatch::add_to(StatusReply& reply, const StatusRequest& request) 
 }
 
 void update_certificate_metrics(Metrics& metrics, const std::optional<ExpiringCertificates>& expiring) {
-  constexpr std::string_view kEnds = "cairn_cluster_certificate_expires_timestamp_seconds";
   metrics
       .gauge("cairn_cluster_certificates_expiring",
              "Servers and mounts whose certificate, or its CA, expires within master.certificate_warning")
       .set(expiring ? static_cast<double>(expiring->uses.size() + expiring->omitted)
                     : std::numeric_limits<double>::quiet_NaN());
-  metrics.remove_gauges(kEnds);
+  metrics.remove_gauges("cairn_cluster_certificate_expires_timestamp_seconds");
   if (!expiring) return;
   for (const CertificateUse& use : expiring->uses) {
     metrics
-        .gauge(kEnds, "When a certificate that expires soon stops working, in seconds since 1970",
+        .gauge("cairn_cluster_certificate_expires_timestamp_seconds",
+               "When a certificate that expires soon stops working, in seconds since 1970",
                {{"certificate", use.role + "/" + use.name}, {"holder", use.holder}})
         .set(static_cast<double>(end_of(use).ns) / 1e9);
   }

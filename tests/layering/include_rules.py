@@ -22,7 +22,7 @@ MAY_INCLUDE = {
     "common/locks": ["common/base", PLAIN_TYPES],
     "common/namespace": ["common/base", PLAIN_TYPES],
     "common/activity": ["common/base", PLAIN_TYPES],
-    "common/examine": ["common/base", "common/runtime", "common/rpc", "common/tls"],
+    "common/examine": ["common/base", "common/runtime", "common/rpc", "common/tls", PLAIN_TYPES],
     "master/activity": ["common/*"],
     "master/proto": ["common/base", "common/proto"],
     "master/redundancy": ["common/base", "common/coding", PLAIN_TYPES],

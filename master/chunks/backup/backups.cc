@@ -38,7 +38,8 @@ Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
       co_await room->look([find_lost](Machine& machine) { return machine.read(ReadMode::kMayBlock, find_lost); });
   if (!lost) co_return lost.error();
   // The last backups may return with a disk, so they stay until they are replaced.
-  const bool needless = lost->has_readable_dump || room->core.machine().restore() || room->options.dump_interval_ms == 0;
+  const bool needless =
+      lost->has_readable_dump || room->core.machine().restore() || room->options.dump_interval_ms == 0;
   if (!needless) co_return lost->files.size();
   for (const KeptFile& file : lost->files) {
     const Result<ReplyBody> dropped = co_await room->core.propose(DropKeptFile{file.inode()}, true);

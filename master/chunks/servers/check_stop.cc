@@ -77,8 +77,8 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& s
   return servers;
 }
 
-// A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up, because
-// this can change between two pages.
+// A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up,
+// because this can change between two pages.
 void judge(const ChunkRecord& chunk, const Servers& servers, const CheckStopRequest& asked, CheckStopReply& reply) {
   auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
   const auto is_asked = [&](const ReplicaRecord& replica) {

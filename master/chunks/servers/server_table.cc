@@ -189,7 +189,8 @@ bool ServerTable::knows_label(const std::string& label) const {
 ClusterView ServerTable::view() const {
   // During an upgrade, the first server that tells its disks must not attract the doubled parts of all chunks.
   const bool all_tell_disks = std::ranges::all_of(servers_, [](const auto& entry) {
-    return std::ranges::none_of(entry.second.space.disks, [](const DiskReport& disk) { return disk.filesystem == 0 && disk.state == "ok"; });
+    return std::ranges::none_of(entry.second.space.disks,
+                                [](const DiskReport& disk) { return disk.filesystem == 0 && disk.state == "ok"; });
   });
   std::vector<ServerView> views;
   const TimePoint now = world_.clock().now();
