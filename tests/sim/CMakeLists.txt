@@ -123,6 +123,8 @@ cairn_seeds_test(sim_dead_wait_seed PROGRAM cairn_sim SEED 900005491 COUNT 1 ARG
 cairn_seeds_test(sim_rewritten_cut_seed PROGRAM cairn_sim SEED 900007383 COUNT 1 ARGS --kernel --restarts)
 # The request of a dead process to open a chunk overtakes that of the next process.
 cairn_seeds_test(sim_overtaking_open_seed PROGRAM cairn_sim SEED 900008745 COUNT 1 ARGS --kernel --restarts)
+# Two short partitions, with no time to reconnect in between, end a session.
+cairn_seeds_test(sim_two_partitions_seed PROGRAM cairn_sim SEED 56200183 COUNT 1 ARGS --kernel)
 cairn_seeds_test(sim_kernel_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --kernel --twice)
 cairn_seeds_test(sim_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 6 ARGS --twice)
 add_subdirectory(group)

@@ -21,6 +21,8 @@ constexpr Duration kBoundWithoutFaults = 15s;
 constexpr Duration kEnd = 600s;
 // Short enough that no session ends.
 constexpr Duration kShort = 5s;
+// Until a mount reaches the masters again: TCP repeats a lost SYN after a second, and the mount pauses between attempts.
+constexpr Duration kReconnect = 2s;
 constexpr Duration kErrorsAreTold = 90s;
 constexpr Duration kDurableWithin = 5s;  // until written data is durable without an fsync
 constexpr Duration kFreedWithin = 60s;   // files without a name: the session of a dead mount must end first
@@ -394,10 +396,19 @@ void KernelRun::ill_until(size_t mount, Duration duration) {
   });
 }
 
+// The mount cannot renew its session for `duration` from now. Returns the length of its whole silence, which includes
+// the previous one if the mount had no time to reconnect in between.
+Duration KernelRun::silence_mount(size_t mount, Duration duration) {
+  Mounted& mounted = mounted_[mount];
+  if (now() > mounted.silent_until + kReconnect) mounted.silent_since = now();
+  mounted.silent_until = now() + duration;
+  return mounted.silent_until - mounted.silent_since;
+}
+
 void KernelRun::stop_mount(size_t mount, Duration duration) {
   SimNode& node = cluster_.mount_node(mount);
   node.pause();
-  if (duration > kShort) {
+  if (silence_mount(mount, duration) > kShort) {
     ill_until(mount, duration);
     mounted_[mount].stopped = true;
   }
@@ -410,7 +421,7 @@ void KernelRun::stop_mount(size_t mount, Duration duration) {
 
 void KernelRun::cut_mount(size_t mount, Duration duration) {
   SimNode& node = cluster_.mount_node(mount);
-  if (duration > kShort) ill_until(mount, duration);
+  if (silence_mount(mount, duration) > kShort) ill_until(mount, duration);
   for (size_t master : cluster_.wanted_masters())
     cluster_.simulator().block(node, cluster_.master(master));
   later(duration, [this, &node] {

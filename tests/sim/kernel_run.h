@@ -98,6 +98,7 @@ class KernelRun {
   void next_fault();
   std::optional<Duration> fate(size_t mount);
   void crash_mount(size_t mount);
+  Duration silence_mount(size_t mount, Duration duration);
   void stop_mount(size_t mount, Duration duration);
   void cut_mount(size_t mount, Duration duration);
   void data_may_be_lost(size_t mount, TimePoint calm_since);
@@ -194,6 +195,7 @@ class KernelRun {
     uint64_t answers = 0;  // before it continued
     TimePoint served_at{};  // when a process last had a valid session
     bool ill = false;      // its session may end, and lose data that is not durable
+    TimePoint silent_since{}, silent_until{};  // when it last could not reach the masters
   };
   std::vector<Mounted> mounted_;
   struct Told {  // a change that was acknowledged
