@@ -123,8 +123,8 @@ struct ChunkServer::Parts {
   std::optional<DiskWatch> watch;                    // for a single directory; a StoreSet has its own
   std::optional<ChunkService> service;
   std::optional<Examiner> examiner;
+  std::optional<ServerAgent> agent;  // outlives the requests, because an order may wait while it saves a new term
   std::optional<RpcServer> rpc;
-  std::optional<ServerAgent> agent;
   Address address;
   bool stopping = false;
 };
