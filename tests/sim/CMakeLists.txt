@@ -87,7 +87,8 @@ cairn_test(sim_test
   DEPS cairn::sim_cluster cairn::sim_kernel cairn::random_workload
   LABELS sim)
 
-cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS cairn::random_workload CLI11::CLI11)
+add_subdirectory(survival)
+cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS cairn::random_workload cairn::survival_sim CLI11::CLI11)
 # In two halves, so that two cores work on them.
 cairn_seeds_test(sim_seeds_a PROGRAM cairn_sim SEED 1 COUNT 150 ARGS --masters 1)
 cairn_seeds_test(sim_seeds_b PROGRAM cairn_sim SEED 151 COUNT 150 ARGS --masters 1)
@@ -107,6 +108,9 @@ cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 AR
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 100 ARGS --trees)
+# The losses that the data survives, and the stops that the masters allow.
+cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --survival)
+cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 200 ARGS --kernel --faults none)
 cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 100 ARGS --kernel)

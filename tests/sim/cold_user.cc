@@ -68,8 +68,11 @@ MasterLink& ColdUser::link() {
 }
 
 Result<void> ColdUser::set_cold_goal(InodeId inode, Goal goal, bool now) {
-  const Result<MutationReply> set =
-      run(link().mutate(SetGoalOp{.inode = inode, .sets_cold = true, .cold_goal = goal, .cold_now = now}));
+  return set_goal({.inode = inode, .sets_cold = true, .cold_goal = goal, .cold_now = now});
+}
+
+Result<void> ColdUser::set_goal(SetGoalOp op) {
+  const Result<MutationReply> set = run(link().mutate(std::move(op)));
   return set ? Result<void>() : set.error();
 }
 

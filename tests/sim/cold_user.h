@@ -28,8 +28,9 @@ class ColdUser {
   ColdUser(const ColdUser&) = delete;
   ColdUser& operator=(const ColdUser&) = delete;
 
-  // Like `cairn goal set --cold`. Runs the simulation.
+  // Like `cairn goal set`. These run the simulation.
   Result<void> set_cold_goal(InodeId inode, Goal goal, bool now = false);
+  Result<void> set_goal(SetGoalOp op);
   // From now on, gives random files other cold goals every few seconds.
   void change_goals(uint64_t seed);
 

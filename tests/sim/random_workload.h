@@ -10,6 +10,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 
@@ -90,6 +91,7 @@ struct RunResult {
   size_t masters = 0;
   Duration simulated{};
   Duration longest{};  // the longest operation
+  std::map<std::string, uint64_t> counts;  // of things that only one kind of run has; printed as sums over all seeds
 };
 
 RunResult run_seed(uint64_t seed, const WorkloadOptions& options);

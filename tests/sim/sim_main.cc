@@ -3,12 +3,14 @@
 #include <chrono>
 #include <cstdio>
 #include <fmt/core.h>
+#include <map>
 #include <string>
 
 #include <CLI/CLI.hpp>
 
 #include "common/base/log.h"
 #include "tests/sim/random_workload.h"
+#include "tests/sim/survival/survival_run.h"
 
 namespace cairn {
 namespace {
@@ -27,6 +29,7 @@ struct Arguments {
   bool copies = false;
   bool names = false;
   bool trees = false;
+  bool survival = false;
   bool restarts = false;
   double bound = 0;
 };
@@ -35,9 +38,15 @@ double seconds(Duration duration) {
   return std::chrono::duration<double>(duration).count();
 }
 
-bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& options) {
-  auto run_workload = arguments.trees ? run_tree_seed : arguments.kernel ? run_kernel_seed : run_seed;
+bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& options,
+             std::map<std::string, uint64_t>& counts) {
+  auto run_workload = arguments.survival ? survival::run_survival_seed
+                      : arguments.trees  ? run_tree_seed
+                      : arguments.kernel ? run_kernel_seed
+                                         : run_seed;
   RunResult result = run_workload(seed, options);
+  for (const auto& [name, count] : result.counts)
+    counts[name] += count;
   if (arguments.twice && result.failure.empty()) {
     RunResult again = run_workload(seed, options);
     if (again.trace_hash != result.trace_hash || again.events != result.events)
@@ -54,7 +63,10 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
         result.faults, result.errors, seconds(result.longest), seconds(result.simulated), result.events,
         result.trace_hash);
   }
-  if (!ok) {
+  if (!ok && arguments.survival) {
+    fmt::print("  {}\n  again: cairn_sim --survival --seed {} --masters {} --steps {} --story\n", result.failure, seed,
+               result.masters, options.operations);
+  } else if (!ok) {
     fmt::print("  {}\n  again: cairn_sim {}{}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,
                arguments.kernel   ? "--kernel "
                : arguments.trees  ? "--trees "
@@ -85,6 +97,8 @@ int run(int argc, char** argv) {
   app.add_flag("--kernel", arguments.kernel,
                "Instead: applications on mounts with a model of the kernel, and what they may see");
   app.add_flag("--trees", arguments.trees, "Instead: snapshots, clones, a trash and a quota; with or without faults");
+  app.add_flag("--survival", arguments.survival,
+               "Instead: check the masters' claims about losses and stops, in random layouts");
   app.add_option("--bound", arguments.bound,
                  "With --kernel: seconds that a call may take (default: what the worst faults may cost)");
   app.add_flag("--names", arguments.names, "Mounts change names locally, and report to the masters afterwards");
@@ -116,8 +130,11 @@ int run(int argc, char** argv) {
     set_log_level(LogLevel::kOff);
   }
   uint64_t failed = 0;
+  std::map<std::string, uint64_t> counts;
   for (uint64_t i = 0; i < arguments.count; ++i)
-    failed += run_one(arguments.seed + i, arguments, options) ? 0 : 1;
+    failed += run_one(arguments.seed + i, arguments, options, counts) ? 0 : 1;
+  for (const auto& [name, count] : counts)
+    fmt::print("{:9} {}\n", count, name);
   fmt::print("{} seeds, {} failed\n", arguments.count, failed);
   return failed == 0 ? 0 : 1;
 }

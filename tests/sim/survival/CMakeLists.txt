@@ -1,0 +1,16 @@
+# `cairn_sim --survival`: holds the masters to their claims about the losses that the data survives.
+cairn_library(survival_sim
+  SOURCES
+    chunkservers.cc
+    claims.cc
+    ground_truth.cc
+    history.cc
+    layout.cc
+    promises.cc
+    scene.cc
+    survival_run.cc
+    user_files.cc
+    watched_store.cc
+  DEPS cairn::random_workload)
+
+cairn_test(survival_sim_test SOURCES ground_truth_test.cc DEPS cairn::survival_sim)

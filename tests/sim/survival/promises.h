@@ -1,0 +1,15 @@
+// The losses that a chunk must survive in a calm cluster, by docs/health.md. Pure, and shares no code with placement.
+#pragma once
+
+#include <span>
+
+#include "tests/sim/survival/ground_truth.h"
+
+namespace cairn::survival {
+
+// `takers`: the data directories of all chunkservers that take chunks.
+int promised_losses(Goal goal, Unit unit, std::span<const Place> takers);
+// Whether these can store all copies or parts, and parts can survive each kind of domain that copies survive.
+bool needs_no_warning(Goal goal, std::span<const Place> takers);
+
+}  // namespace cairn::survival

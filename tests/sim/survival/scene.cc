@@ -1,0 +1,118 @@
+#include "tests/sim/survival/scene.h"
+
+#include <algorithm>
+#include <fmt/format.h>
+
+#include "common/base/part_id.h"
+
+namespace cairn::survival {
+
+namespace {
+
+SimClusterOptions draw_cluster(Random& random, const WorkloadOptions& options) {
+  SimClusterOptions cluster{.masters = random.chance(2, 3) ? 1u : 3u, .chunkservers = 0, .mounts = UserFiles::kMounts};
+  if (options.masters != 0) cluster.masters = options.masters;
+  if (options.events) cluster.simulator.trace = options.story;
+  code_quickly(cluster);
+  // Waiting costs most of the events, above all with three masters.
+  cluster.master.heartbeat = std::chrono::milliseconds(200);
+  cluster.master.election_timeout = std::chrono::seconds(1);
+  cluster.master.chunks.server_gone_ms = 4000;
+  cluster.master.chunks.repair_delay_ms = 5000 + random.below(10'000);
+  // The files are small. One copy at a time, on slow disks, makes their repair last.
+  cluster.master.chunks.repairs_at_once = random.chance(1, 2) ? 1 : 0;
+  return cluster;
+}
+
+}  // namespace
+
+Scene::Scene(uint64_t seed, const WorkloadOptions& options_in)
+    : options(options_in),
+      random(make_seeded_random(seed)),
+      layout(*random),
+      cluster(seed, draw_cluster(*random, options)),
+      servers(cluster, {.sync = some(std::chrono::milliseconds(30))}),
+      administrator(cluster),
+      // A single copy forbids most stops.
+      files(cluster, administrator, *random, static_cast<uint8_t>(1 + random->below(3)), layout.has_labels()) {}
+
+void Scene::fail(const std::string& why) {
+  if (!ok()) return;
+  result.failure = why;
+  tell("FAILED: " + why);
+}
+
+void Scene::tell(const std::string& line) {
+  simulator().note(line);
+  const double now_s = std::chrono::duration<double>(simulator().now().time_since_epoch()).count();
+  if (options.story) options.story(fmt::format("{:12.6f} {}", now_s, line));
+}
+
+bool Scene::tell(const Result<std::string>& outcome) {
+  tell(outcome ? *outcome : outcome.error().message());
+  ++result.operations;
+  if (!outcome) ++result.errors;
+  return outcome.has_value();
+}
+
+ServerId Scene::id_of(size_t server) {
+  for (const ServerEntry& entry : machine().servers()) {
+    if (entry.server.address == servers.address(server)) return entry.id;
+  }
+  return {};
+}
+
+std::vector<PlacedChunk> Scene::stored_chunks() {
+  const std::vector<Holder> holders = servers.holders();
+  std::map<std::string, ServerId> ids;
+  for (const ServerEntry& entry : machine().servers())
+    ids[entry.server.address] = entry.id;
+  std::multimap<ServerId, const Holder*> by_server;
+  for (const Holder& holder : holders)
+    by_server.emplace(ids[servers.address(holder.place.server)], &holder);
+
+  std::vector<PlacedChunk> placed;
+  for (const auto& [id, record] : administrator.chunks()) {
+    if (files.is_abandoned(record.owner)) continue;
+    PlacedChunk chunk{.id = id, .goal = record.goal_now()};
+    if (record.is_coded()) {
+      chunk.goal = Goal(record.parts->code, chunk.goal.label());
+      chunk.pieces_needed = record.parts->layout().code().data;
+    }
+    for (uint8_t number = 0; number < record.pieces().size(); ++number) {
+      const ReplicaRecord& piece = record.pieces()[number];
+      if (piece.state != ReplicaState::kCurrent) continue;
+      std::vector<Place> places;
+      for (auto [holder, end] = by_server.equal_range(piece.server); holder != end; ++holder) {
+        const std::map<ChunkId, uint64_t>& versions = holder->second->store->versions();
+        const auto stored = versions.find(record.is_coded() ? part_id(id, number) : id);
+        // It is higher during a version bump.
+        if (stored != versions.end() && stored->second >= record.version) places.push_back(holder->second->place);
+      }
+      if (!places.empty()) chunk.pieces.push_back(std::move(places));
+    }
+    placed.push_back(std::move(chunk));
+  }
+  return placed;
+}
+
+std::set<InodeId> Scene::files_that_survive(const Loss& loss) {
+  const std::vector<PlacedChunk> all = chunks();
+  std::set<InodeId> inodes;
+  for (const UserFile& file : files.all()) {
+    const ChunkId id = machine().layout(file.inode, 0, 1, ReadMode::kMayBlock).value().at(0).id;
+    const auto chunk = std::ranges::find(all, id, &PlacedChunk::id);
+    if (chunk != all.end() && chunk->survives(loss)) inodes.insert(file.inode);
+  }
+  return inodes;
+}
+
+bool Scene::can_write() {
+  Numbers takers;
+  for (const Place& place : servers.readable()) {
+    if (!servers.is_draining(place.server)) takers.insert(place.server);
+  }
+  return takers.size() >= MasterSettings{}.default_min_copies;
+}
+
+}  // namespace cairn::survival
