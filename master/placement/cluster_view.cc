@@ -22,6 +22,14 @@ bool are_on_one_machine(const std::vector<ServerView>& servers) {
   return true;
 }
 
+void extend_short_paths(std::vector<ServerView>& servers) {
+  size_t depth = 0;
+  for (const ServerView& server : servers)
+    depth = std::max(depth, server.domain.places().size());
+  for (ServerView& server : servers)
+    server.domain.extend_to(depth);
+}
+
 void place_unnamed(std::vector<ServerView>& servers) {
   auto unnamed = [](const ServerView& server) { return server.domain.places().empty(); };
   if (std::ranges::none_of(servers, unnamed)) return;

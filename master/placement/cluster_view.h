@@ -49,6 +49,9 @@ struct ServerView {
 // The value of ServerView::labels for a server with these `labels`. `known`: the cluster's labels, ordered by number.
 uint32_t label_bits(const std::vector<std::string>& known, const std::vector<std::string>& labels);
 
+// Gives all domains the depth of the deepest. Otherwise two servers in "room" would count as being in different racks.
+void extend_short_paths(std::vector<ServerView>& servers);
+
 // If domains contain several machines, a server without a domain may be in any of them: marks it with
 // Domain::may_be_anywhere(). Otherwise it would count as far from all others, and get a copy of every chunk.
 void place_unnamed(std::vector<ServerView>& servers);
@@ -62,6 +65,7 @@ class ClusterView {
   explicit ClusterView(std::vector<ServerView> servers, size_t fallen_together = 0)
       : servers_(std::move(servers)), fallen_together_(fallen_together) {
     std::ranges::sort(servers_, {}, &ServerView::server);
+    extend_short_paths(servers_);
     place_unnamed(servers_);
     one_machine_ = are_on_one_machine(servers_);
   }

@@ -20,6 +20,11 @@ class Domain {
   // 0 if unknown.
   uint64_t machine() const { return machine_; }
 
+  // Repeats the last place, because a path that ends early is also one domain at each level below it.
+  void extend_to(size_t depth) {
+    while (!places_.empty() && places_.size() < depth)
+      places_.push_back(places_.back());
+  }
   // The server's domain is unknown: it may be in any domain of `depth` levels.
   void may_be_anywhere(uint32_t depth) { anywhere_ = depth; }
   bool is_anywhere() const { return anywhere_ > 0; }

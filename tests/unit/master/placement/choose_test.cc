@@ -70,6 +70,15 @@ TEST(Choose, WidestPlacesAreSharedLast) {
   }
 }
 
+// Found by `cairn_sim --survival`: the status counts "a" as one rack, and placement did not.
+TEST(Choose, AShortPathIsOneDomainAtDeeperLevels) {
+  const ClusterView view({server(1, "a"), server(2, "a"), server(3, "b/1"), server(4, "b/2")});
+  for (uint64_t seed = 0; seed < 100; ++seed) {
+    const std::set<ServerId> chosen = as_set(*choose_servers(view, {.count = 3}, seed));
+    EXPECT_TRUE(chosen.contains(ServerId{3}) && chosen.contains(ServerId{4}));
+  }
+}
+
 TEST(Choose, OneMachineIsUsedTwiceOnlyWhereThereIsNoOther) {
   std::vector<ServerView> all = servers(4);
   all[0].domain = all[1].domain = all[2].domain = Domain("", "one");
