@@ -43,8 +43,9 @@ Task<void> Repair::finish_pending(ChunkId chunk) {
       (void)co_await raises_.abandon_decoding(chunk, *found);  // the survey finds it again
     } else if (found && found->pending) {
       SessionId session = found->pending->session;
-      bool lives = session && room_.core.machine().session(session).has_value();
-      Result<Raises::Raised> raised = co_await raises_.raise(chunk, lives ? session : SessionId{});
+      const bool frozen = co_await raises_.is_in_snapshot({chunk, *found});
+      const bool writes = session && !frozen && room_.core.machine().session(session).has_value();
+      Result<Raises::Raised> raised = co_await raises_.raise(chunk, writes ? session : SessionId{});
       if (!raised) {
         room_.chunk_log.failed("master.raise_unfinished", raised.error(), "chunk={}", chunk);
         room_.retry.failed(chunk, room_.now());

@@ -167,12 +167,17 @@ Task<Result<void>> RepairSteps::drop(RepairStep step) {
 }
 
 // The version bump interrupts the writer, which then continues with the new replica. It waits at most as long as
-// copying one chunk takes.
+// copying one chunk takes. A chunk that a snapshot shows is sealed instead, and copied in a later step.
 Task<Result<void>> RepairSteps::join(RepairStep step) {
   Semaphore::Permit lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   if (found->version != step.version || found->state != ChunkState::kOpen || found->pending) co_return Result<void>();
+  const bool frozen = co_await raises_.is_in_snapshot({step.chunk, *found});
+  if (frozen) {
+    const Result<void> sealed = co_await raises_.recover_locked(step.chunk);
+    co_return sealed;
+  }
   std::vector<ServerId> without;
   if (step.replaced) without.push_back(*step.replaced);
   Result<Raises::Raised> raised = co_await raises_.raise(step.chunk, found->session, without, false, {step.target});

@@ -366,6 +366,15 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
   co_return raised;
 }
 
+Task<bool> Raises::is_in_snapshot(ChunkEntry entry) {
+  auto ask = [inode = entry.chunk.owner, index = entry.chunk.index](Machine& machine) {
+    return machine.layout(inode, index, 1, ReadMode::kMayBlock);
+  };
+  if (entry.chunk.refs == 0 || entry.chunk.shared) co_return entry.chunk.shared;
+  const Result<std::vector<FileChunk>> layout = co_await room_.look(ask);
+  co_return layout && !layout->empty() && layout->front().id == entry.id && layout->front().frozen;
+}
+
 Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
   const Semaphore::Permit lock = co_await room_.lock(chunk);
   Result<void> recovered = co_await recover_locked(chunk, left_only);

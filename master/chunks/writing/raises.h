@@ -49,6 +49,9 @@ class Raises {
   void found_full(ChunkId chunk, ServerId server, uint64_t version) {
     room_.full.refused(chunk, server, version, room_.now());
   }
+  // Whether a snapshot shows the chunk. It may still be open then, but its writer gets no further version, so only a
+  // recovery can change its replicas. False if the records cannot be read.
+  Task<bool> is_in_snapshot(ChunkEntry entry);
   // Recovers and seals the chunk. `left_only`: unless a live session has it open.
   Task<Result<void>> recover(ChunkId chunk, bool left_only = false);
   // Likewise, for a caller that holds the chunk's lock.

@@ -13,4 +13,4 @@ cairn_library(survival_sim
     watched_store.cc
   DEPS cairn::random_workload)
 
-cairn_test(survival_sim_test SOURCES ground_truth_test.cc DEPS cairn::survival_sim)
+cairn_test(survival_sim_test SOURCES frozen_chunk_test.cc ground_truth_test.cc DEPS cairn::survival_sim LABELS sim)
