@@ -21,7 +21,8 @@ constexpr Duration kBoundWithoutFaults = 15s;
 constexpr Duration kEnd = 600s;
 // Short enough that no session ends.
 constexpr Duration kShort = 5s;
-// Until a mount reaches the masters again: TCP repeats a lost SYN after a second, and the mount pauses between attempts.
+// Until a mount reaches the masters again: TCP repeats a lost SYN after a second, and the mount pauses between
+// attempts.
 constexpr Duration kReconnect = 2s;
 constexpr Duration kErrorsAreTold = 90s;
 constexpr Duration kDurableWithin = 5s;  // until written data is durable without an fsync

@@ -60,7 +60,8 @@ struct Claims::Claim {
   std::string weakest_text(const std::vector<PlacedChunk>& all) const {
     const std::vector<PlacedChunk> chunks = in_group(all, group);
     const WeakestChunk found = weakest(chunks, unit);
-    return found.chunk->text() + ", and " + (found.survived < 0 ? "is unreadable" : "is lost with " + found.fatal.text());
+    return found.chunk->text() + ", and " +
+           (found.survived < 0 ? "is unreadable" : "is lost with " + found.fatal.text());
   }
 };
 
@@ -96,7 +97,7 @@ std::vector<Claims::Claim> Claims::check(const Numbers& without) {
     scene_.count(survival.known ? "answers: not judged, during a restart" : "answers: not known");
     return {};
   }
-  scene_.count(!without.empty()   ? "answers: judged, without some chunkservers"
+  scene_.count(!without.empty()     ? "answers: judged, without some chunkservers"
                : survival.repairing ? "answers: judged, during repair"
                                     : "answers: judged, others");
   std::erase_if(*places, [&](const Place& place) { return without.contains(place.server); });
@@ -128,8 +129,8 @@ std::optional<Loss> Claims::draw_claimed_loss() {
   const std::vector<PlacedChunk> chunks = in_group(all, claim.group);
   const bool worst = scene_.random->chance(3, 4);
   // Both have more names than the claim.
-  Loss loss = worst ? weakest(chunks, claim.unit).fatal
-                    : Loss{claim.unit, units_around(scene_.servers.readable(), claim.unit)};
+  Loss loss =
+      worst ? weakest(chunks, claim.unit).fatal : Loss{claim.unit, units_around(scene_.servers.readable(), claim.unit)};
   while (std::ssize(loss.names) > claim.survived)
     loss.names.erase(scene_.any_of(loss.names));
   scene_.tell(fmt::format("trial: {}, so {} may be lost", claim.text(), loss.text()));
