@@ -184,15 +184,12 @@ class ShortfallFinder {
 
 }  // namespace
 
-// Placement cannot tell where a server is at a level that its domain lacks, so nothing is promised about such levels.
+// A server without a domain may be anywhere, so then nothing is promised about domains.
 std::vector<size_t> promised_kinds(const SurvivalFacts& facts) {
-  size_t levels = Spread::kDomainLevels;
-  for (const ServerView& server : facts.view.servers())
-    levels = std::min(levels, server.domain.places().size());
   std::vector<size_t> kinds{facts.view.is_one_machine() ? Spread::kServer : Spread::kMachine};
-  for (const size_t kind : facts.layout.domain_kinds()) {
-    if (kind < Spread::kDomain + levels) kinds.push_back(kind);
-  }
+  const auto is_unnamed = [](const ServerView& server) { return server.domain.places().empty(); };
+  if (std::ranges::none_of(facts.view.servers(), is_unnamed))
+    kinds.insert(kinds.end(), facts.layout.domain_kinds().begin(), facts.layout.domain_kinds().end());
   return kinds;
 }
 
