@@ -46,6 +46,7 @@ cairn_library(master_chunks
     writing/raises.cc
     writing/recovery.cc
     writing/recovery_list.cc
+    writing/stuck_bumps.cc
     writing/unsharing.cc
   DEPS cairn::master_core cairn::master_leases cairn::master_placement cairn::master_survival
     cairn::rpc cairn::proto cairn::runtime cairn::base)

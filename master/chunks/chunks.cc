@@ -32,6 +32,7 @@
 #include "master/chunks/writing/new_chunks.h"
 #include "master/chunks/writing/newest_open.h"
 #include "master/chunks/writing/recovery.h"
+#include "master/chunks/writing/stuck_bumps.h"
 #include "master/chunks/writing/unsharing.h"
 
 namespace cairn {
@@ -365,11 +366,13 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
     chunk.chunk = std::move(*again);
     if (!waited) break;
   }
-  co_return location_now(chunk, session);
+  ChunkLocation location = location_now(chunk, session);
+  if (chunk.chunk.pending) location = co_await locate_in_stuck_bump(&parts.room, chunk.chunk, session, std::move(location));
+  co_return location;
 }
 
 std::optional<ChunkLocation> Chunks::sealed_location(const FileChunk& chunk, SessionId session) {
-  if (parts_->room.restoring() || chunk.chunk.state != ChunkState::kSealed) return std::nullopt;
+  if (parts_->room.restoring() || chunk.chunk.state != ChunkState::kSealed || chunk.chunk.pending) return std::nullopt;
   return location_now(chunk, session);
 }
 

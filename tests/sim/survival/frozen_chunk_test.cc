@@ -73,6 +73,19 @@ TEST_F(FrozenChunk, AnOpenOneIsSealedAndGetsItsCopiesBack) {
   expect_repair();
 }
 
+using StuckBump = FrozenChunk;
+
+TEST_F(StuckBump, TheLastReplicaCanStillBeRead) {
+  write_with_two_copies();
+  const ServerId stays = chunk().replicas.front().server;
+  kill_servers([&](ServerId server) { return server != stays; });
+  ASSERT_TRUE(cluster_.simulator().run_until([&] { return chunk().pending.has_value(); }, 10s));
+  cluster_.simulator().run_for(5s);
+  const auto read = [&](FS& fs) { return read_range(fs, file_.inode, 0, 100); };
+  EXPECT_EQ(flatten(cluster_.run<Result<Payload>>(1, read).value().value()).view(), "data");
+  EXPECT_TRUE(chunk().pending);
+}
+
 TEST_F(FrozenChunk, ItsPendingVersionBumpIsCompleted) {
   write_with_two_copies();
   const ServerId stays = chunk().replicas.front().server;

@@ -1,0 +1,40 @@
+#include "master/chunks/writing/stuck_bumps.h"
+
+#include <utility>
+
+namespace cairn {
+
+namespace {
+constexpr Duration kStuckStatWait = std::chrono::seconds(2);
+}  // namespace
+
+Task<ChunkLocation> locate_in_stuck_bump(ChunkRoom* room, ChunkRecord chunk, SessionId reader, ChunkLocation location) {
+  if (!chunk.pending || chunk.is_coded() || location.replicas.empty()) co_return location;
+  const uint64_t newest = chunk.pending->version;
+  const ServerId first = location.replicas.front().server;
+  const auto is_up = [room](ServerId server) { return room->servers.alive(server); };
+  if (!chunk.redundancy(is_up).is_under_minimum() || !is_up(first)) co_return location;
+  StatChunksRequest request{.chunks = {location.chunk}};
+  const Result<StatChunksReply> held = co_await room->order(first, std::move(request), room->now() + kStuckStatWait);
+  const uint64_t version = held && !held->chunks.empty() ? held->chunks.front().version : 0;
+  if (version <= chunk.version || version > newest) co_return location;
+  location.version = version;
+  location.capability = room->sign(location.chunk, version, reader, CapabilityRights::kRead);
+  // A writer may still continue under this version, so no cache may keep the data.
+  location.open = true;
+  location.lineage = 0;
+  location.unique_lineage = false;
+  co_return location;
+}
+
+Task<Result<void>> abandon_stuck_bump(ChunkRoom* room, ChunkEntry entry) {
+  if (!entry.chunk.pending) co_return Result<void>();
+  const Result<ReplyBody> done = co_await room->core.propose(AbandonRaise{entry.id, entry.chunk.pending->version}, true);
+  if (!done) co_return done.error();
+  for (const ReplicaRecord& replica : entry.chunk.replicas) {
+    if (LiveServer* server = room->servers.find(replica.server)) server->ask_again = true;
+  }
+  co_return Result<void>();
+}
+
+}  // namespace cairn
