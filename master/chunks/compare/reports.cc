@@ -126,7 +126,8 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
     reply.register_again = true;
     co_return reply;
   }
-  if (server->ask_again) comparisons_.begin(request.server, false);
+  const bool has_lost_a_disk = request.space.stores_failed > server->space.stores_failed;
+  if (server->ask_again || has_lost_a_disk) comparisons_.begin(request.server, false);
   if (server->proven) reply.proof = proof_of(request.server);
   bool was_silent = !room_.servers.alive(request.server);
   server->heard = room_.now();

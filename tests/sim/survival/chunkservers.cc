@@ -13,6 +13,7 @@ namespace {
 constexpr uint64_t kDirectoryBytes = 8ull << 30;
 // The masters' patience, and the time that a last heartbeat may have been under way.
 constexpr Duration kDiscovery = std::chrono::milliseconds(ChunkOptions{}.server_dead_ms + 100);
+constexpr Duration kUntilGivenUp = std::chrono::milliseconds(1200);  // more than a heartbeat
 
 // A node of the simulator, on a machine that other nodes may share.
 class OnMachine final : public World {
@@ -45,15 +46,20 @@ struct Process {
     serves = started.has_value();
   }
   Task<void> stop() {
+    if (std::exchange(stopping, true)) co_return;
     co_await server.stop();
     serves = false;
   }
-  // Reads from a disk, as the scrubber would sooner or later.
-  Task<void> use_disks() { (void)co_await server.store().list({}, 1); }
+  // Reads from a disk, as the scrubber would sooner or later. Like ServersByLabel, stops a server without disks.
+  Task<void> use_disks() {
+    (void)co_await server.store().list({}, 1);
+    const Result<void> slept = co_await tasks.sleep_for(kUntilGivenUp);
+    if (slept && serves && server.store().failed()) co_await stop();
+  }
 
   OnMachine world;
   ChunkServer server;
-  bool serves = false;
+  bool serves = false, stopping = false;
   TaskGroup tasks;
 };
 

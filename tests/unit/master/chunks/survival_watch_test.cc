@@ -52,6 +52,15 @@ TEST_F(SurvivalWatchTest, ACopyThatIsLostBesideASilentServerCountsAtOnce) {
   EXPECT_EQ(survival().losses.machines, 0);
 }
 
+TEST_F(SurvivalWatchTest, ADiskThatAHeartbeatReportsAsFailedCountsAtOnce) {
+  servers_.write("f");
+  servers_[1].stat_delay = 1h;  // the comparison cannot end
+  servers_[1].chunks.clear();
+  servers_[1].space.stores_failed = 1;
+  servers_.run_for(1100ms);
+  EXPECT_EQ(survival().losses.machines, 1);
+}
+
 TEST_F(SurvivalWatchTest, ANewLeaderSaysThatItDoesNotKnow) {
   servers_.write("f");
   servers_[1].kill();
