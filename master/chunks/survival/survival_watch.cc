@@ -31,19 +31,22 @@ void SurvivalWatch::start() {
 }
 
 // The servers of a machine that has rebooted report its new boot id one after the other. So different ids only mean
-// different machines if both servers are up.
+// different machines if each server was heard after the other one has registered.
 SurvivalWatch::Fit SurvivalWatch::fit_of(const Census& census) const {
   if (census.next == kNoCensus) return Fit::kWrong;
   Fit fit = Fit::kExact;
   std::map<std::string, uint64_t> machines;
-  std::map<uint64_t, std::string> boot_ids;
+  std::map<uint64_t, const LiveServer*> first_up;  // by machine
   for (const auto& [id, record] : room_.core.machine().servers()) {
     const auto found = census.places.find(id);
     if (found == census.places.end() || found->second.domain != record.domain) return Fit::kWrong;
     if (record.boot_id.empty()) continue;
     const uint64_t machine = found->second.machine;
     if (machines.try_emplace(record.boot_id, machine).first->second != machine) return Fit::kWrong;
-    if (room_.servers.alive(id) && boot_ids.try_emplace(machine, record.boot_id).first->second != record.boot_id)
+    if (!room_.servers.alive(id)) continue;
+    const LiveServer& live = *room_.servers.find(id);
+    const LiveServer& other = *first_up.try_emplace(machine, &live).first->second;
+    if (live.place.machine() != other.place.machine() && live.heard > other.since && other.heard > live.since)
       fit = Fit::kTooClose;
   }
   return fit;
