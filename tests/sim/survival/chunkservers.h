@@ -57,6 +57,7 @@ class Chunkservers {
   Numbers all() const;  // that were not removed
   Numbers running() const;
   bool is_draining(size_t number) const { return servers_[number].draining; }
+  bool is_registered(size_t number) const { return has_registered(servers_[number]); }
   bool have_all_registered() const;  // that run
   std::string address(size_t number) const;
   // All their data directories, whether they can be read or not.
