@@ -200,7 +200,9 @@ Task<Result<void>> ChunkServer::start() {
     if (known != p.known_folders.end())
       p.scrubbers.push_back(std::make_unique<Scrubber>(world_, *disk, known->folder, settings_.scrubber));
   }
-  const auto is_doubtful = [&p] { return p.stopping || p.store->failed() || !p.agent || !p.agent->has_reported_losses(); };
+  const auto is_doubtful = [&p] {
+    return p.stopping || p.store->failed() || !p.agent || !p.agent->has_reported_losses();
+  };
   ChunkService::Parts service{*p.store, *p.chunks, *p.access, *p.writes, *p.copier, p.budget, is_doubtful};
   p.service.emplace(world_, service, p.self);
   RpcServerOptions rpc;

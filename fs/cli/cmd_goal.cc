@@ -9,6 +9,7 @@
 #include <boost/json.hpp>
 
 #include "common/coding/code.h"
+#include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/files/goals.h"
 #include "fs/admin/files/mounted_file.h"
 #include "fs/admin/json/cold_json.h"

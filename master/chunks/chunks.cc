@@ -367,7 +367,8 @@ Task<Result<ChunkLocation>> Chunks::location(FileChunk chunk, SessionId session)
     if (!waited) break;
   }
   ChunkLocation location = location_now(chunk, session);
-  if (chunk.chunk.pending) location = co_await locate_in_stuck_bump(&parts.room, chunk.chunk, session, std::move(location));
+  if (chunk.chunk.pending)
+    location = co_await locate_in_stuck_bump(&parts.room, chunk.chunk, session, std::move(location));
   co_return location;
 }
 

@@ -52,4 +52,15 @@ std::vector<std::string> survival_notes(const Survival& survival) {
   return notes;
 }
 
+std::string describe_coding(const ColdStatus& cluster, bool now) {
+  if (!cluster.obstacle.empty()) return "the files stay in copies for now, because " + cluster.obstacle;
+  const std::string when = now ? "now" : duration_text(cluster.after_ms) + " after their last write";
+  std::string text = "chunks of 1 MiB and more are coded " + when + ", and then take 1.5 times their size\n";
+  text += cluster.survives ? "coded data survives: " + losses_text(*cluster.survives)
+                           : "what coded data survives is not known now; 'cairn status' says why";
+  if (!cluster.warning.empty()) text += "\nwarning: " + cluster.warning;
+  if (cluster.one_machine) text += "\nall chunkservers are on one machine, so nothing survives its loss";
+  return text;
+}
+
 }  // namespace cairn

@@ -19,5 +19,7 @@ std::string survival_text(const Survival& survival);
 std::string survival_line(const ClusterStatus& status);
 // The leader's notes, and a sentence for each goal that is counted apart.
 std::vector<std::string> survival_notes(const Survival& survival);
+// What a code costs and survives in this cluster, as lines for people.
+std::string describe_coding(const ColdStatus& cluster, bool now);
 
 }  // namespace cairn

@@ -5,7 +5,6 @@
 
 #include "common/base/quantity.h"
 #include "common/coding/code.h"
-#include "fs/admin/cluster/survival_text.h"
 
 namespace cairn {
 
@@ -72,17 +71,6 @@ std::string describe_missing_cold_goal(const FileGoal& file, const FileGoal& dir
       "{0} lacks the cold goal of its directory, which only new files inherit; unless that is intended, "
       "'cairn goal set -r {0} --cold {1}' sets it",
       path, to_string(wanted));
-}
-
-std::string describe_coding(const ColdStatus& cluster, bool now) {
-  if (!cluster.obstacle.empty()) return "the files stay in copies for now, because " + cluster.obstacle;
-  const std::string when = now ? "now" : duration_text(cluster.after_ms) + " after their last write";
-  std::string text = "chunks of 1 MiB and more are coded " + when + ", and then take 1.5 times their size\n";
-  text += cluster.survives ? "coded data survives: " + losses_text(*cluster.survives)
-                           : "what coded data survives is not known now; 'cairn status' says why";
-  if (!cluster.warning.empty()) text += "\nwarning: " + cluster.warning;
-  if (cluster.one_machine) text += "\nall chunkservers are on one machine, so nothing survives its loss";
-  return text;
 }
 
 }  // namespace cairn

@@ -39,7 +39,4 @@ FileGoal goal_of(const InfoReply& info);
 // remedy. Otherwise empty.
 std::string describe_missing_cold_goal(const FileGoal& file, const FileGoal& directory, std::string_view path);
 
-// What a code costs and survives in this cluster, as lines for people.
-std::string describe_coding(const ColdStatus& cluster, bool now);
-
 }  // namespace cairn

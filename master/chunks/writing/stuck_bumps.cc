@@ -29,7 +29,8 @@ Task<ChunkLocation> locate_in_stuck_bump(ChunkRoom* room, ChunkRecord chunk, Ses
 
 Task<Result<void>> abandon_stuck_bump(ChunkRoom* room, ChunkEntry entry) {
   if (!entry.chunk.pending) co_return Result<void>();
-  const Result<ReplyBody> done = co_await room->core.propose(AbandonRaise{entry.id, entry.chunk.pending->version}, true);
+  const Result<ReplyBody> done =
+      co_await room->core.propose(AbandonRaise{entry.id, entry.chunk.pending->version}, true);
   if (!done) co_return done.error();
   for (const ReplicaRecord& replica : entry.chunk.replicas) {
     if (LiveServer* server = room->servers.find(replica.server)) server->ask_again = true;

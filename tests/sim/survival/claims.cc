@@ -158,7 +158,8 @@ bool Claims::allows_stop(const Numbers& stopping) {
   if (!scene_.cluster.leading_master()) return false;
   const Loss stop = loss_of(stopping);
   // A server that the leader has not heard yet serves nobody, so its stop takes nothing away.
-  const bool serve = std::ranges::all_of(stopping, [this](size_t server) { return scene_.servers.is_registered(server); });
+  const bool serve =
+      std::ranges::all_of(stopping, [this](size_t server) { return scene_.servers.is_registered(server); });
   const std::vector<PlacedChunk> before = scene_.chunks();
   const bool allowed = ask_to_stop(stopping).value_or(false) && scene_.cluster.leading_master();
   scene_.tell(fmt::format("{} {} stop", stop.text(), allowed ? "may" : "must not"));
@@ -166,7 +167,8 @@ bool Claims::allows_stop(const Numbers& stopping) {
   if (!allowed) return false;
   const std::vector<PlacedChunk> after = scene_.chunks();
   const PlacedChunk* broken = broken_by(stop, after);
-  if (broken && serve && broken_by(stop, before)) scene_.fail(fmt::format("{} may stop, but {}", stop.text(), broken->text()));
+  if (broken && serve && broken_by(stop, before))
+    scene_.fail(fmt::format("{} may stop, but {}", stop.text(), broken->text()));
   return broken == nullptr;
 }
 

@@ -12,7 +12,7 @@ using namespace std::chrono_literals;
 class FrozenChunk : public ::testing::Test {
  protected:
   static SimClusterOptions options() {
-    SimClusterOptions options{.chunkservers = 5};
+    SimClusterOptions options{.chunkservers = 5, .mounts = 2};
     options.master.chunks.server_gone_ms = options.master.chunks.repair_delay_ms = 4000;
     return options;
   }

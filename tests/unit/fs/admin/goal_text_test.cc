@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "fs/admin/cluster/survival_text.h"
+
 namespace cairn {
 namespace {
 
