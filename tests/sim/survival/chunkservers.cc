@@ -302,7 +302,7 @@ std::optional<std::vector<Place>> Chunkservers::readable_or_undiscovered(
     const auto status = std::ranges::find(reported, address(number), &ServerStatus::address);
     const bool seems_up = status != reported.end() && status->alive;
     const bool end_is_undiscovered = seems_up && is_recent(server.ended_at) && !has_registered(server);
-    if (end_is_undiscovered && server.node->running()) return std::nullopt;
+    if (end_is_undiscovered && (server.node->running() || status->domain != server.domain)) return std::nullopt;
     if (!end_is_undiscovered && !server.node->running()) continue;
     const auto pulled =
         std::ranges::count_if(server.directories, [](const Directory& one) { return one.configured && one.pulled_at; });

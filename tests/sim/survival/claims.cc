@@ -169,7 +169,7 @@ bool Claims::allows_stop(const Numbers& stopping) {
   const PlacedChunk* broken = broken_by(stop, after);
   if (broken && serve && broken_by(stop, before))
     scene_.fail(fmt::format("{} may stop, but {}", stop.text(), broken->text()));
-  return broken == nullptr;
+  return serve && broken == nullptr;
 }
 
 std::string Claims::compare_exactly(const Survival& survival, const std::vector<PlacedChunk>& chunks) {
