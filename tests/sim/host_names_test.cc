@@ -71,7 +71,7 @@ TEST_F(HostNames, MountThatFindsNoChunkserverPausesBetweenNewChunks) {
     return cluster.run<Result<InodeId>>(0, [&](FS& fs) { return write_file(fs, name, pattern(100, 8), true); }, limit);
   };
   EXPECT_FALSE(write_for("a", 10s).has_value());
-  EXPECT_LT(cluster.master_server()->machine().counters().next_chunk, 100U);
+  EXPECT_LT(cluster.master_server()->machine().counters().next_chunk, 400U);
   cluster.simulator().names().set_failing(false);
   cluster.simulator().run_for(15s);
   expect_content(cluster, 0, "a", pattern(100, 8));

@@ -19,6 +19,7 @@ constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
 constexpr Duration kAnotherPauseMin = std::chrono::milliseconds(10), kAnotherPauseMax = std::chrono::seconds(2);
+constexpr uint32_t kAnothersWithoutPause = 100;  // all chunks that GrantPool has in advance may be on a lost server
 }  // namespace
 
 ChunkWriter::ChunkWriter(World& world, ChunkMaster& master, ServerPool& servers, Owner owner, ChunkGrant grant,
@@ -453,7 +454,8 @@ Task<bool> ChunkWriter::take_another() {
   if (!grant || broken_ || tasks_.stop_requested()) co_return false;
   log_info("client.chunk_replaced", "chunk={} by={}", unusable, grant->chunk);
   begin_chain(std::move(*grant));
-  another_pause_ = std::clamp(2 * another_pause_, kAnotherPauseMin, kAnotherPauseMax);
+  if (++anothers_ >= kAnothersWithoutPause)
+    another_pause_ = std::clamp(2 * another_pause_, kAnotherPauseMin, kAnotherPauseMax);
   co_return true;
 }
 
