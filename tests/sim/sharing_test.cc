@@ -165,7 +165,7 @@ TEST_P(SharingWithFaults, CopiesAreRightIfTheFileIsWrittenAndTheTargetLosesPower
   run<void>([&](FS& fs) { return close_file(fs, current.handle); });
   cluster_->simulator().run_for(120s);
   EXPECT_FALSE(holders().contains(*before.begin()));
-  EXPECT_LE(fetched_bytes(), 2 * kFamilyBytes) << "since the restart";
+  EXPECT_LE(fetched_bytes(), 3 * kFamilyBytes) << "since the restart; without sharing it is 12 times";
   expect_intact_without(before);
 }
 

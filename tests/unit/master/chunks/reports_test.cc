@@ -12,11 +12,11 @@ using testing::SimClient;
 using testing::SimMaster;
 using testing::SimServers;
 
-// Four servers with twelve files. Server 1 lists two chunks per page.
+// Four servers with at least twelve files. Server 1 lists two chunks per page.
 class Comparison : public ::testing::Test {
  protected:
   explicit Comparison(uint64_t audit_period_ms = 0) : servers_(4, {.chunks = {.audit_period_ms = audit_period_ms}}) {
-    for (int i = 0; i < 12; ++i) {
+    for (int i = 0; i < 12 || here_.size() < 5 || elsewhere_.empty(); ++i) {
       const SimServers::File file = servers_.write("f" + std::to_string(i));
       (std::ranges::count(file.servers, 1) > 0 ? here_ : elsewhere_).push_back(file.chunk);
     }

@@ -73,13 +73,15 @@ TEST_F(ClusterEvents, ServerThatIsDownKeepsItsHostNameAndLeavesOnce) {
                                    HasSubstr("was elected"), name + "answers again"));
 }
 
+TEST_F(ClusterEvents, ACommandOfManyRequestsIsOneEvent) {
+  for (int i = 0; i < 5; ++i)
+    ASSERT_TRUE(admin_.ask(SetBalancingRequest{.off = true}));
+  EXPECT_THAT(texts(), ElementsAre(HasSubstr("was elected"), EndsWith("rebalancing off")));
+}
+
 TEST_F(ClusterEvents, StateKeepsOnlyTheNewestEvents) {
-  for (size_t i = 0; i < kEventsMax; i += 100) {
-    for (size_t j = 1; j <= 100; ++j)
-      (void)admin_.begin(SetBalancingRequest{.off = true});
-    master_.simulator().run_for(seconds(1));
-  }
-  ASSERT_TRUE(admin_.ask(SetBalancingRequest{.off = false}));
+  for (size_t i = 0; i <= kEventsMax; ++i)
+    ASSERT_TRUE(admin_.ask(SetBalancingRequest{.off = i % 2 == 1}));
   const std::vector<std::string> all = texts();
   ASSERT_EQ(all.size(), kEventsMax);
   EXPECT_THAT(all.front(), EndsWith("rebalancing off"));
