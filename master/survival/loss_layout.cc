@@ -151,7 +151,9 @@ bool LossLayout::are_parts_apart() const {
 }
 
 bool LossLayout::would_parts_be_apart() const {
-  const auto has_disks = [](const JudgedServer& server) { return !is_present(server) || server.disks.size() > 1; };
+  const auto has_disks = [](const JudgedServer& server) {
+    return !is_present(server) || server.draining || server.disks.size() > 1;
+  };
   return !shared_disks_ && std::ranges::all_of(servers_ | std::views::values, has_disks);
 }
 

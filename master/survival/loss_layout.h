@@ -24,9 +24,10 @@ struct JudgedServer {
   std::string address;
   ServerPlace place;
   Presence presence = Presence::kPresent;
-  std::set<uint64_t> disks;  // DiskReport::device; empty: not known
+  bool draining = false;
+  std::set<uint64_t> disks;  // DiskReport::device of those that take data; empty: not known
   bool parts_apart = false;  // SpaceReport::parts_apart
-  std::set<uint64_t> members;  // DiskReport::members of all these
+  std::set<uint64_t> members;  // all physical disks, also in arrays and while they are drained
   bool labels_known = true;    // false until it has registered with this leader
 };
 

@@ -18,7 +18,7 @@ constexpr int kPauseInCensus = 3;  // times the duration of a step: other change
 std::set<uint64_t> physical_disks(const SpaceReport& space) {
   std::set<uint64_t> disks;
   for (const DiskReport& disk : space.disks) {
-    if (disk.state != "failed") disks.insert(disk.device);
+    if (disk.state == "ok" || disk.state == "slow") disks.insert(disk.device);
   }
   return disks.contains(0) ? std::set<uint64_t>() : disks;
 }
@@ -75,13 +75,17 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
   if (live == nullptr) return {.address = to_string(id), .place = place, .presence = kRemoved};
   const bool checked = live->reported && !live->ask_again;
   std::set<uint64_t> members;
-  for (const DiskReport& disk : live->space.disks)
+  for (const DiskReport& disk : live->space.disks) {
+    if (disk.state == "failed") continue;
+    members.insert(disk.device);
     members.insert(disk.members.begin(), disk.members.end());
+  }
   return {.address = live->address,
           .place = place,
           .presence = !room_.servers.alive(id) ? kDown
                       : checked                ? kPresent
                                                : kUnchecked,
+          .draining = live->draining,
           .disks = physical_disks(live->space),
           .parts_apart = live->space.parts_apart,
           .members = std::move(members),

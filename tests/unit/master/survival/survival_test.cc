@@ -145,6 +145,7 @@ TEST(Survival, TwoDisksAreClaimedOnlyWhenThePartsAreApart) {
   for (JudgedServer& server : site.servers)
     server.disks.insert(*server.disks.begin() + 10);
   EXPECT_EQ(losses_of_coded(site.facts(), 0).value_or(Losses()).disks, 1);
+  site.servers.push_back({.address = "emptied", .place = {9, ""}, .draining = true, .disks = {9}, .parts_apart = true});
   EXPECT_THAT(site.judge().warnings, ElementsAre(HasSubstr("loss of 2 disks")));
   for (JudgedServer& server : site.servers)
     server.parts_apart = true;
