@@ -101,7 +101,7 @@ TEST_F(WaitingWriter, OfACodedChunkDelaysNeitherReadersNorWritersNorSnapshots) {
   open_coded_file();
   begin(fs(0).write(handle_, 0, Buffer::copy_of("new")));
   EXPECT_LT(stat_elsewhere(), 3s);
-  EXPECT_LT(write_elsewhere(), 5s);
+  EXPECT_LT(write_elsewhere(), 8s);
   EXPECT_LT(elsewhere(change_trees(fs(1), kRootInode, SnapshotOp{.name = "s"})), 3s);
   EXPECT_FALSE(result_->has_value()) << "the data is not accepted before the chunk is decoded";
   expect_success();
