@@ -33,6 +33,14 @@ bool is_listed(size_t level, const std::vector<Place>& places) {
   return members.size() > wider && std::ranges::any_of(members, [](const auto& one) { return one.second.size() > 1; });
 }
 
+// The status then counts disks like machines, although the drained chunkserver has no data.
+bool shares_disk_with_drained(const std::vector<Place>& places, const std::vector<Place>& takers) {
+  const auto doubles = [](const std::vector<Place>& all) {
+    return all.size() - units_around(all, {Unit::kDisk}).size();
+  };
+  return doubles(places) > doubles(takers);
+}
+
 const PlacedChunk* broken_by(const Loss& stop, const std::vector<PlacedChunk>& chunks) {
   const auto found =
       std::ranges::find_if(chunks, [&](const PlacedChunk& one) { return one.is_readable() && !one.survives(stop); });
@@ -194,6 +202,7 @@ std::string Claims::compare_exactly(const Survival& survival, const std::vector<
       const auto claim = std::ranges::find_if(claims, [&](const Claim& one) { return one.is_about(group, unit); });
       if (claim == claims.end()) return fmt::format("the status omits the {} for group {}", unit.plural(), group);
       // The masters know no replica's disk.
+      if (unit.kind == Unit::kDisk && shares_disk_with_drained(places, takers)) continue;
       if (claim->survived < (unit.kind == Unit::kDisk ? promised : claim->truth(chunks)))
         return fmt::format("the status claims only that {}, but {}", claim->text(), claim->weakest_text(chunks));
     }
