@@ -31,7 +31,7 @@ struct MasterArguments {
 
 Task<int> show_group(RealWorld& world, std::vector<Address> masters, bool json) {
   SeenGroup group = co_await look_at_masters(world, masters);
-  if (group.no_access && !json) co_return complain("master status", *group.no_access);
+  if (group.no_access && !json) co_return complain("master status", *group.no_access, kExitNotRunning);
   std::vector<std::string> warnings = group.warnings();
   if (json) {
     boost::json::object out{{"leader", group.leader ? group.masters[*group.leader].address : ""},
@@ -46,7 +46,7 @@ Task<int> show_group(RealWorld& world, std::vector<Address> masters, bool json) 
     for (const SeenMaster& master : group.outdated)
       print_line("{} does not belong to a master of this group; remove it from your configuration", master.address);
   }
-  if (!group.leader) co_return group.no_access ? kExitFailed : kExitNotRunning;
+  if (!group.leader) co_return kExitNotRunning;
   co_return warnings.empty() ? kExitOk : kExitDegraded;
 }
 

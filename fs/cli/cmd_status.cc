@@ -167,7 +167,7 @@ void print(const StatusReply& status, const SeenGroup& group) {
 Task<int> show_status(RealWorld& world, std::vector<Address> masters, bool json) {
   const ClusterStatus status = co_await cluster_status(world, std::move(masters), json);
   if (json) print_json(status_json(status));
-  if (status.group.no_access) co_return json ? kExitFailed : complain("status", *status.group.no_access);
+  if (status.group.no_access && !json) co_return complain("status", *status.group.no_access, kExitNotRunning);
   if (!status.leader && json) co_return kExitNotRunning;
   if (!status.leader) {
     complain("status", status.leader.error());

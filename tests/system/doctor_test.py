@@ -164,7 +164,8 @@ def a_user_without_access_is_told_that_and_nothing_else(cluster):
         assert done.returncode == 3 and [one["check"] for one in findings] == ["no_access"] and reason in findings[0]["remedy"], done.stdout
         for command in ["status"], ["master", "status"], ["master", "remove", "1"], ["master", "transfer"], ["ok-to-stop", "1"]:
             done = attempt(*command, "--master", cluster.masters(), **how)
-            assert done.returncode == 1 and reason in done.stdout and done.stdout.count("\n") == 1, (command, done.returncode, done.stdout)
+            assert done.returncode == (4 if command[-1] == "status" else 1), (command, done.returncode, done.stdout)
+            assert reason in done.stdout and done.stdout.count("\n") == 1, (command, done.stdout)
         assert json.loads(attempt("status", "--json", "--master", cluster.masters(), **how).stdout)["health"]["level"] == "unknown"
 
 
