@@ -83,7 +83,7 @@ def wrong_words_are_refused(c):
                                 ("/root/good --role master", 2, "chunkserver"), ("/root/good", 1, "--force"),
                                 ("/root/good --force --disk /nowhere", 1, "/nowhere"), ("/root/good --force --disk /home/disk", 1, "ProtectHome"),
                                 ("/root/good --force --disk /closed/disk", 1, "would lose its data in /disk1/cairn"),
-                                ("/root/good --force --domain other", 1, "systemctl stop"), ("/root/good --mount /mnt", 2, "--mount")):
+                                ("/root/good --force --domain other", 1, "systemctl stop"), ("/root/good --mount /mnt", 1, "does not use --mount")):
         done = s1.attempt("cairn join " + words)
         assert done[0] == status and text in done[1], (words[-40:], done)
     assert c.hosts["s1"].attempt("systemctl is-active cairn-chunkserver")[0] == 0

@@ -54,8 +54,9 @@ class Cluster:
             host.wait_booted()
 
     def configure(self, path, name, address):
-        """Writes the manual's configuration file, with the host's own address."""
-        text = self.manual.block("# " + path)
+        """Writes the manual's configuration file, with the host's own address. A host has only one disk, and a second
+        directory on it would cause a warning."""
+        text = self.manual.block("# " + path).replace(', "/disk2/cairn"', "")
         self.hosts[name].write(path, re.sub(r'advertise = "[0-9.]+:', f'advertise = "{address}:', text))
 
     def end(self):
