@@ -19,7 +19,9 @@ constexpr uint32_t kRecordsMax = 8192;
 // missing. 0 if there is no such server, or the record is already right.
 ServerId back_from(const ChunkRecord& chunk, const ReplicaStatus& status, ServerId here,
                    const std::vector<ServerId>& formerly) {
-  if (status.version != chunk.version || !status.complete || chunk.pending) return {};
+  const uint64_t newest = chunk.pending ? chunk.pending->version : chunk.version;
+  if (status.version < chunk.version || status.version > newest || !status.complete) return {};
+  if (chunk.pending && (is_part(status.chunk) || chunk.replica_on(here) == nullptr)) return {};
   if (status.sequence < chunk.sequence) return {};
   if (const ReplicaRecord* named = chunk.replica_on(here))
     return named->state == ReplicaState::kMissing || named->state == ReplicaState::kBad ? here : ServerId();
@@ -119,7 +121,7 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
   if (routine && replica && replica->state == ReplicaState::kBad) return;
   const ServerId former = chunk && knows_moves ? back_from(*chunk, status, page.server, formerly) : ServerId();
   if (former) {
-    moved[former].push_back({status.chunk, status.version, static_cast<uint8_t>(status.verified)});
+    moved[former].push_back({status.chunk, chunk->version, static_cast<uint8_t>(status.verified)});
     if (may_be_outdated(status, *chunk, true)) unsure.push_back({status.chunk, as_moved(*chunk, former, page.server)});
   } else if (!replica && !pending) {
     if (whole_of(status.chunk) < page.next_chunk) garbage.push_back({.chunk = status.chunk, .version = status.version});

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "master/chunks/writing/stuck_bumps.h"
-
 namespace cairn {
 
 namespace {
@@ -43,9 +41,6 @@ Task<void> Repair::finish_pending(ChunkId chunk) {
     Result<ChunkRecord> found = co_await room_.record(chunk);
     if (found && found->is_coded()) {
       (void)co_await raises_.abandon_decoding(chunk, *found);  // the survey finds it again
-    } else if (found && found->pending && found->refs > 0 && !found->redundancy().is_readable()) {
-      const Result<void> abandoned = co_await abandon_stuck_bump(&room_, {chunk, *found});
-      if (!abandoned) room_.retry.failed(chunk, room_.now());
     } else if (found && found->pending) {
       SessionId session = found->pending->session;
       const bool frozen = co_await raises_.is_in_snapshot({chunk, *found});

@@ -27,15 +27,4 @@ Task<ChunkLocation> locate_in_stuck_bump(ChunkRoom* room, ChunkRecord chunk, Ses
   co_return location;
 }
 
-Task<Result<void>> abandon_stuck_bump(ChunkRoom* room, ChunkEntry entry) {
-  if (!entry.chunk.pending) co_return Result<void>();
-  const Result<ReplyBody> done =
-      co_await room->core.propose(AbandonRaise{entry.id, entry.chunk.pending->version}, true);
-  if (!done) co_return done.error();
-  for (const ReplicaRecord& replica : entry.chunk.replicas) {
-    if (LiveServer* server = room->servers.find(replica.server)) server->ask_again = true;
-  }
-  co_return Result<void>();
-}
-
 }  // namespace cairn

@@ -8,8 +8,4 @@ namespace cairn {
 // If too few replicas are up for the chunk's pending bump, gives the location the version that they have now.
 Task<ChunkLocation> locate_in_stuck_bump(ChunkRoom* room, ChunkRecord chunk, SessionId reader, ChunkLocation location);
 
-// For a chunk with a pending bump and without a current replica: gives up the bump, and has the chunk's servers
-// compared again, so that a replica that has returned with its disk counts. The caller holds the chunk's lock.
-Task<Result<void>> abandon_stuck_bump(ChunkRoom* room, ChunkEntry entry);
-
 }  // namespace cairn
