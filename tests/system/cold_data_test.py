@@ -215,7 +215,7 @@ def cold_data_moves_to_other_disks(cluster):
         places = [replica["address"] for replica in cairn_json("info", f"{mnt}/f")["chunks"][0]["replicas"]]
         return len(places) == count and set(places) <= addresses
 
-    assert "any one chunkserver" in cairn("goal", "set", mnt, "3@flash", "--cold", "4+2@disk")
+    wait_for("what coded data survives", lambda: "any 1 chunkserver" in cairn("goal", "set", mnt, "3@flash", "--cold", "4+2@disk"))
     write(f"{mnt}/f", data)
     cairn("sync", mnt)
     wait_for("copies on flash", lambda: lies_on(flash, 3))
