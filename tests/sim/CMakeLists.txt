@@ -112,6 +112,8 @@ cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 100 ARGS --tre
 cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --survival)
 # Both disks of a chunk are away while its version bump is pending.
 cairn_seeds_test(sim_return_during_bump_seed PROGRAM cairn_sim SEED 57000237 COUNT 1 ARGS --survival)
+# The last replica of a stuck bump is unverified, so it is listed behind servers that are down.
+cairn_seeds_test(sim_stuck_bump_seed PROGRAM cairn_sim SEED 57201354 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 200 ARGS --kernel --faults none)
