@@ -17,7 +17,7 @@ struct DomainLosses {
 
 struct Losses {
   # The data stays readable if any so many are lost at once, in addition to the chunkservers that are down now. Each
-  # number holds by itself, not together with the others. The numbers are exact, or too low.
+  # number holds separately, not together with the others. The numbers are exact, or too low.
 
   readable @0 :Bool;              # false: some data cannot be read now, and all numbers are 0
   disks @1 :UInt8;                # physical ones

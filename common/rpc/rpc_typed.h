@@ -57,10 +57,9 @@ std::string text_of_change(std::string_view message) {
 // The log records what administrators change, but not what they only read.
 template <class Request>
 constexpr RpcServer::DescribeRequest describe_for_audit() {
-  constexpr bool reads = std::is_same_v<Request, EventsRequest> ||
-                         std::is_same_v<Request, ExportRequest> || std::is_same_v<Request, RestoreStatusRequest> ||
-                         std::is_same_v<Request, CheckServerRequest> || std::is_same_v<Request, ActivityRequest> ||
-                         std::is_same_v<Request, ExamineRequest>;
+  constexpr bool reads = std::is_same_v<Request, EventsRequest> || std::is_same_v<Request, ExportRequest> ||
+                         std::is_same_v<Request, RestoreStatusRequest> || std::is_same_v<Request, CheckServerRequest> ||
+                         std::is_same_v<Request, ActivityRequest> || std::is_same_v<Request, ExamineRequest>;
   constexpr Callers callers = Method<Request>::kCallers;
   return !reads && (callers == Callers::kAdmins || callers == Callers::kGroup) ? &text_of_change<Request> : nullptr;
 }

@@ -57,10 +57,9 @@ Result<std::vector<Reply>> Machine::apply(const LogEntry& entry) {
 }
 
 Result<void> Machine::Impl::load() {
-  for (keys::Kind kind :
-       {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer, keys::Kind::kLocks,
-        keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount, keys::Kind::kBlock, keys::Kind::kPlace,
-        keys::Kind::kAmount}) {
+  for (keys::Kind kind : {keys::Kind::kCluster, keys::Kind::kCounters, keys::Kind::kSession, keys::Kind::kServer,
+                          keys::Kind::kLocks, keys::Kind::kTree, keys::Kind::kSnapshot, keys::Kind::kAccount,
+                          keys::Kind::kBlock, keys::Kind::kPlace, keys::Kind::kAmount}) {
     Result<void> decoded;
     const std::string prefix = keys::prefix(kind);
     Result<void> read = scan_store(store, prefix, prefix, [&](std::string_view key, std::string_view value) {

@@ -25,8 +25,8 @@ struct JudgedServer {
   ServerPlace place;
   Presence presence = Presence::kPresent;
   bool draining = false;
-  std::set<uint64_t> disks;  // DiskReport::device of those that take data; empty: not known
-  bool parts_apart = false;  // SpaceReport::parts_apart
+  std::set<uint64_t> disks;    // DiskReport::device of those that take data; empty: not known
+  bool parts_apart = false;    // SpaceReport::parts_apart
   std::set<uint64_t> members;  // all physical disks, also in arrays and while they are drained
   bool labels_known = true;    // false until it has registered with this leader
 };

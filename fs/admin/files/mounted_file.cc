@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "common/runtime/owned_file.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "common/runtime/owned_file.h"
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/mounts/mount_tools.h"
 

@@ -26,12 +26,10 @@ void add_losses(boost::json::object& out, const Losses& losses) {
 boost::json::object survival_json(const ClusterStatus& status) {
   const Survival survival = survival_of(status.leader);
   const MasterLosses masters = survivable_masters(status.group);
-  boost::json::object out{{"known", survival.known},
-                          {"text", survival_line(status)},
-                          {"below_goal", survival.below_goal},
-                          {"notes", boost::json::value_from(survival_notes(survival))},
-                          {"masters", masters.survives},
-                          {"voters", masters.voters}};
+  boost::json::object out{
+      {"known", survival.known},           {"text", survival_line(status)},
+      {"below_goal", survival.below_goal}, {"notes", boost::json::value_from(survival_notes(survival))},
+      {"masters", masters.survives},       {"voters", masters.voters}};
   if (!survival.known) return out;
   add_losses(out, survival.losses);
   boost::json::array apart;

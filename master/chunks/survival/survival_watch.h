@@ -46,8 +46,8 @@ class SurvivalWatch {
   ChunkRoom& room_;
   const DownCopies& down_;
   Repair& repair_;
-  TimePoint servers_due_{};  // chunkservers have had their time to find this leader
-  TimePoint judged_{};       // by hasten_moves()
+  TimePoint servers_due_{};                 // chunkservers have had their time to find this leader
+  TimePoint judged_{};                      // by hasten_moves()
   std::optional<uint64_t> movable_chunks_;  // at that time
   TaskGroup tasks_;
 };

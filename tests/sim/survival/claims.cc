@@ -165,7 +165,7 @@ Result<bool> Claims::ask_to_stop(const Numbers& stopping) {
 bool Claims::allows_stop(const Numbers& stopping) {
   if (!scene_.cluster.leading_master()) return false;
   const Loss stop = loss_of(stopping);
-  // A server that the leader has not heard yet serves nobody, so its stop takes nothing away.
+  // A server that the leader has not heard yet serves no client, so its stop takes nothing away.
   const bool serve =
       std::ranges::all_of(stopping, [this](size_t server) { return scene_.servers.is_registered(server); });
   const std::vector<PlacedChunk> before = scene_.chunks();
