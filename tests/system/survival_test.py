@@ -1,4 +1,4 @@
-"""What the commands say that the data survives, and that the claims hold when the servers are really gone."""
+"""The commands report which losses the data survives, and the report holds when the servers are really gone."""
 
 import os
 import re
