@@ -157,6 +157,7 @@ struct InfoReply {
   label @3 :Text $omitDefault;  # of the preferred chunkservers; empty: any
   coldGoal @4 :UInt8 $as("Goal"); # as in SetGoalOp
   coldLabel @5 :Text $omitDefault;
+  snapshotsExist @6 :Bool;        # anywhere in the cluster; always false from a master up to 0.4.0
 }
 
 struct RemoveServerRequest {
@@ -171,6 +172,7 @@ struct RemoveServerReply {
   chunks @0 :UInt64;              # number of chunks that had a replica on it
   lost @1 :UInt64;                # of these, chunks without a replica elsewhere
   lostInodes @2 :List(UInt64) $as("InodeId");  # the first few files with lost chunks
+  lostUnnamed @3 :UInt64;         # of `lost`: chunks that only snapshots or clones have, so no inode is known
 }
 
 enum ServerCare {
@@ -231,6 +233,8 @@ struct CheckStopReply {
   unconfirmed @9 :List(UInt64) $as("ServerId");
   # The first few chunkservers that seem to be up, but do not count: asked for this page, they did not answer, are
   # shutting down, or have lost chunks that the leader does not know of yet.
+
+  unnamed @10 :UInt64;            # of `unreadable` and `unwritable`: as RemoveServerReply.lostUnnamed
 }
 
 enum MasterRole {
