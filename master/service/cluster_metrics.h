@@ -1,5 +1,5 @@
 // Metrics of the whole cluster. Only the leading master exports them, so that sums over all masters are correct.
-// Names and units: docs/monitoring.md. Loop thread only.
+// Names and units: docs/metrics.md. Loop thread only.
 #pragma once
 
 #include "common/base/metrics.h"

@@ -73,7 +73,7 @@ bool KernelRun::end(const CallPtr& call, int error, std::initializer_list<int> r
   bool of_locks = error == EIO && call->file != 0 && locks_.told(call->file);
   ++result_.errors;
   // If a single master dies repeatedly, the session of a dead mount does not end, and requests that wait for that may
-  // fail after 60 s (docs/consistency.md, "Known gaps").
+  // fail after 60 s (docs/limits.md, "Known gaps").
   bool restless = error == EIO && now() - call->begin >= kGivesUp &&
                   std::ranges::count_if(masters_changed_, [&](TimePoint when) { return when > call->begin; }) >= 3;
   if (!may_fail(error) && !restless && !of_locks) fail(call->what + ": " + std::strerror(error));
@@ -297,7 +297,7 @@ Task<void> KernelRun::do_close(Worker& worker) {
   int error = co_await kernel(worker.mount)->close(file, process);
   bool last = std::ranges::none_of(worker.open, [&](const FilePtr& one) { return SimKernel::inode_of(one) == inode; });
   // Without a FLUSH, locks that the process has set through other descriptors stay until these are closed
-  // (docs/consistency.md, "Known gaps").
+  // (docs/limits.md, "Known gaps").
   locks_.closed(inode, number, flushes || last ? process : 0, now());
   if (!end(call, error, {})) {
     if (FileHistoryPtr history = file_of(inode)) history->lost = true;
@@ -454,11 +454,11 @@ Task<void> KernelRun::do_read(Worker& worker) {
   }
   if (!end(call, data.error, {}) || !data) co_return;
   // If the kernel ignored the attributes that it had requested, it used the end that it knew before
-  // (docs/consistency.md, "Known gaps").
+  // (docs/limits.md, "Known gaps").
   bool ends = data.value.size() < size;
   bool asked_in_vain = ends && SimKernel::put_away(file) != put_away;
   // Past the end of the file, a mapping may briefly show zeros. So may a read, if the kernel learned an older size at
-  // the same moment (docs/consistency.md, "Known gaps").
+  // the same moment (docs/limits.md, "Known gaps").
   bool whole_pages = !ends || (offset + data.value.size()) % kSimPageBytes == 0;
   bool zeros = whole_pages && data.value.find_last_not_of('\0') + 1 <= data.value.size() - kCellBytes;
   if (!mapped && !asked_in_vain && !zeros && !data.value.empty())

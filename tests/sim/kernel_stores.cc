@@ -18,7 +18,7 @@ constexpr uint64_t kCellsOfPage = kSimPageBytes / kCellBytes;
 
 // Records that a value may come back when two calls change the same page, and at least one of them stores into a
 // mapping. This includes concurrent writes by another mount or past the kernel's pages, because the page may have been
-// read before them (docs/consistency.md, "Known gaps").
+// read before them (docs/limits.md, "Known gaps").
 void KernelRun::may_go_back(const CallPtr& call, FileHistory& file, const FileHistory::Store& store) {
   for (auto& [number, other] : file.stores) {
     using Way = FileHistory::Way;

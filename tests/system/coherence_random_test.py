@@ -98,7 +98,7 @@ def check(results, blind, final):
     # The kernel stores written data in its pages before the mount receives it. Readers on the same mount may therefore
     # see it before the write returns or fails; readers on other mounts may not.
     written = {(op.mount(), register, op.value): op.end for ops, *_ in results for register, op in ops if op.kind == "write"}
-    # During a truncation, Linux 7.3 ignores the size that its mount returns (docs/consistency.md, "Known gaps").
+    # During a truncation, Linux 7.3 ignores the size that its mount returns (docs/limits.md, "Known gaps").
     truncations = [Blind(op.mount(), op.begin, op.end) for ops, *_ in results for register, op in ops if (register, op.kind) == ("size", "write")]
     for ops, own_appends, own_logs, _, _ in results:
         for register, op in ops:

@@ -184,7 +184,7 @@ class Worker:
         self.changed("size", "write", size, work)
 
     def read_size(self):
-        # Not with lseek(SEEK_END): during a recall, the kernel may use an old size (docs/consistency.md, "Known gaps").
+        # Not with lseek(SEEK_END): during a recall, the kernel may use an old size (docs/limits.md, "Known gaps").
         found = os.fstat(self.held["size"]) if self.random.random() < 0.5 else os.stat("size", dir_fd=self.dir)
         self.did("size", "read", found.st_size)
 

@@ -287,7 +287,7 @@ def a_folder_that_is_gone(calls):
     calls.python("mkdir", os.mkdir, "x", dir_fd=fd)
     calls.python("symlink", os.symlink, "x", "y", dir_fd=fd)
     calls.python("stat of a name", os.stat, "x", dir_fd=fd)
-    os.close(fd)  # the directory itself: see docs/consistency.md, "Limits"
+    os.close(fd)  # the directory itself: see docs/limits.md, "Limits"
 
 
 def attributes(calls):

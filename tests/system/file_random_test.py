@@ -276,7 +276,7 @@ class Tester:
         kind, fd = self.handle("plain", "plain", "direct", "reader", "sync")
         self.note(f"read {kind}", offset, length)
         if len(self.mounts) > 1:
-            os.fstat(fd)  # or zeros may appear after another mount's truncation (docs/consistency.md, "Known gaps")
+            os.fstat(fd)  # or zeros may appear after another mount's truncation (docs/limits.md, "Known gaps")
         way = self.random.random()
         if way < 0.7:
             seen = os.pread(fd, length, offset)

@@ -111,7 +111,7 @@ TEST_P(FuseFiles, MappedPagesOfAnAppendingHandleStayInTheirPlace) {
   int fd = ::open(path("f").c_str(), O_RDWR | O_APPEND);
   auto* shared = static_cast<char*>(::mmap(nullptr, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0));
   bool mapped = shared != MAP_FAILED;
-  if (GetParam()) {  // docs/consistency.md, "Limits"
+  if (GetParam()) {  // docs/limits.md, "Limits"
     EXPECT_FALSE(mapped);
     EXPECT_EQ(ENODEV, errno);
   } else {

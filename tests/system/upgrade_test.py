@@ -32,7 +32,7 @@ class Release(NamedTuple):
     has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
 
 
-# As in docs/install.md, "Versions".
+# As in docs/upgrade.md, "Versions".
 RELEASES = {
     "0.1.0": Release("5ff77f7", goes_back=False),
     "0.1.1": Release("ec43ad4"),
@@ -96,7 +96,7 @@ class Mixed(Cluster):
         wait_for("all mounts to renew their sessions", heard)
 
     def restart_all(self, programs):
-        """In the order of docs/install.md, "Upgrade": masters, with the leader last, then chunkservers."""
+        """In the order of docs/upgrade.md: masters, with the leader last, then chunkservers."""
         self.restart(self.masters_in_order() + [name for name in self.programs() if name.startswith("chunkserver")], programs)
 
     def masters_in_order(self):

@@ -36,7 +36,7 @@ class ReferenceTables(unittest.TestCase):
         registered = re.findall(r'\b(counter|gauge|histogram|set|show)\(\s*"(cairn_\w+)"', code())
         in_code = {name: "gauge" if call in ("set", "show") else call for call, name in registered}
         self.assertEqual(set(re.findall(r'"(cairn_[a-z_]+)"', code())), set(in_code), "a metric that this test does not see")
-        documented = {name: row[1] for row in rows("monitoring.md", "## Metrics") for name in names(row[0])}
+        documented = {name: row[1] for row in rows("metrics.md", "# Metrics") for name in names(row[0])}
         self.assertEqual(in_code, documented)
 
     def test_alerts(self):
@@ -52,14 +52,15 @@ class ReferenceTables(unittest.TestCase):
 
     def test_log_events(self):
         """Each documented event exists, and each error is documented."""
-        events = {name for row in rows("monitoring.md", "## Logs") for name in names(row[0])}
+        events = {name for row in rows("logs.md", "# Log events") for name in names(row[0])}
         self.assertEqual(set(), events - set(re.findall(r'"([a-z_]+\.[a-z_]+)"', code())))
         self.assertEqual(set(), set(re.findall(r'log_error\(\s*"([a-z_.]+)"', code())) - events)
 
     def test_messages(self):
         """Each message that the troubleshooting table quotes is in the code."""
         texts = re.sub(r'"\s*\n\s*"', "", code())
-        quoted = [text for row in rows("monitoring.md", "## Troubleshooting") for text in names(row[0]) if " " in text]
+        table = rows("troubleshooting.md", "# Troubleshooting")
+        quoted = [text for row in table for text in names(row[0]) if " " in text]
         self.assertEqual([], [text for text in quoted if not text.startswith("cairn ") and text not in texts])
 
     def test_rpc_methods(self):
