@@ -3,6 +3,8 @@
 #include <array>
 #include <cerrno>
 
+#include "common/base/error_detail.h"
+
 namespace cairn {
 namespace {
 
@@ -119,10 +121,22 @@ ErrorCode error_code_from_wire(uint16_t number) {
   return find_code(code) ? code : ErrorCode::kIo;
 }
 
+OwnedDetail::OwnedDetail(ErrorDetail detail) : detail_(new ErrorDetail(std::move(detail))) {}
+
+const ErrorDetail* OwnedDetail::copy(const ErrorDetail& detail) {
+  return new ErrorDetail(detail);
+}
+
+void OwnedDetail::destroy(const ErrorDetail* detail) noexcept {
+  delete detail;
+}
+
 Error Error::in(std::string_view doing) const {
   std::string text(doing);
   if (!context.empty()) text.append(": ").append(context);
-  return Error(code, std::move(text));
+  Error error(code, std::move(text));
+  error.detail = detail;
+  return error;
 }
 
 std::string Error::message() const {

@@ -49,7 +49,7 @@ enum class ErrorCode : uint16_t {
   kTimeout = 100,         // a deadline passed; the outcome is unknown
   kUnavailable = 101,     // no answer, or the connection broke; the outcome is unknown
   kCancelled = 102,       // the waiting side is shutting down
-  kNotLeader = 103,       // another master leads; the context holds "id address term" when known
+  kNotLeader = 103,       // another master leads; its detail is an OtherLeader, if the leader is known
   kSessionEnded = 104,    // the master no longer knows the session; its locks and leases are lost
   kProtocol = 105,        // no common version of the protocol
   kBadMessage = 106,      // the message cannot be decoded
@@ -78,14 +78,42 @@ ErrorCode from_errno(int error_number);
 // A code from the network or from disk. Unknown numbers become kIo.
 ErrorCode error_code_from_wire(uint16_t number);
 
-// An error is a stable code and a short context for the log, such as the file concerned.
+struct ErrorDetail;  // error_detail.h
+
+// Owns an ErrorDetail, or nothing; a copy has its own. Unlike std::shared_ptr, it takes one word, and adds little code
+// to each function that handles a Result.
+class OwnedDetail {
+ public:
+  OwnedDetail() = default;
+  explicit OwnedDetail(ErrorDetail detail);
+  OwnedDetail(const OwnedDetail& other) : detail_(other.detail_ ? copy(*other.detail_) : nullptr) {}
+  OwnedDetail(OwnedDetail&& other) noexcept : detail_(other.detail_) { other.detail_ = nullptr; }
+  OwnedDetail& operator=(OwnedDetail other) noexcept {
+    std::swap(detail_, other.detail_);
+    return *this;
+  }
+  ~OwnedDetail() {
+    if (detail_) destroy(detail_);
+  }
+
+  const ErrorDetail* get() const { return detail_; }
+
+ private:
+  static const ErrorDetail* copy(const ErrorDetail& detail);
+  static void destroy(const ErrorDetail* detail) noexcept;
+  const ErrorDetail* detail_ = nullptr;
+};
+
+// An error is a stable code and a short context, such as the file concerned. The context is only for people: code that
+// needs more than the code for a decision uses the detail (error_detail.h), which few errors have.
 struct Error {
   ErrorCode code;
   std::string context;
+  OwnedDetail detail;
 
   Error(ErrorCode code_in, std::string context_in = {}) : code(code_in), context(std::move(context_in)) {}
 
-  // The same error, with the caller's action in front of the context: "opening x: disk full".
+  // The same error and detail, with the caller's action in front of the context: "opening x: disk full".
   Error in(std::string_view doing) const;
   // "no_space: opening x"
   std::string message() const;

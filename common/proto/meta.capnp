@@ -237,6 +237,7 @@ struct ReplicaFailedRequest {
   failed @3 :List(UInt64) $as("ServerId") $itemsMax("kMaxReplicaItems");  # chunkservers
   reason @4 :Text;                # for the master's log
   syncedSequence @5 :UInt64;      # the writer cannot send the writes up to this one again; 0: none, or unknown
+  error @6 :UInt16;               # ErrorCode of the last failure; 0 from mounts before 0.5.0
 }
 
 struct RenewGrantRequest {
