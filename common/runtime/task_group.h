@@ -2,8 +2,9 @@
 //
 // An object that starts tasks has a TaskGroup as its LAST member, and awaits stop() before it is destroyed. stop() asks
 // all tasks to end (stop_requested() is true, and sleeps of the group return kCancelled), and waits for them. The
-// destructor destroys the frames of tasks that are left. Only the simulator may do that, to crash a program; a real
-// process must await stop() first.
+// destructor destroys the frames of tasks that are left. The simulator does that to crash a program, and a master to
+// end its term as the leader. A real process may omit stop() only if no task uses a socket directly, and if work on
+// pools owns its data.
 #pragma once
 
 #include <coroutine>
