@@ -24,7 +24,7 @@ add_library(cairn_string STATIC string_impl.cc)
 add_library(cairn::string ALIAS cairn_string)
 
 # jemalloc and its settings, for programs. glibc's malloc takes a fifth of a master's CPU time, and returns memory to
-# the system so early that many writes cause page faults (bench/results.md). Sanitizers bring their own allocator.
+# the system so early that many writes cause page faults. Sanitizers bring their own allocator.
 add_library(cairn_allocator INTERFACE)
 add_library(cairn::allocator ALIAS cairn_allocator)
 if(NOT CAIRN_SANITIZE)

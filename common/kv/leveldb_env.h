@@ -36,8 +36,7 @@ std::unique_ptr<leveldb::Logger> make_leveldb_logger(std::string folder);
 
 class LevelDbEnv : public leveldb::Env {
  public:
-  // Logs are filled with zeros `log_fill_bytes` ahead: a synced write then changes no metadata of the file
-  // (bench/results.md).
+  // Logs are filled with zeros `log_fill_bytes` ahead: a synced write then changes no metadata of the file.
   LevelDbEnv(Disk& disk, std::string folder, uint64_t log_fill_bytes, bool sync_closed_logs = true);
   ~LevelDbEnv() override;
 

@@ -2,7 +2,7 @@
 // run().
 //
 // An idle loop polls for up to `poll` before it sleeps, because waking a sleeping core takes about 50 us on a virtual
-// machine (bench/results.md). It stops polling while this does not pay off.
+// machine (bench/micro/loop_bench.cc). It stops polling while this does not pay off.
 #pragma once
 
 #include <cstdint>
