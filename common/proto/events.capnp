@@ -6,9 +6,8 @@ $Cxx.namespace("cairn::wire");
 
 struct ClusterEvent {
   timeNs @0 :Int64;               # by the clock of the master that led then
-  kind @1 :Text;                  # "election", "joined", "left", "returned", "restarted", "unstable",
-                                  # "expired" or "action"
-  server @2 :UInt64;              # id of the master or chunkserver; 0 for an action or a mount
+  kind @1 :Text;                  # "election", "joined", "left", "returned", "restarted", "unstable" or "action"
+  server @2 :UInt64;              # id of the master or chunkserver; 0 for an action
   text @3 :Data;                  # a sentence for people
 }
 
