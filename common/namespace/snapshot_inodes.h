@@ -2,7 +2,8 @@
 // they differ from those of live files, so that tools do not take a file and its old version for one file. Pure.
 //
 // Bit 62 is set. The next 16 bits are the snapshot's slot; slot 0 is for the directories named `.snapshots`. The lowest
-// 46 bits identify the live inode (master/namespace/snapshot_view.h). Programs see shorter numbers: shown_number().
+// 46 bits identify the live inode (master/namespace/trees/snapshot_view.h). Programs see shorter numbers:
+// shown_number().
 #pragma once
 
 #include <cstdint>

@@ -7,24 +7,24 @@ cairn_library(fuse
     activity/tallies.cc
     activity/trace_readers.cc
     activity/viewer.cc
-    answers.cc
-    caller_state.cc
-    caller_watch.cc
-    command_proofs.cc
-    directory_moves.cc
-    directory_names.cc
+    caches/answers.cc
+    callers/caller_state.cc
+    callers/caller_watch.cc
+    callers/command_proofs.cc
+    caches/directory_moves.cc
+    caches/directory_names.cc
     fuse_server.cc
-    inode_limit.cc
+    caches/inode_limit.cc
     kept_requests.cc
     kernel_channel.cc
     kernel_device.cc
-    kernel_inode.cc
+    caches/kernel_inode.cc
     kernel_mount.cc
-    kernel_pages.cc
+    caches/kernel_pages.cc
     loop_watch.cc
-    name_recalls.cc
-    notifications.cc
-    notifier.cc
+    caches/name_recalls.cc
+    caches/notifications.cc
+    caches/notifier.cc
     open_directory.cc
     operation_name.cc
     ops/attributes.cc
@@ -34,14 +34,14 @@ cairn_library(fuse
     ops/locks.cc
     ops/names.cc
     ops/privileges.cc
-    own_users.cc
-    page_recalls.cc
-    page_traffic.cc
-    proc_file.cc
+    callers/own_users.cc
+    caches/page_recalls.cc
+    caches/page_traffic.cc
+    callers/proc_file.cc
     read_answers.cc
-    removers.cc
+    callers/removers.cc
     reply.cc
     requests.cc
-    size_notices.cc
+    caches/size_notices.cc
   DEPS cairn::activity cairn::client cairn::runtime cairn::base
   PRIVATE_DEPS fuse3::static)

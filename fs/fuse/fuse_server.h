@@ -11,10 +11,10 @@
 
 #include "common/runtime/world.h"
 #include "fs/client/file_system.h"
+#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/notifier.h"
 #include "fs/fuse/kernel_channel.h"
 #include "fs/fuse/kernel_features.h"
-#include "fs/fuse/kernel_inode.h"
-#include "fs/fuse/notifier.h"
 #include "fs/fuse/open_directory.h"
 
 struct fuse_session;

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "fs/fuse/own_users.h"
+#include "fs/fuse/callers/own_users.h"
 
 namespace cairn {
 

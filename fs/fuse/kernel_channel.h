@@ -16,10 +16,10 @@
 #include "common/base/buffer.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
+#include "fs/fuse/caches/notifications.h"
 #include "fs/fuse/kept_requests.h"
 #include "fs/fuse/kernel_device.h"
 #include "fs/fuse/kernel_features.h"
-#include "fs/fuse/notifications.h"
 
 struct fuse_conn_info;
 struct fuse_session;

@@ -9,8 +9,8 @@
 #include <unistd.h>
 #include <utility>
 
+#include "fs/fuse/callers/proc_file.h"
 #include "fs/fuse/kernel_mount.h"
-#include "fs/fuse/proc_file.h"
 
 namespace cairn {
 

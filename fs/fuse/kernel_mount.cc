@@ -17,8 +17,8 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fs/fuse/callers/proc_file.h"
 #include "fs/fuse/leading_number.h"
-#include "fs/fuse/proc_file.h"
 
 extern char** environ;
 

@@ -13,8 +13,8 @@
 
 #include "common/base/check.h"
 #include "common/namespace/snapshot_inodes.h"
-#include "fs/fuse/directory_moves.h"
-#include "fs/fuse/own_users.h"
+#include "fs/fuse/caches/directory_moves.h"
+#include "fs/fuse/callers/own_users.h"
 
 namespace cairn {
 

@@ -23,7 +23,7 @@
 #include "common/runtime/clock.h"
 #include "fs/client/file_system.h"
 #include "fs/fuse/activity/mount_activity.h"
-#include "fs/fuse/stale_callers.h"
+#include "fs/fuse/callers/stale_callers.h"
 
 struct fuse_req;
 struct fuse_file_info;

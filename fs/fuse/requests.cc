@@ -17,8 +17,8 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/operation_name.h"
-#include "fs/fuse/own_users.h"
 #include "fs/fuse/tree_ioctl.h"
 
 namespace cairn {

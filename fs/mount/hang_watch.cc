@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "common/base/log.h"
-#include "fs/fuse/proc_file.h"
+#include "fs/fuse/callers/proc_file.h"
 
 namespace cairn {
 

@@ -9,7 +9,7 @@
 
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 
-#include "master/namespace/accounts.h"
-#include "master/namespace/name_places.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/name_places.h"
 
 namespace cairn {
 namespace {

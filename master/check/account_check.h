@@ -1,5 +1,5 @@
-// AccountCheck compares the trash with its inodes, and the accounts with a full count (master/namespace/accounts.h).
-// Internal to master/check.
+// AccountCheck compares the trash with its inodes, and the accounts with a full count
+// (master/namespace/trees/accounts.h). Internal to master/check.
 #pragma once
 
 #include <map>

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "common/proto/messages.h"
-#include "master/namespace/tree_records.h"
+#include "master/namespace/trees/tree_records.h"
 
 namespace cairn {
 

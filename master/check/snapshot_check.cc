@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <fmt/core.h>
 
-#include "master/namespace/history.h"
-#include "master/namespace/snapshot_view.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/snapshot_view.h"
 
 namespace cairn {
 namespace {

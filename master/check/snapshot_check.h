@@ -1,5 +1,5 @@
 // SnapshotCheck compares snapshots with the records of their directories, with the versions that they list, and with
-// the clones that are filled from them (master/namespace/history.h). Internal to master/check.
+// the clones that are filled from them (master/namespace/trees/history.h). Internal to master/check.
 #pragma once
 
 #include <map>

@@ -1,6 +1,6 @@
 #include "master/check/trash_index_check.h"
 
-#include "master/namespace/trash_index.h"
+#include "master/namespace/trees/trash_index.h"
 
 namespace cairn {
 

@@ -1,5 +1,5 @@
-// TrashIndexCheck compares the indexes of the trash with its entries, by checksums (master/namespace/trash_index.h).
-// Internal to master/check.
+// TrashIndexCheck compares the indexes of the trash with its entries, by checksums
+// (master/namespace/trees/trash_index.h). Internal to master/check.
 #pragma once
 
 #include <cstdint>

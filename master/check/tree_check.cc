@@ -5,7 +5,7 @@
 
 #include "common/base/units.h"
 #include "common/proto/messages.h"
-#include "master/namespace/name_places.h"
+#include "master/namespace/trees/name_places.h"
 
 namespace cairn {
 namespace {
@@ -266,7 +266,7 @@ InodeRecord TreeCheck::wanted(CountedInode& state, const InodeRecord& record) {
   return wanted;
 }
 
-// Corrects `parent` and `names` (master/namespace/name_places.h). Returns true if they were only incomplete.
+// Corrects `parent` and `names` (master/namespace/trees/name_places.h). Returns true if they were only incomplete.
 bool TreeCheck::correct_places(InodeRecord& wanted) {
   auto found = misplaced_.find(wanted.attributes.inode);
   if (found == misplaced_.end()) return false;

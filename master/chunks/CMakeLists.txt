@@ -36,13 +36,13 @@ cairn_library(master_chunks
     servers/restored_chunks.cc
     servers/server_care.cc
     servers/server_table.cc
-    servers/shared_filesystems.cc
+    space/shared_filesystems.cc
     survival/survival_watch.cc
     writing/decodings.cc
     writing/failed_replicas.cc
     writing/handovers.cc
     writing/idle_chunks.cc
-    writing/new_chunks.cc
+    space/new_chunks.cc
     writing/raises.cc
     writing/recovery.cc
     writing/recovery_list.cc

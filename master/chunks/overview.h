@@ -17,9 +17,9 @@
 #include "master/chunks/repair/balancer.h"
 #include "master/chunks/repair/repair.h"
 #include "master/chunks/servers/down_copies.h"
-#include "master/chunks/servers/fill_forecast.h"
 #include "master/chunks/servers/refused_servers.h"
 #include "master/chunks/servers/restored_chunks.h"
+#include "master/chunks/space/fill_forecast.h"
 #include "master/chunks/survival/survival_watch.h"
 
 namespace cairn {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
-#include "master/namespace/claims.h"
+#include "master/namespace/trees/claims.h"
 
 namespace cairn {
 namespace {

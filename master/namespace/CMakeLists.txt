@@ -1,21 +1,21 @@
 # The pure state machine: no Asio, Cap'n Proto, LevelDB, clock or thread.
 cairn_library(master_namespace
   SOURCES
-    accounts.cc
+    trees/accounts.cc
     census/census.cc
     census/census_records.cc
     chunk_lists.cc
     chunk_table.cc
-    claims.cc
+    trees/claims.cc
     cluster_record.cc
     cold/cold_goals.cc
     cold/part_records.cc
     command.cc
-    history.cc
+    trees/history.cc
     kept_files.cc
     keys.cc
     machine.cc
-    name_places.cc
+    trees/name_places.cc
     ops/clone.cc
     ops/access_times.cc
     ops/adopt_parts.cc
@@ -60,15 +60,15 @@ cairn_library(master_namespace
     records.cc
     reply_codec.cc
     reserved_ranges.cc
-    snapshot_view.cc
-    subtrees.cc
+    trees/snapshot_view.cc
+    trees/subtrees.cc
     transaction.cc
-    trash.cc
-    trash_index.cc
-    trash_walk.cc
+    trees/trash.cc
+    trees/trash_index.cc
+    trees/trash_walk.cc
     tree.cc
-    tree_reads.cc
-    tree_records.cc
-    tree_settings.cc
-    tree_walk.cc
+    trees/tree_reads.cc
+    trees/tree_records.cc
+    trees/tree_settings.cc
+    trees/tree_walk.cc
   DEPS cairn::master_redundancy cairn::locks cairn::namespace_rules cairn::base)

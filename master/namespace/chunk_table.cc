@@ -5,7 +5,7 @@
 #include "master/namespace/census/census.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
-#include "master/namespace/history.h"
+#include "master/namespace/trees/history.h"
 
 namespace cairn {
 namespace {

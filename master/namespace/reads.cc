@@ -6,11 +6,11 @@
 #include "common/base/bytes.h"
 #include "common/base/units.h"
 #include "master/namespace/cold/part_records.h"
-#include "master/namespace/history.h"
 #include "master/namespace/machine_impl.h"
 #include "master/namespace/reply_codec.h"
-#include "master/namespace/snapshot_view.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/snapshot_view.h"
 
 namespace cairn {
 namespace {

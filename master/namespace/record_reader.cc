@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "master/namespace/snapshot_view.h"
+#include "master/namespace/trees/snapshot_view.h"
 
 namespace cairn {
 

@@ -19,7 +19,7 @@
 #include "master/namespace/cold/cold_records.h"
 #include "master/namespace/command.h"
 #include "master/namespace/reserved_ranges.h"
-#include "master/namespace/tree_records.h"
+#include "master/namespace/trees/tree_records.h"
 #include "master/redundancy/redundancy.h"
 
 namespace cairn {

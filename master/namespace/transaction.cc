@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "common/base/check.h"
-#include "master/namespace/accounts.h"
-#include "master/namespace/history.h"
-#include "master/namespace/trash.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/trash.h"
 
 namespace cairn {
 

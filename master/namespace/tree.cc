@@ -3,13 +3,13 @@
 #include <algorithm>
 
 #include "common/base/units.h"
-#include "master/namespace/accounts.h"
 #include "master/namespace/chunk_table.h"
-#include "master/namespace/history.h"
-#include "master/namespace/name_places.h"
-#include "master/namespace/trash.h"
-#include "master/namespace/trash_index.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
+#include "master/namespace/trees/trash.h"
+#include "master/namespace/trees/trash_index.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {

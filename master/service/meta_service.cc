@@ -6,8 +6,8 @@
 #include "common/base/units.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/core/command_limits.h"
-#include "master/namespace/subtrees.h"
-#include "master/namespace/tree_reads.h"
+#include "master/namespace/trees/subtrees.h"
+#include "master/namespace/trees/tree_reads.h"
 #include "master/service/only_chunks.h"
 
 namespace cairn {

@@ -1,6 +1,6 @@
 #include "master/trees/clone_filler.h"
 
-#include "master/namespace/snapshot_view.h"
+#include "master/namespace/trees/snapshot_view.h"
 
 namespace cairn {
 

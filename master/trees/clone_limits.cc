@@ -5,10 +5,10 @@
 #include <memory>
 
 #include "common/namespace/snapshot_inodes.h"
-#include "master/namespace/accounts.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_walk.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/tree_walk.h"
 
 namespace cairn {
 

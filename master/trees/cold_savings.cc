@@ -1,8 +1,8 @@
 #include "master/trees/cold_savings.h"
 
-#include "master/namespace/accounts.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/keys.h"
+#include "master/namespace/trees/accounts.h"
 
 namespace cairn {
 

@@ -6,7 +6,7 @@
 #include "common/base/units.h"
 #include "common/namespace/quota_errors.h"
 #include "common/namespace/snapshot_inodes.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/tree_settings.h"
 #include "master/trees/retention.h"
 
 namespace cairn {

@@ -6,7 +6,7 @@
 #include "common/namespace/quota_errors.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_reads.h"
+#include "master/namespace/trees/tree_reads.h"
 #include "master/trees/clone_limits.h"
 #include "master/trees/tree_warnings.h"
 

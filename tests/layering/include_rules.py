@@ -81,7 +81,8 @@ MAY_NOT_INCLUDE = {
     "chunkserver/store/disks/*": ["chunkserver/store/log/*", "chunkserver/store/parts/*", "chunkserver/store/space/*"],
     "chunkserver/store/parts/*": ["chunkserver/store/disks/*"],
     "chunkserver/store/space/*": ["chunkserver/store/disks/*"],
-    "master/chunks/servers/*": ["master/chunks/writing/*", "master/chunks/repair/*"],
+    "master/chunks/servers/*": ["master/chunks/writing/*", "master/chunks/repair/*",
+                                "master/chunks/space/new_chunks.h"],
 }
 # Headers that only some files may include. The parts of a client name the other parts that they use.
 ONLY_FOR = {

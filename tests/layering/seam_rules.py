@@ -6,7 +6,7 @@ from fnmatch import fnmatch
 
 from source_text import CODE_ENDINGS, Finding, blanked, files, line_of, read
 
-RUNTIME = ["common/runtime/*", "common/sim/*", "tests/unit/common/runtime/*"]
+RUNTIME = ["common/runtime/*", "common/sim/*", "tests/unit/common/runtime/*", "tests/unit/common/sim/*"]
 # Tests of thread-safe code need threads. Logging uses one, so that no code waits for the log file.
 THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/unit/common/*", "bench/*"]
 RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
@@ -48,7 +48,7 @@ HELD_UP_BY_CALLERS = re.compile(
     r"|\bdisk\s*\(\)\s*\.|\b(?:read|write)_file\s*\(")
 # Files that may do so, and why this is safe.
 OFF_THE_LOOP = {
-    "fs/fuse/proc_file.cc": "the one place that looks at callers: files of /proc that take no lock which they may hold",
+    "fs/fuse/callers/proc_file.cc": "the one place that looks at callers: files of /proc that take no lock which they may hold",
     "fs/mount/kernel_connection.cc": "files of /sys, and what a PinnedMount does",
     "fs/fuse/kernel_mount.cc": "the kernel's list of mounts; what may wait runs on a pool",
     "fs/mount/cache_folder.cc": "before there is a mount, and on the threads of the disk cache",

@@ -1,4 +1,4 @@
-# The tests of directory X/Y are in tests/unit/X/Y, with their own CMakeLists.txt.
+# The tests of directory X/Y are in tests/unit/X/Y. Small directories share a program, which one CMakeLists.txt lists.
 add_subdirectory(common/base)
 add_subdirectory(common/runtime)
 add_subdirectory(common/tls)
@@ -30,6 +30,7 @@ add_subdirectory(chunkserver/store)
 add_subdirectory(chunkserver/replication)
 add_subdirectory(chunkserver/service)
 add_subdirectory(chunkserver/agent)
+add_subdirectory(chunkserver)
 add_subdirectory(fs/client)
 add_subdirectory(fs/fuse)
 add_subdirectory(fs/mount)

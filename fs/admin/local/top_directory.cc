@@ -6,7 +6,7 @@
 #include "fs/admin/cluster/ask_masters.h"
 #include "fs/admin/run_on_loop.h"
 #include "fs/client/master/master_link.h"
-#include "fs/fuse/own_users.h"
+#include "fs/fuse/callers/own_users.h"
 
 namespace cairn {
 

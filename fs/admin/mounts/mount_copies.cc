@@ -4,9 +4,9 @@
 #include <fmt/core.h>
 #include <set>
 
+#include "fs/fuse/callers/proc_file.h"
 #include "fs/fuse/kernel_mount.h"
 #include "fs/fuse/leading_number.h"
-#include "fs/fuse/proc_file.h"
 
 namespace cairn {
 

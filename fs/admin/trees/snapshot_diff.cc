@@ -18,7 +18,7 @@ namespace cairn {
 namespace {
 
 // A live inode and its versions share only these bits after a recovery of the metadata
-// (master/namespace/snapshot_view.h).
+// (master/namespace/trees/snapshot_view.h).
 constexpr uint64_t kLiveInodeMask = (uint64_t{1} << kLiveInodeBits) - 1;
 
 // One name of a file, in one version of the tree.

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string_view>
 
+#include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/leading_number.h"
-#include "fs/fuse/own_users.h"
 
 namespace cairn {
 

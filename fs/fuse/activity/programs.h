@@ -13,7 +13,7 @@
 
 #include "common/proto/messages.h"
 #include "common/runtime/clock.h"
-#include "fs/fuse/caller_state.h"
+#include "fs/fuse/callers/caller_state.h"
 
 namespace cairn {
 

@@ -8,8 +8,8 @@
 
 #include "common/proto/codec.h"
 #include "common/proto/methods.h"
+#include "fs/fuse/callers/own_users.h"
 #include "fs/fuse/ops/ops.h"
-#include "fs/fuse/own_users.h"
 #include "fs/fuse/tree_ioctl.h"
 
 namespace cairn::fuse_ops {

@@ -7,7 +7,7 @@
 
 #include "common/namespace/actor.h"
 #include "common/namespace/posix_acl.h"
-#include "fs/fuse/own_users.h"
+#include "fs/fuse/callers/own_users.h"
 
 namespace cairn {
 

@@ -15,10 +15,10 @@
 #include <optional>
 
 #include "fs/client/file_system.h"
-#include "fs/fuse/caller_state.h"
+#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/notifier.h"
+#include "fs/fuse/callers/caller_state.h"
 #include "fs/fuse/kernel_channel.h"
-#include "fs/fuse/kernel_inode.h"
-#include "fs/fuse/notifier.h"
 
 namespace cairn {
 

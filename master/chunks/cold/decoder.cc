@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "master/chunks/compare/sequences.h"
-#include "master/chunks/writing/cold_room.h"
+#include "master/chunks/space/cold_room.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/placement/choose.h"

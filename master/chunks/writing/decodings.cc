@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "common/rpc/room_hint.h"
-#include "master/chunks/writing/cold_room.h"
+#include "master/chunks/space/cold_room.h"
 
 namespace cairn {
 

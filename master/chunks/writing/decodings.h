@@ -12,7 +12,7 @@
 #include <optional>
 #include <tuple>
 
-#include "master/chunks/writing/new_chunks.h"
+#include "master/chunks/space/new_chunks.h"
 #include "master/chunks/writing/unsharing.h"
 
 namespace cairn {

@@ -7,7 +7,7 @@
 #include "common/proto/messages.h"
 #include "common/runtime/task.h"
 #include "master/chunks/chunk_room.h"
-#include "master/chunks/writing/new_chunks.h"
+#include "master/chunks/space/new_chunks.h"
 #include "master/chunks/writing/raises.h"
 
 namespace cairn {

@@ -6,7 +6,7 @@
 
 #include "common/base/units.h"
 #include "master/chunks/compare/sequences.h"
-#include "master/chunks/writing/cold_room.h"
+#include "master/chunks/space/cold_room.h"
 #include "master/placement/choose.h"
 
 namespace cairn {

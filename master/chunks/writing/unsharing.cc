@@ -5,7 +5,7 @@
 
 #include "common/namespace/snapshot_inodes.h"
 #include "master/chunks/compare/sequences.h"
-#include "master/chunks/writing/cold_room.h"
+#include "master/chunks/space/cold_room.h"
 #include "master/namespace/chunk_table.h"
 #include "master/placement/choose.h"
 

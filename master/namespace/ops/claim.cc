@@ -2,10 +2,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "master/namespace/claims.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/claims.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {

@@ -11,9 +11,9 @@
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
-#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/history.h"
 
 namespace cairn {
 namespace {

@@ -12,13 +12,13 @@
 #include <vector>
 
 #include "common/base/units.h"
-#include "master/namespace/accounts.h"
 #include "master/namespace/chunk_table.h"
-#include "master/namespace/history.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
-#include "master/namespace/snapshot_view.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
+#include "master/namespace/trees/snapshot_view.h"
 
 namespace cairn {
 namespace {

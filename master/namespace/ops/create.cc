@@ -1,8 +1,8 @@
 // create, mkdir, mknod, symlink.
 #include "common/base/units.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/name_places.h"
 
 namespace cairn {
 namespace {

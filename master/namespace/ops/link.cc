@@ -1,7 +1,7 @@
 #include "common/base/units.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/name_places.h"
 
 namespace cairn {
 

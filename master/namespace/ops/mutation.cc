@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
-#include "master/namespace/accounts.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/reply_codec.h"
+#include "master/namespace/trees/accounts.h"
 
 namespace cairn {
 namespace {

@@ -3,10 +3,10 @@
 #include <vector>
 
 #include "common/namespace/quota_errors.h"
-#include "master/namespace/accounts.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {

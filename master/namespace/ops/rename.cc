@@ -1,10 +1,10 @@
 // rename and its flags. The checks have the same order as in the VFS (do_renameat2, vfs_rename).
 #include <utility>
 
-#include "master/namespace/accounts.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/name_places.h"
 
 namespace cairn {
 namespace {

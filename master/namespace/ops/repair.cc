@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "master/namespace/census/census.h"
-#include "master/namespace/history.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
-#include "master/namespace/trash.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
+#include "master/namespace/trees/trash.h"
 
 namespace cairn {
 namespace {

@@ -8,9 +8,9 @@
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
-#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/history.h"
 
 namespace cairn {
 namespace {

@@ -2,11 +2,11 @@
 #include <utility>
 
 #include "common/base/units.h"
-#include "master/namespace/history.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
-#include "master/namespace/trash.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
+#include "master/namespace/trees/trash.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {

@@ -3,7 +3,7 @@
 
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {

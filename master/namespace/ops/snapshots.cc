@@ -5,9 +5,9 @@
 
 #include "common/base/crc32c.h"
 #include "master/namespace/ops/ops.h"
-#include "master/namespace/snapshot_view.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/snapshot_view.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 namespace {

@@ -3,12 +3,12 @@
 #include <utility>
 #include <vector>
 
-#include "master/namespace/accounts.h"
-#include "master/namespace/history.h"
 #include "master/namespace/machine.h"
-#include "master/namespace/name_places.h"
 #include "master/namespace/ops/ops.h"
-#include "master/namespace/trash.h"
+#include "master/namespace/trees/accounts.h"
+#include "master/namespace/trees/history.h"
+#include "master/namespace/trees/name_places.h"
+#include "master/namespace/trees/trash.h"
 
 namespace cairn {
 namespace {

@@ -3,9 +3,9 @@
 
 #include "common/namespace/actor.h"
 #include "master/namespace/ops/ops.h"
-#include "master/namespace/snapshot_view.h"
 #include "master/namespace/tree.h"
-#include "master/namespace/tree_settings.h"
+#include "master/namespace/trees/snapshot_view.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 

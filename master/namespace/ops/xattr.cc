@@ -1,9 +1,9 @@
 // setxattr and removexattr, within the limits of Linux (xattr(7)); ACLs, and the mode that belongs to them.
 #include "common/base/units.h"
 #include "common/namespace/posix_acl.h"
-#include "master/namespace/history.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/history.h"
 
 namespace cairn {
 namespace {

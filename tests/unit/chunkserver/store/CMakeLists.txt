@@ -1,25 +1,25 @@
 cairn_test(chunk_store_test
   SOURCES
-    chunk_places_test.cc
-    chunk_table_test.cc
+    disks/chunk_places_test.cc
+    parts/chunk_table_test.cc
     data_folders_test.cc
-    disk_watch_test.cc
-    erased_test.cc
+    disks/disk_watch_test.cc
+    space/erased_test.cc
     extent_map_test.cc
-    orphaned_data_test.cc
-    physical_disks_test.cc
+    space/orphaned_data_test.cc
+    disks/physical_disks_test.cc
     store_crash_test.cc
-    store_durability_test.cc
+    parts/store_durability_test.cc
     store_fault_test.cc
     store_index_test.cc
-    store_install_test.cc
-    store_parts_test.cc
+    parts/store_install_test.cc
+    parts/store_parts_test.cc
     store_random_test.cc
-    store_relatives_test.cc
-    store_requests_test.cc
-    store_set_test.cc
-    store_space_test.cc
+    parts/store_relatives_test.cc
+    parts/store_requests_test.cc
+    disks/store_set_test.cc
+    space/store_space_test.cc
     store_test.cc
     store_threads_test.cc
-    value_log_test.cc
+    log/value_log_test.cc
   DEPS cairn::chunk_store)

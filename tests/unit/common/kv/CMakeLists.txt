@@ -7,7 +7,7 @@ cairn_test(kv_test
     kv_store_test.cc
     leveldb_env_test.cc
     merge_test.cc
-    persistent_map_test.cc
+    ../sim/persistent_map_test.cc
     write_behind_store_test.cc
   DEPS cairn::kv leveldb::static Threads::Threads)
 cairn_long_test(kv_crash_long_test PROGRAM kv_test SOURCE crash_test.cc)

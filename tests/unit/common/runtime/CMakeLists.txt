@@ -6,14 +6,14 @@ cairn_test(runtime_test
     dialer_test.cc
     disk_test.cc
     folder_owner_test.cc
-    memory_disk_test.cc
+    ../sim/memory_disk_test.cc
     poll_governor_test.cc
     read_predictor_test.cc
     real_loop_test.cc
     real_transport_test.cc
     resource_limits_test.cc
-    sim_network_test.cc
-    sim_world_test.cc
+    ../sim/sim_network_test.cc
+    ../sim/sim_world_test.cc
     sync_test.cc
     task_group_test.cc
     task_test.cc

@@ -1,4 +1,12 @@
 cairn_test(admin_test
-  SOURCES doctor_test.cc goal_text_test.cc health_summary_test.cc join_rules_test.cc master_group_test.cc
-    progress_test.cc scratch_memory_test.cc server_names_test.cc trash_removals_test.cc
+  SOURCES
+    doctor/doctor_test.cc
+    files/goal_text_test.cc
+    cluster/health_summary_test.cc
+    setup/join_rules_test.cc
+    cluster/master_group_test.cc
+    progress_test.cc
+    metadata/scratch_memory_test.cc
+    cluster/server_names_test.cc
+    trees/trash_removals_test.cc
   DEPS cairn::admin cairn::trash_removals)

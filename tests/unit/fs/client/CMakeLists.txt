@@ -21,7 +21,7 @@ cairn_test(client_test
     ops/copy_plan_test.cc
     read/layout_cache_test.cc
     read/nearby_reads_test.cc
-    state_memory_test.cc
+    state/state_memory_test.cc
     synced_before_test.cc
     view_test.cc
     write/chunk_opener_test.cc
@@ -32,7 +32,7 @@ cairn_test(client_test
     write/outcome_test.cc
     write/outside_changes_test.cc
     write/pending_attributes_test.cc
-    write/recall_test.cc
+    recall_test.cc
     write/recent_writes_test.cc
     write/sender_test.cc
     write/unsent_writes_test.cc

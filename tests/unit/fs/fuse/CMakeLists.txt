@@ -1,20 +1,20 @@
 cairn_test(fuse_test
   SOURCES
-    activity_test.cc
-    busy_openers_test.cc
-    caller_state_test.cc
-    command_proofs_test.cc
-    directory_moves_test.cc
+    activity/activity_test.cc
+    callers/busy_openers_test.cc
+    callers/caller_state_test.cc
+    callers/command_proofs_test.cc
+    caches/directory_moves_test.cc
     kept_requests_test.cc
     kernel_channel_test.cc
-    kernel_inode_test.cc
+    caches/kernel_inode_test.cc
     kernel_mount_test.cc
-    notifier_test.cc
+    caches/notifier_test.cc
     open_directory_test.cc
-    own_users_test.cc
-    page_traffic_test.cc
-    removers_test.cc
+    callers/own_users_test.cc
+    caches/page_traffic_test.cc
+    callers/removers_test.cc
     reply_test.cc
-    size_notices_test.cc
-    stale_callers_test.cc
+    caches/size_notices_test.cc
+    callers/stale_callers_test.cc
   DEPS cairn::fuse fuse3::static)

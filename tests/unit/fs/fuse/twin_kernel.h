@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "fs/fuse/notifier.h"
+#include "fs/fuse/caches/notifier.h"
 
 namespace cairn {
 

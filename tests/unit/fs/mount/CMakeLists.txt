@@ -2,6 +2,6 @@ cairn_test(mount_process_test
   SOURCES
     mount_registry_test.cc
     process_id_test.cc
-    succession_test.cc
+    restart/succession_test.cc
     user_mount_test.cc
   DEPS cairn::mount)

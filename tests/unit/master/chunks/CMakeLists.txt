@@ -1,29 +1,29 @@
 cairn_test(master_chunks_test
   SOURCES
-    backups_test.cc
-    balancer_test.cc
-    check_server_test.cc
-    check_stop_test.cc
+    backup/backups_test.cc
+    repair/balancer_test.cc
+    servers/check_server_test.cc
+    servers/check_stop_test.cc
     chunk_log_test.cc
-    down_copies_test.cc
-    fill_forecast_test.cc
-    freed_space_test.cc
+    servers/down_copies_test.cc
+    space/fill_forecast_test.cc
+    space/freed_space_test.cc
     garbage_test.cc
-    handovers_test.cc
-    idle_chunks_test.cc
+    writing/handovers_test.cc
+    writing/idle_chunks_test.cc
     old_metadata_test.cc
-    placement_test.cc
-    raises_test.cc
-    recovery_list_test.cc
-    recovery_test.cc
-    remove_server_test.cc
-    repair_test.cc
-    reports_test.cc
-    restored_chunks_test.cc
-    sequences_test.cc
-    server_care_test.cc
-    shared_filesystems_test.cc
-    survival_watch_test.cc
+    space/placement_test.cc
+    writing/raises_test.cc
+    writing/recovery_list_test.cc
+    writing/recovery_test.cc
+    servers/remove_server_test.cc
+    repair/repair_test.cc
+    compare/reports_test.cc
+    servers/restored_chunks_test.cc
+    compare/sequences_test.cc
+    servers/server_care_test.cc
+    space/shared_filesystems_test.cc
+    survival/survival_watch_test.cc
     times_test.cc
-    unsharing_test.cc
+    writing/unsharing_test.cc
   DEPS cairn::master_service cairn::master_restore)

@@ -4,9 +4,9 @@
 
 #include "master/chunks/repair/copy_rate.h"
 #include "master/chunks/retry_times.h"
-#include "master/chunks/writing/full_replicas.h"
+#include "master/chunks/space/full_replicas.h"
+#include "master/chunks/space/room_need.h"
 #include "master/chunks/writing/raise_pace.h"
-#include "master/chunks/writing/room_need.h"
 
 namespace cairn {
 namespace {

@@ -10,7 +10,7 @@ cairn_test(master_consensus_test
     group_change_test.cc
     group_changes_test.cc
     group_leader_test.cc
-    log_entry_test.cc
+    ../proto/log_entry_test.cc
     log_space_test.cc
     log_store_test.cc
     log_time_test.cc

@@ -1,30 +1,30 @@
 cairn_test(master_namespace_test
   SOURCES
-    attributes_test.cc
-    census_test.cc
-    chunk_test.cc
-    clone_test.cc
-    clone_tree_test.cc
-    damaged_trees_test.cc
-    journal_test.cc
-    local_changes_test.cc
-    locks_test.cc
+    ops/attributes_test.cc
+    census/census_test.cc
+    ops/chunk_test.cc
+    ops/clone_test.cc
+    ops/clone_tree_test.cc
+    trees/damaged_trees_test.cc
+    ops/journal_test.cc
+    ops/local_changes_test.cc
+    ops/locks_test.cc
     machine_test.cc
     parents_test.cc
-    parts_test.cc
-    pass_chunk_test.cc
-    posix_acl_test.cc
-    quota_test.cc
+    ops/parts_test.cc
+    ops/pass_chunk_test.cc
+    ops/posix_acl_test.cc
+    trees/quota_test.cc
     random_test.cc
-    random_trees_test.cc
+    trees/random_trees_test.cc
     records_test.cc
-    replica_test.cc
+    ops/replica_test.cc
     reserved_test.cc
-    restore_test.cc
-    session_test.cc
-    snapshot_test.cc
+    ops/restore_test.cc
+    ops/session_test.cc
+    trees/snapshot_test.cc
     steps_test.cc
-    trash_test.cc
+    trees/trash_test.cc
     tree_test.cc
     upgrade_test.cc
   DEPS cairn::master_namespace cairn::kv cairn::runtime cairn::master_check)

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "master/namespace/snapshot_view.h"
+#include "master/namespace/trees/snapshot_view.h"
 #include "tests/unit/master/namespace/machine_fixture.h"
 
 namespace cairn {

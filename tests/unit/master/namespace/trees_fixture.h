@@ -1,7 +1,7 @@
 // TreesTest: the fixture for snapshots, clones, trash and quotas. `cairn fsck` must find no error at the end of a test.
 #pragma once
 
-#include "master/namespace/tree_reads.h"
+#include "master/namespace/trees/tree_reads.h"
 #include "tests/support/check_machine.h"
 #include "tests/unit/master/namespace/chunk_fixture.h"
 #include "tests/unit/master/namespace/tree_copy.h"

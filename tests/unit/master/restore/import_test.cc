@@ -11,7 +11,7 @@
 #include "master/consensus/master_folder.h"
 #include "master/consensus/recovery.h"
 #include "master/core/machine_adapter.h"
-#include "master/namespace/tree_reads.h"
+#include "master/namespace/trees/tree_reads.h"
 #include "master/service/export_service.h"
 #include "tests/support/check_machine.h"
 

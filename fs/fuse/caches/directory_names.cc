@@ -1,0 +1,64 @@
+#include "fs/fuse/caches/directory_names.h"
+
+#include <algorithm>
+
+namespace cairn {
+
+NameTimeout NameTimeout::with(const NameTimeout& other) const {
+  return {.until = std::max(until, other.until),
+          .applied = std::max(applied, other.applied),
+          .renewed = std::max(renewed, other.renewed)};
+}
+
+DirectoryNames::Name& DirectoryNames::find_or_add(std::string_view name) {
+  auto at = names_.lower_bound(name);
+  if (at == names_.end() || at->first != name) at = names_.emplace_hint(at, name, Name());
+  return at->second;
+}
+
+InodeId DirectoryNames::inode_of(std::string_view name) const {
+  const auto found = names_.find(name);
+  return found == names_.end() ? InodeId() : found->second.inode;
+}
+
+void DirectoryNames::set_inode(std::string_view name, InodeId inode) {
+  find_or_add(name).inode = inode;
+}
+
+NameTimeout DirectoryNames::erase(std::string_view name, InodeId inode) {
+  const auto found = names_.find(name);
+  if (found == names_.end() || found->second.inode != inode) return {};
+  return names_.extract(found).mapped().timeout;
+}
+
+void DirectoryNames::extend(std::string_view name, const NameTimeout& timeout) {
+  NameTimeout& own = find_or_add(name).timeout;
+  own = own.with(timeout);
+  until_ = std::max(until_, timeout.until);
+}
+
+NameTimeout DirectoryNames::timeout_of(std::string_view name) const {
+  const auto found = names_.find(name);
+  return found == names_.end() ? NameTimeout() : found->second.timeout;
+}
+
+void DirectoryNames::expired(std::string_view name, const NameTimeout& seen) {
+  const auto found = names_.find(name);
+  if (found != names_.end() && found->second.timeout == seen) found->second.timeout = {};
+}
+
+std::vector<std::string> DirectoryNames::timed(TimePoint now) const {
+  std::vector<std::string> running;
+  if (now >= until_) return running;
+  for (const auto& [name, entry] : names_) {
+    if (now < entry.timeout.until) running.push_back(name);
+  }
+  return running;
+}
+
+void DirectoryNames::extend_unlisted(const NameTimeout& timeout) {
+  unlisted_ = unlisted_.with(timeout);
+  until_ = std::max(until_, timeout.until);
+}
+
+}  // namespace cairn

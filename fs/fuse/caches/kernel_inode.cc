@@ -1,0 +1,521 @@
+#include "fs/fuse/caches/kernel_inode.h"
+
+#include <algorithm>
+#include <functional>
+#include <tuple>
+
+#include "common/namespace/snapshot_inodes.h"
+
+namespace cairn {
+
+namespace {
+using Tenths = std::chrono::duration<uint32_t, std::deci>;
+
+uint32_t tenths_until(TimePoint time) {
+  return std::chrono::ceil<Tenths>(time.time_since_epoch()).count();
+}
+}  // namespace
+
+// ---------------------------------------------------------------- attributes
+
+Duration KernelInode::attribute_time(Duration allowed) const {
+  bool recalled = all_.all_recalled_ > 0 || (others_ && others_->attributes > 0);
+  return recalled ? Duration::zero() : std::max(allowed, Duration::zero());
+}
+
+void KernelInode::told(const Attributes& attributes, Duration time) {
+  if (lookups_ == 0) return;  // the kernel has forgotten it since it asked
+  size_ = attributes.size;
+  size_min_ = std::min(size_min_, attributes.size);
+  owner_told({.uid = attributes.uid, .gid = attributes.gid});
+  if (attributes.type == FileType::kDirectory) directory().told = attributes;
+  if (time > Duration::zero()) {
+    attributes_until_ = std::max(attributes_until_, all_.clock_.now() + time + kTakenWithin);
+    all_.used(*this);
+  }
+  keep();
+}
+
+void KernelInode::attributes_change() {
+  all_.attributes_changed_[KernelInodes::place_of(id_)] = ++all_.moment_;
+}
+
+std::optional<Attributes> KernelInode::removed_directory() const {
+  if (!told_directory()) return std::nullopt;
+  Attributes attributes = *told_directory();
+  attributes.nlink = 0;
+  attributes.size = 0;
+  return attributes;
+}
+
+void KernelInode::lookup_failed(ErrorCode error) {
+  directory().lookup_error = error;
+  directory().lookup_error_until = all_.clock_.now() + kTakenWithin;
+}
+
+std::optional<ErrorCode> KernelInode::lookup_error() const {
+  const bool failed = directory_ && all_.clock_.now() < directory_->lookup_error_until;
+  return failed ? std::optional(directory_->lookup_error) : std::nullopt;
+}
+
+void KernelInode::size_told(uint64_t size) {
+  size_ = size_min_ = size;
+  keep();
+}
+
+void KernelInode::size_written(uint64_t end) {
+  size_min_ = std::max(size_min_, end);
+  if (size_ && end > *size_) size_told(end);
+}
+
+void KernelInode::read_ended(uint64_t end) {
+  size_min_ = std::min(size_min_, end);
+  size_.reset();
+  keep();
+}
+
+void KernelInode::linked(InodeId directory) {
+  link_ = {.directory = directory, .until = all_.clock_.now() + kTakenWithin};
+}
+
+std::optional<KernelInode::Link> KernelInode::link_before(uint64_t size) const {
+  const bool another = size_ && *size_ != size;
+  return another && all_.clock_.now() < link_.until ? std::optional(link_) : std::nullopt;
+}
+
+// ---------------------------------------------------------------- its owner
+
+void KernelInode::owner_told(Ownership owner) {
+  const std::optional<Ownership> previous = std::exchange(owners_.last, owner);
+  if (!previous || previous == owner) return;
+  std::erase(owners_.earlier, owner);
+  if (owners_.earlier.size() == Owners::kEarlierMax) {
+    owners_.incomplete = true;
+  } else {
+    owners_.earlier.push_back(*previous);
+  }
+}
+
+void KernelInode::owner_applied() {
+  if (owners_.known() || all_.clock_.now() < old_owner_until_) return;
+  owners_ = {.last = owners_.last};
+  keep();
+}
+
+void KernelInode::owner_applied_late() {
+  old_owner_until_ = all_.clock_.now() + kTakenWithin;
+}
+
+// ---------------------------------------------------------------- its name
+
+void KernelInode::named(const Attributes& attributes, InodeId directory, std::string_view name) {
+  const bool another = parent_ && (parent_ != directory || name_ != name);
+  const bool only_one = attributes.type == FileType::kDirectory || attributes.nlink <= 1;
+  several_names_ = !only_one && (several_names_ || another);
+  set_place(directory, name);
+}
+
+void KernelInode::set_place(InodeId directory, std::string_view name) {
+  if (KernelInode* known = all_.find(directory)) known->directory().names.set_inode(name, id_);
+  if (parent_ == directory && name_ == name) return;
+  Place previous{.directory = std::exchange(parent_, directory), .name = std::exchange(name_, std::string(name))};
+  if (is_directory()) keep();
+  if (!previous.directory) return;
+  if (is_directory()) return unlist(previous);  // the kernel moves the only name of a directory
+  if (!earlier_names_) earlier_names_ = std::make_unique<std::vector<Place>>();
+  std::erase(*earlier_names_, Place{.directory = parent_, .name = name_});
+  earlier_names_->push_back(std::move(previous));
+  if (earlier_names_->size() <= kEarlierNamesMax) return;
+  unlist(earlier_names_->front());
+  earlier_names_->erase(earlier_names_->begin());
+}
+
+// For a name that the kernel no longer has.
+void KernelInode::remove_place(InodeId directory, std::string_view name) {
+  if (DirectoryNames* names = all_.names_in(directory)) names->erase(name, id_);
+  if (earlier_names_) std::erase(*earlier_names_, Place{.directory = directory, .name = std::string(name)});
+  if (parent_ == directory && name_ == name) parent_ = {};
+}
+
+// For a name that the kernel may still have, but that is not stored any longer.
+void KernelInode::unlist(const Place& place) {
+  DirectoryNames* names = all_.names_in(place.directory);
+  if (!names) return;
+  const NameTimeout timeout = names->erase(place.name, id_);
+  names->extend_unlisted(timeout);
+  unlisted_until_ = std::max(unlisted_until_, timeout.until);
+}
+
+std::vector<KernelInode::Place> KernelInode::places() const {
+  std::vector<Place> all = earlier_names();
+  if (parent_) all.push_back({.directory = parent_, .name = name_});
+  return all;
+}
+
+// ---------------------------------------------------------------- names in a directory
+
+KernelInode::Directory& KernelInode::directory() {
+  if (!directory_) directory_ = std::make_unique<Directory>();
+  return *directory_;
+}
+
+const DirectoryNames& KernelInode::names() const {
+  static const DirectoryNames kNone;
+  return directory_ ? directory_->names : kNone;
+}
+
+Duration KernelInode::name_time(Duration allowed) const {
+  const bool recalled = all_.all_recalled_ > 0 || (others_ && others_->names > 0) || noted(&Others::names_until);
+  if (allowed <= Duration::zero() || recalled) return Duration::zero();
+  using LongNames = KernelInodes::LongNames;
+  const bool snapshot = in_snapshot(id_) && snapshot_slot(id_) != 0;
+  const bool read_only =
+      all_.long_names_ == LongNames::kEverywhere || (snapshot && all_.long_names_ == LongNames::kInSnapshots);
+  return std::min(allowed, read_only ? kReadOnlyNameTime : kNameTime);
+}
+
+void KernelInode::name_timed(std::string_view name, Duration time, bool renews) {
+  if (time <= Duration::zero()) return;
+  const TimePoint applied = all_.clock_.now() + kTakenWithin;
+  const TimePoint before = names().until();
+  directory().names.extend(name,
+                           {.until = applied + time, .applied = applied, .renewed = renews ? applied : TimePoint()});
+  all_.all_names_until_ = std::max(all_.all_names_until_, names().until());
+  if (tenths_until(names().until()) != tenths_until(before)) keep();  // a listing gets here for each entry
+}
+
+void KernelInode::name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const {
+  const TimePoint now = all_.clock_.now();
+  if (now >= names().until()) return;
+  const NameTimeout moved{.applied = now + kTakenWithin};
+  const NameTimeout listed = names().timeout_of(name);
+  if (now < listed.until) to.directory().names.extend(new_name, listed.with(moved));
+  if (now < names().unlisted().until) to.directory().names.extend_unlisted(names().unlisted().with(moved));
+  to.keep();
+}
+
+void KernelInode::names_change() {
+  directory().names_changed = ++all_.moment_;
+}
+
+bool KernelInode::names_changed_since(Moment moment) const {
+  return std::max(all_.all_changed_, directory_ ? directory_->names_changed : 0) > moment;
+}
+
+// ---------------------------------------------------------------- a file's pages
+
+void KernelInode::opened_for_mapping() {
+  ++mapping_handles_;
+  keep();
+}
+
+void KernelInode::closed_for_mapping() {
+  mapping_handles_ -= mapping_handles_ > 0 ? 1 : 0;
+  keep();
+}
+
+void KernelInode::pages_given() {
+  if (std::exchange(pages_, ++all_.moment_) == 0) keep();
+}
+
+KernelInode::Dropping::Dropping(KernelInode& inode) : inode_(inode) {
+  ++inode_.drops_;
+  inode_.keep();
+}
+
+KernelInode::Dropping::~Dropping() {
+  --inode_.drops_;
+  inode_.drop_inherited_ = false;
+  inode_.keep();
+}
+
+void KernelInode::pages_dropped(Moment given_last) {
+  if (pages_ == given_last) pages_ = 0;
+}
+
+PageTraffic& KernelInode::traffic() {
+  if (!traffic_) traffic_ = std::make_unique<PageTraffic>(all_.pages_);
+  return *traffic_;
+}
+
+// ---------------------------------------------------------------- changes by other mounts
+
+KernelInode::Others& KernelInode::others() {
+  if (!others_) others_ = std::make_unique<Others>();
+  return *others_;
+}
+
+void KernelInode::note_until(TimePoint Others::* which) {
+  TimePoint until = all_.clock_.now() + all_.conflict_time_;
+  others().*which = until;
+  all_.noted_until(*this, until);
+}
+
+bool KernelInode::noted(TimePoint Others::* which) const {
+  return others_ && all_.clock_.now() < *others_.*which;
+}
+
+void KernelInode::owner_changes() {
+  note_until(&Others::owner_until);
+}
+
+bool KernelInode::owner_changed() const {
+  return noted(&Others::owner_until);
+}
+
+void KernelInode::content_contended() {
+  note_until(&Others::content_until);
+}
+
+bool KernelInode::is_contended() const {
+  return noted(&Others::content_until);
+}
+
+InodeRecall::InodeRecall(const InodeRef& inode, What what)
+    : inode_(inode), count_(what == kNames ? inode->others().names : inode->others().attributes) {
+  ++count_;
+  if (what == kNames) {
+    inode->note_until(&KernelInode::Others::names_until);
+    inode->names_change();
+  } else {
+    inode->attributes_change();
+  }
+}
+
+// ---------------------------------------------------------------- for the mount's next process
+
+void KernelInode::keep() {
+  if (!all_.memory_ || !all_.memory_->enabled()) return;
+  if (lookups_ == 0) return record_.erase();
+  const Ownership owner = owners_.last.value_or(Ownership{});
+  KeptKernelInode kept{.inode = id_.value,
+                       .lookups = lookups_,
+                       .attributes_until = tenths_until(attributes_until_),
+                       .names_until = tenths_until(names().until()),
+                       .uid = owner.uid,
+                       .gid = owner.gid,
+                       .mapping_handles = mapping_handles_,
+                       .mode = static_cast<uint16_t>(directory_ ? directory_->told.mode : 0),
+                       .type = static_cast<uint8_t>(type_)};
+  if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
+  if (dropping()) kept.flags |= KeptKernelInode::kDropping;
+  if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
+  if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
+  all_.memory_->put(record_, kept, may_have_pages() && size_ ? bytes_of_record(*size_) : std::string_view());
+}
+
+void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
+  lookups_ = kept.lookups;
+  type_ = static_cast<FileType>(kept.type);
+  several_names_ = true;  // as far as this process knows
+  attributes_until_ = TimePoint(Tenths(kept.attributes_until));
+  owners_ = {.last = Ownership{.uid = kept.uid, .gid = kept.gid},
+             .incomplete = (kept.flags & KeptKernelInode::kOwnerKnown) == 0};
+  if ((kept.flags & KeptKernelInode::kPages) != 0) pages_ = ++all_.moment_;
+  drop_inherited_ = (kept.flags & KeptKernelInode::kDropping) != 0;
+  mapping_handles_ = kept.mapping_handles;
+  size_min_ = 0;
+  if (!is_directory() && !tail.empty()) size_ = take_from_record<uint64_t>(tail);
+  if (!is_directory()) return;
+  parent_ = InodeId(take_from_record<uint64_t>(tail));
+  name_ = tail;
+  directory().told = {.inode = id_, .type = type_, .mode = kept.mode, .uid = kept.uid, .gid = kept.gid, .nlink = 1};
+  const TimePoint applied = all_.clock_.now() + kTakenWithin;
+  const NameTimeout timeout{.until = TimePoint(Tenths(kept.names_until)), .applied = applied, .renewed = applied};
+  directory().names.extend_unlisted(timeout);
+  all_.all_names_until_ = std::max(all_.all_names_until_, timeout.until);
+}
+
+void KernelInodes::keep_in(StateMemory& memory) {
+  std::vector<StateMemory::Found<KeptKernelInode>> all = memory.take<KeptKernelInode>();
+  inodes_.reserve(all.size());
+  for (auto& [record, kept, tail, data] : all) {
+    KernelInode& inode = find_or_add(InodeId(kept.inode));
+    inode.restore(kept, tail);
+    inode.record_ = std::move(record);
+    if (&inode != root_) uses_.push_back(inode);
+  }
+  for (KernelInode& inode : uses_) {
+    inode.unlisted_until_ = all_names_until_;
+    if (DirectoryNames* names = names_in(inode.parent_)) names->set_inode(inode.name_, inode.id_);
+  }
+  memory_ = &memory;
+}
+
+// ---------------------------------------------------------------- all of them
+
+InodeRef::~InodeRef() {
+  if (inode_ && --inode_->references_ == 0) inode_->all_.released(*inode_);
+}
+
+void KernelInodes::released(KernelInode& inode) {
+  inode.traffic_.reset();
+  if (inode.others_ && inode.others_->last() <= clock_.now()) inode.others_.reset();
+  drop_if_unused(inode);
+}
+
+KernelInodes::RecallOfAll::RecallOfAll(KernelInodes& all) : all_(all) {
+  ++all_.all_recalled_;
+  all_.all_changed_ = ++all_.moment_;
+}
+
+KernelInodes::KernelInodes(const Clock& clock, Duration conflict_time, InodeId root, KernelPages pages)
+    : clock_(clock), conflict_time_(conflict_time), pages_(pages) {
+  set_root(root);
+}
+
+void KernelInodes::set_root(InodeId root) {
+  if (root_) {
+    root_->forgotten();
+    drop_if_unused(*root_);
+  }
+  root_ = &find_or_add(root);
+  root_->lookups_ = 1;
+  root_->type_ = FileType::kDirectory;
+  root_->owner_told({});  // the kernel creates the root before it asks
+}
+
+KernelInode& KernelInodes::find_or_add(InodeId inode) {
+  if (KernelInode* known = find(inode)) return *known;
+  return *inodes_.emplace(inode, std::make_unique<KernelInode>(*this, inode)).first->second;
+}
+
+InodeRef KernelInodes::get(InodeId inode) {
+  return InodeRef(find_or_add(inode));
+}
+
+KernelInode* KernelInodes::find(InodeId inode) {
+  auto found = inodes_.find(inode);
+  return found == inodes_.end() ? nullptr : found->second.get();
+}
+
+KernelInode* KernelInodes::find(const KernelInode::Place& place) {
+  const DirectoryNames* names = names_in(place.directory);
+  return names ? find(names->inode_of(place.name)) : nullptr;
+}
+
+DirectoryNames* KernelInodes::names_in(InodeId directory) {
+  KernelInode* known = find(directory);
+  return known && known->directory_ ? &known->directory_->names : nullptr;
+}
+
+void KernelInodes::looked_up(KernelInode& inode, FileType type) {
+  if (&inode == root_) return;
+  if (inode.lookups_++ == 0) {
+    inode.type_ = type;
+    uses_.push_back(inode);
+  } else {
+    used(inode);
+  }
+}
+
+void KernelInodes::used(KernelInode& inode) {
+  if (inode.lookups_ == 0 || &inode == root_) return;
+  uses_.splice(uses_.end(), uses_, uses_.iterator_to(inode));
+}
+
+bool KernelInodes::forget(InodeId inode, uint64_t count) {
+  KernelInode* known = find(inode);
+  if (!known || known == root_ || known->lookups_ == 0) return false;
+  if (known->lookups_ > count) {
+    known->lookups_ -= count;
+    known->keep();
+    return false;
+  }
+  uses_.erase(uses_.iterator_to(*known));
+  known->forgotten();
+  drop_if_unused(*known);
+  return true;
+}
+
+// The kernel has forgotten everything about the inode.
+void KernelInode::forgotten() {
+  lookups_ = 0;
+  record_.erase();
+  drop_inherited_ = false;
+  attributes_until_ = {};
+  size_.reset();
+  size_min_ = UINT64_MAX;
+  owners_ = {};
+  pages_ = 0;
+  mapping_handles_ = 0;
+  if (DirectoryNames* names = all_.names_in(parent_)) names->erase(name_, id_);
+  for (const Place& place : earlier_names())
+    remove_place(place.directory, place.name);
+  parent_ = {};
+  name_.clear();
+  earlier_names_.reset();
+  unlisted_until_ = {};
+  several_names_ = false;
+  if (!directory_) return;
+  directory_->told = {};
+  directory_->names = {};
+}
+
+void KernelInodes::drop_if_unused(KernelInode& inode) {
+  if (inode.lookups_ > 0 || inode.references_ > 0 || inode.others_) return;
+  inodes_.erase(inode.id());
+}
+
+void KernelInodes::noted_until(const KernelInode& inode, TimePoint until) {
+  const TimePoint now = clock_.now();
+  noted_.emplace_back(until, inode.id_);
+  while (!noted_.empty() && (noted_.front().first <= now || noted_.size() > kNotedMax)) {
+    auto [by, id] = noted_.front();
+    noted_.pop_front();
+    KernelInode* old = find(id);
+    if (!old || !old->others_ || old->others_->last() > by) continue;
+    old->others_->names_until = old->others_->content_until = old->others_->owner_until = {};
+    if (old->references_ == 0) released(*old);
+  }
+}
+
+std::vector<InodeId> KernelInodes::all() const {
+  std::vector<InodeId> out = {root_->id_};
+  out.reserve(uses_.size() + 1);
+  for (const KernelInode& inode : uses_)
+    out.push_back(inode.id_);
+  return out;
+}
+
+std::vector<InodeId> KernelInodes::least_used(size_t count) {
+  std::vector<InodeId> out;
+  for (size_t left = std::min(count, uses_.size()); left > 0; --left) {
+    out.push_back(uses_.front().id_);
+    used(uses_.front());
+  }
+  return out;
+}
+
+bool KernelInodes::attributes_changed_since(InodeId inode, Moment moment) const {
+  return std::max(all_changed_, attributes_changed_[place_of(inode)]) > moment;
+}
+
+void KernelInodes::renamed(const KernelInode::Place& from, const KernelInode::Place& to, bool exchanged) {
+  const auto timeout_of = [this](const KernelInode::Place& place) {
+    const DirectoryNames* names = names_in(place.directory);
+    return names ? names->timeout_of(place.name) : NameTimeout();
+  };
+  // name_may_move() has prepared these.
+  const NameTimeout at_from = timeout_of(from), at_to = timeout_of(to);
+  KernelInode *moved = find(from), *other = find(to);
+  const auto arrive = [this](KernelInode& inode, const KernelInode::Place& place, const NameTimeout& timeout) {
+    inode.set_place(place.directory, place.name);
+    if (DirectoryNames* names = names_in(place.directory)) names->extend(place.name, timeout);
+  };
+  if (moved) moved->remove_place(from.directory, from.name);
+  if (other && exchanged) other->remove_place(to.directory, to.name);
+  // A replaced file keeps its latest name, for traces.
+  if (other && !exchanged) names_in(to.directory)->erase(to.name, other->id());
+  if (moved) arrive(*moved, to, at_to);
+  if (other && exchanged) arrive(*other, from, at_from);
+}
+
+// Removes the names that only name_may_move() has added.
+void KernelInodes::rename_ended(const KernelInode::Place& from, const KernelInode::Place& to) {
+  for (const KernelInode::Place* place : {&from, &to}) {
+    if (DirectoryNames* names = names_in(place->directory)) names->erase(place->name, InodeId());
+  }
+}
+
+}  // namespace cairn

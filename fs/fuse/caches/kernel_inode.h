@@ -1,0 +1,418 @@
+// KernelInode stores what the kernel knows about one inode: how often answers referred to it, which attributes and
+// names the kernel may use, and until when. It also stores changes by other mounts, and the requests and notifications
+// that are under way. The operations (ops/) update it, and the Notifier relies on it.
+//
+// KernelInodes owns them. There is one for each inode that the kernel refers to, that something is under way for, or
+// that others changed a moment ago. A FUSE node id is the inode number, except for the root's (kernel_channel.h).
+//
+// Pure except for the clock; event-loop thread only. KernelInodes must outlive all references to its inodes.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <boost/intrusive/list.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
+
+#include "common/base/ids.h"
+#include "common/proto/messages.h"
+#include "common/runtime/clock.h"
+#include "fs/client/state/state_memory.h"
+#include "fs/fuse/caches/directory_names.h"
+#include "fs/fuse/caches/kernel_pages.h"
+#include "fs/fuse/caches/page_traffic.h"
+
+namespace cairn {
+
+class KernelInodes;
+
+// Counts events: an answer that was requested at one moment is outdated by a change at a later one.
+using Moment = uint64_t;
+
+class KernelInode {
+ public:
+  // The kernel starts a timeout when it processes the answer. That may be this much later than the answer was sent.
+  static constexpr Duration kTakenWithin = std::chrono::milliseconds(200);
+  // If two mounts change one directory at the same time, each waits until the other's timeouts have expired. So these
+  // must be short. A program that changes names in several directories may wait for each of them.
+  static constexpr Duration kNameTime = std::chrono::milliseconds(250);
+  // In directories that this mount cannot change. Short enough that a recall which waits for it loses no session.
+  static constexpr Duration kReadOnlyNameTime = std::chrono::seconds(5);
+  static constexpr size_t kEarlierNamesMax = 4;  // per file: they use memory as long as the kernel has the file
+
+  KernelInode(KernelInodes& all, InodeId id) : all_(all), id_(id) {}
+  KernelInode(const KernelInode&) = delete;
+  KernelInode& operator=(const KernelInode&) = delete;
+
+  InodeId id() const { return id_; }
+  // How often answers referred to it, less what the kernel has forgotten (FORGET). 0: the kernel does not refer to it.
+  uint64_t lookups() const { return lookups_; }
+  bool is_directory() const { return type_ == FileType::kDirectory; }
+
+  // ---------------------------------------------------------------- attributes
+
+  // How long the kernel may use attributes that are sent now: `allowed`, or 0 while others change them.
+  Duration attribute_time(Duration allowed) const;
+  // Records that attributes are sent with this timeout.
+  void told(const Attributes& attributes, Duration time);
+  void attributes_forgotten() { attributes_until_ = {}; }
+  // Until when the kernel may use its attributes; in the past if it has none.
+  TimePoint attributes_until() const { return attributes_until_; }
+  // An attribute has changed, or is about to: answers that were requested before are outdated.
+  void attributes_change();
+  // For a directory that was removed, but may still be open or be a working directory: the last attributes that the
+  // kernel received. None if the kernel does not know it, or if it is not a directory.
+  std::optional<Attributes> removed_directory() const;
+  // The attributes of a directory that the kernel received last; null if there are none.
+  const Attributes* told_directory() const {
+    return directory_ && directory_->told.inode ? &directory_->told : nullptr;
+  }
+  // A lookup of this directory has failed, but the kernel was sent the directory nevertheless (Answers::looked_up()).
+  // The requests for its attributes that follow must fail with that error.
+  void lookup_failed(ErrorCode error);
+  std::optional<ErrorCode> lookup_error() const;
+
+  // The size that the kernel uses, as far as known: the last one that it received, or the end of a later write. None if
+  // a READ that returned less than requested may have changed it.
+  std::optional<uint64_t> size() const { return size_; }
+  // The kernel gets this size in a way that it never ignores.
+  void size_told(uint64_t size);
+  void size_written(uint64_t end);
+  // A READ has returned less than requested, up to `end`.
+  void read_ended(uint64_t end);
+  // Whether the kernel's size may be smaller, because it may have ignored answers.
+  bool may_end_before(uint64_t size) const { return extending_ || size_min_ < size; }
+  uint64_t size_min() const { return size_min_; }
+  // A notice of SizeNotices is under way.
+  bool extending() const { return extending_; }
+  void set_extending(bool extending) { extending_ = extending; }
+  // An answer to a LINK in `directory` was sent. The kernel applies the size in it even if it has received a newer one
+  // since, and then fills the rest of the last page with zeros. So it must not receive another size until it has
+  // applied that answer.
+  struct Link {
+    InodeId directory;
+    TimePoint until{};  // it has applied the answer by then
+    bool operator==(const Link&) const = default;
+  };
+  void linked(InodeId directory);
+  // The LINK that the kernel must apply before it may receive `size`; none if it may receive `size` now.
+  std::optional<Link> link_before(uint64_t size) const;
+  void link_applied(const Link& link) { link_ = link_ == link ? Link() : link_; }
+
+  // ---------------------------------------------------------------- its owner
+
+  // The kernel checks permissions against its own copy of the owner. It ignores an answer that a change has overtaken,
+  // so after an answer with a new owner it may still have the previous one.
+  struct Owners {
+    static constexpr size_t kEarlierMax = 64;
+    std::optional<Ownership> last;   // in the newest answer
+    bool incomplete = false;         // the kernel may also have an owner that `earlier` lacks
+    std::vector<Ownership> earlier;  // the others that the kernel may still have
+    bool known() const { return last && earlier.empty() && !incomplete; }
+  };
+  const Owners& owners() const { return owners_; }
+  // The newest answer was to a SETATTR. The kernel never ignores these.
+  void owner_applied();
+  // The same for an answer to LINK, or to a CREATE that found the file. But the kernel may apply it after a newer one.
+  void owner_applied_late();
+
+  // ---------------------------------------------------------------- its name
+
+  struct Place {
+    InodeId directory;
+    std::string name;
+    bool operator==(const Place&) const = default;
+  };
+  // The kernel receives this name of the inode.
+  void named(const Attributes& attributes, InodeId directory, std::string_view name);
+  // Earlier names of a file. The kernel may still have them, and with them the file, even if other mounts have removed
+  // them. At most kEarlierNamesMax.
+  std::vector<Place> earlier_names() const { return earlier_names_ ? *earlier_names_ : std::vector<Place>(); }
+  // These, and the latest name.
+  std::vector<Place> places() const;
+  // Until when the kernel may use names of the inode that places() lacks.
+  TimePoint unlisted_until() const { return unlisted_until_; }
+  InodeId parent() const { return parent_; }  // its directory
+  const std::string& name() const { return name_; }
+  bool has_several_names() const { return several_names_; }
+
+  // ---------------------------------------------------------------- names in a directory
+
+  // How long the kernel may use a name that is sent now: at most `allowed`. 0 while others change names here, and for a
+  // while after that, so that their next change has nothing to invalidate.
+  Duration name_time(Duration allowed) const;
+  // Records the timeout of a name that is sent now. `renews`: see NameTimeout::renewed.
+  void name_timed(std::string_view name, Duration time, bool renews);
+  void name_expired(std::string_view name, const NameTimeout& seen) { directory().names.expired(name, seen); }
+  const DirectoryNames& names() const;
+  // The kernel is about to move a name, which keeps its timeout. Call it before a rename is sent, and when it has
+  // ended.
+  void name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const;
+  // A name changes, on this mount or on another one.
+  void names_change();
+  bool names_changed_since(Moment moment) const;
+  // Counts the kernel's lookups of names here.
+  void name_looked_up() { ++directory().looked_up; }
+  uint64_t names_looked_up() const { return directory_ ? directory_->looked_up : 0; }
+  // A CREATE, MKDIR, MKNOD, SYMLINK, LINK, UNLINK, RMDIR or RENAME there is under way (OwnChange).
+  bool changing() const { return directory_ && directory_->changes > 0; }
+  // The notification that makes the kernel forget a name. There is one at a time: a second one would wait behind it.
+  enum class NameCall : uint8_t {
+    kNone,
+    kAwaited,
+    kLeftAlone,  // it blocks behind a request, and nothing waits for it
+  };
+  NameCall name_call() const { return directory_ ? directory_->call : NameCall::kNone; }
+  void set_name_call(NameCall call) { directory().call = call; }
+
+  // ---------------------------------------------------------------- a file's pages
+
+  // Handles that are open for reading and writing. Their programs may change pages through a mapping, which the kernel
+  // reports later.
+  void opened_for_mapping();
+  void closed_for_mapping();
+  bool may_have_dirty_pages() const { return mapping_handles_ > 0 && may_have_pages(); }
+  // A READ or WRITE: the kernel may have pages from now on.
+  void pages_given();
+  bool may_have_pages() const { return pages_ != 0; }
+  // Changes with each call of pages_given(); 0: the kernel has no pages.
+  Moment pages_given_last() const { return pages_; }
+  // All pages that were given up to then are gone.
+  void pages_dropped(Moment given_last);
+  // Exists while its pages are outdated and being dropped. If this process dies meanwhile, the next one drops them.
+  class Dropping {
+   public:
+    explicit Dropping(KernelInode& inode);
+    ~Dropping();
+    Dropping(const Dropping&) = delete;
+    Dropping& operator=(const Dropping&) = delete;
+
+   private:
+    KernelInode& inode_;
+  };
+  bool dropping() const { return drops_ > 0 || drop_inherited_; }
+  // The READs and WRITEs under way. Valid as long as the caller has an InodeRef.
+  PageTraffic& traffic();
+
+  // ---------------------------------------------------------------- changes by other mounts
+
+  // Call all of these through an InodeRef. The owner changes, or changed a moment ago: the kernel must not cache the
+  // inode's name.
+  void owner_changes();
+  bool owner_changed() const;
+  // The content was recalled a moment ago: several mounts use it.
+  void content_contended();
+  bool is_contended() const;
+
+ private:
+  friend class KernelInodes;
+  friend class InodeRef;
+  friend class InodeRecall;
+  friend class OwnChange;
+
+  struct Directory {
+    Attributes told;  // the latest ones; inode 0: none
+    DirectoryNames names;
+    ErrorCode lookup_error{};
+    TimePoint lookup_error_until{};
+    uint64_t looked_up = 0;
+    Moment names_changed = 0;
+    uint32_t changes = 0;  // own ones that are under way
+    NameCall call = NameCall::kNone;
+  };
+  // The times are the ends of "a moment ago".
+  struct Others {
+    uint32_t attributes = 0;  // recalls under way
+    uint32_t names = 0;
+    TimePoint names_until{};
+    TimePoint content_until{};
+    TimePoint owner_until{};
+    TimePoint last() const { return std::max({names_until, content_until, owner_until}); }
+  };
+  void owner_told(Ownership owner);
+  void set_place(InodeId directory, std::string_view name);
+  void remove_place(InodeId directory, std::string_view name);
+  void unlist(const Place& place);
+  Directory& directory();
+  Others& others();
+  void note_until(TimePoint Others::* which);
+  bool noted(TimePoint Others::* which) const;
+  void forgotten();
+  void keep();
+  void restore(const KeptKernelInode& kept, std::string_view tail);
+
+  KernelInodes& all_;
+  const InodeId id_;
+  uint64_t lookups_ = 0;
+  uint32_t references_ = 0;
+  FileType type_ = FileType::kRegular;
+  bool several_names_ = false;
+  bool drop_inherited_ = false;
+  bool extending_ = false;
+  uint32_t drops_ = 0;
+  Owners owners_;
+  TimePoint old_owner_until_{};  // answers with an old owner may be applied until then
+  TimePoint attributes_until_{};
+  Link link_;  // the latest one
+  std::optional<uint64_t> size_;
+  uint64_t size_min_ = UINT64_MAX;  // the kernel's size is at least this; it always applies the first answer
+  Moment pages_ = 0;
+  uint32_t mapping_handles_ = 0;
+  InodeId parent_;
+  std::string name_;
+  TimePoint unlisted_until_{};
+  std::unique_ptr<std::vector<Place>> earlier_names_;  // few files have any
+  std::unique_ptr<Directory> directory_;
+  std::unique_ptr<Others> others_;
+  std::unique_ptr<PageTraffic> traffic_;  // only while there are references
+  using Use = boost::intrusive::list_member_hook<boost::intrusive::link_mode<boost::intrusive::normal_link>>;
+  Use use_;
+  Record record_;  // KeptKernelInode
+};
+
+// Keeps a KernelInode alive while something is under way for it.
+class InodeRef {
+ public:
+  explicit InodeRef(KernelInode& inode) : inode_(&inode) { ++inode.references_; }
+  InodeRef(const InodeRef& other) : InodeRef(*other.inode_) {}
+  InodeRef(InodeRef&& other) noexcept : inode_(std::exchange(other.inode_, nullptr)) {}
+  InodeRef& operator=(const InodeRef&) = delete;
+  ~InodeRef();
+  KernelInode& operator*() const { return *inode_; }
+  KernelInode* operator->() const { return inode_; }
+
+ private:
+  KernelInode* inode_;
+};
+
+// Others change the inode's attributes, or a name in the directory. As long as this object exists, answers about them
+// have no timeout.
+class InodeRecall {
+ public:
+  enum What : uint8_t { kAttributes, kNames };
+  InodeRecall(const InodeRef& inode, What what);
+  InodeRecall(const InodeRecall&) = delete;
+  InodeRecall& operator=(const InodeRecall&) = delete;
+  ~InodeRecall() { --count_; }
+
+ private:
+  InodeRef inode_;
+  uint32_t& count_;
+};
+
+// A change of names in a directory by this mount, not yet answered. The kernel locks the directory until then.
+class OwnChange {
+ public:
+  explicit OwnChange(InodeRef directory) : directory_(std::move(directory)) { ++directory_->directory().changes; }
+  OwnChange(const OwnChange&) = delete;
+  OwnChange& operator=(const OwnChange&) = delete;
+  ~OwnChange() { --directory_->directory_->changes; }
+  KernelInode& operator*() const { return *directory_; }
+  KernelInode* operator->() const { return &*directory_; }
+
+ private:
+  InodeRef directory_;
+};
+
+class KernelInodes {
+ public:
+  // The kernel does not cache what others have changed until `conflict_time` has passed.
+  KernelInodes(const Clock& clock, Duration conflict_time, InodeId root = kRootInode, KernelPages pages = {});
+  KernelInodes(const KernelInodes&) = delete;
+  KernelInodes& operator=(const KernelInodes&) = delete;
+
+  // Records the inodes for the mount's next process from now on, and takes over those of the previous one.
+  void keep_in(StateMemory& memory);
+
+  KernelInode& root() { return *root_; }
+  void set_root(InodeId root);
+  // Creates it if there is none.
+  InodeRef get(InodeId inode);
+  // Null if there is none.
+  KernelInode* find(InodeId inode);
+
+  // An answer that refers to this inode is sent.
+  void looked_up(KernelInode& inode, FileType type);
+  // Removes references. Returns true if the kernel no longer refers to the inode.
+  bool forget(InodeId inode, uint64_t count);
+  // How many inodes the kernel refers to, without the root.
+  size_t known() const { return uses_.size(); }
+  // These inodes, the root first.
+  std::vector<InodeId> all() const;
+  // At most `count` inodes that the kernel has asked about least recently. The next call returns the following ones.
+  std::vector<InodeId> least_used(size_t count);
+
+  // The moment of a request that is sent now.
+  Moment moment() const { return moment_; }
+  bool attributes_changed_since(InodeId inode, Moment moment) const;
+  // The kernel renames an entry without asking for its new name. Call rename_ended() afterwards, also after a failure.
+  void renamed(const KernelInode::Place& from, const KernelInode::Place& to, bool exchanged);
+  void rename_ended(const KernelInode::Place& from, const KernelInode::Place& to);
+
+  // Allows kReadOnlyNameTime in snapshots, and with `read_only` everywhere. Only for a kernel that can end timeouts.
+  void allow_long_names(bool read_only) { long_names_ = read_only ? LongNames::kEverywhere : LongNames::kInSnapshots; }
+  // No timeout of a name runs longer.
+  TimePoint all_names_until() const { return all_names_until_; }
+
+  // As long as it exists, no answer has a timeout.
+  class RecallOfAll {
+   public:
+    explicit RecallOfAll(KernelInodes& all);
+    RecallOfAll(const RecallOfAll&) = delete;
+    RecallOfAll& operator=(const RecallOfAll&) = delete;
+    ~RecallOfAll() { --all_.all_recalled_; }
+
+   private:
+    KernelInodes& all_;
+  };
+
+  // All inodes that are kept, for any reason.
+  size_t size() const { return inodes_.size(); }
+
+ private:
+  friend class KernelInode;
+  friend class InodeRef;
+
+  // How many inodes are remembered because of others' changes. Beyond that, the oldest are forgotten early.
+  static constexpr size_t kNotedMax = 65'536;
+  // By hash. Inodes that share a slot may count as changed although they are not; the reverse cannot happen.
+  using LastChanges = std::array<Moment, 4096>;
+  static size_t place_of(InodeId inode) { return std::hash<InodeId>()(inode) % std::tuple_size_v<LastChanges>; }
+  enum class LongNames : uint8_t { kNowhere, kInSnapshots, kEverywhere };
+
+  KernelInode& find_or_add(InodeId inode);
+  KernelInode* find(const KernelInode::Place& place);
+  // Null if the kernel has no names there.
+  DirectoryNames* names_in(InodeId directory);
+  void noted_until(const KernelInode& inode, TimePoint until);
+  void released(KernelInode& inode);
+  void drop_if_unused(KernelInode& inode);
+  void used(KernelInode& inode);
+
+  const Clock& clock_;
+  const Duration conflict_time_;
+  const KernelPages pages_;
+  StateMemory* memory_ = nullptr;
+  Moment moment_ = 0;
+  Moment all_changed_ = 0;
+  LongNames long_names_ = LongNames::kNowhere;
+  uint32_t all_recalled_ = 0;  // recalls of everything under way
+  TimePoint all_names_until_{};
+  boost::unordered_flat_map<InodeId, std::unique_ptr<KernelInode>, std::hash<InodeId>> inodes_;
+  KernelInode* root_ = nullptr;
+  // The inodes that the kernel refers to, least recently used first.
+  boost::intrusive::list<KernelInode, boost::intrusive::member_hook<KernelInode, KernelInode::Use, &KernelInode::use_>>
+      uses_;
+  std::deque<std::pair<TimePoint, InodeId>> noted_;  // which inodes have Others, and until when
+  LastChanges attributes_changed_{};
+};
+
+}  // namespace cairn

@@ -1,0 +1,115 @@
+#include "fs/fuse/caches/notifications.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <utility>
+
+#include "common/base/log.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kWatchPeriod = std::chrono::seconds(2);
+}
+
+class Notifications::Call {
+ public:
+  explicit Call(Executor& executor) : moved(executor) {}
+  uint64_t id = 0;
+  InodeId inode;
+  TimePoint since{};
+  bool logged = false;
+  bool left = false;  // nothing waits for it
+  std::function<void()> when_returned;
+  // Shared with the code that makes the kernel's call, perhaps on another thread.
+  std::shared_ptr<std::atomic<bool>> begun = std::make_shared<std::atomic<bool>>(false);
+  std::optional<int> answer;
+  Condition moved;
+};
+
+Notifications::Notifications(World& world, KernelNotifications& kernel, std::function<void()> give_up,
+                             NotifierOptions options)
+    : world_(world),
+      kernel_(kernel),
+      give_up_(std::move(give_up)),
+      options_(options),
+      sent_(world.metrics().counter("cairn_fuse_notifications_total", "invalidations sent to the kernel's cache")),
+      left_alone_(world.metrics().counter(
+          "cairn_fuse_notifications_left_total",
+          "notifications delayed by this mount's own requests, which the recall did not wait for")),
+      tasks_(world.executor(), world.clock()) {
+  tasks_.spawn(watch());
+}
+
+Notifications::CallPtr Notifications::send(Notification what) {
+  auto call = std::make_shared<Call>(world_.executor());
+  if (tasks_.stop_requested()) {
+    call->answer = -ENODEV;
+    return call;
+  }
+  call->id = next_++;
+  call->inode = what.inode;
+  call->since = world_.clock().now();
+  running_.emplace(call->id, call);
+  sent_.add();
+  tasks_.spawn(run(call, std::move(what)));
+  return call;
+}
+
+Task<void> Notifications::run(CallPtr call, Notification what) {
+  int answer = co_await kernel_.notify(std::move(what), call->begun);
+  running_.erase(call->id);
+  if (call->left) --left_;
+  call->answer = answer;
+  if (call->when_returned) std::exchange(call->when_returned, nullptr)();
+  call->moved.notify_all();
+}
+
+Task<std::optional<int>> Notifications::answer_within(CallPtr call, Duration patience) {
+  // Waiting for a thread does not count: only the kernel's call can block behind a request.
+  for (bool begun = false; !begun && !call->answer;) {
+    begun = *call->begun;
+    Result<void> notified = co_await call->moved.wait_until(world_.clock(), world_.clock().now() + patience);
+    if (notified) break;
+  }
+  co_return call->answer;
+}
+
+Task<int> Notifications::answer(CallPtr call) {
+  while (!call->answer)
+    co_await call->moved.wait();
+  co_return *call->answer;
+}
+
+bool Notifications::begun(const CallPtr& call) {
+  return *call->begun;
+}
+
+void Notifications::leave(const CallPtr& call, std::function<void()> returned) {
+  call->left = true;
+  call->when_returned = std::move(returned);
+  ++left_;
+  left_alone_.add();
+}
+
+Task<void> Notifications::watch() {
+  for (;;) {
+    Result<void> slept = co_await tasks_.sleep_for(std::min(kWatchPeriod, options_.log_after));
+    if (!slept) co_return;
+    TimePoint now = world_.clock().now();
+    for (auto& [id, call] : running_) {
+      Duration blocked = now - call->since;
+      if (blocked >= options_.log_after && !call->logged) {
+        call->logged = true;
+        log_warning("fuse.notification_blocked", "inode={} seconds={}", call->inode,
+                    std::chrono::duration_cast<std::chrono::seconds>(blocked).count());
+      }
+      if (blocked < options_.give_up_after || gave_up_) continue;
+      gave_up_ = true;
+      log_error("fuse.notification_stuck", "inode={} action=abort", call->inode);
+      give_up_();
+    }
+  }
+}
+
+}  // namespace cairn

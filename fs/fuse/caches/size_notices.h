@@ -1,0 +1,40 @@
+// SizeNotices gives the kernel the size of a file that another mount has extended.
+//
+// Before a read passes the end of a file, the kernel sends GETATTR. It ignores the answer if an invalidation, a write
+// or another answer overtakes it, and the read then stops at the old end. The kernel never ignores a notice
+// (Notification::Kind::kSize), so the mount sends one before that answer.
+//
+// Event-loop thread only.
+#pragma once
+
+#include "common/runtime/sync.h"
+#include "fs/fuse/caches/kernel_inode.h"
+#include "fs/fuse/caches/notifications.h"
+#include "fs/fuse/caches/page_recalls.h"
+
+namespace cairn {
+
+class SizeNotices {
+ public:
+  SizeNotices(World& world, Notifications& notifications, PageRecalls& pages)
+      : notifications_(notifications), pages_(pages), finished_(world.executor()) {}
+
+  // Extends the file in the kernel to its current `size`. Returns false if it had to wait for other notices instead:
+  // get the size again, and repeat the call.
+  Task<bool> extend(InodeRef inode, uint64_t size);
+  // Waits for the notice that is under way. Call it before answering a truncation, which a late notice would undo.
+  Task<void> wait(InodeRef inode);
+
+ private:
+  // A notice may block behind a request that waits for a recall, so threads must be left for recalls.
+  static constexpr size_t kAtOnceMax = kNotificationsAtOnce / 4;
+
+  Task<void> send(InodeRef inode, uint64_t size);
+
+  Notifications& notifications_;
+  PageRecalls& pages_;
+  size_t under_way_ = 0;
+  Condition finished_;
+};
+
+}  // namespace cairn

@@ -1,0 +1,129 @@
+#include "fs/fuse/callers/caller_state.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <csignal>
+#include <cstdint>
+#include <linux/capability.h>
+#include <sstream>
+#include <string>
+
+#include "fs/fuse/leading_number.h"
+
+namespace cairn {
+
+namespace {
+
+constexpr uint64_t bit(int signal) {
+  return uint64_t{1} << (signal - 1);
+}
+constexpr uint64_t kStopSignals = bit(SIGINT) | bit(SIGTERM) | bit(SIGQUIT) | bit(SIGHUP);
+
+// Parses the hexadecimal set after "NAME:\t"; 0 if the name is missing.
+uint64_t bit_set(std::string_view status, std::string_view name) {
+  size_t at = status.find(name);
+  if (at == std::string_view::npos) return 0;
+  std::string_view digits = status.substr(at + name.size());
+  digits.remove_prefix(std::min(digits.find_first_not_of(" \t"), digits.size()));
+  return leading_number<uint64_t>(digits, 16);
+}
+
+// Parses the numbers on the line that begins with the name.
+std::vector<uint32_t> numbers_in(std::string_view status, std::string_view name) {
+  std::vector<uint32_t> numbers;
+  size_t at = status.find(name);
+  if (at == std::string_view::npos) return numbers;
+  std::string_view line = status.substr(at + name.size());
+  line = line.substr(0, line.find('\n'));
+  constexpr std::string_view kSpaces = " \t";
+  for (at = line.find_first_not_of(kSpaces); at != std::string_view::npos;
+       at = line.find_first_not_of(kSpaces, line.find_first_of(kSpaces, at))) {
+    uint32_t number = 0;
+    if (std::from_chars(line.data() + at, line.data() + line.size(), number).ec != std::errc()) break;
+    numbers.push_back(number);
+  }
+  return numbers;
+}
+
+// A missing entry in /proc proves nothing: /proc may hide the processes of other users (hidepid).
+bool is_gone(int thread) {
+  return ::kill(thread, 0) != 0 && errno == ESRCH;
+}
+
+}  // namespace
+
+// The kernel turns a fatal signal into a SIGKILL for each thread of the process.
+CallerState caller_state_of(std::string_view status) {
+  uint64_t pending = bit_set(status, "SigPnd:") | bit_set(status, "ShdPnd:");
+  if (pending & bit(SIGKILL)) return CallerState::kKilled;
+  uint64_t asked = pending & ~bit_set(status, "SigBlk:") & ~bit_set(status, "SigIgn:") & kStopSignals;
+  return asked != 0 ? CallerState::kAskedToStop : CallerState::kWaits;
+}
+
+bool CallerInfo::is_effective(int thread, int capability) const {
+  return thread > 0 && (bit_set(status_of(thread), "CapEff:") >> capability & 1) != 0;
+}
+
+// Compares the maps (user_namespaces(7)): a process can map all users of this namespace only with a capability over
+// them. /proc/THREAD/ns would also show the namespace, but not to every user.
+bool CallerInfo::has_our_users(int thread) const {
+  return about_(thread, "uid_map") == about_(0, "uid_map");
+}
+
+// Each line of the map has three numbers: the first id inside, the first id outside, and the count.
+bool CallerInfo::is_mapped(int thread, const char* map, uint32_t id) const {
+  std::istringstream lines(about_(thread, map));
+  for (uint64_t inside = 0, outside = 0, count = 0; lines >> inside >> outside >> count;) {
+    if (id >= outside && id - outside < count) return true;
+  }
+  return false;
+}
+
+CallerState CallerInfo::state(int thread) const {
+  if (thread <= 0) return CallerState::kAskedToStop;
+  std::string status = status_of(thread);
+  if (status.empty()) return is_gone(thread) ? CallerState::kKilled : CallerState::kAskedToStop;
+  return caller_state_of(status);
+}
+
+bool CallerInfo::is_ending(int thread) const {
+  if (thread <= 0) return false;
+  std::string status = status_of(thread);
+  return status.empty() ? is_gone(thread) : is_ending_by(status);
+}
+
+// The kernel takes away the descriptor table of an exiting program before it closes the files. A program that calls
+// execve() keeps its table.
+bool is_ending_by(std::string_view status) {
+  return status.contains("\nFDSize:\t0\n");
+}
+
+std::optional<CallerInfo::Identity> CallerInfo::identity(int thread) const {
+  return thread > 0 ? identity_in(status_of(thread)) : std::nullopt;
+}
+
+// "Uid:\t1000\t1000\t1000\t1000\n": real, effective, saved and filesystem id. "Groups:\t4 24 1000 \n"
+std::optional<CallerInfo::Identity> identity_in(std::string_view status) {
+  constexpr size_t kForFiles = 3;
+  const std::vector<uint32_t> users = numbers_in(status, "\nUid:"), groups = numbers_in(status, "\nGid:");
+  if (users.size() <= kForFiles || groups.size() <= kForFiles) return std::nullopt;
+  const std::vector<uint32_t> process = numbers_in(status, "\nTgid:");
+  return CallerInfo::Identity{.uid = users[kForFiles],
+                              .gid = groups[kForFiles],
+                              .groups = numbers_in(status, "\nGroups:"),
+                              .process = process.empty() ? 0 : process.front()};
+}
+
+bool CallerInfo::has_capability(int thread, int capability) const {
+  return is_effective(thread, capability) && has_our_users(thread);
+}
+
+bool CallerInfo::has_capability_for(int thread, int capability, uint32_t uid, uint32_t gid) const {
+  if (!is_effective(thread, capability)) return false;
+  bool group_counts = capability != CAP_FOWNER;  // as in the kernel's inode_owner_or_capable()
+  return has_our_users(thread) ||
+         (is_mapped(thread, "uid_map", uid) && (!group_counts || is_mapped(thread, "gid_map", gid)));
+}
+
+}  // namespace cairn

@@ -1,0 +1,41 @@
+#include "fs/fuse/callers/caller_watch.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kLookAtCallers = std::chrono::milliseconds(50);
+// A caller that handles the signal would see an EINTR that no local disk returns. It is released only after a time that
+// no request takes in a healthy cluster.
+constexpr Duration kStopSignalsAfter = std::chrono::seconds(5);
+}  // namespace
+
+CallerWatch::CallerWatch(RequestGate& gate, const CallerInfo& callers, TaskGroup& tasks)
+    : gate_(gate), callers_(callers), tasks_(tasks) {
+  gate_.when_doubtful([this] {
+    if (watching_ || tasks_.stop_requested()) return;
+    watching_ = true;
+    tasks_.spawn(watch());
+  });
+}
+
+bool CallerWatch::must_be_let_go(const Reply& reply) const {
+  if (reply.may_end() && callers_.is_ending(reply.caller())) return true;
+  if (!reply.interrupted()) return false;
+  const CallerState state = callers_.state(reply.caller());
+  if (state == CallerState::kAskedToStop) return tasks_.clock().now() - reply.started() >= kStopSignalsAfter;
+  return state == CallerState::kKilled;
+}
+
+Task<void> CallerWatch::watch() {
+  while (!gate_.doubtful().empty()) {
+    // Most requests are answered before the first check.
+    Result<void> slept = co_await tasks_.sleep_for(kLookAtCallers);
+    if (!slept) break;
+    for (Reply* reply : gate_.doubtful()) {
+      if (must_be_let_go(*reply)) reply->give_up();
+    }
+  }
+  watching_ = false;
+}
+
+}  // namespace cairn

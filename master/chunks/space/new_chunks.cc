@@ -1,0 +1,90 @@
+#include "master/chunks/space/new_chunks.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/rpc/room_hint.h"
+
+namespace cairn {
+
+namespace {
+// Consecutive chunks with the same servers: small files that are written together then reach their servers in few
+// messages, while a large file is still spread over many servers.
+constexpr size_t kChunksTogether = 16;
+constexpr Duration kPlaceWait = std::chrono::seconds(3);
+constexpr Duration kPlacePause = std::chrono::milliseconds(200);
+
+// `avoid`: servers that do not answer the client. This master may still hear them, so they are used if there are too
+// few others.
+Result<std::vector<ServerId>> choose_for(const std::vector<ServerId>& avoid, ChooseRequest request,
+                                         ServerTable& servers, Random& random) {
+  request.excluded = avoid;
+  Result<std::vector<ServerId>> chosen = servers.choose(request, random.next_u64());
+  if (chosen || avoid.empty()) return chosen;
+  request.excluded.clear();
+  return servers.choose(request, random.next_u64());
+}
+}  // namespace
+
+Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
+  const TimePoint until = room_.now() + kPlaceWait;
+  const uint64_t leadership = room_.leadership;
+  for (;;) {
+    Result<void> placed = place_now(op, kChunkSizeBytes);
+    if (!placed.failed_with(ErrorCode::kNoSpace)) co_return placed;
+    const bool comes = room_comes();
+    if (!comes || room_.now() >= until) {
+      placed = place_now(op, kLeastRoomBytes);  // most files are smaller than a chunk
+      if (comes && placed.failed_with(ErrorCode::kNoSpace)) co_return room_is_being_freed();
+      co_return placed;
+    }
+    co_await pause();
+    if (!room_.current(leadership)) co_return room_.core.not_leader();
+  }
+}
+
+bool NewChunks::room_comes() {
+  const TimePoint now = room_.now();
+  room_.need.asked(now);
+  if (room_.need.in_vain(now)) return false;
+  const bool has_trash = room_.core.machine().counters().trees.trash_stored_bytes > 0;  // which is now purged
+  return has_trash || room_.servers.expects_space() || balancer_.frees_room() || garbage_.frees_room();
+}
+
+Task<void> NewChunks::pause() {
+  (void)co_await room_.work.wait_until(room_.clock(), room_.now() + kPlacePause);
+}
+
+Result<void> NewChunks::place_now(GrantChunksOp& op, uint64_t room_bytes) {
+  if (op.placements.size() > kMaxGrantsPerOp) return Error(ErrorCode::kInvalid, "too many chunks in one request");
+  ClusterRecord cluster = room_.core.machine().cluster();
+  const Goal goal = op.goal.is_set() ? op.goal : cluster.default_goal;
+  uint8_t min_copies = std::min(goal.copies(), op.min_copies != 0 ? op.min_copies : cluster.default_min_copies);
+  min_copies = room_.least_copies(min_copies);
+  const ChooseRequest request{.count = goal.servers_needed(),
+                              .count_min = std::max<uint8_t>(min_copies, 1),
+                              .room_bytes = room_bytes,
+                              .label = goal.label()};
+  std::vector<std::vector<ServerId>> placements;
+  ServerTable& servers = room_.servers;
+  auto takes = [&](ServerId server) { return servers.takes(server, request.room_bytes); };
+  std::vector<ServerId> chosen;
+  for (size_t i = 0; i < op.placements.size(); ++i) {
+    if (i % kChunksTogether == 0 || !std::ranges::all_of(chosen, takes)) {
+      Result<std::vector<ServerId>> others = choose_for(op.avoid, request, servers, room_.core.world().random());
+      if (!others && placements.empty()) return others.error();
+      if (!others) break;  // grant fewer than requested
+      chosen = std::move(*others);
+    }
+    for (ServerId server : chosen)
+      servers.find(server)->promised_bytes += kLeastRoomBytes;
+    placements.push_back(chosen);
+  }
+  op.goal = goal;
+  op.min_copies = min_copies;
+  op.placements = std::move(placements);
+  op.avoid.clear();
+  return {};
+}
+
+}  // namespace cairn

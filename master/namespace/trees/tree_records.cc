@@ -1,0 +1,110 @@
+#include "master/namespace/trees/tree_records.h"
+
+#include "master/namespace/field_codec.h"
+#include "master/namespace/record_codec.h"
+
+namespace cairn {
+
+static void visit(auto& io, Span& v) {
+  io(v.root, v.first, v.last);
+}
+static void visit(auto& io, NamePlace& v) {
+  io(v.directory, v.cookie);
+}
+static void visit(auto& io, Nameless& v) {
+  io(v.start_bytes, v.trees, v.index);
+}
+static void visit(auto& io, InodeExtras& v) {
+  io(v.stamps.since, v.stamps.xattrs_since, v.stamps.placed, v.stamps.was_in, v.names, v.trash_due_ms);
+  if (io.has_more(v.nameless || v.cold_goal.is_set())) io(v.nameless);
+  if (io.has_more(v.cold_goal.is_set())) io.fixed(v.cold_goal);
+}
+static void visit(auto& io, TreeCounters& v) {
+  io(v.name_index, v.index_next, v.indexed, v.last_epoch, v.deleting, v.counting, v.rules_version, v.trash_trees,
+     v.limited_trees, v.limited_owners, v.trash_entries, v.trash_stored_bytes, v.trash_from_ms, v.unfilled, v.fill_from,
+     v.clone_links);
+  if (io.has_more(v.upgraded)) io(v.upgraded, v.trash_index, v.trash_index_next, v.trash_from_index);
+  if (io.has_more(v.had_claims || v.keeps_links)) io(v.had_claims);
+  if (io.has_more(v.keeps_links)) io(v.keeps_links);
+}
+static void visit(auto& io, KeepRule& v) {
+  io(v.for_ms, v.every_ms);
+}
+static void visit(auto& io, Claim& v) {
+  io(v.host, v.mountpoint, v.offered);
+}
+
+static void visit(auto& io, TreeRecord& v) {
+  io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
+  if (io.has_more(v.trash_limit_ms || v.schedule.by_admin || v.claim)) io(v.trash_limit_ms, v.schedule.by_admin);
+  if (io.has_more(v.claim.has_value())) io(v.claim);
+}
+static void visit(auto& io, SnapshotRecord& v) {
+  io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);
+  if (io.has_more(v.by_admin || v.shown_slot != 0)) io(v.by_admin, v.shown_slot);
+}
+static void visit(auto& io, VersionRecord& v) {
+  io(v.since, v.spans, v.value);
+}
+static void visit(auto& io, Xattr& v) {
+  io(v.name, v.value);
+}
+static void visit(auto& io, Amount& v) {
+  io(v.bytes, v.files);
+}
+static void visit(auto& io, AccountRecord::Escrow& v) {
+  io(v.session, v.amount);
+}
+static void visit(auto& io, AccountRecord& v) {
+  io(v.usage.files, v.usage.directories, v.usage.bytes, v.usage.stored_bytes, v.limits.hard, v.limits.soft,
+     v.limits.grace_ms, v.counted_below, v.inodes_seen, v.over_soft_ms, v.escrow, v.created_index, v.trash_files,
+     v.trash_bytes);
+  if (io.has_more(v.held_below.has_value())) io(v.held_bytes, v.held_below);
+}
+static void visit(auto& io, TrashRecord& v) {
+  io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
+     v.restored);
+  if (io.has_more(v.knows_removal() || v.trash_limit_ms || v.file)) io(v.removal, v.under_lock);
+  if (io.has_more(v.trash_limit_ms || v.file)) io(v.trash_limit_ms);
+  if (io.has_more(v.file != InodeId())) io(v.file);
+}
+static void visit(auto& io, TrashPlace& v) {
+  io(v.removed, v.children);
+}
+static void visit(auto& io, FillRecord& v) {
+  io(v.source, v.cookie, v.clone, v.stamp);
+  if (io.has_more(v.step != FillRecord::Step::kCopyOnly)) io(v.step, v.link_cookie);
+}
+static void visit(auto& io, BlockRecord& v) {
+  io(v.high_bits);
+}
+
+template <class Record>
+static std::string encode_fields(const Record& record) {
+  uint8_t format = record_codec::kFormat;
+  FieldEncoder encoder;
+  encoder(format, const_cast<Record&>(record));
+  return encoder.take();
+}
+
+template <class Record>
+static Result<void> decode_fields(std::string_view bytes, Record& record, const char* what) {
+  if (!bytes.starts_with(static_cast<char>(record_codec::kFormat)))
+    return Error(ErrorCode::kCorrupt, std::string(what) + ": unknown format");
+  FieldDecoder decoder(bytes.substr(1));
+  record = {};  // fields at the end may be omitted
+  decoder(record);
+  return decoder.finish(what);
+}
+
+#define CAIRN_DEFINE_RECORD(type)                        \
+  std::string encode(const type& r) {                    \
+    return encode_fields(r);                             \
+  }                                                      \
+  Result<void> decode(std::string_view bytes, type& r) { \
+    return decode_fields(bytes, r, #type);               \
+  }
+CAIRN_TREE_RECORDS(CAIRN_DEFINE_RECORD)
+#undef CAIRN_DEFINE_RECORD
+
+}  // namespace cairn

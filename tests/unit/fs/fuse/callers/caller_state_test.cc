@@ -1,0 +1,126 @@
+#include "fs/fuse/callers/caller_state.h"
+
+#include <csignal>
+#include <cstdio>
+#include <fstream>
+#include <gtest/gtest.h>
+#include <linux/capability.h>
+#include <optional>
+#include <sched.h>
+#include <string>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include <unistd.h>
+#include <vector>
+
+#include "fs/fuse/callers/proc_file.h"
+
+namespace cairn {
+namespace {
+
+const CallerInfo kCallers(read_proc);
+
+std::string status(const std::string& thread, const std::string& process,
+                   const std::string& blocked = "0000000000000000", const std::string& ignored = "0000000000000000") {
+  return "Name:\tdd\nState:\tD (disk sleep)\nSigQ:\t1/127\nSigPnd:\t" + thread + "\nShdPnd:\t" + process +
+         "\nSigBlk:\t" + blocked + "\nSigIgn:\t" + ignored + "\nSigCgt:\t0000000000002000\n";
+}
+const std::string kNone = "0000000000000000";
+const std::string kKill = "0000000000000100";
+const std::string kInterrupt = "0000000000000002";
+const std::string kAlarm = "0000000000002000";
+
+TEST(CallerState, WhoIsBeingKilledIs) {
+  EXPECT_EQ(caller_state_of(status(kKill, kNone)), CallerState::kKilled);
+  EXPECT_EQ(caller_state_of(status(kNone, kKill)), CallerState::kKilled);
+  EXPECT_EQ(caller_state_of(status("0000000000002100", kInterrupt)), CallerState::kKilled);
+}
+
+TEST(CallerState, TimersAndChildrenStopNobody) {
+  EXPECT_EQ(caller_state_of(status(kAlarm, kNone)), CallerState::kWaits);
+  EXPECT_EQ(caller_state_of(status(kNone, "0000000000012a00")), CallerState::kWaits);  // USR1, USR2, ALRM, CHLD
+  EXPECT_EQ(caller_state_of(status(kNone, kNone)), CallerState::kWaits);
+  EXPECT_EQ(caller_state_of(""), CallerState::kWaits);
+}
+
+TEST(CallerState, WhoIsAskedToStopIsUnlessItDoesNotListen) {
+  for (int signal : {SIGINT, SIGTERM, SIGQUIT, SIGHUP}) {
+    char set[17];
+    std::snprintf(set, sizeof set, "%016lx", 1UL << (signal - 1));
+    EXPECT_EQ(caller_state_of(status(kNone, set)), CallerState::kAskedToStop) << signal;
+    EXPECT_EQ(caller_state_of(status(kNone, set, set)), CallerState::kWaits) << signal;
+    EXPECT_EQ(caller_state_of(status(kNone, set, kNone, set)), CallerState::kWaits) << signal;
+  }
+}
+
+TEST(CallerState, WhoHasBegunToEndIsEnding) {
+  EXPECT_TRUE(is_ending_by("Name:\ta\nGid:\t0\t0\t0\t0\nFDSize:\t0\nGroups:\t0 \n"));
+  EXPECT_FALSE(is_ending_by("Name:\ta\nGid:\t0\t0\t0\t0\nFDSize:\t64\nGroups:\t0 \n"));
+  EXPECT_TRUE(kCallers.is_ending(0x3FFFFFFF));
+  EXPECT_FALSE(kCallers.is_ending(static_cast<int>(::syscall(SYS_gettid))));
+  EXPECT_FALSE(kCallers.is_ending(0));
+}
+
+TEST(CallerState, OneThatProcDoesNotShowIsNotTakenForEnded) {
+  CallerInfo hidden([](int, const char*) { return std::string(); });
+  EXPECT_EQ(hidden.state(::getpid()), CallerState::kAskedToStop);
+  EXPECT_FALSE(hidden.is_ending(::getpid()));
+  EXPECT_EQ(hidden.state(0x3FFFFFFF), CallerState::kKilled);
+}
+
+TEST(CallerState, FilesSeeTheFilesystemIds) {
+  std::optional<CallerInfo::Identity> who =
+      identity_in("Name:\ta\nUid:\t1\t2\t3\t4000000000\nGid:\t5\t6\t7\t8\nGroups:\t24 9 \nNStgid:\t5\n");
+  ASSERT_TRUE(who);
+  EXPECT_EQ(who->uid, 4'000'000'000);
+  EXPECT_EQ(who->gid, 8u);
+  EXPECT_EQ(who->groups, (std::vector<uint32_t>{24, 9}));
+  who = identity_in("Name:\ta\nUid:\t0\t0\t0\t0\nGid:\t0\t0\t0\t0\nGroups:\t\nNStgid:\t5\n");
+  ASSERT_TRUE(who);
+  EXPECT_TRUE(who->groups.empty());
+  EXPECT_FALSE(identity_in(""));
+  EXPECT_FALSE(identity_in("Name:\ta\nUid:\t0\t0\t0\t0\n"));
+  EXPECT_FALSE(kCallers.identity(0));
+  EXPECT_EQ(kCallers.identity(::getpid())->uid, ::geteuid());
+}
+
+TEST(CallerState, CapabilitiesInAUserNamespaceAreForWhoIsMappedThere) {
+  int told[2];
+  ASSERT_EQ(::pipe(told), 0);
+  const pid_t child = ::fork();
+  if (child == 0) {
+    const char made = ::unshare(CLONE_NEWUSER) == 0 ? 1 : 0;
+    if (::write(told[1], &made, 1) == 1) ::pause();
+    ::_exit(0);
+  }
+  const uint32_t uid = ::geteuid(), gid = ::getegid();
+  char made = 0;
+  EXPECT_EQ(::read(told[0], &made, 1), 1);
+  if (made == 1) {
+    EXPECT_FALSE(kCallers.has_capability(child, CAP_FOWNER));
+    EXPECT_FALSE(kCallers.has_capability_for(child, CAP_FOWNER, uid, gid));
+    const std::string proc = "/proc/" + std::to_string(child);
+    std::ofstream(proc + "/setgroups") << "deny";
+    std::ofstream(proc + "/uid_map") << "0 " << uid << " 1";
+    std::ofstream(proc + "/gid_map") << "0 " << gid << " 1";
+    EXPECT_FALSE(kCallers.has_capability(child, CAP_FOWNER));
+    EXPECT_TRUE(kCallers.has_capability_for(child, CAP_FOWNER, uid, gid));
+    EXPECT_FALSE(kCallers.has_capability_for(child, CAP_FOWNER, uid + 1, gid));
+    EXPECT_TRUE(kCallers.has_capability_for(child, CAP_FOWNER, uid, gid + 1));
+    EXPECT_FALSE(kCallers.has_capability_for(child, CAP_CHOWN, uid, gid + 1));
+  }
+  ::kill(child, SIGKILL);
+  ::waitpid(child, nullptr, 0);
+  ::close(told[0]);
+  ::close(told[1]);
+  if (made != 1) GTEST_SKIP() << "no user namespaces here";
+}
+
+TEST(CallerState, AThreadThatIsThereWaitsAndOneThatIsNotHasEnded) {
+  EXPECT_EQ(kCallers.state(static_cast<int>(::syscall(SYS_gettid))), CallerState::kWaits);
+  EXPECT_EQ(kCallers.state(0x3FFFFFFF), CallerState::kKilled);
+  EXPECT_EQ(kCallers.state(0), CallerState::kAskedToStop);
+}
+
+}  // namespace
+}  // namespace cairn
