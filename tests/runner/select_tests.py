@@ -19,6 +19,7 @@ from pathlib import Path
 AFFECT_EVERYTHING = ("CMakePresets.json", "cmake", "deploy/install-deps.sh", "tests/run.sh", "tests/runner")
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"]+)"', re.MULTILINE)
 IMPORT = re.compile(r"^\s*(?:from|import)\s+(\w+)", re.MULTILINE)
+SUPPORT_IMPORT = re.compile(r"^\s*from support(?:\.| import )(\w+)", re.MULTILINE)
 
 
 def output_of(*command: str | Path) -> str:
@@ -79,7 +80,11 @@ class Changes:
             return set()
         text = path.read_text(errors="replace")
         if path.suffix == ".py":
-            return {path.with_name(f"{module}.py") for module in IMPORT.findall(text)}
+            # The helpers in tests/support are imported by system tests, and see their directory.
+            helpers = self.root / "tests/support"
+            directory = self.root / "tests/system" if path.parent == helpers else path.parent
+            return ({directory / f"{module}.py" for module in IMPORT.findall(text)}
+                    | {helpers / f"{module}.py" for module in SUPPORT_IMPORT.findall(text)})
         return {directory / name for name in INCLUDE.findall(text) for directory in (self.root, path.parent)}
 
 

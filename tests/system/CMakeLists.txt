@@ -1,6 +1,7 @@
 # Tests with real processes and mounts. Several run at the same time, and beside a compiler.
 
-# A script that runs the three programs. For the other arguments, see cairn_script_test().
+# A script that runs the three programs. NAME is the name of the script, or X_VARIANT_test for another run of X_test.py.
+# For the other arguments, see cairn_script_test().
 function(cairn_system_test NAME SCRIPT)
   cairn_script_test(NAME ${NAME} SCRIPT ${SCRIPT} ${ARGN} LABELS system NEEDS cairn cairn-master cairn-chunkserver)
 endfunction()
@@ -34,11 +35,11 @@ cairn_long_test(fuse_memory_long_test PROGRAM fuse_memory_test SOURCE fuse_recal
 cairn_system_test(bad_input_test bad_input_test.py)
 cairn_system_test(local_test local_test.py)
 cairn_system_test(local_long_test local_test.py LABELS long ARGS a_hung_master_ends_the_wait_after_a_minute)
-cairn_system_test(upkeep_system_test upkeep_test.py NEEDS failing_disk)
+cairn_system_test(upkeep_test upkeep_test.py NEEDS failing_disk)
 cairn_system_test(upkeep_long_test upkeep_test.py LABELS long ARGS for_long NEEDS failing_disk)
-cairn_system_test(transport_security_test tls_test.py)
+cairn_system_test(tls_test tls_test.py)
 cairn_system_test(image_test image_test.py NEEDS ${csi_program} READS deploy)
-cairn_system_test(exports_system_test export_test.py)
+cairn_system_test(export_test export_test.py)
 cairn_system_test(sanitizer_test sanitizer_test.py LABELS asan)
 cairn_system_test(fsck_test fsck_test.py NEEDS damage_dump)
 cairn_system_test(mount_memory_test mount_memory_test.py)
@@ -119,8 +120,8 @@ cairn_system_test(full_disk_long_test full_disk_test.py LABELS long
 cairn_system_test(metadata_backup_test metadata_backup_test.py)
 cairn_system_test(metadata_backup_long_test metadata_backup_test.py LABELS long ARGS mounts_live_through_five_recoveries)
 # Files that share chunks: copy_file_range and `cairn clone`.
-cairn_system_test(file_clones_test clone_test.py)
-cairn_system_test(sharing_system_test sharing_test.py)
+cairn_system_test(clone_test clone_test.py)
+cairn_system_test(sharing_test sharing_test.py)
 # ACLs, set-id bits, capabilities and namespaces of extended attributes behave as on a local ext4.
 cairn_system_test(permissions_test permissions_test.py)
 # fallocate, SEEK_DATA, SEEK_HOLE, and invalid or extreme arguments behave as in a local directory.
@@ -145,8 +146,8 @@ cairn_system_test(programs_long_test programs_test.py LABELS long ARGS slow_prog
 # Sparse images and restored databases: more chunks than fit into one message, and few requests.
 cairn_system_test(large_files_test large_files_test.py)
 # File locks behave the same on one mount, on two, and on a local directory.
-cairn_system_test(file_locks_test locks_test.py)
-cairn_system_test(file_locks_failover_test locks_test.py ARGS --masters 3)
+cairn_system_test(locks_test locks_test.py)
+cairn_system_test(locks_failover_test locks_test.py ARGS --masters 3)
 # MariaDB, Redis and PostgreSQL on a mount lose no acknowledged data.
 cairn_system_test(databases_test databases_test.py READS deploy/examples)
 cairn_system_test(databases_long_test databases_test.py LABELS long
@@ -154,22 +155,22 @@ cairn_system_test(databases_long_test databases_test.py LABELS long
 
 # Trash, snapshots and quotas (tree_tools.py).
 cairn_system_test(command_callers_test command_callers_test.py)
-cairn_system_test(trash_system_test trash_test.py)
-cairn_system_test(snapshot_system_test snapshot_test.py)
+cairn_system_test(trash_test trash_test.py)
+cairn_system_test(snapshot_test snapshot_test.py)
 cairn_system_test(snapshot_long_test snapshot_test.py LABELS long
   ARGS a_stopped_mount_delays_a_snapshot_until_its_session_ends)
 cairn_system_test(snapshot_backup_test snapshot_backup_test.py READS docs)
 cairn_system_test(snapshot_backup_long_test snapshot_backup_test.py LABELS long
   ARGS samba_shows_previous_versions READS docs)
-cairn_system_test(snapshot_programs_test snapshot_programs_test.py)
+cairn_system_test(snapshot_programs_test snapshot_programs_test.py READS deploy/examples)
 cairn_system_test(snapshot_programs_long_test snapshot_programs_test.py LABELS long
-  ARGS postgresql_starts_from_a_snapshot)
+  ARGS postgresql_starts_from_a_snapshot READS deploy/examples)
 cairn_system_test(survival_test survival_test.py)
 cairn_system_test(cold_data_test cold_data_test.py)
 cairn_system_test(cold_data_long_test cold_data_test.py LABELS long ARGS with_two_gigabytes)
-cairn_system_test(claims_system_test claims_test.py)
-cairn_system_test(quota_system_test quota_test.py)
-cairn_system_test(trees_system_test trees_test.py READS docs)
+cairn_system_test(claims_test claims_test.py)
+cairn_system_test(quota_test quota_test.py)
+cairn_system_test(trees_test trees_test.py READS docs)
 
 # Disks that fail temporarily, lose power or are missing. The failing one is a filesystem of the test itself, used by a
 # loop device.

@@ -12,9 +12,9 @@ import socket
 import struct
 import subprocess
 
-import other_version
-from hosts import hide_other_mounts, reserved_port
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from support import other_version
+from support.hosts import hide_other_mounts, reserved_port
 
 MASTER = os.path.join(BIN, "cairn-master")
 CHUNKSERVER = os.path.join(BIN, "cairn-chunkserver")

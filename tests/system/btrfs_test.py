@@ -4,8 +4,8 @@ import os
 import shutil
 import sys
 
-from full_disk_test import MIB, SETTINGS, check_file, write_file
 from local_cluster import CAIRN, main, run, wait_for
+from support.filling import MIB, SETTINGS, check_file, write_file
 
 FILES = 128  # space is then short enough to clean the segment that is still being filled
 

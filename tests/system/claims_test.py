@@ -8,9 +8,8 @@ import sqlite3
 import subprocess
 
 from local_cluster import CAIRN, PATIENCE, main, wait_for
-from restarts import Mount
-from tree_tools import assert_consistent, cairn, cairn_json, fails, make_varied_tree, read, refused, start, trash_paths
-from tree_tools import write
+from support.restarts import Mount
+from support.tree_tools import assert_consistent, cairn, cairn_json, fails, make_varied_tree, read, refused, start, trash_paths, write
 
 
 def a_claim_moves_with_its_database(cluster):

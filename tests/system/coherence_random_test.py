@@ -19,9 +19,9 @@ import sys
 import time
 import traceback
 
-from coherence_worker import FILES, MAPPED, PAGE, RECORD, WORD, Worker
-from linearizability import first_wrong, without_unseen, wrong_log
 from local_cluster import PATIENCE, main, wait_ended, wait_for
+from support.coherence_worker import FILES, MAPPED, PAGE, RECORD, WORD, Worker
+from support.linearizability import first_wrong, without_unseen, wrong_log
 
 SEED = None
 SECONDS = None

@@ -15,7 +15,7 @@ import tempfile
 import time
 
 from local_cluster import main
-from system_calls import HAS_IDMAP, exchange, idmapped, user_namespace
+from support.system_calls import HAS_IDMAP, exchange, idmapped, user_namespace
 
 PAGE = 4096
 # u::rw,u:1234:r,g::-,m::r,o::-

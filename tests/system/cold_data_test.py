@@ -11,9 +11,10 @@ import shutil
 import sqlite3
 
 from local_cluster import CAIRN, main, run, wait_for
-from metadata_backup_test import check_of, import_into, metadata, rescue, restore_finished, wait_for_dumps
-from tree_tools import KIB, MIB, assert_consistent, attempt, cairn, cairn_json, fails, make_directory, read, refused, repeating, start, write
-from upkeep_test import Load, care, server, wait_all_well
+from support.coded_files import code, forms, uncached, wait_coded
+from support.dumps import check_of, import_into, metadata, rescue, restore_finished, wait_for_dumps
+from support.tree_tools import KIB, MIB, assert_consistent, attempt, cairn, cairn_json, fails, make_directory, read, refused, repeating, start, write
+from support.upkeep import Load, care, server, wait_all_well
 
 
 def set_up(cluster, servers=6, cold_after="1h", more=None, disk=None, **master):
@@ -25,26 +26,6 @@ def set_up(cluster, servers=6, cold_after="1h", more=None, disk=None, **master):
     return start(cluster)[0]
 
 
-def forms(path):
-    return {chunk["cold"] for chunk in cairn_json("info", path)["chunks"]}
-
-
-def wait_coded(cluster, *paths):
-    """Also waits until the copies are deleted."""
-    def coded():
-        status = cluster.status()
-        busy = status["cold"]["warm_bytes"] + status["cold"]["waiting_bytes"] + status["chunks"]["garbage"]
-        return status["cold"]["coded_bytes"] > 0 and busy == 0 and all(forms(path) == {"coded"} for path in paths)
-
-    wait_for("the files to be coded", coded, seconds=900)
-
-
-def code(cluster, *paths):
-    cairn("sync", paths[0])
-    cairn("goal", "set", "-r", "--now", *paths, "4+2")
-    wait_coded(cluster, *filter(os.path.isfile, paths))
-
-
 def wait_spread(*paths):
     """Waits until no server has two pieces of one chunk. That can happen if a server is slow during a conversion."""
     def spread(chunk):
@@ -52,12 +33,6 @@ def wait_spread(*paths):
 
     for path in paths:
         wait_for(f"{path} to be spread", lambda path=path: all(map(spread, cairn_json("info", path)["chunks"])), seconds=900)
-
-
-def uncached(path):
-    with open(path, "rb") as f:
-        os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        return f.read()
 
 
 def destroy(cluster, number):

@@ -8,8 +8,8 @@ import struct
 import subprocess
 
 from local_cluster import CAIRN, main, run, wait_for
-from system_calls import HAS_IDMAP, idmapped, user_namespace
-from tree_tools import ALICE, BOB, cairn, make_directory, read, refused, repeating, snapshot_names, start, trash_paths, write
+from support.system_calls import HAS_IDMAP, idmapped, user_namespace
+from support.tree_tools import ALICE, BOB, cairn, make_directory, read, refused, repeating, snapshot_names, start, trash_paths, write
 
 
 def make_home(mount):

@@ -7,9 +7,9 @@ import stat
 import subprocess
 import tarfile
 
-from hosts import hide_other_mounts
 from local_cluster import PATIENCE, main, run
-from system_calls import HAS_IDMAP, idmapped, user_namespace
+from support.hosts import hide_other_mounts
+from support.system_calls import HAS_IDMAP, idmapped, user_namespace
 
 BUSYBOX = "/bin/busybox"
 PROGRAMS = ("sh", "cat", "chmod", "chown", "cp", "ls", "mv", "rm", "sync", "seq", "sort", "sha256sum", "tar", "vi", "wc")

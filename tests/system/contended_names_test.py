@@ -6,7 +6,7 @@ import threading
 from pathlib import Path
 
 from local_cluster import CAIRN, main, run, wait_for
-from system_calls import outcome
+from support.system_calls import outcome
 
 
 def what_is_replaced_all_the_time_can_be_opened(cluster, replacements=200):

@@ -14,8 +14,7 @@ import time
 from csi_client import ALL_NODES, ONE_NODE, ONE_POD, READERS, Client, Refused, capability
 from csi_plugins import plugins
 from local_cluster import BIN, CAIRN, main, run, wait_for
-from tree_tools import assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_varied_tree, read
-from tree_tools import refused, write
+from support.tree_tools import assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_varied_tree, read, refused, write
 
 MIB = 1 << 20
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")

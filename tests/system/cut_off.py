@@ -4,8 +4,8 @@ by a switch to the masters and mounts. Needs root."""
 import os
 import sys
 
-from hosts import Network
 from local_cluster import BIN, run
+from support.hosts import Network
 
 OURS = "10.213.77.100"
 

@@ -10,10 +10,10 @@ import socket
 import ssl
 import urllib.parse
 
-from browser import browser, dashboard
 from local_cluster import PATIENCE, main, run, wait_for
-from tree_tools import attempt, cairn
-from workloads import MARKUP, program
+from support.browser import browser, dashboard
+from support.tree_tools import attempt, cairn
+from support.workloads import MARKUP, program
 
 VIEWS = ("overview", "servers", "activity", "data", "mounts")
 

@@ -6,7 +6,7 @@ import os
 import tempfile
 
 from local_cluster import main
-from system_calls import LIBC, outcome, same_as_locally
+from support.system_calls import LIBC, outcome, same_as_locally
 
 
 def removed_directories(folder, elsewhere=None):

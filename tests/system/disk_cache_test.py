@@ -11,10 +11,10 @@ import shutil
 import signal
 import urllib.request
 
-from hosts import reserved_port
 from local_cluster import PATIENCE, main, run, wait_ended, wait_for
-from restarts import LONG_SESSIONS, Mount
-from tree_tools import ALICE, BOB, MIB, as_user, attempt, cairn, cairn_json, make_directory, read, refused, repeating, start, write
+from support.hosts import reserved_port
+from support.restarts import LONG_SESSIONS, Mount
+from support.tree_tools import ALICE, BOB, MIB, as_user, attempt, cairn, cairn_json, make_directory, read, refused, repeating, start, write
 
 # Far fewer blocks than a mount queues for its cache's disk, so that it stores all of them even on a slow machine.
 FILES = {"empty": b"", "large": os.urandom(12 * MIB + 123), **{f"small{i}": os.urandom(1 + i * 3000) for i in range(20)}}

@@ -10,9 +10,9 @@ import shutil
 import signal
 import time
 
-from disks_test import Disk, disks
 from local_cluster import CAIRN, main, run, wait_ended, wait_for
-from upkeep_test import KIB, MIB, content, start_and_wait, use_directories, was_avoided
+from support.disks import Disk, disks
+from support.upkeep import KIB, MIB, content, start_and_wait, use_directories, was_avoided
 
 FILES = {f"f{i}": size for i, size in enumerate([1, 5000, 300 * KIB, 3 * MIB] * 8)}
 

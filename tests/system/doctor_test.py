@@ -5,10 +5,10 @@ import os
 import signal
 import tarfile
 
-from disks_test import Disk
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
-from tree_tools import ALICE, attempt, cairn
-from workloads import on_a_terminal, program
+from support.disks import Disk
+from support.tree_tools import ALICE, attempt, cairn
+from support.workloads import on_a_terminal, program
 
 WRONG_CLOCK = os.path.realpath(os.path.join(BIN, "..", "tests", "libwrong_clock.so"))
 

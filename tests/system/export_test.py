@@ -11,8 +11,9 @@ import stat
 import subprocess
 import time
 
-from hosts import hide_other_mounts
 from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_for
+from support.guests import Guests, close, exports
+from support.hosts import hide_other_mounts
 
 ALICE, BOB = 1000, 1001
 
@@ -37,38 +38,6 @@ def write(path, text=b"text", mode=0o644, uid=0):
 def read(path):
     with open(path, "rb") as f:
         return f.read()
-
-
-class Guests:
-    """Creates certificates for other machines, and mounts with them."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-
-    def certificate(self, name):
-        folder = os.path.join(self.cluster.folder, f"tls-{name}")
-        if not os.path.exists(folder):
-            run([CAIRN, "cluster", "issue", os.path.join(self.cluster.dir, "tls"), "--role", "client", "--name", name, "--out", folder])
-        return folder
-
-    def mount(self, name, options="", subdir=None, place=None, check=True):
-        mnt = os.path.join(self.cluster.folder, place or f"mnt-{name}")
-        os.makedirs(mnt, exist_ok=True)
-        if check:
-            self.cluster.mounts.append(mnt)
-        words = ["-o", f"tls_dir={self.certificate(name)}{options}"] + (["--subdir", subdir] if subdir else [])
-        done = run([CAIRN, "mount", *words, self.cluster.masters(), mnt], check=check)
-        return mnt if check else done
-
-
-def exports(cluster, *words, check=True):
-    return run([CAIRN, "export", *words, "--master", cluster.masters()], check=check)
-
-
-def close(cluster):
-    """Removes access for all clients except mounts of this machine's own user."""
-    exports(cluster, "add", "/", "--client", "local")
-    exports(cluster, "remove", "/", "--client", "*")
 
 
 def as_user(uid, *command):

@@ -11,9 +11,9 @@ import stat
 import subprocess
 import time
 
-from hosts import hide_other_mounts
 from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_ended, wait_for
-from system_calls import LIBC, checked, outcome, same_as_locally
+from support.hosts import hide_other_mounts
+from support.system_calls import LIBC, checked, outcome, same_as_locally
 
 AT_FDCWD, AT_EMPTY_PATH = -100, 0x1000
 HOUR = 3600 * 10**9

@@ -19,9 +19,9 @@ import sys
 import time
 import traceback
 
-from file_model import PAGE, ZEROS, FileModel, pages_of
 from local_cluster import main, run, wait_ended, wait_for
-from system_calls import KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate
+from support.file_model import PAGE, ZEROS, FileModel, pages_of
+from support.system_calls import KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate
 
 CHUNK = 64 << 20
 LARGEST = 5 * CHUNK

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 
 from local_cluster import main, run, wait_ended, wait_for
-from system_calls import COLLAPSE, INSERT, KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate, outcome
+from support.system_calls import COLLAPSE, INSERT, KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate, outcome
 
 PAGE = 4096
 CHUNK = 64 << 20

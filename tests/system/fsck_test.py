@@ -8,7 +8,7 @@ import os
 import shutil
 
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
-from metadata_backup_test import content, import_into, make_tree, metadata, restore_finished, snapshot
+from support.dumps import content, import_into, make_tree, metadata, restore_finished, snapshot
 
 DAMAGE = os.path.join(BIN, "..", "tests", "damage_dump")
 

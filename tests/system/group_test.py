@@ -13,8 +13,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cut_off import in_own_network
-from failover_test import Worker, ask, go_on, group_of, other_leader, quiet, voters
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from support.failovers import Worker, ask, go_on, group_of, other_leader, quiet, voters
 
 MASTER = os.path.join(BIN, "cairn-master")
 MIB = 1 << 20

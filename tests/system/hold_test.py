@@ -7,9 +7,9 @@ import subprocess
 import unittest.mock
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for
-from restart_test import error_of, get, keeps_what_is_open, start
-from restarts import LONG_SESSIONS, Mount
-from tree_tools import write
+from support.restart_checks import error_of, get, keeps_what_is_open, start
+from support.restarts import LONG_SESSIONS, Mount
+from support.tree_tools import write
 
 
 class Node:

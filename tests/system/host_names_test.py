@@ -6,8 +6,8 @@ import os
 import socket
 import threading
 
-from hosts import hide_other_mounts
 from local_cluster import CAIRN, PATIENCE, main, run
+from support.hosts import hide_other_mounts
 
 NAME_SERVER = "127.0.0.2"
 ADDRESSES = ("127.0.0.9", "127.0.0.1")  # the master has only the second one

@@ -8,8 +8,8 @@ import subprocess
 import sys
 import tempfile
 
-from hosts import BUILD, INSTALL_PATIENCE, SOURCE, Network, NotHere, fresh_system, hide_other_mounts, package_folder
 from local_cluster import PATIENCE, run, wait_for
+from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, Network, NotHere, fresh_system, hide_other_mounts, package_folder
 
 CONTAINER = os.path.join(SOURCE, "deploy", "container")
 # Debian's podman sets limits that only a fully privileged root may raise.

@@ -6,8 +6,8 @@ import shutil
 import stat
 import subprocess
 
-from hosts import Manual, hide_other_mounts
 from local_cluster import PATIENCE, main, run
+from support.hosts import Manual, hide_other_mounts
 
 BUILD = os.environ["CAIRN_BUILD_DIR"]
 FSTAB_GENERATOR = "/lib/systemd/system-generators/systemd-fstab-generator"

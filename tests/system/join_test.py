@@ -7,9 +7,9 @@ import sys
 import tempfile
 import traceback
 
-from hosts import NotHere
 from local_cluster import wait_for
-from manual_test import ADDRESSES, BUILD, SKIPPED, Cluster
+from support.hosts import BUILD, NotHere
+from support.manual_cluster import ADDRESSES, SKIPPED, Cluster
 
 
 def token(desk, role, *more):

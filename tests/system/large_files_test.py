@@ -5,7 +5,7 @@ import os
 import random
 
 from local_cluster import CAIRN, main, run
-from system_calls import KEEP_SIZE, PUNCH_HOLE, fallocate
+from support.system_calls import KEEP_SIZE, PUNCH_HOLE, fallocate
 
 CHUNK = 64 << 20
 

@@ -3,7 +3,7 @@
 import random
 import unittest
 
-from linearizability import NEVER, Op, first_wrong, without_unseen, wrong_log
+from support.linearizability import NEVER, Op, first_wrong, without_unseen, wrong_log
 
 
 def ops(*rows):

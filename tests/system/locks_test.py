@@ -20,7 +20,7 @@ import tempfile
 import time
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
-from system_calls import LIBC
+from support.system_calls import LIBC
 
 LIBC.mmap.restype = ctypes.c_void_p
 LIBC.mmap.argtypes = [ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int, ctypes.c_int, ctypes.c_int, ctypes.c_long]

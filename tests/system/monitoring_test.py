@@ -16,11 +16,12 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-from hosts import reserved_port
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
-from restarts import Mount
-from tree_tools import read, write
-from upkeep_test import disks, use_directories
+from support.disks import disks
+from support.hosts import reserved_port
+from support.restarts import Mount
+from support.tree_tools import read, write
+from support.upkeep import use_directories
 
 BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(BIN, "..")
 MONITORING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "monitoring")

@@ -12,10 +12,10 @@ import subprocess
 import threading
 import time
 
-from file_calls_test import PAGE, in_c
 from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
-from system_calls import LIBC, checked, idmapped, user_namespace
-from tree_tools import repeating
+from support.raw_calls import PAGE, in_c
+from support.system_calls import LIBC, checked, idmapped, user_namespace
+from support.tree_tools import repeating
 
 
 def refused(number, call, *args, **named):

@@ -11,8 +11,8 @@ import shutil
 import sys
 import time
 
-from group_cut_off_test import TAG, Machines, Network, address
 from local_cluster import run, wait_for
+from support.machines import TAG, Machines, Network, address
 
 PORT = 9400
 SERVERS = (1, 2, 3, 4)  # machines with a chunkserver. The first one also has the master, the fifth one the mount

@@ -6,8 +6,8 @@ import shutil
 import sys
 import tempfile
 
-from hosts import BUILD, RELEASES, UNCOMPRESSED, Layer, NotHere, installed_system, packages
 from local_cluster import run
+from support.hosts import BUILD, RELEASES, UNCOMPRESSED, Layer, NotHere, installed_system, packages
 
 USED = """
   cd /root

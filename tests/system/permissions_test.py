@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 
 from local_cluster import main, run
-from system_calls import outcome
+from support.system_calls import outcome
 
 ACCESS, DEFAULT, CAPABILITY = "system.posix_acl_access", "system.posix_acl_default", "security.capability"
 OWNER, USER, OWNING_GROUP, GROUP, MASK, OTHER = 1, 2, 4, 8, 16, 32

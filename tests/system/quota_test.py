@@ -8,9 +8,9 @@ import os
 import time
 
 from local_cluster import main, run, wait_for
-from system_calls import fallocate
-from tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails, make_directory,
-                        make_varied_tree, refused, repeating, start, write)
+from support.system_calls import fallocate
+from support.tree_tools import (ALICE, BOB, KIB, MIB, STAFF, as_user, assert_consistent, assert_usage, cairn, cairn_json, count_tree, fails,
+                                make_directory, make_varied_tree, refused, repeating, start, write)
 
 WRITERS = 10
 KEEP_SIZE, PUNCH_HOLE = 1, 2

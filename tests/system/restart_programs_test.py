@@ -18,7 +18,7 @@ import threading
 import time
 
 from local_cluster import CAIRN, main, run, wait_for
-from restarts import LONG_SESSIONS, cached_mount
+from support.restarts import LONG_SESSIONS, cached_mount
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))

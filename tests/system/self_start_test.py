@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 from local_cluster import BIN, CAIRN, main, run, wait_for
-from tree_tools import read, write
+from support.tree_tools import read, write
 
 
 class Servers:

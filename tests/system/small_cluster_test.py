@@ -8,9 +8,9 @@ import sys
 import tempfile
 import traceback
 
-import manual_test
-from hosts import Host, NotHere
 from local_cluster import wait_for
+from support.hosts import BUILD, Host, NotHere
+from support.manual_cluster import Cluster, skip
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "desk": "10.0.0.21"}
 
@@ -51,16 +51,15 @@ def a_lost_machine_is_replaced(c):
 
 
 def main():
-    os.makedirs(manual_test.BUILD, exist_ok=True)
-    manual_test.ADDRESSES = ADDRESSES  # the hosts that Cluster boots
-    folder = tempfile.mkdtemp(prefix="small-cluster-test-", dir=manual_test.BUILD)
-    cluster = manual_test.Cluster(folder)
+    os.makedirs(BUILD, exist_ok=True)
+    folder = tempfile.mkdtemp(prefix="small-cluster-test-", dir=BUILD)
+    cluster = Cluster(folder, ADDRESSES)
     try:
         for step in (the_manual_creates_it, a_lost_machine_is_replaced):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)
     except NotHere as missing:
-        sys.exit(manual_test.skip(missing))
+        sys.exit(skip(missing))
     except BaseException:
         for host in cluster.hosts.values():
             host.print_logs()

@@ -10,7 +10,7 @@ import re
 import subprocess
 
 from local_cluster import BIN, main, run, wait_for
-from tree_tools import cairn, make_directory, read, snapshot_names, start, write
+from support.tree_tools import cairn, make_directory, read, snapshot_names, start, write
 
 PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/backups.md")
 IN_ACCESS = 1

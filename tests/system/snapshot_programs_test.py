@@ -6,10 +6,16 @@ before the command, and none that began after it. git and make do not notice sna
 
 import itertools
 import os
+import sys
 
-from databases_test import MariaDb, PgBench, PostgreSql, pymysql
 from local_cluster import PATIENCE, main, run, wait_for
-from tree_tools import assert_consistent, cairn, make_directory, read, repeating, snapshot_names, start, write
+from support.hosts import SOURCE
+from support.tree_tools import assert_consistent, cairn, make_directory, read, repeating, snapshot_names, start, write
+
+sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
+
+from database_servers import MariaDb, PostgreSql  # noqa: E402
+from database_work import PgBench, pymysql  # noqa: E402
 
 
 class Ledger:

@@ -11,10 +11,10 @@ import signal
 import subprocess
 import time
 
-from export_test import Guests, close, exports
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for
-from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory, make_varied_tree,
-                        read, refused, repeating, snapshot_names, start, trash_paths, write)
+from support.guests import Guests, close, exports
+from support.tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory,
+                                make_varied_tree, read, refused, repeating, snapshot_names, start, trash_paths, write)
 
 
 def change_everything(tree):

@@ -1,22 +1,12 @@
 """Filesystems that are mounted inside a mount stay mounted, and cached files stay cached, whatever other mounts do
 nearby."""
 
-import contextlib
 import errno
 import os
 import signal
 
 from local_cluster import CAIRN, main, run, wait_for
-from tree_tools import MIB, fails, read, write
-
-
-@contextlib.contextmanager
-def tmpfs_on(path):
-    run(["mount", "-t", "tmpfs", "inner", path])
-    try:
-        yield
-    finally:
-        run(["umount", path], check=False)
+from support.tree_tools import MIB, fails, read, tmpfs_on, write
 
 
 def change_neighbors(writer, reader, name):

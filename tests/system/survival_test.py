@@ -3,10 +3,10 @@
 import os
 import re
 
-from cold_data_test import code, uncached
 from local_cluster import main, wait_for
-from tree_tools import MIB, attempt, cairn, start, write
-from upkeep_test import server
+from support.coded_files import code, uncached
+from support.tree_tools import MIB, attempt, cairn, start, write
+from support.upkeep import server
 
 
 def survives(cluster, what, **wanted):

@@ -14,9 +14,9 @@ import subprocess
 import time
 
 from cut_off import in_own_network
-from hosts import reserved_port
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
-from other_version import ERROR, HELLO, REQUEST, error_code, frame, hello, read_frame
+from support.hosts import reserved_port
+from support.other_version import ERROR, HELLO, REQUEST, error_code, frame, hello, read_frame
 
 MASTER = os.path.join(BIN, "cairn-master")
 CHUNKSERVER = os.path.join(BIN, "cairn-chunkserver")

@@ -5,8 +5,8 @@ import json
 import os
 
 from local_cluster import CAIRN, PATIENCE, main, wait_for
-from tree_tools import ALICE, BOB, attempt, cairn
-from workloads import on_a_terminal, program
+from support.tree_tools import ALICE, BOB, attempt, cairn
+from support.workloads import on_a_terminal, program
 
 
 def top(*words, uid=0):

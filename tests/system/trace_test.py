@@ -9,8 +9,8 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for
-from tree_tools import ALICE, BOB, attempt, cairn
-from workloads import program, running
+from support.tree_tools import ALICE, BOB, attempt, cairn
+from support.workloads import program, running
 
 
 def lines_of(text):

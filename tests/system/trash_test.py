@@ -7,8 +7,8 @@ import sqlite3
 from contextlib import closing
 
 from local_cluster import main, run, wait_for
-from tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, attempt, cairn, cairn_json, describe, make_directory,
-                        make_varied_tree, read, refused, start, trash_paths, write)
+from support.tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, attempt, cairn, cairn_json, describe, make_directory,
+                                make_varied_tree, read, refused, start, trash_paths, write)
 
 
 def a_removed_tree_comes_back(cluster):

@@ -6,11 +6,11 @@ import os
 import re
 import shutil
 
-from hosts import SOURCE
 from local_cluster import BIN, main, run, wait_for
-from metadata_backup_test import import_into, restore_finished
-from tree_tools import (ALICE, MIB, STAFF, assert_consistent, assert_tree, assert_usage, cairn, cairn_json, describe, fails, make_directory,
-                        make_varied_tree, read, refused, snapshot_names, start, trash_paths, write)
+from support.dumps import import_into, restore_finished
+from support.hosts import SOURCE
+from support.tree_tools import (ALICE, MIB, STAFF, assert_consistent, assert_tree, assert_usage, cairn, cairn_json, describe, fails, make_directory,
+                                make_varied_tree, read, refused, snapshot_names, start, trash_paths, write)
 
 
 def write_synced(path, mib):

@@ -14,14 +14,13 @@ import time
 from typing import NamedTuple
 
 import local_cluster
-from hosts import SOURCE
 from local_cluster import Cluster, run, wait_for
-from restart_test import keeps_what_is_open
-from restarts import LONG_SESSIONS, Mount
-from submounts_test import tmpfs_on
-from tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, attempt, cairn, cairn_json, describe, fails, make_varied_tree,
-                        read, refused, trash_paths, write)
-from upkeep_test import HEAVY, Load
+from support.hosts import SOURCE
+from support.restart_checks import keeps_what_is_open
+from support.restarts import LONG_SESSIONS, Mount
+from support.tree_tools import (MIB, assert_consistent, assert_tree, assert_usage, attempt, cairn, cairn_json, describe, fails, make_varied_tree,
+                                read, refused, tmpfs_on, trash_paths, write)
+from support.upkeep import HEAVY, Load
 
 
 class Release(NamedTuple):

@@ -43,7 +43,8 @@ class RunScript(SmallProject):
 
     def test_changed_selects_what_a_change_can_affect(self):
         for name, expected in (("notes.md", set()), ("large/value.h", {"large_test"}), ("small/CMakeLists.txt", {"small_test", "small_sim"}),
-                               ("tests/helper.py", {"script_test"}), ("manual.md", {"script_test"}), ("cmake/CairnTests.cmake", EVERYTHING)):
+                               ("tests/helper.py", {"script_test"}), ("tests/system/cluster.py", {"script_test"}),
+                               ("manual.md", {"script_test"}), ("cmake/CairnTests.cmake", EVERYTHING)):
             with self.subTest(name):
                 self.write(name, (self.root / name).read_text() + "\n")
                 self.assertEqual(self.selected("--changed"), expected)

@@ -43,7 +43,9 @@ FILES = {
         cairn_script_test(NAME script_test SCRIPT script_test.py LABELS layering READS manual.md)
         """,
     "tests/main.cc": "int status();\nint main() { return status(); }\n",
-    "tests/script_test.py": "import helper\n",
+    "tests/script_test.py": "import helper\nif False:\n    from support.hosts import Host\n",
+    "tests/support/hosts.py": "import cluster\n",
+    "tests/system/cluster.py": "",
     "tests/helper.py": "",
     "tests/style/check.py": "#!/bin/sh\n",
     "bin/chrt": "#!/bin/sh\n",  # at idle priority, a busy machine would delay the run for minutes

@@ -6,7 +6,7 @@ import re
 import unittest
 from pathlib import Path
 
-import documented_commands_test as documented
+from help_texts import help_of, subcommands
 
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 ALL_ROLES = {"client", "admin", "chunkserver", "master"}
@@ -45,7 +45,7 @@ def rows():
 
 
 def commands(*words):
-    below = documented.subcommands(documented.help_of("cairn", *words))
+    below = subcommands(help_of("cairn", *words))
     return [command for word in sorted(below) for command in commands(*words, word)] if below else [" ".join(words)]
 
 

@@ -2,27 +2,14 @@
 
 import os
 import re
-import subprocess
 import unittest
-from functools import cache
 from pathlib import Path
 
-PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
+from help_texts import help_of, subcommands
+
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
-PATIENCE = 180  # seconds until a wait counts as a hang
 DOCUMENTS = ["README.md", *sorted(str(path.relative_to(SOURCE)) for folder in ("docs", "docs/internals") for path in (SOURCE / folder).glob("*.md"))]
 COMMAND = re.compile(r"(?:^|; |&& |do |\(| -- ) *(cairn(?:-master|-chunkserver)?)(?= |$)([^;|&`#>)]*)")
-
-
-@cache
-def help_of(*words):
-    done = subprocess.run([PROGRAMS / words[0], *words[1:], "--help"], capture_output=True, text=True, timeout=PATIENCE)
-    assert done.returncode == 0, (words, done.stderr)
-    return done.stdout
-
-
-def subcommands(text):
-    return set(re.findall(r"^  ([a-z-]+) ", text.partition("SUBCOMMANDS:")[2] or text.partition("Subcommands:")[2], re.M))
 
 
 def shown():

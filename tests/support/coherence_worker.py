@@ -8,7 +8,7 @@ import random
 import struct
 import time
 
-from linearizability import NEVER, Op
+from support.linearizability import NEVER, Op
 
 PAGE = 4096
 WORD = 8

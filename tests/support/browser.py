@@ -7,7 +7,7 @@ import subprocess
 import sys
 
 from local_cluster import CAIRN, wait_for
-from workloads import running
+from support.workloads import running
 
 SYSTEM_PYTHON = "/usr/bin/python3"  # has Debian's Selenium
 if sys.executable != SYSTEM_PYTHON:

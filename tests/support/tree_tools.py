@@ -201,3 +201,12 @@ def repeating(*steps):
         if errors:
             raise errors[0]
     assert not any(thread.is_alive() for thread in threads), "a step hangs"
+
+
+@contextlib.contextmanager
+def tmpfs_on(path):
+    run(["mount", "-t", "tmpfs", "inner", path])
+    try:
+        yield
+    finally:
+        run(["umount", path], check=False)

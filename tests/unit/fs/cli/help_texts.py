@@ -1,0 +1,21 @@
+"""The help texts of the programs, and the commands that they list."""
+
+import os
+import re
+import subprocess
+from functools import cache
+from pathlib import Path
+
+PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
+PATIENCE = 180  # seconds until a wait counts as a hang
+
+
+@cache
+def help_of(*words):
+    done = subprocess.run([PROGRAMS / words[0], *words[1:], "--help"], capture_output=True, text=True, timeout=PATIENCE)
+    assert done.returncode == 0, (words, done.stderr)
+    return done.stdout
+
+
+def subcommands(text):
+    return set(re.findall(r"^  ([a-z-]+) ", text.partition("SUBCOMMANDS:")[2] or text.partition("Subcommands:")[2], re.M))
