@@ -1,6 +1,6 @@
 # Checks of the source tree (docs/internals/testing.md), and tests of these checks.
 cairn_script_test(NAME layering_rules_test SCRIPT rules_test.py LABELS layering)
-foreach(check IN ITEMS includes build coroutines seams)
+foreach(check IN ITEMS includes build places coroutines seams)
   cairn_script_test(NAME layering_${check} SCRIPT check.py LABELS layering READS bench chunkserver common deploy fs master tests
     ARGS ${check} --root "${PROJECT_SOURCE_DIR}" --build "${PROJECT_BINARY_DIR}")
 endforeach()

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the source tree: check.py includes|build|coroutines|seams --root DIR [--build DIR]. See docs/internals/testing.md."""
+"""Checks the source tree: check.py includes|build|places|coroutines|seams --root DIR [--build DIR]. See docs/internals/testing.md."""
 
 import argparse
 import sys
@@ -7,12 +7,13 @@ import sys
 import build_rules
 import coroutine_rules
 import include_rules
+import place_rules
 import seam_rules
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("check", choices=["includes", "build", "coroutines", "seams"])
+    parser.add_argument("check", choices=["includes", "build", "places", "coroutines", "seams"])
     parser.add_argument("--root", required=True, help="the repository")
     parser.add_argument("--build", help="the build tree, for the check 'build'")
     arguments = parser.parse_args()
@@ -23,6 +24,8 @@ def main():
         if not arguments.build:
             parser.error("'build' needs --build")
         findings = build_rules.check(arguments.root, arguments.build)
+    elif arguments.check == "places":
+        findings = place_rules.check(arguments.root)
     elif arguments.check == "coroutines":
         findings = coroutine_rules.check(arguments.root)
     else:

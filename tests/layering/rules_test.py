@@ -9,6 +9,7 @@ from pathlib import Path
 import build_rules
 import coroutine_rules
 import include_rules
+import place_rules
 import seam_rules
 from source_text import blanked
 
@@ -123,6 +124,27 @@ class Build(unittest.TestCase):
         tree = Tree(self, {**self.SOURCES, "bench/micro/CMakeLists.txt": "", "tests/system/CMakeLists.txt": ""})
         found = {finding.path for finding in build_rules.check(tree.root, tree.compile_commands([]))}
         self.assertEqual(found, {"common/base/a.cc", "common/proto/t.capnp", "bench/micro/b.cc", "tests/system/c_test.py"})
+
+
+class Places(unittest.TestCase):
+    LIST = "tests/system/CMakeLists.txt"
+    GOOD = {"fs/fuse/caches/notifier.h": "", "tests/unit/fs/fuse/caches/notifier_test.cc": "",
+            "tests/support/hosts.py": "", "tests/system/tls_test.py": "from support.hosts import Host\n",
+            LIST: "cairn_system_test(tls_test tls_test.py)\ncairn_system_test(tls_long_test tls_test.py)\n"}
+
+    def test_tests_in_their_places_are_fine(self):
+        self.assertEqual([], place_rules.check(Tree(self, self.GOOD).root))
+
+    def test_each_mistake_is_found(self):
+        for path, text in [("tests/unit/fs/kernel/notifier_test.cc", ""),
+                           ("tests/unit/fs/fuse/notifier_test.cc", ""),
+                           (self.LIST, "cairn_system_test(tls_system_test tls_test.py)"),
+                           (self.LIST, self.GOOD[self.LIST] + "cairn_script_test(NAME secure_test SCRIPT tls_test.py)"),
+                           ("tests/system/join_test.py", "from tls_test import hello\n"),
+                           ("tests/system/join_test.py", "from hosts import Host\n")]:
+            with self.subTest(path=path, text=text):
+                found = place_rules.check(Tree(self, {**self.GOOD, path: text}).root)
+                self.assertEqual([path], [finding.path for finding in found])
 
 
 class Coroutines(unittest.TestCase):
