@@ -2,6 +2,7 @@
 
 This file contains the sections that all commands share: environment variables, files and exit status."""
 
+import functools
 import pathlib
 import re
 import subprocess
@@ -106,12 +107,16 @@ def terms(entries: dict[str, str]) -> str:
     return "".join(f".TP\n.B {roff(name)}\n{roff(text)}\n" for name, text in entries.items())
 
 
+@functools.cache
+def output_of(program: pathlib.Path, *words: str) -> str:
+    return subprocess.run([program, *words], stdout=subprocess.PIPE, text=True, check=True).stdout
+
+
 class Command:
     """The --help text of a command and its subcommands."""
 
     def __init__(self, program: pathlib.Path, words: list[str]) -> None:
-        done = subprocess.run([program, *words, "--help"], stdout=subprocess.PIPE, text=True, check=True)
-        about, rest = done.stdout.split("\nUsage: ", 1)
+        about, rest = output_of(program, *words, "--help").split("\nUsage: ", 1)
         self.about = about.strip()
         self.usage, rest = rest.split("\n", 1)
         self.sections = {title: body.rstrip() for title, body in re.findall(r"(?ms)^(\w[\w ]*):\n(.*?)(?=^\S|\Z)", rest)}
@@ -153,8 +158,7 @@ def page(name: str, command: Command, section: int) -> str:
     return out + ".SH SEE ALSO\n" + ("" if top else "cairn(1), ") + "/usr/share/doc/cairn/README.md\n"
 
 
-def main() -> None:
-    programs, out = map(pathlib.Path, sys.argv[1:])
+def write_pages(programs: pathlib.Path, out: pathlib.Path) -> None:
     out.mkdir(parents=True, exist_ok=True)
     cairn = Command(programs / "cairn", [])
     (out / "cairn.1").write_text(page("cairn", cairn, 1))
@@ -167,4 +171,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    write_pages(*map(pathlib.Path, sys.argv[1:]))

@@ -13,6 +13,7 @@ USED = """
   cd /root
   cairn --version; cairn-master --version; cairn-chunkserver --version
   test -d /etc/cairn/tls && getent passwd cairn && test -e /usr/share/bash-completion/completions/cairn
+  test -e /usr/share/zsh/vendor-completions/_cairn
   for document in administration.md decisions/007-recalls.md monitoring/dashboard.json config/master.toml; do test -e /usr/share/doc/cairn/$document; done
   cairn local up --dir /srv/cairn --mount /mnt
   trap 'cairn local down --dir /srv/cairn' EXIT

@@ -5,4 +5,5 @@ cairn_script_test(NAME documented_commands_test SCRIPT documented_commands_test.
 cairn_script_test(NAME mount_words_test SCRIPT mount_words_test.py NEEDS cairn READS docs/mount.md)
 cairn_script_test(NAME certificate_table_test SCRIPT certificate_table_test.py
   NEEDS cairn READS deploy/config docs/security.md)
-cairn_script_test(NAME usage_test SCRIPT usage_test.py NEEDS cairn cairn-master cairn-chunkserver READS deploy/man_pages.py)
+cairn_script_test(NAME usage_test SCRIPT usage_test.py NEEDS cairn cairn-master cairn-chunkserver
+  READS deploy/debian/_cairn deploy/man_pages.py deploy/reference_pages.py docs/commands.md docs/settings.md)

@@ -1,4 +1,4 @@
-"""`cairn help`, suggestions for mistyped words, and the man pages. No cluster is needed."""
+"""`cairn help`, suggestions for mistyped words, completion, the man pages and the manual's reference. No cluster is needed."""
 
 import os
 import re
@@ -12,6 +12,10 @@ from pathlib import Path
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 PATIENCE = 180  # seconds until a wait counts as a hang
+
+sys.path.insert(0, str(SOURCE / "deploy"))
+import man_pages  # noqa: E402
+import reference_pages  # noqa: E402
 
 
 def cairn(*words):
@@ -79,6 +83,17 @@ class Completion(unittest.TestCase):
     def test_zsh_registers_the_completion(self):
         self.assertIn("_cairn", self.shell("zsh", "-fc", "source <(cairn completion zsh); echo $_comps[cairn]"))
 
+    def test_the_packaged_file_for_zsh_completes_at_the_first_and_later_tabs(self):
+        script = f"""
+          zmodload zsh/zpty
+          zpty user zsh -fi
+          zpty -w user 'fpath=({SOURCE}/deploy/debian $fpath); autoload -U compinit; compinit -u; bindkey -e'
+          for words in 'server dr' 'remo'; do zpty -w user "cairn $words"$'\\t\\Caprint -r >>lines '; done
+          zpty -w user exit
+          zpty -r user >/dev/null
+          cat lines"""
+        self.assertEqual(self.shell("zsh", "-fc", script), "cairn server drain\ncairn remount\n")
+
     def test_fish_completes_commands_with_their_descriptions(self):
         script = "cairn completion fish | source; complete -C 'cairn remo'; complete -C 'cairn server drai'"
         remount, drain = self.shell("fish", "--no-config", "-c", script).splitlines()
@@ -89,7 +104,7 @@ class Completion(unittest.TestCase):
 class ManPages(unittest.TestCase):
     def test_each_has_examples_environment_files_and_statuses(self):
         with tempfile.TemporaryDirectory() as folder:
-            subprocess.run([sys.executable, SOURCE / "deploy/man_pages.py", PROGRAMS, folder], check=True, timeout=PATIENCE)
+            man_pages.write_pages(PROGRAMS, Path(folder))
             pages = {path.name: path.read_text() for path in Path(folder).iterdir()}
             for title in ("EXAMPLES", "ENVIRONMENT", "FILES", "EXIT STATUS"):
                 for name in ("cairn.1", "cairn-goal.1", "cairn-fsck.1", "cairn-master.1"):
@@ -101,6 +116,20 @@ class ManPages(unittest.TestCase):
             if shutil.which("groff"):
                 checked = subprocess.run(["groff", "-man", "-ww", "-z", *Path(folder).iterdir()], capture_output=True, text=True, timeout=PATIENCE)
                 self.assertEqual(checked.stderr, "")
+
+
+class ReferencePages(unittest.TestCase):
+    maxDiff = None
+
+    def test_the_manual_has_the_current_texts(self):
+        for path, text in reference_pages.pages(PROGRAMS).items():
+            self.assertEqual(path.read_text(), text, f"{path.name} is outdated: run deploy/reference_pages.py {PROGRAMS}")
+
+    def test_they_do_not_depend_on_the_user_or_the_version_of_cli11(self):
+        for left in ("--n UINT:INT in [1 - 9]=3 Needs: --m", "--n UINT:INT in [1 - 9] [3]  Needs: --m"):
+            self.assertEqual(reference_pages.argument_row(left, "Count"), ["`--n N`", "Count (1 to 9; default: 3)"])
+        for left in ("--dir TEXT=/var/lib/cairn/local", "--dir TEXT [/home/me/.local/share/cairn]"):
+            self.assertEqual(reference_pages.argument_row(left, "Place"), ["`--dir VALUE`", "Place"])
 
 
 if __name__ == "__main__":
