@@ -55,6 +55,11 @@ class Links(unittest.TestCase):
         listed = {target for target, _ in links(SOURCE / "README.md")}
         self.assertEqual(set(), set(SOURCE.glob("docs/*.md")) - listed)
 
+    def test_the_index_lists_each_decision(self):
+        index = SOURCE / "docs/decisions/README.md"
+        missing = set(index.parent.glob("*.md")) - {index} - {target for target, _ in links(index)}
+        self.assertEqual(set(), missing, "add a line to docs/decisions/README.md")
+
 
 if __name__ == "__main__":
     unittest.main()
