@@ -155,7 +155,7 @@ def installed_system(release="bookworm"):
 class Manual:
     def __init__(self):
         self.blocks = []
-        for page in ("install", "upgrade", "mount", "security", "administration", "monitoring", "recovery"):
+        for page in ("install", "by-hand", "upgrade", "mount", "security", "administration", "monitoring", "recovery"):
             with open(os.path.join(SOURCE, "docs", f"{page}.md")) as f:
                 self.blocks += re.findall(r"^ *```\w*\n(.*?)^ *```$", f.read(), re.S | re.M)
 
