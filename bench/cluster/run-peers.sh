@@ -1,7 +1,8 @@
 #!/bin/bash
 # run-peers.sh [fsbench.py options]: starts the peers, measures all of them in one run, and stops them. Options are
 # passed to fsbench.py, including further --mount, --cold and --note for other filesystems.
-#   SET="cairn local fuse-passthrough moosefs gluster ceph"   the peers to measure (default: cairn moosefs)
+#   SET="cairn local fuse-passthrough moosefs seaweedfs gluster ceph"   the peers to measure (default: cairn moosefs)
+#   OTHER_BIN=DIR   the programs of another build of Cairn, for the peer other-cairn
 #   HARNESS=databases.py   another benchmark with the same --mount, --cold and --note (default: fsbench.py)
 #   KEEP=1        do not stop the peers
 #   FRESH=1       start with empty peers (--wipe), and delete their data at the end
@@ -28,6 +29,7 @@ wipe() { if [ "${FRESH:-0}" = 1 ]; then echo --wipe; fi; }
 down() { for p in $SET; do "$HERE/peers/down-$p.sh" $(wipe) || true; done; }
 # peers that already run would be outside the control group
 down >/dev/null
+if [ "${KEEP:-0}" != 1 ]; then trap down EXIT; fi
 
 ARGS=()
 add() { # add NAME DIR REMOUNT NOTE
@@ -43,15 +45,20 @@ for p in $SET; do
     fuse-passthrough)
       "$HERE/peers/up-fuse-passthrough.sh"
       add fuse-passthrough "$PEERS/fuse-passthrough/mnt" "" "libfuse $(pkg libfuse3-3) passthrough_ll, ${PTOPTS:-writeback,cache=auto}, over the same local filesystem; fsync is passed on";;
-    cairn)
+    cairn | other-cairn)
+      dir=$PEERS programs=${CAIRN_BIN:-$HERE/../../build/release/bin}
+      if [ "$p" = other-cairn ]; then dir=$PEERS/other programs=$OTHER_BIN; fi
       network="Unix sockets"; if [ -n "${CAIRN_TCP:-}" ]; then network="TCP and TLS"; fi
-      "$HERE/peers/up-cairn.sh"
-      add cairn "$PEERS/cairn/mnt" cairn "Cairn $("${CAIRN_BIN:-$HERE/../../build/release/bin}/cairn" --version), 1 master, 3 chunkservers, goal 3, over $network; fsync is on all replicas' and the master's disk";;
+      "$HERE/peers/up-$p.sh"
+      add "$p" "$dir/cairn/mnt" "$p" "Cairn $("$programs/cairn" --version | cut -d' ' -f2), 1 master, 3 chunkservers, goal 3, over $network; fsync is on all replicas' and the master's disk";;
     moosefs)
       "$HERE/peers/up-moosefs.sh" 3
-      v="MooseFS $(pkg moosefs-master), 1 master, 3 chunkservers, HDD_FSYNC_BEFORE_CLOSE=${FSYNC:-0}, CHANGELOG_SAVE_MODE=0 (both as shipped: nothing is fsynced by the servers)"
+      v="MooseFS $(pkg moosefs-master | cut -d- -f1), 1 master, 3 chunkservers, HDD_FSYNC_BEFORE_CLOSE=${FSYNC:-0}, CHANGELOG_SAVE_MODE=0 (both as shipped: nothing is fsynced by the servers)"
       if [ "${GOAL1:-0}" = 1 ]; then add moosefs-1 "$PEERS/moosefs/mnt/goal1" moosefs "$v, goal 1"; fi
       add moosefs-3 "$PEERS/moosefs/mnt/goal3" moosefs "$v, goal 3";;
+    seaweedfs)
+      "$HERE/peers/up-seaweedfs.sh"
+      add seaweedfs "$PEERS/seaweedfs/mnt" seaweedfs "SeaweedFS $(weed version 2>/dev/null | awk 'NR == 1 { print $3 }'), 1 master, 1 filer, 3 volume servers, replication 002 (as shipped, the servers do not sync the data)";;
     gluster)
       "$HERE/peers/up-gluster.sh" all
       v="GlusterFS $(pkg glusterfs-server), options as shipped (fsync is passed to the bricks)"
@@ -68,7 +75,4 @@ done
 
 HARNESS=${HARNESS:-fsbench.py}
 if [ "$HARNESS" = fsbench.py ]; then ARGS+=(--work "$PEERS/benchwork" "${GROUP[@]}"); fi
-status=0
-python3 "$HERE/$HARNESS" "${ARGS[@]}" "$@" || status=$?
-if [ "${KEEP:-0}" != 1 ]; then down; fi
-exit $status
+python3 "$HERE/$HARNESS" "${ARGS[@]}" "$@"
