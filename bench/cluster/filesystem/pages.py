@@ -1,0 +1,155 @@
+"""Turns a run of main_table.py into the generated parts of bench/results.md and README.md.
+
+A run is the JSON file of fsbench.py. In a page, a generated part lies between `<!-- main_table.py: NAME -->` and
+`<!-- end -->`."""
+
+import re
+import statistics
+import textwrap
+from pathlib import Path
+from typing import Any
+
+Run = dict[str, Any]
+
+CAIRN, OTHER, MOOSEFS, SEAWEEDFS, PASSTHROUGH = "cairn", "other-cairn", "moosefs-3", "seaweedfs", "fuse-passthrough"
+COLUMNS = {CAIRN: "Cairn", MOOSEFS: "MooseFS", SEAWEEDFS: "SeaweedFS", PASSTHROUGH: "FUSE alone"}
+ROWS = {
+    "seq_write_1": "write a large file",
+    "seq_read_cold_1": "read a large file, cold",
+    "seq_read_warm_1": "read a large file again",
+    "rand_read_4k_cold": "read 4 KiB at random, four programs, cold",
+    "rand_write_4k_4jobs": "write 4 KiB at random, four programs",
+    "rand_write_4k_fsync": "write 4 KiB at random, each synced",
+    "append_log": "append a line, each synced",
+    "sqlite": "SQLite transactions",
+    "small_create_1": "create files of 4 KiB",
+    "small_create": "the same, four programs",
+    "small_stat_cold": "`stat` them, cold",
+    "small_read_cold": "read them, four programs, cold",
+    "rename_2k": "rename them",
+    "unlink_all": "remove them, four programs",
+    "mkdir_tree": "create directories",
+    "readdir_10k_cold": "list a directory with `stat`, cold",
+    "readdir_10k_warm": "list it again",
+    "untar": "`tar -x` of a source tree",
+    "cp_r_tree": "`cp -r`",
+    "tar_tree_cold": "`tar -c`, cold",
+    "rm_rf_tree": "`rm -rf`",
+    "git_commit": "`git add` and `git commit`",
+    "git_status_cold": "`git status`, cold",
+    "git_status_warm": "`git status` again",
+}
+SUMMARY = {
+    "seq_write_1": "write a large file",
+    "seq_read_cold_1": "read a large file, cold",
+    "small_create": "create files of 4 KiB, four programs",
+    "small_read_cold": "read them, cold",
+    "append_log": "append a line, each synced",
+    "git_commit": "`git add` and `git commit`",
+}
+
+
+def rates(run: Run, workload: str, system: str) -> list[float]:
+    """The results of the repetitions that succeeded. Times of whole trees become files per second."""
+    entry = run["results"][workload][system]
+    values = [one["value"] for one in entry["runs"] if "error" not in one]
+    return [run["tarball"]["files"] / value for value in values] if entry["unit"] == "s" else values
+
+
+def number(value: float) -> str:
+    """Three digits, because repetitions differ by more than that."""
+    rounded = float(f"{value:.3g}")
+    return f"{rounded:,.0f}" if rounded >= 100 else f"{rounded:g}"
+
+
+def cell(run: Run, workload: str, system: str) -> str:
+    good, count = rates(run, workload, system), len(run["results"][workload][system]["runs"])
+    if not good:
+        return "failed"
+    return number(statistics.median(good)) + (f" ({count - len(good)} of {count} failed)" if len(good) < count else "")
+
+
+def failures(run: Run) -> list[str]:
+    return [f"{workload} failed on {system}: {entry['error'].splitlines()[0]}"
+            for workload, by_system in run["results"].items() for system, entry in by_system.items() if "error" in entry]
+
+
+def product(run: Run, system: str) -> str:
+    """The name and version, with which each note of run-peers.sh begins."""
+    return next(mount["note"] for mount in run["mounts"] if mount["name"] == system).split(",")[0]
+
+
+def grid(run: Run, rows: dict[str, str], systems: list[str]) -> str:
+    lines = [f"| | unit | {' | '.join(COLUMNS[system] for system in systems)} |", "|---|---|" + "---:|" * len(systems)]
+    for workload, title in rows.items():
+        if workload in run["results"]:
+            unit = run["results"][workload][CAIRN]["unit"]
+            cells = [title, "files/s" if unit == "s" else unit, *(cell(run, workload, system) for system in systems)]
+            lines.append(f"| {' | '.join(cells)} |")
+    return "\n".join(lines)
+
+
+def paragraph(text: str) -> str:
+    return textwrap.fill(text, 120, break_on_hyphens=False)
+
+
+def table(run: Run) -> str:
+    machine, sizes = run["machine"], run["options"]
+    return paragraph(
+        f"{product(run, CAIRN)} over TCP with TLS, {product(run, MOOSEFS)} and {product(run, SEAWEEDFS)}, on {machine['cpus']} cores "
+        f"({machine['processor']}) with Linux {machine['kernel'].split('-')[0]}. Medians of {run['reps']} repetitions; higher is better. "
+        f"The large file has {sizes['size']} MiB. Four programs create {sizes['files']:,} small files, and the source tree has "
+        f"{run['tarball'].get('files', 0):,}.") + "\n\n" + grid(run, ROWS, list(COLUMNS))
+
+
+def summary(run: Run) -> str:
+    release = product(run, CAIRN).split("+")[0]
+    return f"{release} over TCP with TLS, with three replicas:\n\n" + grid(run, SUMMARY, [CAIRN, MOOSEFS, SEAWEEDFS])
+
+
+def headline(run: Run) -> str:
+    def both(system: str) -> str:
+        return f"{cell(run, 'small_create', system)} and {cell(run, 'seq_write_1', system)}"
+
+    return paragraph(
+        f"With three replicas, TLS, and all servers on one machine with {run['machine']['cpus']} cores, Cairn creates "
+        f"{cell(run, 'small_create', CAIRN)} files of 4 KiB per second and writes {cell(run, 'seq_write_1', CAIRN)} MiB/s. "
+        f"{product(run, MOOSEFS)} reaches {both(MOOSEFS)}; {product(run, SEAWEEDFS)} reaches {both(SEAWEEDFS)}. Both run as "
+        "shipped, without encryption and without syncing data on their servers ([all results](bench/results.md)).")
+
+
+def comparison(run: Run) -> str:
+    """Cairn's speed relative to the other build, for the terminal. Empty if the run had none."""
+    if not any(mount["name"] == OTHER for mount in run["mounts"]):
+        return ""
+    lines = [f"{product(run, CAIRN)} against {product(run, OTHER)}; above 1 is faster.", "",
+             "| workload | this build | other build | ratio | in each repetition |", "|---|---:|---:|---:|---|"]
+    ratios = []
+    for workload in run["results"]:
+        this, other = rates(run, workload, CAIRN), rates(run, workload, OTHER)
+        if len(this) == len(other) == run["reps"]:
+            ratios.append(statistics.median(this) / statistics.median(other))
+            each = " ".join(f"{a / b:.2f}" for a, b in zip(this, other))
+            lines.append(f"| {workload} | {cell(run, workload, CAIRN)} | {cell(run, workload, OTHER)} | {ratios[-1]:.2f} | {each} |")
+    if ratios:
+        lines += ["", f"Geometric mean of {len(ratios)} workloads: {statistics.geometric_mean(ratios):.2f}"]
+    return "\n".join(lines)
+
+
+PARTS = (("bench/results.md", "summary", summary), ("bench/results.md", "table", table), ("README.md", "headline", headline))
+
+
+def rewrite(root: Path, run: Run) -> None:
+    """Replaces all generated parts, or raises ValueError and changes nothing."""
+    for workload in ROWS:
+        if workload not in run["results"] or len(rates(run, workload, CAIRN)) < run["reps"]:
+            raise ValueError(f"{workload} failed on Cairn, or did not run")
+    texts = {page: (root / page).read_text() for page, _, _ in PARTS}
+    for page, name, make in PARTS:
+        marker = f"<!-- main_table.py: {name} -->"
+        found = re.search(f"{re.escape(marker)}((?:(?!<!--).)*)<!-- end -->", texts[page], re.DOTALL)
+        if not found:
+            raise ValueError(f"{page} lacks '{marker}' or its '<!-- end -->': add it, and repeat with --from")
+        texts[page] = f"{texts[page][:found.start(1)]}\n{make(run)}\n\n{texts[page][found.end(1):]}"
+    for page, text in texts.items():
+        (root / page).write_text(text)
