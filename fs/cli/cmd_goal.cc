@@ -104,6 +104,18 @@ void explain_cold_goal(const GoalTarget& target, const FileGoal& changed) {
     print_line("files that are moved here later keep their own goals; 'cairn goal set -r' changes them");
 }
 
+// Uses stderr, so that scripts see the same output with and without snapshots. Errors only leave the note out.
+void explain_snapshots(const std::vector<GoalTarget>& targets) {
+  const auto may_have_data = [](const GoalTarget& target) {
+    std::error_code ignored;
+    return target.inodes.size() > 1 || !std::filesystem::is_directory(target.path, ignored);
+  };
+  if (std::ranges::none_of(targets, may_have_data)) return;
+  const MountedFile top{.inode = targets.front().inodes.front(), .cluster = targets.front().cluster};
+  if (run_on_loop(cluster_has_snapshots, top).value_or(false))
+    complain("note: data that snapshots share with these files gets the new goal, too, even if it is lower");
+}
+
 int show_goals(const GoalArguments& arguments) {
   int status = kExitOk;
   for (const std::string& path : arguments.paths)
@@ -138,7 +150,9 @@ int change_goals(const GoalArguments& arguments, const FileGoal& goal) {
   for (const std::vector<GoalTarget>& targets : clusters) {
     Result<void> opened = run_on_loop(set_goals, targets, goal, report, ShowProgress(show_progress));
     if (!opened) status = complain("goal set", opened.error());
-    if (status == kExitOk) explain_cold_goal(targets.front(), goal);
+    if (status != kExitOk) continue;
+    explain_cold_goal(targets.front(), goal);
+    explain_snapshots(targets);
   }
   return status;
 }
@@ -193,7 +207,7 @@ void add_goal_commands(CLI::App& app, Action& action) {
   });
   set->footer(
       "New files inherit the goals of their directory. Files that mv moves there keep their own:\n"
-      "run the command again with -r.\n\n"
+      "run the command again with -r. A lower goal also applies to the data that snapshots share with the files.\n\n"
       "Examples:\n"
       "  cairn goal set /mnt/cairn/scratch 1               # one replica for new files in this directory\n"
       "  cairn goal set -r /mnt/cairn/a /mnt/cairn/b 3     # also for existing files\n"

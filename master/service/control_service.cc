@@ -213,6 +213,8 @@ Task<Result<InfoReply>> ControlService::info(InfoRequest request, RpcRequest rpc
   reply.label = chunks_.overview().label_of_goal(record->attributes.goal);
   reply.cold_goal = record->cold_goal;
   reply.cold_label = chunks_.overview().label_of_goal(record->cold_goal);
+  const auto any_snapshot = [](const RecordReader& records) -> Result<bool> { return !records.snapshots.empty(); };
+  reply.snapshots_exist = core_.machine().read(ReadMode::kMemoryOnly, any_snapshot).value_or(true);
   for (FileChunk& chunk : *chunks) {
     const std::optional<ColdForm> form = cold_form(chunk.chunk);
     reply.chunks.push_back({.index = chunk.index,

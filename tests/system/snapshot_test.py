@@ -79,6 +79,15 @@ def a_snapshot_keeps_everything(cluster):
     assert_consistent(cluster)
 
 
+def a_snapshot_follows_a_lower_goal_and_the_command_says_so(cluster):
+    mnt, = start(cluster)
+    write(f"{mnt}/f")
+    assert "snapshots" not in cairn("goal", "set", f"{mnt}/f", "3")
+    kept = cairn("snapshot", "create", mnt).strip()
+    assert "snapshots share" in cairn("goal", "set", f"{mnt}/f", "2")
+    wait_for("two copies in the snapshot", lambda: len(cairn_json("info", f"{kept}/f")["chunks"][0]["replicas"]) == 2)
+
+
 def diff_names_each_change(cluster):
     (mount,) = start(cluster)
     tree = f"{mount}/tree"
@@ -374,6 +383,6 @@ def owners_and_exports_limit_access(cluster):
 
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
-          a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing,
+          a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
           a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
          only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

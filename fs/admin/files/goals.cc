@@ -113,6 +113,13 @@ Task<Result<FileGoal>> get_goal(RealWorld& world, MountedFile file) {
   co_return goal_of(*info);
 }
 
+Task<Result<bool>> cluster_has_snapshots(RealWorld& world, MountedFile file) {
+  InfoRequest request{.inode = file.inode, .count = 1};
+  Result<InfoReply> info = co_await ask_masters(world, file.cluster, request, kAskLimit);
+  if (!info) co_return info.error();
+  co_return info->snapshots_exist;
+}
+
 Task<Result<ColdStatus>> get_cold_status(RealWorld& world, Cluster cluster, std::string label) {
   const StatusRequest request{.sessions_max = 1, .cold_label = std::move(label)};
   Result<StatusReply> status = co_await ask_masters(world, std::move(cluster), request, kAskLimit);
