@@ -84,6 +84,7 @@ Task<Result<CheckStopReply>> ask_loss(RealWorld& world, std::vector<Address> mas
       loss.chunks += page->chunks;
       loss.unreadable += page->unreadable;
       loss.unwritable += page->unwritable;
+      loss.unnamed += page->unnamed;
       add_few(loss.inodes, page->inodes);
       add_few(loss.missing, page->missing);
       add_few(loss.unconfirmed, page->unconfirmed);
@@ -115,6 +116,8 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
     reasons.push_back(fmt::format("inode numbers of the files{}: {}",
                                   inodes.size() < kNamedMax ? "" : " (the first ones)", fmt::join(inodes, " ")));
   }
+  if (loss.unnamed > 0)
+    reasons.push_back(fmt::format("{} of these chunks are only in snapshots or clones", loss.unnamed));
   if (loss.takers_left < loss.takers_needed) {
     reasons.push_back(fmt::format("new files need {} chunkservers with free space, but {} would be left",
                                   loss.takers_needed, loss.takers_left));

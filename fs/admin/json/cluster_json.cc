@@ -223,7 +223,8 @@ boost::json::object stop_json(const StoppingServers& chosen, const StopVerdict& 
   return {{"ok", reasons.empty()},         {"chunkservers", std::move(servers)},
           {"masters", std::move(masters)}, {"chunks", loss.chunks},
           {"unreadable", loss.unreadable}, {"unwritable", loss.unwritable},
-          {"inodes", std::move(inodes)},   {"reasons", boost::json::value_from(reasons)}};
+          {"inodes", std::move(inodes)},   {"only_in_snapshots_or_clones", loss.unnamed},
+          {"reasons", boost::json::value_from(reasons)}};
 }
 
 }  // namespace cairn

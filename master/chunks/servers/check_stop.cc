@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "master/chunks/servers/chunk_owner.h"
+
 namespace cairn {
 
 namespace {
@@ -79,7 +81,9 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& s
 
 // A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up,
 // because this can change between two pages.
-void judge(const ChunkRecord& chunk, const Servers& servers, const CheckStopRequest& asked, CheckStopReply& reply) {
+void judge(const Machine& machine, const ChunkEntry& entry, const Servers& servers, const CheckStopRequest& asked,
+           CheckStopReply& reply) {
+  const ChunkRecord& chunk = entry.chunk;
   auto is_up = [&](ServerId id) { return std::ranges::binary_search(servers.up, id); };
   const auto is_asked = [&](const ReplicaRecord& replica) {
     return replica.state == ReplicaState::kCurrent && contains(asked.servers, replica.server);
@@ -94,7 +98,11 @@ void judge(const ChunkRecord& chunk, const Servers& servers, const CheckStopRequ
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
   if (chunk.is_coded() && after.is_readable() && !chunk.redundancy(is_up).is_writable(servers.takers_now)) return;
   ++(after.is_readable() ? reply.unwritable : reply.unreadable);
-  name(reply.inodes, chunk.owner);
+  if (has_left_its_owner(machine, entry)) {
+    ++reply.unnamed;
+  } else {
+    name(reply.inodes, chunk.owner);
+  }
   for (const ReplicaRecord& replica : chunk.pieces()) {
     if (replica.state == ReplicaState::kCurrent && contains(servers.missing, replica.server))
       name(reply.missing, replica.server);
@@ -125,7 +133,7 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
       Result<std::vector<ChunkEntry>> entries = machine.chunks_on(request.server, reply.next, kListedAtOnce);
       if (!entries) return entries.error();
       for (const ChunkEntry& entry : *entries)
-        judge(entry.chunk, servers, request, reply);
+        judge(machine, entry, servers, request, reply);
       reply.last = entries->size() < kListedAtOnce;
       if (!entries->empty()) reply.next = entries->back().id;
       return reply;

@@ -1,8 +1,12 @@
 #include "master/chunks/servers/remove_server.h"
 
 #include <algorithm>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <ranges>
 
 #include "common/base/log.h"
+#include "master/chunks/servers/chunk_owner.h"
 
 namespace cairn {
 
@@ -10,11 +14,17 @@ namespace {
 constexpr size_t kLostFilesNamedMax = 100;
 
 std::string loss_of(const RemoveServerReply& found) {
-  std::string text = std::to_string(found.lost) + " chunks have no other reachable copy (inodes";
-  for (size_t i = 0; i < std::min<size_t>(found.lost_inodes.size(), 5); ++i)
-    text += " " + to_string(found.lost_inodes[i]);
-  return text + (found.lost_inodes.size() > 5 ? " ...)" : ")");
+  std::vector<std::string> where;
+  if (!found.lost_inodes.empty()) {
+    std::string& inodes = where.emplace_back("inodes");
+    for (const InodeId inode : found.lost_inodes | std::views::take(5))
+      inodes += " " + to_string(inode);
+    if (found.lost_inodes.size() > 5) inodes += " ...";
+  }
+  if (found.lost_unnamed > 0) where.push_back(fmt::format("{} only in snapshots or clones", found.lost_unnamed));
+  return fmt::format("{} chunks have no other reachable copy ({})", found.lost, fmt::join(where, "; "));
 }
+
 // Only copies and parts that can be read now count, because other servers may be lost, too.
 bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
   // The intact blocks of a damaged part still count, because decoding needs them.
@@ -52,6 +62,13 @@ Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerReque
       ++found.chunks;
       if (!is_lost_with(room.servers, entry.chunk, request.server)) continue;
       ++found.lost;
+      if (entry.chunk.shared) {
+        auto ask_owner = [entry](Machine& machine) -> Result<bool> { return has_left_its_owner(machine, entry); };
+        const Result<bool> unnamed = co_await room.look(ask_owner);
+        if (!unnamed) co_return unnamed.error();
+        found.lost_unnamed += *unnamed ? 1 : 0;
+        if (*unnamed) continue;
+      }
       bool named = std::ranges::find(found.lost_inodes, entry.chunk.owner) != found.lost_inodes.end();
       if (!named && found.lost_inodes.size() < kLostFilesNamedMax) found.lost_inodes.push_back(entry.chunk.owner);
     }

@@ -65,6 +65,24 @@ TEST_F(CheckStopTest, OneOfThreeCopiesMayGoAndNoneAfterIt) {
   EXPECT_EQ(check({file.servers[0]}).chunks, 0u) << "it is already down";
 }
 
+TEST_F(CheckStopTest, AFileThatNoLongerHasTheChunkIsNotNamed) {
+  const SimServers::File file = servers_.write("f", true, 1);
+  const InodeId copy = servers_.client.make("copy");
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = copy, .goal = 1}));
+  ASSERT_TRUE(servers_.client.mutate(CloneRangeOp{.source = file.inode, .target = copy, .length = kMiB}));
+  EXPECT_EQ(check(file.servers).inodes, std::vector{file.inode});
+  ASSERT_TRUE(servers_.client.mutate(UnlinkOp{.parent = kRootInode, .name = "f"}));
+  servers_.run_for(2s);
+  const CheckStopReply reply = check(file.servers);
+  EXPECT_TRUE(reply.inodes.empty());
+  EXPECT_EQ(reply.unnamed, 1u);
+
+  servers_[file.servers[0]].kill();
+  servers_.run_for(20s);
+  EXPECT_EQ(servers_.client.ask(RemoveServerRequest{.server = ServerId{file.servers[0]}}).error().context,
+            "1 chunks have no other reachable copy (1 only in snapshots or clones)");
+}
+
 TEST_F(CheckStopTest, ACopyOnAServerThatWasJustRemovedDoesNotCount) {
   const SimServers::File file = servers_.write("f");
   servers_[file.servers[0]].kill();
