@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <fmt/core.h>
 #include <fmt/ranges.h>
+#include <set>
 
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/ask_masters.h"
@@ -14,25 +15,51 @@ namespace {
 
 constexpr size_t kNamedMax = 10;
 
-bool is_at(const std::string& name, const std::string& address) {
+// Empty for a Unix socket.
+std::string network_host(const std::string& address) {
   const Result<Address> at = parse_address(address);
-  const Result<Address> named = parse_address(name);
-  return at && (at->host_or_path == name || (named && *at == *named));
+  return at && at->kind == Address::Kind::kTcp ? at->host_or_path : "";
 }
 
-// Selects the servers at a host or address, else the one whose id starts with `name`.
+std::string reported_host(const SeenMaster& master) {
+  return master.says ? master.says->host : "";
+}
+
+// The hosts in the addresses of the servers that report `name` as the name of their machine.
+std::set<std::string> network_hosts_of(const std::string& name, const std::vector<ServerStatus>& servers,
+                                       const SeenGroup& group) {
+  std::set<std::string> hosts;
+  for (const ServerStatus& server : servers) {
+    if (server.host == name) hosts.insert(network_host(server.address));
+  }
+  for (const SeenMaster& master : group.masters) {
+    if (reported_host(master) == name) hosts.insert(network_host(master.address));
+  }
+  hosts.erase("");
+  return hosts;
+}
+
+// Selects the servers on a machine or at an address, else the one whose id starts with `name`. A server that reports
+// no name, because it runs 0.4.0 or does not answer, is on the machine of another server with the same network host.
 Result<void> choose(const std::string& name, const std::vector<ServerStatus>& servers, const SeenGroup& group,
                     StoppingServers& chosen) {
+  const Result<Address> named = parse_address(name);
+  const std::set<std::string> network_hosts = network_hosts_of(name, servers, group);
+  const auto is_meant = [&](const std::string& address, const std::string& host) {
+    const Result<Address> at = parse_address(address);
+    if (at && (at->host_or_path == name || (named && *at == *named))) return true;
+    return !name.empty() && (host.empty() ? network_hosts.contains(network_host(address)) : host == name);
+  };
   StoppingServers found;
   std::vector<ServerName> names;
   std::vector<SeenMaster> members;
   for (const ServerStatus& server : servers) {
-    if (is_at(name, server.address)) found.servers.push_back(server);
+    if (is_meant(server.address, server.host)) found.servers.push_back(server);
     names.push_back({.id = to_string(server.server), .address = server.address});
   }
   for (const SeenMaster& master : group.masters) {
     if (!master.member) continue;
-    if (is_at(name, master.address)) found.masters.push_back(master);
+    if (is_meant(master.address, reported_host(master))) found.masters.push_back(master);
     names.push_back({.id = to_string(master.member->master), .address = master.address});
     members.push_back(master);
   }

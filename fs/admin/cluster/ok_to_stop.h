@@ -19,7 +19,8 @@ struct StoppingServers {
   std::vector<ServerStatus> servers;
   std::vector<SeenMaster> masters;
 };
-// Each name is a host, an address, or the first digits of an id. kInvalid if one is unknown or ambiguous.
+// Each name is an address, its host, the name that a machine reports, or the first digits of an id. kInvalid if one is
+// unknown or ambiguous.
 Result<StoppingServers> choose_stopping(const AllServers& all, const std::vector<std::string>& names);
 
 struct StopVerdict {

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "fs/admin/cluster/group_changes.h"
+#include "fs/admin/cluster/ok_to_stop.h"
 
 namespace cairn {
 namespace {
@@ -28,6 +29,24 @@ TEST(ServerNames, TheFirstDigitsNameAMaster) {
     group.masters.push_back({.address = "10.0.0.1:9400", .member = MasterMember{.master = MasterId(id)}});
   EXPECT_EQ(*find_master(group, "12"), MasterId(0x1200000000000001));
   EXPECT_EQ(*find_master(group, "00"), MasterId(0x12));
+}
+
+TEST(ServerNames, TheNameOfAMachineSelectsAllItsServersEvenIfSomeDoNotReportIt) {
+  AllServers all;
+  all.servers = {{.server = ServerId(1), .address = "tcp:10.0.0.1:9410", .host = "node1"},
+                 {.server = ServerId(2), .address = "tcp:10.0.0.1:9411"},
+                 {.server = ServerId(3), .address = "tcp:10.0.0.2:9410", .host = "node2"},
+                 {.server = ServerId(4), .address = "tcp:10.0.0.3:9410"}};
+  all.group.masters = {{.address = "10.0.0.1:9400", .member = MasterMember{}},
+                       {.address = "10.1.0.2:9400", .says = MasterStatusReply{.host = "node2"}, .member = MasterMember{}}};
+  const auto counts = [&](const std::string& name) {
+    const StoppingServers chosen = choose_stopping(all, {name}).value();
+    return std::vector{chosen.servers.size(), chosen.masters.size()};
+  };
+  EXPECT_THAT(counts("node1"), testing::ElementsAre(2U, 1U));
+  EXPECT_THAT(counts("node2"), testing::ElementsAre(1U, 1U));
+  EXPECT_FALSE(choose_stopping(all, {"node3"}));
+  EXPECT_FALSE(choose_stopping(all, {""}));
 }
 
 }  // namespace
