@@ -126,4 +126,20 @@ std::string warning_about_leaving(const SurvivalFacts& facts, ServerId server) {
   return fmt::format("{}", fmt::join(changes, "; "));
 }
 
+// Only parts can share a server. The census does not tell which server has two.
+std::string warning_about_leaving_disk(const SurvivalFacts& facts, ServerId server, size_t disks_left) {
+  const auto judged = facts.layout.servers().find(server);
+  if (judged == facts.layout.servers().end() || judged->second.disks.size() < 2 || disks_left > 1) return {};
+  std::set<uint8_t> survived;
+  for (const uint64_t packed : facts.recorded | std::views::keys) {
+    const Spread spread = Spread::unpack(packed);
+    const uint8_t together = facts.layout.losses_of(spread, /*parts_apart=*/false).disks;
+    if (together < facts.layout.losses_of(spread, /*parts_apart=*/true).disks) survived.insert(together);
+  }
+  if (survived.empty()) return {};
+  return fmt::format(
+      "this chunkserver keeps only one disk, so coded data with two parts on it will no longer survive the loss of {}",
+      facts.layout.name_of(Spread::kPiece, *survived.begin() + 1U));
+}
+
 }  // namespace cairn

@@ -23,5 +23,7 @@ std::optional<Losses> losses_of_coded(const SurvivalFacts& facts, uint8_t label)
 std::string warning_about_coding(const SurvivalFacts& facts, uint8_t label);
 // Names the losses that the data will no longer survive when its chunks have left this server. Empty if there are none.
 std::string warning_about_leaving(const SurvivalFacts& facts, ServerId server);
+// The same for a server whose chunks move to its other data directories, which are on `disks_left` physical disks.
+std::string warning_about_leaving_disk(const SurvivalFacts& facts, ServerId server, size_t disks_left);
 
 }  // namespace cairn

@@ -41,6 +41,20 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
   return {};
 }
 
+std::string unknown_survival(const Error& because) {
+  return "what the data will survive is not known, because " + because.context;
+}
+
+// Marks the directory in the leader's copy of the server's report, because a script may drain the next one before the
+// next heartbeat. Returns the losses that the data will no longer survive. `facts` are from before the drain.
+std::string note_drained_disk(LiveServer& live, const CareForServerRequest& request, const Result<SurvivalFacts>& facts) {
+  for (DiskReport& disk : live.space.disks) {
+    if (disk.folder == request.folder) disk.state = "draining";
+  }
+  if (!facts) return unknown_survival(facts.error());
+  return warning_about_leaving_disk(*facts, request.server, disks_taking_data(live.space).size());
+}
+
 }  // namespace
 
 Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const SurvivalWatch& survival,
@@ -51,17 +65,19 @@ Task<Result<CareForServerReply>> care_for_server(ChunkRoom& room, const Survival
   if (const LiveServer* live = room.servers.find(request.server)) reply.chunks = live->space.chunks;
   const bool drains = request.care == ServerCare::kDrain;
   if (!request.folder.empty()) {
+    const Result<SurvivalFacts> facts = survival.facts();
     SetDiskRequest order{.folder = request.folder, .draining = drains};
     auto done = co_await room.order(request.server, std::move(order));
     if (!done) co_return done.error().in("chunkserver " + record->address);
+    LiveServer* live = room.servers.find(request.server);
+    if (drains && live != nullptr) reply.less_safe = note_drained_disk(*live, request, facts);
     co_return reply;
   }
   Result<void> able = room.core.require(Ability::kServerCare);
   if (!able) co_return able.error();
   if (drains) {
     const Result<SurvivalFacts> facts = survival.facts();
-    reply.less_safe = facts ? warning_about_leaving(*facts, request.server)
-                            : "what the data will survive is not known, because " + facts.error().context;
+    reply.less_safe = facts ? warning_about_leaving(*facts, request.server) : unknown_survival(facts.error());
   }
   SetServerCare care{
       .server = request.server, .draining = record->draining, .maintenance_until_ms = record->maintenance_until_ms};

@@ -13,16 +13,16 @@ namespace {
 constexpr Duration kWatchEvery = std::chrono::seconds(1);
 constexpr Duration kJudgeEvery = std::chrono::seconds(10);
 constexpr int kPauseInCensus = 3;  // times the duration of a step: other changes keep three quarters of the log's time
+}  // namespace
 
 // One unknown disk may be any disk.
-std::set<uint64_t> physical_disks(const SpaceReport& space) {
+std::set<uint64_t> disks_taking_data(const SpaceReport& space) {
   std::set<uint64_t> disks;
   for (const DiskReport& disk : space.disks) {
     if (disk.state == "ok" || disk.state == "slow") disks.insert(disk.device);
   }
   return disks.contains(0) ? std::set<uint64_t>() : disks;
 }
-}  // namespace
 
 void SurvivalWatch::start() {
   servers_due_ = room_.now() + std::chrono::milliseconds(room_.options.server_dead_ms);
@@ -86,7 +86,7 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
                       : checked                ? kPresent
                                                : kUnchecked,
           .draining = live->draining,
-          .disks = physical_disks(live->space),
+          .disks = disks_taking_data(live->space),
           .parts_apart = live->space.parts_apart,
           .members = std::move(members),
           .labels_known = live->incarnation != 0};

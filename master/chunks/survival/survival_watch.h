@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 
@@ -17,6 +18,9 @@
 #include "master/survival/survival.h"
 
 namespace cairn {
+
+// As JudgedServer::disks.
+std::set<uint64_t> disks_taking_data(const SpaceReport& space);
 
 class SurvivalWatch {
  public:

@@ -163,6 +163,17 @@ TEST(Survival, DrainingOneOfSixMachinesIsWarnedOf) {
             "data with goal 4+2 will no longer survive the loss of 2 machines");
 }
 
+TEST(Survival, DrainingTheSecondDiskOfAServerIsWarnedOfIfPartsShareServers) {
+  Site site({"", "", ""});
+  for (JudgedServer& server : site.servers)
+    server.disks.insert(server.place.machine + 10);
+  site.store(3, {0, 1, 2});
+  EXPECT_EQ(warning_about_leaving_disk(site.facts(), ServerId{1}, 1), "");
+  site.store(kCoded, {0, 0, 1, 1, 2, 2});
+  EXPECT_EQ(warning_about_leaving_disk(site.facts(), ServerId{1}, 2), "");
+  EXPECT_THAT(warning_about_leaving_disk(site.facts(), ServerId{1}, 1), HasSubstr("no longer survive the loss of 2 disks"));
+}
+
 TEST(Survival, ARackThatIsDownCostsOneMachine) {
   Site site({"a", "a", "a", "b", "c"});
   site.store(3, {0, 3, 4});
