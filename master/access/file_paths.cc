@@ -17,10 +17,11 @@ namespace {
 
 constexpr uint32_t kEntriesInPathPage = 1024;  // the log is not applied while a page is read
 constexpr size_t kPathsBytesMax = kMaxMessageBytes / 4;
+constexpr size_t kFilesRememberedMax = 8192;  // twice the longest list of locks
 
 class PathSearch {
  public:
-  explicit PathSearch(const Machine& machine) : machine_(machine) {}
+  PathSearch(const Machine& machine, PathMemory& memory, TimePoint now) : machine_(machine), memory_(memory), now_(now) {}
 
   std::vector<LockedFile> run(const std::vector<InodeId>& inodes) {
     std::map<std::pair<uint64_t, InodeId>, std::set<InodeId>> files;  // by their directory's size and number
@@ -29,12 +30,15 @@ class PathSearch {
       if (!record || record->attributes.nlink == 0 || in_snapshot(inode)) continue;
       if (record->attributes.type == FileType::kDirectory) {
         if (const std::optional<std::string> path = directory_path(inode)) add(inode, path->empty() ? "/" : *path);
-      } else if (const Result<Attributes> parent = machine_.get_attributes(record->parent, ReadMode::kMayBlock)) {
-        files[{parent->size, record->parent}].insert(inode);
+      } else if (!answer_from_memory(inode, record->parent)) {
+        const Result<Attributes> parent = machine_.get_attributes(record->parent, ReadMode::kMayBlock);
+        if (parent) files[{parent->size, record->parent}].insert(inode);
+        memory_.files[inode] = {.name = {}, .searched = now_};
       }
     }
     for (auto& [directory, wanted] : files)
       search(directory.second, std::move(wanted));
+    memory_.entries_searched += searched_;
     return std::move(found_);
   }
 
@@ -49,6 +53,18 @@ class PathSearch {
     return path;
   }
 
+  // False if the directory must be searched.
+  bool answer_from_memory(InodeId inode, InodeId directory) {
+    const auto known = memory_.files.find(inode);
+    if (known == memory_.files.end()) return false;
+    const auto& [name, searched] = known->second;
+    if (name.empty()) return now_ < searched + kSearchPathAgain;
+    const Result<EntryReply> entry = machine_.lookup(directory, name, ReadMode::kMayBlock);
+    if (!entry || entry->attributes.inode != inode) return false;
+    if (const std::optional<std::string> path = directory_path(directory)) add(inode, *path + "/" + name);
+    return true;
+  }
+
   void search(InodeId directory, std::set<InodeId> wanted) {
     const std::optional<std::string> path = directory_path(directory);
     for (uint64_t cookie = 0; path && !wanted.empty() && searched_ < kEntriesSearchedMax;) {
@@ -56,7 +72,9 @@ class PathSearch {
           machine_.read_directory(directory, cookie, kEntriesInPathPage, false, ReadMode::kMayBlock);
       if (!page || page->entries.empty()) return;
       for (const DirectoryEntry& entry : page->entries) {
-        if (wanted.erase(entry.inode) > 0) add(entry.inode, *path + "/" + entry.name);
+        if (wanted.erase(entry.inode) == 0) continue;
+        memory_.files[entry.inode].name = entry.name;
+        add(entry.inode, *path + "/" + entry.name);
       }
       searched_ += page->entries.size();
       cookie = page->entries.back().cookie;
@@ -69,6 +87,8 @@ class PathSearch {
   }
 
   const Machine& machine_;
+  PathMemory& memory_;
+  const TimePoint now_;
   std::vector<LockedFile> found_;
   uint64_t searched_ = 0;
   size_t bytes_ = 0;
@@ -76,13 +96,25 @@ class PathSearch {
 
 }  // namespace
 
-Task<std::vector<LockedFile>> find_paths(MasterCore* core, std::vector<InodeId> inodes) {
-  auto search = [inodes = std::move(inodes)](Machine& machine) -> Result<std::vector<LockedFile>> {
-    return PathSearch(machine).run(inodes);
+std::vector<LockedFile> search_paths(const Machine& machine, const std::vector<InodeId>& inodes, PathMemory& memory,
+                                     TimePoint now) {
+  if (memory.files.size() > kFilesRememberedMax) memory.files.clear();
+  return PathSearch(machine, memory, now).run(inodes);
+}
+
+// The pool thread works on a copy of the memory, because several calls may run at the same time.
+Task<std::vector<LockedFile>> find_paths(MasterCore* core, std::vector<InodeId> inodes, PathMemory* memory) {
+  using Found = std::pair<std::vector<LockedFile>, PathMemory>;
+  auto search = [inodes = std::move(inodes), before = memory ? *memory : PathMemory(),
+                 now = core->world().clock().now()](Machine& machine) -> Result<Found> {
+    Found found({}, before);
+    found.first = search_paths(machine, inodes, found.second, now);
+    return found;
   };
-  Result<std::vector<LockedFile>> found = co_await core->read_blocking(std::move(search));
+  Result<Found> found = co_await core->read_blocking(std::move(search));
   if (!found) co_return std::vector<LockedFile>();
-  co_return std::move(*found);
+  if (memory) *memory = std::move(found->second);
+  co_return std::move(found->first);
 }
 
 }  // namespace cairn

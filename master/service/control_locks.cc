@@ -69,7 +69,7 @@ Task<Result<ListLocksReply>> ControlService::list_locks(ListLocksRequest request
   reply.sessions = names_of(sessions);
   // A path would show the names above a client's export.
   if (!reply.locks.empty() && !rights_.restricted(*rpc.connection))
-    reply.files = co_await find_paths(&core_, std::move(inodes));
+    reply.files = co_await find_paths(&core_, std::move(inodes), &locked_paths_);
   co_return reply;
 }
 

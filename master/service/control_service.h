@@ -11,6 +11,7 @@
 
 #include "common/rpc/rpc_typed.h"
 #include "master/access/client_rights.h"
+#include "master/access/file_paths.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
 #include "master/leases/lease_table.h"
@@ -64,6 +65,7 @@ class ControlService {
   ClientRights& rights_;
   CertificateWatch& certificates_;
   ExportControl exports_;
+  PathMemory locked_paths_;  // the dashboard lists the locks every 2 s
   std::string program_;
   std::function<void()> revoked_;
 };
