@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,10 @@ namespace cairn {
 
 // A server has left if it does not answer at so many looks in a row. This gives it time to find a new leader.
 inline constexpr uint32_t kLooksUntilLeft = 4;
+// A server that comes and goes must not push all other events out of the list. Its tenth change in a row makes it
+// unstable. Its next event comes when it has not changed for an hour, at one look per second.
+inline constexpr uint32_t kChangesUntilUnstable = 10;
+inline constexpr uint32_t kLooksUntilStable = 3600;
 
 struct WatchedServer {
   uint64_t id = 0;
@@ -23,7 +28,8 @@ struct WatchedServer {
 
 class ServerWatch {
  public:
-  // `servers`: all that the cluster has now. `earlier`: the events so far, which show the servers that are away.
+  // `servers`: all that the cluster has now. `earlier`: the events so far, which show the servers that are away or
+  // unstable.
   ServerWatch(const std::vector<WatchedServer>& servers, const std::vector<ClusterEvent>& earlier);
 
   // Returns the new events, without their time.
@@ -34,7 +40,17 @@ class ServerWatch {
     uint64_t incarnation = 0;
     uint32_t missed_looks = 0;
     bool away = false;
+    uint32_t changes = 0;       // since it was last stable, at most kChangesUntilUnstable
+    uint32_t steady_looks = 0;  // since its last change
   };
+  // The kind of an event, and the words after the server's name.
+  struct Change {
+    const char* kind = nullptr;
+    const char* words = nullptr;
+  };
+
+  static std::optional<Change> follow(Known& known, const WatchedServer& server);
+  static std::optional<Change> damp(Known& known, std::optional<Change> change);
 
   std::map<uint64_t, Known> known_;
 };

@@ -37,5 +37,24 @@ TEST(ServerWatch, ServerThatLeftUnderAnEarlierLeaderOnlyReturns) {
   EXPECT_EQ(kinds_after(watch, 9, true), "returned;");
 }
 
+TEST(ServerWatch, ServerThatComesAndGoesHasFewEvents) {
+  ServerWatch watch({{.id = 7, .incarnation = 1}}, {});
+  std::string kinds;
+  for (int round = 0; round < 100; ++round) {
+    kinds += kinds_after(watch, 9, false);
+    kinds += kinds_after(watch, 9, true);
+  }
+  EXPECT_EQ(kinds, "left;returned;left;returned;left;returned;left;returned;left;unstable;");
+  EXPECT_EQ(kinds_after(watch, 2 * kLooksUntilStable, false), "left;");
+  EXPECT_EQ(kinds_after(watch, 1, true), "returned;");
+}
+
+TEST(ServerWatch, ServerStaysUnstableUnderTheNextLeader) {
+  ServerWatch watch({{.id = 7, .incarnation = 1}}, {{.kind = "unstable", .server = 7}});
+  EXPECT_EQ(kinds_after(watch, 9, false), "");
+  EXPECT_EQ(kinds_after(watch, kLooksUntilStable, true), "");
+  EXPECT_EQ(kinds_after(watch, 1, true), "returned;");
+}
+
 }  // namespace
 }  // namespace cairn
