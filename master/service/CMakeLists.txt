@@ -6,6 +6,7 @@ cairn_library(master_service
     control_locks.cc
     control_service.cc
     disk_warnings.cc
+    expired_mounts.cc
     export_control.cc
     export_service.cc
     group_service.cc

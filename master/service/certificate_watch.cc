@@ -15,6 +15,7 @@ namespace {
 // These limit the status, and the series in Prometheus.
 constexpr size_t kCertificateUsesMax = 200;
 constexpr size_t kCertificateHoldersBytesMax = 32 * kKiB;
+constexpr Duration kLookAtMountsEvery = kJustBeforeExpiry / 3;
 
 std::string host_of_address(const std::string& text) {
   const Result<Address> address = parse_address(text);
@@ -42,6 +43,23 @@ std::map<SessionId, CertificateTerm> CertificateWatch::of_sessions() const {
       found[session] = std::move(*certificate);
   }
   return found;
+}
+
+std::vector<CertificateUse> CertificateWatch::of_connected_mounts() const {
+  std::vector<CertificateUse> uses;
+  for (const auto& [session, certificate] : of_sessions()) {
+    const Result<SessionRecord> record = core_.machine().session(session);
+    if (record && !record->mountpoint.empty())
+      uses.push_back(use_of("mount " + record->host + ":" + record->mountpoint, certificate));
+  }
+  return uses;
+}
+
+void CertificateWatch::look_at_mounts() {
+  Clock& clock = core_.world().clock();
+  if (clock.now() < next_look_) return;
+  next_look_ = clock.now() + kLookAtMountsEvery;
+  expired_mounts_.look(of_connected_mounts(), clock.wall());
 }
 
 // A connection comes from a random port, so only its host can identify a member.
@@ -79,11 +97,8 @@ ExpiringCertificates CertificateWatch::expiring(const std::vector<ServerStatus>&
   const auto urgency = [](const CertificateUse& use) { return std::pair(end_of(use), std::string_view(use.holder)); };
   std::ranges::sort(found.uses, {}, urgency);
   const auto of_servers = std::ssize(found.uses);
-  for (const auto& [session, certificate] : of_sessions()) {
-    const Result<SessionRecord> record = core_.machine().session(session);
-    if (record && !record->mountpoint.empty())
-      add_if_expiring(found, use_of("mount " + record->host + ":" + record->mountpoint, certificate), now);
-  }
+  for (CertificateUse& use : expired_mounts_.add_to(of_connected_mounts()))
+    add_if_expiring(found, std::move(use), now);
   std::ranges::sort(found.uses.begin() + of_servers, found.uses.end(), {}, urgency);
   size_t listed = 0;
   for (size_t bytes = 0;

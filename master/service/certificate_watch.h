@@ -12,6 +12,7 @@
 #include "common/base/metrics.h"
 #include "common/rpc/rpc.h"
 #include "master/core/core.h"
+#include "master/service/expired_mounts.h"
 #include "master/sessions/sessions.h"
 
 namespace cairn {
@@ -24,6 +25,8 @@ class CertificateWatch {
   void watch(const RpcServer& server) { server_ = &server; }
   // For each heartbeat. The certificate is remembered, because its end may be the reason why a chunkserver is down.
   void heard(ServerId server, const RpcConnection& connection);
+  // Call it every few seconds while this master leads, so that it notices mounts whose certificates expire.
+  void look_at_mounts();
 
   // `servers`: the cluster's chunkservers. The size of the result is limited.
   ExpiringCertificates expiring(const std::vector<ServerStatus>& servers) const;
@@ -32,6 +35,7 @@ class CertificateWatch {
 
  private:
   std::map<SessionId, CertificateTerm> of_sessions() const;
+  std::vector<CertificateUse> of_connected_mounts() const;
   std::string master_at(const std::string& peer) const;
 
   MasterCore& core_;
@@ -40,6 +44,8 @@ class CertificateWatch {
   const RpcServer* server_ = nullptr;
   uint64_t term_ = 0;  // of chunkservers_: they may have been renewed under another leader
   std::unordered_map<ServerId, CertificateTerm> chunkservers_;
+  ExpiredMounts expired_mounts_;
+  TimePoint next_look_{};
 };
 
 // `expiring`: none if this master does not lead.

@@ -89,7 +89,7 @@ struct MasterServer::Impl {
   void leadership(bool leading, Term term);
   Task<void> start_serving(Term term);
   Task<void> open_again();
-  Task<void> look_for_revoked();
+  Task<void> watch_certificates();
   void tell_revoked();
   Task<void> close();
   std::string advertised() const { return settings.advertise.empty() ? settings.listen : settings.advertise; }
@@ -343,11 +343,12 @@ Task<void> MasterServer::Impl::start_serving(Term term) {
 }
 
 // Followers do this, too, because mounts and commands ask them for the leader.
-Task<void> MasterServer::Impl::look_for_revoked() {
+Task<void> MasterServer::Impl::watch_certificates() {
   for (;;) {
     Result<void> slept = co_await life.sleep_for(kRevokedPeriod);
     if (!slept) co_return;
     tell_revoked();
+    if (leads) services->certificates.look_at_mounts();
   }
 }
 
@@ -454,7 +455,7 @@ Task<Result<std::unique_ptr<MasterServer>>> MasterServer::start(World& world, Ma
   auto impl = std::make_unique<Impl>(world, std::move(settings));
   Impl& master = *impl;
   std::unique_ptr<MasterServer> server(new MasterServer(std::move(impl)));
-  if (master.settings.on_revoked) master.life.spawn(master.look_for_revoked());
+  if (master.settings.on_revoked) master.life.spawn(master.watch_certificates());
   Result<void> opened = co_await master.begin();
   if (!opened) {
     co_await server->stop();

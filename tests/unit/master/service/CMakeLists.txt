@@ -3,6 +3,7 @@ cairn_test(master_service_test
     ../../common/runtime/test_worlds.cc
     add_master_test.cc
     disk_warnings_test.cc
+    expired_mounts_test.cc
     journals_random_test.cc
     journals_test.cc
     locks_test.cc
