@@ -15,6 +15,7 @@ constexpr Duration kRestAfterPage = std::chrono::milliseconds(50);  // at most 1
 constexpr int kListingPauseFactor = 9;
 constexpr Duration kListingPauseMin = std::chrono::seconds(10);
 constexpr Duration kListingPauseMax = std::chrono::hours(1);
+constexpr uint64_t kNotCounted = UINT64_MAX;
 
 }  // namespace
 
@@ -30,6 +31,7 @@ PartWatch::PartWatch(World& world, ChunkStore& store, Disks disks)
     : clock_(world.clock()),
       store_(store),
       disks_(std::move(disks)),
+      while_stuck_(kListingPauseMin, kListingPauseMax),
       suspected_(world.executor()),
       tasks_(world.executor(), world.clock()) {}
 
@@ -47,44 +49,53 @@ Task<void> PartWatch::check(ChunkId chunk) {
 
 void PartWatch::suspect() {
   suspected_since_listing_began_ = true;
-  if (!std::exchange(apart_, false)) return;
+  try_again();
+  if (std::exchange(apart_, false)) on_together_();
+}
+
+void PartWatch::try_again() {
+  while_stuck_.reset();
   suspected_.notify_all();
-  on_together_();
 }
 
 Task<void> PartWatch::run() {
-  for (;;) {
+  for (uint64_t left_before = 0;;) {
     const TimePoint began = clock_.now();
     suspected_since_listing_began_ = false;
-    const bool none_left = co_await separate_all();
+    const uint64_t left = co_await separate_all();
     // A part that has arrived meanwhile may have a lower id than the listing had reached.
-    apart_ = none_left && !suspected_since_listing_began_;
+    apart_ = left == 0 && !suspected_since_listing_began_;
     const Duration pause = apart_ ? Duration::zero() : (clock_.now() - began) * kListingPauseFactor;
     while (apart_ && !tasks_.stop_requested())
       co_await suspected_.wait();
+    if (std::exchange(left_before, left) != left) while_stuck_.reset();
+    const TimePoint due = clock_.now() + while_stuck_.next();
     const Result<void> slept = co_await tasks_.sleep_for(std::clamp(pause, kListingPauseMin, kListingPauseMax));
     if (!slept) co_return;
+    const bool was_reset = while_stuck_.peek() == kListingPauseMin;
+    if (!was_reset && clock_.now() < due && !tasks_.stop_requested()) (void)co_await suspected_.wait_until(clock_, due);
+    if (tasks_.stop_requested()) co_return;
   }
 }
 
-Task<bool> PartWatch::separate_all() {
-  bool none_left = true;
+Task<uint64_t> PartWatch::separate_all() {
+  uint64_t left = 0;
   ChunkId after(kFirstPartId.value - 1);
   for (;;) {
     const Result<ChunkPage> page = co_await store_.list(after, kPartsInPage);
-    if (!page) co_return false;
+    if (!page) co_return kNotCounted;
     for (const ReplicaStatus& part : page->chunks) {
       // The parts of a chunk are listed in a row. Of each pair, it is enough to check the second.
       const bool follows_sibling = whole_of(after) == whole_of(part.chunk);
       after = part.chunk;
       if (!follows_sibling) continue;
-      if (!disks_.separate || tasks_.stop_requested()) co_return false;
+      if (!disks_.separate || tasks_.stop_requested()) co_return kNotCounted;
       const bool separated = co_await separate(part);
-      none_left = none_left && separated;
+      if (!separated) ++left;
     }
-    if (page->last || page->chunks.empty()) co_return none_left;
+    if (page->last || page->chunks.empty()) co_return left;
     const Result<void> rested = co_await tasks_.sleep_for(kRestAfterPage);
-    if (!rested) co_return false;
+    if (!rested) co_return kNotCounted;
   }
 }
 

@@ -3,7 +3,8 @@
 //
 // It lists the parts once after the start. From then on the store reports each part that arrives beside another one, so
 // a server whose parts are apart does no further work. Otherwise the listing is repeated, for at most a tenth of the
-// time. It remembers no chunks, so its memory does not grow with them.
+// time, and ever more rarely while it makes no progress. It remembers no chunks, so its memory does not grow
+// with them.
 //
 // Event-loop thread only. The store must outlive it. Await stop() before destroying it.
 #pragma once
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "chunkserver/store/chunk_store.h"
+#include "common/runtime/backoff.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 
@@ -39,11 +41,14 @@ class PartWatch {
   Task<void> check(ChunkId chunk);
   // Two parts may share a disk from now on: apart() is false until a new listing has shown that they do not.
   void suspect();
+  // Parts that could not be separated may have a place now.
+  void try_again();
 
  private:
   Task<void> run();
-  // Lists all parts, and separates those that share a disk. Returns true if none is left.
-  Task<bool> separate_all();
+  // Lists all parts, and separates those that share a disk. Returns how many are left, or UINT64_MAX if they were
+  // not counted.
+  Task<uint64_t> separate_all();
   Task<bool> separate(ReplicaStatus part);
 
   Clock& clock_;
@@ -52,6 +57,7 @@ class PartWatch {
   std::function<void()> on_together_;  // empty before start()
   bool apart_ = false;
   bool suspected_since_listing_began_ = false;
+  Backoff while_stuck_;
   Condition suspected_;
   TaskGroup tasks_;
 };

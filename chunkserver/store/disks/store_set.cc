@@ -105,6 +105,7 @@ std::vector<ChunkStore*> StoreSet::disks() {
 Task<Result<void>> StoreSet::drain_disk(std::string folder, bool draining) {
   Result<void> done = co_await disks_.drain(std::move(folder), draining);
   if (done) leveller_.hurry();
+  if (done) part_watch_.try_again();
   co_return done;
 }
 

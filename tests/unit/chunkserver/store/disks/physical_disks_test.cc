@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 
 #include "chunkserver/store/disks/disk_identity.h"
+#include "chunkserver/store/disks/part_watch.h"
 #include "chunkserver/store/disks/store_set.h"
 #include "chunkserver/store/space_account.h"
 #include "common/base/part_id.h"
@@ -184,6 +185,31 @@ TEST_F(PhysicalDisksTest, PartsMoveApartWhenAFullDiskHasSpaceAgain) {
   world.run_for(60s);
   EXPECT_TRUE(apart());
   EXPECT_EQ(chunks_in(1), 3U);
+}
+
+Task<bool> count_and_return_true(int* calls) {
+  ++*calls;
+  co_return true;
+}
+
+Task<void> fail_to_separate() {
+  co_return;
+}
+
+TEST_F(PhysicalDisksTest, PartsThatCannotBeSeparatedAreListedEverMoreRarely) {
+  start({"/a1/x"});
+  add_pairs(1);
+  int listings = 0;
+  const auto shared = [&listings](ChunkId) { return count_and_return_true(&listings); };
+  PartWatch watch(world, *store, {.may_be_shared = shared, .separate = [](ChunkId) { return fail_to_separate(); }});
+  watch.start([] {});
+  world.run_for(600s);
+  EXPECT_LE(listings, 2 * 6) << "a listing asks twice";
+  listings = 0;
+  watch.try_again();
+  world.run_for(1s);
+  EXPECT_EQ(listings, 2);
+  world.wait(watch.stop());
 }
 
 // The listing has passed chunk 1 when its second part arrives.
