@@ -284,12 +284,12 @@ RepairRules::Cost RepairRules::cost_of(std::span<const ServerView* const> copies
 }
 
 // Domains and machines form a tree, so the best server for each copy in turn gives the best placement.
-RepairRules::Cost RepairRules::least_cost(size_t copies, uint8_t label) const {
-  auto [known, is_new] = least_costs_.try_emplace({copies, label});
+RepairRules::Cost RepairRules::least_cost(size_t copies, uint8_t label, Among among) const {
+  auto [known, is_new] = least_costs_.try_emplace({copies, label, among});
   if (!is_new) return known->second;
   std::vector<const ServerView*> left, chosen;
   for (const ServerView& server : view_.servers()) {
-    if (server.is_in_layout()) left.push_back(&server);
+    if (among == Among::kLayout ? server.is_in_layout() : takes_moved_copy(server)) left.push_back(&server);
   }
   const auto against = [&](const ServerView* server) { return beside(*server, chosen, label).against(); };
   while (chosen.size() < copies && !left.empty()) {
@@ -307,12 +307,16 @@ bool RepairRules::is_misplaced(const RepairChunk& chunk) const {
     const ServerView* server = view_.find(replica.server);
     if (server != nullptr && server->is_in_layout()) copies.push_back(server);
   }
-  return cost_of(copies, chunk.goal.label()) > least_cost(copies.size(), chunk.goal.label());
+  return cost_of(copies, chunk.goal.label()) > least_cost(copies.size(), chunk.goal.label(), Among::kLayout);
 }
 
-// Most chunks have the least cost, which spares the search through all servers.
+// Most chunks have the least cost, which spares the search through all servers. So do those whose better places are
+// full or down, unless one of their own servers is, too.
 std::optional<CopyMove> RepairRules::better_place(const std::vector<const ServerView*>& copies, uint8_t label) const {
-  if (cost_of(copies, label) <= least_cost(copies.size(), label)) return std::nullopt;
+  const Cost cost = cost_of(copies, label);
+  if (cost <= least_cost(copies.size(), label, Among::kLayout)) return std::nullopt;
+  const bool on_takers = std::ranges::all_of(copies, [](const ServerView* copy) { return takes_moved_copy(*copy); });
+  if (on_takers && cost <= least_cost(copies.size(), label, Among::kTakers)) return std::nullopt;
   std::vector<Choice> placed;
   placed.reserve(copies.size());
   for (const ServerView* copy : copies)

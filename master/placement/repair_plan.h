@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <span>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -52,12 +53,13 @@ class RepairRules {
  private:
   using Cost = std::array<uint32_t, 3>;  // the objections to all copies, summed as the copies are added
   static Cost cost_of(std::span<const ServerView* const> copies, uint8_t label);
-  // The cost of the best placement that the layout allows.
-  Cost least_cost(size_t copies, uint8_t label) const;
+  enum class Among : uint8_t { kLayout, kTakers };  // all servers of the layout, or those that take moved copies now
+  // The cost of the best placement on these servers.
+  Cost least_cost(size_t copies, uint8_t label, Among among) const;
 
   ClusterView view_;
   size_t takers_ = 0;  // servers that accept chunks, whatever their free space
-  mutable std::map<std::pair<size_t, uint8_t>, Cost> least_costs_;    // by copies and label
+  mutable std::map<std::tuple<size_t, uint8_t, Among>, Cost> least_costs_;  // by copies and label
   mutable std::map<std::pair<uint8_t, uint8_t>, PartAim> part_aims_;  // by code and label
 };
 

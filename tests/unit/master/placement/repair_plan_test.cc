@@ -46,6 +46,13 @@ TEST(Repair, DeadServersReplicaIsReplaced) {
   EXPECT_EQ(steps[0].copies, 2u);
 }
 
+TEST(Repair, ACopyOnAFullServerStillCountsWhenABetterPlaceIsSought) {
+  std::vector<ServerView> view{server(1, "a"), server(2, "a"), server(3, "a"), server(4, "b"), server(5, "c")};
+  view[3].free_bytes = 0;
+  EXPECT_THAT(plan(view, {chunk(1, {on(1), on(2), on(5)})}), IsEmpty());
+  EXPECT_EQ(plan(view, {chunk(1, {on(1), on(2), on(4)})}).at(0).target, ServerId{5});
+}
+
 TEST(Repair, UnknownServerIsDead) {
   EXPECT_EQ(plan(servers(4), {chunk(1, {on(1), on(2), on(99)})}).at(0).replaced, ServerId{99});
 }
