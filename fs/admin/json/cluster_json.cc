@@ -46,9 +46,8 @@ boost::json::object certificates_json(const ExpiringCertificates& certificates) 
           {"omitted", certificates.omitted}};
 }
 
-boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group,
-                                     const std::vector<std::string>& warnings) {
-  boost::json::array servers, sessions;
+boost::json::array chunkservers_json(const StatusReply& status) {
+  boost::json::array servers;
   for (const ServerStatus& server : status.servers) {
     servers.push_back({{"server", to_string(server.server)},
                        {"address", server.address},
@@ -69,6 +68,11 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
                        {"labels", boost::json::value_from(server.labels)},
                        {"failures", boost::json::value_from(server.space.failures)}});
   }
+  return servers;
+}
+
+boost::json::array sessions_json(const StatusReply& status) {
+  boost::json::array sessions;
   for (const SessionStatus& session : status.sessions) {
     sessions.push_back({{"session", session.session.value},
                         {"host", session.host},
@@ -84,6 +88,10 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
                         {"restart_reason", session.restarts.reason},
                         {"restart_ago_ms", session.restarts.ago_ms}});
   }
+  return sessions;
+}
+
+boost::json::object chunk_counts_json(const StatusReply& status) {
   const ChunkHealth& health = status.health;
   boost::json::object chunks{{"total", health.total},
                              {"healthy", health.healthy},
@@ -100,18 +108,12 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
                          {"single_copy", reachable.at_risk}, {"at_risk", reachable.at_risk},
                          {"lost", reachable.lost},           {"over_goal", reachable.over_goal},
                          {"counting", reachable.counting}};
-  const RepairStatus& repair = status.repair;
+  return chunks;
+}
+
+boost::json::object repair_json(const RepairStatus& repair) {
   const std::optional<uint64_t> left_ms = repair_left_ms(repair);
-  return {{"cluster", to_string(status.cluster)},
-          {"program", status.program},
-          {"term", status.term},
-          {"inodes", status.inodes},
-          {"applied_index", status.applied_index},
-          {"backup_age_ms", status.backup_age_ms != 0 ? boost::json::value(status.backup_age_ms) : nullptr},
-          {"default_goal", status.default_goal.copies()},
-          {"chunks", std::move(chunks)},
-          {"repair",
-           {{"last_copies", repair.last_copies},
+  return {{"last_copies", repair.last_copies},
             {"under_goal", repair.under_goal},
             {"misplaced", repair.misplaced},
             {"more", repair.more},
@@ -120,13 +122,26 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
             {"bytes_per_second", repair.bytes_per_second},
             {"left_ms", left_ms ? boost::json::value(*left_ms) : nullptr},
             {"balancing", repair.balancing},
-            {"balance_off", repair.balance_off}}},
+            {"balance_off", repair.balance_off}};
+}
+
+boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group,
+                                     const std::vector<std::string>& warnings) {
+  return {{"cluster", to_string(status.cluster)},
+          {"program", status.program},
+          {"term", status.term},
+          {"inodes", status.inodes},
+          {"applied_index", status.applied_index},
+          {"backup_age_ms", status.backup_age_ms != 0 ? boost::json::value(status.backup_age_ms) : nullptr},
+          {"default_goal", status.default_goal.copies()},
+          {"chunks", chunk_counts_json(status)},
+          {"repair", repair_json(status.repair)},
           {"space", space_json(status)},
           {"cold", cold_json(status.cold.value_or(ColdStatus()))},
           {"exports", {{"rules", status.exports}, {"restricted", status.restricted}}},
           {"masters", json_of_masters(group)},
-          {"servers", std::move(servers)},
-          {"sessions", std::move(sessions)},
+          {"servers", chunkservers_json(status)},
+          {"sessions", sessions_json(status)},
           {"warnings", boost::json::value_from(warnings)}};
 }
 
