@@ -188,7 +188,17 @@ Task<Result<void>> ChunkServer::start() {
   Parts& p = *parts_;
   Result<void> opened = co_await open_store();
   if (!opened) co_return opened;
+  if (Result<void> listening = listen(); !listening) co_return listening;
+  start_agent();
+  start_disk_checks();
+  log_info("ready", "address={} server={} incarnation={} directories={}", to_string(p.address), p.self.server,
+           p.self.incarnation, p.folders.size());
+  co_return Result<void>();
+}
 
+// Builds the parts that serve requests.
+Result<void> ChunkServer::listen() {
+  Parts& p = *parts_;
   Hello hello{.cluster = p.store->identity().cluster, .program = settings_.program};
   p.chunks.emplace(world_, *p.store);
   p.access.emplace(world_, hello.cluster, p.self.server, p.state.masters);
@@ -214,9 +224,13 @@ Task<Result<void>> ChunkServer::start() {
   p.coding.emplace(world_, *p.store, *p.access, *p.peers, *p.copier, p.self).add_to(*p.rpc);
   p.examiner.emplace(world_, [&p] { return working_folders(*p.store); }).add_handler_to(*p.rpc);
   Result<Address> listening = p.rpc->listen(*parse_address(settings_.listen));
-  if (!listening) co_return listening.error();
+  if (!listening) return listening.error();
   p.address = *listening;
+  return {};
+}
 
+void ChunkServer::start_agent() {
+  Parts& p = *parts_;
   ServerAgentOptions agent_options;
   for (const std::string& master : settings_.masters)
     agent_options.masters.push_back(*parse_address(master));
@@ -254,6 +268,10 @@ Task<Result<void>> ChunkServer::start() {
   });
   p.store->watch_parts([this] { parts_->agent->report_now(); });
   p.agent->start();
+}
+
+void ChunkServer::start_disk_checks() {
+  Parts& p = *parts_;
   if (settings_.store.watched && settings_.folders.size() == 1 && !settings_.others_here) {
     p.watch.emplace(world_, p.folders.front(), [this](const Error& error) {
       log_error("server.disk_given_up", "directory={} error={}", parts_->folders.front(), quoted(error.context));
@@ -264,9 +282,6 @@ Task<Result<void>> ChunkServer::start() {
   }
   for (const auto& scrubber : p.scrubbers)
     scrubber->start();
-  log_info("ready", "address={} server={} incarnation={} directories={}", to_string(p.address), p.self.server,
-           p.self.incarnation, p.folders.size());
-  co_return Result<void>();
 }
 
 Task<void> ChunkServer::stop() {

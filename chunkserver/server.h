@@ -83,7 +83,11 @@ class ChunkServer {
 
  private:
   struct Parts;
+  // The steps of start(), in order.
   Task<Result<void>> open_store();
+  Result<void> listen();
+  void start_agent();
+  void start_disk_checks();
 
   World& world_;
   ChunkServerSettings settings_;
