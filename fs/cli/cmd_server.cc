@@ -46,8 +46,7 @@ Task<int> remove_named(RealWorld& world, Cluster cluster, std::vector<ServerId> 
     co_return complain("server remove " + name + ": " + reply.error().context + hint);
   }
   print_line("cluster {}: removed {}, which had replicas of {} chunks", cluster.id, name, reply->chunks);
-  if (reply->lost_unnamed > 0)
-    print_line("{} chunks that only snapshots or clones have are lost", reply->lost_unnamed);
+  if (reply->lost_unnamed > 0) print_line("{} chunks that only snapshots or clones have are lost", reply->lost_unnamed);
   if (reply->lost > reply->lost_unnamed) {
     print_line("{} chunks have no other reachable replica. Inode numbers of their files:",
                reply->lost - reply->lost_unnamed);

@@ -21,7 +21,8 @@ constexpr size_t kFilesRememberedMax = 8192;  // twice the longest list of locks
 
 class PathSearch {
  public:
-  PathSearch(const Machine& machine, PathMemory& memory, TimePoint now) : machine_(machine), memory_(memory), now_(now) {}
+  PathSearch(const Machine& machine, PathMemory& memory, TimePoint now)
+      : machine_(machine), memory_(memory), now_(now) {}
 
   std::vector<LockedFile> run(const std::vector<InodeId>& inodes) {
     std::map<std::pair<uint64_t, InodeId>, std::set<InodeId>> files;  // by their directory's size and number

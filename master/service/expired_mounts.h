@@ -1,5 +1,5 @@
-// ExpiredMounts remembers the mounts that were connected until their certificates expired. They cannot connect again, so
-// otherwise the warning would end just when the mount fails. Pure. Not thread-safe.
+// ExpiredMounts remembers the mounts that were connected until their certificates expired. They cannot connect again,
+// so otherwise the warning would end just when the mount fails. Pure. Not thread-safe.
 #pragma once
 
 #include <map>

@@ -114,15 +114,15 @@ boost::json::object chunk_counts_json(const StatusReply& status) {
 boost::json::object repair_json(const RepairStatus& repair) {
   const std::optional<uint64_t> left_ms = repair_left_ms(repair);
   return {{"last_copies", repair.last_copies},
-            {"under_goal", repair.under_goal},
-            {"misplaced", repair.misplaced},
-            {"more", repair.more},
-            {"running", repair.running},
-            {"chunks_per_minute", repair.chunks_per_minute},
-            {"bytes_per_second", repair.bytes_per_second},
-            {"left_ms", left_ms ? boost::json::value(*left_ms) : nullptr},
-            {"balancing", repair.balancing},
-            {"balance_off", repair.balance_off}};
+          {"under_goal", repair.under_goal},
+          {"misplaced", repair.misplaced},
+          {"more", repair.more},
+          {"running", repair.running},
+          {"chunks_per_minute", repair.chunks_per_minute},
+          {"bytes_per_second", repair.bytes_per_second},
+          {"left_ms", left_ms ? boost::json::value(*left_ms) : nullptr},
+          {"balancing", repair.balancing},
+          {"balance_off", repair.balance_off}};
 }
 
 boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group,
@@ -235,10 +235,14 @@ boost::json::object stop_json(const StoppingServers& chosen, const StopVerdict& 
     masters.push_back({{"master", to_string(master.member->master)}, {"address", master.address}});
   for (InodeId inode : loss.inodes)
     inodes.push_back(inode.value);
-  return {{"ok", reasons.empty()},         {"chunkservers", std::move(servers)},
-          {"masters", std::move(masters)}, {"chunks", loss.chunks},
-          {"unreadable", loss.unreadable}, {"unwritable", loss.unwritable},
-          {"inodes", std::move(inodes)},   {"only_in_snapshots_or_clones", loss.unnamed},
+  return {{"ok", reasons.empty()},
+          {"chunkservers", std::move(servers)},
+          {"masters", std::move(masters)},
+          {"chunks", loss.chunks},
+          {"unreadable", loss.unreadable},
+          {"unwritable", loss.unwritable},
+          {"inodes", std::move(inodes)},
+          {"only_in_snapshots_or_clones", loss.unnamed},
           {"reasons", boost::json::value_from(reasons)}};
 }
 

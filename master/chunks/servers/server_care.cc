@@ -47,7 +47,8 @@ std::string unknown_survival(const Error& because) {
 
 // Marks the directory in the leader's copy of the server's report, because a script may drain the next one before the
 // next heartbeat. Returns the losses that the data will no longer survive. `facts` are from before the drain.
-std::string note_drained_disk(LiveServer& live, const CareForServerRequest& request, const Result<SurvivalFacts>& facts) {
+std::string note_drained_disk(LiveServer& live, const CareForServerRequest& request,
+                              const Result<SurvivalFacts>& facts) {
   for (DiskReport& disk : live.space.disks) {
     if (disk.folder == request.folder) disk.state = "draining";
   }

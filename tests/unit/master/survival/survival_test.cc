@@ -171,7 +171,8 @@ TEST(Survival, DrainingTheSecondDiskOfAServerIsWarnedOfIfPartsShareServers) {
   EXPECT_EQ(warning_about_leaving_disk(site.facts(), ServerId{1}, 1), "");
   site.store(kCoded, {0, 0, 1, 1, 2, 2});
   EXPECT_EQ(warning_about_leaving_disk(site.facts(), ServerId{1}, 2), "");
-  EXPECT_THAT(warning_about_leaving_disk(site.facts(), ServerId{1}, 1), HasSubstr("no longer survive the loss of 2 disks"));
+  EXPECT_THAT(warning_about_leaving_disk(site.facts(), ServerId{1}, 1),
+              HasSubstr("no longer survive the loss of 2 disks"));
 }
 
 TEST(Survival, ARackThatIsDownCostsOneMachine) {

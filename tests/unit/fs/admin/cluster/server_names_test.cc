@@ -37,8 +37,9 @@ TEST(ServerNames, TheNameOfAMachineSelectsAllItsServersEvenIfSomeDoNotReportIt) 
                  {.server = ServerId(2), .address = "tcp:10.0.0.1:9411"},
                  {.server = ServerId(3), .address = "tcp:10.0.0.2:9410", .host = "node2"},
                  {.server = ServerId(4), .address = "tcp:10.0.0.3:9410"}};
-  all.group.masters = {{.address = "10.0.0.1:9400", .member = MasterMember{}},
-                       {.address = "10.1.0.2:9400", .says = MasterStatusReply{.host = "node2"}, .member = MasterMember{}}};
+  all.group.masters = {
+      {.address = "10.0.0.1:9400", .member = MasterMember{}},
+      {.address = "10.1.0.2:9400", .says = MasterStatusReply{.host = "node2"}, .member = MasterMember{}}};
   const auto counts = [&](const std::string& name) {
     const StoppingServers chosen = choose_stopping(all, {name}).value();
     return std::vector{chosen.servers.size(), chosen.masters.size()};
