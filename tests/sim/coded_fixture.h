@@ -17,16 +17,9 @@
 #include "tests/sim/end_to_end.h"
 #include "tests/sim/keep_result.h"
 #include "tests/sim/tree_model.h"
+#include "tests/support/random_text.h"
 
 namespace cairn {
-
-inline std::string random_text(size_t size, uint64_t seed) {
-  const std::unique_ptr<Random> random = make_seeded_random(seed);
-  std::string text(size, 0);
-  for (char& c : text)
-    c = static_cast<char>(random->next_u64());
-  return text;
-}
 
 inline Task<Result<void>> write_durably(FS& fs, InodeId file, uint64_t offset, std::string data) {
   const Result<FS::Opened> opened = co_await fs.open(file, {.write = true});

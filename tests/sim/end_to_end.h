@@ -12,8 +12,9 @@ namespace cairn {
 
 inline Buffer pattern(size_t size, uint8_t seed) {
   Buffer buffer = Buffer::allocate(size);
+  std::byte* const out = buffer.mutable_span().data();
   for (size_t i = 0; i < size; ++i)
-    buffer.mutable_span()[i] = static_cast<std::byte>((i * 31 + i / 4096 + seed) & 0xff);
+    out[i] = static_cast<std::byte>((i * 31 + i / 4096 + seed) & 0xff);
   return buffer;
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/base/units.h"
 #include "tests/sim/repair_fixture.h"
+#include "tests/support/random_text.h"
 
 namespace cairn {
 namespace {
@@ -14,13 +15,7 @@ using namespace std::chrono_literals;
 
 // The content of the test files at `offset`. It is incompressible, because the chunkservers' LevelDB compresses.
 std::string content_at(uint64_t offset, size_t bytes) {
-  std::string content(bytes, '\0');
-  for (size_t i = 0; i < bytes; ++i) {
-    uint64_t mixed = (offset + i) * 0x9E3779B97F4A7C15;
-    mixed = (mixed ^ mixed >> 29) * 0xBF58476D1CE4E5B9;
-    content[i] = static_cast<char>(mixed >> 56);
-  }
-  return content;
+  return random_text(bytes, /*seed=*/0, offset);
 }
 
 Task<Result<void>> write_synced_at(FS& fs, FS::HandleId handle, uint64_t offset, size_t bytes) {

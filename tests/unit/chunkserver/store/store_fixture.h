@@ -70,10 +70,11 @@ inline Task<Result<WriteResult>> create_empty(ChunkStore& store, ChunkId chunk, 
 
 inline Buffer random_bytes(Random& random, size_t size) {
   Buffer out = Buffer::allocate(size);
+  std::byte* const bytes = out.mutable_span().data();
   for (size_t i = 0; i < size;) {
     uint64_t word = random.next_u64();
     size_t part = std::min(sizeof word, size - i);
-    std::memcpy(out.mutable_span().data() + i, &word, part);
+    std::memcpy(bytes + i, &word, part);
     i += part;
   }
   return out;

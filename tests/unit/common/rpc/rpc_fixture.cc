@@ -4,17 +4,13 @@
 #include <cstring>
 
 #include "common/base/crc32c.h"
+#include "tests/support/random_text.h"
 
 namespace cairn {
 
 namespace {
 const Buffer& whole_pattern() {
-  static const Buffer whole = [] {
-    Buffer buffer = Buffer::allocate(8 << 20);
-    for (size_t i = 0; i < buffer.size(); ++i)
-      buffer.mutable_span()[i] = static_cast<std::byte>((i * 131) ^ (i >> 8) ^ (i >> 16));
-    return buffer;
-  }();
+  static const Buffer whole = Buffer::copy_of(random_text(8 << 20, /*seed=*/0));
   return whole;
 }
 }  // namespace

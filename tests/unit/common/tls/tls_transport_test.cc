@@ -9,6 +9,7 @@
 
 #include "common/runtime/task_group.h"
 #include "common/sim/sim_world.h"
+#include "tests/support/random_text.h"
 #include "tests/unit/common/tls/test_certificates.h"
 
 namespace cairn {
@@ -60,10 +61,7 @@ std::vector<std::string> pattern(uint64_t seed, size_t total) {
   while (total > 0) {
     size_t sizes[] = {1, 52, 100, 4096, 16383, 16384, 16385, 65536, 70000, 1 << 20};
     size_t size = std::min(total, sizes[(next() >> 33) % std::size(sizes)]);
-    std::string text(size, '\0');
-    for (char& c : text)
-      c = static_cast<char>(next() >> 40);
-    out.push_back(std::move(text));
+    out.push_back(random_text(size, next()));
     total -= size;
   }
   return out;

@@ -5,6 +5,7 @@
 
 #include "common/base/random.h"
 #include "common/sim/memory_disk.h"
+#include "tests/support/random_text.h"
 
 namespace cairn {
 namespace {
@@ -23,12 +24,7 @@ class BlockStoreTest : public testing::Test {
     store_ = *BlockStore::open(disk_, "/c", bytes, now());
   }
   int64_t now() { return now_ns_ += 10'000'000; }
-  static Buffer data_of(uint64_t file) {
-    Buffer data = Buffer::allocate(kFileBytes);
-    for (size_t i = 0; i < data.size(); ++i)
-      data.mutable_span()[i] = static_cast<std::byte>(file + i / 251);
-    return data;
-  }
+  static Buffer data_of(uint64_t file) { return Buffer::copy_of(random_text(kFileBytes, file)); }
   // Reads the files [first, end) from `offset` on as a mount does, and returns the number of hits.
   uint64_t epoch(uint64_t first, uint64_t end, uint32_t offset = 0) {
     uint64_t hits = 0;
