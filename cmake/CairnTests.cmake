@@ -2,7 +2,7 @@
 #
 #   cairn_test(base_test SOURCES error_test.cc ... DEPS cairn::base [LABELS unit] [NEEDS target...] [READS path...])
 #       GoogleTest program, one for each directory. Each source NAME_test.cc is a test in CTest: base_test.error. The
-#       program may use the simulated world (common/sim).
+#       program may use the simulated world (common/sim). A source that calls sampled() also gets the label seeds.
 #   cairn_long_test(kv_long_test PROGRAM kv_test SOURCE crash_test.cc [LABELS system] [NEEDS target...])
 #       Runs the tests of that source with all their repetitions (tests/support/repetitions.h).
 #   cairn_script_test(NAME usage_test SCRIPT usage_test.py [ARGS ...] [LABELS unit] [TIMEOUT 1200] [NEEDS cairn ...]
@@ -18,8 +18,9 @@
 # NEEDS names the programs that a test runs. READS names the other files and directories that it uses, relative to the
 # root of the repository. tests/run.sh builds the former, and --changed uses both.
 #
-# Labels: unit, sim, seeds, layering, system (needs root and /dev/fuse), long (only with tests/run.sh --long), asan (a
-# system test that also runs in the asan build), threads (also runs in the tsan build).
+# Labels: unit, sim, seeds (also runs in the release build, with more seeds or cases), layering, system (needs root and
+# /dev/fuse), long (only with tests/run.sh --long), asan (a system test that also runs in the asan build), threads (also
+# runs in the tsan build).
 
 function(cairn_test_program NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS")
@@ -43,6 +44,11 @@ function(cairn_test NAME)
     string(REGEX REPLACE "_test\\.cc$" "" subject "${file}")
     cairn_register_test(${NAME}.${subject} COMMAND $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
       LABELS ${arg_LABELS} NEEDS ${NAME} ${arg_NEEDS} READS ${arg_READS})
+    # Otherwise a full run would try only the sample (tests/support/repetitions.h).
+    file(STRINGS "${source}" samples REGEX "[^_a-z]sampled\\(")
+    if(samples)
+      set_property(TEST ${NAME}.${subject} APPEND PROPERTY LABELS seeds)
+    endif()
   endforeach()
 endfunction()
 

@@ -17,9 +17,9 @@ usage: tests/run.sh [options]
   -h, --help
 
 The presets asan and tsan run the labels unit, sim and asan, the others run all tests. Together with asan, release
-leaves out what asan tests as well, except simulations with many seeds. Release also checks the style of new lines
-(tests/style/check.py). CAIRN_SKIP_ASAN=1 leaves out asan. CAIRN_JOBS sets how many jobs build and test in parallel
-(default: the number of cores). System tests mostly wait, so twice as many of them run at a time.
+leaves out what asan tests as well, except the label seeds, of which asan runs only a sample. Release also checks the
+style of new lines (tests/style/check.py). CAIRN_SKIP_ASAN=1 leaves out asan. CAIRN_JOBS sets how many jobs build and
+test in parallel (default: the number of cores). System tests mostly wait, so twice as many of them run at a time.
 
 Tests that this machine or user cannot run are skipped and named at the end. Exit status: 0 if all others passed. With
 CI=true a skipped group of tests is a failure.
@@ -60,6 +60,7 @@ jobs=${CAIRN_JOBS:-$(nproc)}
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}
+if $long; then export CAIRN_NO_SAMPLES=1; fi  # see tests/support/repetitions.h
 
 # The results of this run: for each phase NAME.log, for each group of tests NAME.selected, and the table `phases`.
 results=build/results${preset:+-$preset}

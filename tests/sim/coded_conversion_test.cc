@@ -3,6 +3,7 @@
 
 #include "tests/sim/coded_fixture.h"
 #include "tests/sim/repair_fixture.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -255,7 +256,7 @@ TEST_P(ConversionDeath, BeforeAndAfterEachMessageLosesNothing) {
   ASSERT_TRUE(has_ended());
   const TimePoint from = cluster().simulator().now() - 200ms;  // each run is the same up to the death
   int last = 0;
-  for (;; ++last) {
+  for (;; last += sampled(5, 1)) {
     SCOPED_TRACE(last);
     ASSERT_NO_FATAL_FAILURE(prepare());
     if (!dies_at(from, last)) break;

@@ -10,6 +10,7 @@
 
 #include "tests/sim/repair_fixture.h"
 #include "tests/sim/server_image.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -113,7 +114,7 @@ TEST_F(LostReplicas, AreNotSearchedForAfterAnElectionOrACleanRestart) {
 }
 
 TEST_F(LostReplicas, AreFoundWhateverHappensToDisksAroundElections) {
-  for (uint64_t seed = 1; seed <= 24 && !HasFailure(); ++seed) {
+  for (uint64_t seed = 1; seed <= sampled(4u, 24u) && !HasFailure(); ++seed) {
     SCOPED_TRACE(seed);
     start(seed);
     Random& random = simulator().random();

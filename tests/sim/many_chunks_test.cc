@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "tests/sim/sim_files.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -99,7 +100,7 @@ Task<void> sync_file(FS& fs, FS::HandleId handle) {
 TEST(ManyChunks, WhatADyingMountHasCommittedIsTheBeginningOfTheFile) {
   constexpr uint64_t kCount = 2500;
   int in_parts = 0;
-  for (uint64_t seed = 1; seed <= 6; ++seed) {
+  for (uint64_t seed = 1; seed <= sampled(2u, 6u); ++seed) {
     SimCluster cluster(seed, two_mounts());
     ASSERT_TRUE(cluster.start());
     auto made = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return write_chunks(fs, "image", kCount); });

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/log.h"
+#include "tests/support/repetitions.h"
 #include "tests/support/sim_kernel_mount.h"
 
 namespace cairn {
@@ -124,7 +125,7 @@ TEST_P(Restart, ProgramDoesNotNoticeADeathAtAnyMessage) {
   set_log_level(LogLevel::kOff);
   const uint64_t points = run(GetParam(), 0);
   ASSERT_GT(points, 200U);
-  for (uint64_t fatal = 1; fatal <= points && !HasFailure(); ++fatal) {
+  for (uint64_t fatal = 1; fatal <= points && !HasFailure(); fatal += sampled(7u, 1u)) {
     SCOPED_TRACE("point " + std::to_string(fatal) + " of " + std::to_string(points));
     run(GetParam(), fatal);
   }

@@ -6,6 +6,7 @@
 
 #include "common/base/units.h"
 #include "tests/sim/repair_fixture.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -142,7 +143,7 @@ TEST_F(Sharing, RepairDoesTheSameForClonesOfClones) {
 }
 
 class SharingWithFaults : public Sharing, public testing::WithParamInterface<uint64_t> {};
-INSTANTIATE_TEST_SUITE_P(Seeds, SharingWithFaults, testing::Range<uint64_t>(1, 9));
+INSTANTIATE_TEST_SUITE_P(Seeds, SharingWithFaults, testing::Range<uint64_t>(1, sampled(3, 9)));
 
 TEST_P(SharingWithFaults, CopiesAreRightIfTheFileIsWrittenAndTheTargetLosesPower) {
   start({.chunkservers = 4}, 3, GetParam());

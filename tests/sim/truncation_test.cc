@@ -6,6 +6,7 @@
 
 #include "common/base/units.h"
 #include "tests/sim/sim_files.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -132,7 +133,7 @@ TEST(Truncation, BesideAWriterOfTheSameMountFailsNothingAndLeavesWholeLines) {
     options.client.names_local = seed % 2 == 0;
     SimCluster cluster(seed, options);
     ASSERT_TRUE(cluster.start());
-    for (int i = 0; i < 360; ++i) {
+    for (int i = 0; i < 360; i += sampled(11, 1)) {
       SCOPED_TRACE("seed " + std::to_string(seed) + ", round " + std::to_string(i));
       auto file = cluster.run<Result<OpenFile>>(0, [i](FS& fs) { return make_open_file(fs, std::to_string(i)); });
       ASSERT_TRUE(file && *file);

@@ -4,6 +4,7 @@
 
 #include "common/base/units.h"
 #include "tests/sim/sim_files.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -59,7 +60,7 @@ class Unsaid : public testing::Test {
 };
 
 TEST_F(Unsaid, OutlivesItsMount) {
-  for (Duration time = 100ms; time < 1200ms; time += 97ms) {
+  for (Duration time = 100ms; time < 1200ms; time += sampled(5, 1) * 97ms) {
     SimCluster cluster(static_cast<uint64_t>(time / 1ms), options());
     std::shared_ptr<Log> log = begin(cluster, time);
     EXPECT_GT(log->lines, 10u);
@@ -69,7 +70,7 @@ TEST_F(Unsaid, OutlivesItsMount) {
 }
 
 TEST_F(Unsaid, OutlivesAPowerCut) {
-  for (Duration time = 100ms; time < 700ms; time += 97ms) {
+  for (Duration time = 100ms; time < 700ms; time += sampled(5, 1) * 97ms) {
     SimCluster cluster(static_cast<uint64_t>(time / 1ms), options());
     std::shared_ptr<Log> log = begin(cluster, time);
     cut_power(cluster);

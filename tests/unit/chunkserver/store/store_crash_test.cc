@@ -1,6 +1,7 @@
 // Stops the disk at each of its writes and syncs in turn, and drops all or a random part of the unsynced data. After
 // that, all synced data must exist, each chunk must be in the state after one of its writes, and nothing may leak.
 #include "common/base/log.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/chunkserver/store/leak_check.h"
 #include "tests/unit/chunkserver/store/workload.h"
 
@@ -74,7 +75,7 @@ INSTANTIATE_TEST_SUITE_P(Kinds, StoreCrash,
 TEST_P(StoreCrash, AtEveryOperationLosingAllThatWasNotSynced) {
   uint64_t operations = operations_of_a_run();
   ASSERT_GT(operations, 100u);
-  for (uint64_t i = 0; i < operations; ++i) {
+  for (uint64_t i = 0; i < operations; i += sampled(7u, 1u)) {
     crash_at(i, i % 2 ? MemoryDisk::LastOperation::kTakesEffect : MemoryDisk::LastOperation::kHasNoEffect, nullptr);
     if (testing::Test::HasFailure()) return;
   }
@@ -83,7 +84,7 @@ TEST_P(StoreCrash, AtEveryOperationLosingAllThatWasNotSynced) {
 TEST_P(StoreCrash, AtEveryOperationKeepingARandomPart) {
   uint64_t operations = operations_of_a_run();
   auto keep = make_seeded_random(GetParam().seed + 50);
-  for (uint64_t i = 0; i < operations; ++i) {
+  for (uint64_t i = 0; i < operations; i += sampled(7u, 1u)) {
     crash_at(i, i % 2 ? MemoryDisk::LastOperation::kHasNoEffect : MemoryDisk::LastOperation::kTakesEffect, keep.get());
     if (testing::Test::HasFailure()) return;
   }
@@ -91,7 +92,7 @@ TEST_P(StoreCrash, AtEveryOperationKeepingARandomPart) {
 
 TEST(StoreCrashAgain, CrashAfterCrashOfRandomWork) {
   set_log_level(LogLevel::kOff);
-  for (uint64_t seed = 1; seed <= 12; ++seed) {
+  for (uint64_t seed = 1; seed <= sampled(3u, 12u); ++seed) {
     SCOPED_TRACE(seed);
     OpenKv kv = seed % 3 == 0 ? kLevelDb : open_memory_store;
     StoreUnderTest t({DiskKind::kMemory, kv, 16 * kKiB, ""}, seed);

@@ -1,4 +1,5 @@
 // Random operations, compared with a model, with restarts in between.
+#include "tests/support/repetitions.h"
 #include "tests/unit/chunkserver/store/leak_check.h"
 #include "tests/unit/chunkserver/store/workload.h"
 
@@ -9,7 +10,7 @@ class StoreRandom : public testing::TestWithParam<StoreParam> {};
 INSTANTIATE_TEST_SUITE_P(Kinds, StoreRandom, testing::ValuesIn(kAllParams), param_name);
 
 TEST_P(StoreRandom, TheStoreHoldsWhatAModelHolds) {
-  uint64_t seeds = GetParam().disk == DiskKind::kMemory ? 4 : 1;  // syncs of a real disk take time
+  uint64_t seeds = GetParam().disk == DiskKind::kMemory ? sampled(2, 4) : 1;  // syncs of a real disk take time
   for (uint64_t seed = 1; seed <= seeds; ++seed) {
     SCOPED_TRACE(seed);
     StoreUnderTest t(GetParam(), seed);

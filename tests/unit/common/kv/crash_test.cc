@@ -99,7 +99,7 @@ class Crash : public testing::Test {
     uint64_t operations = operations_of_a_whole_run();
     ASSERT_GT(operations, static_cast<uint64_t>(kBatches));
     auto random = make_seeded_random(lose_all ? 1 : 2);
-    for (uint64_t stop = 0; stop < operations; stop++) {
+    for (uint64_t stop = 0; stop < operations; stop += sampled(7u, 1u)) {
       SCOPED_TRACE(fmt::format("stopped at operation {} of {}", stop, operations));
       MemoryDisk disk;
       disk.fail_after(stop, last);
@@ -181,7 +181,7 @@ TYPED_TEST(Crash, ARowOfCrashesNeverTakesBackWhatWasSynced) {
 // until the power fails.
 TYPED_TEST(Crash, WhatAFailedSyncLeftInMemoryIsNotBuiltUpon) {
   const uint64_t operations = this->operations_of_a_whole_run();
-  for (uint64_t stop = 0; stop < operations; stop++) {
+  for (uint64_t stop = 0; stop < operations; stop += sampled(7u, 1u)) {
     SCOPED_TRACE(fmt::format("failed at operation {} of {}", stop, operations));
     MemoryDisk disk;
     disk.fail_after(stop);

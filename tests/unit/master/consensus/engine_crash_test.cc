@@ -5,6 +5,7 @@
 #include <string>
 
 #include "common/base/log.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/master/consensus/test_master.h"
 
 namespace cairn {
@@ -91,7 +92,8 @@ void crash_everywhere(uint64_t seed, MemoryDisk::LastOperation last, Crash crash
     operations = cluster.node.memory_disk().operations() - before;
   }
   ASSERT_GT(operations, 60u);
-  for (uint64_t count = 0; count < operations; ++count) {
+  const uint64_t step = sampled(5u, 1u);
+  for (uint64_t count = seed % step; count < operations; count += step) {
     live_and_crash(seed, count, last, crash, second_crash);
     if (testing::Test::HasFatalFailure()) return;
   }
@@ -136,11 +138,12 @@ std::pair<uint64_t, size_t> many_lives(uint64_t seed, int lives) {
 
 TEST(LogEngineCrash, ManyLivesInARow) {
   size_t acknowledged = 0;
-  for (uint64_t seed = 1; seed <= 20; ++seed) {
+  const uint64_t seeds = sampled(4u, 20u);
+  for (uint64_t seed = 1; seed <= seeds; ++seed) {
     acknowledged += many_lives(seed, 10).second;
     if (testing::Test::HasFailure()) return;
   }
-  EXPECT_GT(acknowledged, 1000u);
+  EXPECT_GT(acknowledged, 50 * seeds);
 }
 
 TEST(LogEngineCrash, TheSameSeedGivesTheSameTrace) {

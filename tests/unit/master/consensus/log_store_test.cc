@@ -12,6 +12,7 @@
 #include "common/base/units.h"
 #include "common/runtime/posix_disk.h"
 #include "common/sim/memory_disk.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/master/consensus/log_model.h"
 
 namespace cairn {
@@ -461,7 +462,7 @@ TEST(LogCrash, WhatAFailedSyncLeftInMemoryIsNotBuiltUpon) {
     ASSERT_TRUE(Life(disk, 1).live(kSteps));
     operations = disk.operations();
   }
-  for (uint64_t count = 0; count < operations; ++count) {
+  for (uint64_t count = 0; count < operations; count += sampled(5u, 1u)) {
     std::string what = "operation " + std::to_string(count);
     MemoryDisk disk;
     Life life(disk, 1);
@@ -490,7 +491,8 @@ void crash_log_everywhere(bool keep_some, MemoryDisk::LastOperation last) {
       operations = disk.operations();
     }
     ASSERT_GT(operations, 100u);
-    for (uint64_t count = 0; count < operations; ++count) {
+    const uint64_t step = sampled(7u, 1u);
+    for (uint64_t count = seed % step; count < operations; count += step) {
       std::string what = "seed " + std::to_string(seed) + " operation " + std::to_string(count);
       MemoryDisk disk;
       Life life(disk, seed);
