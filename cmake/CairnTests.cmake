@@ -10,8 +10,9 @@
 #       A .py or .sh test, with CAIRN_BIN_DIR, CAIRN_BUILD_DIR and CAIRN_SOURCE_DIR in its environment.
 #   cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS ...)
 #       <build>/tests/cairn_sim, a program that tests run.
-#   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 40 [ARGS --copies ...])
+#   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 [LONG 20] [ARGS --copies ...])
 #       Runs a simulator's program with COUNT seeds, starting at SEED; with a sanitizer only the first tenth of them.
+#       The test sim_copies_long_test runs the next LONG seeds.
 #   cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS ...)
 #       LLVMFuzzerTestOneInput. Built with libFuzzer if CAIRN_FUZZERS is on, otherwise a unit test with the corpus.
 #
@@ -73,16 +74,24 @@ function(cairn_script_test)
 endfunction()
 
 # Release builds find the errors of a simulation in a fraction of the time. Sanitizers check memory accesses, which
-# differ little between seeds.
+# differ little between seeds, and not at all when a seed runs twice.
 function(cairn_seeds_test NAME)
-  cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT" "ARGS")
+  cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT;LONG" "ARGS")
   cairn_refuse_unknown(cairn_seeds_test)
+  if(CAIRN_SANITIZE AND "--twice" IN_LIST arg_ARGS)
+    return()
+  endif()
+  set(command $<TARGET_FILE:${arg_PROGRAM}> --quiet ${arg_ARGS})
+  math(EXPR next_seed "${arg_SEED} + ${arg_COUNT}")
   if(CAIRN_SANITIZE)
     math(EXPR arg_COUNT "(${arg_COUNT} + 9) / 10")
   endif()
-  cairn_register_test(${NAME}
-    COMMAND $<TARGET_FILE:${arg_PROGRAM}> --seed ${arg_SEED} --count ${arg_COUNT} --quiet ${arg_ARGS}
+  cairn_register_test(${NAME} COMMAND ${command} --seed ${arg_SEED} --count ${arg_COUNT}
     LABELS sim seeds NEEDS ${arg_PROGRAM})
+  if(arg_LONG)
+    cairn_register_test(${NAME}_long_test COMMAND ${command} --seed ${next_seed} --count ${arg_LONG}
+      LABELS long NEEDS ${arg_PROGRAM})
+  endif()
 endfunction()
 
 function(cairn_fuzzer NAME)

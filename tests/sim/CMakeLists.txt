@@ -86,28 +86,28 @@ cairn_test(sim_test
     waiting_writers_test.cc
   DEPS cairn::sim_cluster cairn::sim_kernel cairn::random_workload
   LABELS sim)
+foreach(subject IN ITEMS full_cluster locks upkeep)
+  cairn_long_test(sim_${subject}_long_test PROGRAM sim_test SOURCE ${subject}_test.cc)
+endforeach()
 
 add_subdirectory(survival)
 cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS cairn::random_workload cairn::survival_sim CLI11::CLI11)
-# In two halves, so that two cores work on them.
-cairn_seeds_test(sim_seeds_a PROGRAM cairn_sim SEED 1 COUNT 150 ARGS --masters 1)
-cairn_seeds_test(sim_seeds_b PROGRAM cairn_sim SEED 151 COUNT 150 ARGS --masters 1)
+cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
 # With copies between files.
-cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 40 ARGS --copies)
+cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
 # With one, three and five masters.
-cairn_seeds_test(sim_masters_seeds_a PROGRAM cairn_sim SEED 1001 COUNT 100)
-cairn_seeds_test(sim_masters_seeds_b PROGRAM cairn_sim SEED 1101 COUNT 100)
+cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 70 LONG 130)
 # Only damaged tables.
 cairn_seeds_test(sim_tables_seeds PROGRAM cairn_sim SEED 1 COUNT 20 ARGS --faults tables)
 # A copy is finished while its previous version is being deleted.
 cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
 # Mounts change names locally.
-cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --names)
-cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 150 ARGS --kernel --names)
+cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --names)
+cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --names)
 # The power fails while a change waits for the new leader.
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
-cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 100 ARGS --trees)
+cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
 # The losses that the data survives, and the stops that the masters allow.
 cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --survival)
 # Both disks of a chunk are away while its version bump is pending.
@@ -116,13 +116,13 @@ cairn_seeds_test(sim_return_during_bump_seed PROGRAM cairn_sim SEED 57000237 COU
 cairn_seeds_test(sim_stuck_bump_seed PROGRAM cairn_sim SEED 57201354 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # Mounts with simulated kernels.
-cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 200 ARGS --kernel --faults none)
-cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 100 ARGS --kernel)
+cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)
+cairn_seeds_test(sim_kernel_seeds_b PROGRAM cairn_sim SEED 1001 COUNT 40 LONG 60 ARGS --kernel)
 # Their processes die at random messages, and are replaced.
 # Two mounts remove the last two names of a file at the same time.
 cairn_seeds_test(sim_last_names_seed PROGRAM cairn_sim SEED 34009554 COUNT 1 ARGS --kernel --names --masters 1)
-cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 60 ARGS --kernel --restarts --faults none)
-cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 60 ARGS --kernel --restarts --names)
+cairn_seeds_test(sim_restarts_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 40 ARGS --kernel --restarts --faults none)
+cairn_seeds_test(sim_restarts_names_seeds PROGRAM cairn_sim SEED 1001 COUNT 30 LONG 30 ARGS --kernel --restarts --names)
 # A process dies in a new session, while a change of the previous session still waits for its answer.
 cairn_seeds_test(sim_ended_change_seed PROGRAM cairn_sim SEED 900006198 COUNT 1 ARGS --kernel --restarts)
 # A process dies while it waits for a lock, and the program then stops waiting.

@@ -7,6 +7,7 @@
 #include "common/base/units.h"
 #include "tests/sim/repair_fixture.h"
 #include "tests/support/random_text.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -105,7 +106,7 @@ TEST_F(FullCluster, WhatItRefusedTakesNoSpace) {
   ASSERT_TRUE(cluster.start());
   cluster.simulator().run_for(2s);
   const uint64_t before = least_free(cluster);
-  for (int i = 0; i < 4; ++i) {
+  for (int i = 0; i < repetitions(2, 4); ++i) {
     const std::string name = "f" + std::to_string(i);
     (void)cluster.run<Result<void>>(0, [&](FS& fs) { return use_a_temporary_file(fs, name, 500 * kMiB); });
   }

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "tests/support/repetitions.h"
 #include "tests/support/sim_cluster.h"
 
 namespace cairn {
@@ -546,14 +547,8 @@ class Storm {
   std::string wrong_;
 };
 
-#if __has_feature(address_sanitizer) || __has_feature(thread_sanitizer)
-constexpr uint64_t kSeeds = 2;  // with one and with three masters: ten times slower, and a release build runs all
-#else
-constexpr uint64_t kSeeds = 8;
-#endif
-
 class Exclusion : public testing::TestWithParam<uint64_t> {};
-INSTANTIATE_TEST_SUITE_P(Locks, Exclusion, testing::Range<uint64_t>(1, kSeeds + 1));
+INSTANTIATE_TEST_SUITE_P(Locks, Exclusion, testing::Range<uint64_t>(1, repetitions(3, 9)));
 
 TEST_P(Exclusion, HoldsWhateverHappens) {
   Storm storm(GetParam(), GetParam() % 2 == 0 ? 1 : 3);

@@ -6,6 +6,7 @@
 #include "common/base/units.h"
 #include "common/runtime/sync.h"
 #include "tests/sim/repair_fixture.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -66,7 +67,7 @@ TEST_F(Upkeep, ADrainedServerIsEmptiedWhileFilesAreWritten) {
   auto written = std::make_shared<uint64_t>(0);
   cluster.mount_node(0).spawn(append_for_ever(cluster.mount_node(0), cluster.file_system(0), (*made)->handle, written));
   cluster.simulator().run_for(10s);
-  for (size_t i = 0; i < 5; ++i) {  // one of them has the chunk that is being written
+  for (size_t i = 0; i < repetitions(3u, 5u); ++i) {  // at least one of them has the chunk that is being written
     EXPECT_GT(chunks_on(cluster, i), 0u);
     EXPECT_EQ(care(cluster, i, ServerCare::kDrain), "");
     cluster.simulator().run_for(20s);
@@ -136,16 +137,16 @@ TEST_F(Upkeep, InMaintenanceOnlyLastCopiesAreCopied) {
   for (size_t i = 1; i < 5; ++i) {
     if (chunks_on(cluster, i) > chunks_on(cluster, most)) most = i;
   }
-  care(cluster, most, ServerCare::kMaintenance, 1h);
+  care(cluster, most, ServerCare::kMaintenance, 15min);
   lose_server(cluster, most);
   ASSERT_GT(short_of(cluster, 2), 5u);
   ASSERT_GT(short_of(cluster, 3), 5u);
   const size_t waiting = short_of(cluster, 3);
   cluster.simulator().run_for(40s);
   EXPECT_EQ(short_of(cluster, 2), 0u);
-  cluster.simulator().run_for(1500s);
+  cluster.simulator().run_for(700s);  // longer than repair waits without maintenance
   EXPECT_EQ(short_of(cluster, 3), waiting);
-  cluster.simulator().run_for(2200s);
+  cluster.simulator().run_for(300s);
   EXPECT_EQ(short_of(cluster, 3), 0u) << "its time is over";
 }
 
