@@ -120,7 +120,11 @@ run_group() {
     -j "$2" -R "^($names)\$" || true
 }
 
-check_style() { [ -n "$name_filter" ] || phase style tests/style/check.py ${since:+--since "$since"} || true; }
+check_style() {
+  local tidy_minutes=0.5
+  if $long; then tidy_minutes=5; fi
+  [ -n "$name_filter" ] || phase style tests/style/check.py --tidy-minutes "$tidy_minutes" ${since:+--since "$since"} || true
+}
 
 # ---------------------------------------------------------------- one preset
 
@@ -161,23 +165,26 @@ build_tsan() {
   configure tsan && select_tests tsan-threads tsan threads && build_selected tsan
 }
 
-# Uses the processor time that the system tests leave. Nothing here runs in real time, so it may wait for minutes.
-work_beside_system_tests() {
+# Uses the processor time that the other phases leave. Nothing here runs in real time, so it may wait for minutes.
+work_in_the_background() {
   chrt --idle --pid 0 "$BASHPID"
-  if phase asan-build build_asan; then run_group asan-sim "$jobs"; fi
+  local built=true
+  phase asan-build build_asan || built=false
   phase tsan-build build_tsan || true
-  run_group release-seeds "$jobs"
-  check_style
+  # Recording a stack for each allocation takes a tenth of the time. A simulation can be repeated by hand to get them.
+  if $built; then ASAN_OPTIONS=malloc_context_size=2:$ASAN_OPTIONS run_group asan-sim "$jobs"; fi
 }
 
 run_release_and_asan() {
   phase release-build build_release || return 0
   set -m  # a separate process group, so that all of it can be killed at exit
-  work_beside_system_tests >"$results/beside.txt" 2>&1 &
+  work_in_the_background >"$results/beside.txt" 2>&1 &
   beside=$!
   set +m
   trap 'kill -- "-$beside" 2>/dev/null || true' EXIT
   run_group release-system $((2 * jobs))
+  check_style  # mostly on one core, so it runs while the other has work
+  run_group release-seeds "$jobs"
   # Shows that output from its start, and follows it until the unit tests can run.
   say "meanwhile"
   tail -n +1 -f --pid "$beside" "$results/beside.txt" &

@@ -123,7 +123,7 @@ class Check:
         for one in told:
             self.take(one or "", self.hints)
         if left := told.count(None):
-            print(f"clang-tidy: {left} of {len(files)} files were not looked at within {self.tidy_seconds / 60:.0f} minutes")
+            print(f"clang-tidy: {left} of {len(files)} files were not looked at within {self.tidy_seconds:.0f} s")
 
 
 def main() -> int:
