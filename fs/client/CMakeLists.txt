@@ -24,6 +24,7 @@ cairn_library(client
     cache/block_record.cc
     cache/block_store.cc
     cache/disk_cache.cc
+    cache/range_cache.cc
     data/chain_trial.cc
     data/chunk_writer.cc
     data/part_reads.cc
@@ -69,7 +70,6 @@ cairn_library(client
     read/data_search.cc
     read/file_reader.cc
     read/layout_cache.cc
-    read/nearby_reads.cc
     state/effects.cc
     state/slot_allocator.cc
     state/state_memory.cc
@@ -86,7 +86,6 @@ cairn_library(client
     write/outcome.cc
     write/outside_changes.cc
     write/pending_attributes.cc
-    write/recent_writes.cc
     write/sender.cc
     write/unsent_writes.cc
     write/write_back.cc

@@ -11,6 +11,7 @@
 #include "fs/client/ahead/read_ahead.h"
 #include "fs/client/ahead/tree_ahead.h"
 #include "fs/client/cache/disk_cache.h"
+#include "fs/client/cache/range_cache.h"
 #include "fs/client/data/replica_reader.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/file_locks.h"
@@ -27,7 +28,6 @@
 #include "fs/client/master/master_link.h"
 #include "fs/client/names.h"
 #include "fs/client/ops/ops.h"
-#include "fs/client/read/nearby_reads.h"
 #include "fs/client/recall.h"
 #include "fs/client/session_loss.h"
 #include "fs/client/state/effects.h"
@@ -203,15 +203,14 @@ class Client final : public FileSystem {
   ServerPool servers;
   ReplicaReader replicas;
   DiskCache disk_cache;
+  RangeCache ranges;
   GrantPool grants;
   FreeSpace free_space;
-  NearbyReads nearby;
   AccessTimes access_times;
   Semaphore write_memory;  // bytes that are not yet durable, over all files
   Semaphore kept_memory;   // bytes that no commit has reported yet (KeptWrites)
   Semaphore ahead_memory;  // bytes that were read ahead
   Condition fetched;
-  RecentWrites recent_writes;
   WriterShared for_writers;
   ReaderShared for_readers;
   Journal journal;  // must outlive `inodes`, whose writers wait for it

@@ -33,7 +33,7 @@ void RecallHandler::forget_known(const Recall& recall) {
     case RecallKind::kExclusive: {
       parts_.view.forget_attributes(recall.inode);
       parts_.names.lent(recall.inode);
-      parts_.nearby.others_write(recall.inode, parts_.world.clock().now());
+      parts_.ranges.lease_ended(recall.inode, parts_.world.clock().now());
       const Inode* inode = parts_.inodes.find(recall.inode);
       if (inode && inode->reader()) inode->reader()->forget_layout();
       return;
@@ -105,7 +105,7 @@ Task<void> RecallHandler::forget_lease(InodeId id) {
   co_await parts_.access_times.hand_over(id, false);
   co_await parts_.locks.hand_over(id);
   parts_.view.forget(id);
-  parts_.nearby.others_write(id, parts_.world.clock().now());  // other mounts can write from now on, without a recall
+  parts_.ranges.lease_ended(id, parts_.world.clock().now());  // other mounts can write from now on, without a recall
   Inode* inode = parts_.inodes.find(id);
   if (!inode) co_return;
   parts_.files.unpark(*inode);

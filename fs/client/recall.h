@@ -11,6 +11,7 @@
 #include "common/runtime/task.h"
 #include "common/runtime/world.h"
 #include "fs/client/access_times.h"
+#include "fs/client/cache/range_cache.h"
 #include "fs/client/file_locks.h"
 #include "fs/client/idle_leases.h"
 #include "fs/client/inodes.h"
@@ -18,7 +19,6 @@
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/names.h"
-#include "fs/client/read/nearby_reads.h"
 #include "fs/client/takeover.h"
 #include "fs/client/view.h"
 
@@ -30,7 +30,7 @@ class RecallHandler {
     World& world;
     LeaseKeeper& leases;
     FileLocks& locks;
-    NearbyReads& nearby;
+    RangeCache& ranges;
     AccessTimes& access_times;
     Journal& journal;
     Inodes& inodes;

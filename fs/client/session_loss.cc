@@ -13,7 +13,7 @@ Task<void> SessionLoss::run() {
   parts_.handles.locks_lost(parts_.locks.lost());
   parts_.inodes.forget_all();
   parts_.names.clear();
-  parts_.nearby.clear();
+  parts_.ranges.clear();
   parts_.access_times.forget_all();
   parts_.grants.forget_all();
   parts_.files.lost();

@@ -6,6 +6,7 @@
 
 #include "common/runtime/task_group.h"
 #include "fs/client/access_times.h"
+#include "fs/client/cache/range_cache.h"
 #include "fs/client/file_locks.h"
 #include "fs/client/handles.h"
 #include "fs/client/inodes.h"
@@ -15,7 +16,6 @@
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/names.h"
-#include "fs/client/read/nearby_reads.h"
 #include "fs/client/takeover.h"
 #include "fs/client/trees/order_taker.h"
 
@@ -28,7 +28,7 @@ class SessionLoss {
     LeaseKeeper& leases;
     FileLocks& locks;
     GrantPool& grants;
-    NearbyReads& nearby;
+    RangeCache& ranges;
     AccessTimes& access_times;
     Journal& journal;
     Inodes& inodes;

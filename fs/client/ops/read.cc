@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <utility>
 
 #include "fs/client/client.h"
 
@@ -39,43 +38,6 @@ Task<Result<void>> prepare_read(Client& client, Inode& inode) {
   }
   co_return Result<void>();  // other mounts keep changing it: read the current data
 }
-
-// Identifies the current content, if it cannot change unnoticed: this mount holds a lease that is not being recalled,
-// and has no uncommitted writes.
-std::optional<NearbyReads::Content> steady_content(const Client& client, const Inode& inode) {
-  std::optional<uint64_t> tenure = client.nearby.tenure(inode.id(), client.world.clock().now());
-  const FileWriter* writer = inode.writer();
-  if (!tenure || !client.leases.usable(inode) || (writer && writer->uncommitted())) return std::nullopt;
-  return NearbyReads::Content{
-      .tenure = *tenure, .change = inode.attributes.data_change, .generation = writer ? writer->generation() : 0};
-}
-
-// Reads [offset, offset + size), and what surrounds it if worthwhile (NearbyReads). The file ends at `end`.
-Task<Result<Payload>> read_near(Client& client, Inode& inode, uint64_t offset, uint32_t size, uint64_t end) {
-  FileReader& reader = client.files.reader(inode);
-  NearbyReads::Range piece{.offset = offset, .size = size};
-  std::optional<NearbyReads::Content> before = steady_content(client, inode);
-  if (!before || !NearbyReads::suits(piece)) {
-    Result<Payload> data = co_await reader.read(offset, size);
-    co_return data;
-  }
-  std::optional<Buffer> known = client.nearby.find(inode.id(), *before, piece);
-  if (known) co_return Payload{std::move(*known)};
-  NearbyReads::Range range = client.nearby.around(inode.id(), *before, piece, end);
-  Result<Payload> data = co_await reader.read(range.offset, range.size);
-  if (!data || range == piece) co_return data;
-  Buffer whole = flatten(*data);
-  if (steady_content(client, inode) == before) client.nearby.keep(inode.id(), *before, range.offset, whole);
-  co_return Payload{whole.slice(static_cast<size_t>(offset - range.offset), size)};
-}
-
-// What this mount has written itself, if it is still in memory. With a lease that is not being recalled.
-std::optional<Payload> read_back(const Client& client, const Inode& inode, uint64_t offset, uint32_t size) {
-  if (inode.writer()) return inode.writer()->read_back(offset, size);
-  std::optional<Buffer> recent =
-      client.recent_writes.find(inode.id(), {.change = inode.attributes.data_change}, offset, size);
-  return recent ? std::optional(Payload{std::move(*recent)}) : std::nullopt;
-}
 }  // namespace
 
 Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_t size) {
@@ -94,20 +56,7 @@ Task<Result<Payload>> read(Client& client, HandleId id, uint64_t offset, uint32_
   if (!no_atime) client.view.note_read(seen, false);
   if (offset >= seen.size) co_return Payload{};
   uint32_t within = static_cast<uint32_t>(std::min<uint64_t>(size, seen.size - offset));
-  if (client.leases.usable(inode)) {
-    std::optional<Payload> own = read_back(client, inode, offset, within);
-    if (own) co_return std::move(*own);
-  }
-  if (offset == 0 && !inode.writer()) {
-    if (!inode.reader() || !inode.reader()->has_fetched()) client.nearby_files.note_read(inode);
-    client.read_ahead.note_read(inode);
-  }
-  Result<Payload> data = Payload{};
-  if (inode.writer() && inode.writer()->unsent(offset, within)) {
-    Result<void> sent = co_await inode.writer()->flush();
-    if (!sent) data = sent.error();
-  }
-  if (data) data = co_await read_near(client, inode, offset, within, seen.size);
+  Result<Payload> data = co_await client.files.reader(inode).read(offset, within, seen.size);
   // Without a lease, no recall would invalidate the kernel's pages.
   if (!covered(client, inode)) client.view.forget_pages(inode.id());
   co_return data;

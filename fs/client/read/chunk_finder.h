@@ -22,6 +22,7 @@
 namespace cairn {
 
 class DiskCache;
+class RangeCache;
 
 // The parts of the mount that the readers of all files use.
 struct ReaderShared {
@@ -30,11 +31,14 @@ struct ReaderShared {
   ReplicaReader& replicas;
   LeaseKeeper& leases;
   DiskCache& cache;
+  RangeCache& ranges;
   // For reading ahead:
   const TransferWindow& link;
   Semaphore& ahead_memory;  // bytes of FetchedPieces, over all files
   Condition& fetched;       // a piece has arrived
   TaskGroup& tasks;
+  // Called when a program reads the start of a file that has no writer, and RangeCache does not have it.
+  std::function<void(const Inode&)> read_begins;
   uint64_t ahead_credit_bytes = 0;  // see SequentialReads::Stream::share_credit()
 };
 

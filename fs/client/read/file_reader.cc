@@ -42,61 +42,92 @@ Task<Result<void>> nothing() {
 
 }  // namespace
 
-std::optional<FileReader::Content> FileReader::content() const {
+std::optional<FileReader::Stamp> FileReader::stamp() const {
+  if (!shared_.leases.usable(inode_)) return std::nullopt;  // other mounts may write
+  if (inode_.changing > 0) return std::nullopt;             // the masters may have truncated the file for this mount
   const FileWriter* writer = inode_.writer();
-  if (!shared_.leases.usable(inode_) || (writer && writer->uncommitted()) || inode_.changing > 0) return std::nullopt;
-  return Content{
-      .data_change = inode_.attributes.data_change, .generation = writer ? writer->generation() : 0, .drops = drops_};
+  if (writer && writer->uncommitted()) return std::nullopt;  // the replicas may not have all writes yet
+  const Content content{.data_change = inode_.attributes.data_change, .generation = writer ? writer->generation() : 0};
+  return Stamp{.content = content, .drops = drops_};
 }
 
 bool FileReader::is_steady() {
-  const std::optional<Content> now = content();
-  if (now != fetched_content_) {
+  const std::optional<Stamp> now = stamp();
+  if (now != fetched_stamp_) {
     pieces_.clear();
     streams_.clear();
   }
-  if (now) fetched_content_ = *now;
+  if (now) fetched_stamp_ = *now;
   return now.has_value();
 }
 
 // ---------------------------------------------------------------- reading
 
-Task<Result<Payload>> FileReader::read(uint64_t offset, uint32_t size) {
-  if (is_steady()) read_ahead(offset, size);
+Task<Result<Payload>> FileReader::read(uint64_t offset, uint32_t size, uint64_t file_bytes) {
+  const RangeCache::Range wanted{.offset = offset, .size = size};
+  if (std::optional<Payload> found = find_in_memory(wanted)) co_return std::move(*found);
+  if (offset == 0 && !inode_.writer()) shared_.read_begins(inode_);
+  if (inode_.writer() && inode_.writer()->unsent(offset, size)) {
+    const Result<void> sent = co_await inode_.writer()->flush();
+    if (!sent) co_return sent.error();
+  }
+  const std::optional<Stamp> before = stamp();
+  RangeCache::Range range = wanted;
+  if (before)
+    range = shared_.ranges.widen(inode_.id(), before->content, wanted, file_bytes, shared_.world.clock().now());
+  Result<Payload> data = co_await read_range(range);
+  if (!data || !before || range == wanted) co_return data;
+  const Buffer window = flatten(*data);
+  if (stamp() == before) shared_.ranges.put_window(inode_.id(), before->content, range.offset, window);
+  co_return Payload{window.slice(offset - range.offset, size)};
+}
+
+// A writer knows its own data also before the commit, when there is no stamp.
+std::optional<Payload> FileReader::find_in_memory(RangeCache::Range wanted) const {
+  if (inode_.writer() && shared_.leases.usable(inode_)) {
+    if (std::optional<Payload> own = inode_.writer()->read_back(wanted.offset, wanted.size)) return own;
+  }
+  const std::optional<Stamp> now = stamp();
+  std::optional<Buffer> cached = now ? shared_.ranges.find(inode_.id(), now->content, wanted) : std::nullopt;
+  return cached ? std::optional(Payload{std::move(*cached)}) : std::nullopt;
+}
+
+Task<Result<Payload>> FileReader::read_range(RangeCache::Range range) {
+  if (is_steady()) read_ahead(range.offset, range.size);
   const uint64_t unit = shared_.cache.enabled() ? kCacheBlockBytes : kChunkSizeBytes;
   Payload out;
-  for (const uint64_t end = offset + size; offset < end;) {
+  for (uint64_t offset = range.offset, end = offset + range.size; offset < end;) {
     const auto rest = static_cast<uint32_t>(std::min(end - offset, unit - offset % unit));
     Buffer fetched;
     if (FetchedPieces::PiecePtr piece = pieces_.find(offset)) fetched = co_await take_fetched(piece, offset, rest);
-    Result<Payload> part = Payload{fetched};
-    if (fetched.empty()) part = co_await read_part(offset, rest, nullptr);
-    if (!part) co_return part;
-    offset += payload_size(*part);
-    std::ranges::move(*part, std::back_inserter(out));
+    Result<Payload> slice = Payload{fetched};
+    if (fetched.empty()) slice = co_await read_slice(offset, rest, nullptr);
+    if (!slice) co_return slice;
+    offset += payload_size(*slice);
+    std::ranges::move(*slice, std::back_inserter(out));
   }
   co_return out;
 }
 
 Task<Buffer> FileReader::take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size) {
-  const Content fetched_for = fetched_content_;
-  while (!piece->arrived && content() == fetched_for)
+  const Stamp fetched_for = fetched_stamp_;
+  while (!piece->arrived && stamp() == fetched_for)
     co_await shared_.fetched.wait();
   size = static_cast<uint32_t>(std::min<uint64_t>(size, piece->end() - offset));
   pieces_.note_read(*piece, size);
-  if (piece->data.empty() || content() != fetched_for) co_return Buffer();
+  if (piece->data.empty() || stamp() != fetched_for) co_return Buffer();
   if (const std::optional<CacheMiss> miss = std::exchange(piece->miss, std::nullopt)) shared_.cache.note_miss(*miss);
   co_return piece->data.slice(offset - piece->offset, size);
 }
 
 // The range must lie within one chunk, and with a disk cache within one of its blocks.
-Task<Result<Payload>> FileReader::read_part(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead) {
+Task<Result<Payload>> FileReader::read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead) {
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes);
   Payload data;
   bool failed = false;
-  const std::optional<Content> before = content();
+  const std::optional<Stamp> before = stamp();
   auto ask = [&](ReplicaAddress replica, ChunkPlace place) {
-    if (content() != before) place.lineage = 0;  // it may belong to other attributes
+    if (stamp() != before) place.lineage = 0;  // it may belong to other attributes
     Task<Result<void>> read = read_from(std::move(replica), std::move(place), offset, size, ahead, &data);
     return ahead ? without_retry(std::move(read), &failed) : std::move(read);
   };
@@ -129,7 +160,7 @@ Task<Result<void>> FileReader::read_from(ReplicaAddress replica, ChunkPlace plac
 std::optional<DiskCache::Block> FileReader::cached_block(const ReplicaAddress& replica, const ChunkPlace& place,
                                                          uint64_t offset, ReadKind kind) {
   if (!shared_.cache.enabled()) return std::nullopt;
-  const std::optional<Content> now = content();
+  const std::optional<Stamp> now = stamp();
   const Attributes& file = inode_.attributes;
   if (!now || inode_.edition == 0 || file.writer_ahead || place.lineage == 0 || offset >= file.size)
     return std::nullopt;
@@ -149,17 +180,17 @@ std::optional<DiskCache::Block> FileReader::cached_block(const ReplicaAddress& r
                                   .block = in_chunk / kCacheBlockBytes},
                           .size = static_cast<uint32_t>(std::min<uint64_t>(kCacheBlockBytes, file.size - begin)),
                           .fetch = std::move(fetch),
-                          .unchanged = [this, now] { return content() == now; }};
+                          .unchanged = [this, now] { return stamp() == now; }};
 }
 
 Task<Result<Warmed>> FileReader::warm(uint64_t offset, WallTime began) {
-  const std::optional<Content> before = content();
+  const std::optional<Stamp> before = stamp();
   if (!before) co_return Warmed::kChanging;
   Warmed warmed = Warmed::kPresent;
   auto ask = [&](ReplicaAddress replica, ChunkPlace place) {
     warmed = Warmed::kChanging;
     std::optional<DiskCache::Block> block = cached_block(replica, place, offset, ReadKind::kAhead);
-    return block && content() == before ? shared_.cache.warm(std::move(*block), began, &warmed) : nothing();
+    return block && stamp() == before ? shared_.cache.warm(std::move(*block), began, &warmed) : nothing();
   };
   const auto in_chunk = static_cast<uint32_t>(offset % kChunkSizeBytes / kCacheBlockBytes * kCacheBlockBytes);
   const Result<void> asked = co_await chunks_.ask_replicas(offset / kChunkSizeBytes, in_chunk, std::move(ask));
@@ -205,9 +236,9 @@ Task<void> FileReader::fetch(uint32_t size) {
 // Ignores errors: the program's own read gets them.
 Task<void> FileReader::fetch_piece(FetchedPieces::PiecePtr piece) {
   const Using use(inode_);
-  const Content before = fetched_content_;
-  const Result<Payload> data = co_await read_part(piece->offset, piece->size, piece.get());
-  if (data && content() == before) piece->data = flatten(*data);
+  const Stamp before = fetched_stamp_;
+  const Result<Payload> data = co_await read_slice(piece->offset, piece->size, piece.get());
+  if (data && stamp() == before) piece->data = flatten(*data);
   piece->arrived = true;
   shared_.fetched.notify_all();
 }

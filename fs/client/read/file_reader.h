@@ -1,6 +1,13 @@
-// FileReader reads the data of one file, including what this mount has written. ChunkFinder locates the chunks, and
-// ReplicaReader reads them. It reads ahead of sequential programs while the mount holds a lease, and has no uncommitted
-// writes to the file. Such data is used only if the content is still the same.
+// FileReader reads the data of one file, including what this mount has written. read() uses the first of these sources
+// that has the data:
+//   FileWriter      own writes that are still in memory
+//   RangeCache      written pages of small files, and windows of contended files
+//   FetchedPieces   data that was read ahead
+//   DiskCache       blocks of sealed chunks
+//   a replica       ChunkFinder locates the chunk, and ReplicaReader reads it
+//
+// stamp() decides for the three caches whether their data is still the file's content, and whether data that has just
+// arrived may be stored.
 //
 // Event-loop thread only. Must outlive its reads (the mount ends them first). Its own tasks keep the inode in use.
 #pragma once
@@ -12,6 +19,8 @@
 #include "fs/client/ahead/fetched_pieces.h"
 #include "fs/client/ahead/sequential_reads.h"
 #include "fs/client/cache/disk_cache.h"
+#include "fs/client/cache/range_cache.h"
+#include "fs/client/content.h"
 #include "fs/client/read/chunk_finder.h"
 #include "fs/client/read/data_search.h"
 
@@ -24,8 +33,8 @@ class FileReader {
  public:
   FileReader(ReaderShared& shared, Inode& inode) : shared_(shared), inode_(inode), chunks_(shared, inode) {}
 
-  // Reads [offset, offset + size), which must lie within the file.
-  Task<Result<Payload>> read(uint64_t offset, uint32_t size);
+  // Reads [offset, offset + size), which must lie within the file's `file_bytes`.
+  Task<Result<Payload>> read(uint64_t offset, uint32_t size, uint64_t file_bytes);
   // Where data (or a hole) begins in [offset, end); `end` if there is none.
   Task<Result<uint64_t>> seek(uint64_t offset, uint64_t end, bool data) {
     return search_data(shared_, chunks_, offset, end, data);
@@ -51,18 +60,20 @@ class FileReader {
   void expire();
 
  private:
-  // Identifies the file's content.
-  struct Content {
-    uint64_t data_change = 0;
-    uint64_t generation = 0;  // of the writer
-    uint64_t drops = 0;
-    bool operator==(const Content&) const = default;
+  // If the stamps before and after a wait are equal, the data that has arrived meanwhile belongs to their `content`.
+  struct Stamp {
+    Content content;
+    uint64_t drops = 0;  // calls of drop_fetched(). They cover changes that `content` does not show, as after a recall
+    bool operator==(const Stamp&) const = default;
   };
 
-  // No value: the content may change unnoticed.
-  std::optional<Content> content() const;
-  // Like content(), and drops fetched data of another one.
+  // No value: the content may change unnoticed, so no cache may be used.
+  std::optional<Stamp> stamp() const;
+  // Whether stamp() has a value. Drops fetched data of another stamp.
   bool is_steady();
+  std::optional<Payload> find_in_memory(RangeCache::Range wanted) const;
+  // From fetched pieces, the disk cache or replicas.
+  Task<Result<Payload>> read_range(RangeCache::Range range);
   void read_ahead(uint64_t offset, uint32_t size);
   // Null: there is no memory for it, or it was requested before.
   FetchedPieces::PiecePtr add_piece(uint64_t offset, uint32_t size);
@@ -70,7 +81,7 @@ class FileReader {
   // Up to `size` bytes; empty if they must be read from a replica.
   Task<Buffer> take_fetched(FetchedPieces::PiecePtr piece, uint64_t offset, uint32_t size);
   // `ahead` is the piece that will get the data; null: a program waits for it.
-  Task<Result<Payload>> read_part(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead);
+  Task<Result<Payload>> read_slice(uint64_t offset, uint32_t size, FetchedPieces::Piece* ahead);
   Task<Result<void>> read_from(ReplicaAddress replica, ChunkPlace place, uint64_t offset, uint32_t size,
                                FetchedPieces::Piece* ahead, Payload* out);
   // The block that contains `offset`. No value: its content has no stable name.
@@ -82,7 +93,7 @@ class FileReader {
   ChunkFinder chunks_;
   SequentialReads streams_;
   FetchedPieces pieces_;
-  Content fetched_content_;
+  Stamp fetched_stamp_;  // of `pieces_`
   uint64_t drops_ = 0;
   TimePoint used_at_{};
   TimePoint check_seal_at_{};

@@ -46,13 +46,13 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
   pending_.on_change([this] { kept_.follow(); });
 }
 
-// What was written recently can still be read from memory, but is identified by the file's attributes from now on.
+// The file's attributes identify the cached pages from now on, because the next writer counts generations from 1 again.
 FileWriter::~FileWriter() {
   if (generation() == 0) return;
   if (uncommitted()) {
-    shared_.recent.forget(inode_.id());
+    shared_.ranges.forget(inode_.id());
   } else {
-    shared_.recent.writer_left(inode_.id(), generation(), pending_.content());
+    shared_.ranges.relabel(inode_.id(), {.generation = generation()}, {.data_change = pending_.content()});
   }
 }
 
@@ -355,7 +355,7 @@ Task<void> FileWriter::replay(std::vector<ReplayedWrite> writes) {
   Result<Semaphore::Permit> lock = co_await sender_.lock(kNever);
   const ExclusiveLease::Writing writing(lease_);
   co_await replay_writes(std::move(writes));
-  shared_.recent.forget(inode_.id());
+  shared_.ranges.forget(inode_.id());
   replaying_ = false;
 }
 
@@ -425,17 +425,15 @@ std::shared_ptr<ChunkWriter> FileWriter::chunk(uint64_t index) {
   return chunk ? chunk->writer : nullptr;
 }
 
-std::optional<Payload> FileWriter::read_back(uint64_t offset, uint64_t size) const {
+std::optional<Payload> FileWriter::read_back(uint64_t offset, uint32_t size) const {
   const bool current = lease_.held() || (!uncommitted() && !pending_.outdated());
-  if (!current || replaying_) return std::nullopt;
+  if (!current || replaying_ || generation() == 0) return std::nullopt;
   if (!unsent_.empty()) {
     std::optional<Payload> data = unsent_.read(offset, size);
     if (data) return data;
   }
-  const RecentWrites::Content content = generation() > 0 ? RecentWrites::Content{.generation = generation()}
-                                                         : RecentWrites::Content{.change = pending_.content()};
-  std::optional<Buffer> recent = shared_.recent.find(inode_.id(), content, offset, size);
-  return recent ? std::optional(Payload{std::move(*recent)}) : std::nullopt;
+  std::optional<Buffer> page = shared_.ranges.find(inode_.id(), {.generation = generation()}, {offset, size});
+  return page ? std::optional(Payload{std::move(*page)}) : std::nullopt;
 }
 
 // ---------------------------------------------------------------- recalling and lowering the lease

@@ -163,8 +163,9 @@ class FileWriter {
   std::optional<uint64_t> next_chunk(uint64_t index) const { return chunks_.next(index); }
   // Indexes of chunks that were retired since the last call: cached layouts of them are outdated. No value: too many.
   std::optional<std::vector<uint64_t>> let_go() { return chunks_.let_go(); }
-  // [offset, offset + size), if UnsentWrites or RecentWrites has all of it. The caller holds a lease.
-  std::optional<Payload> read_back(uint64_t offset, uint64_t size) const;
+  // [offset, offset + size), if this writer has written all of it, and UnsentWrites or RangeCache still has it. The
+  // caller holds a lease.
+  std::optional<Payload> read_back(uint64_t offset, uint32_t size) const;
   // Whether some of [offset, offset + size) has been written, but not sent yet. Always true during a replay.
   bool unsent(uint64_t offset, uint64_t size) const { return replaying_ || unsent_.overlaps(offset, offset + size); }
   // The replicas have a newer version of this chunk, or none. Retires it if all its writes are committed, and returns

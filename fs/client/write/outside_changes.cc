@@ -30,7 +30,7 @@ Task<void> OutsideChanges::heard(Attributes attributes, Lease lease) {
 
 void OutsideChanges::moved_elsewhere() {
   if (!pending_.outdated()) return;
-  shared_.recent.forget(inode_.id());
+  shared_.ranges.forget(inode_.id());
   pending_.follow();
   chunks_.retire_all();
 }
@@ -63,7 +63,7 @@ void OutsideChanges::let_go_of_idle() {
 // ---------------------------------------------------------------- the masters
 
 void OutsideChanges::truncated(const Attributes& attributes) {
-  shared_.recent.forget(inode_.id());
+  shared_.ranges.forget(inode_.id());
   pending_.truncated(attributes);
   // Data that was written through a mapping while the request was in flight counts as earlier.
   unsent_.drop(attributes.size, UINT64_MAX);
@@ -72,7 +72,7 @@ void OutsideChanges::truncated(const Attributes& attributes) {
 }
 
 void OutsideChanges::replaced(const Attributes& attributes, uint64_t first, uint64_t end) {
-  shared_.recent.forget(inode_.id());
+  shared_.ranges.forget(inode_.id());
   pending_.replaced(attributes);
   // Data that was written through a mapping while the request was in flight counts as earlier.
   unsent_.drop(first * kChunkSizeBytes, end * kChunkSizeBytes);

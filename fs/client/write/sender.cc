@@ -98,16 +98,16 @@ void Sender::put(uint64_t offset, const Buffer& data, Semaphore::Permit room, co
 }
 
 void Sender::note_edge(uint64_t offset) {
-  const uint64_t page = offset / RecentWrites::kPageBytes;
-  const bool torn = offset % RecentWrites::kPageBytes != 0;
+  const uint64_t page = offset / RangeCache::kPageBytes;
+  const bool torn = offset % RangeCache::kPageBytes != 0;
   const bool known = !torn_pages_.empty() && torn_pages_.back() == page;
   if (torn && !known && torn_pages_.size() <= kTornPagesMax) torn_pages_.push_back(page);
 }
 
 // `data` is the whole file, and is about to be sent.
-void Sender::keep_recent(const Payload& data) {
+void Sender::cache_torn_pages(const Payload& data) {
   if (torn_pages_.size() <= kTornPagesMax)
-    shared_.recent.keep(inode_.id(), {.generation = pending_.generation()}, data, torn_pages_);
+    shared_.ranges.put_pages(inode_.id(), {.generation = pending_.generation()}, data, torn_pages_);
   torn_pages_.clear();
 }
 
@@ -153,7 +153,7 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
     co_return room;
   }
   const bool whole = ranges.size() == 1 && ranges.front().offset == 0 && ranges.front().size == pending_.size();
-  if (whole && unsent_.empty()) keep_recent(ranges.front().data);
+  if (whole && unsent_.empty()) cache_torn_pages(ranges.front().data);
   // Replicas may differ in what was sent, so the next process must know all of it (KeptWrites).
   shared_.master.memory().commit();
   (*writer)->write(std::move(ranges), delivery);
@@ -243,7 +243,7 @@ void Sender::failed(Error error) {
 }
 
 void Sender::delayed(Error error) {
-  shared_.recent.forget(inode_.id());
+  shared_.ranges.forget(inode_.id());
   errors_.add(std::move(error));
   log_warning("client.write_failed", "inode={} kept_bytes={} error={}", inode_.id(), unsynced_bytes(),
               quoted(errors_.last().message()));
@@ -251,7 +251,7 @@ void Sender::delayed(Error error) {
 }
 
 void Sender::discard() {
-  shared_.recent.forget(inode_.id());
+  shared_.ranges.forget(inode_.id());
   unsent_.clear();
   chunks_.retire_all();
   chunks_.forget_released();

@@ -71,7 +71,7 @@ class Sender {
   // The data in [begin, end) is lost. If it had made the file longer, the file ends with the data before it.
   void end_before_loss(uint64_t begin, uint64_t end);
   void note_edge(uint64_t offset);
-  void keep_recent(const Payload& data);
+  void cache_torn_pages(const Payload& data);
 
   WriterShared& shared_;
   const Inode& inode_;
@@ -81,7 +81,7 @@ class Sender {
   ChunkOpener& opener_;
   WriteErrors& errors_;
   Mutex mutex_;
-  std::vector<uint64_t> torn_pages_;  // partly written, for RecentWrites: the kernel does not cache these
+  std::vector<uint64_t> torn_pages_;  // partly written, for RangeCache: the kernel does not cache these
 };
 
 }  // namespace cairn

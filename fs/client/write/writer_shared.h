@@ -6,13 +6,13 @@
 #include "common/proto/messages.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/world.h"
+#include "fs/client/cache/range_cache.h"
 #include "fs/client/data/server_pool.h"
 #include "fs/client/master/grant_pool.h"
 #include "fs/client/master/journal.h"
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
 #include "fs/client/state/effects.h"
-#include "fs/client/write/recent_writes.h"
 
 namespace cairn {
 
@@ -27,7 +27,7 @@ struct WriterShared {
   Semaphore& kept_memory;  // bytes that no commit has reported yet (KeptWrites)
   uint64_t kept_bytes_max;
   Effects& effects;
-  RecentWrites& recent;
+  RangeCache& ranges;
   Duration request_timeout;
   // Called with attributes from a commit or a lease, which update the Inode if they are the newest. `ours`: only this
   // mount's writes have changed the content.

@@ -3,6 +3,7 @@ cairn_test(client_test
     access_times_test.cc
     ahead/sequential_reads_test.cc
     cache/block_store_test.cc
+    cache/range_cache_test.cc
     data/chunk_writer_test.cc
     data/replica_round_test.cc
     data/retained_writes_test.cc
@@ -20,7 +21,6 @@ cairn_test(client_test
     names_test.cc
     ops/copy_plan_test.cc
     read/layout_cache_test.cc
-    read/nearby_reads_test.cc
     state/state_memory_test.cc
     synced_before_test.cc
     view_test.cc
@@ -33,7 +33,6 @@ cairn_test(client_test
     write/outside_changes_test.cc
     write/pending_attributes_test.cc
     recall_test.cc
-    write/recent_writes_test.cc
     write/sender_test.cc
     write/unsent_writes_test.cc
     write/write_back_test.cc
