@@ -16,9 +16,8 @@ cairn_library(client
     takeover.cc
     view.cc
     ahead/fetched_pieces.cc
-    ahead/nearby_files.cc
-    ahead/read_ahead.cc
     ahead/sequential_reads.cc
+    ahead/small_file_prefetcher.cc
     ahead/tree_ahead.cc
     cache/block_index.cc
     cache/block_record.cc

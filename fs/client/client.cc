@@ -73,20 +73,16 @@ Client::Client(World& world_in, ClientOptions options_in)
                   .ahead_memory = ahead_memory,
                   .fetched = fetched,
                   .tasks = tasks,
-                  .read_begins =
-                      [this](const Inode& inode) {
-                        if (!inode.reader()->has_fetched()) nearby_files.note_read(inode);
-                        read_ahead.note_read(inode);
-                      }},
+                  .read_begins = [this](const Inode& inode) { small_files.note_read(inode); }},
       journal(world, master, inodes),
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),
       handles(memory),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
       charges(world, master, leases, gate, escrow, inodes, names, view, files),
-      read_ahead(world, leases, inodes, names, files, tasks,
-                 [this](Inode& inode) { return ops::open_early(*this, inode); }),
-      nearby_files(for_readers, inodes, names, files, [this](InodeId id) { return ops::list_all(*this, id, true); }),
+      small_files(
+          for_readers, inodes, names, files, [this](Inode& inode) { return ops::open_early(*this, inode); },
+          [this](InodeId id) { return ops::list_all(*this, id, true); }),
       tree_ahead(world, master, leases, inodes, names, tasks,
                  [this](InodeId id) { return ops::list_all(*this, id, true); }),
       orders(world, options, memory, master, gate, escrow, journal, files),

@@ -7,8 +7,7 @@
 #include <vector>
 
 #include "fs/client/access_times.h"
-#include "fs/client/ahead/nearby_files.h"
-#include "fs/client/ahead/read_ahead.h"
+#include "fs/client/ahead/small_file_prefetcher.h"
 #include "fs/client/ahead/tree_ahead.h"
 #include "fs/client/cache/disk_cache.h"
 #include "fs/client/cache/range_cache.h"
@@ -220,8 +219,7 @@ class Client final : public FileSystem {
   Handles handles;
   LocalFiles files;
   Charges charges;
-  ReadAhead read_ahead;
-  NearbyFiles nearby_files;
+  SmallFilePrefetcher small_files;
   TreeAhead tree_ahead;
   size_t looked_up_again = 0;  // files held open after lookup_again() (LocalFile::openable_until)
   OrderTaker orders;

@@ -57,7 +57,7 @@ Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   LookupRequest request{.parent = parent,
                         .name = name,
                         .names_since = client.names.known_at(parent),
-                        .chunks = client.nearby_files.wants_layouts()};
+                        .chunks = client.small_files.wants_layouts()};
   auto reply = co_await client.master.ask(std::move(request));
   if (!reply) co_return reply.error();
   if (reply->parent.inode) {

@@ -73,7 +73,7 @@ Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs fl
   if (changes && (client.options.read_only || in_snapshot(id))) co_return Error(ErrorCode::kReadOnly);
   Inode& inode = client.inodes.get(id);
   Using use(inode);
-  if (!flags.write) co_await client.read_ahead.wait_for(id);
+  if (!flags.write) co_await client.small_files.wait_for(id);
   co_await client.files.wait_closed(inode);
   // The kernel may not know yet that the file is deleted.
   if (client.files.gone(inode)) co_return Error(ErrorCode::kStale, "the file was removed");

@@ -49,7 +49,7 @@ Task<Result<FileSystem::Listing>> ask_listing(Client& client, InodeId directory,
                                      .cookie = cookie,
                                      .count_max = count_max,
                                      .plus = plus,
-                                     .chunks = plus && client.nearby_files.wants_layouts()};
+                                     .chunks = plus && client.small_files.wants_layouts()};
   auto reply = co_await client.master.ask(request);
   if (!reply) co_return reply.error();
   bool leased = client.leases.granted(directory, reply->lease);
