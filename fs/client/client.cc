@@ -44,36 +44,8 @@ Client::Client(World& world_in, ClientOptions options_in)
       kept_memory(world.executor(), options.write_buffer_bytes),
       ahead_memory(world.executor(), options.read_ahead_bytes),
       fetched(world.executor()),
-      for_writers{.world = world,
-                  .master = master,
-                  .servers = servers,
-                  .grants = grants,
-                  .leases = leases,
-                  .journal = journal,
-                  .memory = write_memory,
-                  .kept_memory = kept_memory,
-                  .kept_bytes_max = options.write_buffer_bytes,
-                  .effects = effects,
-                  .ranges = ranges,
-                  .request_timeout = options.request_timeout,
-                  .learned = [this](const Attributes& attributes, const Lease& lease,
-                                    bool ours) { view.writer_heard(attributes, lease, ours); },
-                  .gave_up =
-                      [this](InodeId inode) {
-                        handles.keep_errors(inode);
-                        view.writer_gave_up(inode);
-                      }},
-      for_readers{.world = world,
-                  .master = master,
-                  .replicas = replicas,
-                  .leases = leases,
-                  .cache = disk_cache,
-                  .ranges = ranges,
-                  .link = servers.reads(),
-                  .ahead_memory = ahead_memory,
-                  .fetched = fetched,
-                  .tasks = tasks,
-                  .read_begins = [this](const Inode& inode) { small_files.note_read(inode); }},
+      for_writers(writer_dependencies()),
+      for_readers(reader_dependencies()),
       journal(world, master, inodes),
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),
@@ -86,54 +58,103 @@ Client::Client(World& world_in, ClientOptions options_in)
       tree_ahead(world, master, leases, inodes, names, tasks,
                  [this](InodeId id) { return ops::list_all(*this, id, true); }),
       orders(world, options, memory, master, gate, escrow, journal, files),
-      takeover({.world = world,
-                .options = options,
-                .memory = memory,
-                .effects = effects,
-                .kernel_reset = kernel_reset,
-                .master = master,
-                .leases = leases,
-                .locks = locks,
-                .grants = grants,
-                .journal = journal,
-                .inodes = inodes,
-                .handles = handles,
-                .files = files,
-                .orders = orders}),
-      session_loss({.kernel_reset = kernel_reset,
-                    .leases = leases,
-                    .locks = locks,
-                    .grants = grants,
-                    .ranges = ranges,
-                    .access_times = access_times,
-                    .journal = journal,
-                    .inodes = inodes,
-                    .names = names,
-                    .handles = handles,
-                    .files = files,
-                    .orders = orders,
-                    .takeover = takeover,
-                    .tasks = tasks}),
+      takeover(takeover_dependencies()),
+      session_loss(session_loss_dependencies()),
       idle_leases(world, leases, locks, journal, inodes, names, files),
-      recalls({.world = world,
-               .leases = leases,
-               .locks = locks,
-               .ranges = ranges,
-               .access_times = access_times,
-               .journal = journal,
-               .inodes = inodes,
-               .names = names,
-               .view = view,
-               .files = files,
-               .takeover = takeover,
-               .idle_leases = idle_leases},
-              [this](Inode& inode) { return ops::tell_open(*this, inode); }),
+      recalls(recall_dependencies(), [this](Inode& inode) { return ops::tell_open(*this, inode); }),
       tasks(world.executor(), world.clock()) {}
 
 // Recall handlers and lock requests wait in other members, so they are destroyed first.
 Client::~Client() {
   leases.abandon();
   locks.abandon();
+}
+
+// ---------------------------------------------------------------- dependencies of the members
+
+WriterShared Client::writer_dependencies() {
+  return {.world = world,
+          .master = master,
+          .servers = servers,
+          .grants = grants,
+          .leases = leases,
+          .journal = journal,
+          .memory = write_memory,
+          .kept_memory = kept_memory,
+          .kept_bytes_max = options.write_buffer_bytes,
+          .effects = effects,
+          .ranges = ranges,
+          .request_timeout = options.request_timeout,
+          .learned = [this](const Attributes& attributes, const Lease& lease,
+                            bool ours) { view.writer_heard(attributes, lease, ours); },
+          .gave_up =
+              [this](InodeId inode) {
+                handles.keep_errors(inode);
+                view.writer_gave_up(inode);
+              }};
+}
+
+ReaderShared Client::reader_dependencies() {
+  return {.world = world,
+          .master = master,
+          .replicas = replicas,
+          .leases = leases,
+          .cache = disk_cache,
+          .ranges = ranges,
+          .link = servers.reads(),
+          .ahead_memory = ahead_memory,
+          .fetched = fetched,
+          .tasks = tasks,
+          .read_begins = [this](const Inode& inode) { small_files.note_read(inode); }};
+}
+
+Takeover::Parts Client::takeover_dependencies() {
+  return {.world = world,
+          .options = options,
+          .memory = memory,
+          .effects = effects,
+          .kernel_reset = kernel_reset,
+          .master = master,
+          .leases = leases,
+          .locks = locks,
+          .grants = grants,
+          .journal = journal,
+          .inodes = inodes,
+          .handles = handles,
+          .files = files,
+          .orders = orders};
+}
+
+SessionLoss::Parts Client::session_loss_dependencies() {
+  return {.kernel_reset = kernel_reset,
+          .leases = leases,
+          .locks = locks,
+          .grants = grants,
+          .ranges = ranges,
+          .access_times = access_times,
+          .journal = journal,
+          .inodes = inodes,
+          .names = names,
+          .handles = handles,
+          .files = files,
+          .orders = orders,
+          .takeover = takeover,
+          .tasks = tasks};
+}
+
+RecallHandler::Parts Client::recall_dependencies() {
+  return {.world = world,
+          .leases = leases,
+          .locks = locks,
+          .ranges = ranges,
+          .access_times = access_times,
+          .journal = journal,
+          .inodes = inodes,
+          .names = names,
+          .view = view,
+          .files = files,
+          .takeover = takeover,
+          .idle_leases = idle_leases};
 }
 
 // ---------------------------------------------------------------- start

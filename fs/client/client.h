@@ -230,6 +230,13 @@ class Client final : public FileSystem {
   TaskGroup tasks;
 
  private:
+  // For the constructor. They refer to members that do not exist yet, so they must not use these.
+  WriterShared writer_dependencies();
+  ReaderShared reader_dependencies();
+  Takeover::Parts takeover_dependencies();
+  SessionLoss::Parts session_loss_dependencies();
+  RecallHandler::Parts recall_dependencies();
+
   void connect_parts();
   std::vector<HeldLease> held_leases();
   // The masters have refused a change that this mount had already answered.

@@ -11,7 +11,7 @@
 namespace cairn {
 
 namespace {
-constexpr size_t kWindowMin = 2;                // correct guesses before anything is fetched
+constexpr size_t kWindowMin = 2;  // correct guesses before anything is fetched
 constexpr size_t kWindowMax = 16;
 constexpr size_t kExpectedMax = 4 * kWindowMax;  // for several programs; at most 8 MiB of data
 // An open must not hang with a chunkserver: the program may never read.
