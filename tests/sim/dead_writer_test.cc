@@ -1,5 +1,5 @@
-// A mount dies with thousands of open chunks. Each file must be recovered before another mount changes its size, and
-// chunks that cannot be recovered yet must not delay the others.
+// A mount dies with open chunks, even thousands. Each file must be recovered before another mount changes its size,
+// chunks that cannot be recovered yet must not delay the others, and all mounts must see the same result.
 #include <gtest/gtest.h>
 #include <string>
 #include <vector>
@@ -93,6 +93,30 @@ TEST_F(DeadWriter, BytesItNeverCommittedAreNotSeenBehindThousandsOfOtherChunks) 
     ASSERT_TRUE(read.has_value()) << "it did not end";
     ASSERT_TRUE(read->has_value()) << read->error().message();
     EXPECT_TRUE(flatten(**read).view() == std::string(kBlock, '\0'));
+  }
+}
+
+// The recovery of the chunk keeps the accepted write, although no commit has changed the file's attributes.
+TEST_F(DeadWriter, ItsDataIsAlsoSeenByTheMountThatWroteTheFileBefore) {
+  SimCluster cluster(42, {.mounts = 3});
+  ASSERT_TRUE(cluster.start());
+  const OpenFile file = make(cluster, "small");
+  expect_done(cluster.run<Result<void>>(0, [&](FS& fs) { return overwrite(fs, file.inode, "one"); }));
+  cluster.mount_node(0).spawn(cluster.file_system(0)->release(file.handle));
+  cluster.simulator().run_for(10s);
+
+  auto opened = cluster.run<Result<FS::Opened>>(1, [&](FS& fs) { return fs.open(file.inode, {.write = true}); });
+  ASSERT_TRUE(opened && *opened);
+  const FS::HandleId handle = (*opened)->handle;
+  expect_done(cluster.run<Result<void>>(1, [&](FS& fs) { return fs.write(handle, 0, Buffer::copy_of("tw")); }));
+  ASSERT_TRUE(cluster.run<Result<Payload>>(1, [&](FS& fs) { return fs.read(handle, 0, 3); }));  // sends the write
+  cluster.mount_node(1).crash(Crash::kPower);
+  cluster.simulator().run_for(20s);
+
+  for (const size_t mount : {2, 0}) {
+    auto read = cluster.run<Result<Payload>>(mount, [&](FS& fs) { return read_range(fs, file.inode, 0, 3); });
+    ASSERT_TRUE(read && *read);
+    EXPECT_EQ(flatten(**read).view(), "twe") << "mount " << mount;
   }
 }
 

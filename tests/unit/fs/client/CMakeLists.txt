@@ -20,6 +20,7 @@ cairn_test(client_test
     master/past_recalls_test.cc
     names_test.cc
     ops/copy_plan_test.cc
+    read/file_reader_test.cc
     read/layout_cache_test.cc
     state/state_memory_test.cc
     synced_before_test.cc

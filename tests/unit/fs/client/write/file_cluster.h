@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/crc32c.h"
 #include "common/proto/methods.h"
 #include "common/rpc/rpc_typed.h"
 #include "common/sim/sim_world.h"
@@ -22,9 +23,14 @@ namespace cairn {
 
 // What the servers know and how they behave. Outlives their processes.
 struct FileScript {
+  ClusterId cluster;
   Attributes file;
   std::map<uint64_t, ChunkId> chunks;  // of the file, by index
   uint64_t version = 1;                // of all chunks
+  uint64_t lineage = 1;                // likewise
+  uint32_t limit = UINT32_MAX;         // likewise
+  char letter = 'a';                   // fills each answer to a read, whatever was written
+  Duration read_delay{};               // of these answers
   uint64_t grants = 100;               // the last chunk that was granted
   uint64_t leases = 0;
   bool too_few_servers = false;   // for new chunks
@@ -64,6 +70,7 @@ class Master {
 
   Task<Result<MasterStatusReply>> status(MasterStatusRequest, RpcRequest) {
     MasterStatusReply reply;
+    reply.cluster = script_.cluster;
     reply.leading = true;
     reply.term = 1;
     co_return reply;
@@ -71,6 +78,7 @@ class Master {
   Task<Result<OpenSessionReply>> open_session(OpenSessionRequest, RpcRequest) {
     if (script_.session_error != ErrorCode{}) co_return Error(script_.session_error);
     OpenSessionReply reply;
+    reply.cluster = script_.cluster;
     reply.session = SessionId(1);
     reply.term = 1;
     reply.duration_ms = 10'000;
@@ -133,8 +141,11 @@ class Master {
       reply.chunks.push_back({.index = it->first,
                               .chunk = it->second,
                               .version = script_.version,
+                              .limit = script_.limit,
                               .replicas = {kServer},
-                              .capability = {}});
+                              .capability = {},
+                              .lineage = script_.lineage,
+                              .unique_lineage = true});
     co_return reply;
   }
   Task<Result<AttributesReply>> attributes(GetAttributesRequest, RpcRequest) {
@@ -153,7 +164,9 @@ class Master {
 
 class Chunkserver {
  public:
-  Chunkserver(World& world, FileScript& script) : script_(script), rpc_(world, {.hello = {.program = "c"}}) {
+  Chunkserver(World& world, FileScript& script)
+      : world_(world), script_(script), rpc_(world, {.hello = {.program = "c"}}) {
+    add_handler(rpc_, this, &Chunkserver::read);
     add_handler(rpc_, this, &Chunkserver::write);
     add_handler(rpc_, this, &Chunkserver::write_many);
     add_handler(rpc_, this, &Chunkserver::write_files);
@@ -176,6 +189,16 @@ class Chunkserver {
             .synced_sequence = common.sync ? last : 0,
             .context = {},
             .allocated_bytes = common.sync ? 4096 : UINT32_MAX};
+  }
+  Task<Result<Answer<ChunkReadReply>>> read(ChunkReadRequest request, RpcRequest) {
+    const uint32_t skipped = request.offset % kBlockSizeBytes;
+    const Buffer data = Buffer::copy_of(std::string(skipped + request.length, script_.letter));
+    Condition never(world_.executor());
+    (void)co_await never.wait_until(world_.clock(), world_.clock().now() + script_.read_delay);
+    co_return Answer<ChunkReadReply>{.reply = {.offset = request.offset - skipped,
+                                               .length = skipped + request.length,
+                                               .checksums = block_checksums(data.span())},
+                                     .payload = {data}};
   }
   Task<Result<ChunkWriteReply>> write(ChunkWriteRequest request, RpcRequest) {
     co_return ChunkWriteReply{.acks = {take(request, {{.offset = request.offset, .length = request.length}})}};
@@ -202,6 +225,7 @@ class Chunkserver {
     co_return reply;
   }
 
+  World& world_;
   FileScript& script_;
   RpcServer rpc_;
 };
@@ -212,7 +236,7 @@ class FileCluster {
   static constexpr InodeId kFile{3};
 
   // `chunks`: indexes of the file's chunks.
-  explicit FileCluster(uint64_t size = 0, const std::vector<uint64_t>& chunks = {}) {
+  explicit FileCluster(uint64_t size = 0, const std::vector<uint64_t>& chunks = {}, DiskCacheOptions cache = {}) {
     Attributes& file = script.file;
     file.inode = kFile;
     file.nlink = file.min_copies = 1;
@@ -223,18 +247,16 @@ class FileCluster {
       script.chunks[index] = ChunkId(index + 1);
     master_.start([this](World& world) { return std::make_shared<file_cluster_detail::Master>(world, script); });
     server_.start([this](World& world) { return std::make_shared<file_cluster_detail::Chunkserver>(world, script); });
-    node_.start([this](World& world) {
-      auto made = std::make_shared<Client>(
-          world, ClientOptions{.masters = {*parse_address("m:9400")}, .host = {}, .mountpoint = {}, .program = "test"});
+    node_.start([this, cache = std::move(cache)](World& world) {
+      auto made = std::make_shared<Client>(world, ClientOptions{.masters = {*parse_address("m:9400")},
+                                                                .host = {},
+                                                                .mountpoint = {},
+                                                                .program = "test",
+                                                                .disk_cache = cache});
       client_ = made.get();
       return made;
     });
-    simulator.run_for(Duration::zero());
-    bool started = false;
-    node_.spawn(start(client_, &started));
-    EXPECT_TRUE(simulator.run_until([&] { return started; }, 10s));
-    inode_ = &client_->inodes.open_file(file);
-    ++inode_->uses;  // the client lowers the leases of unused files
+    open_session();
   }
   ~FileCluster() {
     for (SimNode* node : {&node_, &server_, &master_})
@@ -242,6 +264,13 @@ class FileCluster {
   }
   FileCluster(const FileCluster&) = delete;
   FileCluster& operator=(const FileCluster&) = delete;
+
+  // Replaces the client with a new one, which has the same disk. Destroy all tasks of the old one first.
+  void remount() {
+    node_.crash(Crash::kProcess);
+    node_.start();
+    open_session();
+  }
 
   Client& client() { return *client_; }
   Inode& inode() { return *inode_; }
@@ -272,6 +301,14 @@ class FileCluster {
   FileScript script;
 
  private:
+  void open_session() {
+    simulator.run_for(Duration::zero());
+    bool started = false;
+    node_.spawn(start(client_, &started));
+    EXPECT_TRUE(simulator.run_until([&] { return started; }, 10s));
+    inode_ = &client_->inodes.open_file(script.file);
+    ++inode_->uses;  // the client lowers the leases of unused files
+  }
   static Task<void> start(Client* client, bool* started) {
     Result<void> done = co_await client->start();
     *started = done.has_value();
