@@ -186,7 +186,7 @@ Task<void> ServerAgent::serve(Master& master) {
     if (served) continue;  // the master needs a new registration
     note_failure(master, served.error());
     if (served.code() == ErrorCode::kNotLeader && masters_.size() < kMastersKnownMax) {
-      std::optional<LeaderHint> hint = parse_leader_hint(served.error().context);
+      std::optional<LeaderHint> hint = leader_hint(served.error());
       if (hint) (void)master_at(hint->address);
     }
     bool goes_on = co_await pause();

@@ -44,6 +44,7 @@ cairn_library(base
     crc32c.cc
     edit_distance.cc
     error.cc
+    error_from_text.cc
     error_words.cc
     ids.cc
     log.cc

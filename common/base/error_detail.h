@@ -1,5 +1,5 @@
 // The details of errors: the facts, beyond the code, from which other code decides what to do. Error::in() keeps the
-// detail, and RPC sends it. Pure.
+// detail, and RPC sends it (common/rpc/frame.cc). Pure.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +33,6 @@ struct NoSpaceForCopies {};
 struct UnknownMethod {};
 
 struct ErrorDetail {
-  // The position in this list is sent over the network, so types are only appended.
   std::variant<OtherLeader, EscrowInTheWay, QuotaHeld, SpaceIsBeingFreed, NoSpaceForCopies, UnknownMethod> value;
 };
 
@@ -48,6 +47,12 @@ template <class Detail>
 const Detail* detail_of(const Error& error) {
   const ErrorDetail* detail = error.detail.get();
   return detail ? std::get_if<Detail>(&detail->value) : nullptr;
+}
+
+// Programs before 0.5.0 read the leader from the context: "id address term".
+inline Error other_master_leads(MasterId master, const std::string& address, uint64_t term) {
+  return with_detail({ErrorCode::kNotLeader, to_string(master) + " " + address + " " + std::to_string(term)},
+                     OtherLeader{.master = master, .address = address, .term = term});
 }
 
 }  // namespace cairn

@@ -1,13 +1,10 @@
 #include "common/namespace/quota_errors.h"
 
-#include <charconv>
+#include "common/base/error_detail.h"
 
 namespace cairn {
 
 namespace {
-constexpr std::string_view kInTheWay = "mounts have reserved the rest of the quota of ";
-constexpr std::string_view kWithHeld = "with reserved space and removed files that are still open, ";
-
 std::string_view word_for(AccountKind kind) {
   return kind == AccountKind::kTree ? "the tree with inode " : kind == AccountKind::kUser ? "user " : "group ";
 }
@@ -23,27 +20,24 @@ Error quota_reached(AccountId account, bool of_bytes, uint64_t limit) {
 }
 
 Error quota_held(AccountId account, uint64_t limit_bytes) {
-  return {ErrorCode::kQuota, std::string(kWithHeld) + quota_reached(account, true, limit_bytes).context};
+  return with_detail({ErrorCode::kQuota, "with reserved space and removed files that are still open, " +
+                                             quota_reached(account, true, limit_bytes).context},
+                     QuotaHeld{});
 }
 
 bool is_quota_held(const Error& error) {
-  return error.code == ErrorCode::kQuota && error.context.starts_with(kWithHeld);
+  return detail_of<QuotaHeld>(error) != nullptr;
 }
 
 Error escrow_in_the_way(AccountId account) {
-  return {ErrorCode::kQuota, std::string(kInTheWay) + to_string(account)};
+  const EscrowInTheWay escrow{.account_kind = static_cast<uint16_t>(account.kind), .account_number = account.number};
+  return with_detail({ErrorCode::kQuota, "mounts have reserved the rest of the quota of " + to_string(account)}, escrow);
 }
 
 std::optional<AccountId> account_in_the_way(const Error& error) {
-  if (error.code != ErrorCode::kQuota || !error.context.starts_with(kInTheWay)) return std::nullopt;
-  const std::string_view text = std::string_view(error.context).substr(kInTheWay.size());
-  for (AccountKind kind : {AccountKind::kTree, AccountKind::kUser, AccountKind::kGroup}) {
-    if (!text.starts_with(word_for(kind))) continue;
-    AccountId account{.kind = kind};
-    std::from_chars(text.data() + word_for(kind).size(), text.data() + text.size(), account.number);
-    return account;
-  }
-  return std::nullopt;
+  const EscrowInTheWay* escrow = detail_of<EscrowInTheWay>(error);
+  if (!escrow) return std::nullopt;
+  return AccountId{.kind = static_cast<AccountKind>(escrow->account_kind), .number = escrow->account_number};
 }
 
 }  // namespace cairn

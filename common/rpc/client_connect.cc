@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "common/base/error_detail.h"
 #include "common/base/log.h"
 #include "common/rpc/client_core.h"
 #include "common/runtime/scoped_timer.h"
@@ -314,12 +315,11 @@ Task<Error> ClientCore::receive(ConnectionPtr connection) {
 }
 
 Error ClientCore::named(Error error) const {
-  // Servers of all versions answer with the number of the method, which means nothing to users.
-  if (error.code == ErrorCode::kNotSupported && error.context.starts_with("unknown method") && server_hello_) {
-    error.context = fmt::format("{} at {} does not know this request: it is another kind of server, or too old",
-                                server_hello_->program, to_string(address_));
-  }
-  return error;
+  if (!detail_of<UnknownMethod>(error) || !server_hello_) return error;
+  // The server's text has only the number of the method, which means nothing to users. The detail is dropped: if this
+  // program passes the error on to its own client, it must not seem to be the server that lacks the method.
+  return {error.code, fmt::format("{} at {} does not know this request: it is another kind of server, or too old",
+                                  server_hello_->program, to_string(address_))};
 }
 
 }  // namespace cairn

@@ -2,14 +2,30 @@
 
 #include <algorithm>
 #include <fmt/format.h>
+#include <optional>
 
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
+#include "common/base/error_detail.h"
+#include "common/base/error_from_text.h"
 #include "common/base/units.h"
 
 namespace cairn {
 
 namespace {
+
+constexpr uint32_t kMaxErrorBytes = kMaxErrorContextBytes + 64;
+constexpr size_t kErrorFieldsBytes = 4;  // the code, and the length of the context
+constexpr size_t kMaxHintAddressBytes = 512;  // more than any valid address has
+
+// The first byte of an error's detail. Numbers are never reused.
+enum class DetailKind : uint8_t {
+  kOtherLeader = 1,
+  kEscrowInTheWay = 2,
+  kQuotaHeld = 3,
+  kSpaceIsBeingFreed = 4,
+  kUnknownMethod = 5,
+};
 
 template <class T>
 void put(char*& out, T value) {
@@ -35,7 +51,7 @@ uint32_t max_message_bytes(FrameKind kind) {
       return kMaxHelloBytes;
     case FrameKind::kError:
     case FrameKind::kGoodbye:
-      return kMaxErrorContextBytes + 64;
+      return kMaxErrorBytes;
     case FrameKind::kRequest:
     case FrameKind::kAnswer:
       return kMaxMessageBytes;
@@ -45,6 +61,56 @@ uint32_t max_message_bytes(FrameKind kind) {
 
 uint32_t max_payload_bytes(FrameKind kind) {
   return kind == FrameKind::kRequest || kind == FrameKind::kAnswer ? kMaxPayloadBytes : 0;
+}
+
+// Empty if the error has no detail, or one that is only used within a program.
+std::string encode_detail(const Error& error) {
+  ByteWriter out;
+  const auto begin = [&out](DetailKind kind) { out.u8(static_cast<uint8_t>(kind)); };
+  if (const OtherLeader* leader = detail_of<OtherLeader>(error)) {
+    if (leader->address.size() > kMaxHintAddressBytes) return {};
+    begin(DetailKind::kOtherLeader);
+    out.u64(leader->master.value);
+    out.u64(leader->term);
+    out.string(leader->address);
+  } else if (const EscrowInTheWay* escrow = detail_of<EscrowInTheWay>(error)) {
+    begin(DetailKind::kEscrowInTheWay);
+    out.u16(escrow->account_kind);
+    out.u64(escrow->account_number);
+  } else if (detail_of<QuotaHeld>(error)) {
+    begin(DetailKind::kQuotaHeld);
+  } else if (detail_of<SpaceIsBeingFreed>(error)) {
+    begin(DetailKind::kSpaceIsBeingFreed);
+  } else if (detail_of<UnknownMethod>(error)) {
+    begin(DetailKind::kUnknownMethod);
+  }
+  return out.take();
+}
+
+// None for an unknown kind. The result is valid only if `in` is still ok.
+std::optional<ErrorDetail> decode_detail(ByteReader& in) {
+  switch (static_cast<DetailKind>(in.u8())) {
+    case DetailKind::kOtherLeader: {
+      OtherLeader leader;
+      leader.master = MasterId(in.u64());
+      leader.term = in.u64();
+      leader.address = in.string();
+      return ErrorDetail{std::move(leader)};
+    }
+    case DetailKind::kEscrowInTheWay: {
+      EscrowInTheWay escrow;
+      escrow.account_kind = in.u16();
+      escrow.account_number = in.u64();
+      return ErrorDetail{escrow};
+    }
+    case DetailKind::kQuotaHeld:
+      return ErrorDetail{QuotaHeld{}};
+    case DetailKind::kSpaceIsBeingFreed:
+      return ErrorDetail{SpaceIsBeingFreed{}};
+    case DetailKind::kUnknownMethod:
+      return ErrorDetail{UnknownMethod{}};
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -151,9 +217,13 @@ Result<Hello> decode_hello(std::string_view message) {
 }
 
 std::string encode_error(const Error& error) {
+  const std::string detail = encode_detail(error);
+  const size_t context_bytes =
+      std::min<size_t>(kMaxErrorContextBytes, kMaxErrorBytes - kErrorFieldsBytes - detail.size());
   ByteWriter out;
   out.u16(static_cast<uint16_t>(error.code));
-  out.string(std::string_view(error.context).substr(0, kMaxErrorContextBytes));
+  out.string(std::string_view(error.context).substr(0, context_bytes));
+  out.bytes(detail);
   return out.take();
 }
 
@@ -162,7 +232,11 @@ Error decode_error(std::string_view message) {
   uint16_t code = in.u16();
   std::string_view context = in.string();
   if (!in.ok()) return Error(ErrorCode::kBadMessage, "malformed error");
-  return Error(error_code_from_wire(code), std::string(context));
+  std::optional<ErrorDetail> detail = decode_detail(in);
+  if (!detail || !in.ok()) return error_from_text(code, std::string(context));
+  Error error(error_code_from_wire(code), std::string(context));
+  error.detail = OwnedDetail(std::move(*detail));
+  return error;
 }
 
 void append_waits(FrameHeader& answer, std::string& message, uint64_t server_us, std::string_view waits) {

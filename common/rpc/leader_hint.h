@@ -1,10 +1,11 @@
-// LeaderHint: the leader, as a master that does not lead knows it. It is the context of kNotLeader: "id address term".
+// LeaderHint: the leader, as a master that does not lead knows it. It arrives with kNotLeader
+// (other_master_leads()).
 #pragma once
 
 #include <cstdint>
 #include <optional>
-#include <string>
 
+#include "common/base/error.h"
 #include "common/base/ids.h"
 #include "common/runtime/transport.h"
 
@@ -16,7 +17,7 @@ struct LeaderHint {
   uint64_t term = 0;
 };
 
-// None if the context contains no leader.
-std::optional<LeaderHint> parse_leader_hint(const std::string& context);
+// None if the error names no leader, or an invalid one.
+std::optional<LeaderHint> leader_hint(const Error& error);
 
 }  // namespace cairn

@@ -1,20 +1,18 @@
 // The error for requests that found all chunkservers full while space is being freed. Its code is kTooFewReplicas,
-// because all clients retry that. From the context, newer clients know to report ENOSPC if the space is not freed in
-// time.
+// because all clients retry that. From the detail, clients know to report ENOSPC if the space is not freed in time.
 #pragma once
 
-#include <string>
-
-#include "common/base/error.h"
+#include "common/base/error_detail.h"
 
 namespace cairn {
 
+// Mounts before 0.5.0 look for "no_space" at the start of the context.
 inline Error room_is_being_freed() {
-  return Error(ErrorCode::kTooFewReplicas,
-               std::string(to_string(ErrorCode::kNoSpace)) + ": the chunkservers are full, and space is being freed");
+  return with_detail({ErrorCode::kTooFewReplicas, "no_space: the chunkservers are full, and space is being freed"},
+                     SpaceIsBeingFreed{});
 }
 inline bool waits_for_room(const Error& error) {
-  return error.code == ErrorCode::kTooFewReplicas && error.context.starts_with(to_string(ErrorCode::kNoSpace));
+  return detail_of<SpaceIsBeingFreed>(error) != nullptr;
 }
 
 }  // namespace cairn

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "common/base/check.h"
+#include "common/base/error_detail.h"
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/rpc/frame.h"
@@ -268,10 +269,14 @@ Task<Error> RpcServer::Impl::read_requests(ConnectionPtr connection) {
 
 Task<void> RpcServer::Impl::run(ConnectionPtr connection, Handling handling, RpcRequest request) {
   const Method* method = handling.method;
-  Result<RpcMessage> result = Error(ErrorCode::kNotSupported, fmt::format("unknown method {}", handling.header.method));
-  if (method && handling.overdue) {
+  Result<RpcMessage> result;
+  if (!method) {
+    // Programs before 0.5.0 look for this text.
+    result = with_detail({ErrorCode::kNotSupported, fmt::format("unknown method {}", handling.header.method)},
+                         UnknownMethod{});
+  } else if (handling.overdue) {
     result = Error(ErrorCode::kTimeout, fmt::format("{} waited at the server until its deadline passed", method->name));
-  } else if (method) {
+  } else {
     // After its first refused request, a connection is no longer audited.
     const bool noted = method->describe != nullptr && !connection->was_refused();
     const std::string said = noted ? method->describe(request.message) : std::string();

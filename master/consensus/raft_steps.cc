@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/check.h"
+#include "common/base/error_detail.h"
 #include "common/base/log.h"
 
 namespace cairn {
@@ -230,7 +231,7 @@ RaftSteps::Leader RaftSteps::leader() const {
 Error RaftSteps::not_leader() const {
   Leader known = leader();
   if (!known.master || known.master == self()) return ErrorCode::kNotLeader;
-  return Error(ErrorCode::kNotLeader, to_string(known.master) + " " + known.address + " " + std::to_string(term()));
+  return other_master_leads(known.master, known.address, term());
 }
 
 std::vector<GroupMember> RaftSteps::members() const {

@@ -1,5 +1,6 @@
 #include "master/core/core.h"
 
+#include "common/base/error_detail.h"
 #include "master/core/command_codec.h"
 #include "master/core/machine_adapter.h"
 
@@ -17,8 +18,7 @@ MasterCore::MasterCore(World& world, Machine& machine, ReplicatedLog& log)
 Error MasterCore::not_leader() const {
   LogStatus status = log_.status();
   if (!status.leader || (status.leader == status.master && !leading())) return ErrorCode::kNotLeader;
-  return Error(ErrorCode::kNotLeader,
-               to_string(status.leader) + " " + status.leader_address + " " + std::to_string(status.term));
+  return other_master_leads(status.leader, status.leader_address, status.term);
 }
 
 Error missing_ability(Ability ability) {

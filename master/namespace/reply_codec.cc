@@ -1,5 +1,6 @@
 #include "master/namespace/reply_codec.h"
 
+#include "common/base/error_from_text.h"
 #include "common/locks/inode_locks.h"
 #include "master/namespace/record_codec.h"
 
@@ -80,7 +81,7 @@ Result<Result<MutationReply>> decode_reply(std::string_view bytes) {
     std::string context;
     io(context);
     if (Result<void> done = io.finish("stored reply"); !done) return done.error();
-    return Result<Result<MutationReply>>(std::in_place, Error(error_code_from_wire(code), std::move(context)));
+    return Result<Result<MutationReply>>(std::in_place, error_from_text(code, std::move(context)));
   }
   MutationReply reply;
   visit_reply(io, reply, format);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "common/base/error_from_text.h"
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/namespace/snapshot_inodes.h"
@@ -71,7 +72,7 @@ Task<void> Schedules::run() {
     Result<MutationReply> reply = co_await make(due.to_snapshot);
     std::map<size_t, Error> refused;
     for (const MutationReply::Refusal& refusal : reply.value_or(MutationReply()).refusals)
-      refused.emplace(refusal.entry, Error(error_code_from_wire(refusal.error), refusal.context));
+      refused.emplace(refusal.entry, error_from_text(refusal.error, refusal.context));
     for (size_t i = 0; i < due.to_snapshot.size(); ++i) {
       if (reply && !refused.contains(i)) {
         failures_.erase(due.to_snapshot[i]);

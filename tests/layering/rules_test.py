@@ -257,6 +257,18 @@ class Seams(unittest.TestCase):
                 self.assertEqual(1, len(seam_rules.check_text("master/service/a.cc", text)))
                 self.assertEqual(1, len(seam_rules.check_text("tests/unit/master/service/a_test.cc", text)))
 
+    def test_the_text_of_errors_is_parsed_only_in_one_place(self):
+        for text in ['error.context.starts_with("full")', "reply.error().context == kFull", 'e->context.find("x")',
+                     'request.reason.contains("full")', 'if (error.message() != "full")']:
+            with self.subTest(text):
+                self.assertEqual(1, len(seam_rules.check_text("master/service/a.cc", text)))
+                self.assertEqual([], seam_rules.check_text("common/base/error_from_text.cc", text))
+                self.assertEqual([], seam_rules.check_text("tests/unit/master/service/a_test.cc", text))
+        for text in ["error.context.empty()", "error.context = obstacle;", "volume_context.find(kKey)",
+                     "if (error.message() != logged)"]:
+            with self.subTest(text):
+                self.assertEqual([], seam_rules.check_text("master/service/a.cc", text))
+
     def test_the_runtime_may(self):
         for text in self.BAD:
             with self.subTest(text):

@@ -1,5 +1,5 @@
 """Checks that all code uses the clocks, timers, threads and random numbers of common/runtime, because the simulator
-cannot control others. Also finds marks of unfinished work, and long files."""
+cannot control others. Also finds code that parses the text of errors, marks of unfinished work, and long files."""
 
 import re
 from fnmatch import fnmatch
@@ -64,6 +64,20 @@ OFF_THE_LOOP = {
     "fs/mount/restart/successor.cc": "before the loop exists",
 }
 
+# The text of an error is for people. It changes when a caller adds context, and between versions.
+PRODUCT_FOLDERS = ("common/", "master/", "chunkserver/", "fs/")
+PARSES_ERROR_TEXT = re.compile(
+    r"(?:[.>]context|\breason|\bmessage\(\))\s*\.\s*(?:starts_with|ends_with|contains|r?find\w*|compare)\b"
+    r"|(?:[.>]context|\bmessage\(\))\s*[=!]=(?=\s*(?:k[A-Z]|[);&|?]))")  # a constant, or a blanked literal
+# Files that may do so, and why.
+READS_ERROR_TEXT = {
+    "common/base/error_from_text.cc": "for stored replies, and programs that send no detail",
+    "common/rpc/client_connect.cc": "wording: does not name an action twice",
+    "fs/cli/output.cc": "wording: does not name a path twice",
+    "fs/client/master/leader_finder.cc": "wording: does not name an address twice",
+    "fs/mount/restart/remounts.cc": "wording: removes the program's name from its output",
+}
+
 UNFINISHED = re.compile(r"\b(?:TODO|FIXME|XXX|HACK)\b")
 
 LONG_FILE_LINES = 600
@@ -77,7 +91,7 @@ def check_text(path, text):
             continue
         for match in re.finditer(pattern, code):
             findings.append(Finding(path, line_of(code, match.start()), f"'{match.group().strip()}': {reason}"))
-    return findings + held_up(path, code)
+    return findings + held_up(path, code) + parsed_errors(path, code)
 
 
 def held_up(path, code):
@@ -86,6 +100,14 @@ def held_up(path, code):
     reason = "a program that waits for this mount may hold that up: not on its loop (OFF_THE_LOOP in seam_rules.py)"
     return [Finding(path, line_of(code, match.start()), f"'{match.group().strip()}': {reason}")
             for match in HELD_UP_BY_CALLERS.finditer(code)]
+
+
+def parsed_errors(path, code):
+    if path in READS_ERROR_TEXT or not path.startswith(PRODUCT_FOLDERS):
+        return []
+    reason = "the text of an error decides nothing: use its code, or add a detail to common/base/error_detail.h"
+    return [Finding(path, line_of(code, match.start()), f"'{match.group().lstrip('.>')}': {reason}")
+            for match in PARSES_ERROR_TEXT.finditer(code)]
 
 
 def check(root):

@@ -38,7 +38,7 @@ Task<Result<typename Method<Request>::Reply>> ask_masters(RealWorld& world, Clus
     reply = co_await finder.ask_once(request, deadline, attempt);
   } while (!reply && is_masters_trouble(reply.code()) && world.clock().now() < finder.extended(deadline));
   co_await finder.stop();
-  if (reply.failed_with(ErrorCode::kNotLeader) && parse_leader_hint(reply.error().context))
+  if (!reply && leader_hint(reply.error()))
     reply = Error(ErrorCode::kNotLeader, "the leader keeps changing: try again, or see 'cairn master status'");
   co_return reply;
 }

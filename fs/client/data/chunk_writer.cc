@@ -209,7 +209,7 @@ Task<void> ChunkWriter::attempt(RetainedWrites::Range writes, TransferWindow::Ti
       co_return;
     }
     const bool needs_repair = co_await catch_up_all(chain, &answers);
-    if (needs_repair) tasks_.spawn(repair(chain, std::move(answers.failed), std::move(answers.reason)));
+    if (needs_repair) tasks_.spawn(repair(chain, std::move(answers.failed), std::move(answers.last_error)));
   }
   --sending_;
   send(writes);
@@ -329,7 +329,7 @@ uint32_t ChunkWriter::allocated_bytes() const {
 
 bool ChunkWriter::all_accepted(Chain chain, Answers& answers) const {
   CHECK(chain == this->chain());
-  auto& [acks, failed, behind, reason] = answers;
+  auto& [acks, failed, behind, last_error] = answers;
   for (const ReplicaAddress& replica : grant_.replicas) {
     auto ack = std::ranges::find(acks, replica.server, &ReplicaAck::server);
     if (ack == acks.end()) continue;  // it was not asked, because a server before it in the chain has failed
@@ -339,10 +339,10 @@ bool ChunkWriter::all_accepted(Chain chain, Answers& answers) const {
       behind.push_back(*ack);
     } else {
       if (code != ErrorCode::kOldVersion && code != ErrorCode::kUnauthorized) failed.push_back(ack->server);
-      reason = Error(code, ack->context).message();
+      last_error = Error(code, ack->context);
     }
   }
-  return failed.empty() && behind.empty() && reason.empty() && acks.size() == grant_.replicas.size();
+  return failed.empty() && behind.empty() && !last_error && acks.size() == grant_.replicas.size();
 }
 
 Task<bool> ChunkWriter::catch_up_all(Chain chain, Answers* answers) {
@@ -379,11 +379,12 @@ Task<Result<void>> ChunkWriter::catch_up(ServerId server, uint64_t from, Chain c
 }
 
 // The master bumps the version first, so that a replica that was only disconnected can no longer be written or read.
-Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::string reason) {
+Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::optional<Error> error) {
   if (repairing_ || broken_ || chain != this->chain()) co_return;
   repairing_ = true;
+  const std::string reason = error ? error->message() : "";  // masters before 0.5.0 read the code from it
   // If one server is full, a slow one may be the only one left with free space.
-  lacks_room_ = reason.starts_with(to_string(ErrorCode::kNoSpace));
+  lacks_room_ = error && error->code == ErrorCode::kNoSpace;
   if (lacks_room_) {
     for (const ReplicaAddress& replica : grant_.replicas) {
       if (servers_.slow(replica.address) && failed.size() > 1) std::erase(failed, replica.server);
@@ -398,7 +399,8 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::s
                                  .version = chain.version,
                                  .failed = failed,
                                  .reason = reason,
-                                 .synced_sequence = writes_.synced()};
+                                 .synced_sequence = writes_.synced(),
+                                 .error = error ? static_cast<uint16_t>(error->code) : uint16_t{0}};
     auto reply = co_await master_.replica_failed(std::move(request));
     if (!reply && !is_temporary(reply.code())) {
       break_with(reply.error());
@@ -466,7 +468,7 @@ Task<void> ChunkWriter::refused_as_old(uint64_t version, TimePoint deadline) {
       Result<void> waited = co_await wait_until(deadline);
       if (!waited) co_return;
     } else {
-      tasks_.spawn(repair(chain(), {}, "a read used an old version"));
+      tasks_.spawn(repair(chain(), {}, Error(ErrorCode::kOldVersion, "a read used an old version")));
       asked = true;
     }
   }
@@ -586,7 +588,7 @@ Task<Result<void>> ChunkWriter::sync(TimePoint deadline) {
     const bool needs_repair = co_await catch_up_all(chain, &answers);
     if (!needs_repair) continue;
     // The repair continues for as long as necessary, but this call waits only until the deadline.
-    tasks_.spawn(repair(chain, std::move(answers.failed), std::move(answers.reason)));
+    tasks_.spawn(repair(chain, std::move(answers.failed), std::move(answers.last_error)));
     while (repairing_ && !broken_) {
       Result<void> waited = co_await wait_until(deadline);
       if (!waited) co_return waited;

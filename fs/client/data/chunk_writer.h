@@ -115,11 +115,11 @@ class ChunkWriter {
     std::vector<ReplicaAck> acks;
     std::vector<ServerId> failed;
     std::vector<ReplicaAck> behind;  // of replicas that lack earlier writes
-    std::string reason;              // the last error
+    std::optional<Error> last_error;
 
     void add_failure(ServerId server, const Error& error) {
       failed.push_back(server);
-      reason = error.message();
+      last_error = error;
     }
   };
 
@@ -149,7 +149,7 @@ class ChunkWriter {
   Task<Result<void>> catch_up(ServerId server, uint64_t from, Chain chain);
   // Asks the master for a chain without `failed`, and sends the unsynced writes again. The version may stay the same.
   // Only a final refusal breaks the chunk. Returns immediately if another repair is running.
-  Task<void> repair(Chain chain, std::vector<ServerId> failed, std::string reason);
+  Task<void> repair(Chain chain, std::vector<ServerId> failed, std::optional<Error> error);
   void begin_chain(ChunkGrant grant);
   Task<bool> take_another();
   void note_synced(uint64_t sequence);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "common/base/error_from_text.h"
 #include "common/base/log.h"
 #include "common/namespace/operations.h"
 #include "common/proto/codec.h"
@@ -292,7 +293,7 @@ void Journal::answered(size_t count, const Result<MutationReply>& reply) {
   if (reply) {
     for (const MutationReply::Refusal& refusal : reply->refusals) {
       if (refusal.entry < done.size())
-        refuse(std::span(done).subspan(refusal.entry, 1), Error(error_code_from_wire(refusal.error), refusal.context));
+        refuse(std::span(done).subspan(refusal.entry, 1), error_from_text(refusal.error, refusal.context));
     }
     // This process has no attributes to compare with those after inherited changes.
     for (const Attributes& attributes : done.front().inherited ? std::span<const Attributes>() : reply->touched) {

@@ -142,7 +142,7 @@ Task<void> LeaderFinder::failed(Master& master, Error error, TimePoint began, ui
   if (moves == moves_) {
     if (error.code == ErrorCode::kTimeout) doubt();
     if (error.code == ErrorCode::kNotLeader || error.code == ErrorCode::kUnavailable) master.silent_term = term_;
-    if (error.code == ErrorCode::kNotLeader) follow(master, parse_leader_hint(error.context));
+    if (error.code == ErrorCode::kNotLeader) follow(master, leader_hint(error));
     if (error.code == ErrorCode::kUnavailable) {
       // It may refuse requests on this connection because there is a newer one, to another address of the same master.
       master.client.drop("it answered that it cannot");

@@ -3,21 +3,19 @@
 #pragma once
 
 #include <algorithm>
-#include <string_view>
 
-#include "common/base/error.h"
+#include "common/base/error_detail.h"
 #include "master/namespace/records.h"
 #include "master/placement/cluster_view.h"
 
 namespace cairn {
 
-inline constexpr std::string_view kNoRoomForCopies = "too few chunkservers have free space for copies of a cold chunk";
-
 inline Error no_room_for_copies() {
-  return {ErrorCode::kNoSpace, std::string(kNoRoomForCopies)};
+  return with_detail({ErrorCode::kNoSpace, "too few chunkservers have free space for copies of a cold chunk"},
+                     NoSpaceForCopies{});
 }
 inline bool lacks_room_for_copies(const Error& error) {
-  return error.code == ErrorCode::kNoSpace && error.context == kNoRoomForCopies;
+  return detail_of<NoSpaceForCopies>(error) != nullptr;
 }
 
 // The cold goal has left fewer copies than a writer needs, although none of them is down.
