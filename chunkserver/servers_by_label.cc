@@ -8,14 +8,14 @@
 #include "chunkserver/store/identity.h"
 #include "chunkserver/store/index_age.h"
 #include "common/base/log.h"
+#include "common/runtime/backoff.h"
 
 namespace cairn {
 
 namespace {
 
 constexpr Duration kLookPeriod = std::chrono::seconds(1);
-constexpr Duration kTryAfter = std::chrono::seconds(5);
-constexpr Duration kTryAfterMax = std::chrono::seconds(60);
+constexpr Backoff kStartPauses(5s, 60s);
 constexpr Duration kReturnPeriod = std::chrono::seconds(10);
 constexpr Duration kReturnsAgain = std::chrono::hours(24);  // per directory: each return moves chunks
 
@@ -239,12 +239,13 @@ Task<void> ServersByLabel::start_again(Part& part, Error why) {
     auto leave = [&disk = world_.disk(), folders = part.settings.folders] { return leave_server(disk, folders); };
     done = co_await pool->run(std::move(leave));
   }
-  for (Duration pause = kTryAfter; done && !part.server; pause = std::min<Duration>(2 * pause, kTryAfterMax)) {
+  Backoff pauses = kStartPauses;
+  while (done && !part.server) {
     Result<void> started = co_await start(part);
     if (started) break;
     log_warning("server.does_not_start", "directory={} error={}", part.settings.folders.front(),
                 quoted(started.error().message()));
-    done = co_await tasks_.sleep_for(pause);
+    done = co_await tasks_.sleep_for(pauses.next());
   }
   part.starting = false;
   if (!done && !done.failed_with(ErrorCode::kCancelled)) failed(part, done.error().in("starting as a new server"));

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <cstdint>
 
 #include "common/runtime/clock.h"
 
@@ -23,6 +24,13 @@ class Backoff {
   constexpr Duration peek() const { return pause_; }
   // Starts again with the first pause.
   constexpr void reset() { pause_ = first_; }
+  // For callers that count their attempts: the first pause, doubled this many times.
+  constexpr Duration after(uint32_t doublings) const {
+    Duration pause = first_;
+    for (; doublings > 0 && pause < max_; --doublings)
+      pause *= 2;
+    return std::min(pause, max_);
+  }
 
  private:
   Duration first_;

@@ -1,5 +1,5 @@
-// RetryTimes determines when failed operations are tried again: after 2 s, then after twice as long each time, up to 32
-// s. So an operation that fails for hours costs little, and one that soon works again is not delayed for long.
+// RetryTimes determines when failed operations are tried again, with a Backoff for each. So an operation that fails for
+// hours costs little, and one that soon works again is not delayed for long.
 //
 // Pure: time arrives as an argument. Event-loop thread only.
 #pragma once
@@ -8,28 +8,43 @@
 #include <chrono>
 #include <cstdint>
 #include <map>
+#include <variant>
 
-#include "common/runtime/clock.h"
+#include "common/runtime/backoff.h"
 
 namespace cairn {
 
-template <class Id>
+struct RetryRules {
+  Backoff pauses{2s, 32s};
+  uint32_t failures_without_pause = 0;
+  Duration forgotten_after = std::chrono::minutes(2);  // see forget_old()
+};
+
+// `Note`: what the owner keeps about each operation.
+template <class Id, class Note = std::monostate>
 class RetryTimes {
  public:
-  static constexpr Duration kFirst = std::chrono::seconds(2);
-  static constexpr uint32_t kDoubledMax = 4;
+  struct Entry {
+    TimePoint next{};
+    uint32_t failures = 0;
+    Note note{};
+  };
+
+  explicit RetryTimes(RetryRules rules = {}) : rules_(rules) {}
 
   // The operation has failed again. Returns when it may be tried again.
   TimePoint failed(Id id, TimePoint now) {
     Entry& entry = entries_[id];
-    entry.next = now + kFirst * (1u << std::min(entry.failures, kDoubledMax));
+    entry.next = now;
+    if (entry.failures >= rules_.failures_without_pause)
+      entry.next += rules_.pauses.after(entry.failures - rules_.failures_without_pause);
     ++entry.failures;
     return entry.next;
   }
   void succeeded(Id id) { entries_.erase(id); }
   bool waits(Id id, TimePoint now) const {
-    auto found = entries_.find(id);
-    return found != entries_.end() && found->second.next > now;
+    const Entry* entry = find(id);
+    return entry && entry->next > now;
   }
   // Something has changed that may help: each operation may be tried again at `time`, if not earlier. One that fails
   // again has to wait as long as it would have otherwise.
@@ -39,17 +54,19 @@ class RetryTimes {
   }
   // Removes operations that could have been tried again long ago, and were not: they are no longer needed.
   void forget_old(TimePoint now) {
-    std::erase_if(entries_, [now](const auto& entry) { return entry.second.next + kForgottenAfter <= now; });
+    std::erase_if(entries_, [&](const auto& entry) { return entry.second.next + rules_.forgotten_after <= now; });
   }
   void clear() { entries_.clear(); }
   size_t size() const { return entries_.size(); }
 
+  const Entry* find(Id id) const {
+    const auto found = entries_.find(id);
+    return found == entries_.end() ? nullptr : &found->second;
+  }
+  std::map<Id, Entry>& entries() { return entries_; }
+
  private:
-  static constexpr Duration kForgottenAfter = std::chrono::minutes(2);
-  struct Entry {
-    TimePoint next{};
-    uint32_t failures = 0;
-  };
+  RetryRules rules_;
   std::map<Id, Entry> entries_;
 };
 

@@ -16,6 +16,7 @@
 #include "common/base/random.h"
 #include "common/proto/codec.h"
 #include "common/proto/methods.h"
+#include "common/runtime/backoff.h"
 #include "fs/admin/mounts/mount_tools.h"
 #include "fs/fuse/kernel_mount.h"
 
@@ -23,7 +24,7 @@ namespace cairn {
 
 namespace {
 
-constexpr std::chrono::milliseconds kRepeatPauseMin(10), kRepeatPauseMax(500);
+constexpr Backoff kRepeatPauses(10ms, 500ms);
 
 Result<std::string> call_mount(int directory, uint16_t method, const std::string& message, ProofTicket ticket) {
   TreeIoctl exchange{.method = method, .length = static_cast<uint32_t>(message.size())};
@@ -111,13 +112,13 @@ Result<MountedDirectory> MountedDirectory::below(const std::filesystem::path& pa
 
 Result<std::string> MountedDirectory::call(uint16_t method, const std::string& message, int target) const {
   ProgressLine progress(progress_);
-  for (std::chrono::milliseconds pause = kRepeatPauseMin;; pause = std::min(2 * pause, kRepeatPauseMax)) {
+  for (Backoff pauses = kRepeatPauses;;) {
     Result<ProofTicket> ticket = give_proofs(method, target);
     if (!ticket) return ticket.error();
     Result<std::string> answer = call_mount(descriptor(), method, message, *ticket);
     if (!answer.failed_with(ErrorCode::kAgain)) return answer;
     progress.show("waiting: " + answer.error().context);
-    std::this_thread::sleep_for(pause);
+    std::this_thread::sleep_for(pauses.next());
   }
 }
 

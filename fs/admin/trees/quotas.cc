@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "common/base/quantity.h"
+#include "common/runtime/backoff.h"
 #include "fs/admin/trees/owners.h"
 
 namespace cairn {
@@ -14,7 +15,7 @@ namespace cairn {
 namespace {
 
 constexpr uint64_t kDefaultGraceMs = uint64_t{7} * 24 * 3600 * 1000;
-constexpr std::chrono::milliseconds kCountPauseMin(10), kCountPauseMax(500);
+constexpr Backoff kCountPauses(10ms, 500ms);
 
 Error no_quota(AccountId account) {
   if (account.kind == AccountKind::kTree)
@@ -32,7 +33,7 @@ Result<std::optional<AccountInfo>> find_account(const MountedDirectory& director
 // Waits until the masters have counted the account's files. kNotFound if it does not exist.
 Result<AccountInfo> counted_account(const MountedDirectory& directory, AccountId account) {
   ProgressLine progress(directory.progress());
-  for (std::chrono::milliseconds pause = kCountPauseMin;; pause = std::min(2 * pause, kCountPauseMax)) {
+  for (Backoff pauses = kCountPauses;;) {
     Result<std::optional<AccountInfo>> found = find_account(directory, account);
     if (!found) return found.error();
     if (!*found) return no_quota(account);
@@ -41,7 +42,7 @@ Result<AccountInfo> counted_account(const MountedDirectory& directory, AccountId
                      .done = (*found)->counted_percent,
                      .total = 100,
                      .unit = Progress::Unit::kPercent});
-    std::this_thread::sleep_for(pause);
+    std::this_thread::sleep_for(pauses.next());
   }
 }
 

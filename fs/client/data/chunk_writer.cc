@@ -9,6 +9,7 @@
 #include "common/proto/methods.h"
 #include "common/rpc/room_hint.h"
 #include "common/rpc/rpc_typed.h"
+#include "common/runtime/backoff.h"
 #include "fs/client/data/piece_checksums.h"
 #include "fs/client/data/temporary_errors.h"
 
@@ -18,7 +19,7 @@ namespace {
 constexpr Duration kCapabilityAge = std::chrono::minutes(20);  // they are valid for an hour
 constexpr Duration kRepairPause = std::chrono::milliseconds(200);
 constexpr Duration kAnotherWithin = std::chrono::seconds(1);
-constexpr Duration kAnotherPauseMin = std::chrono::milliseconds(10), kAnotherPauseMax = std::chrono::seconds(2);
+constexpr Backoff kAnotherPauses(10ms, 2s);
 constexpr uint32_t kAnothersWithoutPause = 100;  // all chunks that GrantPool has in advance may be on a lost server
 }  // namespace
 
@@ -449,15 +450,15 @@ void ChunkWriter::begin_chain(ChunkGrant grant) {
 // Replaces a new chunk whose servers are all down. This is safe before the first sync: no other client knows the chunk,
 // and this writer still has all of its data. The pauses grow, because this mount may be unable to reach any server.
 Task<bool> ChunkWriter::take_another() {
-  if (another_pause_ > Duration::zero() && writes_.synced() == 0) (void)co_await tasks_.sleep_for(another_pause_);
+  if (anothers_ >= kAnothersWithoutPause && writes_.synced() == 0)
+    (void)co_await tasks_.sleep_for(kAnotherPauses.after(anothers_ - kAnothersWithoutPause));
   if (!another_ || writes_.synced() > 0 || broken_ || tasks_.stop_requested()) co_return false;
   const ChunkId unusable = grant_.chunk;
   Result<ChunkGrant> grant = co_await another_(unusable, world_.clock().now() + kAnotherWithin);
   if (!grant || broken_ || tasks_.stop_requested()) co_return false;
   log_info("client.chunk_replaced", "chunk={} by={}", unusable, grant->chunk);
   begin_chain(std::move(*grant));
-  if (++anothers_ >= kAnothersWithoutPause)
-    another_pause_ = std::clamp(2 * another_pause_, kAnotherPauseMin, kAnotherPauseMax);
+  ++anothers_;
   co_return true;
 }
 

@@ -164,8 +164,7 @@ class ChunkWriter {
   ServerPool& servers_;
   Owner owner_;
   Another another_;
-  uint32_t anothers_ = 0;     // replacements so far
-  Duration another_pause_{};  // before the next replacement
+  uint32_t anothers_ = 0;  // replacements so far
   ChunkNews* news_ = nullptr;
   ChunkGrant grant_;
   RetainedWrites writes_;

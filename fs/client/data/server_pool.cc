@@ -9,6 +9,7 @@
 #include "common/base/units.h"
 #include "common/proto/methods.h"
 #include "common/rpc/rpc_typed.h"
+#include "common/runtime/backoff.h"
 
 namespace cairn {
 
@@ -17,8 +18,7 @@ constexpr Duration kAvoidFor = std::chrono::seconds(2);
 // A failure that took at least this long has delayed a program, and makes the server silent. Immediate refusals do not.
 constexpr Duration kWaitedInVain = std::chrono::milliseconds(300);
 constexpr Duration kProbeDeadline = std::chrono::seconds(2);
-constexpr Duration kProbePauseMin = std::chrono::milliseconds(100);
-constexpr Duration kProbePauseMax = std::chrono::seconds(1);
+constexpr Backoff kProbePauses(100ms, 1s);
 // After this time, stop probing a server that does not return.
 constexpr Duration kProbesLast = std::chrono::minutes(5);
 // How long a silent server is reported to the master. By then the master has noticed the failure itself, or can reach
@@ -356,7 +356,7 @@ void ServerPool::note_success(const ReplicaAddress& replica) {
 // Pings a silent server until it answers.
 Task<void> ServerPool::probe(Server& server) {
   TimePoint until = world_.clock().now() + kProbesLast;
-  Duration pause = kProbePauseMin;
+  Backoff pauses = kProbePauses;
   bool was_gone = false;
   while (server.silent && world_.clock().now() < until) {
     RpcClient::CallOptions options{.deadline = world_.clock().now() + kProbeDeadline};
@@ -368,9 +368,8 @@ Task<void> ServerPool::probe(Server& server) {
       break;
     }
     was_gone = true;
-    Result<void> slept = co_await tasks_.sleep_for(pause);
+    Result<void> slept = co_await tasks_.sleep_for(pauses.next());
     if (!slept) break;
-    pause = std::min(2 * pause, kProbePauseMax);
   }
   server.silent = false;
   server.probing = false;

@@ -1,13 +1,13 @@
 #include <algorithm>
 
+#include "common/runtime/backoff.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
 
 namespace {
 // Pause between attempts, if the lease was recalled before it arrived.
-constexpr Duration kLeaseAgain = std::chrono::milliseconds(1);
-constexpr Duration kLeaseAgainMax = std::chrono::milliseconds(50);
+constexpr Backoff kLeasePauses(1ms, 50ms);
 constexpr int kLeaseRounds = 10;
 
 // Whether data that is read now is valid until a recall.
@@ -17,7 +17,7 @@ bool covered(const Client& client, const Inode& inode) {
 
 // Gets the attributes that belong to the current content, with a lease if possible.
 Task<Result<void>> prepare_read(Client& client, Inode& inode) {
-  Duration pause = kLeaseAgain;
+  Backoff pauses = kLeasePauses;
   int rounds = client.options.mountpoint.empty() ? 1 : kLeaseRounds;  // commands get no leases for reading
   for (int round = 0; round < rounds; ++round) {
     // A lease of the previous process comes without attributes.
@@ -26,9 +26,8 @@ Task<Result<void>> prepare_read(Client& client, Inode& inode) {
       co_return Result<void>();
     }
     if (round > 0) {
-      Result<void> slept = co_await client.tasks.sleep_for(pause);
+      Result<void> slept = co_await client.tasks.sleep_for(pauses.next());
       if (!slept) co_return slept;
-      pause = std::min(2 * pause, kLeaseAgainMax);
     }
     auto reply = co_await client.master.ask(GetAttributesRequest{.inode = inode.id()});
     if (!reply) co_return reply.error();

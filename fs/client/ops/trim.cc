@@ -2,13 +2,14 @@
 
 #include "common/base/log.h"
 #include "common/base/units.h"
+#include "common/runtime/backoff.h"
 
 namespace cairn::ops {
 
 namespace {
 constexpr uint64_t kTrimmedBytesMin = 64 * kKiB;  // less is not worth a version bump and a commit
-constexpr Duration kFirstTrimPause = std::chrono::seconds(1);
-constexpr int kTrimAttempts = 10;  // the pause doubles, so they take about nine minutes
+constexpr Backoff kTrimPauses(1s, 256s);
+constexpr int kTrimAttempts = 10;  // they take about nine minutes
 
 // A coded chunk becomes copies, which must not take more space than its parts did.
 bool is_worth_trimming(const ChunkLocation& chunk) {
@@ -37,13 +38,13 @@ Task<Result<void>> try_trim(Client& client, Inode& inode, uint64_t index) {
 Task<void> trim_chunk(Client& client, InodeId id, uint64_t index) {
   Inode& inode = client.inodes.get(id);
   Using use(inode);
-  Duration pause = kFirstTrimPause;
-  for (int attempt = 1;; ++attempt, pause *= 2) {
+  Backoff pauses = kTrimPauses;
+  for (int attempt = 1;; ++attempt) {
     const Result<void> done = co_await try_trim(client, inode, index);
     if (done || done.failed_with(ErrorCode::kStale)) co_return;
     const bool gives_up = attempt == kTrimAttempts;
     Result<void> slept;
-    if (!gives_up) slept = co_await client.tasks.sleep_for(pause);
+    if (!gives_up) slept = co_await client.tasks.sleep_for(pauses.next());
     if (!gives_up && slept) continue;
     log_warning("client.space_not_freed", "inode={} error={}", id, quoted(done.error().message()));
     co_return;

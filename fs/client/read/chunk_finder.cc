@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/backoff.h"
 #include "fs/client/cache/disk_cache.h"
 #include "fs/client/data/part_reads.h"
 #include "fs/client/write/file_writer.h"
@@ -14,8 +15,7 @@ namespace {
 constexpr int kRoundsMax = 4;  // each over all replicas, with a new layout
 // Without a sequence number, a layout omits servers that are being compared, until the others count as down (3 s).
 constexpr int kRoundsWithoutSequence = 8;
-constexpr Duration kRoundPause = std::chrono::milliseconds(100);
-constexpr int kRoundPauseDoublings = 3;
+constexpr Backoff kRoundPauses(100ms, 800ms);
 // A stream reads this much from one replica: enough for few seeks, and its read-ahead still keeps several disks busy.
 constexpr uint64_t kStripeBytes = 16 * kMiB;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
@@ -157,7 +157,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
       moved = synced.has_value();
     }
     if (moved && round == 0) continue;  // only the layout was outdated: retry immediately
-    TimePoint until = clock.now() + kRoundPause * (1 << std::min(round, kRoundPauseDoublings));
+    TimePoint until = clock.now() + kRoundPauses.after(static_cast<uint32_t>(round));
     Promise<void> pause(shared_.world.executor());
     Clock::TimerId timer = clock.call_at(until, [&pause] { pause.set({}); });
     Result<void> slept = co_await pause.future();

@@ -1,12 +1,11 @@
 // QuotaRetry: decides whether a change that a quota has refused is tried again. One object for each change.
 #pragma once
 
-#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include "common/namespace/quota_errors.h"
-#include "common/runtime/clock.h"
+#include "common/runtime/backoff.h"
 
 namespace cairn {
 
@@ -15,7 +14,7 @@ class QuotaRetry {
   // The time until the next attempt. No value: the error is final.
   std::optional<Duration> pause_after(const Error& error) {
     // The leader is reclaiming the escrow of all mounts.
-    if (account_in_the_way(error)) return std::exchange(pause_, std::min(2 * pause_, kPauseMax));
+    if (account_in_the_way(error)) return pauses_.next();
     if (is_quota_held(error) && waits_for_closes_++ < kWaitsForCloses) return kPauseMax;
     if (error.code == ErrorCode::kQuota && !std::exchange(waited_for_removals_, true)) return kRemovalsReported;
     return std::nullopt;
@@ -28,7 +27,7 @@ class QuotaRetry {
   // A removed file may be closed already. Mounts report that every 200 ms (kClosedPeriod).
   static constexpr int kWaitsForCloses = 8;
 
-  Duration pause_ = std::chrono::milliseconds(3);
+  Backoff pauses_{3ms, kPauseMax};
   bool waited_for_removals_ = false;
   int waits_for_closes_ = 0;
 };

@@ -8,13 +8,14 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/backoff.h"
 #include "fs/admin/trees/purge.h"
 
 namespace cairn::csi_driver {
 namespace {
 
 // After a pass that has left work, the pause doubles from the first value to the second.
-constexpr std::chrono::seconds kReapPauseMin(1), kReapPauseMax(60);
+constexpr Backoff kReapPauses(1s, 60s);
 constexpr std::chrono::minutes kReapIdle(10);
 
 // Returns whether it has succeeded. Waiting for a clone or another call is no reason for a warning.
@@ -52,15 +53,15 @@ void Reaper::wake() {
 }
 
 void Reaper::run() {
-  std::chrono::seconds pause = kReapPauseMin;
+  Backoff pauses = kReapPauses;
   for (bool thorough = true;;) {
     const bool snapshots_done = reap_snapshots(thorough);
     const bool done = reap_tenants() && snapshots_done;
     std::unique_lock guard(mutex_);
     const bool news =
-        woken_.wait_for(guard, done ? kReapIdle : pause, [this] { return std::exchange(has_news_, false); });
+        woken_.wait_for(guard, done ? kReapIdle : pauses.next(), [this] { return std::exchange(has_news_, false); });
     thorough = done && !news;
-    pause = done || news ? kReapPauseMin : std::min(2 * pause, kReapPauseMax);
+    if (done || news) pauses.reset();
   }
 }
 

@@ -4,14 +4,15 @@
 #include <cerrno>
 #include <utility>
 
+#include "common/runtime/backoff.h"
+
 namespace cairn {
 
 namespace {
 
 // The kernel answers "unknown" for an inode if it has not yet processed the first reply about it. So the notification
 // is repeated until the timeout in that reply has expired.
-constexpr Duration kRetryPauseMin = std::chrono::milliseconds(2);
-constexpr Duration kRetryPauseMax = std::chrono::milliseconds(100);
+constexpr Backoff kDropPauses(2ms, 100ms);
 constexpr size_t kForgetAtOnce = 8;  // inodes in parallel, when everything is invalidated
 
 }  // namespace
@@ -159,7 +160,7 @@ Task<void> Notifier::drop_removed(std::vector<InodeId> inodes) {
 // ---------------------------------------------------------------- other notifications
 
 Task<void> Notifier::drop_attributes(InodeRef inode) {
-  for (Duration pause = kRetryPauseMin;; pause = std::min(pause * 2, kRetryPauseMax)) {
+  for (Backoff pauses = kDropPauses;;) {
     // The kernel has no attributes, or their timeout has expired.
     if (world_.clock().now() >= inode->attributes_until()) co_return;
     int answer = co_await notifications_.answer(
@@ -168,7 +169,7 @@ Task<void> Notifier::drop_attributes(InodeRef inode) {
       inode->attributes_forgotten();
       co_return;
     }
-    Result<void> slept = co_await notifications_.tasks().sleep_for(pause);
+    Result<void> slept = co_await notifications_.tasks().sleep_for(pauses.next());
     if (!slept) co_return;
   }
 }

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/backoff.h"
 
 namespace cairn {
 
 namespace {
-constexpr Duration kPauseMin = std::chrono::milliseconds(100);  // after a failure; doubles
-constexpr Duration kPauseMax = std::chrono::seconds(30);
+constexpr Backoff kComparePauses(100ms, 30s);  // after failures
 constexpr Duration kPauseLogged = std::chrono::seconds(1);  // shorter trouble is normal after a server's restart
 }  // namespace
 
@@ -26,7 +26,7 @@ Task<void> Comparisons::run(ChunkPass pass, bool proven, uint64_t number, uint64
     return room_.current(leadership) && live && live->incarnation == pass.incarnation && newest_[pass.server] == number;
   };
   bool checked = false;
-  Duration pause = kPauseMin;
+  Backoff pauses = kComparePauses;
   while (matters() && !pass.ended) {
     Result<void> done(ErrorCode::kUnavailable);
     if (!checked) {
@@ -39,11 +39,11 @@ Task<void> Comparisons::run(ChunkPass pass, bool proven, uint64_t number, uint64
       done = co_await pages_.compare_next(&pass);
     }
     if (done) {
-      pause = kPauseMin;
+      pauses.reset();
     } else if (matters()) {
-      if (pause >= kPauseLogged && room_.servers.alive(pass.server))
+      if (pauses.peek() >= kPauseLogged && room_.servers.alive(pass.server))
         room_.chunk_log.failed("master.report_not_settled", done.error(), "server={}", pass.server);
-      const Result<void> slept = co_await tasks_.sleep_for(std::exchange(pause, std::min(2 * pause, kPauseMax)));
+      const Result<void> slept = co_await tasks_.sleep_for(pauses.next());
       if (!slept) co_return;
     }
   }

@@ -7,11 +7,10 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <utility>
 
 #include "common/base/ids.h"
-#include "common/runtime/clock.h"
+#include "master/chunks/retry_times.h"
 
 namespace cairn {
 
@@ -19,40 +18,24 @@ class FullReplicas {
  public:
   // The server had no space for data of this version. Writers repeat their report until it is answered.
   void refused(ChunkId chunk, ServerId server, uint64_t version, TimePoint now) {
-    Entry& entry = entries_[{chunk, server}];
-    if (entry.version == version) return;
-    entry.version = version;
-    entry.next = now + kFirst * (1u << std::min(entry.times, kDoubledMax));
-    ++entry.times;
+    uint64_t& refused_version = times_.entries()[{chunk, server}].note;
+    if (std::exchange(refused_version, version) != version) times_.failed({chunk, server}, now);
   }
   // The server has freed space: it is tried again immediately, and its pauses start again with the shortest one.
   void freed(ServerId server, TimePoint now) {
-    for (auto& [key, entry] : entries_) {
+    for (auto& [key, entry] : times_.entries()) {
       if (key.second != server) continue;
-      entry.times = 0;
+      entry.failures = 0;
       entry.next = std::min(entry.next, now);
     }
   }
-  bool has_refused(ChunkId chunk, ServerId server) const { return entries_.contains({chunk, server}); }
+  bool has_refused(ChunkId chunk, ServerId server) const { return times_.find({chunk, server}) != nullptr; }
   // True if it is too early to try the server again.
-  bool waits(ChunkId chunk, ServerId server, TimePoint now) const {
-    auto found = entries_.find({chunk, server});
-    return found != entries_.end() && now < found->second.next;
-  }
-  void forget_old(TimePoint now) {
-    std::erase_if(entries_, [now](const auto& entry) { return entry.second.next + kForgottenAfter <= now; });
-  }
+  bool waits(ChunkId chunk, ServerId server, TimePoint now) const { return times_.waits({chunk, server}, now); }
+  void forget_old(TimePoint now) { times_.forget_old(now); }
 
  private:
-  static constexpr Duration kFirst = std::chrono::seconds(2);
-  static constexpr uint32_t kDoubledMax = 4;  // 32 s
-  static constexpr Duration kForgottenAfter = std::chrono::minutes(1);
-  struct Entry {
-    uint64_t version = 0;
-    uint32_t times = 0;
-    TimePoint next{};
-  };
-  std::map<std::pair<ChunkId, ServerId>, Entry> entries_;
+  RetryTimes<std::pair<ChunkId, ServerId>, uint64_t> times_{RetryRules{.forgotten_after = std::chrono::minutes(1)}};
 };
 
 }  // namespace cairn

@@ -5,13 +5,11 @@
 // Pure: time arrives as an argument. Event-loop thread only.
 #pragma once
 
-#include <algorithm>
-#include <chrono>
 #include <cstdint>
-#include <map>
+#include <optional>
 
 #include "common/base/ids.h"
-#include "common/runtime/clock.h"
+#include "master/chunks/retry_times.h"
 
 namespace cairn {
 
@@ -19,47 +17,29 @@ class RaisePace {
  public:
   // When the next version bump may begin.
   TimePoint next(ChunkId chunk) const {
-    auto found = chunks_.find(chunk);
-    return found == chunks_.end() ? TimePoint{} : found->second.next;
+    const auto* entry = times_.find(chunk);
+    return entry ? entry->next : TimePoint{};
   }
   // Whether several bumps in a row have brought no progress.
   bool stuck(ChunkId chunk) const {
-    auto found = chunks_.find(chunk);
-    return found != chunks_.end() && found->second.in_vain >= kAtOnceMax;
+    const auto* entry = times_.find(chunk);
+    return entry && entry->failures >= kRules.failures_without_pause;
   }
-  void begun(ChunkId chunk, TimePoint now) {
-    Entry& entry = chunks_[chunk];
-    entry.next = now;
-    if (entry.in_vain >= kAtOnceMax)
-      entry.next += kFirstPause * (1u << std::min(entry.in_vain - kAtOnceMax, kDoubledMax));
-    ++entry.in_vain;
-  }
+  // A bump counts as failed until the writer has made progress.
+  void begun(ChunkId chunk, TimePoint now) { times_.failed(chunk, now); }
   // `sequence`: every replica has all writes up to this one.
   void finished(ChunkId chunk, uint64_t sequence, TimePoint now) {
-    Entry& entry = chunks_[chunk];
-    if (sequence == entry.sequence) return;
-    entry = {.sequence = sequence, .in_vain = 1, .next = now};
+    auto& entry = times_.entries()[chunk];
+    if (entry.note != sequence) entry = {.next = now, .failures = 1, .note = sequence};
   }
   // A chunkserver has returned, so all may try again.
-  void all_now(TimePoint now) {
-    for (auto& [chunk, entry] : chunks_)
-      entry.next = std::min(entry.next, now);
-  }
-  void forget_old(TimePoint now) {
-    std::erase_if(chunks_, [now](const auto& entry) { return entry.second.next + kForgottenAfter <= now; });
-  }
+  void all_now(TimePoint now) { times_.all_at(now); }
+  void forget_old(TimePoint now) { times_.forget_old(now); }
 
  private:
-  static constexpr uint32_t kAtOnceMax = 4;  // a chunk's replicas may fail one after another
-  static constexpr Duration kFirstPause = std::chrono::milliseconds(500);
-  static constexpr uint32_t kDoubledMax = 4;  // 8 s, the longest delay after the network has recovered
-  static constexpr Duration kForgottenAfter = std::chrono::minutes(2);
-  struct Entry {
-    uint64_t sequence = UINT64_MAX;
-    uint32_t in_vain = 0;  // version bumps since the last progress
-    TimePoint next{};
-  };
-  std::map<ChunkId, Entry> chunks_;
+  // A chunk's replicas may fail one after another. 8 s is the longest delay after the network has recovered.
+  static constexpr RetryRules kRules{.pauses = Backoff(500ms, 8s), .failures_without_pause = 4};
+  RetryTimes<ChunkId, std::optional<uint64_t>> times_{kRules};
 };
 
 }  // namespace cairn
