@@ -7,7 +7,6 @@
 namespace cairn {
 
 namespace {
-constexpr size_t kLocksKept = 4096;  // above this, unused ones are removed
 constexpr size_t kMarkedMax = 100'000;
 
 // A server must not be dead before it is gone, so a short repair_delay also limits `gone_after`.
@@ -83,15 +82,6 @@ ChunkId ChunkRoom::any_chunk() const {
   const uint64_t newer = counters.next_chunk - first;
   const uint64_t drawn = random.below(newer + (first == 0 ? 0 : counters.chunks));
   return ChunkId{drawn < newer ? first + drawn : drawn - newer};
-}
-
-Task<Semaphore::Permit> ChunkRoom::lock(ChunkId chunk) {
-  if (locks_.size() > kLocksKept)
-    std::erase_if(locks_, [](const auto& entry) { return entry.second->free() == 1 && entry.second->waiting() == 0; });
-  std::unique_ptr<Mutex>& mutex = locks_[chunk];
-  if (!mutex) mutex = std::make_unique<Mutex>(core.world().executor());
-  Semaphore::Permit permit = co_await mutex->lock();
-  co_return permit;
 }
 
 Task<Result<std::vector<ChunkId>>> ChunkRoom::absent_on(ServerId server, std::vector<ChunkId> chunks) {

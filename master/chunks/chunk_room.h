@@ -28,6 +28,7 @@
 #include "master/chunks/writing/writer_waits.h"
 #include "master/core/command_limits.h"
 #include "master/core/core.h"
+#include "master/core/keyed_locks.h"
 
 namespace cairn {
 
@@ -66,6 +67,8 @@ std::vector<std::vector<Item>> in_batches(const std::vector<Item>& items) {
     batches.emplace_back(items.data() + begin, items.data() + std::min(items.size(), begin + kChunksInCommandMax));
   return batches;
 }
+
+using ChunkLock = KeyedLocks<ChunkId>::Hold;
 
 struct ChunkRoom {
   ChunkRoom(MasterCore& core_in, ChunkOptions options_in);
@@ -118,7 +121,7 @@ struct ChunkRoom {
   void look_again(ChunkId chunk);
 
   // ---- locks: one operation at a time on each chunk
-  Task<Semaphore::Permit> lock(ChunkId chunk);
+  Task<ChunkLock> lock(ChunkId chunk) { return locks_.lock(chunk); }
 
   MasterCore& core;
   ChunkOptions options;
@@ -141,7 +144,7 @@ struct ChunkRoom {
   std::function<std::string()> older_mount;
 
  private:
-  std::map<ChunkId, std::unique_ptr<Mutex>> locks_;
+  KeyedLocks<ChunkId> locks_{core.world().executor()};
 };
 
 template <class Request>

@@ -291,7 +291,7 @@ Task<Result<OpenChunkReply>> Chunks::try_open(OpenChunkRequest request, const Ne
   Result<FileChunk> own = co_await parts.unsharing.own_chunk(inode, index);
   if (!own) co_return own.error();
   ChunkId chunk = own->id;
-  const Semaphore::Permit lock = co_await parts.room.lock(chunk);
+  const ChunkLock lock = co_await parts.room.lock(chunk);
   if (open->superseded()) co_return Error(ErrorCode::kOverload, "a later request opens chunk " + to_string(chunk));
   const bool coded = own->chunk.is_coded();
   Task<Result<Raises::Raised>> taking =

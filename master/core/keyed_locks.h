@@ -48,6 +48,13 @@ class KeyedLocks {
   };
   using Holds = std::vector<Hold>;
 
+  // Locks one key, however long that takes.
+  Task<Hold> lock(Key key) {
+    Hold hold(this, locks_.try_emplace(key, executor_).first);
+    Semaphore::Permit permit = co_await hold.place_->second.mutex.lock();
+    hold.permit_ = std::move(permit);
+    co_return hold;
+  }
   // Locks all keys, in sorted order to prevent deadlocks. kTimeout if that takes until `deadline`.
   Task<Result<Holds>> lock(std::vector<Key> keys, Clock& clock, TimePoint deadline) {
     std::ranges::sort(keys);

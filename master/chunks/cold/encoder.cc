@@ -119,7 +119,7 @@ Task<Result<void>> Encoder::build(ChunkEntry entry, ServerId source, PartSet par
 
 // The lock keeps writers from cloning the copies after they were measured again.
 Task<Result<void>> Encoder::finish(ChunkEntry entry, PartSet parts) {
-  const Semaphore::Permit lock = co_await room_.lock(entry.id);
+  const ChunkLock lock = co_await room_.lock(entry.id);
   const Result<Measured> measured = co_await measure(entry);
   if (!measured) co_return measured.error();
   if (measured->length != parts.length) co_return Error(ErrorCode::kConflict, "it was written meanwhile");

@@ -248,7 +248,7 @@ Task<Result<void>> PageComparer::find_outdated(ChunkPass* pass, std::vector<Chun
 
 // The chunks of ended sessions are left to their recovery. If the version bump fails, the writer asks for another one.
 Task<void> PageComparer::even_out(NoteSequences::Item uneven) {
-  const Semaphore::Permit lock = co_await room_.lock(uneven.chunk);
+  const ChunkLock lock = co_await room_.lock(uneven.chunk);
   const Result<ChunkRecord> chunk = co_await room_.record(uneven.chunk);
   const bool same = chunk && chunk->version == uneven.version && chunk->state == ChunkState::kOpen && !chunk->pending;
   if (!same || !room_.core.machine().session(chunk->session)) co_return;

@@ -37,7 +37,7 @@ RepairStatus Repair::status() const {
 // Completes a pending version bump that the previous leader had begun, or whose writer has given up.
 Task<void> Repair::finish_pending(ChunkId chunk) {
   {
-    Semaphore::Permit lock = co_await room_.lock(chunk);
+    ChunkLock lock = co_await room_.lock(chunk);
     Result<ChunkRecord> found = co_await room_.record(chunk);
     if (found && found->is_coded()) {
       (void)co_await raises_.abandon_decoding(chunk, *found);  // the survey finds it again

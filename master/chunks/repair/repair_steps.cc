@@ -112,7 +112,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   {
     // From now on, no writer gets the chunk under this version, because Handovers::take() looks at `running`. A writer
     // that got it earlier is noticed here. One that comes later gets a new version, and the copy is discarded.
-    Semaphore::Permit lock = co_await room_.lock(step.chunk);
+    ChunkLock lock = co_await room_.lock(step.chunk);
     Result<ChunkRecord> found = co_await room_.record(step.chunk);
     if (!found) co_return found.error();
     if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();
@@ -127,7 +127,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   std::vector<Raises::Answer> copied = co_await raises_.order_copies(step.chunk, step.version, *sequence, step.source,
                                                                      {step.target}, true, pace_of(step), true);
   if (copied.empty()) co_return Error(ErrorCode::kUnavailable, "copying to chunkserver " + to_string(step.target));
-  Semaphore::Permit lock = co_await room_.lock(step.chunk);
+  ChunkLock lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   if (found->version != step.version || found->state != ChunkState::kSealed) co_return Result<void>();  // outdated
@@ -150,7 +150,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
 }
 
 Task<Result<void>> RepairSteps::drop(RepairStep step) {
-  Semaphore::Permit lock = co_await room_.lock(step.chunk);
+  ChunkLock lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   if (needs_comparing(room_, *found)) {  // the copies that stay may be outdated
@@ -169,7 +169,7 @@ Task<Result<void>> RepairSteps::drop(RepairStep step) {
 // The version bump interrupts the writer, which then continues with the new replica. It waits at most as long as
 // copying one chunk takes. A chunk that a snapshot shows is sealed instead, and copied in a later step.
 Task<Result<void>> RepairSteps::join(RepairStep step) {
-  Semaphore::Permit lock = co_await room_.lock(step.chunk);
+  ChunkLock lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
   if (!found) co_return found.error();
   if (found->version != step.version || found->state != ChunkState::kOpen || found->pending) co_return Result<void>();

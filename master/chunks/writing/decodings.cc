@@ -44,7 +44,7 @@ Task<Result<void>> Decodings::make_copies(SessionId session, InodeId inode, uint
   const Result<FileChunk> own = co_await unsharing_.own_chunk(inode, index);
   if (!own) co_return own.error();
   if (!own->chunk.is_coded()) co_return Result<void>();  // the copy of a shared chunk
-  const Semaphore::Permit lock = co_await room_.lock(own->id);
+  const ChunkLock lock = co_await room_.lock(own->id);
   const Result<Raises::Raised> opened = co_await decoder_.open(own->id, session);
   if (!opened) co_return opened.error();
   // Opening has made the chunk warm, so that it is not coded again. But another session may write it first.

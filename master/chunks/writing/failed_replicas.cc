@@ -60,7 +60,7 @@ void FailedReplicas::note_failures(const ReplicaFailedRequest& request, bool ful
 Task<Result<OpenChunkReply>> FailedReplicas::replace_now(ReplicaFailedRequest request, bool full) {
   const std::string chunk = "chunk " + to_string(request.chunk);
   const WriterWaits::Work work(room_.writer_waits, request.session);
-  Semaphore::Permit lock = co_await room_.lock(request.chunk);
+  ChunkLock lock = co_await room_.lock(request.chunk);
   Result<ChunkRecord> found = co_await room_.record(request.chunk);
   if (found.failed_with(ErrorCode::kNotFound)) co_return Error(ErrorCode::kStale, chunk + " no longer exists");
   // Return other errors unchanged. The writer discards its data if the chunk no longer exists, but this master may just

@@ -58,7 +58,7 @@ bool IdleChunks::idle(const ChunkEntry& entry) {
 
 Task<void> IdleChunks::seal_idle(ChunkEntry entry) {
   {
-    Semaphore::Permit lock = co_await room_.lock(entry.id);
+    ChunkLock lock = co_await room_.lock(entry.id);
     // If the writer has returned and bumped the version, it keeps the chunk.
     Result<ChunkRecord> found = co_await room_.record(entry.id);
     bool same = found && found->state == ChunkState::kOpen && found->version == entry.chunk.version && !found->pending;

@@ -376,7 +376,7 @@ Task<bool> Raises::is_in_snapshot(ChunkEntry entry) {
 }
 
 Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {
-  const Semaphore::Permit lock = co_await room_.lock(chunk);
+  const ChunkLock lock = co_await room_.lock(chunk);
   Result<void> recovered = co_await recover_locked(chunk, left_only);
   co_return recovered;
 }

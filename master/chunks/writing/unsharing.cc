@@ -198,7 +198,7 @@ Task<Result<FileChunk>> Unsharing::own_chunk(InodeId inode, uint64_t index) {
       if (!sealed) co_return sealed.error();
       continue;
     }
-    Semaphore::Permit lock = co_await room_.lock(part.id);
+    ChunkLock lock = co_await room_.lock(part.id);
     Result<void> done = co_await unshare(inode, std::move(part));
     if (!done && (!done.failed_with(ErrorCode::kConflict) || attempt >= kAttemptsMax)) co_return done.error();
   }
