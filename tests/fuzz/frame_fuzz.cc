@@ -9,6 +9,7 @@
 #include "common/base/check.h"
 #include "common/base/units.h"
 #include "common/rpc/frame_buffer.h"
+#include "common/rpc/leader_hint.h"
 
 namespace cairn {
 namespace {
@@ -26,7 +27,10 @@ void check_small_messages(std::string_view message) {
   const std::vector<Wait> waits = decode_waits(message);
   CHECK(waits.size() <= kWaitsMax && decode_waits(encode_waits(waits)) == waits);
   Error error = decode_error(message);
-  CHECK(encode_error(error).size() <= kMaxErrorContextBytes + 64);
+  const std::string encoded = encode_error(error);
+  CHECK(encoded.size() <= kMaxErrorContextBytes + 64);
+  CHECK(decode_error(encoded).code == error.code);
+  (void)leader_hint(error);
 }
 
 void run(std::string_view bytes) {

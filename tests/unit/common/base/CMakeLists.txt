@@ -5,6 +5,7 @@ cairn_test(base_test
     capability_test.cc
     config_test.cc
     crc32c_test.cc
+    error_from_text_test.cc
     error_test.cc
     ids_test.cc
     log_test.cc

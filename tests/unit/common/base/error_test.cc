@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <set>
 
+#include "common/base/error_detail.h"
 #include "common/base/error_words.h"
 #include "common/base/result.h"
 
@@ -86,6 +87,22 @@ TEST(Result, HoldsAValueOrAnError) {
   Result<void> failed = ErrorCode::kBusy;
   EXPECT_EQ(failed.code(), ErrorCode::kBusy);
 }
+
+TEST(Error, CopiesAndAddedContextKeepTheDetail) {
+  Error copy(ErrorCode::kIo);
+  {
+    const Result<int> result = other_master_leads(MasterId(5), "m2:9400", 17).in("heartbeat");
+    copy = result.error();
+  }
+  ASSERT_TRUE(detail_of<OtherLeader>(copy));
+  EXPECT_EQ(detail_of<OtherLeader>(copy)->address, "m2:9400");
+  EXPECT_FALSE(detail_of<QuotaHeld>(copy));
+  copy = Error(copy.code, copy.context);
+  EXPECT_FALSE(detail_of<OtherLeader>(copy));
+}
+
+// Every Result contains an Error.
+static_assert(sizeof(Error) <= sizeof(std::string) + 2 * sizeof(void*));
 
 }  // namespace
 }  // namespace cairn

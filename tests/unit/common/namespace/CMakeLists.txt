@@ -3,4 +3,5 @@ cairn_test(namespace_rules_test
     actor_test.cc
     inode_numbers_test.cc
     operations_test.cc
+    quota_errors_test.cc
   DEPS cairn::namespace_rules)

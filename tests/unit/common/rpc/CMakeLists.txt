@@ -2,6 +2,7 @@ cairn_test(rpc_test
   SOURCES
     ../runtime/test_worlds.cc
     deadline_queue_test.cc
+    error_frame_test.cc
     frame_buffer_test.cc
     frame_test.cc
     frame_writer_test.cc

@@ -1,6 +1,7 @@
 cairn_test(runtime_test
   SOURCES
     address_test.cc
+    backoff_test.cc
     causes_test.cc
     data_place_test.cc
     dialer_test.cc

@@ -2,6 +2,7 @@
 #include "master/namespace/records.h"
 
 #include "common/base/random.h"
+#include "common/namespace/quota_errors.h"
 #include "master/namespace/keys.h"
 #include "master/namespace/reply_codec.h"
 #include "tests/unit/master/namespace/machine_fixture.h"
@@ -366,6 +367,13 @@ TEST(Records, RepliesAreReadAsTheyWereWritten) {
   EXPECT_EQ(error->error().code, ErrorCode::kExists);
   EXPECT_EQ(error->error().context, "why");
   EXPECT_TRUE(decode_reply("").failed_with(ErrorCode::kCorrupt));
+}
+
+TEST(Records, AStoredErrorHasOnlyTextFromWhichItGetsItsDetail) {
+  const AccountId account{.kind = AccountKind::kGroup, .number = 7};
+  const std::string stored = encode_reply(escrow_in_the_way(account));
+  EXPECT_EQ(stored, encode_reply(Error(ErrorCode::kQuota, "mounts have reserved the rest of the quota of group 7")));
+  EXPECT_EQ(account_in_the_way(decode_reply(stored)->error()), account);
 }
 
 // The keys of chunks with small indexes still have their old format.

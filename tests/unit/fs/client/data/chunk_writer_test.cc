@@ -84,13 +84,16 @@ struct FakeReplica {
 
 class UnreachableMaster final : public ChunkMaster {
  public:
-  Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest) override {
+  Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request) override {
+    last_failure = std::move(request);
     co_return Error(ErrorCode::kUnavailable);
   }
   Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest) override { co_return Error(ErrorCode::kUnavailable); }
   Task<Result<EmptyReply>> report_bad_replica(ReportBadReplicaRequest, TimePoint) override {
     co_return Error(ErrorCode::kUnavailable);
   }
+
+  ReplicaFailedRequest last_failure;
 };
 
 struct WritingClient {
@@ -122,6 +125,7 @@ class ChunkWriterTest : public testing::Test {
     nodes_.front()->start([this, grant](World& world) {
       auto client = std::make_shared<WritingClient>(world, grant);
       writer_ = &client->writer;
+      master_ = &client->master;
       return client;
     });
     sim_.run_for(0ms);
@@ -155,6 +159,7 @@ class ChunkWriterTest : public testing::Test {
   Replicas replicas_;
   std::vector<SimNode*> nodes_;  // begins with the client
   ChunkWriter* writer_ = nullptr;
+  UnreachableMaster* master_ = nullptr;
 };
 
 TEST_F(ChunkWriterTest, SeveralRangesAreOneMessageToEachReplica) {
@@ -187,6 +192,8 @@ TEST_F(ChunkWriterTest, FullServersAreReportedAsNoSpaceAtTheDeadline) {
   nodes_.front()->spawn(write_and_sync(writer_, &nodes_.front()->clock(), &synced));
   ASSERT_TRUE(sim_.run_until([&] { return synced.has_value(); }, 10s));  // without a master to replace the server
   EXPECT_TRUE(synced->failed_with(ErrorCode::kNoSpace)) << synced->error().message();
+  EXPECT_EQ(master_->last_failure.error, static_cast<uint16_t>(ErrorCode::kNoSpace));
+  EXPECT_EQ(master_->last_failure.reason, "no_space");  // masters of 0.4.0 look for this
 }
 
 Task<void> ask_for_new_chain(ChunkWriter* writer, TimePoint deadline, bool* returned) {

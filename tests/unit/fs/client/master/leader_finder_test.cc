@@ -321,18 +321,6 @@ TEST_F(LeaderFinderTest, AChunkserverIsNotTakenForAMaster) {
   stranger.crash(Crash::kProcess);
 }
 
-TEST(LeaderHint, IsParsed) {
-  std::optional<LeaderHint> hint = parse_leader_hint("00000000000000a1 tcp:10.0.0.1:9400 17");
-  ASSERT_TRUE(hint);
-  EXPECT_EQ(hint->master, MasterId(0xa1));
-  EXPECT_EQ(hint->address, *parse_address("10.0.0.1:9400"));
-  EXPECT_EQ(hint->term, 17u);
-  EXPECT_TRUE(parse_leader_hint("00000000000000a1 10.0.0.1:9400 17"));
-  for (const char* bad : {"", "x", "a1 10.0.0.1:9400", "a1 nowhere 17", "g1 10.0.0.1:9400 17", "a1 10.0.0.1:9400 17x",
-                          "0 10.0.0.1:9400 17", "a1  17", "a1 10.0.0.1:9400 "})
-    EXPECT_FALSE(parse_leader_hint(bad)) << bad;
-}
-
 TEST_F(LeaderFinderTest, AnIdleClientAsksLessOftenIfTheLeaderSaysSo) {
   elect("m0", 7);
   script("m0").probe_ms = 5000;

@@ -21,11 +21,12 @@ class FreedSpaceTest : public ::testing::Test {
     servers_.run_for(1100ms);
   }
   // Reports that all replicas have refused a write.
-  Result<OpenChunkReply> refused(ChunkId chunk) {
+  Result<OpenChunkReply> refused(ChunkId chunk, ErrorCode error = ErrorCode::kNoSpace, std::string reason = "full") {
     return servers_.client.ask(ReplicaFailedRequest{.chunk = chunk,
                                                     .version = 1,
                                                     .failed = {ServerId{1}, ServerId{2}, ServerId{3}},
-                                                    .reason = Error(ErrorCode::kNoSpace, "full").message()});
+                                                    .reason = std::move(reason),
+                                                    .error = static_cast<uint16_t>(error)});
   }
   bool must_wait() {
     const Result<OpenChunkReply> reply = refused(open_.chunk);
@@ -50,6 +51,13 @@ TEST_F(FreedSpaceTest, AWriterWaitsWhileTheServersMakeProgress) {
   }
   report(45 * kMiB, 0);
   EXPECT_TRUE(refused(open_.chunk));
+}
+
+TEST_F(FreedSpaceTest, AnOlderMountReportsFullServersOnlyInItsReason) {
+  report(0, kMiB);
+  const Result<OpenChunkReply> reply = refused(open_.chunk, ErrorCode{}, "no_space: full");
+  ASSERT_FALSE(reply);
+  EXPECT_TRUE(waits_for_room(reply.error())) << reply.error().message();
 }
 
 TEST_F(FreedSpaceTest, AWriterGivesUpIfTheServersMakeNoProgress) {

@@ -1,0 +1,78 @@
+// The details of errors in frames, also from and for programs that know no details.
+#include <gtest/gtest.h>
+
+#include "common/base/bytes.h"
+#include "common/rpc/frame.h"
+#include "common/rpc/leader_hint.h"
+#include "common/rpc/room_hint.h"
+
+namespace cairn {
+namespace {
+
+// The message of an error frame as version 0.4.0 writes it.
+std::string older_error(ErrorCode code, std::string_view context) {
+  ByteWriter out;
+  out.u16(static_cast<uint16_t>(code));
+  out.string(context);
+  return out.take();
+}
+
+// The added context leaves only the detail to decide from.
+Error sent_with_context(const Error& error, std::string_view doing = "asking") {
+  const std::string message = encode_error(error.in(doing));
+  EXPECT_LE(message.size(), kMaxErrorContextBytes + 64);  // the limit of all versions
+  return decode_error(message);
+}
+
+TEST(ErrorFrame, CarriesEachDetail) {
+  const std::optional<LeaderHint> hint = leader_hint(sent_with_context(other_master_leads(MasterId(5), "m2:9400", 17)));
+  ASSERT_TRUE(hint);
+  EXPECT_EQ(hint->master, MasterId(5));
+  EXPECT_EQ(hint->address, *parse_address("m2:9400"));
+  EXPECT_EQ(hint->term, 17u);
+
+  const Error quota = sent_with_context(with_detail(ErrorCode::kQuota, EscrowInTheWay{2, 1000}));
+  ASSERT_TRUE(detail_of<EscrowInTheWay>(quota));
+  EXPECT_EQ(detail_of<EscrowInTheWay>(quota)->account_kind, 2);
+  EXPECT_EQ(detail_of<EscrowInTheWay>(quota)->account_number, 1000u);
+
+  EXPECT_TRUE(detail_of<QuotaHeld>(sent_with_context(with_detail(ErrorCode::kQuota, QuotaHeld{}))));
+  EXPECT_TRUE(waits_for_room(sent_with_context(room_is_being_freed())));
+  EXPECT_TRUE(detail_of<UnknownMethod>(sent_with_context(with_detail(ErrorCode::kNotSupported, UnknownMethod{}))));
+  EXPECT_EQ(sent_with_context(Error(ErrorCode::kTooFewReplicas)).detail.get(), nullptr);
+}
+
+TEST(ErrorFrame, ALongContextIsCutInsteadOfTheDetail) {
+  const Error error = other_master_leads(MasterId(5), std::string(200, 'm') + ":9400", 17);
+  EXPECT_TRUE(detail_of<OtherLeader>(sent_with_context(error, std::string(5000, 'x'))));
+  EXPECT_FALSE(leader_hint(sent_with_context(other_master_leads(MasterId(5), std::string(5000, 'm'), 17))));
+}
+
+TEST(ErrorFrame, BeginsWithWhatOlderProgramsExpect) {
+  EXPECT_EQ(encode_error(room_is_being_freed()),
+            older_error(ErrorCode::kTooFewReplicas, "no_space: the chunkservers are full, and space is being freed") +
+                "\x04");
+  EXPECT_TRUE(encode_error(other_master_leads(MasterId(0xa1), "tcp:m2:9400", 17))
+                  .starts_with(older_error(ErrorCode::kNotLeader, "00000000000000a1 tcp:m2:9400 17")));
+  EXPECT_EQ(encode_error(Error(ErrorCode::kIo, "disk")), older_error(ErrorCode::kIo, "disk"));
+}
+
+TEST(ErrorFrame, TheTextDecidesIfTheDetailIsMissingUnknownOrCutOff) {
+  for (const char* rest : {"", "\x7f later", "\x01 cut"}) {
+    const std::optional<LeaderHint> hint =
+        leader_hint(decode_error(older_error(ErrorCode::kNotLeader, "00000000000000a1 tcp:10.0.0.1:9400 17") + rest));
+    ASSERT_TRUE(hint) << rest;
+    EXPECT_EQ(hint->master, MasterId(0xa1));
+    EXPECT_EQ(hint->address, *parse_address("10.0.0.1:9400"));
+    EXPECT_EQ(hint->term, 17u);
+  }
+}
+
+TEST(ErrorFrame, AnInvalidTextNamesNoLeader) {
+  for (const char* bad : {"", "x", "a1 10.0.0.1:9400", "a1 nowhere 17", "g1 10.0.0.1:9400 17", "a1 10.0.0.1:9400 17x",
+                          "0 10.0.0.1:9400 17", "a1  17", "a1 10.0.0.1:9400 "})
+    EXPECT_FALSE(leader_hint(decode_error(older_error(ErrorCode::kNotLeader, bad)))) << bad;
+}
+
+}  // namespace
+}  // namespace cairn
