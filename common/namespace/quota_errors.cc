@@ -31,7 +31,8 @@ bool is_quota_held(const Error& error) {
 
 Error escrow_in_the_way(AccountId account) {
   const EscrowInTheWay escrow{.account_kind = static_cast<uint16_t>(account.kind), .account_number = account.number};
-  return with_detail({ErrorCode::kQuota, "mounts have reserved the rest of the quota of " + to_string(account)}, escrow);
+  return with_detail({ErrorCode::kQuota, "mounts have reserved the rest of the quota of " + to_string(account)},
+                     escrow);
 }
 
 std::optional<AccountId> account_in_the_way(const Error& error) {

@@ -15,7 +15,7 @@ namespace cairn {
 namespace {
 
 constexpr uint32_t kMaxErrorBytes = kMaxErrorContextBytes + 64;
-constexpr size_t kErrorFieldsBytes = 4;  // the code, and the length of the context
+constexpr size_t kErrorFieldsBytes = 4;       // the code, and the length of the context
 constexpr size_t kMaxHintAddressBytes = 512;  // more than any valid address has
 
 // The first byte of an error's detail. Numbers are never reused.

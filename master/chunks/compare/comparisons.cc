@@ -9,7 +9,7 @@
 namespace cairn {
 
 namespace {
-constexpr Backoff kComparePauses(100ms, 30s);  // after failures
+constexpr Backoff kComparePauses(100ms, 30s);               // after failures
 constexpr Duration kPauseLogged = std::chrono::seconds(1);  // shorter trouble is normal after a server's restart
 }  // namespace
 

@@ -99,6 +99,7 @@ class Rpc : public RpcTest {
     EXPECT_TRUE(answer.failed_with(ErrorCode::kNotSupported));
     EXPECT_EQ(answer.error().context, "test-server 1 at " + to_string(address) +
                                           " does not know this request: it is another kind of server, or too old");
+    EXPECT_EQ(answer.error().detail.get(), nullptr);  // a caller may pass this error on as its own
     EXPECT_TRUE(client->connected());
   }
 
