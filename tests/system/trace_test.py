@@ -28,7 +28,8 @@ def waits(calls, kind):
 def a_command_shows_only_its_own_calls(cluster):
     cluster.up()
     mnt = cluster.mount()
-    script = f"cd {mnt}; mkdir d; (dd if=/dev/zero of=d/f bs=4096 count=1 conv=fsync status=none &) | cat; ls d/missing 2>/dev/null; echo out; exit 7"
+    # dd is an orphan. It replaces its standard output, so descriptor 3 makes the script wait for it.
+    script = f"cd {mnt}; mkdir d; (dd if=/dev/zero of=d/f bs=4096 count=1 conv=fsync status=none 3>&1 &) | cat; ls d/missing 2>/dev/null; echo out; exit 7"
     with program(cluster, "other", ": > f; sleep 0.01", f"{mnt}/other"):
         done = subprocess.run([CAIRN, "trace", mnt, "--json", "--", "sh", "-c", script], capture_output=True, text=True, timeout=PATIENCE)
     assert (done.returncode, done.stdout) == (7, "out\n"), done
