@@ -132,10 +132,12 @@ Task<Result<void>> Sender::send_chunk(uint64_t index, Delivery delivery, TimePoi
   }
   if (errors_.session_ended_since(began)) co_return errors_.last();
   uint64_t begin = index * kChunkSizeBytes;
-  // The file got shorter while the chunk was opened. The masters refuse a commit with a chunk past the end.
-  if (begin >= pending_.size() && chunks_.contains(index)) chunks_.retire(index);
-  if (!unsent_.overlaps(begin, begin + kChunkSizeBytes))
-    co_return Result<void>();  // truncated, or the file was deleted
+  // The file may have been truncated or deleted while the chunk was opened. A commit must not name a chunk past the
+  // end, nor a new one without data, which exists on no server.
+  const bool has_data = unsent_.overlaps(begin, begin + kChunkSizeBytes);
+  const bool stays_empty = !has_data && writer && (*writer)->last_sequence() == 0;
+  if ((stays_empty || begin >= pending_.size()) && chunks_.contains(index)) chunks_.retire(index);
+  if (!has_data) co_return Result<void>();
   const WrittenChunk* chunk = chunks_.find(index);
   bool let_go = writer && (!chunk || chunk->writer != *writer);
   if (let_go) co_return Result<void>();  // retired meanwhile: send_all() opens it again

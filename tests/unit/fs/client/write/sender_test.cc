@@ -74,6 +74,20 @@ TEST_F(SenderTest, ALostChunkIsReportedOnce) {
   EXPECT_EQ(parts_.errors.count(), 1u);
 }
 
+TEST_F(SenderTest, ANewChunkIsGivenUpIfItsDataIsDroppedWhileItIsRequested) {
+  EXPECT_TRUE(parts_.write(0, 10));
+  cluster_.script.too_few_servers = true;
+  auto sent = FileCluster::begin(parts_.tasks, parts_.sender.send_all(Delivery::kAccepted, parts_.shared.deadline()));
+  cluster_.simulator.run_for(10ms);
+  ASSERT_FALSE(*sent);
+  parts_.sender.discard();
+  cluster_.script.too_few_servers = false;
+  cluster_.simulator.run_for(5s);
+  ASSERT_TRUE(*sent);
+  EXPECT_TRUE(parts_.chunks.empty()) << "a commit would name a chunk that no server has";
+  EXPECT_TRUE(parts_.chunks.has_unused());
+}
+
 TEST_F(SenderTest, ZeroingSkipsWhatHasNoChunk) {
   EXPECT_TRUE(parts_.write(2 * kChunkSizeBytes, 100));
   auto zero = [this](uint64_t begin) {
