@@ -304,8 +304,10 @@ std::optional<std::vector<Place>> Chunkservers::readable_or_undiscovered(
     const bool end_is_undiscovered = seems_up && is_recent(server.ended_at) && !has_registered(server);
     if (end_is_undiscovered && (server.node->running() || status->domain != server.domain)) return std::nullopt;
     if (!end_is_undiscovered && !server.node->running()) continue;
-    const auto pulled =
-        std::ranges::count_if(server.directories, [](const Directory& one) { return one.configured && one.pulled_at; });
+    // The report of a process that has ended may count directories that were given up since.
+    const auto pulled = std::ranges::count_if(server.directories, [&](const Directory& one) {
+      return (one.configured || end_is_undiscovered) && one.pulled_at;
+    });
     const bool seems_whole = seems_up && status->space.stores_failed < pulled;
     for (const Directory& directory : server.directories) {
       const bool counts = !directory.pulled_at || (seems_whole && is_recent(*directory.pulled_at));
