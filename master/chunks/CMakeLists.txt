@@ -18,6 +18,7 @@ cairn_library(master_chunks
     compare/page_comparer.cc
     compare/reports.cc
     compare/sequences.cc
+    compare/unreadable.cc
     garbage.cc
     overview.cc
     repair/balancer.cc

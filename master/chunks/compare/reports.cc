@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "master/chunks/compare/unreadable.h"
 
 namespace cairn {
 
@@ -143,11 +144,8 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
   reply.has_clients = room_.has_clients();
   server->promised_bytes = 0;
   if (!request.bad_chunks.empty()) {
-    std::vector<MarkReplicas::Item> items;
-    for (ChunkId chunk : request.bad_chunks)
-      items.push_back({.chunk = chunk, .version = 0});
-    log_warning("master.bad_chunks", "server={} count={}", request.server, items.size());
-    tasks_.spawn(room_.mark_bad(request.server, std::move(items)));
+    log_warning("master.bad_chunks", "server={} count={}", request.server, request.bad_chunks.size());
+    tasks_.spawn(mark_unreadable(&room_, request.server, std::move(request.bad_chunks)));
   }
   co_return reply;
 }
