@@ -208,6 +208,20 @@ Task<Result<uint64_t>> check_replicas(ChunkRoom* room, ChunkEntry entry) {
   co_return compared->learned.empty() ? entry.chunk.sequence : compared->learned.front().sequence;
 }
 
+Task<Result<void>> confirm_other_copies(ChunkRoom* room, ChunkEntry entry, ServerId leaving) {
+  ChunksByServer held;
+  for (const ReplicaRecord& replica : entry.chunk.replicas) {
+    if (replica.state == ReplicaState::kCurrent && replica.server != leaving) held[replica.server].push_back(entry.id);
+  }
+  Statuses statuses = co_await ask_all_for_statuses(room, std::move(held));
+  const ReplicaSequences confirmed(statuses.of[entry.id], entry.chunk.version);
+  const auto has_confirmed = [&confirmed](ServerId server) {
+    return std::ranges::any_of(confirmed.replicas, [server](const auto& replica) { return replica.first == server; });
+  };
+  if (!entry.chunk.redundancy(has_confirmed).is_under_goal()) co_return Result<void>();
+  co_return Error(ErrorCode::kUnavailable, "the other copies of chunk " + to_string(entry.id) + " are not confirmed");
+}
+
 // If this fails, the next reader or the audit finds the replica again.
 Task<void> check_refusing_replica(ChunkRoom* room, ChunkId chunk) {
   if (is_part(chunk)) co_return;

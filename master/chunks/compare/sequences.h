@@ -43,7 +43,10 @@ Task<Result<void>> record_comparison(ChunkRoom* room, const ComparedReplicas* co
 // Both steps for one chunk. Returns the sequence number that a source must have, or kConflict if a replica was
 // outdated: then the record has changed. kUnavailable if the number is unknown because a running server is silent.
 Task<Result<uint64_t>> check_replicas(ChunkRoom* room, ChunkEntry entry);
-// The same, after a replica has refused a read because it lacks writes.
+// Asks the servers of a sealed chunk, except `leaving`. kUnavailable if they confirm fewer complete copies than its
+// goal.
+Task<Result<void>> confirm_other_copies(ChunkRoom* room, ChunkEntry entry, ServerId leaving);
+// Like check_replicas(), after a replica has refused a read because it lacks writes.
 Task<void> check_refusing_replica(ChunkRoom* room, ChunkId chunk);
 
 }  // namespace cairn

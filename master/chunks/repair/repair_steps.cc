@@ -149,6 +149,7 @@ Task<Result<void>> RepairSteps::copy(RepairStep step) {
   co_return Result<void>();
 }
 
+// A usable copy is dropped only if the others answer now: a server that has just died still counts as up.
 Task<Result<void>> RepairSteps::drop(RepairStep step) {
   ChunkLock lock = co_await room_.lock(step.chunk);
   Result<ChunkRecord> found = co_await room_.record(step.chunk);
@@ -156,6 +157,10 @@ Task<Result<void>> RepairSteps::drop(RepairStep step) {
   if (needs_comparing(room_, *found)) {  // the copies that stay may be outdated
     const Result<uint64_t> checked = co_await check_replicas(&room_, {step.chunk, *found});
     if (!checked) co_return checked.error();
+  }
+  if (const ServerId leaving = step.replaced.value(); is_current_on(*found, leaving) && room_.servers.alive(leaving)) {
+    const Result<void> confirmed = co_await confirm_other_copies(&room_, {step.chunk, *found}, leaving);
+    if (!confirmed) co_return confirmed;
   }
   SetReplicas set{.chunk = step.chunk, .expected_version = step.version, .replicas = {}};
   for (const ReplicaRecord& replica : found->replicas) {
