@@ -66,6 +66,7 @@ struct PageComparer::Differences {
   std::vector<MarkReplicas::Item> doubtful;  // the page lacks this version, but may be older than the record
   std::vector<ChunkEntry> unsure;            // the replica has this version, but may lack writes
   std::vector<AddGarbage::Item> garbage;
+  std::vector<AddGarbage::Item> old_parts;  // of earlier conversions: garbage, whatever happens to their chunks now
   std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
   ChunkId newer;                                              // is newer than its record: the masters are behind
   // After a recovery of the metadata these are used instead of garbage and of outdated replicas:
@@ -120,11 +121,13 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
   }
   if (routine && replica && replica->state == ReplicaState::kBad) return;
   const ServerId former = chunk && knows_moves ? back_from(*chunk, status, page.server, formerly) : ServerId();
+  const bool is_old_part = is_part(status.chunk) && (chunk == nullptr || status.version < chunk->version);
   if (former) {
     moved[former].push_back({status.chunk, chunk->version, static_cast<uint8_t>(status.verified)});
     if (may_be_outdated(status, *chunk, true)) unsure.push_back({status.chunk, as_moved(*chunk, former, page.server)});
-  } else if (!replica && !pending) {
-    if (whole_of(status.chunk) < page.next_chunk) garbage.push_back({.chunk = status.chunk, .version = status.version});
+  } else if (!replica && (is_old_part || !pending)) {
+    if (whole_of(status.chunk) < page.next_chunk)
+      (is_old_part ? old_parts : garbage).push_back({.chunk = status.chunk, .version = status.version});
   } else if (replica && status.version < chunk->version && replica->state == ReplicaState::kCurrent) {
     doubt(status.chunk, *chunk);
   } else if (replica && replica->state == ReplicaState::kCurrent && may_be_outdated(status, *chunk, !routine)) {
@@ -277,6 +280,7 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   // A repair logs its copy when that is complete.
   std::erase_if(found->garbage,
                 [&](const AddGarbage::Item& item) { return room_.running.contains(whole_of(item.chunk)); });
+  found->garbage.insert(found->garbage.end(), found->old_parts.begin(), found->old_parts.end());
   for (std::vector<AddGarbage::Item>& batch : in_batches(found->garbage)) {
     const Result<ReplyBody> added =
         co_await room_.core.propose(AddGarbage{.server = server, .chunks = std::move(batch)});
