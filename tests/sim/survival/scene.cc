@@ -96,8 +96,14 @@ std::vector<PlacedChunk> Scene::stored_chunks() {
   return placed;
 }
 
+// A chunkserver that is still starting serves no reads.
 std::set<InodeId> Scene::files_that_survive(const Loss& loss) {
-  const std::vector<PlacedChunk> all = chunks();
+  std::vector<PlacedChunk> all = chunks();
+  for (PlacedChunk& chunk : all) {
+    std::erase_if(chunk.pieces, [this](const std::vector<Place>& places) {
+      return std::ranges::none_of(places, [this](const Place& place) { return servers.is_registered(place.server); });
+    });
+  }
   std::set<InodeId> inodes;
   for (const UserFile& file : files.all()) {
     const ChunkId id = machine().layout(file.inode, 0, 1, ReadMode::kMayBlock).value().at(0).id;
