@@ -12,7 +12,7 @@
 namespace cairn {
 
 namespace {
-constexpr int kRoundsMax = 4;  // each over all replicas, with a new layout
+constexpr int kRoundsMax = 4;  // after the first; each over all replicas, with a new layout
 // Without a sequence number, a layout omits servers that are being compared, until the others count as down (3 s).
 constexpr int kRoundsWithoutSequence = 8;
 constexpr Backoff kRoundPauses(100ms, 800ms);
@@ -124,7 +124,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   bool moved = false;
   int rounds = kRoundsMax;
   ReportBadReplicaRequest too_new;  // the last replica with a higher version than the masters have named
-  for (int round = 0; round < rounds || (moved && clock.now() < give_up); ++round) {
+  for (int round = 0; round <= rounds || (moved && clock.now() < give_up); ++round) {
     Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
@@ -157,6 +157,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
       moved = synced.has_value();
     }
     if (moved && round == 0) continue;  // only the layout was outdated: retry immediately
+    if (!moved && round >= rounds) break;
     TimePoint until = clock.now() + kRoundPauses.after(static_cast<uint32_t>(round));
     Promise<void> pause(shared_.world.executor());
     Clock::TimerId timer = clock.call_at(until, [&pause] { pause.set({}); });
