@@ -19,6 +19,7 @@ constexpr Duration kSequencesWaitPerChunk = std::chrono::milliseconds(10);
 struct Statuses {
   std::map<ChunkId, std::map<ServerId, ReplicaStatus>> of;
   ServerId silent;  // a server that counts as up, and has not answered
+  std::vector<ServerId> doubtful;  // they are stopping, or have not reported a loss yet
 };
 using ChunksByServer = std::map<ServerId, std::vector<ChunkId>>;
 
@@ -33,6 +34,7 @@ Task<void> ask_for_statuses(ChunkRoom* room, ServerId server, std::vector<ChunkI
       statuses->silent = server;
       co_return;
     }
+    if (answer->reply.doubtful) statuses->doubtful.push_back(server);
     for (const ReplicaStatus& status : answer->reply.chunks) {
       if (status.complete) statuses->of[status.chunk][server] = status;
     }
@@ -214,9 +216,11 @@ Task<Result<void>> confirm_other_copies(ChunkRoom* room, ChunkEntry entry, Serve
     if (replica.state == ReplicaState::kCurrent && replica.server != leaving) held[replica.server].push_back(entry.id);
   }
   Statuses statuses = co_await ask_all_for_statuses(room, std::move(held));
-  const ReplicaSequences confirmed(statuses.of[entry.id], entry.chunk.version);
-  const auto has_confirmed = [&confirmed](ServerId server) {
-    return std::ranges::any_of(confirmed.replicas, [server](const auto& replica) { return replica.first == server; });
+  const std::map<ServerId, ReplicaStatus>& answers = statuses.of[entry.id];
+  const auto has_confirmed = [&](ServerId server) {
+    const auto answer = answers.find(server);
+    return answer != answers.end() && !contains(statuses.doubtful, server) &&
+           answer->second.version == entry.chunk.version && answer->second.sequence >= entry.chunk.sequence;
   };
   if (!entry.chunk.redundancy(has_confirmed).is_under_goal()) co_return Result<void>();
   co_return Error(ErrorCode::kUnavailable, "the other copies of chunk " + to_string(entry.id) + " are not confirmed");
