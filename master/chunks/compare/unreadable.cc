@@ -17,8 +17,8 @@ Result<std::vector<ChunkId>> without_damaged(const Machine& machine, ServerId se
   return chunks;
 }
 
-// Those of the chunks that have left the server with a failed disk, in the same order. An error: nothing can be said
-// about any of them, because the server has ended or restarted.
+// Those of the chunks that have left the server with a failed disk, in the same order. An error: nothing is known about
+// any of them, because the server has not answered, or has restarted.
 Task<Result<std::vector<ChunkId>>> lost_with_disk(ChunkRoom* room, ServerId server, std::vector<ChunkId> chunks) {
   const LiveServer* live = room->servers.find(server);
   if (live == nullptr || live->space.stores_failed == 0) co_return std::vector<ChunkId>();
@@ -26,7 +26,8 @@ Task<Result<std::vector<ChunkId>>> lost_with_disk(ChunkRoom* room, ServerId serv
   Result<std::vector<ChunkId>> absent = co_await room->absent_on(server, std::move(chunks));
   live = room->servers.find(server);
   if (!room->servers.alive(server) || live->incarnation != incarnation) co_return ErrorCode::kUnavailable;
-  if (!absent) co_return std::vector<ChunkId>();  // one of its records is damaged
+  if (absent.failed_with(ErrorCode::kCorrupt)) co_return std::vector<ChunkId>();
+  if (!absent) co_return absent;
   auto filter = [server, ids = std::move(*absent)](Machine& machine) { return without_damaged(machine, server, ids); };
   Result<std::vector<ChunkId>> lost = co_await room->look(std::move(filter));
   co_return lost;
