@@ -21,7 +21,8 @@ ServerId back_from(const ChunkRecord& chunk, const ReplicaStatus& status, Server
                    const std::vector<ServerId>& formerly) {
   const uint64_t newest = chunk.pending ? chunk.pending->version : chunk.version;
   if (status.version < chunk.version || status.version > newest || !status.complete) return {};
-  if (chunk.pending && (is_part(status.chunk) || chunk.replica_on(here) == nullptr)) return {};
+  const bool joins = chunk.pending && contains(chunk.pending->joiners, here) && chunk.replica_on(here) == nullptr;
+  if (joins || (chunk.pending && is_part(status.chunk))) return {};
   if (status.sequence < chunk.sequence) return {};
   if (const ReplicaRecord* named = chunk.replica_on(here))
     return named->state == ReplicaState::kMissing || named->state == ReplicaState::kBad ? here : ServerId();

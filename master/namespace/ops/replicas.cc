@@ -137,7 +137,8 @@ Reply apply_command(Transaction& tx, const MoveReplicas& move) {
     const std::optional<ChunkRecord> before = tx.chunk(item.chunk);
     if (!before || before->version != item.version) continue;
     // A pending bump may wait for just this replica ("Versions" 17). Masters up to 0.4.0 skip it.
-    if (before->pending && (move.from != move.to || !tx.counters().needs_level_11)) continue;
+    const bool joins = before->pending && std::ranges::count(before->pending->joiners, move.to) > 0;
+    if (before->pending && ((joins && move.from != move.to) || !tx.counters().needs_level_11)) continue;
     // If the new server has garbage of this chunk, that is an older replica of its own.
     const bool has_another = before->replica_on(move.to) != nullptr || tx.garbage(move.to, item.chunk);
     if (move.from != move.to && has_another) continue;

@@ -65,6 +65,16 @@ TEST_F(Replicas, GoWithTheDiskThatWasMoved) {
   EXPECT_EQ(chunk(id).replica_on(ServerId{2}), nullptr);
 }
 
+TEST_F(Replicas, GoWithTheirDiskWhileAVersionBumpIsPending) {
+  const ChunkId id = sealed();
+  ASSERT_TRUE(leader.tell(NoteSequences{}));  // no master runs 0.4.0
+  begin(raise(id, {1, 2}));
+  ASSERT_TRUE(
+      leader.tell(MoveReplicas{.from = ServerId{2}, .to = ServerId{4}, .incarnation = 1, .chunks = {{id, 1, 1}}}));
+  EXPECT_EQ(chunk(id).replica_on(ServerId{2}), nullptr);
+  EXPECT_NE(chunk(id).replica_on(ServerId{4}), nullptr);
+}
+
 TEST_F(Replicas, AreBackWithTheDiskThatWasAway) {
   const ChunkId id = sealed();
   for (uint64_t server : {1, 2, 3}) {
