@@ -13,6 +13,7 @@ cairn_library(master_chunks
     cold/encoder.cc
     cold/part_orders.cc
     cold/part_repair.cc
+    cold/policy.cc
     compare/audit.cc
     compare/comparisons.cc
     compare/page_comparer.cc

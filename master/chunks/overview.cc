@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "master/chunks/cold/cold_status.h"
+#include "master/chunks/cold/policy.h"
 #include "master/placement/storable.h"
 
 namespace cairn {

@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "master/chunks/cold/cold_status.h"
 #include "master/chunks/cold/part_orders.h"
-#include "master/namespace/cold/cold_goals.h"
 
 namespace cairn {
 
@@ -13,7 +11,6 @@ namespace {
 constexpr Duration kColdLookEvery = std::chrono::milliseconds(500);
 constexpr Duration kRetryPauseMax = std::chrono::minutes(5);  // for chunks that wait, and could not be converted
 constexpr Duration kAgingPauseMax = std::chrono::hours(1);    // for chunks that may become cold
-constexpr Duration kPostponedMax = std::chrono::hours(24);    // then a postponed chunk is examined again
 constexpr Duration kSlotPause = std::chrono::milliseconds(100);
 // Pauses, in multiples of the time that the reading took.
 constexpr int kPauseAfterColdPage = 3, kPauseBeforeRetry = 10, kPauseBeforeAging = 100;
@@ -22,40 +19,26 @@ constexpr uint64_t kBytesMovedPerByte = 3;   // the source sends each byte for a
 
 }  // namespace
 
-void ColdScan::judge(const Rules& rules, const ChunkEntry& entry, Page& page) {
+void ColdScan::Page::add(const ChunkEntry& entry, const ColdVerdict& verdict) {
   const ChunkRecord& chunk = entry.chunk;
-  if (chunk.parts && !chunk.is_coded()) page.unfinished.push_back({entry.id, chunk.parts->version});
-  const std::optional<ColdForm> form = cold_form(chunk);
-  if (!form || chunk.refs == 0 || chunk.state != ChunkState::kSealed || chunk.pending) return;
-  if (form == ColdForm::kDecoding) page.work.push_back({entry.id, chunk.allocated_bytes, true});
-  const int64_t since_s = chunk.cold.since_s;
-  const bool cools = form == ColdForm::kWarm && since_s < rules.cold_before_s;
-  const bool due = form == ColdForm::kPostponed && since_s < rules.retry_before_s;
-  if (!cools && !due && form != ColdForm::kWaiting) return;
-  const Goal goal = chunk.cold_goal();
-  const bool small = code_of(goal) && !is_worth_coding(rules.options, entry);
-  const ColdStage stage = small ? ColdStage::kSmall : ColdStage::kCold;
-  if (stage != chunk.cold.stage) page.marks[stage].push_back({entry.id, chunk.version, chunk.cold.since_s});
-  if (code_of(goal) && !small) {
-    page.work.push_back({entry.id, chunk.allocated_bytes, false});
-  } else if (!small || goal.label() != 0) {
-    page.to_repair.push_back(entry.id);
+  if (chunk.parts && !chunk.is_coded()) unfinished.push_back({entry.id, chunk.parts->version});
+  if (verdict.new_stage) marks[*verdict.new_stage].push_back({entry.id, chunk.version, chunk.cold.since_s});
+  if (verdict.action == ColdAction::kRepair) {
+    to_repair.push_back(entry.id);
+  } else if (verdict.action != ColdAction::kNone) {
+    work.push_back({entry.id, chunk.allocated_bytes, verdict.action == ColdAction::kDecode});
   }
 }
 
 Task<Result<ColdScan::Page>> ColdScan::read_page(ChunkId after) {
-  const auto before_s = [this](Duration age) {
-    return (room_.clock().wall().ns - age / std::chrono::nanoseconds(1)) / 1'000'000'000;
-  };
-  const Duration age = cold_after(room_);
-  const Rules rules{room_.options, before_s(age), before_s(std::min(age, kPostponedMax))};
-  return room_.look([after, rules](Machine& machine) -> Result<Page> {
-    const Result<std::vector<ChunkEntry>> entries = machine.chunks(after, rules.options.repair_list);
+  const ColdRules rules = cold_rules(room_);
+  return room_.look([after, rules, limit = room_.options.repair_list](Machine& machine) -> Result<Page> {
+    const Result<std::vector<ChunkEntry>> entries = machine.chunks(after, limit);
     if (!entries) return entries.error();
     Page page;
     for (const ChunkEntry& entry : *entries)
-      judge(rules, entry, page);
-    if (entries->size() == rules.options.repair_list) page.last = entries->back().id;
+      page.add(entry, judge_cold(rules, entry));
+    if (entries->size() == limit) page.last = entries->back().id;
     return page;
   });
 }

@@ -10,6 +10,7 @@
 
 #include "master/chunks/cold/decoder.h"
 #include "master/chunks/cold/encoder.h"
+#include "master/chunks/cold/policy.h"
 #include "master/chunks/repair/repair.h"
 
 namespace cairn {
@@ -31,16 +32,13 @@ class ColdScan {
   };
   struct Page {
     std::map<ColdStage, std::vector<MarkCold::Item>> marks;
-    std::vector<ChunkId> to_repair;  // their copies follow the cold goal from now on
+    std::vector<ChunkId> to_repair;
     std::vector<AbandonParts> unfinished;
     std::vector<Work> work;
     ChunkId last;  // 0: the list has ended
+
+    void add(const ChunkEntry& entry, const ColdVerdict& verdict);
   };
-  struct Rules {
-    ChunkOptions options;
-    int64_t cold_before_s = 0, retry_before_s = 0;  // for ColdState::since_s
-  };
-  static void judge(const Rules& rules, const ChunkEntry& entry, Page& page);
 
   Task<void> run(uint64_t leadership);
   // The number of chunks for which a pass can do something now.

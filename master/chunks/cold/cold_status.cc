@@ -1,52 +1,11 @@
 #include "master/chunks/cold/cold_status.h"
 
 #include <algorithm>
-#include <fmt/format.h>
 #include <optional>
 
-#include "master/placement/parts_plan.h"
+#include "master/chunks/cold/policy.h"
 
 namespace cairn {
-
-namespace {
-
-constexpr uint64_t kShortOfSpacePart = 10;  // space is short while less than a tenth is free
-constexpr Duration kColdAfterIfShort = std::chrono::hours(1);
-
-}  // namespace
-
-Duration cold_after(const ChunkRoom& room) {
-  uint64_t total = 0, free = 0;
-  for (const ServerId id : room.servers.ids()) {
-    total += room.servers.find(id)->space.total_bytes;
-    free += room.servers.find(id)->space.free_bytes;
-  }
-  const Duration usual = std::chrono::milliseconds(room.options.cold_after_ms);
-  return free < total / kShortOfSpacePart ? std::min(usual, kColdAfterIfShort) : usual;
-}
-
-std::string coding_obstacle(const ChunkRoom& room) {
-  if (room.core.machine().restore()) return "the restored metadata is not accepted yet: run 'cairn metadata accept'";
-  const ClusterView view = room.servers.view();
-  for (const ServerView& server : view.servers()) {
-    if (server.builds_parts || !server.is_alive()) continue;
-    const LiveServer& live = *room.servers.find(server.server);
-    return fmt::format("chunkserver {} runs {}: upgrade it", live.address, live.program);
-  }
-  if (std::string mount = room.older_mount(); !mount.empty()) return mount;
-  const Code& code = kFourPlusTwo;
-  if (const size_t machines = machines_for_parts(view); machines < code.machines_needed()) {
-    return fmt::format("{} needs {} machines, but only {} {} chunks: add chunkservers", code.name(),
-                       code.machines_needed(), machines, machines == 1 ? "accepts" : "accept");
-  }
-  if (plan_parts(view, code, 0, 0).empty())
-    return fmt::format("fewer than {} machines have free space: add disks, or delete files", code.machines_needed());
-  if (const ServerView* away = awaited_for_parts(view, code)) {
-    return fmt::format("chunkserver {} is {}, and parts need it to survive the loss of a failure domain",
-                       room.address_of(away->server).address, away->is_alive() ? "in maintenance" : "down");
-  }
-  return {};
-}
 
 ColdStatus cold_status(const ChunkRoom& room, const SurvivalWatch& survival, const std::string& label) {
   const ColdCounters cold = room.core.machine().counters().cold;

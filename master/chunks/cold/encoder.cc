@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "common/base/part_id.h"
-#include "master/chunks/cold/cold_status.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/placement/parts_plan.h"
@@ -12,8 +11,6 @@ namespace cairn {
 
 namespace {
 
-constexpr uint32_t kCodedFromBytes = kMiB;  // six records instead of three, and a trailer
-
 std::vector<ServerId> servers_in(const std::vector<ReplicaRecord>& pieces) {
   std::vector<ServerId> servers(pieces.size());
   std::ranges::transform(pieces, servers.begin(), &ReplicaRecord::server);
@@ -21,13 +18,6 @@ std::vector<ServerId> servers_in(const std::vector<ReplicaRecord>& pieces) {
 }
 
 }  // namespace
-
-bool is_worth_coding(const ChunkOptions& options, const ChunkEntry& entry) {
-  const ChunkRecord& chunk = entry.chunk;
-  if (entry.id > kLastCodableChunk || chunk.allocated_bytes == 0) return false;
-  return options.codes_any_chunk ||
-         (chunk.allocated_bytes >= kCodedFromBytes && chunk.allocated_bytes >= chunk.length / 2);
-}
 
 // Versions of a chunk share most of their blocks, and parts cannot (docs/decisions/019-copies-keep-sharing.md).
 Task<Result<Encoder::Measured>> Encoder::measure(ChunkEntry entry) {

@@ -9,9 +9,6 @@
 
 namespace cairn {
 
-// False if the chunk is so small or so sparse that parts would cost more than they save.
-bool is_worth_coding(const ChunkOptions& options, const ChunkEntry& entry);
-
 class Encoder {
  public:
   explicit Encoder(ChunkRoom& room) : room_(room) {}

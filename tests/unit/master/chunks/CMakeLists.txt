@@ -5,6 +5,7 @@ cairn_test(master_chunks_test
     servers/check_server_test.cc
     servers/check_stop_test.cc
     chunk_log_test.cc
+    cold/policy_test.cc
     servers/down_copies_test.cc
     space/fill_forecast_test.cc
     space/freed_space_test.cc
