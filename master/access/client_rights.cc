@@ -354,7 +354,7 @@ Task<Result<void>> ClientRights::admit(ClientRef client, InodeId directory, std:
     client->admitted.insert_or_assign(one.file.inode, directory);
     if (one.to_log && found_.size() < kAdmittedMax) found_.push_back(std::move(one.file));
   }
-  if (!found_.empty() && !logging_ && !tasks_.stop_requested()) {
+  if (!found_.empty() && !logging_) {
     logging_ = true;
     tasks_.spawn(log_parents());
   }
@@ -363,8 +363,7 @@ Task<Result<void>> ClientRights::admit(ClientRef client, InodeId directory, std:
 
 Task<void> ClientRights::log_parents() {
   while (!found_.empty()) {
-    Result<void> slept = co_await tasks_.sleep_for(kLogPause);
-    if (!slept) break;
+    (void)co_await tasks_.sleep_for(kLogPause);
     const size_t count = std::min(found_.size(), kLoggedAtOnce);
     KnowParents know;
     know.files.assign(std::move_iterator(found_.end() - static_cast<ptrdiff_t>(count)),

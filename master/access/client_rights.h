@@ -7,7 +7,7 @@
 // an export, and logs their directories for the next leader. A client that has leases or open files need not look them
 // up again; then the whole tree is searched for their names (find_names()).
 //
-// Loop thread only. Await stop() before destroying it.
+// Loop thread only.
 #pragma once
 
 #include <map>
@@ -39,7 +39,6 @@ class ClientRights {
   using ClientRef = std::shared_ptr<Client>;
 
   ClientRights(MasterCore& core, const LeaseTable& leases, const OpenFiles& open_files);
-  Task<void> stop() { return tasks_.stop(); }
 
   // Returns null if the client is not restricted; then no other function need be called. Returns a new object when the
   // client's rights have changed.

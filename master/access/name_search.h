@@ -13,8 +13,7 @@ namespace cairn {
 
 using NamedFile = KnowParents::Item;
 
-// Returns all names that these inodes had when the search passed them. kNotLeader and similar errors if this master
-// stops leading.
+// Returns all names that these inodes had when the search passed them. Fails if a read fails.
 Task<Result<std::vector<NamedFile>>> find_names(MasterCore* core,
                                                 std::shared_ptr<const std::unordered_set<InodeId>> wanted);
 

@@ -23,7 +23,6 @@ class ActivityBoard {
   bool renewed(SessionId session, const std::optional<Load>& load);
   bool report(SessionId session, const Activity& activity);
   void forget(SessionId session) { reports_.erase(session); }
-  void clear() { reports_.clear(); }
 
   struct Members {
     std::map<SessionId, std::string> mounts;  // "host:/mountpoint"

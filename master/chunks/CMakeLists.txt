@@ -37,6 +37,7 @@ cairn_library(master_chunks
     servers/remove_server.cc
     servers/restored_chunks.cc
     servers/server_care.cc
+    servers/server_connections.cc
     servers/server_table.cc
     space/shared_filesystems.cc
     survival/survival_watch.cc

@@ -17,11 +17,10 @@ Patience patience_of(const ChunkOptions& options) {
 }
 }  // namespace
 
-ChunkRoom::ChunkRoom(MasterCore& core_in, ChunkOptions options_in)
+ChunkRoom::ChunkRoom(MasterCore& core_in, ServerConnections& connections, ChunkOptions options_in)
     : core(core_in),
       options(options_in),
-      background(core_in.world().make_pool("background", 1)),
-      servers(core_in.world(), Hello{.cluster = core_in.cluster(), .program = "cairn-master"}, patience_of(options_in)),
+      servers(core_in.world(), connections, patience_of(options_in)),
       chunk_log(core_in.world().clock()),
       work(core_in.world().executor()),
       recovered(core_in.world().executor()),

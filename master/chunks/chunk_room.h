@@ -1,5 +1,5 @@
 // ChunkRoom: what the classes of this directory share. It has the chunkservers as this leader sees them, sends orders
-// to them, locks chunks, and tells whether this master still leads.
+// to them, and locks chunks.
 //
 // Event-loop thread only.
 #pragma once
@@ -71,20 +71,20 @@ std::vector<std::vector<Item>> in_batches(const std::vector<Item>& items) {
 using ChunkLock = KeyedLocks<ChunkId>::Hold;
 
 struct ChunkRoom {
-  ChunkRoom(MasterCore& core_in, ChunkOptions options_in);
+  ChunkRoom(MasterCore& core_in, ServerConnections& connections, ChunkOptions options_in);
 
   Clock& clock() const { return core.world().clock(); }
   TimePoint now() const { return clock().now(); }
   TaskGroup make_tasks() const { return TaskGroup(core.world().executor(), clock()); }
-  // False if this master has stopped leading since. Loops of that leadership must then end.
-  bool current(uint64_t of_leadership) const { return of_leadership == leadership; }
   // After a recovery of the metadata, true until all chunkservers have reported (RestoredChunks).
   bool restoring() const;
 
-  // Reads long lists on a separate thread, so that clients' lookups do not wait for them.
+  // Reads long lists on a separate thread, so that clients' lookups do not wait for them. `ask` must own
+  // everything that it uses.
   template <class F>
   auto look(F ask) {
-    return background->run([machine = &core.machine(), ask = std::move(ask)]() mutable { return ask(*machine); });
+    return core.pools().background->run(
+        [machine = &core.machine(), ask = std::move(ask)]() mutable { return ask(*machine); });
   }
   Task<Result<ChunkRecord>> record(ChunkId chunk);
   // A random place among the ids that are in use.
@@ -125,10 +125,8 @@ struct ChunkRoom {
 
   MasterCore& core;
   ChunkOptions options;
-  std::unique_ptr<BlockingPool> background;
   ServerTable servers;
   ChunkLog chunk_log;
-  uint64_t leadership = 0;  // changes when this master begins or stops leading
   Condition work;           // there may be something to repair or recover
   Condition recovered;
   Condition repaired;           // a repair step or version bump has ended, or new work was found
@@ -149,8 +147,6 @@ struct ChunkRoom {
 
 template <class Request>
 Task<Result<typename Method<Request>::Reply>> ChunkRoom::order(ServerId id, Request request, TimePoint deadline) {
-  // While this master does not lead, core.term() is the term of another leader.
-  if (!core.leading()) co_return Error(ErrorCode::kNotLeader);
   LiveServer* server = servers.find(id);
   if (!server) co_return Error(ErrorCode::kUnavailable, "chunkserver " + to_string(id) + " is not known");
   request.header = header(id);

@@ -50,8 +50,8 @@ constexpr Duration kLogPeriod = std::chrono::seconds(60);
 }  // namespace
 
 struct Chunks::Parts {
-  Parts(MasterCore& core, UnheldFiles& unheld, ChunkOptions options)
-      : room(core, options),
+  Parts(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, ChunkOptions options)
+      : room(core, connections, options),
         raises(room),
         handovers(room),
         decoder(room),
@@ -81,7 +81,7 @@ struct Chunks::Parts {
         tasks(room.make_tasks()) {}
   // Retries what failed while a chunkserver was missing.
   void server_came();
-  Task<void> tell_sums(uint64_t leadership);
+  Task<void> tell_sums();
 
   ChunkRoom room;
   Raises raises;
@@ -116,29 +116,25 @@ struct Chunks::Parts {
   TaskGroup tasks;
 };
 
-Chunks::Chunks(MasterCore& core, UnheldFiles& unheld, ChunkOptions options, std::function<std::string()> older_mount)
-    : parts_(std::make_unique<Parts>(core, unheld, options)) {
+Chunks::Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, ChunkOptions options,
+               std::function<std::string()> older_mount)
+    : parts_(std::make_unique<Parts>(core, connections, unheld, options)) {
   parts_->room.older_mount = std::move(older_mount);
 }
-Chunks::~Chunks() = default;
 
-void Chunks::start_leading() {
+Chunks::~Chunks() {
+  parts_->room.chunk_log.tell();
+}
+
+void Chunks::start() {
   Parts& parts = *parts_;
   ChunkRoom& room = parts.room;
-  ++room.leadership;
-  room.retry.clear();
   parts.led_since = room.now();
-  parts.handovers.clear();
-  // Forget servers that were removed since this master last led.
-  for (ServerId id : room.servers.ids()) {
-    if (!room.core.machine().server(id)) room.servers.forget(id);
-  }
   for (const ServerEntry& entry : room.core.machine().servers()) {
     room.servers.expect(entry.id, entry.server);
     room.servers.care_for(entry.id, entry.server, room.core.log_time_ms());
   }
   room.servers.set_labels(room.core.machine().cluster().labels);
-  parts.reports.start();
   parts.restored.start();
   if (room.options.audit_period_ms > 0) parts.audit.start();
   parts.keys.start();
@@ -153,50 +149,11 @@ void Chunks::start_leading() {
   parts.survival.start();
   parts.backups.start();
   parts.tasks.spawn(begin_sequences(&room, &parts.tasks));
-  parts.tasks.spawn(parts.tell_sums(room.leadership));
+  parts.tasks.spawn(parts.tell_sums());
 }
 
 void Chunks::excuse_silence() {
   parts_->room.servers.excuse_silence();
-}
-
-void Chunks::stop_leading() {
-  ChunkRoom& room = parts_->room;
-  ++room.leadership;
-  room.chunk_log.tell();
-  room.work.notify_all();
-  room.recovered.notify_all();
-  room.repaired.notify_all();
-  room.marked_some.notify_all();
-  parts_->backups.stop_leading();
-}
-
-Task<void> Chunks::stop() {
-  Parts& parts = *parts_;
-  stop_leading();
-  co_await parts.room.servers.stop();  // pending orders end now
-  parts.room.work.notify_all();
-  // Stop each part before those that it uses.
-  co_await parts.survival.stop();
-  co_await parts.decodings.stop();
-  co_await parts.cold.stop();
-  co_await parts.balancer.stop();
-  co_await parts.repair.stop();
-  co_await parts.steps.stop();
-  co_await parts.recovery.stop();
-  co_await parts.idle.stop();
-  co_await parts.reports.stop();
-  co_await parts.audit.stop();
-  co_await parts.comparisons.stop();
-  co_await parts.restored.stop();
-  co_await parts.keys.stop();
-  co_await parts.reuse.stop();
-  co_await parts.garbage.stop();
-  co_await parts.backups.stop();
-  co_await parts.down.stop();
-  co_await parts.unsharing.stop();
-  co_await parts.raises.stop();
-  co_await parts.tasks.stop();
 }
 
 void Chunks::Parts::server_came() {
@@ -207,10 +164,9 @@ void Chunks::Parts::server_came() {
   room.work.notify_all();
 }
 
-Task<void> Chunks::Parts::tell_sums(uint64_t leadership) {
-  while (room.current(leadership)) {
-    Result<void> slept = co_await tasks.sleep_for(kLogPeriod);
-    if (!slept) co_return;
+Task<void> Chunks::Parts::tell_sums() {
+  for (;;) {
+    (void)co_await tasks.sleep_for(kLogPeriod);
     room.chunk_log.tell();
     raises.forget_old();
     room.retry.forget_old(room.now());
@@ -231,8 +187,7 @@ Task<void> Chunks::wait_for_servers() {
   Parts& parts = *parts_;
   TimePoint until =
       parts.led_since + std::min<Duration>(std::chrono::milliseconds(parts.room.options.server_dead_ms), kServersWait);
-  while (parts.room.now() < until && parts.room.servers.alive_count() < parts.room.servers.ids().size() &&
-         !parts.tasks.stop_requested()) {
+  while (parts.room.now() < until && parts.room.servers.alive_count() < parts.room.servers.ids().size()) {
     Result<void> registered = co_await parts.room.work.wait_until(parts.room.clock(), until);
     if (!registered) co_return;
   }

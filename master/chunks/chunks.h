@@ -4,7 +4,9 @@
 //
 // The rules are in docs/internals/protocol.md, "Versions". The state machine has the records and checks each command.
 // The leader decides, sends orders to chunkservers, and logs their answers. Everything else that it knows (which
-// servers are up, their free space and their reports) is collected after it becomes the leader. Event-loop thread only.
+// servers are up, their free space and their reports) is collected after it becomes the leader.
+//
+// Event-loop thread only. Lives for one term, like all classes below it.
 #pragma once
 
 #include <cstdint>
@@ -23,15 +25,13 @@ class Chunks {
  public:
   // `unheld` knows since when each file has had no exclusive lease. It must outlive this object.
   // `older_mount`: see ChunkRoom.
-  Chunks(MasterCore& core, UnheldFiles& unheld, ChunkOptions options, std::function<std::string()> older_mount);
+  Chunks(MasterCore& core, ServerConnections& connections, UnheldFiles& unheld, ChunkOptions options,
+         std::function<std::string()> older_mount);
   ~Chunks();
-  // Call these when this master becomes the leader, and when it stops leading. Repair, recovery, deletion, sealing of
-  // idle chunks and key rotation run only in between.
-  void start_leading();
-  void stop_leading();
+  // Call this once, when the term begins. Starts repair, recovery, deletion, sealing of idle chunks and key rotation.
+  void start();
   // Call this after this process was stopped for a while: chunkservers that it could not hear do not count as dead.
   void excuse_silence();
-  Task<void> stop();
 
   // ---- for clients (MetaService has checked the session)
   // Waits until the chunkservers in the records have registered with this new leader, but at most 1 s after its

@@ -22,13 +22,11 @@ constexpr Duration kRemovedLately = std::chrono::seconds(30);
 }  // namespace
 
 void Garbage::start() {
-  deleting_.clear();
-  counted_.clear();
-  tasks_.spawn(run(room_.leadership));
+  tasks_.spawn(run());
 }
 
-Task<void> Garbage::run(uint64_t leadership) {
-  while (room_.current(leadership)) {
+Task<void> Garbage::run() {
+  for (;;) {
     note_removals();
     note_servers();
     for (ServerId server : room_.servers.ids()) {
@@ -41,18 +39,17 @@ Task<void> Garbage::run(uint64_t leadership) {
         state.place = {};
         state.front_at = room_.now() + kFromTheFront;
       }
-      tasks_.spawn(delete_all_on(server, leadership));
+      tasks_.spawn(delete_all_on(server));
     }
-    Result<void> slept = co_await tasks_.sleep_for(kGarbagePeriod);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(kGarbagePeriod);
   }
 }
 
-Task<void> Garbage::delete_all_on(ServerId server, uint64_t leadership) {
+Task<void> Garbage::delete_all_on(ServerId server) {
   bool more = true;
-  while (more && room_.current(leadership))
-    more = co_await delete_some(server, leadership);
-  if (room_.current(leadership)) deleting_[server].running = false;
+  while (more)
+    more = co_await delete_some(server);
+  deleting_[server].running = false;
 }
 
 // Chunks that are due at this log time may be deleted. If the server is short of space, they are kept only as long as
@@ -88,11 +85,9 @@ bool Garbage::frees_room() const {
 }
 
 Task<Result<bool>> Garbage::hold(ServerId server, ChunkId chunk, uint64_t version) {
-  const uint64_t leadership = room_.leadership;
   deleting_[server].held.insert(chunk);
   auto ask = [server, chunk](Machine& machine) { return machine.garbage(server, chunk); };
   Result<GarbageEntry> old = co_await room_.look(ask);
-  if (!room_.current(leadership)) co_return ErrorCode::kNotLeader;
   if (old.failed_with(ErrorCode::kNotFound)) co_return false;
   if (!old) co_return old.error();
   if (old->version < version) co_return false;  // deleting the old version does not affect the new one
@@ -102,7 +97,7 @@ Task<Result<bool>> Garbage::hold(ServerId server, ChunkId chunk, uint64_t versio
 }
 
 // Sends one order. True if another one can follow immediately.
-Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
+Task<bool> Garbage::delete_some(ServerId server) {
   std::erase_if(deleting_[server].held, [this](ChunkId chunk) { return !room_.running.contains(whole_of(chunk)); });
   auto ask = [server, batch_size = deleting_[server].batch_size, place = deleting_[server].place,
               time = due_time(server), counted = counted_](Machine& machine) {
@@ -110,7 +105,7 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
     return machine.due_garbage(server, time, batch_size, place, counts);
   };
   Result<GarbagePage> due = co_await room_.look(ask);
-  if (!due || !room_.current(leadership)) co_return false;
+  if (!due) co_return false;
   Deleting& state = deleting_[server];
   std::erase_if(due->chunks, [&state](const GarbageEntry& entry) { return state.held.contains(entry.chunk); });
   if (!due->chunks.empty()) {
@@ -122,7 +117,6 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
       state.ordered.insert(entry.chunk);
     }
     auto deleted = co_await room_.order(server, std::move(request));
-    if (!room_.current(leadership)) co_return false;
     if (!deleted) {
       // Either these were too many for the deadline, or one of them cannot be deleted. Smaller orders follow, until
       // that chunk is alone and is skipped.
@@ -138,7 +132,7 @@ Task<bool> Garbage::delete_some(ServerId server, uint64_t leadership) {
     for (const Deleted& callback : deleted_)
       callback(server, done.chunks);
     Result<ReplyBody> removed = co_await room_.core.propose(std::move(done), true);
-    if (!removed || !room_.current(leadership)) co_return false;
+    if (!removed) co_return false;
     for (const GarbageEntry& entry : due->chunks)
       state.ordered.erase(entry.chunk);
     room_.chunk_log.done(ChunkLog::Done::kDeleted, due->chunks.size(), "master.deleted", "server={} chunks={}", server,

@@ -1,7 +1,7 @@
 // Garbage: deletes chunks that are no longer needed (docs/internals/protocol.md, "Versions" 10). Each chunkserver has
 // its own task, so that a slow one does not delay the others, and batches as large as it can handle.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ namespace cairn {
 class Garbage {
  public:
   explicit Garbage(ChunkRoom& room) : room_(room), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
   // Keeps the old replica of `chunk` on `server` from being deleted while it is used again, or while a copy of
   // `version` replaces it. The chunk must be in room.running. True if the old replica is in the list of garbage: it
@@ -32,7 +32,6 @@ class Garbage {
   // Called with the chunks that a server has deleted.
   using Deleted = std::function<void(ServerId server, std::span<const ChunkId> chunks)>;
   void on_deleted(Deleted callback) { deleted_.push_back(std::move(callback)); }
-  Task<void> stop() { return tasks_.stop(); }
 
  private:
   struct Deleting {
@@ -45,12 +44,12 @@ class Garbage {
     uint32_t failures = 0;
     bool running = false;
   };
-  Task<void> run(uint64_t leadership);
-  Task<void> delete_all_on(ServerId server, uint64_t leadership);
+  Task<void> run();
+  Task<void> delete_all_on(ServerId server);
   void note_removals();
   void note_servers();
   uint64_t due_time(ServerId server) const;
-  Task<bool> delete_some(ServerId server, uint64_t leadership);
+  Task<bool> delete_some(ServerId server);
 
   ChunkRoom& room_;
   std::map<ServerId, Deleting> deleting_;

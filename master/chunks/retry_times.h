@@ -56,7 +56,6 @@ class RetryTimes {
   void forget_old(TimePoint now) {
     std::erase_if(entries_, [&](const auto& entry) { return entry.second.next + rules_.forgotten_after <= now; });
   }
-  void clear() { entries_.clear(); }
   size_t size() const { return entries_.size(); }
 
   const Entry* find(Id id) const {

@@ -85,14 +85,12 @@ Task<Result<std::vector<Recalls::Holding>>> ClaimGuard::find_others(SessionId se
 // A recalled mount reports the files that it has created, and so gets their leases. This is why there are rounds. A
 // request that has passed the check under a lease may get a new one after that has ended, so two rounds must be empty.
 Task<Result<void>> ClaimGuard::recall_others(SessionId session, InodeId top, TimePoint deadline) {
-  const uint64_t term = core_.term();
   Result<void> done = co_await sessions_.wait_reclaimed(deadline);
   for (int empty_rounds = 0; done && empty_rounds < 2;) {
     done = co_await kept_.writers.wait_for_earlier(deadline);
     if (!done) break;
     Result<std::vector<Recalls::Holding>> holdings = co_await find_others(session, top);
     if (!holdings) co_return holdings.error();
-    if (!core_.leading() || core_.term() != term) co_return core_.not_leader();
     empty_rounds = holdings->empty() ? empty_rounds + 1 : 0;
     if (holdings->empty()) continue;
     if (core_.world().clock().now() >= deadline)

@@ -116,7 +116,7 @@ struct ReplicatedLogOptions {
   // it must while there are sessions.
   std::function<bool()> ticks_wanted;
   // Called on the loop when this master becomes the leader or stops leading, before it answers anything in its new
-  // role.
+  // role. Never called inside propose() or read_barrier(), so it may destroy their callers.
   std::function<void(bool leading, Term term)> on_leadership;
   // Called once on the loop when the log's disk or the state machine has failed. Nothing is answered any more. End the
   // process: after a failed sync, the contents of the disk are unknown. Default: log the error and abort().

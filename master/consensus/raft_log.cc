@@ -202,9 +202,11 @@ void RaftLog::submit(const std::shared_ptr<RaftEntry>& entry, Waiters waiters) {
   uint16_t room = room_kib();
   if (waiters.empty()) room = room_bytes() >= kOwnRecordBytes ? kRoomMinKib : 0;
   last_submit_ = world_.clock().now();
+  const bool led = leading_;
   // The core checks that a majority has space. The leader itself needs some, too.
   Result<void> submitted = room >= kRoomMinKib ? steps_.submit(entry, room)
                                                : Result<void>(no_space("the disk of the leading master's log is full"));
+  CHECK(waiters.empty() || leading_ == led);  // see on_leadership
   if (!submitted) {
     for (Promise<Committed>& waiter : waiters)
       waiter.set(submitted.error());

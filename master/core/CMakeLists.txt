@@ -8,4 +8,5 @@ cairn_library(master_core
     dump_maker.cc
     log_backup.cc
     machine_adapter.cc
-  DEPS cairn::locks cairn::master_commands cairn::master_namespace cairn::master_consensus cairn::master_proto cairn::kv cairn::dump cairn::proto cairn::runtime cairn::base)
+    request_group.cc
+  DEPS cairn::locks cairn::master_commands cairn::master_namespace cairn::master_consensus cairn::master_proto cairn::kv cairn::dump cairn::rpc cairn::proto cairn::runtime cairn::base)

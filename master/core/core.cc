@@ -1,6 +1,7 @@
 #include "master/core/core.h"
 
 #include "common/base/error_detail.h"
+#include "common/runtime/task_group.h"
 #include "master/core/command_codec.h"
 #include "master/core/machine_adapter.h"
 
@@ -8,11 +9,28 @@ namespace cairn {
 
 namespace {
 constexpr size_t kReadThreads = 16;  // reads of cold records in flight
+constexpr size_t kBackupThreads = 2;  // a dump and a log backup
+constexpr Duration kPoolsPause = std::chrono::milliseconds(1);
 }  // namespace
 
 MasterCore::MasterCore(World& world, Machine& machine, ReplicatedLog& log)
-    : world_(world), machine_(machine), log_(log), pool_(world.make_pool("read", kReadThreads)) {
-  pool_->wait_for_disk(world.clock(), "of the metadata");
+    : world_(world),
+      machine_(machine),
+      log_(log),
+      pools_{.read = world.make_pool("read", kReadThreads),
+             .background = world.make_pool("background", 1),
+             .compare = world.make_pool("compare", MasterPools::kCompareThreads),
+             .backups = world.make_pool("dump", kBackupThreads),
+             .exports = world.make_pool("export", 1)} {
+  pools_.read->wait_for_disk(world.clock(), "of the metadata");
+}
+
+Task<void> MasterCore::wait_for_pools() {
+  TaskGroup pauses(world_.executor(), world_.clock());
+  for (const auto* pool : {&pools_.read, &pools_.background, &pools_.compare, &pools_.backups, &pools_.exports}) {
+    while ((*pool)->pending() > 0)
+      (void)co_await pauses.sleep_for(kPoolsPause);
+  }
 }
 
 Error MasterCore::not_leader() const {
@@ -38,8 +56,8 @@ Task<Result<ReplyBody>> MasterCore::propose(Command command, bool may_use_reserv
   if (loaded.failed_with(ErrorCode::kNotCached)) {
     // apply() must not wait for the disk, so load the records that it needs first.
     auto shared = std::make_shared<Command>(command);
-    Result<void> fetched =
-        co_await pool_->run([machine = &machine_, shared] { return machine->prefetch(*shared, ReadMode::kMayBlock); });
+    Result<void> fetched = co_await pools_.read->run(
+        [machine = &machine_, shared] { return machine->prefetch(*shared, ReadMode::kMayBlock); });
     if (!fetched) co_return fetched.error();
   }
   Proposal proposal{.bytes = encode_command(command),

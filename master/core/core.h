@@ -40,6 +40,18 @@ enum class Ability : uint8_t {
 // kNotSupported. Names the first version with the ability.
 Error missing_ability(Ability ability);
 
+// They outlive the leader's terms, so that the end of one never waits for a disk. A task may be destroyed while its
+// work runs, so that work must own everything that it uses, except for the Machine.
+struct MasterPools {
+  static constexpr size_t kCompareThreads = 2;
+
+  std::unique_ptr<BlockingPool> read;        // records that requests need
+  std::unique_ptr<BlockingPool> background;  // long lists
+  std::unique_ptr<BlockingPool> compare;     // separate, so that repair never waits for a comparison
+  std::unique_ptr<BlockingPool> backups;
+  std::unique_ptr<BlockingPool> exports;
+};
+
 class MasterCore {
  public:
   MasterCore(World& world, Machine& machine, ReplicatedLog& log);
@@ -66,7 +78,7 @@ class MasterCore {
     if (!current) co_return current.error();
     auto answer = ask(machine_, ReadMode::kMemoryOnly);
     if (!answer.failed_with(ErrorCode::kNotCached)) co_return answer;
-    auto slow = co_await pool_->run(
+    auto slow = co_await pools_.read->run(
         [machine = &machine_, ask = std::move(ask)]() mutable { return ask(*machine, ReadMode::kMayBlock); });
     co_return slow;
   }
@@ -74,13 +86,18 @@ class MasterCore {
   // confirm that this master leads.
   template <class F>
   auto read_blocking(F ask) -> Task<std::invoke_result_t<F&, Machine&>> {
-    return pool_->run([machine = &machine_, ask = std::move(ask)]() mutable { return ask(*machine); });
+    return pools_.read->run([machine = &machine_, ask = std::move(ask)]() mutable { return ask(*machine); });
   }
+
+  const MasterPools& pools() { return pools_; }
+  // Waits until the pools have no work. Destroyed tasks may have left some, which still reads the Machine.
+  Task<void> wait_for_pools();
 
   World& world() { return world_; }
   Machine& machine() { return machine_; }
   ReplicatedLog& log() { return log_; }
-  // This master leads and has applied everything that earlier leaders acknowledged, so its services may answer.
+  // This master leads and has applied everything that earlier leaders acknowledged, so its services may answer. The
+  // services of a term need not ask (master/service/leadership.h).
   bool leading() const { return serving_ && log_.leading(); }
   void set_serving(bool serving) { serving_ = serving; }
   // Names the damage that this master has found in its tables, and the remedy. Empty: none.
@@ -102,7 +119,7 @@ class MasterCore {
   ReplicatedLog& log_;
   bool serving_ = false;
   std::string damage_;
-  std::unique_ptr<BlockingPool> pool_;
+  const MasterPools pools_;
 };
 
 }  // namespace cairn

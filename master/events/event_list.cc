@@ -45,12 +45,6 @@ Result<EventsByKey> stored_events(const RecordReader& records) {
 
 }  // namespace
 
-void EventList::begin_term() {
-  term_ = core_.term();
-  first_unstored_ = 0;
-  unstored_.clear();
-}
-
 void EventList::add(ClusterEvent event) {
   event.time_ns = core_.world().clock().wall().ns;
   if (event.text.size() > kEventTextBytesMax) event.text = event.text.substr(0, kEventTextBytesMax - 3) + "...";
@@ -68,14 +62,13 @@ bool EventList::can_store() const {
 // After a failure, events may be logged twice. That is harmless, because an event's number is its key.
 Task<void> EventList::store() {
   const Semaphore::Permit lock = co_await storing_.lock();
-  const uint64_t term = term_;
-  while (!unstored_.empty() && core_.leading() && core_.term() == term && can_store()) {
+  while (!unstored_.empty() && can_store()) {
     NoteEvents note{.first = first_unstored_};
     for (const ClusterEvent& event : unstored_ | std::views::take(kEventsInCommandMax))
       note.records.push_back(encode_event(event));
     const uint64_t end = note.first + note.records.size();
     const Result<ReplyBody> logged = co_await core_.propose(std::move(note), /*may_use_reserve=*/true);
-    if (!logged || term_ != term) co_return;
+    if (!logged) co_return;
     for (; first_unstored_ < end; ++first_unstored_)
       unstored_.pop_front();
   }
@@ -85,7 +78,7 @@ Task<Result<EventsReply>> EventList::read() {
   // Take these first: they may be stored while the records are read.
   EventsByKey added;
   for (size_t i = 0; i < unstored_.size(); ++i)
-    added[keys::event(term_, first_unstored_ + i)] = unstored_[i];
+    added[keys::event(core_.term(), first_unstored_ + i)] = unstored_[i];
   const Result<void> current = co_await core_.log().read_barrier();
   if (!current) co_return current.error();
   auto ask = [](Machine& machine) { return machine.read(ReadMode::kMayBlock, stored_events); };

@@ -1,7 +1,7 @@
 // EventList keeps the last kEventsMax events in the masters' state (docs/internals/protocol.md, "Events"). An event is
 // only in the leader's memory until store() succeeds.
 //
-// Loop thread only. The core must outlive it.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +25,6 @@ class EventList {
  public:
   explicit EventList(MasterCore& core) : core_(core), storing_(core.world().executor()) {}
 
-  // Call this when the master begins to lead. Drops what it could not store in an earlier term.
-  void begin_term();
   // Sets the event's time.
   void add(ClusterEvent event);
   // Logs the added events, if all masters can apply that. After a failure, the next call tries again.
@@ -39,7 +37,6 @@ class EventList {
 
   MasterCore& core_;
   Mutex storing_;
-  uint64_t term_ = 0;
   uint64_t first_unstored_ = 0;        // its number in this term
   std::deque<ClusterEvent> unstored_;  // at most kEventsMax
 };

@@ -5,8 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "common/rpc/rpc_typed.h"
-
 namespace cairn {
 
 namespace {
@@ -22,14 +20,12 @@ Events::Events(MasterCore& core, std::function<std::vector<ServerStatus>()> chun
       list_(core),
       tasks_(core.world().executor(), core.world().clock()) {}
 
-void Events::add_handler_to(RpcServer& server) {
-  add_handler(server, this, &Events::list);
+void Events::add_handlers(MethodTable& methods) {
+  methods.add(this, &Events::list);
 }
 
 Task<Result<EventsReply>> Events::list(EventsRequest /*request*/, RpcRequest /*rpc*/) {
-  if (!core_.leading()) co_return core_.not_leader();
-  Result<EventsReply> reply = co_await list_.read();
-  co_return reply;
+  return list_.read();
 }
 
 std::vector<WatchedServer> Events::servers() const {
@@ -45,8 +41,7 @@ std::vector<WatchedServer> Events::servers() const {
   return all;
 }
 
-void Events::start_leading() {
-  list_.begin_term();
+void Events::start() {
   std::vector<WatchedServer> all = servers();
   const uint64_t self = core_.log().status().master.value;
   for (const WatchedServer& server : all) {
@@ -55,24 +50,22 @@ void Events::start_leading() {
                .server = self,
                .text = fmt::format("{} was elected in term {}", server.name, core_.term())});
   }
-  tasks_.spawn(watch(core_.term(), std::move(all)));
+  tasks_.spawn(watch(std::move(all)));
 }
 
-Task<void> Events::watch(uint64_t term, std::vector<WatchedServer> at_election) {
+Task<void> Events::watch(std::vector<WatchedServer> at_election) {
   std::optional<ServerWatch> seen;
-  const auto leads = [&] { return core_.leading() && core_.term() == term; };
-  while (leads()) {
+  for (;;) {
     if (seen) {
       for (ClusterEvent& event : seen->look(servers()))
         list_.add(std::move(event));
     }
     co_await list_.store();
-    if (!seen && leads()) {
+    if (!seen) {
       const Result<EventsReply> earlier = co_await list_.read();
       if (earlier) seen.emplace(at_election, earlier->events);
     }
-    const Result<void> slept = co_await tasks_.sleep_for(kWatchPeriod);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(kWatchPeriod);
   }
 }
 
@@ -95,17 +88,6 @@ Task<void> Events::record_transfer(std::string text) {
   add_action(std::move(text));
   tasks_.spawn(list_.store());
   (void)co_await tasks_.sleep_for(kBeforeTransfer);
-}
-
-Task<Result<RpcMessage>> Events::run_audited(std::string name, RpcHandler handler, RpcRequest request) {
-  const std::string words = co_await action_words(&core_, request.method, std::move(name), request.message);
-  const std::string text = administrator_words(*request.connection) + " " + words;
-  // After this request, another master leads.
-  const bool record_first = core_.leading() && request.method == Method<TransferLeadershipRequest>::kId;
-  if (record_first) co_await record_transfer(text);
-  Result<RpcMessage> result = co_await handler(std::move(request));
-  if (result && !record_first) co_await record_action(text);
-  co_return result;
 }
 
 Task<void> Events::record(SessionId session, TreeAction action) {

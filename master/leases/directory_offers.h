@@ -32,7 +32,6 @@ class DirectoryOffers {
   bool is_shared(InodeId directory, uint64_t now_ms) const;
   // Call this regularly.
   void expire(uint64_t now_ms);
-  void clear() { known_.clear(); }
 
  private:
   struct Known {

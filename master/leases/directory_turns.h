@@ -41,7 +41,6 @@ class DirectoryTurns {
 
   // Forgets directories without a change for 1 s, which ends their turns. Call this regularly.
   void expire(uint64_t now_ms);
-  void clear() { known_.clear(); }
 
  private:
   struct Known {

@@ -35,19 +35,8 @@ LeaseTable::LeaseTable(LeaseTableOptions options) : options_(options), slots_(op
 }
 
 void LeaseTable::begin_term(uint64_t term) {
+  CHECK(term_ == 0);
   term_ = term;
-  sequence_ = 0;
-  shared_count_ = 0;
-  std::ranges::fill(slots_, Slot{});
-  shared_.clear();
-  lists_.clear();
-  free_lists_.clear();
-  exclusive_.clear();
-  numbers_.clear();
-  sessions_.clear();
-  free_numbers_.clear();
-  changes_.clear();
-  changing_.clear();
 }
 
 // ---------------------------------------------------------------- sessions and lists

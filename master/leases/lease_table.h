@@ -54,8 +54,7 @@ class LeaseTable {
   LeaseTable(const LeaseTable&) = delete;
   LeaseTable& operator=(const LeaseTable&) = delete;
 
-  // Begins the term of a new leader: there are no leases, changes or recalls, and the counter restarts. Ending a change
-  // of an earlier term has no effect.
+  // Call this once, before the first lease. Each term has its own table.
   void begin_term(uint64_t term);
   uint64_t term() const { return term_; }
 
@@ -253,7 +252,7 @@ class LeaseTable {
   LeaseTableOptions options_;
   uint64_t term_ = 0;
   uint64_t sequence_ = 0;
-  uint64_t last_change_ = 0;  // continues across terms, so that ids stay unique
+  uint64_t last_change_ = 0;
   size_t shared_count_ = 0;
   std::vector<Slot> slots_;
   FlatMap<InodeId, Sharers> shared_;

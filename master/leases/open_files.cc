@@ -52,9 +52,4 @@ void OpenFiles::end_session(SessionId session) {
     close(session, inode);
 }
 
-void OpenFiles::clear() {
-  open_.clear();
-  open_by_.clear();
-}
-
 }  // namespace cairn

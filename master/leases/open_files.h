@@ -28,7 +28,6 @@ class OpenFiles {
   // may have opened or created files at this leader while the report was on its way.
   void reclaim(SessionId session, const std::vector<InodeId>& inodes);
   void end_session(SessionId session);
-  void clear();
 
  private:
   std::unordered_map<InodeId, std::set<SessionId>> open_;

@@ -28,7 +28,6 @@ class ReleasedChunks {
   void add(Release release);
   // Returns and removes the release, because it becomes invalid when the caller opens the chunk for a writer.
   std::optional<Release> take(ChunkId chunk);
-  void clear() { chunks_.clear(); }
 
  private:
   size_t chunks_max_;

@@ -30,7 +30,6 @@ class UnheldFiles {
   void taken(InodeId inode) { watched_.erase(inode); }
   // Call this regularly.
   void expire(uint64_t now_ms);
-  void clear() { watched_.clear(); }
 
  private:
   struct Watched {

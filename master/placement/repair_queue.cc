@@ -33,10 +33,4 @@ std::vector<RepairQueue::Entry> RepairQueue::take(size_t max) {
   return taken;
 }
 
-void RepairQueue::clear() {
-  queued_.clear();
-  order_ = {};
-  counts_ = {};
-}
-
 }  // namespace cairn

@@ -31,7 +31,6 @@ class RepairQueue {
   size_t waiting() const { return queued_.size(); }
   // True if at least half of the space is used.
   bool is_long(RepairNeed need) const { return waiting(need) >= max_ / 2; }
-  void clear();
 
  private:
   static size_t index(RepairNeed need) { return static_cast<size_t>(need); }

@@ -11,6 +11,7 @@ cairn_library(master_service
     export_service.cc
     group_service.cc
     journals.cc
+    leadership.cc
     master_server.cc
     meta_decisions.cc
     meta_leases.cc

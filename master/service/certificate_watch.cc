@@ -25,7 +25,6 @@ std::string host_of_address(const std::string& text) {
 }  // namespace
 
 void CertificateWatch::heard(ServerId server, const RpcConnection& connection) {
-  if (std::exchange(term_, core_.term()) != term_) chunkservers_.clear();
   std::optional<CertificateTerm> certificate = connection.certificate();
   if (certificate && (chunkservers_.contains(server) || core_.machine().server(server)))
     chunkservers_[server] = std::move(*certificate);
@@ -33,7 +32,7 @@ void CertificateWatch::heard(ServerId server, const RpcConnection& connection) {
 
 std::map<SessionId, CertificateTerm> CertificateWatch::of_sessions() const {
   std::unordered_map<uint64_t, const RpcConnection*> connections;
-  for (const RpcConnection* connection : server_->connections())
+  for (const RpcConnection* connection : server_.connections())
     connections[connection->id()] = connection;
   std::map<SessionId, CertificateTerm> found;
   for (const auto& [session, owner] : sessions_.owners()) {
@@ -82,7 +81,7 @@ ExpiringCertificates CertificateWatch::expiring(const std::vector<ServerStatus>&
       add_if_expiring(found, use_of("master " + short_address(member.address), *own), now);
   }
   std::set<std::pair<std::string, WallTime>> masters;  // one may have several connections
-  for (const RpcConnection* connection : server_->connections()) {
+  for (const RpcConnection* connection : server_.connections()) {
     const auto certificate = connection->role() == PeerRole::kMaster ? connection->certificate() : std::nullopt;
     if (!certificate) continue;
     std::string holder = master_at(connection->peer());
@@ -91,7 +90,7 @@ ExpiringCertificates CertificateWatch::expiring(const std::vector<ServerStatus>&
   }
   for (const ServerStatus& server : servers) {
     const auto known = chunkservers_.find(server.server);
-    if (known != chunkservers_.end() && term_ == core_.term())
+    if (known != chunkservers_.end())
       add_if_expiring(found, use_of("chunkserver " + short_address(server.address), known->second), now);
   }
   const auto urgency = [](const CertificateUse& use) { return std::pair(end_of(use), std::string_view(use.holder)); };

@@ -2,7 +2,7 @@
 // leader, which sees their certificates in the handshake, and they connect again when they have loaded a new one. So
 // they need not report anything, and their version does not matter.
 //
-// Loop thread only. Its answers are complete only on the leader.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <map>
@@ -19,10 +19,8 @@ namespace cairn {
 
 class CertificateWatch {
  public:
-  CertificateWatch(MasterCore& core, const Sessions& sessions, Duration warn_before)
-      : core_(core), sessions_(sessions), warn_before_(warn_before) {}
-  // Call it before the first request. The server must exist while the other functions are used.
-  void watch(const RpcServer& server) { server_ = &server; }
+  CertificateWatch(MasterCore& core, const Sessions& sessions, const RpcServer& server, Duration warn_before)
+      : core_(core), sessions_(sessions), server_(server), warn_before_(warn_before) {}
   // For each heartbeat. The certificate is remembered, because its end may be the reason why a chunkserver is down.
   void heard(ServerId server, const RpcConnection& connection);
   // Call it every few seconds while this master leads, so that it notices mounts whose certificates expire.
@@ -40,9 +38,8 @@ class CertificateWatch {
 
   MasterCore& core_;
   const Sessions& sessions_;
+  const RpcServer& server_;
   const Duration warn_before_;
-  const RpcServer* server_ = nullptr;
-  uint64_t term_ = 0;  // of chunkservers_: they may have been renewed under another leader
   std::unordered_map<ServerId, CertificateTerm> chunkservers_;
   ExpiredMounts expired_mounts_;
   TimePoint next_look_{};

@@ -34,39 +34,30 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       exports_(core, kept, sessions),
       program_(std::move(program)) {}
 
-template <class Request, class Function>
-void ControlService::add(RpcServer& server, Function answer) {
-  add_raw_handler<Request>(server, [this, answer](RpcRequest rpc) {
-    Result<Request> request = take_request<Request>(rpc);
-    if (request && !core_.leading()) return run_handler<Request>(answer, core_.not_leader(), {});
-    return run_handler<Request>(answer, std::move(request), std::move(rpc));
-  });
-}
-
-void ControlService::add_handlers(RpcServer& server) {
-  add<RegisterServerRequest>(server,
-                             [this](auto request, auto) { return chunks_.register_server(std::move(request)); });
-  add<HeartbeatRequest>(server, [this](auto request, auto rpc) {
+void ControlService::add_handlers(MethodTable& methods) {
+  methods.add<RegisterServerRequest>(
+      [this](auto request, auto) { return chunks_.register_server(std::move(request)); });
+  methods.add<HeartbeatRequest>([this](auto request, auto rpc) {
     certificates_.heard(request.server, *rpc.connection);
     return chunks_.heartbeat(std::move(request));
   });
-  add<ChunkReportRequest>(server, [this](auto request, auto) { return chunks_.chunk_report(std::move(request)); });
-  add<RemoveServerRequest>(server, [this](auto request, auto) { return chunks_.remove_server(request); });
-  add<CareForServerRequest>(server, [this](auto request, auto) { return chunks_.care_for_server(std::move(request)); });
-  add<CheckStopRequest>(server, [this](auto request, auto) { return chunks_.check_stop(std::move(request)); });
-  add<SetBalancingRequest>(server, [this](auto request, auto) { return chunks_.set_balancing(request); });
-  add<ServerDisksRequest>(server, [this](auto request, auto) { return server_disks(request); });
-  add<RevokeRequest>(server, [this](auto request, auto) { return revoke(std::move(request)); });
-  add<SetExportRequest>(server, [this](auto request, auto) { return exports_.set_export(std::move(request)); });
-  add<RestoreStatusRequest>(server, [this](auto request, auto) { return chunks_.restore_status(request); });
-  add<AcceptRestoreRequest>(server, [this](auto, auto) { return chunks_.accept_restore(); });
-  add<CheckServerRequest>(server, [this](auto request, auto) { return chunks_.check_server(request); });
-  add<StatusRequest>(server, [this](auto request, auto) { return status(request); });
-  add<ActivityRequest>(server, [this](auto request, auto) { return activity(request); });
-  add<InfoRequest>(server, [this](auto request, auto rpc) { return info(request, std::move(rpc)); });
-  add<ListLocksRequest>(server, [this](auto request, auto rpc) { return list_locks(request, std::move(rpc)); });
-  add<BreakLocksRequest>(server, [this](auto request, auto rpc) { return break_locks(request, std::move(rpc)); });
-  add<WhyRequest>(server, [this](auto request, auto rpc) { return why(request, std::move(rpc)); });
+  methods.add<ChunkReportRequest>([this](auto request, auto) { return chunks_.chunk_report(std::move(request)); });
+  methods.add<RemoveServerRequest>([this](auto request, auto) { return chunks_.remove_server(request); });
+  methods.add<CareForServerRequest>([this](auto request, auto) { return chunks_.care_for_server(std::move(request)); });
+  methods.add<CheckStopRequest>([this](auto request, auto) { return chunks_.check_stop(std::move(request)); });
+  methods.add<SetBalancingRequest>([this](auto request, auto) { return chunks_.set_balancing(request); });
+  methods.add<ServerDisksRequest>([this](auto request, auto) { return server_disks(request); });
+  methods.add<RevokeRequest>([this](auto request, auto) { return revoke(std::move(request)); });
+  methods.add<SetExportRequest>([this](auto request, auto) { return exports_.set_export(std::move(request)); });
+  methods.add<RestoreStatusRequest>([this](auto request, auto) { return chunks_.restore_status(request); });
+  methods.add<AcceptRestoreRequest>([this](auto, auto) { return chunks_.accept_restore(); });
+  methods.add<CheckServerRequest>([this](auto request, auto) { return chunks_.check_server(request); });
+  methods.add<StatusRequest>([this](auto request, auto) { return status(request); });
+  methods.add<ActivityRequest>([this](auto request, auto) { return activity(request); });
+  methods.add<InfoRequest>([this](auto request, auto rpc) { return info(request, std::move(rpc)); });
+  methods.add<ListLocksRequest>([this](auto request, auto rpc) { return list_locks(request, std::move(rpc)); });
+  methods.add<BreakLocksRequest>([this](auto request, auto rpc) { return break_locks(request, std::move(rpc)); });
+  methods.add<WhyRequest>([this](auto request, auto rpc) { return why(request, std::move(rpc)); });
 }
 
 Task<Result<ServerDisksReply>> ControlService::server_disks(ServerDisksRequest request) {

@@ -1,7 +1,7 @@
 // ControlService: requests of chunkservers and administrators (methods 200 to 294). Answers them with Chunks or from
 // the state.
 //
-// Loop thread only. Stop the RpcServer before destroying it.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <functional>
@@ -14,6 +14,7 @@
 #include "master/access/file_paths.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
+#include "master/core/method_table.h"
 #include "master/leases/lease_table.h"
 #include "master/leases/open_files.h"
 #include "master/service/certificate_watch.h"
@@ -27,14 +28,11 @@ class ControlService {
  public:
   ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
                  ClientRights& rights, CertificateWatch& certificates, std::string program);
-  void add_handlers(RpcServer& server);
+  void add_handlers(MethodTable& methods);
   // Called when certificates have been revoked, before their sessions are ended.
   void on_revoked(std::function<void()> callback) { revoked_ = std::move(callback); }
 
  private:
-  // Adds a handler that only the leader runs. Other masters return kNotLeader.
-  template <class Request, class Function>
-  void add(RpcServer& server, Function answer);
   Task<Result<ServerDisksReply>> server_disks(ServerDisksRequest request);
   Task<Result<ActivityReply>> activity(ActivityRequest request);
   Task<Result<RevokeReply>> revoke(RevokeRequest request);

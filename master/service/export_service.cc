@@ -10,11 +10,10 @@ namespace cairn {
 ExportService::ExportService(MasterCore& core, std::string program)
     : core_(core),
       program_(std::move(program)),
-      pool_(core.world().make_pool("export", 1)),
       tasks_(core.world().executor(), core.world().clock()) {}
 
-void ExportService::add_handlers(RpcServer& server) {
-  add_handler(server, this, &ExportService::part);
+void ExportService::add_handlers(MethodTable& methods) {
+  methods.add(this, &ExportService::part);
 }
 
 void ExportService::drop_idle() {
@@ -37,16 +36,10 @@ void ExportService::drop_oldest_finished() {
 Task<void> ExportService::watch() {
   watching_ = true;
   while (!exports_.empty()) {
-    Result<void> slept = co_await tasks_.sleep_for(kExportIdleMax / 4);
-    if (!slept) break;
+    (void)co_await tasks_.sleep_for(kExportIdleMax / 4);
     drop_idle();
   }
   watching_ = false;
-}
-
-Task<void> ExportService::stop() {
-  drop();
-  co_await tasks_.stop();
 }
 
 Task<Result<std::shared_ptr<ExportService::Export>>> ExportService::begin(bool locks) {
@@ -63,8 +56,8 @@ Task<Result<std::shared_ptr<ExportService::Export>>> ExportService::begin(bool l
   exports_[id] = made;
   const int64_t wall_ns = core_.world().clock().wall().ns;
   Machine* machine = &core_.machine();
-  Result<std::unique_ptr<DumpMaker>> maker =
-      co_await pool_->run([machine, wall_ns, program = program_, locks]() -> Result<std::unique_ptr<DumpMaker>> {
+  Result<std::unique_ptr<DumpMaker>> maker = co_await core_.pools().exports->run(
+      [machine, wall_ns, program = program_, locks]() -> Result<std::unique_ptr<DumpMaker>> {
         return std::make_unique<DumpMaker>(machine->records(), program, wall_ns, locks);
       });
   if (!maker) {
@@ -78,7 +71,6 @@ Task<Result<std::shared_ptr<ExportService::Export>>> ExportService::begin(bool l
 }
 
 Task<Result<Answer<ExportReply>>> ExportService::part(ExportRequest request, RpcRequest) {
-  if (!core_.leading()) co_return Error(ErrorCode::kNotLeader);
   std::shared_ptr<Export> found;
   if (request.export_id == 0) {
     Result<std::shared_ptr<Export>> begun = co_await begin(request.locks);
@@ -95,8 +87,7 @@ Task<Result<Answer<ExportReply>>> ExportService::part(ExportRequest request, Rpc
   }
   Answer<ExportReply> answer;
   if (request.part == found->next) {
-    DumpMaker* maker = found->maker.get();
-    Result<std::string> made = co_await pool_->run([maker] { return maker->next(); });
+    Result<std::string> made = co_await core_.pools().exports->run([maker = found->maker] { return maker->next(); });
     found->busy = false;
     if (!made) co_return made.error();
     found->last = std::move(*made);
@@ -110,7 +101,6 @@ Task<Result<Answer<ExportReply>>> ExportService::part(ExportRequest request, Rpc
   for (const auto& [id, known] : exports_) {
     if (known == found) answer.reply.export_id = id;
   }
-  if (answer.reply.export_id == 0) co_return Error(ErrorCode::kNotLeader);  // dropped in the meantime
   answer.reply.last = found->maker->ended();
   answer.payload = {Buffer::copy_of(found->last)};
   co_return answer;

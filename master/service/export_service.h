@@ -2,7 +2,7 @@
 // the export keeps a snapshot of the store while the cluster continues. Each part is created when it is requested, on a
 // separate thread, which limits memory. Exports that are not continued for a while end.
 //
-// Loop thread only. Call drop() before the state machine is closed, and stop the RpcServer before destroying it.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <cstdint>
@@ -11,10 +11,10 @@
 #include <string>
 
 #include "common/rpc/rpc_typed.h"
-#include "common/runtime/blocking_pool.h"
 #include "common/runtime/task_group.h"
 #include "master/core/core.h"
 #include "master/core/dump_maker.h"
+#include "master/core/method_table.h"
 
 namespace cairn {
 
@@ -24,14 +24,11 @@ inline constexpr Duration kExportIdleMax = std::chrono::seconds(60);
 class ExportService {
  public:
   ExportService(MasterCore& core, std::string program);
-  void add_handlers(RpcServer& server);
-  // Ends all exports: this master stops, or no longer leads.
-  void drop() { exports_.clear(); }
-  Task<void> stop();
+  void add_handlers(MethodTable& methods);
 
  private:
   struct Export {
-    std::unique_ptr<DumpMaker> maker;
+    std::shared_ptr<DumpMaker> maker;  // shared with the pool
     uint64_t next = 0;  // number of the next part
     std::string last;   // the previous part, which may be requested again
     TimePoint asked{};
@@ -45,10 +42,9 @@ class ExportService {
 
   MasterCore& core_;
   std::string program_;
-  std::unique_ptr<BlockingPool> pool_;
   bool watching_ = false;
-  TaskGroup tasks_;
   std::map<uint64_t, std::shared_ptr<Export>> exports_;  // shared with the request that is being answered
+  TaskGroup tasks_;
 };
 
 }  // namespace cairn

@@ -142,13 +142,11 @@ Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint dead
   // The session reports with its renewal, concurrently.
   Result<void> said = co_await sessions_.wait_said(session, deadline);
   if (!said) co_return said.error();
-  const uint64_t term = leases_.term();
   auto journal = std::make_shared<JournalOp>(std::move(std::get<JournalOp>(request.op)));
   Result<Objects> objects = co_await find_objects(journal);
   if (!objects) co_return objects.error();
   Result<void> known = co_await wait_known(*objects, deadline);
   if (!known) co_return known.error();
-  if (!core_.leading() || leases_.term() != term) co_return core_.not_leader();
   Result<void> claimed = claim(session, *objects);
   if (!claimed) co_return claimed.error();
   refuse(session, *objects, *journal);

@@ -12,15 +12,12 @@
 #include "common/runtime/task_group.h"
 #include "master/consensus/master_folder.h"
 #include "master/core/core.h"
-#include "master/events/events.h"
+#include "master/service/certificate_watch.h"
 #include "master/service/cluster_metrics.h"
-#include "master/service/control_service.h"
-#include "master/service/export_service.h"
 #include "master/service/group_service.h"
-#include "master/service/meta_service.h"
+#include "master/service/leadership.h"
 #include "master/service/own_group.h"
 #include "master/service/raft_peers.h"
-#include "master/sessions/sessions.h"
 
 namespace cairn {
 
@@ -33,32 +30,15 @@ constexpr Duration kBeforeOpeningAgain = std::chrono::milliseconds(50);
 constexpr uint32_t kRequestsPerConnectionMax = 16 * 1024;
 }  // namespace
 
-// The parts of a master that exist while its log is open. Each may use those above it.
+// The services that exist while the master's log is open.
 struct MasterServices {
-  MasterServices(MasterCore& core, const MasterSettings& settings, ClusterId cluster, std::string advertised)
-      : kept(core, {.leases_max = settings.leases_max}),
-        sessions(core, kept),
-        chunks(core, kept.unheld, settings.chunks, [this] { return sessions.older_mount(); }),
-        trees(core, kept, sessions, chunks),
-        rights(core, kept.leases, kept.open_files),
-        events(core, [this] { return chunks.overview().servers(); }),
-        meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max),
-        certificates(core, sessions, settings.certificate_warning),
-        control(core, chunks, kept, sessions, trees, rights, certificates, settings.program),
-        exports(core, settings.program),
+  MasterServices(MasterCore& core, const MasterSettings& settings, ClusterId cluster, std::string advertised,
+                 std::function<void()> on_revoked)
+      : leadership(core, settings, std::move(on_revoked)),
         group(core, cluster, std::move(advertised), settings.program),
         examiner(core.world(), [folder = settings.folder] { return std::vector{folder}; }) {}
 
-  Sessions::Kept kept;
-  Sessions sessions;
-  Chunks chunks;
-  Trees trees;
-  ClientRights rights;
-  Events events;
-  MetaService meta;
-  CertificateWatch certificates;
-  ControlService control;
-  ExportService exports;
+  Leadership leadership;
   GroupService group;
   Examiner examiner;
 };
@@ -84,7 +64,7 @@ struct MasterServer::Impl {
   Task<void> become_voter();
   Result<void> listen();
   Result<void> health() const;
-  std::optional<ExpiringCertificates> expiring_certificates() const;
+  void update_metrics();
   Task<HttpResponse> answer_ready();
   void leadership(bool leading, Term term);
   Task<void> start_serving(Term term);
@@ -108,7 +88,6 @@ struct MasterServer::Impl {
   Address address;
   uint64_t revocations_told = 0;
   bool serving = false;
-  bool leads = false;  // its services have started to lead
   bool stopping = false;
   TaskGroup life;
 };
@@ -228,19 +207,14 @@ Task<Result<void>> MasterServer::Impl::ensure_cluster() {
 }
 
 void MasterServer::Impl::serve() {
-  services = std::make_unique<MasterServices>(*core, settings, cluster, advertised());
+  services = std::make_unique<MasterServices>(*core, settings, cluster, advertised(), [this] { tell_revoked(); });
   RpcServerOptions options{.hello = {.cluster = cluster, .program = settings.program},
                            .requests_per_connection_max = kRequestsPerConnectionMax,
                            .connections_max = settings.connections_max};
-  options.run_audited = std::bind_front(&Events::run_audited, &services->events);
+  options.run_audited = std::bind_front(&Leadership::run_audited, &services->leadership);
   server = std::make_unique<RpcServer>(world, options);
-  services->certificates.watch(*server);
-  services->meta.add_handlers(*server);
-  services->control.add_handlers(*server);
-  services->control.on_revoked([this] { tell_revoked(); });
-  services->exports.add_handlers(*server);
+  services->leadership.add_handlers(*server);
   services->group.add_handlers(*server);
-  services->events.add_handler_to(*server);
   services->examiner.add_handler_to(*server);
   RaftPeers::add_handlers(*server, [this] { return log.get(); });
   serving = true;
@@ -314,18 +288,9 @@ Task<void> MasterServer::Impl::become_voter() {
 }
 
 void MasterServer::Impl::leadership(bool leading, Term term) {
-  if (!serving) return;
-  log_info("master.leadership", "leading={} term={}", leading, term);
-  if (leading) {
-    life.spawn(start_serving(term));
-    return;
-  }
-  core->set_serving(false);
-  if (!std::exchange(leads, false)) return;
-  services->exports.drop();
-  services->trees.stop_leading();
-  services->chunks.stop_leading();
-  services->sessions.stop_leading();
+  if (serving) log_info("master.leadership", "leading={} term={}", leading, term);
+  if (leading && serving) life.spawn(start_serving(term));
+  if (!leading && services) services->leadership.end_term();
 }
 
 // First waits until everything that earlier leaders acknowledged is applied. The state then has all sessions, grants
@@ -333,12 +298,7 @@ void MasterServer::Impl::leadership(bool leading, Term term) {
 Task<void> MasterServer::Impl::start_serving(Term term) {
   Result<void> current = co_await log->read_barrier();
   if (!current || !serving || !log->leading() || log->term() != term) co_return;
-  leads = true;
-  services->sessions.start_leading();
-  services->chunks.start_leading();
-  services->trees.start_leading();
-  core->set_serving(true);
-  services->events.start_leading();
+  services->leadership.begin_term();
   log_info("master.serving", "term={}", term);
 }
 
@@ -348,7 +308,7 @@ Task<void> MasterServer::Impl::watch_certificates() {
     Result<void> slept = co_await life.sleep_for(kRevokedPeriod);
     if (!slept) co_return;
     tell_revoked();
-    if (leads) services->certificates.look_at_mounts();
+    if (services) services->leadership.look_at_mounts();
   }
 }
 
@@ -379,29 +339,19 @@ Task<void> MasterServer::Impl::close() {
   if (services) services->group.begin_stopping();
   if (http) co_await http->stop();
   http.reset();
-  if (services) services->chunks.stop_leading();
   // Do this while the other masters' answers still arrive. A sole voter cannot transfer its leadership.
   if (log && log->leading()) {
     [[maybe_unused]] Result<void> handed =
         co_await log->transfer_leadership(MasterId(), world.clock().now() + kHandingOver);
   }
-  if (services) {
-    services->sessions.stop_leading();  // ends requests that wait for other mounts
-    services->trees.stop_leading();
-  }
+  if (services) services->leadership.end_term();
   if (server) co_await server->stop();
   if (services) {
-    co_await services->events.stop();
-    co_await services->exports.stop();
-    co_await services->rights.stop();
-    co_await services->trees.stop();
-    co_await services->chunks.stop();
-    co_await services->sessions.stop();
+    co_await services->leadership.stop();
     co_await services->group.stop();
   }
   if (log) co_await log->stop();
   if (peers) co_await peers->stop();
-  leads = false;
   server.reset();
   services.reset();
   core.reset();
@@ -419,11 +369,7 @@ Result<void> MasterServer::Impl::listen() {
   Result<Address> http_wanted = parse_address(settings.http_listen);
   if (!http_wanted) return http_wanted.error();
   http = std::make_unique<HttpServer>(world.executor(), world.clock(), world.plain_transport());
-  http->handle("/metrics", metrics_page(world.metrics(), [this] {
-                 if (services) services->group.update_metrics();
-                 update_cluster_metrics(world.metrics(), core.get(), leads ? &services->chunks.overview() : nullptr);
-                 update_certificate_metrics(world.metrics(), expiring_certificates());
-               }));
+  http->handle("/metrics", metrics_page(world.metrics(), [this] { update_metrics(); }));
   http->handle("/health", health_page([this] { return health(); }));
   http->handle_action("/ready", [this] { return answer_ready(); });
   return http->listen(*http_wanted);
@@ -439,9 +385,10 @@ Result<void> MasterServer::Impl::health() const {
   return Error(ErrorCode::kNotLeader, "this master knows of no leading master");
 }
 
-std::optional<ExpiringCertificates> MasterServer::Impl::expiring_certificates() const {
-  if (!leads) return std::nullopt;
-  return services->certificates.expiring(services->chunks.overview().servers());
+void MasterServer::Impl::update_metrics() {
+  if (services) services->group.update_metrics();
+  update_cluster_metrics(world.metrics(), core.get(), services ? services->leadership.overview() : nullptr);
+  update_certificate_metrics(world.metrics(), services ? services->leadership.expiring_certificates() : std::nullopt);
 }
 
 // A follower cannot tell how far behind it is, so it asks the leader.

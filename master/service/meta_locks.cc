@@ -23,7 +23,6 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
   const SessionId session = request.session;
   const Description what = describe(request.op);
   const InodeId inode = what.inodes[0].inode;
-  const uint64_t term = leases_.term();
   LockRequests::Interest interest;
   // Answers to recalls wait for operations that only remove or report locks, so these must not wait for other sessions.
   auto may_conflict = [&] {
@@ -34,7 +33,6 @@ Task<Result<MutationReply>> MetaLocks::change(MutateRequest request, TimePoint d
   if (may_conflict()) able = co_await sessions_.wait_reclaimed(deadline);
   if (able && may_conflict()) able = co_await prepare(session, inode, interest, deadline);
   if (!able) co_return able.error();
-  if (leases_.term() != term) co_return core_.not_leader();
   clear_fields_unknown_to_group(core_, request.op);
   Result<MutationReply> reply = co_await core_.propose_for<MutationReply>(std::move(request), what.frees_space);
   if (!reply) co_return reply;

@@ -54,14 +54,11 @@ Task<Result<MutationReply>> MetaMutations::propose(MutateRequest request, TimePo
   if (!able) co_return able.error();
   std::vector<SessionId>* holders = holders_in(request.op);
   const bool keeps = holders && !std::exchange(*holders, {}).empty();
-  const uint64_t term = kept_.leases.term();
   Prepared prepared;
   able = co_await prepare(request, what, prepared, deadline);
   if (able && what.about_trees) able = co_await trees_.prepare(request.op, prepared.pass, deadline);
   if (!able) co_return able.error();
   clear_fields_unknown_to_group(core_, request.op);
-  if (kept_.leases.term() != term)
-    co_return core_.not_leader();  // leading again, but recalls were sent in another term
 
   std::optional<Removals::Hold> removal;
   if (prepared.losing) removal.emplace(removals_.begin(session, prepared.losing, keeps, request.op));

@@ -62,14 +62,11 @@ Task<Result<void>> MetaRepairs::repair_one(std::string command, TimePoint deadli
   Result<void> locked = co_await objects_.lock_names(std::move(names), held, deadline);
   if (locked) locked = co_await objects_.lock_inodes(std::move(inodes), held, deadline);
   if (!locked) co_return locked;
-  const uint64_t term = leases_.term();
-  if (!core_.leading()) co_return core_.not_leader();
   if (!touched.empty()) {
     change = recalls_.begin(SessionId(), std::move(touched));
     Result<void> asked = co_await recalls_.ask_all(change.id(), deadline);
     if (!asked) co_return asked;
   }
-  if (leases_.term() != term) co_return core_.not_leader();
   const auto kind = static_cast<unsigned>(repair->kind);
   const InodeId inode = repair->inode;
   const ChunkId chunk = repair->chunk;
@@ -80,7 +77,6 @@ Task<Result<void>> MetaRepairs::repair_one(std::string command, TimePoint deadli
 }
 
 Task<Result<RepairMetadataReply>> MetaRepairs::repair(RepairMetadataRequest request, TimePoint deadline) {
-  if (!core_.leading()) co_return core_.not_leader();
   if (request.repairs.size() > kRepairsMax) co_return Error(ErrorCode::kTooBig, "too many repairs in one request");
   RepairMetadataReply reply;
   for (std::string& command : request.repairs) {

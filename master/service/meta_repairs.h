@@ -15,7 +15,7 @@ namespace cairn {
 class MetaRepairs {
  public:
   MetaRepairs(MasterCore& core, Sessions::Kept& kept, ObjectLocks& objects)
-      : core_(core), leases_(kept.leases), recalls_(kept.recalls), objects_(objects) {}
+      : core_(core), recalls_(kept.recalls), objects_(objects) {}
 
   Task<Result<RepairMetadataReply>> repair(RepairMetadataRequest request, TimePoint deadline);
 
@@ -23,7 +23,6 @@ class MetaRepairs {
   Task<Result<void>> repair_one(std::string command, TimePoint deadline);
 
   MasterCore& core_;
-  LeaseTable& leases_;
   Recalls& recalls_;
   ObjectLocks& objects_;
 };

@@ -46,8 +46,8 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
 }
 
 template <class Request, class Function>
-void MetaService::add(RpcServer& server, Function answer) {
-  add_raw_handler<Request>(server, [this, answer](RpcRequest rpc) {
+void MetaService::add(MethodTable& methods, Function answer) {
+  methods.add_raw<Request>([this, answer](RpcRequest rpc) {
     Result<Request> request = take_request<Request>(rpc);
     const Result<void> able = request ? ready(request->session, rpc) : request.error();
     if (!able) return run_handler<Request>(answer, able.error(), {});
@@ -64,44 +64,45 @@ void MetaService::add(RpcServer& server, Function answer) {
   });
 }
 
-void MetaService::add_handlers(RpcServer& server) {
-  add_handler(server, this, &MetaService::open_session);
-  add(server, &MetaService::renew_session);
-  add_handler(server, this, &MetaService::close_session);
-  add<TakeRecallsRequest>(server, [this](auto request, auto rpc) { return recalls_.take(request, rpc.deadline); });
-  add(server, &MetaService::answer_recalls);
-  add(server, &MetaService::return_leases);
-  add(server, &MetaService::mutate);
-  add_handler(server, this, &MetaService::repair_metadata);
-  add<TestLockRequest>(server, [this](auto request, auto rpc) { return locks_.test(request, rpc.deadline); });
-  add<WaitLockRequest>(server, [this](auto request, auto rpc) { return locks_.wait(request, rpc.deadline); });
-  add<CancelWaitRequest>(server, [this](auto request, auto rpc) { return locks_.cancel(request, rpc.deadline); });
-  add(server, &MetaService::lookup);
-  add(server, &MetaService::get_attributes);
-  add(server, &MetaService::open);
-  add(server, &MetaService::close);
-  add(server, &MetaService::refresh);
-  add(server, &MetaService::read_directory);
-  add(server, &MetaService::read_link);
-  add(server, &MetaService::get_xattr);
-  add(server, &MetaService::list_xattr);
-  add(server, &MetaService::stat_fs);
-  add(server, &MetaService::get_layout);
-  add<WriteLeaseRequest>(server, [this](auto request, auto rpc) { return leases_.write_lease(request, rpc.deadline); });
-  add(server, &MetaService::release_write_lease);
-  add(server, &MetaService::open_chunk);
-  add<DecodeChunkRequest>(server, [this](auto request, auto) { return chunks_.decode(request); });
-  add<ReplicaFailedRequest>(server, [this](auto request, auto) { return chunks_.replica_failed(std::move(request)); });
-  add<RenewGrantRequest>(server,
+void MetaService::add_handlers(MethodTable& methods) {
+  methods.add(this, &MetaService::open_session);
+  add(methods, &MetaService::renew_session);
+  methods.add(this, &MetaService::close_session);
+  add<TakeRecallsRequest>(methods, [this](auto request, auto rpc) { return recalls_.take(request, rpc.deadline); });
+  add(methods, &MetaService::answer_recalls);
+  add(methods, &MetaService::return_leases);
+  add(methods, &MetaService::mutate);
+  methods.add(this, &MetaService::repair_metadata);
+  add<TestLockRequest>(methods, [this](auto request, auto rpc) { return locks_.test(request, rpc.deadline); });
+  add<WaitLockRequest>(methods, [this](auto request, auto rpc) { return locks_.wait(request, rpc.deadline); });
+  add<CancelWaitRequest>(methods, [this](auto request, auto rpc) { return locks_.cancel(request, rpc.deadline); });
+  add(methods, &MetaService::lookup);
+  add(methods, &MetaService::get_attributes);
+  add(methods, &MetaService::open);
+  add(methods, &MetaService::close);
+  add(methods, &MetaService::refresh);
+  add(methods, &MetaService::read_directory);
+  add(methods, &MetaService::read_link);
+  add(methods, &MetaService::get_xattr);
+  add(methods, &MetaService::list_xattr);
+  add(methods, &MetaService::stat_fs);
+  add(methods, &MetaService::get_layout);
+  add<WriteLeaseRequest>(methods,
+                         [this](auto request, auto rpc) { return leases_.write_lease(request, rpc.deadline); });
+  add(methods, &MetaService::release_write_lease);
+  add(methods, &MetaService::open_chunk);
+  add<DecodeChunkRequest>(methods, [this](auto request, auto) { return chunks_.decode(request); });
+  add<ReplicaFailedRequest>(methods, [this](auto request, auto) { return chunks_.replica_failed(std::move(request)); });
+  add<RenewGrantRequest>(methods,
                          [this](auto request, auto) { return chunks_.renew_grant(request.session, request.chunk); });
-  add(server, &MetaService::report_bad_replica);
+  add(methods, &MetaService::report_bad_replica);
   add<TakeOrderRequest>(
-      server, [this](auto request, auto rpc) { return trees_.orders().take(std::move(request), rpc.deadline); });
-  add(server, &MetaService::terms);
-  add(server, &MetaService::tree_info);
-  add(server, &MetaService::list_trash);
-  add(server, &MetaService::accounts);
-  add(server, &MetaService::report_activity);
+      methods, [this](auto request, auto rpc) { return trees_.orders().take(std::move(request), rpc.deadline); });
+  add(methods, &MetaService::terms);
+  add(methods, &MetaService::tree_info);
+  add(methods, &MetaService::list_trash);
+  add(methods, &MetaService::accounts);
+  add(methods, &MetaService::report_activity);
 }
 
 // ---------------------------------------------------------------- sessions
@@ -118,7 +119,6 @@ void tell_who(const ClientRights::Client& client, SessionReply& reply) {
 }  // namespace
 
 Task<Result<OpenSessionReply>> MetaService::open_session(OpenSessionRequest request, RpcRequest rpc) {
-  if (!core_.leading()) co_return core_.not_leader();
   const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
   Result<void> comes = client ? ClientRights::may_come(*client, *rpc.connection) : Result<void>();
   if (!comes) co_return comes.error();

@@ -1,7 +1,7 @@
 // MetaService: requests of clients (methods 1 to 32), and metadata repairs. Checks the session and the client's rights,
 // reads the state, and adds leases to the answers.
 //
-// Loop thread only. Stop the RpcServer before destroying it.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <map>
@@ -12,6 +12,7 @@
 #include "master/access/client_rights.h"
 #include "master/chunks/chunks.h"
 #include "master/core/core.h"
+#include "master/core/method_table.h"
 #include "master/events/events.h"
 #include "master/service/journals.h"
 #include "master/service/meta_decisions.h"
@@ -30,7 +31,7 @@ class MetaService {
   // `inodes_max`: see MetaDecisions.
   MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks, Trees& trees,
               ClientRights& rights, Events& events, uint64_t inodes_max);
-  void add_handlers(RpcServer& server);
+  void add_handlers(MethodTable& methods);
 
  private:
   // Who sent a request, and which rights it needs.
@@ -42,13 +43,13 @@ class MetaService {
     std::vector<Want> wants;
   };
 
-  // Adds a handler for requests within a session. Before it is called, this is verified: this master leads, the session
-  // exists and belongs to the client, and the client's exports permit the request.
+  // Adds a handler for requests within a session. Before it is called, this is verified: the session exists and belongs
+  // to the client, and the client's exports permit the request.
   template <class Request, class Function>
-  void add(RpcServer& server, Function answer);
+  void add(MethodTable& methods, Function answer);
   template <class Request, class Returned>
-  void add(RpcServer& server, Returned (MetaService::*answer)(Request, RpcRequest)) {
-    add<Request>(server, [this, answer](Request&& request, RpcRequest&& rpc) {
+  void add(MethodTable& methods, Returned (MetaService::*answer)(Request, RpcRequest)) {
+    add<Request>(methods, [this, answer](Request&& request, RpcRequest&& rpc) {
       return (this->*answer)(std::move(request), std::move(rpc));
     });
   }
@@ -97,7 +98,7 @@ class MetaService {
 
   // Call this first for each request.
   Result<void> arrived(SessionId session, const RpcRequest& rpc);
-  // The same, and this master leads, and the session exists.
+  // The same, and the session exists.
   Result<void> ready(SessionId session, const RpcRequest& rpc);
   Task<Result<void>> keep_visible(ClientRights::ClientRef client, RenewSessionRequest& request);
   // Changes the operation of a client with restricted exports to what it may do. `refused`: entries of a journal.

@@ -21,20 +21,6 @@ LockRequests::LockRequests(MasterCore& core, Recalls& recalls)
                                                 "Lock requests that were refused because of a deadlock.")),
       tasks_(core.world().executor(), core.world().clock()) {}
 
-void LockRequests::stop_leading() {
-  ++leadership_;
-  waits_.clear();
-  numbers_.clear();
-  for (auto& [id, wake] : std::exchange(waiters_, {}))
-    wake->notify_all();
-  waiting_.set(0);
-}
-
-Task<void> LockRequests::stop() {
-  stop_leading();
-  co_await tasks_.stop();
-}
-
 bool LockRequests::locked_elsewhere(InodeId inode, SessionId session) const {
   for (auto it = interested_.lower_bound({inode, SessionId()}); it != interested_.end() && it->first == inode; ++it) {
     if (it->second != session) return true;
@@ -48,7 +34,6 @@ Task<Result<WaitLockReply>> LockRequests::wait(WaitLockRequest request, TimePoin
   if (!right) co_return right.error();
   if (waits_.of_session(request.session) >= kLockWaitsMax)
     co_return Error(ErrorCode::kWait, "this session is waiting for too many locks");
-  uint64_t leadership = leadership_;
   TimePoint until = std::min(core_.world().clock().now() + kWait, deadline - kMargin);
   Interest interested = interest(request.inode, request.session);
   auto wake = std::make_shared<Condition>(core_.world().executor());
@@ -63,9 +48,7 @@ Task<Result<WaitLockReply>> LockRequests::wait(WaitLockRequest request, TimePoin
   // A session that decides about these locks must hand them over first. No other one gets that right while this one
   // waits.
   Result<void> waited = co_await recalls_.wait_written(request.inode, request.session, until);
-  if (waited && leadership == leadership_ && waits_.find(id))
-    waited = co_await wait_in_queue(request.inode, id, wake, until);
-  if (leadership != leadership_) co_return core_.not_leader();
+  if (waited && waits_.find(id)) waited = co_await wait_in_queue(request.inode, id, wake, until);
   let_go(id);
   if (auto own = numbers_.find(number); own != numbers_.end() && own->second == id) numbers_.erase(own);
   if (!waited) co_return waited.error();
@@ -109,9 +92,9 @@ void LockRequests::changed(InodeId inode) {
 }
 
 Task<void> LockRequests::look_again(InodeId inode) {
-  Result<void> slept = co_await tasks_.sleep_for(kLookAgain);
+  (void)co_await tasks_.sleep_for(kLookAgain);
   looking_again_.erase(inode);
-  if (slept) changed(inode);
+  changed(inode);
 }
 
 void LockRequests::session_ended(SessionId session) {

@@ -1,8 +1,7 @@
 // LockRequests: requests that wait at the leader for a file lock (docs/decisions/008-locks.md). Keeps their order,
 // detects deadlocks, and knows which sessions are about to use an inode's locks.
 //
-// Not part of the log: clients ask a new leader again. Loop thread only. Waits end with kNotLeader when this master
-// stops leading.
+// Not part of the log: clients ask a new leader again. Loop thread only. Lives for one term.
 #pragma once
 
 #include <map>
@@ -23,9 +22,7 @@ namespace cairn {
 class LockRequests {
  public:
   LockRequests(MasterCore& core, Recalls& recalls);
-
-  void stop_leading();
-  Task<void> stop();
+  ~LockRequests() { waiting_.set(0); }
 
   using Interests = std::multiset<std::pair<InodeId, SessionId>>;
   struct EndInterest {
@@ -59,7 +56,6 @@ class LockRequests {
 
   MasterCore& core_;
   Recalls& recalls_;
-  uint64_t leadership_ = 0;
   LockWaits waits_;
   std::map<LockWaits::Id, std::shared_ptr<Condition>> waiters_;  // shared with the requests that wait
   std::map<std::pair<SessionId, uint64_t>, LockWaits::Id> numbers_;

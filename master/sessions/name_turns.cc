@@ -37,9 +37,4 @@ void NameTurns::expire() {
   recent_.expire(now_ms());
 }
 
-void NameTurns::clear() {
-  turns_.clear();
-  recent_.clear();
-}
-
 }  // namespace cairn

@@ -44,7 +44,6 @@ class NameTurns {
 
   // Call this regularly.
   void expire();
-  void clear();
 
  private:
   uint64_t now_ms() const;

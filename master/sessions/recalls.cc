@@ -50,31 +50,11 @@ Recalls::Recalls(MasterCore& core, LeaseTable& table)
   }
 }
 
-void Recalls::start_leading(const std::vector<SessionId>& sessions) {
-  stop_leading();
+void Recalls::start(const std::vector<SessionId>& sessions) {
   TimePoint until = core_.world().clock().now() + session_time();
   for (SessionId session : sessions)
     told_of(session)->valid_until = until;
-  tasks_.spawn(run(leadership_));
-}
-
-void Recalls::stop_leading() {
-  ++leadership_;
-  for (auto& [session, told] : told_)
-    told->wake.notify_all();
-  for (auto& [change, condition] : changes_)
-    condition->notify_all();
-  ended_.notify_all();
-  lowered_.notify_all();
-  told_.clear();
-  unanswered_.clear();
-  lingering_.clear();
-  page_slots_.clear();
-}
-
-Task<void> Recalls::stop() {
-  stop_leading();
-  co_await tasks_.stop();
+  tasks_.spawn(run());
 }
 
 Duration Recalls::session_time() const {
@@ -106,7 +86,6 @@ void Recalls::blame(SessionId session) const {
 
 Task<Result<TakeRecallsReply>> Recalls::take(TakeRecallsRequest request, TimePoint deadline) {
   std::shared_ptr<Told> told = told_of(request.session);
-  uint64_t leadership = leadership_;
   TimePoint until = std::min(core_.world().clock().now() + kTakeWait, deadline - kTakeMargin);
   for (;;) {
     TakeRecallsReply reply;
@@ -115,7 +94,6 @@ Task<Result<TakeRecallsReply>> Recalls::take(TakeRecallsRequest request, TimePoi
     reply.recalls = table_.pending_of(request.session, after, kRecallsMax);
     if (!reply.recalls.empty() || request.at_once) co_return reply;
     Result<void> woken = co_await told->wake.wait_until(core_.world().clock(), until);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (told->ended) co_return Error(ErrorCode::kSessionEnded, "session " + to_string(request.session));
     if (!woken) co_return reply;
   }
@@ -184,7 +162,6 @@ void Recalls::tell(const std::vector<LeaseTable::Asked>& asked) {
 }
 
 Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   for (;;) {
     std::vector<LeaseTable::Asked> asked = table_.recalls_for(change);
     if (asked.empty()) co_return Result<void>();
@@ -193,7 +170,6 @@ Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline) {
       std::unique_ptr<Condition>& complete = changes_[change];
       if (!complete) complete = std::make_unique<Condition>(core_.world().executor());
       Result<void> waited = co_await complete->wait_until(core_.world().clock(), deadline);
-      if (leadership != leadership_) co_return core_.not_leader();
       if (waited) continue;
       const auto silent = std::ranges::find_if(
           asked, [this](const LeaseTable::Asked& one) { return table_.recalled(one.session, one.recall.inode); });
@@ -204,23 +180,19 @@ Task<Result<void>> Recalls::ask_all(ChangeId change, TimePoint deadline) {
 }
 
 Task<Result<void>> Recalls::wait_no_others(ChangeId change, InodeId inode, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   while (!table_.no_others(change, inode)) {
     Result<void> waited = co_await ended_.wait_until(core_.world().clock(), deadline);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (!waited) co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being changed");
   }
   co_return Result<void>();
 }
 
 Task<Result<void>> Recalls::wait_written(InodeId inode, SessionId reader, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   for (;;) {
     std::optional<SessionId> holder = table_.exclusive_holder(inode);
     if (!holder || *holder == reader) co_return Result<void>();
     if (std::optional<LeaseTable::Asked> asked = table_.recall_for_reader(inode, reader)) tell({*asked});
     Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (waited) continue;
     blame(*holder);
     co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being written");
@@ -254,16 +226,15 @@ Task<void> Recalls::take_back(std::vector<Holding> holdings, TimePoint deadline)
 
 // Recalls a limited number at a time, because the session must answer each recall within its time.
 Task<void> Recalls::take_all_back(Holding holding, std::shared_ptr<size_t> left) {
-  const uint64_t leadership = leadership_;
   const auto& [session, inodes] = holding;
-  for (size_t begin = 0; begin < inodes.size() && leadership == leadership_; begin += kTakenBackAtOnce) {
+  for (size_t begin = 0; begin < inodes.size(); begin += kTakenBackAtOnce) {
     const size_t end = std::min(begin + kTakenBackAtOnce, inodes.size());
     for (size_t i = begin; i < end; ++i) {
       if (std::optional<LeaseTable::Asked> asked = table_.take_back(session, inodes[i])) tell({*asked});
     }
     // By then, a session that does not answer has been ended.
     const TimePoint until = core_.world().clock().now() + 2 * session_time();
-    for (size_t i = begin; i < end && leadership == leadership_; ++i)
+    for (size_t i = begin; i < end; ++i)
       (void)co_await wait_own(session, inodes[i], until);
   }
   --*left;
@@ -271,10 +242,8 @@ Task<void> Recalls::take_all_back(Holding holding, std::shared_ptr<size_t> left)
 }
 
 Task<Result<void>> Recalls::wait_own(SessionId session, InodeId inode, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   while (table_.recalled(session, inode)) {
     Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (!waited)
       co_return Error(ErrorCode::kOverload, "the recall of inode " + to_string(inode) + " has not been answered yet");
   }
@@ -282,7 +251,6 @@ Task<Result<void>> Recalls::wait_own(SessionId session, InodeId inode, TimePoint
 }
 
 Task<Result<void>> Recalls::wait_page_slot(SessionId session, InodeId inode, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   for (;;) {
     if (!table_.asked_for_all(session, inode))
       co_return Error(ErrorCode::kWait, "inode " + to_string(inode) + " is not being recalled from this session");
@@ -291,7 +259,6 @@ Task<Result<void>> Recalls::wait_page_slot(SessionId session, InodeId inode, Tim
     auto waits = waiting_for_slot_.emplace(session, inode);
     Result<void> waited = co_await lowered_.wait_until(core_.world().clock(), deadline);
     waiting_for_slot_.erase(waits);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (!waited) co_return Error(ErrorCode::kOverload, "inode " + to_string(inode) + " is being written");
   }
 }
@@ -321,11 +288,8 @@ void Recalls::invalidate(SessionId by, std::vector<InodeId> inodes) {
 }
 
 Task<void> Recalls::invalidate_when_known(SessionId by, std::vector<InodeId> inodes) {
-  const uint64_t leadership = leadership_;
-  while (!all_known_()) {
-    const Result<void> slept = co_await tasks_.sleep_for(kLookPeriod);
-    if (!slept || leadership != leadership_) co_return;
-  }
+  while (!all_known_())
+    (void)co_await tasks_.sleep_for(kLookPeriod);
   std::vector<Touched> touched;
   for (InodeId inode : inodes)
     touched.push_back({.inode = inode, .kind = RecallKind::kAttributes, .name = {}});
@@ -388,11 +352,10 @@ void Recalls::end_leases(SessionId session, Causes::Name name) {
   lowered_.notify_all();
 }
 
-Task<void> Recalls::run(uint64_t leadership) {
+Task<void> Recalls::run() {
   TimePoint planned = core_.world().clock().now() + kLookPeriod;
   for (;;) {
-    Result<void> slept = co_await tasks_.sleep_until(planned);
-    if (!slept || leadership != leadership_) co_return;
+    (void)co_await tasks_.sleep_until(planned);
     TimePoint now = core_.world().clock().now();
     for (SessionId session : unanswered_) {
       // Give the session its full time again if this process was stopped, if the session waits for another one to free
@@ -430,7 +393,7 @@ TimePoint Recalls::look_after(TimePoint now) {
       next = std::min(next, due);
     } else if (!told->fencing) {
       told->fencing = true;
-      tasks_.spawn(fence(session, leadership_));
+      tasks_.spawn(fence(session));
     }
   }
   for (auto it = lingering_.begin(); it != lingering_.end();) {
@@ -447,11 +410,10 @@ TimePoint Recalls::look_after(TimePoint now) {
   return next;
 }
 
-Task<void> Recalls::fence(SessionId session, uint64_t leadership) {
+Task<void> Recalls::fence(SessionId session) {
   log_warning("master.session_fenced", "session={} unanswered={}", session, table_.pending_of(session));
   fenced_.add();
   co_await fence_(session);
-  if (leadership != leadership_) co_return;
   auto known = told_.find(session);
   if (known != told_.end()) known->second->fencing = false;  // ending it has failed: try again
 }

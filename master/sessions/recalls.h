@@ -5,7 +5,7 @@
 // grants more. So when that time has passed and the session has ended, its leases can be given to others. The time
 // starts again while the delay is not the session's fault.
 //
-// Loop thread only. Waits end with kNotLeader when this master stops leading.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <functional>
@@ -29,9 +29,7 @@ class Recalls {
   Recalls(MasterCore& core, LeaseTable& table);
 
   // `sessions`: all that exist. Until their time is over, they may trust leases from the previous leader.
-  void start_leading(const std::vector<SessionId>& sessions);
-  void stop_leading();
-  Task<void> stop();
+  void start(const std::vector<SessionId>& sessions);
   // `fence` must end the session with a logged command, and then call session_ended().
   void on_fence(std::function<Task<void>(SessionId)> fence) { fence_ = std::move(fence); }
   // Whether all sessions have reported their leases to this leader. Until then, unanswered recalls do not end a
@@ -156,16 +154,15 @@ class Recalls {
   Task<void> invalidate_when_known(SessionId by, std::vector<InodeId> inodes);
   Task<void> ask_again(InodeId inode);
   Task<void> take_all_back(Holding holding, std::shared_ptr<size_t> left);
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   TimePoint look_after(TimePoint now);
   // The session waits for a page slot, and the session that has the slot does not wait for one itself.
   bool waits_for_slot(SessionId session) const;
   void excuse(SessionId session, TimePoint now);
-  Task<void> fence(SessionId session, uint64_t leadership);
+  Task<void> fence(SessionId session);
 
   MasterCore& core_;
   LeaseTable& table_;
-  uint64_t leadership_ = 0;  // incremented when leadership begins or ends, which ends all waits
   std::function<Task<void>(SessionId)> fence_;
   std::function<bool()> all_known_;
   std::function<bool(SessionId)> kept_waiting_;

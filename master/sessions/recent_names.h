@@ -38,7 +38,6 @@ class RecentNames {
 
   // Call this regularly.
   void expire(uint64_t now_ms);
-  void clear() { followed_.clear(); }
 
  private:
   struct Step {

@@ -20,7 +20,6 @@ class RestartReports {
   // The count is 0 if the session has reported none.
   MountRestarts of(SessionId session) const;
   void forget(SessionId session) { reports_.erase(session); }
-  void clear() { reports_.clear(); }
 
  private:
   struct Report {

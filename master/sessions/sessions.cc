@@ -29,6 +29,20 @@ bool has_cold_data(const Machine& machine) {
 }
 }  // namespace
 
+Sessions::Kept::Kept(MasterCore& core, LeaseTableOptions limits)
+    : large_(std::make_unique<LargeTables>(limits).release(), FreeOnPool{core.pools().background.get()}),
+      leases(large_->leases),
+      open_files(large_->open_files),
+      unheld(leases),
+      turns(core),
+      recalls(core, leases),
+      locks(core, recalls),
+      writers(core) {}
+
+void Sessions::Kept::FreeOnPool::operator()(LargeTables* tables) const {
+  pool->submit([owned = std::unique_ptr<LargeTables>(tables)]() mutable { owned.reset(); }, [] {});
+}
+
 Sessions::Sessions(MasterCore& core, Kept& kept)
     : core_(core),
       kept_(kept),
@@ -44,56 +58,25 @@ uint64_t Sessions::now_ms() const {
   return static_cast<uint64_t>(core_.world().clock().now().time_since_epoch() / 1ms);
 }
 
-void Sessions::start_leading() {
-  ++leadership_;
-  unclaimed_.clear();
-  unclaimed_journals_.clear();
-  writing_.clear();
-  older_mounts_.clear();
+void Sessions::start() {
   for (const SessionEntry& entry : core_.machine().sessions()) {
     if (entry.session.ended) continue;
     unclaimed_.insert(entry.id);
     if (!entry.session.mountpoint.empty()) older_mounts_.insert(entry.id);
     if (entry.session.keeps_journal) unclaimed_journals_.insert(entry.id);
   }
-  std::erase_if(owners_, [this](const auto& entry) { return !core_.machine().session(entry.first); });
   kept_.leases.begin_term(core_.term());
-  kept_.open_files.clear();
-  kept_.unheld.clear();
-  kept_.offers.clear();
-  kept_.turns.clear();
-  lending_.clear();
-  ordered_.clear();
-  unaware_.clear();
-  restarts_.clear();
-  activity_.clear();
-  kept_.locks.stop_leading();
-  kept_.recalls.start_leading({unclaimed_.begin(), unclaimed_.end()});
-  tasks_.spawn(run(leadership_));
+  kept_.recalls.start({unclaimed_.begin(), unclaimed_.end()});
+  tasks_.spawn(run());
 }
 
-void Sessions::stop_leading() {
-  ++leadership_;
-  kept_.recalls.stop_leading();
-  kept_.locks.stop_leading();
-  reclaimed_.notify_all();
-}
-
-Task<void> Sessions::stop() {
-  ++leadership_;
-  co_await kept_.locks.stop();
-  co_await kept_.recalls.stop();
-  co_await tasks_.stop();
-}
-
-Task<void> Sessions::run(uint64_t leadership) {
+Task<void> Sessions::run() {
   TimePoint excused_until{};
   std::optional<ErrorCode> failed;  // why the last tick failed; logged once
-  while (leadership == leadership_) {
+  for (;;) {
     bool busy = core_.machine().work_pending();
     TimePoint planned = core_.world().clock().now() + (busy && !failed ? kBusyTickPeriod : kTickPeriod);
-    Result<void> slept = co_await tasks_.sleep_until(planned);
-    if (!slept || leadership != leadership_) co_return;
+    (void)co_await tasks_.sleep_until(planned);
     kept_.unheld.expire(now_ms());
     kept_.offers.expire(now_ms());
     kept_.turns.expire();
@@ -192,7 +175,6 @@ bool Sessions::may_hold(SessionId session) const {
 }
 
 Result<void> Sessions::check(SessionId session) const {
-  if (!core_.leading()) return core_.not_leader();
   Result<SessionRecord> record = core_.machine().session(session);
   if (record) return {};
   // This master may not be the leader any more, and not know the session. Its client would discard unwritten data.
@@ -237,22 +219,18 @@ Task<Result<void>> Sessions::wait_known(SessionId session, TimePoint deadline) {
 }
 
 Task<Result<void>> Sessions::wait_said(SessionId session, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   while (!has_said(session)) {
     Result<void> waited = co_await reclaimed_.wait_until(core_.world().clock(), deadline);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (!waited) co_return Error(ErrorCode::kOverload, "the session has not reported its leases and open files yet");
   }
   co_return Result<void>();
 }
 
 Task<Result<void>> Sessions::wait_claims(const std::set<SessionId>* missing, TimePoint deadline) {
-  uint64_t leadership = leadership_;
   while (!missing->empty()) {
     const NamedWait wait(core_.world().executor().causes(), core_.world().clock());
     Result<void> waited = co_await reclaimed_.wait_until(core_.world().clock(), deadline);
     wait.end(WaitKind::kReclaim);
-    if (leadership != leadership_) co_return core_.not_leader();
     if (!waited) co_return Error(ErrorCode::kOverload, "some sessions have not reported their open files yet");
   }
   co_return Result<void>();
@@ -300,7 +278,6 @@ Task<Result<OpenSessionReply>> Sessions::open(OpenSessionRequest request) {
 Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
   Result<void> known = check(request.session);
   if (!known) co_return known.error();
-  uint64_t leadership = leadership_;
   // A client that knows this term reports in this request what it holds, which may be nothing.
   bool claims = unclaimed_.contains(request.session) && request.known_term == core_.term();
   // Do this before waiting: files that the client closes in the meantime must be closed after it.
@@ -320,8 +297,6 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
     Result<void> counted = co_await count_created(request.session, std::move(request.unanswered));
     if (!counted) co_return counted.error();
   }
-  // The new leader has not received this report, even if this master knows its term.
-  if (leadership != leadership_) co_return core_.not_leader();
   known = check(request.session);  // it may have been ended in the meantime
   if (!known) co_return known.error();
   if (request.lends_directories) lending_.insert(request.session);
@@ -359,14 +334,13 @@ Task<Result<RenewSessionReply>> Sessions::renew(RenewSessionRequest request) {
 
 // The previous leader created these files, but stopped before it could answer. Their creator will repeat the requests.
 Task<Result<void>> Sessions::count_created(SessionId session, std::vector<uint64_t> unanswered) {
-  uint64_t leadership = leadership_;
   auto ask = [session, sequences = std::move(unanswered)](Machine& machine, ReadMode mode) {
     return machine.created(session, sequences, mode);
   };
   Result<std::vector<InodeId>> created = co_await core_.read(std::move(ask));
   if (!created) co_return created.error();
   // A session that has reported everything may also have closed some of these files since.
-  if (leadership == leadership_ && unclaimed_.contains(session)) kept_.open_files.reclaim(session, *created);
+  if (unclaimed_.contains(session)) kept_.open_files.reclaim(session, *created);
   co_return Result<void>();
 }
 

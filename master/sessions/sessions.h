@@ -1,10 +1,11 @@
 // Sessions: opens, renews (many in one log entry) and closes sessions. Advances log time with ticks, which end sessions
 // whose time is over.
 //
-// Loop thread only.
+// Loop thread only. Lives for one term.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -31,13 +32,26 @@ namespace cairn {
 
 class Sessions {
  public:
-  // What is known of sessions apart from the log. All of it is empty when a leadership begins.
+  // What is known of sessions apart from the log.
   struct Kept {
-    explicit Kept(MasterCore& core, LeaseTableOptions limits = {})
-        : leases(limits), unheld(leases), turns(core), recalls(core, leases), locks(core, recalls), writers(core) {}
+    explicit Kept(MasterCore& core, LeaseTableOptions limits = {});
 
-    LeaseTable leases;
-    OpenFiles open_files;
+   private:
+    // Freeing millions of entries on the loop would delay the election that ends the term.
+    struct LargeTables {
+      explicit LargeTables(LeaseTableOptions limits) : leases(limits) {}
+      LeaseTable leases;
+      OpenFiles open_files;
+    };
+    struct FreeOnPool {
+      BlockingPool* pool;
+      void operator()(LargeTables* tables) const;
+    };
+    const std::unique_ptr<LargeTables, FreeOnPool> large_;
+
+   public:
+    LeaseTable& leases;
+    OpenFiles& open_files;
     UnheldFiles unheld;
     DirectoryOffers offers;
     NameTurns turns;
@@ -47,9 +61,8 @@ class Sessions {
   };
   Sessions(MasterCore& core, Kept& kept);
 
-  void start_leading();
-  void stop_leading();
-  Task<void> stop();
+  // Call this once, when the term begins.
+  void start();
 
   Task<Result<OpenSessionReply>> open(OpenSessionRequest request);
   Task<Result<RenewSessionReply>> renew(RenewSessionRequest request);
@@ -69,8 +82,7 @@ class Sessions {
   bool is_anothers(SessionId session, const RpcConnection& connection) const;
   // Ends the sessions that were used with a certificate of this name. Returns their number.
   Task<uint32_t> end_all_of(std::string certificate);
-  // kNotLeader if this master does not lead. kSessionEnded if there is no such session; kUnavailable (retry) until that
-  // is confirmed.
+  // kSessionEnded if there is no such session; kUnavailable (retry) until that is confirmed.
   Result<void> check(SessionId session) const;
   // The session has a mountpoint, so it can answer recalls.
   bool may_hold(SessionId session) const;
@@ -117,7 +129,7 @@ class Sessions {
 
  private:
   Task<void> confirm_ended(SessionId session) const;
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   Task<Result<void>> count_created(SessionId session, std::vector<uint64_t> unanswered);
   Task<void> renew_batches();
   Task<Result<void>> end(SessionId session);
@@ -129,7 +141,6 @@ class Sessions {
 
   MasterCore& core_;
   Kept& kept_;
-  uint64_t leadership_ = 0;      // incremented when leadership begins or ends, which ends earlier loops
   std::set<SessionId> lending_;  // lends_directories()
   std::set<SessionId> unaware_;  // has_other_name()
   std::set<SessionId> unclaimed_, unclaimed_journals_;

@@ -13,12 +13,10 @@ void Writers::Leave::operator()(Writers* writers) const {
 }
 
 Task<Result<Writers::Ticket>> Writers::enter(SessionId session, TimePoint deadline) {
-  const uint64_t term = core_.term();
   while (closed_ && !members_.contains(session)) {
     const NamedWait wait(core_.world().executor().causes(), core_.world().clock());
     const Result<void> released = co_await released_.wait_until(core_.world().clock(), deadline);
     wait.end(WaitKind::kFreeze);
-    if (!core_.leading() || core_.term() != term) co_return core_.not_leader();
     if (!released) co_return Error(ErrorCode::kOverload, "a snapshot is being made");
   }
   ++under_way_[session];

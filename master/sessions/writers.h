@@ -31,7 +31,7 @@ class Writers {
 
   // The request counts as under way while this exists.
   using Ticket = std::unique_ptr<Writers, Leave>;
-  // kOverload at the deadline; kNotLeader.
+  // kOverload at the deadline.
   Task<Result<Ticket>> enter(SessionId session, TimePoint deadline);
 
   // Waits until the requests that are under way now have ended. The caller must have no ticket.

@@ -28,13 +28,11 @@ Task<Result<void>> CloneFiller::step(InodeId directory, TimePoint deadline) {
   // In clones from before UpgradeTrees, each further name of a file changes attributes that mounts may have cached.
   while (reply && reply->attributes.inode && core_.world().clock().now() < deadline) {
     const InodeId file = reply->attributes.inode;
-    const uint64_t term = core_.term();
     Result<void> recalled = co_await sessions_.wait_reclaimed(deadline);
     if (!recalled) co_return recalled;
     Recalls::Change change = recalls_.begin({}, {{.inode = file, .kind = RecallKind::kAttributes, .name = {}}});
     recalled = co_await recalls_.ask_all(change.id(), deadline);
     if (!recalled) co_return recalled;
-    if (core_.term() != term) co_return core_.not_leader();
     reply = co_await core_.propose_for<MutationReply>(FillDirectory{directory, file});
   }
   co_return reply ? Result<void>() : reply.error();

@@ -49,7 +49,7 @@ Task<void> ColdSavings::count() {
   const TimePoint began = tasks_.clock().now();
   Sums sums;
   std::string from = keys::prefix(keys::Kind::kRef);
-  while (!from.empty() && !tasks_.stop_requested() && core_.leading()) {
+  while (!from.empty()) {
     const TimePoint asked = tasks_.clock().now();
     Result<SavingsPage> page = co_await core_.read_blocking([from](Machine& machine) {
       return machine.read(ReadMode::kMayBlock,

@@ -2,7 +2,7 @@
 // The log cannot keep this sum, because a shared chunk does not know its files. So the leader reads all references to
 // chunks when a request needs the sum, for at most a tenth of the time.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <map>
@@ -20,7 +20,6 @@ class ColdSavings {
 
   // Subtracts the savings from Usage::stored_bytes. Waits only a moment for a new count, and then uses the last one.
   Task<AccountsReply> apply(AccountsReply reply);
-  Task<void> stop() { return tasks_.stop(); }
 
  private:
   using Sums = std::map<AccountId, int64_t>;

@@ -114,7 +114,6 @@ std::vector<SessionId> Freezer::writers_among(const std::vector<SessionId>& moun
 Task<Result<uint64_t>> Freezer::try_freeze(For purpose, Duration pause_max, TimePoint deadline) {
   Result<void> done = co_await sessions_.wait_reclaimed(deadline);
   if (!done) co_return done.error();
-  const uint64_t term = core_.term();
   const uint64_t sessions_below = core_.machine().counters().next_session;
   Result<std::vector<SessionId>> all = mounts(purpose);
   if (!all) co_return all.error();
@@ -126,7 +125,6 @@ Task<Result<uint64_t>> Freezer::try_freeze(For purpose, Duration pause_max, Time
   std::erase_if(*all, [this](SessionId session) { return !core_.machine().session(session); });
   if (done) done = co_await wait_recovered(deadline);
   if (!done) co_return done.error();
-  if (!core_.leading() || core_.term() != term) co_return core_.not_leader();
 
   frozen_at_ = core_.world().clock().now();
   kept_.writers.close();
@@ -146,7 +144,6 @@ Task<Result<uint64_t>> Freezer::freeze(For purpose, TimePoint deadline) {
     if (!frozen) kept_.writers.release();
     if (!frozen.failed_with(ErrorCode::kOverload)) co_return frozen;
     co_await pause();
-    if (!core_.leading()) co_return core_.not_leader();
     if (core_.world().clock().now() + kFreezeAgain >= deadline) co_return frozen;
   }
 }

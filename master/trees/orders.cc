@@ -12,13 +12,6 @@ constexpr Duration kEndedLook = std::chrono::milliseconds(100);    // how often 
 constexpr size_t kFailureBytesMax = 300;
 }  // namespace
 
-void Orders::reset() {
-  ++leadership_;
-  for (const auto& [session, mount] : std::exchange(mounts_, {}))
-    mount->changed.notify_all();
-  reported_.notify_all();
-}
-
 std::shared_ptr<Orders::Mount> Orders::mount_of(SessionId session) {
   if (const auto known = mounts_.find(session); known != mounts_.end()) return known->second;
   if (mounts_.size() > 2 * core_.machine().counters().sessions)
@@ -27,7 +20,6 @@ std::shared_ptr<Orders::Mount> Orders::mount_of(SessionId session) {
 }
 
 Task<Result<Order>> Orders::take(TakeOrderRequest request, TimePoint deadline) {
-  const uint64_t leadership = leadership_;
   Clock& clock = core_.world().clock();
   const std::shared_ptr<Mount> mount = mount_of(request.session);
   auto is_current = [&] { return request.term == core_.term() && request.number == mount->number; };
@@ -43,7 +35,6 @@ Task<Result<Order>> Orders::take(TakeOrderRequest request, TimePoint deadline) {
       co_return Order{core_.term(), mount->number, mount->kind, mount->reclaims,
                       core_.machine().counters().trees.rules()};
     Result<void> woken = co_await mount->changed.wait_until(clock, until);
-    if (leadership != leadership_ || !core_.leading()) co_return core_.not_leader();
     waits = woken.has_value();
   }
 }
@@ -71,14 +62,12 @@ bool Orders::is_done(SessionId session) const {
 }
 
 Task<Result<void>> Orders::wait_done(std::vector<SessionId> sessions, TimePoint deadline) {
-  const uint64_t leadership = leadership_;
   Clock& clock = core_.world().clock();
   for (SessionId session : sessions) {
     while (!is_done(session) && core_.machine().session(session)) {
       if (clock.now() >= deadline)
         co_return Error(ErrorCode::kOverload, "the mount " + name_of(session) + " did not write its data back in time");
       (void)co_await reported_.wait_until(clock, std::min(deadline, clock.now() + kEndedLook));
-      if (leadership != leadership_) co_return core_.not_leader();
     }
     if (is_done(session) && !mounts_.at(session)->failure.empty()) {
       co_return Error(ErrorCode::kOverload,

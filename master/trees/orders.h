@@ -1,7 +1,7 @@
 // Orders: tells mounts to flush, freeze or run, and to return their escrow. Each mount always has a request waiting
 // here, and one current order. A mount that has missed earlier ones only carries out this one.
 //
-// Loop thread only. Waits end with kNotLeader when this master stops leading.
+// Loop thread only. Lives for one term. A new leader's first order is kRun.
 #pragma once
 
 #include <map>
@@ -18,8 +18,6 @@ namespace cairn {
 class Orders {
  public:
   explicit Orders(MasterCore& core) : core_(core), reported_(core.world().executor()) {}
-  // Call this when leadership begins or ends. A new leader's first order is kRun.
-  void reset();
 
   Task<Result<Order>> take(TakeOrderRequest request, TimePoint deadline);
 
@@ -50,7 +48,6 @@ class Orders {
   static void give(OrderKind kind, Mount& mount);
 
   MasterCore& core_;
-  uint64_t leadership_ = 0;
   std::map<SessionId, std::shared_ptr<Mount>> mounts_;  // shared with the requests that wait
   Condition reported_;
 };

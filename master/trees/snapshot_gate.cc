@@ -21,7 +21,6 @@ std::vector<Touched> touched_by_snapshots(const RecordReader& records, const std
 
 Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> directories, std::optional<Freezer::For> freeze,
                                        TimePoint deadline) {
-  const uint64_t term = core_.term();
   Result<Semaphore::Permit> lock = co_await mutex_.acquire_until(1, core_.world().clock(), deadline);
   if (!lock) co_return Error(ErrorCode::kOverload, "other snapshots are still being made");
   pass.lock_ = std::move(*lock);
@@ -39,7 +38,7 @@ Task<Result<void>> SnapshotGate::enter(Pass& pass, std::vector<InodeId> director
     pass.frozen_ = &freezer_;
     pass.sessions_below_ = *frozen;
   }
-  co_return core_.leading() && core_.term() == term ? Result<void>() : core_.not_leader();
+  co_return Result<void>();
 }
 
 Task<void> SnapshotGate::announce_rules() {

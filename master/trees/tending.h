@@ -13,7 +13,6 @@ class Tending {
  public:
   Tending(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks)
       : core_(core), kept_(kept), sessions_(sessions), chunks_(chunks) {}
-  void start_leading() { recall_deleted_ = true; }
 
   // Does one step. Returns whether there was something to do.
   Task<bool> step();
@@ -28,7 +27,7 @@ class Tending {
   Chunks& chunks_;
   TimePoint purged_at_{};                   // for a writer without space
   uint64_t trash_goal_bytes_ = UINT64_MAX;  // purge until the trash has no more than this
-  bool recall_deleted_ = false;
+  bool recall_deleted_ = true;              // the previous leader may not have finished
   TimePoint recalled_at_{};
 };
 

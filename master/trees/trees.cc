@@ -37,25 +37,10 @@ Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks&
       work_(core.world().executor()),
       tasks_(core.world().executor(), core.world().clock()) {}
 
-void Trees::start_leading() {
-  stop_leading();
-  tending_.start_leading();
-  tasks_.spawn(tend(leadership_));
-  tasks_.spawn(fill_clones(leadership_));
-  tasks_.spawn(keep_schedules(leadership_));
-}
-
-void Trees::stop_leading() {
-  ++leadership_;
-  orders_.reset();
-  reclaimed_.clear();
-  work_.notify_all();
-}
-
-Task<void> Trees::stop() {
-  stop_leading();
-  co_await savings_.stop();
-  co_await tasks_.stop();
+void Trees::start() {
+  tasks_.spawn(tend());
+  tasks_.spawn(fill_clones());
+  tasks_.spawn(keep_schedules());
 }
 
 // ---------------------------------------------------------------- operations of sessions
@@ -208,16 +193,14 @@ Task<std::vector<std::string>> Trees::warnings() {
 
 // ---------------------------------------------------------------- in the background
 
-Task<bool> Trees::rest(Duration time, uint64_t leadership) {
+Task<void> Trees::rest(Duration time) {
   Clock& clock = core_.world().clock();
-  if (leadership == leadership_) (void)co_await work_.wait_until(clock, clock.now() + time);
-  co_return leadership == leadership_;
+  (void)co_await work_.wait_until(clock, clock.now() + time);
 }
 
-Task<void> Trees::tend(uint64_t leadership) {
+Task<void> Trees::tend() {
   for (bool busy = false;;) {
-    const bool leads = co_await rest(busy ? kStepPause : kTreesIdle, leadership);
-    if (!leads) co_return;
+    co_await rest(busy ? kStepPause : kTreesIdle);
     auto needs_upgrade = [](const RecordReader& records) -> Result<bool> {
       const TreeCounters& trees = records.counters().trees;
       return !records.accounts.empty() || trees.trash_trees > 0 || trees.trash_entries > 0;
@@ -228,10 +211,9 @@ Task<void> Trees::tend(uint64_t leadership) {
   }
 }
 
-Task<void> Trees::fill_clones(uint64_t leadership) {
+Task<void> Trees::fill_clones() {
   for (bool busy = false;;) {
-    const bool leads = co_await rest(busy ? kStepPause : kTreesIdle, leadership);
-    if (!leads) co_return;
+    co_await rest(busy ? kStepPause : kTreesIdle);
     Result<void> filled(ErrorCode::kNotFound);
     if (clones_.has_work()) filled = co_await clones_.step({}, core_.world().clock().now() + kStepLimit);
     busy = filled.has_value();
@@ -239,11 +221,10 @@ Task<void> Trees::fill_clones(uint64_t leadership) {
 }
 
 // Wakes just after each full second.
-Task<void> Trees::keep_schedules(uint64_t leadership) {
-  while (leadership == leadership_) {
+Task<void> Trees::keep_schedules() {
+  for (;;) {
     const std::chrono::nanoseconds wall(core_.world().clock().wall().ns);
-    Result<void> slept = co_await tasks_.sleep_for(kTreesIdle - wall % kTreesIdle + kStepPause);
-    if (!slept || leadership != leadership_) co_return;
+    (void)co_await tasks_.sleep_for(kTreesIdle - wall % kTreesIdle + kStepPause);
     co_await schedules_.run();
   }
 }

@@ -1,7 +1,7 @@
 // Trees: what the leader does for trash, snapshots and quotas. The state machine has the records and the rules
 // (master/namespace). This class connects the parts that prepare its commands and run in the background.
 //
-// Loop thread only. Await stop() before destroying it.
+// Loop thread only.
 #pragma once
 
 #include <map>
@@ -20,9 +20,8 @@ namespace cairn {
 class Trees {
  public:
   Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks& chunks);
-  void start_leading();
-  void stop_leading();
-  Task<void> stop();
+  // Call this once, when the term begins.
+  void start();
 
   Orders& orders() { return orders_; }
   CloneFiller& clones() { return clones_; }
@@ -46,11 +45,11 @@ class Trees {
   Task<Result<void>> upgrade();
   Task<Result<void>> keep_removed_links();
   Task<Result<void>> check_user(const MetaOp& op);
-  Task<void> tend(uint64_t leadership);
-  Task<void> fill_clones(uint64_t leadership);
-  Task<void> keep_schedules(uint64_t leadership);
-  // Waits for `time`, or until an operation may have left work. False: stop working.
-  Task<bool> rest(Duration time, uint64_t leadership);
+  Task<void> tend();
+  Task<void> fill_clones();
+  Task<void> keep_schedules();
+  // Waits for `time`, or until an operation may have left work.
+  Task<void> rest(Duration time);
 
   MasterCore& core_;
   Chunks& chunks_;
@@ -61,7 +60,6 @@ class Trees {
   CloneFiller clones_;
   Tending tending_;
   ColdSavings savings_{core_};
-  uint64_t leadership_ = 0;
   std::map<AccountId, TimePoint> reclaimed_;  // when escrow of these accounts was last reclaimed
   Condition work_;
   TaskGroup tasks_;

@@ -23,7 +23,6 @@ Task<Result<void>> BackupFile::begin() {
 
 // Pieces have the full size except for the last one, so they are aligned to blocks, and fill chunks exactly.
 Task<Result<void>> BackupFile::append(std::string bytes) {
-  if (!room_.current(leadership_)) co_return Error(ErrorCode::kNotLeader);
   waiting_ += bytes;
   while (waiting_.size() > kPieceBytes) {
     Result<void> written = co_await write_piece(kPieceBytes, false);
@@ -55,7 +54,6 @@ Task<Result<void>> BackupFile::next_chunk() {
 
 // Writes the first bytes of those that wait. The last piece of a chunk is synced.
 Task<Result<void>> BackupFile::write_piece(size_t bytes, bool last) {
-  if (!room_.current(leadership_)) co_return Error(ErrorCode::kNotLeader);
   const auto offset = static_cast<uint32_t>(written_ % kChunkSizeBytes);
   if (offset == 0) {
     Result<void> granted = co_await next_chunk();

@@ -13,7 +13,7 @@ namespace cairn {
 
 class BackupFile {
  public:
-  explicit BackupFile(ChunkRoom& room) : room_(room), leadership_(room.leadership) {}
+  explicit BackupFile(ChunkRoom& room) : room_(room) {}
 
   Task<Result<void>> begin();
   Task<Result<void>> append(std::string bytes);
@@ -29,7 +29,6 @@ class BackupFile {
   Task<Result<void>> write_piece(size_t bytes, bool last);
 
   ChunkRoom& room_;
-  const uint64_t leadership_;
   InodeId inode_;
   std::string waiting_;
   uint64_t written_ = 0;

@@ -50,11 +50,11 @@ Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
 }
 
 void Backups::start() {
-  tasks_.spawn(replace_lost(room_.leadership));
+  tasks_.spawn(replace_lost());
   if (interval() == Duration::zero()) return;
   dumps_ = {.not_before = room_.now() + std::min(interval(), kDumpPause)};
   logs_ = {.not_before = room_.now() + std::min(interval(), kLogPause)};
-  tasks_.spawn(run(room_.leadership));
+  tasks_.spawn(run());
 }
 
 void Backups::keep_soon() {
@@ -93,38 +93,35 @@ Task<Result<void>> Backups::read_files() {
   co_return Result<void>();
 }
 
-Task<void> Backups::run(uint64_t leadership) {
+Task<void> Backups::run() {
   Result<void> read = co_await read_files();
-  if (!room_.current(leadership)) co_return;
   if (!read) files_.clear();  // so a dump is due, which reports the damage
   // A recovered state lists the backups of the lost masters, which do not lead to this state.
   if (room_.core.machine().restore()) files_.clear();
-  tasks_.spawn(keep_series(leadership, false));
-  tasks_.spawn(keep_series(leadership, true));
+  tasks_.spawn(keep_series(false));
+  tasks_.spawn(keep_series(true));
   // A backup can lose its chunks like any file.
   for (;;) {
-    const Result<void> slept = co_await tasks_.sleep_for(interval());
-    if (!slept || !room_.current(leadership)) co_return;
+    (void)co_await tasks_.sleep_for(interval());
     if (!files_.empty()) (void)co_await read_files();
   }
 }
 
 // A new backup is due when the plan lacks the lost one. During a recovery, copies may still be reported.
-Task<void> Backups::replace_lost(uint64_t leadership) {
+Task<void> Backups::replace_lost() {
   for (;;) {
-    const Result<void> slept = co_await tasks_.sleep_for(kLostPause);
-    if (!slept || !room_.current(leadership)) co_return;
+    (void)co_await tasks_.sleep_for(kLostPause);
     if (room_.restoring()) continue;
     const Result<size_t> lost = co_await drop_lost_backups(&room_);
     if (lost.value_or(0) > 0 && !files_.empty()) (void)co_await read_files();
   }
 }
 
-Task<void> Backups::keep_series(uint64_t leadership, bool logs) {
+Task<void> Backups::keep_series(bool logs) {
   Series& series = logs ? logs_ : dumps_;
   const Duration first_pause = logs ? kLogPause : kDumpPause;
   Duration pause = first_pause;  // doubles, because each failure leaves chunks until the next dump
-  while (room_.current(leadership)) {
+  for (;;) {
     const bool may = !room_.restoring() && room_.now() >= series.not_before;
     if (!may || !(series.wanted || (logs ? plan().log_is_due() : plan().dump_is_due()))) {
       (void)co_await due_.wait_until(room_.clock(),
@@ -135,7 +132,6 @@ Task<void> Backups::keep_series(uint64_t leadership, bool logs) {
     Result<uint64_t> bytes = co_await (logs ? keep_log() : keep_dump());
     Result<void> done = bytes ? Result<void>() : bytes.error();
     if (done) done = co_await read_files();
-    if (!room_.current(leadership)) co_return;
     series.failure = done ? "" : in_words(done.error());
     if (done) {
       if (logs) log_info("master.log_kept", "bytes={}", *bytes);
@@ -155,11 +151,12 @@ Task<Result<uint64_t>> Backups::keep_dump() {
   BackupFile file(room_);
   Result<void> step = co_await file.begin();
   if (!step) co_return step.error();
-  const std::unique_ptr<BlockingPool> pool = room_.core.world().make_pool("dump", 1);
-  // With the locks, so that later log entries have the same effect as they had here.
-  DumpMaker maker(room_.core.machine().records(), "cairn-master", room_.clock().wall().ns, true);
-  while (!maker.ended()) {
-    Result<std::string> part = co_await pool->run([&maker] { return maker.next(); });
+  BlockingPool& pool = *room_.core.pools().backups;
+  // With the locks, so that later log entries have the same effect as they had here. Shared with the pool.
+  const auto maker =
+      std::make_shared<DumpMaker>(room_.core.machine().records(), "cairn-master", room_.clock().wall().ns, true);
+  while (!maker->ended()) {
+    Result<std::string> part = co_await pool.run([maker] { return maker->next(); });
     if (!part) co_return part.error();
     step = co_await file.append(std::move(*part));
     if (!step) co_return step.error();
@@ -175,19 +172,19 @@ Task<Result<uint64_t>> Backups::keep_log() {
   Result<void> step = co_await file.begin();
   if (!step) co_return step.error();
   const LogIndex first = plan().next_log_from();
-  const std::unique_ptr<BlockingPool> pool = room_.core.world().make_pool("dump", 1);
-  LogBackupWriter writer;
-  Result<std::string> bytes = writer.header(room_.core.cluster(), room_.clock().wall().ns);
+  BlockingPool& pool = *room_.core.pools().backups;
+  const auto writer = std::make_shared<LogBackupWriter>();  // shared with the pool
+  Result<std::string> bytes = writer->header(room_.core.cluster(), room_.clock().wall().ns);
   for (LogIndex next = first; next <= file.index();) {
     step = co_await file.append(std::move(*bytes));
     if (!step) co_return step.error();
     Result<LogPart> part = co_await room_.core.log().read(next, file.index());
     if (!part) co_return part.error().in("reading the log for its backup");
     next = part->next;
-    bytes = co_await pool->run([&writer, &part] { return writer.add(*part); });
+    bytes = co_await pool.run([writer, entries = std::move(*part)] { return writer->add(entries); });
     if (!bytes) co_return bytes.error();
   }
-  Result<std::string> end = co_await pool->run([&writer] { return writer.end(); });
+  Result<std::string> end = co_await pool.run([writer] { return writer->end(); });
   if (!end) co_return end.error();
   step = co_await file.append(*bytes + *end);
   if (!step) co_return step.error();

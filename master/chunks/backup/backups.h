@@ -1,7 +1,7 @@
 // Backups stores the metadata on the chunkservers: dumps, and in a large cluster the log since the last dump. If all
 // masters are lost, `cairn rescue` starts from these files. BackupPlan says when each is due.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -23,10 +23,8 @@ Task<Result<size_t>> drop_lost_backups(ChunkRoom* room);
 class Backups {
  public:
   explicit Backups(ChunkRoom& room) : room_(room), due_(room.core.world().executor()), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  void stop_leading() { due_.notify_all(); }
-  Task<void> stop() { return tasks_.stop(); }
   // Makes a backup soon, because a server was removed: a rescue from an older one would wait for that server.
   void keep_soon();
   // Why the last attempt has failed; empty if it has not.
@@ -41,9 +39,9 @@ class Backups {
     TimePoint not_before{};
     std::string failure;
   };
-  Task<void> run(uint64_t leadership);
-  Task<void> replace_lost(uint64_t leadership);
-  Task<void> keep_series(uint64_t leadership, bool logs);
+  Task<void> run();
+  Task<void> replace_lost();
+  Task<void> keep_series(bool logs);
   Task<Result<uint64_t>> keep_dump();
   Task<Result<uint64_t>> keep_log();
   Task<Result<void>> read_files();

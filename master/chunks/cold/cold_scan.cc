@@ -68,7 +68,7 @@ Task<void> ColdScan::convert(Work work) {
 }
 
 // If a proposal fails, the next pass finds its chunks again.
-Task<void> ColdScan::handle(Page page, uint64_t leadership) {
+Task<void> ColdScan::handle(Page page) {
   for (const AbandonParts& parts : page.unfinished) {
     if (!room_.running.contains(parts.chunk)) (void)co_await room_.core.propose(parts, true);
   }
@@ -82,9 +82,8 @@ Task<void> ColdScan::handle(Page page, uint64_t leadership) {
   const bool may_code = !page.work.empty() && coding_obstacle(room_).empty();
   for (const Work& work : page.work) {
     if (!work.decode && !may_code) continue;
-    while (room_.current(leadership) && (running_ >= running_max() || repair_.is_short()))
+    while (running_ >= running_max() || repair_.is_short())
       (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kSlotPause);
-    if (!room_.current(leadership)) co_return;
     if (!room_.running.insert(work.chunk).second) continue;
     ++running_;
     tasks_.spawn(convert(work));
@@ -92,22 +91,22 @@ Task<void> ColdScan::handle(Page page, uint64_t leadership) {
 }
 
 // If every pass began at the first chunk, frequent elections would keep the last ones waiting.
-Task<Duration> ColdScan::pass(uint64_t leadership) {
+Task<Duration> ColdScan::pass() {
   const ChunkId begin = room_.any_chunk();
   Duration reading{};
   bool wrapped = false;
-  for (ChunkId after = begin; room_.current(leadership) && !(wrapped && after >= begin);) {
+  for (ChunkId after = begin; !(wrapped && after >= begin);) {
     const TimePoint asked = room_.now();
     Result<Page> page = co_await read_page(after);
-    if (!page || !room_.current(leadership)) break;
+    if (!page) break;
     const Duration took = room_.now() - asked;
     reading += took;
     after = page->last;
-    co_await handle(std::move(*page), leadership);
+    co_await handle(std::move(*page));
     if (!after && std::exchange(wrapped, true)) break;
     (void)co_await tasks_.sleep_until(asked + took * (1 + kPauseAfterColdPage));
   }
-  while (running_ > 0 && room_.current(leadership))
+  while (running_ > 0)
     (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kSlotPause);
   co_return reading;
 }
@@ -119,13 +118,12 @@ uint64_t ColdScan::waiting() const {
          (to_code > 0 && coding_obstacle(room_).empty() ? to_code : 0);
 }
 
-Task<void> ColdScan::run(uint64_t leadership) {
+Task<void> ColdScan::run() {
   TimePoint ended = room_.now() - kAgingPauseMax;
   Duration took{}, retry_pause{};
   uint64_t left = 0;  // waiting() after the last pass
   for (;;) {
-    const Result<void> slept = co_await tasks_.sleep_for(kColdLookEvery);
-    if (!slept || !room_.current(leadership)) co_return;
+    (void)co_await tasks_.sleep_for(kColdLookEvery);
     const ColdCounters cold = room_.core.machine().counters().cold;
     if (cold == ColdCounters() || room_.core.machine().restore()) continue;
     const uint64_t now_waiting = waiting();
@@ -136,7 +134,7 @@ Task<void> ColdScan::run(uint64_t leadership) {
                       idle >= std::max(std::min(cold_after(room_) / 4, kAgingPauseMax), took * kPauseBeforeAging);
     if (!ages && (left == 0 || idle < std::max(retry_pause, took * kPauseBeforeRetry))) continue;
     const uint64_t converted = converted_;
-    took = co_await pass(leadership);
+    took = co_await pass();
     ended = room_.now();
     left = waiting();
     retry_pause = converted_ > converted ? Duration() : std::min(2 * retry_pause + kColdLookEvery, kRetryPauseMax);

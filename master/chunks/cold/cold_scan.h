@@ -2,7 +2,7 @@
 // the counters show work: soon for chunks that wait, and rarely for those that may become cold. Chunks that lack copies
 // come first. Copies for a cold goal are a matter for repair.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <map>
@@ -20,9 +20,8 @@ class ColdScan {
   ColdScan(ChunkRoom& room, Decoder& decoder, Repair& repair)
       : room_(room), encoder_(room), decoder_(decoder), repair_(repair), tasks_(room.make_tasks()) {}
 
-  // Call this whenever this master becomes the leader.
-  void start() { tasks_.spawn(run(room_.leadership)); }
-  Task<void> stop() { return tasks_.stop(); }
+  // Call this once, when the term begins.
+  void start() { tasks_.spawn(run()); }
 
  private:
   struct Work {
@@ -40,13 +39,13 @@ class ColdScan {
     void add(const ChunkEntry& entry, const ColdVerdict& verdict);
   };
 
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   // The number of chunks for which a pass can do something now.
   uint64_t waiting() const;
   // Reads all chunks once, beginning anywhere. Returns the time that the reading took.
-  Task<Duration> pass(uint64_t leadership);
+  Task<Duration> pass();
   Task<Result<Page>> read_page(ChunkId after);
-  Task<void> handle(Page page, uint64_t leadership);
+  Task<void> handle(Page page);
   Task<void> convert(Work work);
   size_t running_max() const;
 

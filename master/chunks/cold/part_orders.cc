@@ -14,10 +14,9 @@ Task<void> run_build(ChunkRoom* room, BuildOrder* order) {
   const ServerId server = order->server;
   const Duration patience = std::max(room->copy_patience(request.bytes_per_second),
                                      room->copy_patience(request.bytes_per_second_with_clients));
-  const uint64_t leadership = room->leadership;
   if (LiveServer* live = room->servers.find(server)) ++live->copies_running;
   Result<RaiseVersionReply> reply(ErrorCode::kWait);
-  while (reply.failed_with(ErrorCode::kWait) && room->current(leadership))
+  while (reply.failed_with(ErrorCode::kWait))
     reply = co_await room->order(server, request, room->now() + patience);
   if (LiveServer* live = room->servers.find(server))
     live->copies_running -= std::min<uint32_t>(live->copies_running, 1);

@@ -72,12 +72,11 @@ Task<uint64_t> Audit::audit_page(ServerId server, Place* place) {
   co_return pass.chunks;
 }
 
-Task<void> Audit::run(uint64_t leadership) {
+Task<void> Audit::run() {
   const Duration period = std::chrono::milliseconds(room_.options.audit_period_ms);
   Places places;
   for (Duration pause = period / kFirstPausePart;;) {
-    const Result<void> slept = co_await tasks_.sleep_for(pause);
-    if (!slept || !room_.current(leadership)) co_return;
+    (void)co_await tasks_.sleep_for(pause);
     pause = std::max(period / kLookPart, kLookMin);
     const std::optional<ServerId> server = room_.core.machine().restore() ? std::nullopt : next_due(places);
     if (!server) continue;

@@ -3,7 +3,7 @@
 //
 // A new leader begins at a random chunk of each server, so frequent elections leave out no range.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +19,8 @@ class Audit {
  public:
   Audit(ChunkRoom& room, PageComparer& pages) : room_(room), pages_(pages), tasks_(room.make_tasks()) {}
 
-  // Call this whenever this master becomes the leader.
-  void start() { tasks_.spawn(run(room_.leadership)); }
-  Task<void> stop() { return tasks_.stop(); }
+  // Call this once, when the term begins.
+  void start() { tasks_.spawn(run()); }
 
  private:
   struct Place {
@@ -30,7 +29,7 @@ class Audit {
   };
   using Places = std::map<ServerId, Place>;
 
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   // The server whose next page has been due for the longest time. Adds new servers to `places`.
   std::optional<ServerId> next_due(Places& places);
   // Returns the number of replicas in the page.

@@ -17,13 +17,13 @@ void Comparisons::begin(ServerId server, bool proven) {
   LiveServer& live = *room_.servers.find(server);
   live.ask_again = live.reported = false;
   live.proven = proven;
-  tasks_.spawn(run({.server = server, .incarnation = live.incarnation}, proven, ++newest_[server], room_.leadership));
+  tasks_.spawn(run({.server = server, .incarnation = live.incarnation}, proven, ++newest_[server]));
 }
 
-Task<void> Comparisons::run(ChunkPass pass, bool proven, uint64_t number, uint64_t leadership) {
+Task<void> Comparisons::run(ChunkPass pass, bool proven, uint64_t number) {
   const auto matters = [&] {
     const LiveServer* live = room_.servers.find(pass.server);
-    return room_.current(leadership) && live && live->incarnation == pass.incarnation && newest_[pass.server] == number;
+    return live && live->incarnation == pass.incarnation && newest_[pass.server] == number;
   };
   bool checked = false;
   Backoff pauses = kComparePauses;
@@ -43,8 +43,7 @@ Task<void> Comparisons::run(ChunkPass pass, bool proven, uint64_t number, uint64
     } else if (matters()) {
       if (pauses.peek() >= kPauseLogged && room_.servers.alive(pass.server))
         room_.chunk_log.failed("master.report_not_settled", done.error(), "server={}", pass.server);
-      const Result<void> slept = co_await tasks_.sleep_for(pauses.next());
-      if (!slept) co_return;
+      (void)co_await tasks_.sleep_for(pauses.next());
     }
   }
   if (matters()) finish(pass, proven);

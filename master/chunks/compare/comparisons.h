@@ -2,7 +2,7 @@
 // (docs/internals/protocol.md, "Proofs"). Servers take turns page by page. So memory does not depend on their number,
 // and servers that began together need the same records at the same time.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -26,10 +26,9 @@ class Comparisons {
   // sets LiveServer::reported at the end. `proven`: the server has a valid proof, so only its newest chunks are
   // checked.
   void begin(ServerId server, bool proven);
-  Task<void> stop() { return tasks_.stop(); }
 
  private:
-  Task<void> run(ChunkPass pass, bool proven, uint64_t number, uint64_t leadership);
+  Task<void> run(ChunkPass pass, bool proven, uint64_t number);
   void finish(ChunkPass& pass, bool proven);
 
   ChunkRoom& room_;

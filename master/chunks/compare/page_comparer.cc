@@ -167,7 +167,7 @@ Result<void> PageComparer::Differences::find(const Machine& machine) {
 // server's restart.
 Task<Result<ListChunksReply>> PageComparer::list(ServerId server, ChunkId after, uint32_t count_max) {
   LiveServer* live = room_.servers.find(server);
-  if (!live || !room_.core.leading()) co_return ErrorCode::kCancelled;
+  if (!live) co_return ErrorCode::kCancelled;
   const ListChunksRequest request{.after = after, .header = room_.header(server), .count_max = count_max};
   auto answer = co_await typed_call(*live->client, request, {.deadline = room_.order_deadline()});
   if (!answer) co_return answer.error();
@@ -294,7 +294,6 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
 
 Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
   const Machine& machine = room_.core.machine();
-  const uint64_t leadership = room_.leadership;
   const ChunkId next_chunk{machine.counters().next_chunk};
   Result<ListChunksReply> listed = co_await list(pass->server, pass->after);
   if (!listed) co_return listed.error();
@@ -311,9 +310,8 @@ Task<Result<void>> PageComparer::compare_next(ChunkPass* pass) {
     if (Result<void> done = asked.find(machine); !done) return done.error();
     return std::move(asked);
   };
-  Result<Differences> found = co_await pool_->run(std::move(find));
+  Result<Differences> found = co_await room_.core.pools().compare->run(std::move(find));
   if (!found) co_return found.error();
-  if (!room_.current(leadership)) co_return ErrorCode::kNotLeader;
   const Result<void> resolved = co_await resolve(pass, &*found);
   if (!resolved) co_return resolved;
 

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <memory>
 #include <vector>
 
 #include "master/chunks/chunk_room.h"
@@ -30,14 +29,10 @@ struct ChunkPass {
 
 class PageComparer {
  public:
-  static constexpr size_t kThreads = 2;
+  static constexpr size_t kThreads = MasterPools::kCompareThreads;
 
   PageComparer(ChunkRoom& room, Raises& raises, RestoredChunks& restored, RefusedServers& refused)
-      : room_(room),
-        raises_(raises),
-        restored_(restored),
-        refused_(refused),
-        pool_(room.core.world().make_pool("compare", kThreads)) {}
+      : room_(room), raises_(raises), restored_(restored), refused_(refused) {}
 
   // Refuses the server if it has chunks that these masters never created: kWrongCluster.
   Task<Result<void>> check_newest(ServerId server);
@@ -59,7 +54,6 @@ class PageComparer {
   Raises& raises_;
   RestoredChunks& restored_;
   RefusedServers& refused_;
-  std::unique_ptr<BlockingPool> pool_;  // not ChunkRoom::look(), so that repair never waits for a comparison
 };
 
 }  // namespace cairn

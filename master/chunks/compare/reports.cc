@@ -20,9 +20,9 @@ Task<std::optional<std::string>> Reports::lives_elsewhere(ServerId server, std::
   if (!known) co_return std::nullopt;
   const TimePoint heard = known->heard;
   const Duration beat = std::chrono::milliseconds(room_.options.heartbeat_ms);
-  Result<void> slept = co_await tasks_.sleep_for(beat + beat / 2);
+  (void)co_await tasks_.sleep_for(beat + beat / 2);
   known = elsewhere();
-  if (!slept || !known || known->heard <= heard) co_return std::nullopt;
+  if (!known || known->heard <= heard) co_return std::nullopt;
   co_return known->address;
 }
 
@@ -89,14 +89,12 @@ Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest
   // A delayed copy of an earlier request must not restore a proof that this one voids.
   if (!registering_.insert(request.server).second)
     co_return Error(ErrorCode::kOverload, "chunkserver " + to_string(request.server) + " is already registering");
-  const uint64_t leadership = room_.leadership;
   const LiveServer* known = room_.servers.find(request.server);
   const bool doubted = room_.core.machine().restore() || (known != nullptr && known->ask_again);
   const bool proven = is_valid_proof(request.server, request.proof) && !doubted;
   Result<RegisterServerResult> result = co_await record(std::move(command), proven);
   registering_.erase(request.server);
   if (!result) co_return result.error();
-  if (!room_.current(leadership)) co_return room_.core.not_leader();
   room_.servers.registered(request);
   comparisons_.begin(request.server, proven);
   log_info("master.server_registered", "server={} address={} incarnation={} new={} rebooted={} proven={}",

@@ -1,7 +1,7 @@
 // Reports processes what chunkservers send: registrations and heartbeats. It gives out proofs, and has a server's
 // chunks compared with the records unless the server shows a valid one (docs/internals/protocol.md, "Proofs").
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -21,10 +21,6 @@ class Reports {
   // `came` is called when a chunkserver registers, and when it is heard again after it was down.
   Reports(ChunkRoom& room, Comparisons& comparisons, RefusedServers& refused, std::function<void()> came)
       : room_(room), comparisons_(comparisons), refused_(refused), came_(std::move(came)), tasks_(room.make_tasks()) {}
-
-  // Call this whenever this master becomes the leader.
-  void start() { refused_.clear(); }
-  Task<void> stop() { return tasks_.stop(); }
 
   Task<Result<RegisterServerReply>> register_server(RegisterServerRequest request);
   Task<Result<HeartbeatReply>> heartbeat(HeartbeatRequest request);

@@ -26,7 +26,7 @@ using ChunksByServer = std::map<ServerId, std::vector<ChunkId>>;
 // Not an order: the server must not count as down if its connection is only pausing after a restart.
 Task<void> ask_for_statuses(ChunkRoom* room, ServerId server, std::vector<ChunkId> chunks, Statuses* statuses) {
   for (std::vector<ChunkId>& batch : in_batches(chunks)) {
-    if (!room->servers.alive(server) || !room->core.leading()) co_return;
+    if (!room->servers.alive(server)) co_return;
     const TimePoint deadline = room->now() + kSequencesWait + kSequencesWaitPerChunk * static_cast<int>(batch.size());
     StatChunksRequest request{.header = room->header(server), .chunks = std::move(batch)};
     auto answer = co_await typed_call(*room->servers.find(server)->client, std::move(request), {.deadline = deadline});
@@ -123,14 +123,12 @@ bool logs_sequences(const ChunkRoom& room) {
 }  // namespace
 
 Task<void> begin_sequences(ChunkRoom* room, TaskGroup* tasks) {
-  const uint64_t leadership = room->leadership;
-  while (room->current(leadership) && !logs_sequences(*room)) {
+  while (!logs_sequences(*room)) {
     if (room->core.all_have(Ability::kSequences)) {
       const Result<ReplyBody> begun = co_await room->core.propose(NoteSequences{});
       if (begun) co_return;
     }
-    const Result<void> slept = co_await tasks->sleep_for(kBeginSequencesPause);
-    if (!slept) co_return;
+    (void)co_await tasks->sleep_for(kBeginSequencesPause);
   }
 }
 

@@ -43,13 +43,7 @@ std::optional<RepairStep> part_move(const RepairRules& rules, const RepairChunk&
 }  // namespace
 
 void Balancer::start() {
-  loads_.clear();
-  leaving_.clear();
-  left_.clear();
-  vain_.clear();
-  running_ = 0;
-  rests_since_ = TimePoint::min();
-  tasks_.spawn(run(room_.leadership));
+  tasks_.spawn(run());
 }
 
 ServerFill Balancer::fill_then(ServerId server, uint64_t total_bytes, uint64_t free_bytes) const {
@@ -164,21 +158,19 @@ uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, Goa
   return storable_bytes(std::move(rooms), goal, min_copies);
 }
 
-Task<void> Balancer::run(uint64_t leadership) {
-  while (room_.current(leadership)) {
+Task<void> Balancer::run() {
+  for (;;) {
     const bool wanted = !room_.core.machine().cluster().balance_off && !room_.restoring();
     bool begun = false;
     if (wanted && (!repair_.is_short() || somebody_waits())) {
       const TimePoint looked = room_.now();
       const uint64_t capacity = capacity_bytes();
-      begun = co_await begin_some(leadership);
+      begun = co_await begin_some();
       rests_since_ = begun ? TimePoint::min() : looked;
       capacity_seen_bytes_ = capacity;
     }
-    if (!room_.current(leadership)) co_return;
     if (begun) (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kBalancePeriod);
-    Result<void> slept = co_await tasks_.sleep_for(begun ? kMovesGather : kBalancePeriod);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(begun ? kMovesGather : kBalancePeriod);
   }
 }
 
@@ -189,7 +181,7 @@ size_t Balancer::free_moves(const ServerView& server) {
   return most - std::min(most, load.moves);
 }
 
-Task<bool> Balancer::begin_some(uint64_t leadership) {
+Task<bool> Balancer::begin_some() {
   forget_old();
   if (left_.size() >= kLeavingMax) co_return false;
   const ClusterView view = room_.servers.view();
@@ -202,24 +194,22 @@ Task<bool> Balancer::begin_some(uint64_t leadership) {
     const size_t most = std::min(free_moves(*view.find(move.from)), free_moves(*view.find(move.to)));
     if (most == 0 || vain_.contains(pair)) continue;
     std::vector<RepairStep> steps = co_await find_chunks(move, most);
-    if (!room_.current(leadership)) co_return false;
     std::erase_if(steps, [this](const RepairStep& step) { return room_.running.contains(step.chunk); });
     const bool may_grow = !exact && move.bytes_max < kChunkSizeBytes;  // with the next heartbeats
     if (steps.empty()) vain_[pair] = room_.now() + (may_grow ? kBalancePeriod : kInVain);
     for (const RepairStep& step : steps)
-      begin(step, leadership);
+      begin(step);
     begun = begun || !steps.empty();
   }
   co_return begun;
 }
 
-void Balancer::begin(const RepairStep& step, uint64_t leadership) {
+void Balancer::begin(const RepairStep& step) {
   ++running_;
   ++loads_[step.source].moves, ++loads_[step.target].moves;
   loads_[step.source].going += step.bytes;
   loads_[step.target].coming += step.bytes;
-  steps_.begin(step, [this, step, leadership](bool done) {
-    if (!room_.current(leadership)) return;  // the counters now belong to a later leadership
+  steps_.begin(step, [this, step](bool done) {
     Load& from = loads_[step.source];
     Load& to = loads_[step.target];
     --running_;

@@ -2,7 +2,7 @@
 // moves so few at a time that clients do not notice, and none while chunks lack copies. Both limits are relaxed while
 // writers wait for free space.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -24,9 +24,8 @@ class Balancer {
       : room_(room), steps_(steps), repair_(repair), tasks_(room.make_tasks()) {
     garbage.on_deleted([this](ServerId server, std::span<const ChunkId> chunks) { deleted(server, chunks); });
   }
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  Task<void> stop() { return tasks_.stop(); }
   bool active() const { return running_ > 0; }
   // How much can still be written to files with this goal when these servers are equally full. 0 if no chunks are
   // moving.
@@ -51,10 +50,10 @@ class Balancer {
     ServerId server;
     ChunkId chunk;
   };
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   // False if nothing can begin now.
-  Task<bool> begin_some(uint64_t leadership);
-  void begin(const RepairStep& step, uint64_t leadership);
+  Task<bool> begin_some();
+  void begin(const RepairStep& step);
   std::vector<ServerFill> fills(const ClusterView& view) const;
   // How full the server will be when all moves and deletions under way have ended, if it reports this space now.
   ServerFill fill_then(ServerId server, uint64_t total_bytes, uint64_t free_bytes) const;

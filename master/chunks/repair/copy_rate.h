@@ -21,7 +21,6 @@ class CopyRate {
   }
   uint64_t chunks_per_minute(TimePoint now) const { return per(std::chrono::minutes(1), &Part::chunks, now); }
   uint64_t bytes_per_second(TimePoint now) const { return per(std::chrono::seconds(1), &Part::bytes, now); }
-  void clear() { parts_.clear(); }
 
  private:
   static constexpr Duration kPart = std::chrono::seconds(2);

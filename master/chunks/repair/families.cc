@@ -46,7 +46,7 @@ ServerId near_relatives(const Machine& machine, const ClusterView& view, const R
 
 Task<Result<ChunkRelativesReply>> Families::ask(ServerId server, RepairStep step) {
   LiveServer* live = room_.servers.find(server);
-  if (!room_.core.leading() || !live) co_return Error(ErrorCode::kUnavailable);
+  if (!live) co_return Error(ErrorCode::kUnavailable);
   ChunkRelativesRequest request{
       .capability = room_.sign(step.chunk, step.version, SessionId{}, CapabilityRights::kCopy),
       .chunk = step.chunk,

@@ -56,14 +56,12 @@ bool GarbageReuse::may_be_needed() const {
   return counters.lost + counters.one_copy + counters.under_goal > 0 || present_servers().size() < counters.servers;
 }
 
-Task<void> GarbageReuse::run(uint64_t leadership) {
+Task<void> GarbageReuse::run() {
   for (Duration pause = kReusePauseMin;;) {
-    const Result<void> slept = co_await tasks_.sleep_for(pause);
-    if (!slept || !room_.current(leadership)) co_return;
+    (void)co_await tasks_.sleep_for(pause);
     const TimePoint began = room_.now();
     for (const ServerId server : may_be_needed() ? room_.servers.alive_ids() : std::vector<ServerId>()) {
-      const Result<void> searched = co_await search(server, leadership);
-      if (!room_.current(leadership)) co_return;
+      const Result<void> searched = co_await search(server);
       if (!searched) room_.chunk_log.failed("master.reuse_failed", searched.error(), "server={}", server);
     }
     pause = std::clamp<Duration>((room_.now() - began) * kPauseAfterReading, kReusePauseMin, kReusePauseMax);
@@ -71,7 +69,7 @@ Task<void> GarbageReuse::run(uint64_t leadership) {
 }
 
 // Chunks with a repair step under way are left for the next search.
-Task<Result<void>> GarbageReuse::search(ServerId server, uint64_t leadership) {
+Task<Result<void>> GarbageReuse::search(ServerId server) {
   ChunkId after;
   do {
     auto ask = [server, after, present = present_servers()](Machine& machine) {
@@ -79,7 +77,6 @@ Task<Result<void>> GarbageReuse::search(ServerId server, uint64_t leadership) {
     };
     Result<Page> page = co_await room_.look(std::move(ask));
     if (!page) co_return page.error();
-    if (!room_.current(leadership)) co_return ErrorCode::kNotLeader;
     after = page->last;
     std::erase_if(page->wanted, [this](const Wanted& one) { return room_.running.contains(whole_of(one.id)); });
     for (const Wanted& one : page->wanted)

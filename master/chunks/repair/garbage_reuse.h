@@ -2,7 +2,7 @@
 // (docs/internals/protocol.md, "Versions" 10). They are usually on a server that has returned after it was replaced or
 // removed. It reads the garbage of the running servers, but only while chunks may lack copies.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +16,8 @@ namespace cairn {
 class GarbageReuse {
  public:
   GarbageReuse(ChunkRoom& room, Garbage& garbage) : room_(room), garbage_(garbage), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
-  void start() { tasks_.spawn(run(room_.leadership)); }
-  Task<void> stop() { return tasks_.stop(); }
+  // Call this once, when the term begins.
+  void start() { tasks_.spawn(run()); }
 
  private:
   // A copy or part that its chunk needs, if the server has exactly this.
@@ -34,10 +33,10 @@ class GarbageReuse {
   static Result<Page> read(const Machine& machine, ServerId server, ChunkId after,
                            const std::vector<ServerId>& present);
 
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   std::vector<ServerId> present_servers() const;
   bool may_be_needed() const;
-  Task<Result<void>> search(ServerId server, uint64_t leadership);
+  Task<Result<void>> search(ServerId server);
   // The chunks must be in ChunkRoom::running.
   Task<Result<void>> reuse(ServerId server, std::vector<Wanted> wanted);
 

@@ -13,15 +13,8 @@ constexpr size_t kLookedAt = 2048;  // chunks per plan
 }  // namespace
 
 void Repair::start() {
-  queue_.clear();
-  steps_.rate().clear();
   survey_.start();
-  tasks_.spawn(run(room_.leadership));
-}
-
-Task<void> Repair::stop() {
-  co_await survey_.stop();
-  co_await tasks_.stop();
+  tasks_.spawn(run());
 }
 
 RepairStatus Repair::status() const {
@@ -63,24 +56,19 @@ size_t Repair::free_steps() const {
   return most - std::min(most, steps_.running());
 }
 
-Task<void> Repair::run(uint64_t leadership) {
-  while (room_.current(leadership)) {
+Task<void> Repair::run() {
+  for (;;) {
     found_ = false;
     const size_t steps = room_.restoring() ? 0 : free_steps();
     bool begun = false;
-    if (steps > 0 && queue_.waiting() > 0) begun = co_await begin_some(leadership, steps);
-    if (!room_.current(leadership)) co_return;
-    if (!begun && !found_) {
-      Result<void> changed = co_await room_.repaired.wait_until(room_.clock(), room_.now() + kLookAgain);
-      if (!changed && tasks_.stop_requested()) co_return;
-    }
-    Result<void> slept = co_await tasks_.sleep_for(kGather);
-    if (!slept) co_return;
+    if (steps > 0 && queue_.waiting() > 0) begun = co_await begin_some(steps);
+    if (!begun && !found_) (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kLookAgain);
+    (void)co_await tasks_.sleep_for(kGather);
   }
 }
 
 // Reads the records and plans on the pool: with a thousand servers, a plan takes a while.
-Task<bool> Repair::begin_some(uint64_t leadership, size_t steps) {
+Task<bool> Repair::begin_some(size_t steps) {
   std::vector<RepairQueue::Entry> next = queue_.take(std::min(2 * steps, kLookedAt));
   const auto occupied = [this](ChunkId chunk) {
     return room_.running.contains(chunk) || room_.retry.waits(chunk, room_.now());
@@ -108,7 +96,7 @@ Task<bool> Repair::begin_some(uint64_t leadership, size_t steps) {
     return planned;
   };
   Result<Planned> planned = co_await room_.look(std::move(ask));
-  if (!planned || !room_.current(leadership)) co_return false;
+  if (!planned) co_return false;
   for (ChunkId chunk : planned->pending) {
     if (room_.running.insert(chunk).second) tasks_.spawn(finish_pending(chunk));
   }

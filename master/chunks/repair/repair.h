@@ -2,7 +2,7 @@
 // completes pending version bumps. The most urgent chunks come first. All servers work in parallel, each as much as its
 // clients tolerate.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,8 @@ class Repair {
                   room_.repaired.notify_all();
                 }),
         tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  Task<void> stop();
 
   // True if chunks lack copies: rebalancing must not delay their repair.
   bool is_short() const { return queue_.waiting(RepairNeed::kLastCopy) + queue_.waiting(RepairNeed::kCopies) > 0; }
@@ -37,11 +36,11 @@ class Repair {
   void look_for_misplaced() { survey_.look_for_misplaced(); }
 
  private:
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   // How many steps may begin now.
   size_t free_steps() const;
   // Plans and begins steps for the most urgent chunks. False if none could begin.
-  Task<bool> begin_some(uint64_t leadership, size_t steps);
+  Task<bool> begin_some(size_t steps);
   Task<void> finish_pending(ChunkId chunk);
 
   ChunkRoom& room_;

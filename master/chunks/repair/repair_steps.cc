@@ -64,12 +64,11 @@ Task<void> RepairSteps::run(RepairStep step, std::function<void(bool)> ended) {
 }
 
 Task<void> RepairSteps::take_along(RepairStep moved, std::vector<ChunkId> relatives) {
-  const uint64_t leadership = room_.leadership;
   const bool shares = co_await families_.can_share(moved.target, moved);
   if (!shares) co_return;
   for (ChunkId relative : relatives) {
     std::optional<RepairStep> step = co_await families_.follower(moved, relative);
-    if (!room_.current(leadership) || tasks_.stop_requested() || families_.repair_waits()) co_return;
+    if (families_.repair_waits()) co_return;
     if (!step || !room_.running.insert(relative).second) continue;
     const bool done = co_await carry_out(*step);
     if (!done) co_return;

@@ -2,7 +2,7 @@
 // copy, then logs the new set of replicas. Each step is a compare-and-swap on the chunk's version, so an outdated step
 // does no harm. A chunk that shares blocks with others may get another target, and take them along (families.h).
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <functional>
@@ -25,7 +25,6 @@ class RepairSteps {
   // The number of steps under way.
   size_t running() const { return running_; }
   CopyRate& rate() { return rate_; }
-  Task<void> stop() { return tasks_.stop(); }
 
  private:
   Task<void> run(RepairStep step, std::function<void(bool)> ended);

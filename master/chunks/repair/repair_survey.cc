@@ -46,15 +46,12 @@ std::optional<RepairChunk> repair_chunk(const Machine& machine, const ChunkEntry
 }
 
 void RepairSurvey::start() {
-  lists_.clear();
-  labels_.clear();
-  targets_.reset();
   started_ = room_.now();
   placement_changed(room_.servers.view());
   const bool many = room_.core.machine().counters().chunks > uint64_t{kSamples} * room_.options.repair_list;
   lists_[{.list = Kind::List::kAll, .server = {}}] = {.due = room_.now() + kSurveyPeriod,
                                                       .samples = many ? kSamples : 0};
-  tasks_.spawn(run(room_.leadership));
+  tasks_.spawn(run());
 }
 
 std::optional<uint64_t> RepairSurvey::chunks_on(ServerId server) const {
@@ -141,20 +138,19 @@ std::optional<RepairSurvey::Kind> RepairSurvey::next_due() {
   return next;
 }
 
-Task<void> RepairSurvey::run(uint64_t leadership) {
-  while (room_.current(leadership)) {
+Task<void> RepairSurvey::run() {
+  for (;;) {
     if (!room_.restoring()) {
       update_lists();
       co_await read_marked();
       std::optional<Kind> next = next_due();
       if (next) {
-        co_await read_page(*next, leadership);
+        co_await read_page(*next);
         continue;
       }
     }
     (void)co_await room_.marked_some.wait_until(room_.clock(), room_.now() + kSurveyPeriod / 4);
-    const Result<void> slept = co_await tasks_.sleep_for(kMarksGather);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(kMarksGather);
   }
 }
 
@@ -210,14 +206,14 @@ void RepairSurvey::queue(const Page& page, List* list) {
   if (!page.found.empty()) found_();
 }
 
-Task<void> RepairSurvey::read_page(Kind kind, uint64_t leadership) {
+Task<void> RepairSurvey::read_page(Kind kind) {
   const TimePoint began = room_.now();
   const bool sample = lists_.at(kind).samples > 0;
   auto ask = [kind, after = sample ? room_.any_chunk() : lists_.at(kind).after, max = room_.options.repair_list,
               view = room_.servers.view()](Machine& machine) { return read(machine, kind, after, max, view); };
   Result<Page> page = co_await room_.look(std::move(ask));
   auto found = lists_.find(kind);
-  if (!room_.current(leadership) || found == lists_.end()) co_return;
+  if (found == lists_.end()) co_return;
   List& list = found->second;
   if (!page) {
     list.due = room_.now() + kSurveyPeriod;

@@ -3,8 +3,7 @@
 // maintenance. It reads all chunks to find misplaced copies and parts: now and then, and when the servers offer better
 // places. A new leader reads only samples of them, unless these show that its predecessor had work left.
 //
-// Long lists are read and judged on the pool (ChunkRoom::look). Event-loop thread only. Await stop() before destroying
-// it.
+// Long lists are read and judged on the pool (ChunkRoom::look). Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -28,9 +27,8 @@ class RepairSurvey {
   // `found` is called when something was queued.
   RepairSurvey(ChunkRoom& room, RepairQueue& queue, std::function<void()> found)
       : room_(room), queue_(queue), found_(std::move(found)), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  Task<void> stop() { return tasks_.stop(); }
   // The number of chunks on the server when its list was last read to the end. Nullopt if it never was.
   std::optional<uint64_t> chunks_on(ServerId server) const;
   // The goals of files are changing, so misplaced chunks are searched for soon, and more often for a while.
@@ -69,7 +67,7 @@ class RepairSurvey {
   static Result<Page> read(const Machine& machine, Kind kind, ChunkId after, uint32_t max, const ClusterView& view);
   static Page judge(const Machine& machine, const std::vector<ChunkEntry>& entries, const ClusterView& view);
 
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   // Determines which lists must be read, given the present state of the servers.
   void update_lists();
   // Whether the servers have changed so that copies may be misplaced now.
@@ -78,7 +76,7 @@ class RepairSurvey {
   void watch_targets(const ClusterView& view);
   void sampled(const Page& page, List& list);
   std::optional<Kind> next_due();
-  Task<void> read_page(Kind kind, uint64_t leadership);
+  Task<void> read_page(Kind kind);
   Task<void> read_marked();
   void queue(const Page& page, List* list);
   // The time until the list is read again.

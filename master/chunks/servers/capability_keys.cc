@@ -10,9 +10,9 @@ constexpr Duration kKeysPeriod = std::chrono::seconds(10);
 constexpr uint64_t kLifeMs = 24ull * 3600 * 1000;  // log time
 }  // namespace
 
-Task<void> CapabilityKeys::run(uint64_t leadership) {
+Task<void> CapabilityKeys::run() {
   uint64_t made_at_ms = room_.core.log_time_ms();
-  while (room_.current(leadership)) {
+  for (;;) {
     ClusterRecord cluster = room_.core.machine().cluster();
     bool due = room_.core.log_time_ms() - std::min(room_.core.log_time_ms(), made_at_ms) > kLifeMs;
     if (cluster.keys.empty() || due) {
@@ -25,8 +25,7 @@ Task<void> CapabilityKeys::run(uint64_t leadership) {
       if (rotated) made_at_ms = room_.core.log_time_ms();
       if (!rotated) room_.chunk_log.failed("master.key_failed", rotated.error(), "term={}", room_.core.term());
     }
-    Result<void> slept = co_await tasks_.sleep_for(kKeysPeriod);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(kKeysPeriod);
   }
 }
 

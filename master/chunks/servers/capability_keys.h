@@ -1,5 +1,5 @@
 // CapabilityKeys changes the key with which capabilities are signed once per day. Chunkservers accept the previous key,
-// too. Event-loop thread only. Await stop() before destroying it.
+// too. Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -12,12 +12,11 @@ namespace cairn {
 class CapabilityKeys {
  public:
   explicit CapabilityKeys(ChunkRoom& room) : room_(room), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
-  void start() { tasks_.spawn(run(room_.leadership)); }
-  Task<void> stop() { return tasks_.stop(); }
+  // Call this once, when the term begins.
+  void start() { tasks_.spawn(run()); }
 
  private:
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
 
   ChunkRoom& room_;
   TaskGroup tasks_;

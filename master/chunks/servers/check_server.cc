@@ -84,7 +84,7 @@ Task<void> wait_for_first_contact(ChunkRoom& room, ServerId id) {
     const LiveServer* server = room.servers.find(id);
     return server && server->incarnation == 0 && !room.servers.gone(id);
   };
-  while (expected() && room.now() < until && room.core.leading())
+  while (expected() && room.now() < until)
     (void)co_await room.work.wait_until(room.clock(), room.now() + kReturnPause);
 }
 

@@ -35,7 +35,7 @@ void name(std::vector<Id>& named, Id id) {
 // Not an order: a question must not make a server count as down for clients.
 Task<void> ask_to_confirm(ChunkRoom* room, ServerId id, StopAnswers* answers) {
   const LiveServer* server = room->servers.find(id);
-  if (!server || !room->core.leading()) co_return;
+  if (!server) co_return;
   const StatChunksRequest request{.header = room->header(id), .chunks = {}};
   auto answer = co_await typed_call(*server->client, request, {.deadline = room->now() + kConfirmWait});
   answers->emplace(id, answer ? Result<StatChunksReply>(std::move(answer->reply)) : answer.error());
@@ -117,9 +117,7 @@ Task<Result<CheckStopReply>> check_stop(ChunkRoom& room, CheckStopRequest reques
   }
   if (room.restoring())
     co_return Error(ErrorCode::kBusy, "the restored metadata is being compared with the chunkservers");
-  const uint64_t leadership = room.leadership;
   const StopAnswers answers = co_await ask_all_to_confirm(&room, request.servers);
-  if (!room.current(leadership)) co_return room.core.not_leader();
   const Servers servers = servers_without(room.servers, request.servers, answers);
   CheckStopReply reply;
   reply.unconfirmed = servers.unconfirmed;

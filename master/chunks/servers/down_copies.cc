@@ -33,9 +33,8 @@ ChunkHealth health_of(const CounterRecord& counters) {
 }
 
 void DownCopies::start() {
-  servers_.clear();
   starting_ = true;
-  tasks_.spawn(run(room_.leadership));
+  tasks_.spawn(run());
 }
 
 ChunkHealth DownCopies::reachable() const {
@@ -71,16 +70,16 @@ DownCopies::Read DownCopies::read_since(const std::map<ServerId, uint64_t>& weak
   return read;
 }
 
-Task<void> DownCopies::run(uint64_t leadership) {
+Task<void> DownCopies::run() {
   // Chunkservers need a moment to find a new leader.
-  Result<void> slept = co_await tasks_.sleep_for(std::chrono::milliseconds(room_.options.server_dead_ms));
-  while (slept && room_.current(leadership)) {
+  (void)co_await tasks_.sleep_for(std::chrono::milliseconds(room_.options.server_dead_ms));
+  for (;;) {
     update_servers();
     const auto next = std::ranges::min_element(servers_, {}, &Server::due);
     if (next != servers_.end() && next->due <= room_.now()) {
-      co_await count(static_cast<size_t>(next - servers_.begin()), leadership);
+      co_await count(static_cast<size_t>(next - servers_.begin()));
     } else {
-      slept = co_await tasks_.sleep_for(kLookEvery);
+      (void)co_await tasks_.sleep_for(kLookEvery);
     }
   }
 }
@@ -120,7 +119,7 @@ void DownCopies::judge(const ChunkRecord& chunk, ServerId server, const std::vec
   if (without.is_under_goal() && !with.is_under_goal()) found.chunks.lacking.add(amount);
 }
 
-Task<void> DownCopies::count(size_t index, uint64_t leadership) {
+Task<void> DownCopies::count(size_t index) {
   const TimePoint began = room_.now();
   const uint64_t came_back = came_back_;
   const ServerId server = servers_[index].server;
@@ -145,7 +144,6 @@ Task<void> DownCopies::count(size_t index, uint64_t leadership) {
       return page;
     };
     Result<Page> read = co_await room_.look(std::move(ask));
-    if (!room_.current(leadership)) co_return;
     update_servers();
     if (came_back != came_back_) co_return;
     if (!read) {

@@ -6,7 +6,7 @@
 // repairs and clients, a list is read again after 2 s, or after ten times the duration of the count. The same pass
 // finds what these chunks still survive.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstddef>
@@ -26,9 +26,8 @@ ChunkHealth health_of(const CounterRecord& counters);
 class DownCopies {
  public:
   explicit DownCopies(ChunkRoom& room) : room_(room), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  Task<void> stop() { return tasks_.stop(); }
 
   // Chunks of files, by the number of copies that can be reached. While `counting` is set, some lists are incomplete,
   // and more chunks may lack copies.
@@ -56,9 +55,9 @@ class DownCopies {
   };
   static void judge(const ChunkRecord& chunk, ServerId server, const std::vector<ServerId>& before,
                     const std::map<ServerId, ServerPlace>& places, Findings& found);
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   void update_servers();
-  Task<void> count(size_t index, uint64_t leadership);
+  Task<void> count(size_t index);
 
   ChunkRoom& room_;
   std::vector<Server> servers_;  // those that are down, in the order in which they went down

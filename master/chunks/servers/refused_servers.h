@@ -26,7 +26,6 @@ Task<void> check_newer_replica(ChunkRoom* room, ServerId server, ChunkId chunk);
 class RefusedServers {
  public:
   explicit RefusedServers(ChunkRoom& room) : room_(room) {}
-  void clear() { servers_.clear(); }
 
   // An error if the chunkserver was refused since it started. One that has restarted may try again.
   Result<void> check(ServerId server, uint64_t incarnation);

@@ -38,9 +38,7 @@ Error not_finished() {
 }  // namespace
 
 void RestoredChunks::start() {
-  unknown_.clear();
-  totals_.reset();
-  if (room_.core.machine().restore()) tasks_.spawn(run(room_.leadership));
+  if (room_.core.machine().restore()) tasks_.spawn(run());
 }
 
 Task<Result<void>> RestoredChunks::wait_restored() {
@@ -63,9 +61,9 @@ std::vector<ServerId> RestoredChunks::not_reported() const {
 
 // Copies may be on any server, also on one that was added after the dump was made. So all known servers must report,
 // and others get some time to register. Administrators remove servers that are lost for good.
-Task<void> RestoredChunks::run(uint64_t leadership) {
+Task<void> RestoredChunks::run() {
   TimePoint earliest = room_.now() + std::chrono::milliseconds(room_.options.restore_wait_ms);
-  while (room_.current(leadership) && room_.restoring()) {
+  while (room_.restoring()) {
     if (room_.now() >= earliest && not_reported().empty()) {
       // The dump lists earlier backups, which its masters have deleted since. If this fails, Backups repeats it.
       (void)co_await drop_lost_backups(&room_);
@@ -75,8 +73,7 @@ Task<void> RestoredChunks::run(uint64_t leadership) {
         room_.chunk_log.failed("master.restore_not_settled", finished.error(), "servers={}",
                                room_.core.machine().servers().size());
     }
-    Result<void> slept = co_await tasks_.sleep_for(kCheckPeriod);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(kCheckPeriod);
   }
   room_.recovered.notify_all();
   room_.work.notify_all();

@@ -3,7 +3,7 @@
 // then no chunk is read, written, repaired or deleted. After that everything works, but chunks that only servers know
 // are kept until an administrator accepts that they are deleted.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -21,9 +21,8 @@ namespace cairn {
 class RestoredChunks {
  public:
   explicit RestoredChunks(ChunkRoom& room) : room_(room), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  Task<void> stop() { return tasks_.stop(); }
 
   // Waits a few seconds until the chunks may be used, then fails with kOverload.
   Task<Result<void>> wait_restored();
@@ -46,7 +45,7 @@ class RestoredChunks {
   struct UnknownTotals {
     uint64_t chunks = 0, bytes = 0, stale = 0;
   };
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   std::vector<ServerId> not_reported() const;
   UnknownTotals unknown_totals() const;
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "common/base/log.h"
 #include "common/proto/messages.h"
 #include "master/placement/fallen_together.h"
 
@@ -40,21 +39,11 @@ bool uses_several_disks(const SpaceReport& space) {
 }
 }  // namespace
 
-ServerTable::ServerTable(World& world, Hello hello, Patience patience)
-    : world_(world), hello_(std::move(hello)), patience_(patience) {}
-
-void ServerTable::connect(ServerId id, LiveServer& server) {
-  if (server.client) retired_.push_back(std::move(server.client));
-  Result<Address> address = parse_address(server.address);
-  if (!address) {
-    log_error("master.bad_server_address", "server={} address={}", id, quoted(server.address));
-  }
-  server.client = std::make_unique<RpcClient>(world_, address.value_or(Address{}), RpcClientOptions{.hello = hello_});
-}
+ServerTable::ServerTable(World& world, ServerConnections& connections, Patience patience)
+    : world_(world), connections_(connections), patience_(patience) {}
 
 void ServerTable::registered(const RegisterServerRequest& request) {
   LiveServer& server = servers_[request.server];
-  bool moved = server.address != request.address || !server.client;
   server.address = request.address;
   server.host = request.host;
   server.domain = request.domain;
@@ -70,7 +59,7 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.slow_until = {};
   server.since = server.heard;
   server.promised_bytes = 0;
-  if (moved) connect(request.server, server);
+  server.client = &connections_.to(request.server, request.address);
 }
 
 // A server that restarts keeps its share, so that the sums do not change meanwhile.
@@ -83,17 +72,13 @@ SpaceReport ServerTable::share_of(ServerId server, const SpaceReport& report) {
 
 void ServerTable::expect(ServerId id, const ServerRecord& record) {
   LiveServer& server = servers_[id];
-  bool moved = server.address != record.address || !server.client;
   server.address = record.address;
   server.host = record.host;
   server.domain = record.domain;
   server.place = Domain(record.domain, record.boot_id);
   // It is down from the beginning, and dead only after its full time.
   server.heard = world_.clock().now() - patience_.silent_after;
-  server.incarnation = 0;  // so it must register again
-  server.reported = server.proven = false;
-  server.promised_bytes = 0;
-  if (moved) connect(id, server);
+  server.client = &connections_.to(id, record.address);
 }
 
 void ServerTable::care_for(ServerId id, const ServerRecord& record, uint64_t log_time_ms) {
@@ -108,7 +93,6 @@ void ServerTable::care_for(ServerId id, const ServerRecord& record, uint64_t log
 void ServerTable::forget(ServerId server) {
   auto found = servers_.find(server);
   if (found == servers_.end()) return;
-  retired_.push_back(std::move(found->second.client));
   servers_.erase(found);
   filesystems_.forget(server);
 }
@@ -257,16 +241,6 @@ bool ServerTable::expects_space() const {
   return std::ranges::any_of(servers_, [this](const auto& entry) {
     return entry.second.freed.expected() && health(entry.second) == ServerHealth::kAlive;
   });
-}
-
-Task<void> ServerTable::stop() {
-  // Callers whose requests end now may still change the lists.
-  for (ServerId id : ids()) {
-    LiveServer* server = find(id);
-    if (server) co_await server->client->stop();
-  }
-  for (size_t i = 0; i < retired_.size(); ++i)
-    co_await retired_[i]->stop();
 }
 
 }  // namespace cairn

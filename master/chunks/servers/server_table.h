@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,6 +16,7 @@
 #include "common/rpc/rpc.h"
 #include "common/runtime/clock.h"
 #include "common/runtime/world.h"
+#include "master/chunks/servers/server_connections.h"
 #include "master/chunks/space/freed_space.h"
 #include "master/chunks/space/shared_filesystems.h"
 #include "master/namespace/records.h"
@@ -47,7 +47,7 @@ struct LiveServer {
   bool ask_again = false;  // its chunks are compared again from its next heartbeat on
   bool proven = false;     // its chunks were compared with the records, perhaps by an earlier leader
   bool reported = false;   // likewise, and this leader has checked its newest chunks
-  std::unique_ptr<RpcClient> client;  // never null in a ServerTable
+  RpcClient* client = nullptr;  // never null in a ServerTable
 };
 
 // How long a server may be silent. A restarted process returns before `gone_after`, most rebooted machines before
@@ -60,13 +60,13 @@ struct Patience {
 
 class ServerTable {
  public:
-  ServerTable(World& world, Hello hello, Patience patience);
+  ServerTable(World& world, ServerConnections& connections, Patience patience);
 
   // The server has registered. It is known from now on, and alive.
   void registered(const RegisterServerRequest& request);
   // The server's report, with only its share of filesystems that other servers use too.
   SpaceReport share_of(ServerId server, const SpaceReport& report);
-  // Adds a server from the records when this master becomes the leader. It counts as down until it registers, and gets
+  // Adds a server from the records when the term begins. It counts as down until it registers, and gets
   // its full time to do so.
   void expect(ServerId server, const ServerRecord& record);
   // Applies the settings in the server's record: draining and maintenance.
@@ -105,20 +105,15 @@ class ServerTable {
   // True if a live server is about to report more free space.
   bool expects_space() const;
 
-  Task<void> stop();
-
  private:
-  void connect(ServerId id, LiveServer& server);
-
   World& world_;
-  Hello hello_;
+  ServerConnections& connections_;
   Patience patience_;
   std::vector<std::string> labels_;
   std::map<ServerId, LiveServer> servers_;
   SharedFilesystems filesystems_;
   std::optional<ServerLottery> lottery_;  // if there are many servers; replaced every kLotteryFor
   TimePoint lottery_until_{};
-  std::vector<std::unique_ptr<RpcClient>> retired_;  // for previous addresses; calls may be under way
 };
 
 }  // namespace cairn

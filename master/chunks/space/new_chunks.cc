@@ -28,7 +28,6 @@ Result<std::vector<ServerId>> choose_for(const std::vector<ServerId>& avoid, Cho
 
 Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
   const TimePoint until = room_.now() + kPlaceWait;
-  const uint64_t leadership = room_.leadership;
   for (;;) {
     Result<void> placed = place_now(op, kChunkSizeBytes);
     if (!placed.failed_with(ErrorCode::kNoSpace)) co_return placed;
@@ -39,7 +38,6 @@ Task<Result<void>> NewChunks::place(GrantChunksOp& op) {
       co_return placed;
     }
     co_await pause();
-    if (!room_.current(leadership)) co_return room_.core.not_leader();
   }
 }
 

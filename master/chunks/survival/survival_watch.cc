@@ -26,8 +26,7 @@ std::set<uint64_t> disks_taking_data(const SpaceReport& space) {
 
 void SurvivalWatch::start() {
   servers_due_ = room_.now() + std::chrono::milliseconds(room_.options.server_dead_ms);
-  movable_chunks_.reset();
-  tasks_.spawn(run(room_.leadership));
+  tasks_.spawn(run());
 }
 
 // The servers of a machine that has rebooted report its new boot id one after the other. So different ids only mean
@@ -114,8 +113,8 @@ Judgement SurvivalWatch::judge(std::span<const ServerId> without) const {
   return known ? judge_survival(*known) : Judgement{.survival = {.unknown_because = known.error().context}};
 }
 
-Task<void> SurvivalWatch::run(uint64_t leadership) {
-  while (room_.current(leadership)) {
+Task<void> SurvivalWatch::run() {
+  for (;;) {
     const Census census = room_.core.machine().census();
     const bool again = fit_of(census) != Fit::kExact;
     Duration pause = kWatchEvery;
@@ -127,8 +126,7 @@ Task<void> SurvivalWatch::run(uint64_t leadership) {
       const Result<ReplyBody> counted = co_await room_.core.propose(TakeCensus{.again = again});
       if (counted) pause = std::min(pause, (room_.now() - began) * kPauseInCensus);
     }
-    const Result<void> slept = co_await tasks_.sleep_for(pause);
-    if (!slept) co_return;
+    (void)co_await tasks_.sleep_for(pause);
   }
 }
 

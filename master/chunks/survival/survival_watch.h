@@ -2,7 +2,7 @@
 // chunkservers have reported. It has the census taken when there is none, or when a server's place has changed. And it
 // tells repair when misplaced chunks can move.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -26,9 +26,8 @@ class SurvivalWatch {
  public:
   SurvivalWatch(ChunkRoom& room, const DownCopies& down, Repair& repair)
       : room_(room), down_(down), repair_(repair), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
+  // Call this once, when the term begins.
   void start();
-  Task<void> stop() { return tasks_.stop(); }
 
   // As if the servers `without` were down. If the facts are not known, the error's text completes "not known, because".
   Result<SurvivalFacts> facts(std::span<const ServerId> without = {}) const;
@@ -44,7 +43,7 @@ class SurvivalWatch {
   Result<void> check_usable(const Census& census) const;
   JudgedServer judged_server(ServerId id, const ServerPlace& place) const;
 
-  Task<void> run(uint64_t leadership);
+  Task<void> run();
   void hasten_moves();
 
   ChunkRoom& room_;

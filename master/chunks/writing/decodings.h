@@ -3,7 +3,7 @@
 //
 // The mount needs no lease for this. A chunk is changed only while it is coded, so no other session can be writing it.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,6 @@ class Decodings {
         unsharing_(unsharing),
         new_chunks_(new_chunks),
         tasks_(room.make_tasks()) {}
-  Task<void> stop() { return tasks_.stop(); }
 
   // Answers within 2 s. The errors are those of Decoder::open(), and room_is_being_freed().
   Task<Result<DecodeChunkReply>> decode(DecodeChunkRequest request);

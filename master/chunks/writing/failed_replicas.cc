@@ -21,7 +21,6 @@ bool reports_full_server(const ReplicaFailedRequest& request) {
 Task<Result<OpenChunkReply>> FailedReplicas::replace(ReplicaFailedRequest request) {
   const bool full = reports_full_server(request);
   const TimePoint patience = room_.now() + kPatience;
-  const uint64_t leadership = room_.leadership;
   for (;;) {
     if (full) room_.writer_waits.note(request.session);
     const TimePoint next = raises_.pace().next(request.chunk);
@@ -38,7 +37,6 @@ Task<Result<OpenChunkReply>> FailedReplicas::replace(ReplicaFailedRequest reques
       co_return Error(ErrorCode::kOverload, "chunk " + to_string(request.chunk) +
                                                 " could not be repaired a moment ago: it will be tried again");
     }
-    if (!room_.current(leadership)) co_return room_.core.not_leader();
   }
 }
 

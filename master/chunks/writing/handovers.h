@@ -17,7 +17,6 @@ namespace cairn {
 class Handovers {
  public:
   explicit Handovers(ChunkRoom& room) : room_(room) {}
-  void clear() { released_.clear(); }
   void released(SessionId session, const std::vector<ReleasedChunk>& chunks);
   // Lets this session continue under the same version, if the previous writer has released the chunk. `own`: set if
   // this session has released it itself. After any error, the version must be bumped. The caller holds the chunk's

@@ -13,32 +13,29 @@ static_assert(kIdleChunkSealMs >= 2 * kWriterKeepsChunksMs);
 static_assert(kUnwatchMs > 2 * (kSealPeriod / std::chrono::milliseconds(1)));
 }  // namespace
 
-Task<void> IdleChunks::run(uint64_t leadership) {
+Task<void> IdleChunks::run() {
   for (;;) {
-    Result<void> slept = co_await tasks_.sleep_for(kSealPeriod);
-    if (!slept || !room_.current(leadership)) co_return;
+    (void)co_await tasks_.sleep_for(kSealPeriod);
     if (room_.restoring()) continue;
     Result<std::vector<SessionId>> writers =
         co_await room_.look([](Machine& machine) { return machine.sessions_with_open_chunks(); });
     if (!writers) continue;
     for (SessionId session : *writers) {
-      if (room_.core.machine().session(session)) co_await seal_idle_of(session, leadership);
+      if (room_.core.machine().session(session)) co_await seal_idle_of(session);
     }
   }
 }
 
-Task<void> IdleChunks::seal_idle_of(SessionId session, uint64_t leadership) {
+Task<void> IdleChunks::seal_idle_of(SessionId session) {
   ChunkId after;
-  while (room_.current(leadership)) {
+  for (;;) {
     auto ask = [session, after](Machine& machine) { return machine.open_chunks(session, after, kIdleAtOnce); };
     Result<std::vector<ChunkEntry>> page = co_await room_.look(ask);
-    if (!page || page->empty() || !room_.current(leadership)) co_return;
+    if (!page || page->empty()) co_return;
     after = page->back().id;
     for (ChunkEntry& entry : *page) {
-      while (sealing_ >= kAtOnce) {
+      while (sealing_ >= kAtOnce)
         (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kFullPause);
-        if (!room_.current(leadership)) co_return;
-      }
       if (!idle(entry)) continue;
       ++sealing_;
       room_.running.insert(entry.id);

@@ -7,7 +7,7 @@
 // without a lease (kWriterKeepsChunksMs), so it opens them again, under a new version. Both times begin at the end of
 // the same lease. Each side uses its own clock, and the lease ends on the writer's clock first, or at the same time.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -24,13 +24,12 @@ class IdleChunks {
   // `unheld` knows since when each file has had no exclusive lease.
   IdleChunks(ChunkRoom& room, Raises& raises, UnheldFiles& unheld)
       : room_(room), raises_(raises), unheld_(unheld), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
-  void start() { tasks_.spawn(run(room_.leadership)); }
-  Task<void> stop() { return tasks_.stop(); }
+  // Call this once, when the term begins.
+  void start() { tasks_.spawn(run()); }
 
  private:
-  Task<void> run(uint64_t leadership);
-  Task<void> seal_idle_of(SessionId session, uint64_t leadership);
+  Task<void> run();
+  Task<void> seal_idle_of(SessionId session);
   bool idle(const ChunkEntry& entry);
   Task<void> seal_idle(ChunkEntry entry);
 

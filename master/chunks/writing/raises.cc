@@ -52,7 +52,7 @@ Task<std::vector<Raises::Answer>> Raises::order_raise(ChunkId chunk, uint64_t fr
   const TimePoint begun = room_.now();
   auto slow = [this](ServerId server) { return room_.servers.slow(server); };
   bool hang = false;  // the servers that have not answered
-  while (!round->waiting.empty() && !tasks_.stop_requested()) {
+  while (!round->waiting.empty()) {
     if (hang && round->answers.size() >= enough) break;
     if (hang || enough == 0) {
       co_await round->changed.wait();
@@ -76,9 +76,8 @@ Task<void> Raises::order_copy_one(CopyChunkRequest request, ServerId target, std
   const uint64_t version = request.version;
   const ServerId source = request.source.server;
   const Duration patience = room_.copy_patience(request.bytes_per_second);
-  const uint64_t leadership = room_.leadership;
   auto reply = co_await room_.order(target, request, room_.now() + patience);
-  while (round->patient && reply.failed_with(ErrorCode::kWait) && room_.current(leadership))
+  while (round->patient && reply.failed_with(ErrorCode::kWait))
     reply = co_await room_.order(target, request, room_.now() + patience);
   // Chunkservers up to 0.4.0 do not check their source.
   if (reply && reply->status.sequence < request.sequence)
@@ -133,7 +132,7 @@ Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t v
       .sequence = sequence};
   for (ServerId target : targets)
     tasks_.spawn(order_copy_one(request, target, round));
-  while (!round->waiting.empty() && !tasks_.stop_requested())
+  while (!round->waiting.empty())
     co_await round->changed.wait();
   std::ranges::sort(round->answers, {}, &Answer::server);
   co_return std::move(round->answers);

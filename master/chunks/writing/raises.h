@@ -3,7 +3,7 @@
 // log names the replicas; they record the new version, and refuse older ones from then on; the log names those that
 // did. Only then may a session write under the new version.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,6 @@ namespace cairn {
 class Raises {
  public:
   explicit Raises(ChunkRoom& room) : room_(room), tasks_(room.make_tasks()) {}
-  Task<void> stop() { return tasks_.stop(); }
 
   struct Answer {
     ServerId server;

@@ -8,32 +8,27 @@ constexpr Duration kRecoveryGather = std::chrono::milliseconds(10);
 constexpr size_t kRecoveredAtOnce = 32;
 }  // namespace
 
-Task<void> Recovery::run(uint64_t leadership) {
-  while (room_.current(leadership)) {
+Task<void> Recovery::run() {
+  for (;;) {
     std::vector<SessionId> ended = room_.core.machine().ended_sessions();
     if (!ended.empty() && !room_.restoring()) {
       list_.set_ended(ended, room_.now());
-      co_await read_list(leadership);
-      if (!room_.current(leadership)) co_return;
+      co_await read_list();
       begin_recoveries();
     }
     Result<void> waited = co_await room_.work.wait_until(room_.clock(), room_.now() + kRecoveryPeriod);
-    if (waited) {  // wait for more events, and handle them together
-      Result<void> slept = co_await tasks_.sleep_for(kRecoveryGather);
-      if (!slept) co_return;
-    }
-    if (tasks_.stop_requested()) co_return;
+    if (waited) (void)co_await tasks_.sleep_for(kRecoveryGather);  // handle further events together
   }
 }
 
 // The first chunks are recovered while others are still being read.
-Task<void> Recovery::read_list(uint64_t leadership) {
+Task<void> Recovery::read_list() {
   while (std::optional<RecoveryList::Page> page = list_.to_read()) {
     auto ask = [page = *page](Machine& machine) {
       return machine.open_chunks(page.session, page.after, kListedAtOnce);
     };
     Result<std::vector<ChunkEntry>> found = co_await room_.core.read_blocking(ask);
-    if (!found || !room_.current(leadership)) co_return;
+    if (!found) co_return;
     list_.add(*page, *found, found->size() < kListedAtOnce, room_.now());
     begin_recoveries();
     if (list_.complete()) room_.recovered.notify_all();
@@ -69,7 +64,6 @@ Task<void> Recovery::recover_one(ChunkId chunk) {
 }
 
 Task<Result<void>> Recovery::wait(InodeId inode, TimePoint deadline) {
-  const uint64_t leadership = room_.leadership;
   for (bool hurried = false;;) {
     std::vector<SessionId> ended = room_.core.machine().ended_sessions();
     if (ended.empty()) co_return Result<void>();
@@ -79,7 +73,6 @@ Task<Result<void>> Recovery::wait(InodeId inode, TimePoint deadline) {
     hurried = list_.has(inode);
     room_.work.notify_all();
     Result<void> waited = co_await room_.recovered.wait_until(room_.clock(), deadline);
-    if (!room_.current(leadership)) co_return room_.core.not_leader();
     if (!waited)
       co_return Error(ErrorCode::kTimeout, "inode " + to_string(inode) +
                                                " is waiting for the recovery of chunks whose writer has disconnected");

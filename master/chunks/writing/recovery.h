@@ -1,7 +1,7 @@
 // Recovery recovers the chunks that dead writers have left open (docs/internals/protocol.md, "Versions" 7 and 8), in
 // the order of RecoveryList.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -15,12 +15,8 @@ namespace cairn {
 class Recovery {
  public:
   Recovery(ChunkRoom& room, Raises& raises) : room_(room), raises_(raises), tasks_(room.make_tasks()) {}
-  // Call this whenever this master becomes the leader.
-  void start() {
-    list_.clear();
-    tasks_.spawn(run(room_.leadership));
-  }
-  Task<void> stop() { return tasks_.stop(); }
+  // Call this once, when the term begins.
+  void start() { tasks_.spawn(run()); }
 
   // Waits until no chunk of the inode must be recovered.
   Task<Result<void>> wait(InodeId inode, TimePoint deadline);
@@ -32,8 +28,8 @@ class Recovery {
   void try_all_at(TimePoint time) { list_.all_at(time); }
 
  private:
-  Task<void> run(uint64_t leadership);
-  Task<void> read_list(uint64_t leadership);
+  Task<void> run();
+  Task<void> read_list();
   void begin_recoveries();
   Task<void> recover_one(ChunkId chunk);
 

@@ -51,7 +51,6 @@ class RecoveryList {
   // A server has returned: chunks that would be due later are due at `time`.
   void all_at(TimePoint time);
 
-  void clear() { *this = {}; }
 
  private:
   struct Session {

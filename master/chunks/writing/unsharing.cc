@@ -83,7 +83,7 @@ Task<void> Unsharing::clone_on(std::vector<ServerId> targets, std::shared_ptr<Co
     unsharing->asked.push_back(server);
     tasks_.spawn(clone_at(server, unsharing));
   }
-  while (unsharing->waiting > 0 && !tasks_.stop_requested())
+  while (unsharing->waiting > 0)
     co_await unsharing->changed.wait();
 }
 

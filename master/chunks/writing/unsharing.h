@@ -4,7 +4,7 @@
 // in between, the file has one of the two, and unused clones are garbage. A coded chunk first returns to copies,
 // because parts cannot share blocks.
 //
-// Event-loop thread only. Await stop() before destroying it.
+// Event-loop thread only.
 #pragma once
 
 #include <cstdint>
@@ -21,7 +21,6 @@ class Unsharing {
  public:
   Unsharing(ChunkRoom& room, Raises& raises, Decoder& decoder)
       : room_(room), raises_(raises), decoder_(decoder), tasks_(room.make_tasks()) {}
-  Task<void> stop() { return tasks_.stop(); }
   // The file's chunk at this index. If it is shared, also with a snapshot, the file first gets its own copy. kNotFound
   // if there is none.
   Task<Result<FileChunk>> own_chunk(InodeId inode, uint64_t index);

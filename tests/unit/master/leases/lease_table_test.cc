@@ -102,9 +102,8 @@ TEST_F(LeaseTableTest, AReadFromBeforeAWriterGaveBackHasNoLease) {
 }
 
 TEST_F(LeaseTableTest, AMarkOfAnotherTermIsWorthNothing) {
-  share(kAnna, kFile);
   LeaseTable::Mark mark = table_.mark();
-  table_.begin_term(8);
+  --mark.term;
   EXPECT_FALSE(given(table_.share(kAnna, kFile, mark, true)));
   EXPECT_FALSE(table_.holds(kAnna, kFile));
   EXPECT_EQ(table_.shared_count(), 0u);
@@ -370,19 +369,6 @@ TEST_F(LeaseTableTest, NothingIsLeftOfASessionThatHasEnded) {
   EXPECT_EQ(table_.exclusive_count(), 0u);
   EXPECT_FALSE(table_.answered(kBert, {.sequence = asked[0].recall.sequence}).known);
   EXPECT_TRUE(table_.end_session(kBert).empty());
-}
-
-TEST_F(LeaseTableTest, ANewTermKnowsNothingOfTheOneBefore) {
-  share(kBert, kDir);
-  ChangeId change = begin(kAnna, name());
-  uint64_t sequence = only(change).recall.sequence;
-  table_.begin_term(8);
-  EXPECT_FALSE(table_.answered(kBert, {.sequence = sequence}).known);
-  EXPECT_EQ(table_.pending(change), 0u);
-  ChangeId next = begin(kAnna, name());
-  EXPECT_NE(next, change);
-  table_.end_change(change);
-  EXPECT_FALSE(share(kBert, kDir));  // the new change has not ended
 }
 
 TEST_F(LeaseTableTest, HoldersAreNamedWithWhatTheyAreAsked) {

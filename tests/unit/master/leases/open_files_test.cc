@@ -37,8 +37,6 @@ TEST(OpenFiles, NothingIsLeftOfASessionThatHasEnded) {
   files.end_session(kAnna);
   EXPECT_EQ(files.holders(kFile), std::vector<SessionId>{kBert});
   EXPECT_EQ(files.count(kAnna), 0u);
-  files.clear();
-  EXPECT_TRUE(files.holders(kFile).empty());
 }
 
 TEST(UnheldFiles, CountsFromTheFirstQuestionWhileNobodyWrites) {
