@@ -386,10 +386,8 @@ Task<void> ChunkWriter::repair(Chain chain, std::vector<ServerId> failed, std::o
   const std::string reason = error ? error->message() : "";  // masters before 0.5.0 read the code from it
   // If one server is full, a slow one may be the only one left with free space.
   lacks_room_ = error && error->code == ErrorCode::kNoSpace;
-  if (lacks_room_) {
-    for (const ReplicaAddress& replica : grant_.replicas) {
-      if (servers_.slow(replica.address) && failed.size() > 1) std::erase(failed, replica.server);
-    }
+  for (const ReplicaAddress& replica : grant_.replicas) {
+    if (lacks_room_ && servers_.slow(replica.address) && failed.size() > 1) std::erase(failed, replica.server);
   }
   const bool news = servers_.is_news(failed.empty() ? ServerId() : failed.front());
   log_at(news ? LogLevel::kWarning : LogLevel::kDebug, "client.replica_failed",

@@ -147,6 +147,7 @@ class FileWriter {
   void size_in_doubt() {
     pending_.doubt_size(true);
     opener_.forget_holes();  // a clone may have filled them
+    shared_.ranges.forget(inode_.id());
   }
   // For a program that sets mtime itself. No commit with an older time may be in flight meanwhile (hold the permit),
   // and no later one may bring back the time of an earlier write (set_time_aside()). But the next commit must include

@@ -183,6 +183,11 @@ TEST_F(WrittenPage, EndsWithTheLease) {
   EXPECT_EQ(read(), "b");
 }
 
+TEST_F(WrittenPage, EndsWithAChangeThatGetsNoAnswer) {
+  writer().size_in_doubt();
+  EXPECT_EQ(read(), "b");
+}
+
 TEST_F(WrittenPage, EndsWithTheSession) {
   finish(client().session_loss.run());
   take_shared_lease();
