@@ -169,6 +169,13 @@ Result<std::vector<ServerId>> Raises::choose_joiners(ChunkId chunk, const ChunkR
     choose.room_bytes = kLeastRoomBytes;
     chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
   }
+  // The last resort is a server whose replica is damaged or missing.
+  const auto is_broken = [&record](ServerId server) {
+    const ReplicaState state = record.replica_on(server)->state;
+    return state == ReplicaState::kBad || state == ReplicaState::kMissing;
+  };
+  if (!chosen && copies < record.min_copies && std::erase_if(choose.members, is_broken) > 0)
+    chosen = choose_servers(room_.servers.view(), choose, room_.core.world().random().next_u64());
   if (chosen) return chosen;
   // As for a new chunk: if only few servers have free space, there are only few copies.
   if (copies >= record.min_copies) return std::vector<ServerId>();
