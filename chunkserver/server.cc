@@ -273,11 +273,12 @@ void ChunkServer::start_agent() {
 void ChunkServer::start_disk_checks() {
   Parts& p = *parts_;
   if (settings_.store.watched && settings_.folders.size() == 1 && !settings_.others_here) {
-    p.watch.emplace(world_, p.folders.front(), [this](const Error& error) {
+    auto given_up = [this](const Error& error) {
       log_error("server.disk_given_up", "directory={} error={}", parts_->folders.front(), quoted(error.context));
       if (settings_.on_hang) settings_.on_hang(error.in(parts_->folders.front()));
       return false;
-    });
+    };
+    p.watch.emplace(world_, p.folders.front(), given_up, [&p](const Error& error) { p.store->fail(error); });
     p.watch->start();
   }
   for (const auto& scrubber : p.scrubbers)

@@ -156,6 +156,8 @@ class ChunkStore {
   // Durable when it returns. kWrongCluster if the directory already belongs to another cluster.
   virtual Task<Result<void>> join_cluster(ClusterId cluster) = 0;
   virtual bool failed() const = 0;
+  // Fails the store, because its disk has refused a write of another file.
+  virtual void fail(const Error& error) = 0;
   // A number that the next start gets back only if it finds the same disks, exactly as close() has left them. Call
   // leave_note() before close(). Otherwise note() is 0 or meaningless.
   virtual void leave_note(uint64_t note) = 0;

@@ -31,6 +31,7 @@ class KvChunkStore final : public ChunkStore {
   const StoreIdentity& identity() const override { return identity_; }
   Task<Result<void>> join_cluster(ClusterId cluster) override;
   bool failed() const override { return parts_.health.failed(); }
+  void fail(const Error& error) override { parts_.health.fail(error); }
   void leave_note(uint64_t note) override { next_note_ = note; }
   uint64_t note() const override { return note_; }
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override {

@@ -59,7 +59,11 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
     members_.push_back(std::make_unique<Member>(Member{folder, std::move(*opened), disk}));
     if (!watched) continue;
     auto given_up = [this, number](const Error& error) { return give_up(number, error); };
-    members_.back()->watch = std::make_unique<DiskWatch>(world_, folder, std::move(given_up));
+    auto failed = [this, number](const Error& error) {
+      store(number).fail(error);
+      check(number);
+    };
+    members_.back()->watch = std::make_unique<DiskWatch>(world_, folder, std::move(given_up), std::move(failed));
   }
   if (members_.empty()) co_return last;
   StoreIdentity common = members_.front()->store->identity();

@@ -8,10 +8,12 @@
 
 namespace cairn {
 
-DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up)
+DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
+                     std::function<void(const Error&)> failed)
     : world_(world),
       folder_(std::move(folder)),
       given_up_(std::move(given_up)),
+      failed_(std::move(failed)),
       pool_(world.make_pool("disk-watch", 1)),
       tasks_(world.executor(), world.clock()) {}
 
@@ -19,16 +21,16 @@ void DiskWatch::start() {
   tasks_.spawn(run());
 }
 
-// Only the time matters: the store itself notices errors.
 Task<void> DiskWatch::probe(std::shared_ptr<Probe> probe) {
   const TimePoint began = world_.clock().now();
-  (void)co_await pool_->run([&disk = world_.disk(), path = folder_ + "/PROBE"]() -> Result<void> {
+  Result<void> written = co_await pool_->run([&disk = world_.disk(), path = folder_ + "/PROBE"]() -> Result<void> {
     static constexpr std::string_view kText = "is the disk there?\n";
     Result<std::unique_ptr<File>> file = disk.open(path, {.create = true});
     if (!file) return file.error();
     Result<void> done = (*file)->write(0, std::as_bytes(std::span(kText)));
     return done ? (*file)->sync() : done;
   });
+  probe->written = std::move(written);
   probe->took = world_.clock().now() - began;
   probe->ended.notify_all();
 }
@@ -50,6 +52,11 @@ Task<void> DiskWatch::run() {
       while (!current->took && !tasks_.stop_requested())
         (void)co_await current->ended.wait_until(world_.clock(), world_.clock().now() + kHangs);
       continue;
+    }
+    // A full disk has not failed.
+    if (current->written.failed_with(ErrorCode::kIo) || current->written.failed_with(ErrorCode::kReadOnly)) {
+      failed_(current->written.error());
+      co_return;
     }
     const Duration took = *current->took;
     const bool slow = usual_ != Duration() && took > std::max(kSlow, usual_ * kTimesSlower);

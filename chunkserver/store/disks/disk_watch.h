@@ -1,5 +1,5 @@
-// DiskWatch detects disks that hang, or are a hundred times slower than usual. Such a disk reports no errors, so the
-// store does not notice it.
+// DiskWatch detects the faults that a store does not notice: a disk hangs, is a hundred times slower than usual, or
+// fails while it is idle.
 //
 // It regularly writes a small file, on its own thread. Event-loop thread only. A hanging disk blocks this thread, and
 // stop() waits for it.
@@ -19,8 +19,9 @@ namespace cairn {
 class DiskWatch {
  public:
   // `given_up` is called with the reason when the disk hangs or is too slow. It returns true if the disk is no longer
-  // used; then the watch ends.
-  DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up);
+  // used; then the watch ends. It also ends after it has called `failed` with the error of a write.
+  DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
+            std::function<void(const Error&)> failed);
   void start();
   Task<void> stop() { return tasks_.stop(); }
 
@@ -34,6 +35,7 @@ class DiskWatch {
   struct Probe {
     explicit Probe(Executor& executor) : ended(executor) {}
     std::optional<Duration> took;
+    Result<void> written;
     Condition ended;
   };
   Task<void> run();
@@ -42,6 +44,7 @@ class DiskWatch {
   World& world_;
   std::string folder_;
   std::function<bool(const Error&)> given_up_;
+  std::function<void(const Error&)> failed_;
   Duration usual_{};
   int slow_ones_ = 0;
   std::unique_ptr<BlockingPool> pool_;

@@ -102,6 +102,11 @@ std::vector<ChunkStore*> StoreSet::disks() {
   return disks;
 }
 
+void StoreSet::fail(const Error& error) {
+  for (ChunkStore* disk : disks())
+    disk->fail(error);
+}
+
 Task<Result<void>> StoreSet::drain_disk(std::string folder, bool draining) {
   Result<void> done = co_await disks_.drain(std::move(folder), draining);
   if (done) leveller_.hurry();

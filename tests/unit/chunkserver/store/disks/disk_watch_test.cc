@@ -16,10 +16,11 @@ class DiskWatchTest : public ::testing::Test {
   DiskWatchTest() {
     node_.start([this](World& world) {
       EXPECT_TRUE(world.disk().make_folder("/data"));
-      auto watch = std::make_shared<DiskWatch>(world, "/data", [this](const Error& error) {
+      const auto given_up = [this](const Error& error) {
         reasons_.push_back(error.message());
         return takes_it_;
-      });
+      };
+      auto watch = std::make_shared<DiskWatch>(world, "/data", given_up, [this](const Error&) { ++failures_; });
       watch->start();
       return watch;
     });
@@ -27,6 +28,7 @@ class DiskWatchTest : public ::testing::Test {
   void each_sync_takes(Duration time) { node_.memory_disk().set_speed({.sync = time}); }
 
   bool takes_it_ = true;
+  int failures_ = 0;
   std::vector<std::string> reasons_;
   Simulator simulator_{7};
   SimNode& node_ = simulator_.add_node("server");
@@ -48,6 +50,15 @@ TEST_F(DiskWatchTest, GivesUpADiskThatHangs) {
   EXPECT_NE(reasons_.front().find("hangs"), std::string::npos) << reasons_.front();
   simulator_.run_for(1h);
   EXPECT_EQ(reasons_.size(), 1u);
+}
+
+TEST_F(DiskWatchTest, ReportsAnIdleDiskThatFailsButNotAFullOne) {
+  node_.memory_disk().set_capacity(0);
+  simulator_.run_for(1min);
+  EXPECT_EQ(failures_, 0);
+  node_.memory_disk().set_detached(true);
+  simulator_.run_for(DiskWatch::kPeriod + 1s);
+  EXPECT_EQ(failures_, 1);
 }
 
 TEST_F(DiskWatchTest, SaysItAgainWhereTheDiskWasKept) {
