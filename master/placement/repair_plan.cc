@@ -245,11 +245,11 @@ class Planner {
     plan_.steps.push_back(planned);
   }
 
-  // The least useful copy. The id makes the choice unique.
+  // The least useful copy. A server in maintenance is about to stop. The id makes the choice unique.
   static ServerId surplus(const Standing& s) {
     auto rank = [&](const ServerView* server) {
       const Choice choice = beside(*server, without(s.sources, server), s.chunk->goal.label());
-      return std::tuple(server->draining, choice.against(), UINT64_MAX - server->room_bytes(),
+      return std::tuple(server->draining, choice.against(), !server->accepts_chunks, UINT64_MAX - server->room_bytes(),
                         UINT64_MAX - server->server.value);
     };
     return std::ranges::max(s.sources, {}, rank)->server;

@@ -79,6 +79,17 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& s
   return servers;
 }
 
+// Repair may drop surplus copies before the stop. In the worst case, these are on servers that stay.
+std::vector<ServerId> may_be_dropped(const ChunkRecord& chunk, const auto& is_up, const auto& stays) {
+  std::vector<ServerId> dropped;
+  for (const ReplicaRecord& replica : chunk.replicas) {
+    const auto is_left = [&](ServerId id) { return is_up(id) && !contains(dropped, id); };
+    if (replica.state == ReplicaState::kCurrent && stays(replica.server) && chunk.redundancy(is_left).is_over_goal())
+      dropped.push_back(replica.server);
+  }
+  return dropped;
+}
+
 // A chunk counts for the first of its servers that is `asked` about. That choice must not depend on which are up,
 // because this can change between two pages.
 void judge(const Machine& machine, const ChunkEntry& entry, const Servers& servers, const CheckStopRequest& asked,
@@ -92,7 +103,9 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   if (chunk.refs == 0 || std::ranges::none_of(chunk.pieces(), stops)) return;
   if (std::ranges::find_if(chunk.pieces(), is_asked)->server != asked.server) return;
   ++reply.chunks;
-  const Redundancy after = chunk.redundancy([&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); });
+  const auto stays = [&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); };
+  const std::vector<ServerId> dropped = may_be_dropped(chunk, is_up, stays);
+  const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
   const auto others = std::ranges::count_if(servers.takers, [&](ServerId id) { return !chunk.replica_on(id); });
   if (after.is_writable(static_cast<uint64_t>(others))) return;
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
