@@ -1,6 +1,7 @@
 """Chunkservers with small disks: writers to a full cluster get ENOSPC without affecting anything else, and deleting
 files frees the space."""
 
+import contextlib
 import errno
 import mmap
 import os
@@ -134,6 +135,8 @@ def each_way_to_write_says_so(cluster):
             code = error.errno
         assert code == errno.ENOSPC or (code == 0 and name in needs_none), f"{name}: {errno.errorcode.get(code, 0)}"
         os.ftruncate(fd, 0)  # needs no space
+        with contextlib.suppress(OSError):  # a mapping's last pages may have failed after its msync
+            os.fsync(fd)
     for i in range(number + 1):
         os.unlink(f"{mnt}/filler{i}")
     wait_for("the room to come back", lambda: min(free_of_all(cluster)) > 150 * MIB)

@@ -54,6 +54,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
     if (!no_writes) co_return no_writes.error();
     // The master truncates the file, so it must first receive what was written before.
     Result<void> synced = co_await inode.writer()->sync();
+    // Data without space is given up, and the handles get that error. The truncation itself needs no space.
+    if (synced.failed_with(ErrorCode::kNoSpace)) synced = co_await inode.writer()->sync();
     if (!synced) co_return synced.error();
   }
   const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
