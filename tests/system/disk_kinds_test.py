@@ -59,10 +59,11 @@ def a_file_lies_on_the_disks_with_its_label(cluster):
     assert len(flash) == 3, cluster.status()["servers"]
     assert run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout.count("  flash") == 3
     os.mkdir(f"{mnt}/d")
-    run([CAIRN, "goal", "set", f"{mnt}/d", "2"])
-    size = os.statvfs(f"{mnt}/d").f_blocks
+    os.mkdir(f"{mnt}/all")
+    run([CAIRN, "goal", "set", f"{mnt}/all", "2"])
     run([CAIRN, "goal", "set", f"{mnt}/d", "2@flash"])
-    assert 0.45 < os.statvfs(f"{mnt}/d").f_blocks / size < 0.55, "df of a label counts the three disks that have it"
+    # All six share one filesystem, and each learns its share with its next heartbeat.
+    wait_for("df of a label to count its three disks", lambda: 0.45 < os.statvfs(f"{mnt}/d").f_blocks / os.statvfs(f"{mnt}/all").f_blocks < 0.55)
     for name in ("d/new", "old"):
         with open(f"{mnt}/{name}", "wb") as f:
             f.write(content(name, MIB))
