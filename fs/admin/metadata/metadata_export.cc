@@ -9,6 +9,7 @@ namespace cairn {
 namespace {
 
 constexpr Duration kPartLimit = std::chrono::seconds(15);  // per part
+constexpr int kDumpAttemptsMax = 3;
 
 // Appends all parts of one dump to `file`. They all come from `master`. Returns kNotLeader if it does not lead.
 Task<Result<uint64_t>> receive(RealWorld& world, Address master, File& file, bool locks, ProgressLine& progress) {
@@ -73,10 +74,14 @@ Task<Result<Address>> find_leader(RealWorld& world, std::vector<Address> masters
 
 Task<Result<uint64_t>> fetch_export(RealWorld& world, std::vector<Address> masters, File& file, bool locks,
                                     ProgressLine& progress) {
-  Result<Address> leader = co_await find_leader(world, std::move(masters));
-  if (!leader) co_return leader.error();
-  Result<uint64_t> size = co_await receive(world, *leader, file, locks, progress);
-  co_return size;
+  for (int attempt = 1;; ++attempt) {
+    Result<Address> leader = co_await find_leader(world, masters);
+    if (!leader) co_return leader.error();
+    Result<uint64_t> size = co_await receive(world, *leader, file, locks, progress);
+    // A dump ends with its leader's term.
+    if (!size.failed_with(ErrorCode::kNotLeader) || attempt == kDumpAttemptsMax) co_return size;
+    if (const Result<void> emptied = file.truncate(0); !emptied) co_return emptied.error();
+  }
 }
 
 Result<DumpSummary> read_export(const std::string& path, ProgressLine& progress, const DumpVisit& visit,
