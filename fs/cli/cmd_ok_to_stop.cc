@@ -98,8 +98,10 @@ Task<StopAttempt> ask_until_allowed(RealWorld& world, std::vector<Address> maste
 Task<void> print_afterwards(RealWorld& world, std::vector<Address> masters, std::vector<ServerStatus> stopping) {
   std::vector<ServerId> ids;
   ids.reserve(stopping.size());
-  for (const ServerStatus& server : stopping)
-    ids.push_back(server.server);
+  for (const ServerStatus& server : stopping) {
+    const bool emptied = server.draining && server.chunks_left == 0;  // otherwise it may have a copy of any chunk
+    if (!emptied) ids.push_back(server.server);
+  }
   const Survival survival = co_await ask_survival(world, std::move(masters), std::move(ids));
   if (survival.known) print_line("the data survives at least this afterwards: {}", survival_text(survival));
 }

@@ -54,7 +54,10 @@ Task<int> remove_named(RealWorld& world, Cluster cluster, std::vector<ServerId> 
       print_line("{}", inode.value);
   }
   const Survival survival = co_await ask_survival(world, cluster.masters, {});
-  if (survival.known) print_line("survives now: {}", survival_text(survival));
+  if (!survival.known) co_return kExitOk;
+  print_line("survives now: {}", survival_text(survival));
+  for (const std::string& note : survival_notes(survival))
+    print_line("  {}", note);
   co_return kExitOk;
 }
 
