@@ -195,7 +195,10 @@ std::vector<DataDisks::InUse> DataDisks::all_in_use() const {
 // ---- draining
 
 Task<Result<void>> DataDisks::drain(std::string folder, bool draining) {
-  auto found = std::ranges::find(members_, folder, [](const auto& member) { return member->folder; });
+  const auto is_meant = [&folder](const auto& member) {
+    return member->folder == folder || member->folder + "/" == folder;
+  };
+  auto found = std::ranges::find_if(members_, is_meant);
   if (found == members_.end() || (*found)->out)
     co_return Error(ErrorCode::kNotFound, "this chunkserver does not use the data directory " + folder);
   Member* member = found->get();
