@@ -115,10 +115,6 @@ cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --sur
 cairn_seeds_test(sim_return_during_bump_seed PROGRAM cairn_sim SEED 57000237 COUNT 1 ARGS --survival)
 # The last replica of a stuck bump is unverified, so it is listed behind servers that are down.
 cairn_seeds_test(sim_stuck_bump_seed PROGRAM cairn_sim SEED 57201354 COUNT 1 ARGS --survival)
-# A disk returns with a copy whose other copies are on servers that are down.
-cairn_seeds_test(sim_returned_disk_seed PROGRAM cairn_sim SEED 57204432 COUNT 1 ARGS --survival)
-# A goal is lowered just before a server with a copy stops.
-cairn_seeds_test(sim_surplus_copy_seed PROGRAM cairn_sim SEED 57201937 COUNT 1 ARGS --survival)
 # The only server that can join a chunk has lost its own replica with a disk.
 cairn_seeds_test(sim_broken_joiner_seed PROGRAM cairn_sim SEED 57303587 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)

@@ -106,7 +106,8 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   const auto stays = [&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); };
   const std::vector<ServerId> dropped = may_be_dropped(chunk, is_up, stays);
   const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
-  const auto others = std::ranges::count_if(servers.takers, [&](ServerId id) { return !chunk.replica_on(id); });
+  const auto others = std::ranges::count_if(
+      servers.takers, [&](ServerId id) { return !chunk.replica_on(id) || contains(dropped, id); });
   if (after.is_writable(static_cast<uint64_t>(others))) return;
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
   if (chunk.is_coded() && after.is_readable() && !chunk.redundancy(is_up).is_writable(servers.takers_now)) return;

@@ -22,6 +22,7 @@ cairn_test(master_chunks_test
     compare/reports_test.cc
     servers/restored_chunks_test.cc
     compare/sequences_test.cc
+    compare/unreadable_test.cc
     servers/server_care_test.cc
     space/shared_filesystems_test.cc
     survival/survival_watch_test.cc

@@ -105,6 +105,8 @@ TEST(Repair, SurplusGoesFromTheCrowdedDomainThenFromTheFullest) {
   std::vector<ServerView> apart = servers(4);
   apart[1].free_bytes = kGiB;
   EXPECT_EQ(plan(apart, {chunk(1, {on(1), on(2), on(3), on(4)})}).at(0).replaced, ServerId{2});
+  apart[3].accepts_chunks = false;
+  EXPECT_EQ(plan(apart, {chunk(1, {on(1), on(2), on(3), on(4)})}).at(0).replaced, ServerId{4}) << "in maintenance";
 }
 
 TEST(Repair, NothingIsDroppedForACopyThatIsSilent) {

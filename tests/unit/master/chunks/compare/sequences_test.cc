@@ -77,6 +77,14 @@ TEST_F(Sequences, NoReplicaIsDroppedWhileTheUpToDateOnesAreSilent) {
   EXPECT_EQ(record().redundancy().copies(), 3U);
 }
 
+TEST_F(Sequences, NoReplicaIsDroppedForCopiesOnServersThatAreStopping) {
+  file_ = servers_.write("f");
+  servers_[1].doubtful = servers_[2].doubtful = servers_[3].doubtful = true;
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = file_.inode, .goal = 1}));
+  servers_.run_for(30s);
+  EXPECT_EQ(record().redundancy().copies(), 3U);
+}
+
 TEST_F(Sequences, AComparisonWaitsForServersThatStartLater) {
   write();
   servers_[2].stat_delay = servers_[3].stat_delay = 1h;

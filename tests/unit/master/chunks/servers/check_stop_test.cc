@@ -96,6 +96,18 @@ TEST_F(CheckStopTest, OnlyCopiesKeepTheirServerRunning) {
   EXPECT_EQ(check({file.servers[0]}).unreadable, 1u);
 }
 
+// The chunk is open, so it keeps its copies for now.
+TEST_F(CheckStopTest, SurplusCopiesDoNotCount) {
+  const SimServers::File file = servers_.write("f", false);
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = file.inode, .goal = 2}));
+  servers_.run_for(2s);
+  const CheckStopReply spare = check({file.servers[0]});
+  EXPECT_EQ(spare.unreadable + spare.unwritable, 0u);
+  ASSERT_TRUE(servers_.client.mutate(SetGoalOp{.inode = file.inode, .goal = 1}));
+  servers_.run_for(2s);
+  EXPECT_EQ(check({file.servers[0]}).unreadable, 1u);
+}
+
 TEST_F(CheckStopTest, AGoalWithoutASpareCopyLetsOneServerStop) {
   const SimServers::File file = servers_.write("f", true, 2);
   EXPECT_EQ(check({file.servers[0]}).unwritable, 0u) << "writers can use another server";
