@@ -282,8 +282,16 @@ Task<Result<Raises::Raised>> Raises::finish_for_writer(ChunkId chunk, uint64_t v
     };
     const Answer* source = &*std::ranges::max_element(members, {}, rank);
     std::vector<Answer> filled;
-    if (!to_fill.empty())
+    if (!to_fill.empty()) {
       filled = co_await order_copies(chunk, version, source->status.sequence, source->server, to_fill, false);
+      // A survivor may have lost its disk meanwhile. FinishRaise would erase that mark.
+      const Result<ChunkRecord> now = co_await room_.record(chunk);
+      if (!now) co_return now.error();
+      std::erase_if(members, [&now](const Answer& member) {
+        const ReplicaRecord* replica = now->replica_on(member.server);
+        return replica != nullptr && replica->state == ReplicaState::kMissing;
+      });
+    }
     if (survivors_leave) members.clear();
     std::ranges::move(filled, std::back_inserter(members));
     for (const Answer& answer : members) {
