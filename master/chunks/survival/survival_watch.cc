@@ -96,8 +96,14 @@ Result<SurvivalFacts> SurvivalWatch::facts(std::span<const ServerId> without) co
   if (const Result<void> usable = check_usable(census); !usable) return usable.error();
   DownCopies::Read read = down_.read_since(census.weakened_at);
   std::map<ServerId, JudgedServer> servers;
+  std::map<uint64_t, const LiveServer*> first_up;  // by machine
   for (const auto& [id, place] : census.places) {
     JudgedServer& server = servers[id] = judged_server(id, place);
+    // The numbers of disks can be compared only within one boot of their machine.
+    if (const LiveServer* live = room_.servers.alive(id) ? room_.servers.find(id) : nullptr) {
+      const LiveServer* other = first_up.try_emplace(place.machine, live).first->second;
+      if (live->place.machine() != other->place.machine()) server.disks.clear();
+    }
     if (contains(without, id)) server.presence = JudgedServer::Presence::kDown;
     if (contains(read.servers, id)) server.presence = JudgedServer::Presence::kDownAndRead;
   }
