@@ -188,11 +188,12 @@ std::string Claims::compare_exactly(const Survival& survival, const std::vector<
   for (size_t level = 1; level <= kLevelsMax; ++level) {
     if (is_listed(level, places)) units.push_back({Unit::kDomain, level});
   }
+  const bool parts_lack_machines = is_second_machine_drained(places, takers);
   const std::vector<Claim> claims = claims_in(survival);
   for (const Unit unit : units) {
     std::map<uint8_t, int> promised_to_group;
     for (const PlacedChunk& chunk : chunks) {
-      const int promised = promised_losses(chunk.goal, unit, takers);
+      const int promised = chunk.is_coded() && parts_lack_machines ? 0 : promised_losses(chunk.goal, unit, takers);
       int& to_group = promised_to_group.try_emplace(group_of(chunk), promised).first->second;
       to_group = std::min(to_group, promised);
       if (weakest(chunk, unit).survived < promised)
@@ -207,7 +208,9 @@ std::string Claims::compare_exactly(const Survival& survival, const std::vector<
         return fmt::format("the status claims only that {}, but {}", claim->text(), claim->weakest_text(chunks));
     }
   }
-  const auto fits = [&](const PlacedChunk& chunk) { return needs_no_warning(chunk.goal, takers); };
+  const auto fits = [&](const PlacedChunk& chunk) {
+    return needs_no_warning(chunk.goal, takers) && !(chunk.is_coded() && parts_lack_machines);
+  };
   if (survival.below_goal && std::ranges::all_of(chunks, fits))
     return fmt::format("the status warns without a reason: {} bytes lack copies, {} are away, {} are misplaced",
                        survival.lacking_bytes, survival.away_bytes, survival.misplaced_bytes);

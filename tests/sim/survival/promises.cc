@@ -76,6 +76,10 @@ int promised_for_copies(Goal goal, Unit unit, std::span<const Place> takers) {
 
 }  // namespace
 
+bool is_second_machine_drained(std::span<const Place> places, std::span<const Place> takers) {
+  return count_units(takers, {Unit::kMachine}) == 1 && count_units(places, {Unit::kMachine}) > 1;
+}
+
 bool needs_no_warning(Goal goal, std::span<const Place> takers) {
   for (size_t level = 1; code_of(goal) && level <= kLevelsMax; ++level) {
     if (count_units(takers, {Unit::kDomain, level}) == 2) return false;

@@ -11,5 +11,7 @@ namespace cairn::survival {
 int promised_losses(Goal goal, Unit unit, std::span<const Place> takers);
 // Whether these can store all copies or parts, and parts can survive each kind of domain that copies survive.
 bool needs_no_warning(Goal goal, std::span<const Place> takers);
+// Then the chunkservers of the first machine do not count as machines yet, and lost parts have no place.
+bool is_second_machine_drained(std::span<const Place> places, std::span<const Place> takers);
 
 }  // namespace cairn::survival
