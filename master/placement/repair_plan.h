@@ -60,7 +60,7 @@ class RepairRules {
   ClusterView view_;
   size_t takers_ = 0;  // servers that accept chunks, whatever their free space
   mutable std::map<std::tuple<size_t, uint8_t, Among>, Cost> least_costs_;  // by copies and label
-  mutable std::map<std::pair<uint8_t, uint8_t>, PartAim> part_aims_;  // by code and label
+  mutable std::map<std::pair<uint8_t, uint8_t>, PartAim> part_aims_;        // by code and label
 };
 
 struct RepairStep {

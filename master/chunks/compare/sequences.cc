@@ -18,7 +18,7 @@ constexpr Duration kSequencesWaitPerChunk = std::chrono::milliseconds(10);
 // The complete replicas that servers have reported.
 struct Statuses {
   std::map<ChunkId, std::map<ServerId, ReplicaStatus>> of;
-  ServerId silent;  // a server that counts as up, and has not answered
+  ServerId silent;                 // a server that counts as up, and has not answered
   std::vector<ServerId> doubtful;  // they are stopping, or have not reported a loss yet
 };
 using ChunksByServer = std::map<ServerId, std::vector<ChunkId>>;
