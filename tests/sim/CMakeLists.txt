@@ -121,6 +121,8 @@ cairn_seeds_test(sim_broken_joiner_seed PROGRAM cairn_sim SEED 57303587 COUNT 1 
 cairn_seeds_test(sim_lost_survivor_seed PROGRAM cairn_sim SEED 57400884 COUNT 1 ARGS --survival)
 # Two servers share a disk, and only one has reported since their machine rebooted.
 cairn_seeds_test(sim_rebooted_disk_seed PROGRAM cairn_sim SEED 57400709 COUNT 1 ARGS --survival)
+# A disk fails whose chunk is also on another disk of the server.
+cairn_seeds_test(sim_duplicate_on_failed_disk_seed PROGRAM cairn_sim SEED 57404523 COUNT 1 ARGS --survival)
 cairn_seeds_test(sim_survival_same_seed_same_trace PROGRAM cairn_sim SEED 1000 COUNT 2 ARGS --survival --twice)
 # Mounts with simulated kernels.
 cairn_seeds_test(sim_kernel_seeds_a PROGRAM cairn_sim SEED 1 COUNT 100 LONG 100 ARGS --kernel --faults none)

@@ -23,7 +23,9 @@ Task<Result<std::vector<ChunkId>>> lost_with_disk(ChunkRoom* room, ServerId serv
   const LiveServer* live = room->servers.find(server);
   if (live == nullptr || live->space.stores_failed == 0) co_return std::vector<ChunkId>();
   const uint64_t incarnation = live->incarnation;
-  Result<std::vector<ChunkId>> absent = co_await room->absent_on(server, std::move(chunks));
+  // Right after the loss, all count as lost: the server may also have one on a disk that has returned earlier.
+  Result<std::vector<ChunkId>> absent = std::move(chunks);
+  if (live->reported) absent = co_await room->absent_on(server, std::move(*absent));
   live = room->servers.find(server);
   if (!room->servers.alive(server) || live->incarnation != incarnation) co_return ErrorCode::kUnavailable;
   if (absent.failed_with(ErrorCode::kCorrupt)) co_return std::vector<ChunkId>();
