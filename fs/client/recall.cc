@@ -56,6 +56,14 @@ Task<void> RecallHandler::write_stored(Inode& inode) {
   }
 }
 
+// A write-back can add a commit to the journal until the recall is answered. The masters would refuse that commit after
+// the answer, so nothing may wait between this function and the answer.
+Task<void> RecallHandler::report_commits(InodeId inode) {
+  Result<void> told;
+  while (told && parts_.journal.untold(inode))
+    told = co_await parts_.journal.wait_told(inode, kNever);
+}
+
 Task<void> RecallHandler::handle(Recall recall) {
   co_await parts_.takeover.wait_for_kernel();
   if (recall.kind == RecallKind::kLocksBroken) {
@@ -85,8 +93,9 @@ Task<void> RecallHandler::handle(Recall recall) {
     if (goes) inode.file->pages_given = false;  // set again by the next read
   }
   if (parts_.view.kernel()) co_await forget_in_kernel(*parts_.view.kernel(), recall, goes);
+  if (goes) co_await write_stored(inode);
+  co_await report_commits(inode.id());
   if (!goes) co_return;
-  co_await write_stored(inode);
   forget_known(recall);  // again: commits have updated the cache meanwhile
   if (inode.writer()) parts_.leases.released(inode, inode.writer()->release_chunks());
 }

@@ -55,6 +55,7 @@ class RecallHandler {
  private:
   void forget_known(const Recall& recall);
   Task<void> write_stored(Inode& inode);
+  Task<void> report_commits(InodeId inode);
 
   const Parts parts_;
   TellOpen tell_open_;

@@ -49,6 +49,35 @@ TEST(OwnChanges, ACommitDoesNotHideWhatTheMastersChange) {
   }
 }
 
+// The recall waits for an earlier entry of the journal, and a write-back adds another one meanwhile. Found by seeds
+// 59501503 and 59503921 with --trees.
+TEST(OwnChanges, ACommitThatBeginsDuringARecallIsAccepted) {
+  SimClusterOptions options{.mounts = 2};
+  options.client.names_local = true;
+  SimCluster cluster(3, options);
+  ASSERT_TRUE(cluster.start());
+  Simulator& simulator = cluster.simulator();
+  simulator.run_for(1s);
+  auto next = [&](const char* metric) {
+    const Counter& counter = cluster.mount_node(0).metrics().counter(metric, "");
+    return simulator.run_until([&counter, before = counter.value()] { return counter.value() > before; }, 1s);
+  };
+  const OpenFile file = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "f"); })->value();
+  ASSERT_TRUE(*cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file.handle, 0, Buffer::allocate(4)); }));
+  ASSERT_TRUE(*cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file.handle, false); }));
+  const FS::Changes mode{.mode = 0600};
+  ASSERT_TRUE(*cluster.run<Result<AttributesView>>(0, [&](FS& fs) { return fs.set_attributes(file.inode, mode); }));
+  cluster.mount_node(1).spawn([](FS& fs, InodeId inode) -> Task<void> { (void)co_await fs.get_attributes(inode); }(
+                                                            *cluster.file_system(1), file.inode));
+  ASSERT_TRUE(next("cairn_client_recalls_total"));
+  cluster.master(0).pause();
+  ASSERT_TRUE(next("cairn_client_journal_changes_total"));
+  cluster.master(0).resume();
+  simulator.run_for(1s);
+  EXPECT_TRUE(*cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file.handle, false); }));
+  EXPECT_EQ(cluster.master(0).metrics().counter("cairn_master_journal_refused_total", "").value(), 0);
+}
+
 class FewRequests : public ::testing::Test {
  protected:
   static constexpr size_t kFiles = 200;
