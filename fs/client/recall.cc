@@ -10,6 +10,10 @@ namespace cairn {
 namespace {
 constexpr uint64_t kSentPerRenewalMin = 512 * kKiB;  // a seventh of the slowest link
 
+bool has_unwritten(const Inode& inode) {
+  return inode.writer() && (inode.writer()->dirty() || inode.writer()->writing_pages());
+}
+
 Task<void> forget_in_kernel(KernelCaches& kernel, const Recall& recall, bool goes) {
   if (recall.kind == RecallKind::kName) co_await kernel.forget_name(recall.inode, recall.name);
   if (recall.kind == RecallKind::kAttributes && recall.owner_changes) {
@@ -50,7 +54,7 @@ void RecallHandler::forget_known(const Recall& recall) {
 Task<void> RecallHandler::write_stored(Inode& inode) {
   if (!inode.writer()) co_return;
   inode.file->hold_reads = true;
-  while (inode.writer()->writing_pages() || inode.writer()->dirty()) {
+  while (has_unwritten(inode)) {
     if (inode.writer()->writing_pages()) (void)co_await parts_.leases.wait_news(kNever);
     co_await inode.writer()->give_up_lease(true);
   }
@@ -93,8 +97,10 @@ Task<void> RecallHandler::handle(Recall recall) {
     if (goes) inode.file->pages_given = false;  // set again by the next read
   }
   if (parts_.view.kernel()) co_await forget_in_kernel(*parts_.view.kernel(), recall, goes);
-  if (goes) co_await write_stored(inode);
-  co_await report_commits(inode.id());
+  do {
+    if (goes) co_await write_stored(inode);
+    co_await report_commits(inode.id());
+  } while (goes && has_unwritten(inode));
   if (!goes) co_return;
   forget_known(recall);  // again: commits have updated the cache meanwhile
   if (inode.writer()) parts_.leases.released(inode, inode.writer()->release_chunks());
@@ -103,7 +109,7 @@ Task<void> RecallHandler::handle(Recall recall) {
 bool RecallHandler::writes_back(uint64_t sent_bytes) {
   if (sent_bytes - std::exchange(sent_bytes_, sent_bytes) < kSentPerRenewalMin) return false;
   return std::ranges::any_of(parts_.files.written(), [this](const Inode* inode) {
-    return parts_.leases.recalling(*inode) && (inode->writer()->dirty() || inode->writer()->writing_pages());
+    return parts_.leases.recalling(*inode) && has_unwritten(*inode);
   });
 }
 
