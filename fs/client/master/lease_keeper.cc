@@ -80,7 +80,11 @@ bool LeaseKeeper::accept(InodeId id, const Lease& lease, bool exclusive) {
   LeaseOrder order{lease.term, lease.sequence};
   if (past_.covers(id, order)) return false;
   Inode* known = inodes_.find(id);
-  if (known && known->lease.stage != Stage::kNone) {
+  const bool holds = known && known->lease.stage != Stage::kNone;
+  // A new leader knows only the leases in the report, so the old leader can add none.
+  const bool adds = !holds || (exclusive && known->lease.tenure == 0);
+  if (adds && reporting_ && lease.term == master_.term()) return false;
+  if (holds) {
     if (known->lease.stage == Stage::kInDoubt) return false;  // the return is newer than this grant
     // The rest of the answer may be older than the cache.
     if (order < LeaseOrder{known->lease.term, known->lease.sequence}) return false;
@@ -247,7 +251,7 @@ void LeaseKeeper::told(uint64_t term) {
       held.sequence = 0;  // numbers restart: any recall by this leader applies to it
       inodes_.keep(inode);
     }
-    if (held.term < term) unknown.push_back(inode.id());  // from an answer of the old leader, since held()
+    if (held.term < term) unknown.push_back(inode.id());  // not in the report
   });
   for (InodeId id : unknown) {
     drop(*inodes_.find(id));

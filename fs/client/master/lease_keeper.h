@@ -55,9 +55,6 @@ class LeaseKeeper {
   // Whether a recall is being handled. Then do not answer from the cache, and give the kernel no timeouts.
   bool recalling(const Inode& inode) const { return inode.recalls != nullptr; }
   bool usable(const Inode& inode) const { return shared(inode) && !recalling(inode); }
-  // Whether the leader recalls the lease before another mount removes a name of the inode. A new leader does not know a
-  // lease that arrived after the report to it had begun.
-  bool protects_names(const Inode& inode) const { return usable(inode) && (!reporting_ || inode.lease.claimed); }
   // Whether this mount may change the inode without asking: it holds it exclusively, and knows its attributes.
   bool may_change(const Inode& inode) const {
     return inode.edition != 0 && inode.changing == 0 && exclusive(inode) && !recalling(inode);

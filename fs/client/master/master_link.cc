@@ -89,7 +89,7 @@ void MasterLink::restore() {
 void MasterLink::resume_session() {
   if (cluster_) masters_.set_cluster(cluster_);
   masters_.start();
-  renew_now_ = leases_inherited_ = true;
+  renew_now_ = leases_unconfirmed_ = true;
   start_renewing();
 }
 
@@ -416,7 +416,7 @@ Task<void> MasterLink::renew_once() {
       held = open_inodes_();
       request.unanswered.assign(creating_.begin(), creating_.end());
       leases = leases_ ? leases_() : std::vector<HeldLease>();
-      telling = true;
+      telling = leases_unconfirmed_ = true;
       request.known_term = reply->term;
     } else if (!goes_on) {
       all_told = true;
@@ -425,9 +425,8 @@ Task<void> MasterLink::renew_once() {
     }
     if (all_told) {
       term_ = reply->term;
-      // The previous process may have died between its report and this call.
-      const bool inherited = std::exchange(leases_inherited_, false);
-      if ((telling || inherited) && leases_told_) leases_told_(term_);
+      // Also after a report whose answer was lost, or which the previous process has sent.
+      if (std::exchange(leases_unconfirmed_, false) && leases_told_) leases_told_(term_);
       co_await renewed(asked, reply->duration_ms);
       co_return;
     }

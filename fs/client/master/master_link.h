@@ -246,7 +246,7 @@ class MasterLink final : public ChunkMaster {
   Record session_record_;
   boost::intrusive::list<SentChange, boost::intrusive::constant_time_size<false>> sent_;
   std::multimap<uint64_t, StateMemory::Found<KeptChange>> inherited_;  // by sequence
-  bool leases_inherited_ = false;                                 // and their term is not confirmed yet
+  bool leases_unconfirmed_ = false;  // reported or inherited, and leases_told_ has not been called since
   const TimePoint started_;
   bool replacing_ = false;
   // Set while `replacing_` if the masters refuse a new session, because of its certificate or the exports.

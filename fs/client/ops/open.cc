@@ -37,7 +37,7 @@ bool may_surely_read(const Client& client, const Attributes& file) {
 // recall of the lease, and this mount reports the open file before it answers one or returns the lease. If this mount
 // removes the name, the masters keep the file until the kernel has forgotten it (keepers()).
 bool may_be_untold(Client& client, const Inode& inode, OpenFlagsFs flags) {
-  if (!client.view.kernel() || inode.counted != Counted::kNo || !client.leases.protects_names(inode)) return false;
+  if (!client.view.kernel() || inode.counted != Counted::kNo || !client.leases.usable(inode)) return false;
   if (client.journal.usable() && client.leases.may_change(inode)) return true;
   return !flags.write && !flags.truncate && client.view.known(inode.id()) && may_surely_read(client, inode.attributes);
 }

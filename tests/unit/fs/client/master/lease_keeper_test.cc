@@ -27,6 +27,8 @@ struct LeaseScript {
   bool ended = false;    // the session has ended
   bool deaf = false;     // does not answer renewals
   bool refuses = false;  // refuses answers to recalls
+  uint64_t reported_term = 0;
+  bool loses_answer = false;  // to the next report of leases
   std::vector<Recall> pending;
   std::vector<uint64_t> answered, returned;
   std::vector<uint64_t> given_back;
@@ -67,7 +69,9 @@ struct LeaseMaster {
     if (script.ended) co_return Error(ErrorCode::kSessionEnded);
     ++script.renewals;
     script.claimed.insert(script.claimed.end(), request.leases.begin(), request.leases.end());
-    bool reclaim = request.known_term != script.term;
+    if (!request.leases.empty()) script.reported_term = request.known_term;
+    if (!request.leases.empty() && std::exchange(script.loses_answer, false)) co_return Error(ErrorCode::kUnavailable);
+    const bool reclaim = request.known_term != script.term && script.reported_term != script.term;
     co_return RenewSessionReply{.term = script.term, .duration_ms = script.duration_ms, .now = 0, .reclaim = reclaim};
   }
   Task<Result<TakeRecallsReply>> take(TakeRecallsRequest request, RpcRequest) {
@@ -330,6 +334,29 @@ TEST_F(LeaseKeeperTest, ANewLeaderHearsWhatIsHeld) {
   EXPECT_TRUE(keeper().exclusive(at(kB)));
   EXPECT_FALSE(keeper().granted(InodeId{12}, lease(100, 5))) << "the old leader granted it";
   EXPECT_TRUE(keeper().granted(InodeId{12}, lease(1, 6)));
+}
+
+TEST_F(LeaseKeeperTest, TheOldLeaderAddsNothingToTheReport) {
+  ASSERT_TRUE(keeper().granted(kA, lease(1)));
+  script_.term = 6;
+  ASSERT_TRUE(sim_.run_until([&] { return !script_.claimed.empty(); }, 5s));
+  EXPECT_TRUE(keeper().granted(kA, lease(2)));
+  EXPECT_FALSE(keeper().granted_exclusive(kA, lease(3)));
+  EXPECT_FALSE(keeper().granted(kB, lease(4)));
+  EXPECT_TRUE(keeper().granted(kB, lease(1, 6)));
+  sim_.run_for(1s);
+  EXPECT_TRUE(keeper().shared(at(kA)));
+  EXPECT_FALSE(keeper().exclusive(at(kA)));
+}
+
+TEST_F(LeaseKeeperTest, AReportEndsAlthoughItsAnswerIsLost) {
+  ASSERT_TRUE(keeper().granted(kA, lease(1)));
+  script_.term = 6;
+  script_.loses_answer = true;
+  sim_.run_for(8s);
+  ASSERT_FALSE(script_.loses_answer);
+  EXPECT_EQ(at(kA).lease.term, 6u);
+  EXPECT_TRUE(keeper().granted_exclusive(kB, lease(1, 6)));
 }
 
 TEST_F(LeaseKeeperTest, ASessionThatEndedTakesAllWithIt) {
