@@ -97,5 +97,30 @@ TEST(Terms, WorkOnPoolsMayOutliveItsTerm) {
   EXPECT_EQ(cluster.fatal(), "");
 }
 
+Task<void> create_forever(World& world, FileSystem* fs, size_t* failed) {
+  TaskGroup pauses(world.executor(), world.clock());
+  const Result<Entry> parent = co_await fs->make_directory(kRootInode, "parent", 0755, {});
+  for (size_t number = 0;; ++number) {
+    const Result<Entry> entry = co_await fs->make_directory(parent->attributes.inode, std::to_string(number), 0755, {});
+    if (!entry) ++*failed;
+    (void)co_await pauses.sleep_for(1ms);
+  }
+}
+
+// While the mount reports to a new leader, it takes no lease for a new inode. Found by seed 59600059 with --trees.
+TEST(Terms, NamesAreCreatedDuringTheReportToANewLeader) {
+  size_t failed = 0;
+  SimClusterOptions options{.masters = 3};
+  options.client.names_local = true;
+  SimCluster cluster(1, options);
+  ASSERT_TRUE(cluster.start());
+  cluster.simulator().run_for(1s);
+  cluster.mount_node(0).spawn(create_forever(cluster.mount_node(0), cluster.file_system(0), &failed));
+  cluster.simulator().run_for(100ms);
+  for (int round = 0; round < 3; ++round)
+    ASSERT_TRUE(move_leadership(cluster, (*cluster.leading_master() + 1) % 3));
+  EXPECT_EQ(failed, 0u);
+}
+
 }  // namespace
 }  // namespace cairn

@@ -63,8 +63,10 @@ class LocalChange {
   bool operator()(CreateOp& op) {
     const bool fits = !op.unnamed && !op.name.empty() && op.symlink_target.size() <= kMaxSymlinkBytes;
     if (!fits || named_[0] || may_have(*directories_[0], kAclDefaultName)) return false;
-    op.inode = client_.journal.take_number();
-    if (!op.inode) return false;
+    const InodeId made = client_.journal.take_number();
+    const Lease ours{.duration_ms = 1, .term = client_.master.term(), .exclusive = true};
+    if (!client_.leases.granted_exclusive(made, ours, true)) return false;  // `op` then goes to the masters unchanged
+    op.inode = made;
     if (const Actor* actor = client_.master.actor()) {
       op.uid = actor->uid_for(op.uid);
       op.gid = actor->gid_for(op.gid);
@@ -73,8 +75,7 @@ class LocalChange {
     done.reply.attributes = created(op, op.inode, parent, now_);
     done.reply.parent = parent;
     add_name(done.reply.parent, op.type, now_);
-    Lease ours{.duration_ms = 1, .term = client_.master.term(), .exclusive = true};
-    return client_.leases.granted_exclusive(op.inode, ours, true);
+    return true;
   }
 
   bool operator()(LinkOp& op) {
