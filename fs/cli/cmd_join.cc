@@ -68,6 +68,7 @@ std::string option_of_other_role(const JoinOptions& options, PeerRole role) {
   const bool chunkserver = role == PeerRole::kChunkserver;
   if (!chunkserver && !options.disks.empty()) return "--disk";
   if (role != PeerRole::kClient && !options.mountpoint.empty()) return "--mount";
+  if (role != PeerRole::kMaster && options.existing) return "--existing";
   if (!chunkserver && !options.domain.empty()) return "--domain";
   if (!chunkserver && !options.labels.empty()) return "--label";
   return !chunkserver && role != PeerRole::kMaster && !options.address.empty() ? "--address" : "";
