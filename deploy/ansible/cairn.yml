@@ -3,7 +3,7 @@
   hosts: cairn_masters:cairn_chunkservers:cairn_clients
   become: true
   any_errors_fatal: true
-  gather_subset: [min]
+  gather_subset: [min, network]
   vars_files: [settings.yml]
   tasks:
     - ansible.builtin.import_tasks: tasks/authority.yml

@@ -106,6 +106,17 @@ def machines():
 
 def a_cluster_is_created_and_grows():
     with machines() as (hosts, control):
+        assert "a unit" in control.play("-e cairn_wait=600", check=False)
+        example = control.inventory.read_text()
+        control.inventory.write_text(example.replace("node1 ", 'node1 cairn_address="{{ ansible_eth9.ipv4.address }}" '))
+        assert "unknown variable" in control.play(check=False)
+        control.inventory.write_text(example.replace("node1 ", "node1 cairn_address=10.0.0.11 "))
+        control.play(check=False)
+        control.inventory.write_text(example)
+        assert "Start over" in control.play(check=False)
+        shutil.rmtree(control.home / "cairn-authority")
+        hosts["node1"].run(Manual().block("rm -rf /var/lib/cairn/master /etc/cairn/master.toml"))
+
         control.play()
         assert len(control.status()["servers"]) == 3
         assert control.run("cairn master status --json").stdout.count('"voter"') == 3

@@ -7,9 +7,30 @@
       - cairn_release is defined and cairn_authority is defined
       - groups.cairn_masters | default([]) | length in [1, 3, 5]
       - "[cairn_disks | default([]), cairn_labels | default([]), cairn_mounts | default([])] | select('string') | list == []"
+      - cairn_wait | default('30min') | string is search('[a-z]$')
     fail_msg: >-
       Set cairn_release and cairn_authority, put 1, 3 or 5 machines into the group cairn_masters, and write cairn_disks,
-      cairn_labels and cairn_mounts as lists. The playbook has no --check mode.
+      cairn_labels and cairn_mounts as lists. Give cairn_wait a unit, as in 10min. The playbook has no --check mode.
+
+# default() would hide a value that uses an unknown fact.
+- name: Check the addresses
+  ansible.builtin.assert:
+    quiet: true
+    that:
+      - "'cairn_address' not in hostvars[inventory_hostname] or cairn_address is defined"
+      - "'{' not in master_addresses"
+    fail_msg: >-
+      A cairn_address uses an unknown variable. With --limit, the facts of the other machines are unknown: write the
+      masters' addresses out.
+
+- name: Check that an unfinished cluster has the inventory's masters
+  ansible.builtin.assert:
+    quiet: true
+    that: master_addresses.split(',') | reject('in', lookup('file', authority ~ '/masters')) | list == []
+    fail_msg: >-
+      The first run has failed, and {{ authority }}/masters has other addresses than the inventory ({{ master_addresses }}).
+      See "Start over" in ansible.md.
+  when: may_create_cluster is file
 
 - name: List this machine's certificates
   ansible.builtin.find:

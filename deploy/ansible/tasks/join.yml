@@ -27,7 +27,7 @@
       changed_when: "'nothing changed' not in joining.stdout"
       failed_when: false
 
-    - name: Show the errors and warnings of cairn join
+    - name: Show the messages of cairn join
       ansible.builtin.debug:
         msg: "{{ joining.results | map(attribute='stderr', default='') | join(' ') }}"
       vars:

@@ -33,8 +33,8 @@
 - name: Install the packages with apt
   when: ansible_facts.pkg_mgr == 'apt'
   ansible.builtin.shell: |
-    install() { apt-get -q -o DPkg::Lock::Timeout=300 install -y --no-remove /var/cache/cairn-packages/[123].deb; }
-    install || { apt-get -q update && install; }
+    install() { apt-get -q -o DPkg::Lock::Timeout=300 install -y --no-remove "$@" /var/cache/cairn-packages/[123].deb; }
+    install || { apt-get -q update && install; } || install --no-install-recommends
   environment:
     DEBIAN_FRONTEND: noninteractive
     LC_ALL: C
