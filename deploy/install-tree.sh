@@ -11,6 +11,9 @@ umask 022
 cmake --install "$build" --prefix "$tree" >/dev/null
 if [ -e "$programs/cairn-csi" ]; then cmake --install "$build" --prefix "$tree" --component csi >/dev/null; fi
 
+# The manual's pages are installed beside README.md.
+sed -i -E 's#\]\(docs/#](#g; s#\]\(\.\./(README|CHANGELOG)\.md#](\1.md#g' "$tree"/share/doc/cairn/*.md
+
 mkdir -p "$tree"/share/{bash-completion/completions,fish/vendor_completions.d,zsh/site-functions,man/man8}
 "$programs/cairn" completion bash >"$tree/share/bash-completion/completions/cairn"
 "$programs/cairn" completion fish >"$tree/share/fish/vendor_completions.d/cairn.fish"

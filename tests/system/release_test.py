@@ -32,6 +32,8 @@ def the_files_are_complete(release, folder):
     assert (listed.count(".deb: OK"), listed.count(".rpm: OK"), listed.count(".tar.gz: OK")) == (3, 3, 2), listed
     assert os.path.getsize(release.archive) <= 25_000_000
     assert sorted(os.listdir(f"{release.unpacked}/bin")) == ["cairn", "cairn-chunkserver", "cairn-master"]
+    with open(f"{release.unpacked}/share/doc/cairn/README.md") as readme:
+        assert "](concepts.md)" in readme.read(), "links lead to the installed pages"
     notices = f"{release.unpacked}/share/doc/cairn/licences"
     assert {"libssl.txt", "libfuse3.txt", "libisal.txt", "libraft.txt", "libjemalloc.txt", "libstdc++-12.txt"} <= set(os.listdir(notices))
     assert {"LGPL-2.1", "GPL-3", "Apache-2.0"} <= set(os.listdir(f"{notices}/common-licenses"))
