@@ -88,5 +88,6 @@ cairn_library(client
     write/sender.cc
     write/unsent_writes.cc
     write/write_back.cc
+    write/write_threads.cc
     write/written_chunks.cc
-  DEPS cairn::coding cairn::namespace_rules cairn::locks cairn::rpc cairn::proto cairn::runtime cairn::base)
+  DEPS cairn::busy cairn::coding cairn::namespace_rules cairn::locks cairn::rpc cairn::proto cairn::runtime cairn::base)

@@ -84,6 +84,10 @@ size_t SlotAllocator::segment_with_room(uint8_t kind) {
     if (!segment.free.empty() || segment.untouched < kSegmentBytes) return listed.back();
     segment.listed = false;
   }
+  return add_segment(kind);
+}
+
+size_t SlotAllocator::add_segment(uint8_t kind) {
   if (unused_.empty()) {
     // The limits for requests, written data and inodes keep the use far below the size of the mapping.
     CHECK(segments_.size() < mapping_.size() / kSegmentBytes);
@@ -117,9 +121,25 @@ std::span<std::byte> SlotAllocator::allocate(size_t bytes, Use use) {
 }
 
 void SlotAllocator::populate(const std::byte* slot) {
-  const size_t index = offset_of(slot) / kSegmentBytes;
-  if (!std::exchange(segments_[index].populated, true))
-    ::madvise(&mapping_[index * kSegmentBytes], kSegmentBytes, MADV_POPULATE_WRITE);
+  if (!std::exchange(segments_[offset_of(slot) / kSegmentBytes].populated, true)) map_pages(slot);
+}
+
+void SlotAllocator::map_pages(const std::byte* slot) const {
+  ::madvise(&mapping_[offset_of(slot) / kSegmentBytes * kSegmentBytes], kSegmentBytes, MADV_POPULATE_WRITE);
+}
+
+std::vector<const std::byte*> SlotAllocator::reserve_whole(size_t count) {
+  constexpr auto kWhole = static_cast<uint8_t>(std::countr_zero(kSegmentBytes) + kDataBit);
+  free_returned();
+  std::vector<size_t>& listed = with_room_[kWhole];
+  for (size_t i = 0; i < listed.size() && count > 0; ++i)
+    count -= segments_[listed[i]].used == 0 ? 1 : 0;
+  std::vector<const std::byte*> added;
+  for (; count > 0; --count) {
+    added.push_back(&mapping_[add_segment(kWhole) * kSegmentBytes]);
+    std::rotate(listed.begin(), listed.end() - 1, listed.end());
+  }
+  return added;
 }
 
 void SlotAllocator::free(const std::byte* slot) {

@@ -2,7 +2,7 @@
 // slots of one size, either for records or for file data. Only this assignment is stored in the mapping: the next
 // process finds out which slots are in use, and reports them with claim().
 //
-// Event-loop thread only, except for free_later(). Owns the mapping.
+// Event-loop thread only, except for free_later() and map_pages(). Owns the mapping.
 #pragma once
 
 #include <array>
@@ -41,6 +41,10 @@ class SlotAllocator {
   std::span<std::byte> allocate(size_t bytes, Use use);
   // Maps all pages of the slot's segment, unless this was done before.
   void populate(const std::byte* slot);
+  // Adds segments until `count` of the largest slots for data are free, and returns the new ones. They are used last.
+  std::vector<const std::byte*> reserve_whole(size_t count);
+  // Thread-safe, also while the segment is in use: its content does not change.
+  void map_pages(const std::byte* slot) const;
   void free(const std::byte* slot);
   // Thread-safe: an I/O thread may be the last user of file data.
   void free_later(const std::byte* slot);
@@ -66,6 +70,7 @@ class SlotAllocator {
   void list(size_t index);
   void free_returned();
   size_t segment_with_room(uint8_t kind);
+  size_t add_segment(uint8_t kind);
 
   std::span<std::byte> mapping_;
   uint8_t* table_;

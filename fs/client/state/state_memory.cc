@@ -240,6 +240,17 @@ Buffer StateMemory::allocate_mapped() {
   return buffer;
 }
 
+std::function<void()> StateMemory::reserve_mapped() {
+  constexpr size_t kSegmentsAhead = 8;
+  if (!enabled()) return nullptr;
+  std::vector<const std::byte*> added = slots_->reserve_whole(kSegmentsAhead);
+  if (added.empty()) return nullptr;
+  return [slots = slots_, added = std::move(added)] {
+    for (const std::byte* segment : added)
+      slots->map_pages(segment);
+  };
+}
+
 Buffer StateMemory::share(const Buffer& data) {
   if (!enabled() || data.empty() || !slots_->slot_at(data.data(), Use::kData).empty()) return data;
   Buffer copy = allocate(data.size());

@@ -131,6 +131,9 @@ class StateMemory {
   Buffer allocate(size_t bytes);
   // Likewise, kDataBytesMax that cause no page faults.
   Buffer allocate_mapped();
+  // Reserves memory for the next calls of allocate_mapped(). Returns a job for any thread that saves them the page
+  // faults, or null if enough memory is free.
+  std::function<void()> reserve_mapped();
   // Returns `data` itself if records can refer to it, otherwise a copy.
   Buffer share(const Buffer& data);
   // Increases with each call, also across processes.

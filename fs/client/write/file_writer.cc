@@ -34,6 +34,7 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
       pending_(inode.attributes),
       kept_(shared.master.memory(), inode.id(), pending_),
       admitted_(shared.world.executor(), kAllAdmitted),
+      turn_(shared.world.executor()),
       written_at_(shared.world.clock().now()),
       coded_(shared, inode, unsent_, chunks_, tasks_),
       opener_(shared, inode, chunks_, errors_, tasks_),
@@ -110,6 +111,15 @@ TimePoint FileWriter::slowed_until(uint64_t bytes) {
   return slowed_until_;
 }
 
+Task<PieceChecksums> FileWriter::take_turn(std::optional<uint64_t> offset, Buffer data) {
+  const Semaphore::Permit turn = co_await turn_.lock();
+  if (data.size() < WriteThreads::kLargeBytes) co_return PieceChecksums();
+  shared_.threads.map_ahead(shared_.master.memory());
+  if (!offset) co_return PieceChecksums();
+  PieceChecksums checksums = co_await shared_.threads.checksums(inode_.id(), *offset, std::move(data));
+  co_return checksums;
+}
+
 // A recall must write back the file's data within the session's time, so take no more than the link can soon send.
 // Files with little dirty data do not wait, but no write overtakes another.
 Task<void> FileWriter::wait_for_link(uint64_t bytes) {
@@ -147,6 +157,8 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
                                          RequestId request) {
   if (offset.value_or(0) + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   const WriteErrors::Moment began = errors_.now();
+  PieceChecksums checksums;
+  if (data.size() >= WriteThreads::kLargeBytes || turn_.free() == 0) checksums = co_await take_turn(offset, data);
   co_await wait_for_link(data.size());
   TimePoint until = shared_.deadline();
   // Wait for memory first. So a writer with the lease and the lock waits only for servers, and a recall never waits for
@@ -160,13 +172,14 @@ Task<Result<uint64_t>> FileWriter::write(std::optional<uint64_t> offset, Buffer 
   ExclusiveLease::Writing writing(lease_);
   uint64_t at = offset.value_or(pending_.size());
   if (at + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
-  Result<void> written = co_await write_locked(at, std::move(data), std::move(*room), request, until);
+  Result<void> written =
+      co_await write_locked(at, std::move(data), std::move(*room), request, until, std::move(checksums));
   if (!written) co_return written.error();
   co_return at;
 }
 
-Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room room, RequestId request,
-                                            TimePoint until) {
+Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until,
+                                            PieceChecksums known) {
   written_at_ = shared_.world.clock().now();
   changes_.lease_seen();
   const Sender::Collected keep = [this, &room, request](uint64_t at, const Buffer& piece,
@@ -174,7 +187,8 @@ Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room r
     shared_.effects.wrote(request, inode_.id(), at, piece.size());
     kept_.add_data(at, piece, checksums, std::exchange(room.until_committed, {}));
   };
-  Result<void> written = co_await sender_.write(offset, std::move(data), std::move(room.until_durable), until, keep);
+  Result<void> written =
+      co_await sender_.write(offset, std::move(data), std::move(room.until_durable), until, keep, std::move(known));
   write_back_.plan();  // also after an error: earlier data must become durable soon
   co_return written;
 }
@@ -184,6 +198,7 @@ Task<Result<void>> FileWriter::write_locked(uint64_t offset, Buffer data, Room r
 Task<Result<void>> FileWriter::write_pages(uint64_t offset, Buffer data) {
   if (offset + data.size() > kMaxFileSizeBytes) co_return Error(ErrorCode::kFileTooBig);
   ++writing_pages_;
+  if (turn_.free() == 0) (void)co_await take_turn(std::nullopt, {});
   Result<void> written = co_await write_pages_until(offset, std::move(data), shared_.deadline());
   pages_ended(offset, written);
   co_return written;

@@ -192,9 +192,12 @@ class FileWriter {
     Semaphore::Permit until_committed;  // empty if the StateMemory is disabled
   };
   TimePoint slowed_until(uint64_t bytes);
+  // Returns the checksums of a large write if a thread has computed them. Later writes wait for their turn meanwhile.
+  Task<PieceChecksums> take_turn(std::optional<uint64_t> offset, Buffer data);
   Task<void> wait_for_link(uint64_t bytes);
   Task<Result<Room>> wait_for_room(uint64_t bytes, TimePoint until);
-  Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until);
+  Task<Result<void>> write_locked(uint64_t offset, Buffer data, Room room, RequestId request, TimePoint until,
+                                  PieceChecksums known = {});
   struct ReplayedWrite {
     KeptContent kept;  // kData or kZeros
     Buffer data;
@@ -220,6 +223,7 @@ class FileWriter {
   PendingAttributes pending_;
   KeptWrites kept_;
   Semaphore admitted_;
+  Mutex turn_;
   WriteErrors errors_;
   uint32_t handles_ = 0;        // open for writing
   uint32_t writing_pages_ = 0;  // calls of write_pages() and decode_for_pages() in progress

@@ -39,7 +39,8 @@ Task<Result<Semaphore::Permit>> Sender::lock(TimePoint until) {
 
 // `room` belongs to the first piece. There is a second one only if the data crosses the end of a chunk.
 Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
-                                 const Collected& collected) {
+                                 const Collected& collected, PieceChecksums known) {
+  if (offset % kChunkSizeBytes + data.size() > kChunkSizeBytes) known.clear();
   WriteErrors::Moment began = errors_.now();
   const uint64_t cuts = pending_.cuts();
   while (!data.empty()) {
@@ -52,7 +53,7 @@ Task<Result<void>> Sender::write(uint64_t offset, Buffer data, Semaphore::Permit
     if (sent && errors_.session_ended_since(began)) co_return errors_.last();  // the lease has ended, too
     if (sent && pending_.cuts() != cuts) co_return errors_.last();             // `offset` may be past the new end
     if (!sent) co_return sent;
-    put(offset, piece, std::exchange(room, {}), collected);
+    put(offset, piece, std::exchange(room, {}), collected, std::exchange(known, {}));
     offset += size;
     const uint64_t enough = std::min(kUnsentBytesMax, shared_.servers.writes().limit_bytes());
     // If an fsync follows the first full message, both share their round trips.
@@ -86,12 +87,13 @@ bool Sender::opens_too_many(uint64_t index) const {
   return std::cmp_greater_equal(to_open, kUnopenedChunksMax);
 }
 
-// Computes the checksums now, while the data is in the processor's cache.
-void Sender::put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected) {
+// Computes missing checksums now, while the data is in the processor's cache.
+void Sender::put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected,
+                 PieceChecksums checksums) {
   uint64_t length = data.size();
   note_edge(offset);
   note_edge(offset + length);
-  PieceChecksums checksums = piece_checksums(offset, {&data, 1});
+  if (checksums.empty()) checksums = piece_checksums(offset, {&data, 1});
   pending_.written(offset, length, shared_.master.now());
   if (collected) collected(offset, data, checksums);
   unsent_.put(offset, data, std::move(room), std::move(checksums));

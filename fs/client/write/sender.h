@@ -33,9 +33,10 @@ class Sender {
   // Collects data. Sends everything at 1 MiB (less on a slow link), at the end of a chunk, and if must_send_before().
   // The first MiB after a sync waits for the next write.
   // `room`: the permit for its memory. `collected` gets each piece with its offset and checksums, before it is sent.
+  // `known`: the checksums of `data`, if the caller has them.
   using Collected = std::function<void(uint64_t, const Buffer&, const PieceChecksums&)>;
   Task<Result<void>> write(uint64_t offset, Buffer data, Semaphore::Permit room, TimePoint until,
-                           const Collected& collected = {});
+                           const Collected& collected = {}, PieceChecksums known = {});
   // Whether this piece would exceed a limit of the collected data: 1 MiB, 256 pieces, or 8 chunks that are not open.
   bool must_send_before(uint64_t offset, uint64_t size) const;
   // Collects a piece within one chunk that PendingAttributes already counts.
@@ -67,7 +68,8 @@ class Sender {
   // other, and a recall of the lease waits for that.
   bool opens_too_many(uint64_t index) const;
   Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, TimePoint until);
-  void put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected);
+  void put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected,
+           PieceChecksums checksums);
   // The data in [begin, end) is lost. If it had made the file longer, the file ends with the data before it.
   void end_before_loss(uint64_t begin, uint64_t end);
   void note_edge(uint64_t offset);

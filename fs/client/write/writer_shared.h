@@ -13,6 +13,7 @@
 #include "fs/client/master/lease_keeper.h"
 #include "fs/client/master/master_link.h"
 #include "fs/client/state/effects.h"
+#include "fs/client/write/write_threads.h"
 
 namespace cairn {
 
@@ -35,6 +36,7 @@ struct WriterShared {
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
   bool draining = false;  // slows down writes, for FileSystem::drain()
+  WriteThreads threads{world};
 
   TimePoint deadline() const { return world.clock().now() + request_timeout; }
 };

@@ -49,6 +49,23 @@ class StateMemoryTest : public testing::Test {
   std::map<uint64_t, Record> records_;
 };
 
+TEST_F(StateMemoryTest, ReservedMemoryIsUsedNextAndReturnedWhenIdle) {
+  const int64_t before = bytes_used();
+  const std::function<void()> map = memory_->reserve_mapped();
+  EXPECT_FALSE(memory_->reserve_mapped());
+  Buffer first = memory_->allocate_mapped();
+  first.mutable_span().back() = std::byte{7};
+  map();
+  EXPECT_EQ(first.span().back(), std::byte{7});
+  const int64_t reserved = bytes_used();
+  Buffer second = memory_->allocate_mapped();
+  EXPECT_EQ(bytes_used(), reserved);
+  first = second = {};
+  for (int call = 0; call < 5; ++call)
+    memory_->trim();
+  EXPECT_LT(bytes_used(), before + static_cast<int64_t>(kMiB));
+}
+
 TEST_F(StateMemoryTest, CrashUndoesChangesAfterTheLastCommit) {
   put(1, "kept");
   put(2, "old", " data");

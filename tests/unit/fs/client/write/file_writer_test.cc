@@ -41,6 +41,15 @@ TEST_F(FileWriterTest, AppendsFollowOneAnother) {
   EXPECT_THAT(cluster_.seen(), ElementsAre("lease"));
 }
 
+TEST_F(FileWriterTest, NoWriteOvertakesOneThatWaitsForItsChecksums) {
+  const Buffer large = Buffer::zeros(WriteThreads::kLargeBytes);
+  EXPECT_TRUE(append(1));
+  (void)run(cluster_.client().for_writers.threads.checksums(InodeId(99), 0, large));
+  const auto first = FileCluster::begin(tasks_, writer_.write(1, large, {}));
+  EXPECT_EQ(append(5), 1 + large.size());
+  EXPECT_TRUE(first->has_value());
+}
+
 TEST_F(FileWriterTest, DataIsWrittenBackWithoutASync) {
   EXPECT_TRUE(append(10));
   cluster_.simulator.run_for(1s);
