@@ -3,6 +3,7 @@
 import abc
 import contextlib
 import json
+import os
 import re
 import shutil
 import time
@@ -173,6 +174,13 @@ class Cairn(Cluster):
             index, moved = disk.mountpoint / "kv", self.directory / f"kv-{number}"
             shutil.move(index, moved)
             index.symlink_to(moved)
+
+    def uncache_indexes(self) -> None:
+        """Drops LevelDB's tables from the page cache. The index of a full disk does not fit there."""
+        for disk in self.disks:
+            for table in (disk.mountpoint / "kv").glob("*.ldb"):
+                with contextlib.suppress(FileNotFoundError), table.open("rb") as file:
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def count_failed_replicas(self) -> int:
         return (self.home / "log" / "master.log").read_text().count(" master.replica_failed ")

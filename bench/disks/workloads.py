@@ -216,7 +216,9 @@ def index(system: System, meter: Meter) -> None:
         system.restart_cold()
         for_each(warm_up, read)  # opens LevelDB's tables, which a server does only once
         with meter.row(f"{name}, per file", read_bytes=len(measured) * size_bytes, count=len(measured)):
-            for_each(measured, read)
+            for path in measured:
+                system.uncache_indexes()
+                read(path)
         meter.report(Row(f"{name}, accesses per file", meter.last_work.accesses / len(measured), "accesses"))
 
     system.settle()
