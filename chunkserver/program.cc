@@ -72,6 +72,9 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.list("store.labels", &s.directory_labels, {.example = {"/ssd1/cairn=flash"}},
               "Labels of single directories, as DIRECTORY=LABEL. The masters see directories with the same labels as a "
               "separate chunkserver, whose port is 10 (20, ...) higher.");
+  scheme.list("store.kinds", &s.server.kinds, {.example = {"/disk1/cairn=hdd"}},
+              "Kinds of disks that are not detected, such as hard disks in a virtual machine, as DIRECTORY=hdd or "
+              "DIRECTORY=flash.");
   scheme.integer(
       "store.disk_shared_by", &s.server.disk_shared_by, {.min = 1, .max = 1000},
       "Number of chunkservers with directories on the same disks. Each reports its share of the space to the masters.");
@@ -121,6 +124,7 @@ Result<void> load_settings(const std::string& config, const std::vector<std::str
   fit_to_memory(settings, first.server.folders.size());
   loaded = scheme.load(config, assignments);
   if (loaded) loaded = check_settings(settings.server);
+  if (loaded) loaded = check_kinds(settings.server);
   if (Result<Address> http = parse_address(settings.http_listen); loaded && !settings.http_listen.empty() && !http)
     loaded = http.error().in("chunkserver.http");
   Result<std::vector<ChunkServerSettings>> split = split_by_labels(settings.server, settings.directory_labels);

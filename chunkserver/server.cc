@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "chunkserver/agent/server_agent.h"
@@ -53,6 +54,14 @@ std::vector<std::string> working_folders(ChunkStore& store) {
   return folders;
 }
 
+std::map<std::string, std::string> logs_on_flash(ChunkStore& store) {
+  std::map<std::string, std::string> logs;
+  for (const DiskReport& disk : store.disk_reports()) {
+    if (disk.kind == "flash") logs[disk.folder] = disk.folder + "/log";
+  }
+  return logs;
+}
+
 struct Found {
   ChosenFolders folders;
   StoreIdentity identity;
@@ -73,12 +82,30 @@ Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
   return Found{std::move(*chosen), *identity, *state, std::move(disks)};
 }
 
+bool is_hard_disk(const ChunkServerSettings& settings, const std::string& folder, const DisksBelow& below) {
+  if (std::ranges::count(settings.kinds, folder + "=flash") > 0) return false;
+  return std::ranges::count(settings.kinds, folder + "=hdd") > 0 || below.hard_disk || settings.store.hard_disk;
+}
+
 bool is_wildcard(const Address& address) {
   return address.kind == Address::Kind::kTcp &&
          (address.host_or_path.empty() || address.host_or_path == "0.0.0.0" || address.host_or_path == "::");
 }
 
 }  // namespace
+
+Result<void> check_kinds(const ChunkServerSettings& settings) {
+  std::set<std::string> named;
+  for (const std::string& text : settings.kinds) {
+    const std::string folder = text.substr(0, text.rfind('='));
+    if (text != folder + "=hdd" && text != folder + "=flash")
+      return Error(ErrorCode::kInvalid, "store.kinds: '" + text + "' is not DIRECTORY=hdd or DIRECTORY=flash");
+    if (std::ranges::count(settings.folders, folder) == 0)
+      return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " is not among store.directories");
+    if (!named.insert(folder).second) return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " has two entries");
+  }
+  return {};
+}
 
 Result<void> check_settings(const ChunkServerSettings& settings) {
   if (settings.folders.empty())
@@ -152,6 +179,7 @@ Task<Result<void>> ChunkServer::open_store() {
   for (size_t i = 0; i < options.size(); ++i) {
     options[i].folder = usable[i];
     options[i].disk = disks[i];
+    options[i].hard_disk = is_hard_disk(settings_, usable[i], found->disks[i]);
   }
   Result<std::unique_ptr<ChunkStore>> store(nullptr);
   std::vector<KnownFolder> in_use;
@@ -222,7 +250,9 @@ Result<void> ChunkServer::listen() {
   p.rpc.emplace(world_, std::move(rpc));
   p.service->add_to(*p.rpc);
   p.coding.emplace(world_, *p.store, *p.access, *p.peers, *p.copier, p.self).add_to(*p.rpc);
-  p.examiner.emplace(world_, [&p] { return working_folders(*p.store); }).add_handler_to(*p.rpc);
+  p.examiner.emplace(
+                world_, [&p] { return working_folders(*p.store); }, [&p] { return logs_on_flash(*p.store); })
+      .add_handler_to(*p.rpc);
   Result<Address> listening = p.rpc->listen(*parse_address(settings_.listen));
   if (!listening) return listening.error();
   p.address = *listening;
@@ -278,7 +308,9 @@ void ChunkServer::start_disk_checks() {
       if (settings_.on_hang) settings_.on_hang(error.in(parts_->folders.front()));
       return false;
     };
-    p.watch.emplace(world_, p.folders.front(), given_up, [&p](const Error& error) { p.store->fail(error); });
+    p.watch.emplace(
+        world_, p.folders.front(), given_up, [&p](const Error& error) { p.store->fail(error); },
+        [&p] { return p.store->disk_work(); });
     p.watch->start();
   }
   for (const auto& scrubber : p.scrubbers)

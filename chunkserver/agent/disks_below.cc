@@ -1,8 +1,11 @@
 #include "chunkserver/agent/disks_below.h"
 
+#include <algorithm>
+#include <array>
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <fstream>
 #include <linux/btrfs.h>
 #include <linux/fs.h>
 #include <linux/magic.h>
@@ -66,7 +69,30 @@ std::string project_suffix(const OwnedFile& directory) {
   return has_one ? fmt::format("/{}", attributes.fsx_projid) : "";
 }
 
+std::string text_in_sysfs(const std::filesystem::path& path) {
+  std::string line;
+  std::getline(std::ifstream(path), line);
+  return line;
+}
+
+DisksBelow with_kind(DisksBelow below) {
+  below.hard_disk = std::ranges::any_of(
+      below.devices, [](const std::string& name) { return is_hard_disk(std::filesystem::path("/sys/block") / name); });
+  return below;
+}
+
 }  // namespace
+
+bool is_hard_disk(const std::filesystem::path& disk) {
+  if (text_in_sysfs(disk / "queue/rotational") != "1") return false;
+  std::error_code failed;
+  // The path names the bus. A controller that is passed through to a virtual machine has none of these names.
+  const std::string traits = std::filesystem::canonical(disk, failed).string() + " " +
+                             text_in_sysfs(disk / "device/vendor") + " " + text_in_sysfs(disk / "device/model");
+  constexpr std::array kVirtual = {"/virtio", "/vbd-",   "/VMBUS",      "QEMU",  "VMware", "VBOX",
+                                   "Virtual", "VIRTUAL", "BlockVolume", "/drbd", "/nbd",   "/rbd"};
+  return std::ranges::none_of(kVirtual, [&traits](const char* name) { return traits.contains(name); });
+}
 
 std::vector<std::string> physical_disks(const std::filesystem::path& block_device) {
   std::set<std::string> disks;
@@ -79,9 +105,10 @@ DisksBelow find_disks_below(const std::string& folder) {
   struct stat status{};
   struct statfs filesystem{};
   if (!directory || ::fstat(directory.fd(), &status) != 0 || ::fstatfs(directory.fd(), &filesystem) != 0) return {};
-  if (static_cast<uint32_t>(filesystem.f_type) == BTRFS_SUPER_MAGIC) return below_btrfs(directory);
+  if (static_cast<uint32_t>(filesystem.f_type) == BTRFS_SUPER_MAGIC) return with_kind(below_btrfs(directory));
   const std::string number = fmt::format("{}:{}", major(status.st_dev), minor(status.st_dev));
-  return {.filesystem = number + project_suffix(directory), .devices = physical_disks("/sys/dev/block/" + number)};
+  return with_kind(
+      {.filesystem = number + project_suffix(directory), .devices = physical_disks("/sys/dev/block/" + number)});
 }
 
 }  // namespace cairn

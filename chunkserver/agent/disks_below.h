@@ -17,4 +17,7 @@ DisksBelow find_disks_below(const std::string& folder);
 // partitions, logical volumes, encryption and software RAID. A loop device is a disk. None if sysfs cannot be read.
 std::vector<std::string> physical_disks(const std::filesystem::path& block_device);
 
+// Whether a whole disk rotates, given its directory in sysfs. Virtual disks claim that even on flash, so they never do.
+bool is_hard_disk(const std::filesystem::path& disk);
+
 }  // namespace cairn

@@ -370,6 +370,7 @@ Task<Result<void>> ServerAgent::beat(Master& master) {
 Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   HeartbeatRequest request{.server = store_.identity().server, .incarnation = kept_.incarnation, .space = space()};
   if (options_.copy_bytes_per_second) request.copy_bytes_per_second = options_.copy_bytes_per_second();
+  request.disk_work = store_.disk_work();
   request.has_clients = options_.has_clients && options_.has_clients();
   for (ChunkId chunk : bad_) {
     if (request.bad_chunks.size() == kBadChunksPerHeartbeat) break;

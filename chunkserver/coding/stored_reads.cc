@@ -84,7 +84,8 @@ Task<Result<ReadResult>> StoredReads::read_remote(ReplicaAddress server, ChunkRe
   if (large) ticket = co_await window_.enter(request.length);
   // Many reads may be queued for a server that has failed meanwhile. They would keep all others out of the window.
   if (!was_avoided && avoids(server.server)) co_return Error(ErrorCode::kUnavailable, "an earlier read got no answer");
-  RpcClient::CallOptions options{.deadline = world_.clock().now() + kStoredDeadline};
+  auto overtime = peers_.while_busy(server.address);
+  RpcClient::CallOptions options{.deadline = world_.clock().now() + kStoredDeadline, .overtime = &overtime};
   options.answer_bytes_hint = request.length;
   if (large) options.lane = request.chunk.value + request.offset / kMiB;
   options.in_order = false;
@@ -103,7 +104,8 @@ Task<Result<ReadResult>> StoredReads::read_remote(ReplicaAddress server, ChunkRe
 Task<Result<ChunkMap>> StoredReads::map_remote(Stored stored) {
   Result<ChunkPeers::Client> client = peers_.client(stored.server.address);
   if (!client) co_return client.error();
-  const RpcClient::CallOptions options{.deadline = world_.clock().now() + kStoredDeadline};
+  auto overtime = peers_.while_busy(stored.server.address);
+  const RpcClient::CallOptions options{.deadline = world_.clock().now() + kStoredDeadline, .overtime = &overtime};
   auto answer = co_await typed_call(**client, ChunkMapRequest{stored.capability, stored.id, stored.version}, options);
   if (answer) co_return std::move(answer->reply);
   note_error(stored.server.server, answer.error());

@@ -14,4 +14,4 @@ cairn_library(chunk_replication
     equal_blocks.cc
     open_chunks.cc
     write_path.cc
-  DEPS cairn::base cairn::chunk_store cairn::chunk_version_rule cairn::proto cairn::rpc cairn::runtime)
+  DEPS cairn::base cairn::busy cairn::chunk_store cairn::chunk_version_rule cairn::proto cairn::rpc cairn::runtime)

@@ -187,6 +187,8 @@ Task<Result<Reply>> ChunkCopier::ask_source(RunPtr run, Request request) {
     Result<ChunkPeers::Client> client = peers_.client(run->order.source.address);
     if (!client) co_return client.error();
     RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
+    auto overtime = peers_.while_busy(run->order.source.address);
+    options.overtime = &overtime;
     auto answer = co_await typed_call(**client, request, options);
     if (answer) co_return std::move(answer->reply);
     bool once_more = co_await again(run, attempt, answer.code());
@@ -312,6 +314,8 @@ Task<Result<ReadResult>> ChunkCopier::read_source(RunPtr run, Piece piece) {
   ChunkReadRequest request{order.capability, order.chunk, order.version, piece.offset, piece.length, order.sequence};
   TransferWindow::Ticket ticket = co_await window_.enter(piece.length);
   RpcClient::CallOptions options{.deadline = world_.clock().now() + kCopyCallDeadline, .trace_id = run->trace_id};
+  auto overtime = peers_.while_busy(run->order.source.address);
+  options.overtime = &overtime;
   options.answer_bytes_hint = piece.length;
   options.lane = order.chunk.value;
   auto answer = co_await typed_call(**client, std::move(request), options);

@@ -5,7 +5,7 @@
 namespace cairn {
 
 ChunkPeers::ChunkPeers(World& world, Hello hello)
-    : world_(world), hello_(std::move(hello)), tasks_(world.executor(), world.clock()) {}
+    : world_(world), hello_(std::move(hello)), busy_(world, hello_), tasks_(world.executor(), world.clock()) {}
 
 Result<ChunkPeers::Client> ChunkPeers::client(const std::string& address) {
   if (stopping_) return Error(ErrorCode::kCancelled, "the chunkserver is shutting down");
@@ -36,6 +36,7 @@ Task<void> ChunkPeers::close(Client client) {
 
 void ChunkPeers::set_cluster(ClusterId cluster) {
   hello_.cluster = cluster;
+  busy_.set_cluster(cluster);
   for (auto& [address, client] : clients_)
     client->set_cluster(cluster);
 }
@@ -45,6 +46,7 @@ Task<void> ChunkPeers::stop() {
   // In parallel, so that none delays the others.
   for (auto& [address, client] : clients_)
     tasks_.spawn(close(client));
+  co_await busy_.stop();
   co_await tasks_.stop();
 }
 

@@ -397,7 +397,7 @@ Task<Result<ChunkSyncReply>> WritePath::sync(ChunkSyncRequest request, TimePoint
   Result<void> ready = co_await access_.wait_ready(deadline);
   if (!ready) co_return ready.error();
   TimePoint now = world_.clock().now();
-  TimePoint wait_until = now + (deadline - now) / 2;
+  TimePoint wait_until = now + std::min((deadline - now) / 2, kMissingWriteWait);
   std::vector<Result<void>> admitted(request.items.size());
   std::vector<SyncItem> wanted;
   for (size_t i = 0; i < request.items.size(); ++i) {

@@ -32,6 +32,7 @@ void ChunkService::add_to(RpcServer& server) {
   add_handler(server, this, &ChunkService::sync);
   add_handler(server, this, &ChunkService::read);
   add_handler(server, this, &ChunkService::map);
+  add_handler(server, this, &ChunkService::disk_work);
   add_handler(server, this, &ChunkService::relatives);
   add_handler(server, this, &ChunkService::shared_blocks);
   add_handler(server, this, &ChunkService::raise);
@@ -43,6 +44,12 @@ void ChunkService::add_to(RpcServer& server) {
   add_handler(server, this, &ChunkService::stat);
   add_handler(server, this, &ChunkService::list);
   add_handler(server, this, &ChunkService::read_kept_dump);
+}
+
+// A server that no master has answered serves nothing, however busy its disks are.
+Task<Result<DiskWorkReply>> ChunkService::disk_work(DiskWorkRequest /*request*/, RpcRequest /*raw*/) {
+  if (!parts_.access.ready()) co_return Error(ErrorCode::kOverload, "no master has answered yet");
+  co_return DiskWorkReply{.work = parts_.store.disk_work()};
 }
 
 // ---- requests with a capability

@@ -48,6 +48,7 @@ class ChunkService {
   Task<Result<ChunkSyncReply>> sync(ChunkSyncRequest request, RpcRequest raw);
   Task<Result<Answer<ChunkReadReply>>> read(ChunkReadRequest request, RpcRequest raw);
   Task<Result<ChunkMapReply>> map(ChunkMapRequest request, RpcRequest raw);
+  Task<Result<DiskWorkReply>> disk_work(DiskWorkRequest request, RpcRequest raw);
   Task<Result<ChunkRelativesReply>> relatives(ChunkRelativesRequest request, RpcRequest raw);
   Task<Result<SharedBlocksReply>> shared_blocks(SharedBlocksRequest request, RpcRequest raw);
 

@@ -4,6 +4,7 @@ cairn_library(chunk_store
     block_checksum.cc
     chunk.cc
     data_folders.cc
+    disk_meter.cc
     extent_map.cc
     family_copy.cc
     identity.cc
@@ -22,6 +23,8 @@ cairn_library(chunk_store
     disks/scrub_position.cc
     disks/scrubber.cc
     disks/store_set.cc
+    hard_disks/commit_rounds.cc
+    hard_disks/stripe_fetcher.cc
     log/segment_content.cc
     log/segment_file.cc
     log/shared_ranges.cc
@@ -29,6 +32,7 @@ cairn_library(chunk_store
     parts/batch_queue.cc
     parts/batch_writer.cc
     parts/chunk_table.cc
+    parts/inline_mover.cc
     parts/log_runs.cc
     parts/segment_records.cc
     parts/store_cloner.cc

@@ -41,6 +41,8 @@ class VerifiedBlocks;
 
 inline constexpr uint64_t kAnyVersion = 0;
 inline constexpr Duration kMaxUnsyncedAge = 5s;
+// A request's deadline is long enough for a busy disk. A write that has not arrived after this time is lost.
+inline constexpr Duration kMissingWriteWait = 9s;
 
 // The owner of a data directory, as in its file IDENTITY. Zero: unknown. A new directory takes the given ids, an
 // existing one reports its own.
@@ -66,6 +68,7 @@ struct StoreOptions {
   uint64_t clean_bytes_per_second = 32 * kMiB;  // for moving data (segment_cleaner.h); 0: only punch holes
   bool watched = false;                         // stop using a disk that hangs or has become very slow (disk_watch.h)
   DiskIdentity disk;                            // of `folder`
+  bool hard_disk = false;                       // avoid seeks (docs/decisions/045-hard-disks.md)
 };
 
 // The file that a chunk belongs to: a hint for rebuilding a lost namespace.
@@ -165,14 +168,13 @@ class ChunkStore {
 
   // ---- writing
 
-  // Accepts writes in the order of their sequence numbers. An early write waits for the missing ones until the deadline
-  // (then kMissingWrites); a repeated one changes nothing and succeeds. Sequence 1 creates the chunk if it does not
-  // exist; other writes wait for the chunk until the deadline (then kNotFound). Also waits until the deadline while too
-  // much data is unsynced (then kOverload). kOldVersion (also if the chunk is sealed: it then needs a version bump),
-  // kNewVersion, kInvalid, kNoSpace, kCorrupt (the data does not match its checksums, or the existing data of a partly
-  // written block is damaged).
-  // A repeated write succeeds even if the chunk is sealed, but not after a version bump. A write that fails changes no
-  // data, but may have created the chunk.
+  // Accepts writes in the order of their sequence numbers. An early write waits for the missing ones for
+  // kMissingWriteWait (then kMissingWrites); a repeated one changes nothing and succeeds. Sequence 1 creates the chunk
+  // if it does not exist; other writes wait for the chunk as long (then kNotFound). No wait exceeds the deadline. Also
+  // waits while too much data is unsynced (then kOverload). kOldVersion (also if the chunk is sealed: it then needs a
+  // version bump), kNewVersion, kInvalid, kNoSpace, kCorrupt (the data does not match its checksums, or the existing
+  // data of a partly written block is damaged). A repeated write succeeds even if the chunk is sealed, but not after a
+  // version bump. A write that fails changes no data, but may have created the chunk.
   virtual Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) = 0;
 
   // Makes each item's chunk durable, at least up to its `sequence`. Returns one result per item, in the same order.
@@ -258,6 +260,8 @@ class ChunkStore {
   virtual std::vector<std::string> failures() const = 0;
   // One per directory, including failed ones. `load` is the sum since the start.
   virtual std::vector<DiskReport> disk_reports() = 0;
+  // Of the directories in use. Needs no disk.
+  virtual DiskWork disk_work() = 0;
   // Starts to move all chunks of this directory to the others, and stores no new ones there; or stops doing so. The
   // setting is saved on the disk. kNotFound; kInvalid if there is no other directory.
   virtual Task<Result<void>> drain_disk(std::string folder, bool draining) = 0;

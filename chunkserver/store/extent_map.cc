@@ -306,6 +306,22 @@ std::vector<uint32_t> ExtentMap::groups(const std::vector<Pending>& pending) {
   return groups;
 }
 
+std::vector<BlockBytes> ExtentMap::unplaced(const std::vector<Pending>& pending) {
+  std::vector<BlockBytes> blocks;
+  for (const Pending& block : pending) {
+    if (block.bytes.piece && !block.place) blocks.push_back(block.bytes);
+  }
+  return blocks;
+}
+
+std::span<const LogPlace> ExtentMap::place(std::vector<Pending>& pending, std::span<const LogPlace> places) {
+  size_t used = 0;
+  for (Pending& block : pending) {
+    if (block.bytes.piece && !block.place && used < places.size()) block.place = places[used++];
+  }
+  return places.subspan(used);
+}
+
 namespace {
 
 std::vector<uint32_t> only_in_first(const std::vector<uint32_t>& first, const std::vector<uint32_t>& second) {
@@ -398,12 +414,12 @@ ExtentMap::Plan ExtentMap::plan_shares(const std::vector<std::pair<uint32_t, Blo
   return plan;
 }
 
-void ExtentMap::finish(const std::vector<Pending>& pending) {
+void ExtentMap::finish(const std::vector<Pending>& pending, bool is_small) {
   for (const Pending& done : pending) {
     auto over = overlay_.find(done.block);
     if (over == overlay_.end() || over->second.id != done.id) continue;  // written again since
     // Small data has no place in the overlay, even if the commit has given it one.
-    bool wanted_again = done.bytes.piece && (!over->second.place || done.bytes.piece->partly_written);
+    bool wanted_again = done.bytes.piece && ((is_small && !over->second.place) || done.bytes.piece->partly_written);
     uncount(done.block, over->second);
     overlay_.erase(over);
     if (wanted_again) remember(done.block, done.bytes, generation(group_of(done.block)));

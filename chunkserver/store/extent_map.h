@@ -188,6 +188,10 @@ class ExtentMap {
   // Only one commit at a time.
   std::vector<Pending> snapshot();
   static std::vector<uint32_t> groups(const std::vector<Pending>& pending);
+  // The blocks with data that have no place.
+  static std::vector<BlockBytes> unplaced(const std::vector<Pending>& pending);
+  // Gives these blocks the first of `places`, and returns the rest.
+  static std::span<const LogPlace> place(std::vector<Pending>& pending, std::span<const LogPlace> places);
   // Applies `pending` to the committed layer before it is durable, and returns the changes to write. Every group must
   // be loaded.
   Plan plan(const std::vector<Pending>& pending);
@@ -198,7 +202,8 @@ class ExtentMap {
   // references.
   Plan plan_shares(const std::vector<std::pair<uint32_t, BlockEntry>>& blocks);
   // Call it when the plan is durable. Removes the blocks from the overlay, except for those that were written again.
-  void finish(const std::vector<Pending>& pending);
+  // `is_small`: cache those that had no place in the overlay.
+  void finish(const std::vector<Pending>& pending, bool is_small = true);
   // Call it if the commit failed before plan(). Returns places that are no longer needed.
   std::vector<LogPlace> cancel(const std::vector<Pending>& pending);
 

@@ -108,7 +108,8 @@ std::vector<DiskReport> KvChunkStore::disk_reports() {
            .load = load,
            .device = disk_.device,
            .filesystem = disk_.filesystem,
-           .members = disk_.members}};
+           .members = disk_.members,
+           .kind = disk_work().hard_disk ? "hdd" : "flash"}};
 }
 
 Task<Result<void>> KvChunkStore::drain_disk(std::string folder, bool) {

@@ -10,6 +10,8 @@ inline constexpr uint64_t kMiB = 1024 * kKiB;
 inline constexpr uint64_t kGiB = 1024 * kMiB;
 
 inline constexpr uint64_t kChunkSizeBytes = 64 * kMiB;        // a file's chunk i holds [i * 64 MiB, (i + 1) * 64 MiB)
+// A stream reads this much from one replica: enough for few seeks, and its read-ahead still keeps several disks busy.
+inline constexpr uint64_t kStripeBytes = 16 * kMiB;
 inline constexpr uint64_t kBlockSizeBytes = 4 * kKiB;         // one checksum per block
 inline constexpr uint64_t kExtentGroupBytes = 256 * kKiB;     // extents and checksums are stored per group
 inline constexpr uint64_t kMaxPayloadBytes = 4 * kMiB;        // raw data of one RPC

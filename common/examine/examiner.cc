@@ -40,6 +40,24 @@ Result<Duration> time_of_sync(Disk& disk, const Clock& clock, const std::string&
   return times[1];
 }
 
+// Reads a block from the middle of a few files, past the page cache. Zero: the directory has no such files.
+Duration time_of_read(Disk& disk, const Clock& clock, const std::string& folder) {
+  constexpr size_t kReads = 7;
+  const std::vector<std::string> names = disk.list(folder).value_or(std::vector<std::string>());
+  Buffer block = Buffer::allocate(kBlockSizeBytes);
+  std::vector<Duration> times;
+  for (size_t i = 0; i < kReads && !names.empty(); ++i) {
+    const auto file = disk.open(folder + "/" + names[i * names.size() / kReads], {.direct = true, .read_only = true});
+    if (!file) continue;
+    const uint64_t blocks = (*file)->size().value_or(0) / kBlockSizeBytes;
+    const TimePoint began = clock.now();
+    const uint64_t offset = blocks * (i * 3 % kReads) / kReads * kBlockSizeBytes;
+    if ((*file)->read(offset, block.mutable_span()).value_or(0) > 0) times.push_back(clock.now() - began);
+  }
+  std::ranges::sort(times);
+  return times.empty() ? Duration::zero() : times[times.size() / 2];
+}
+
 ExaminedDisk examine_disk(Disk& disk, const Clock& clock, const std::string& folder) {
   ExaminedDisk out{.folder = folder, .filesystem = filesystem_of(folder)};
   struct stat own{};
@@ -65,12 +83,16 @@ Task<Result<ExamineReply>> Examiner::examine(ExamineRequest request, RpcRequest 
   if (!request.disks) co_return reply;
   if (!pool_) pool_ = world_.make_pool("examine", 1);
   if (pool_->pending() > 0) co_return Error(ErrorCode::kBusy, "the previous examination of its disks has not ended");
+  const auto on_flash = on_flash_ ? on_flash_() : std::map<std::string, std::string>();
   Result<ExamineReply> whole =
-      co_await pool_->run([reply, folders = folders_(), world = &world_]() mutable -> Result<ExamineReply> {
+      co_await pool_->run([reply, folders = folders_(), on_flash, world = &world_]() mutable -> Result<ExamineReply> {
         reply.files_max = usable_files();
         reply.memory_bytes = usable_memory_bytes();
-        for (const std::string& folder : folders)
-          reply.disks.push_back(examine_disk(world->disk(), world->clock(), folder));
+        for (const std::string& folder : folders) {
+          ExaminedDisk& disk = reply.disks.emplace_back(examine_disk(world->disk(), world->clock(), folder));
+          if (on_flash.contains(folder))
+            disk.flash_read_us = to_microseconds(time_of_read(world->disk(), world->clock(), on_flash.at(folder)));
+        }
         return reply;
       });
   co_return whole;

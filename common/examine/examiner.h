@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -17,7 +18,10 @@ class Examiner {
  public:
   // Returns the data directories that are in use. One that was given up might never answer.
   using Folders = std::function<std::vector<std::string>()>;
-  Examiner(World& world, Folders folders) : world_(world), folders_(std::move(folders)) {}
+  // Returns those that count as flash, each with a directory of large files in which reads can be timed.
+  using OnFlash = std::function<std::map<std::string, std::string>()>;
+  Examiner(World& world, Folders folders, OnFlash on_flash = nullptr)
+      : world_(world), folders_(std::move(folders)), on_flash_(std::move(on_flash)) {}
   void add_handler_to(RpcServer& server) { add_handler(server, this, &Examiner::examine); }
 
  private:
@@ -25,6 +29,7 @@ class Examiner {
 
   World& world_;
   const Folders folders_;
+  const OnFlash on_flash_;
   std::unique_ptr<BlockingPool> pool_;  // created by the first request
 };
 

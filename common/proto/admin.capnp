@@ -382,6 +382,7 @@ struct ExaminedDisk {
   syncUs @3 :UInt64;              # the median time to write and sync a few bytes
   error @4 :Text;                 # why that failed; empty: it worked
   filesystem @5 :Text;            # its type, such as "ext4"; empty: unknown, or a server up to 0.4.0
+  flashReadUs @6 :UInt64;         # of a disk that counts as flash: the median time of a random read; 0: unknown
 }
 
 struct ExamineReply {

@@ -117,6 +117,14 @@ struct ChunkReadReply {
   checksums @2 :List(UInt32);     # CRC32C of each block of 4 KiB
 }
 
+struct DiskWorkRequest {
+  # Asks why other requests are late. The answer needs no disk. Chunkservers up to 0.4.0 answer kNotSupported.
+}
+
+struct DiskWorkReply {
+  work @0 :Types.DiskWork;
+}
+
 # ---------------------------------------------------------------- orders from the master
 
 struct OrderHeader {

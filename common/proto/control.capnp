@@ -27,6 +27,7 @@ struct DiskReport {
                                   # between machines, and changes when the machine restarts; 0: unknown, or up to 0.4.0
   filesystem @11 :UInt64;         # likewise, for directories on one filesystem
   members @12 :List(UInt64) $omitDefault;  # if `device` stands for several disks, as in an array: the number of each
+  kind @13 :Text $omitDefault;    # "hdd" or "flash"; empty: unknown, or up to 0.4.0
 }
 
 struct SpaceReport {
@@ -90,6 +91,7 @@ struct HeartbeatRequest {
   copyBytesPerSecond @4 :UInt64;  # what copies between servers may use without slowing down clients; 0: unknown
   revocations @5 :UInt64;         # number of the server's list of revoked names
   hasClients @6 :Bool;            # mounts have read or written in the last seconds
+  diskWork @7 :Types.DiskWork $optional;  # null: a chunkserver up to 0.4.0
 }
 
 struct HeartbeatReply {

@@ -71,6 +71,7 @@ CAIRN_METHOD(106, "chunk_relatives", ChunkRelativesRequest, ChunkRelativesReply,
 CAIRN_METHOD(107, "shared_blocks", SharedBlocksRequest, SharedBlocksReply, kAnybody)
 CAIRN_METHOD(108, "coded_read", CodedReadRequest, ChunkReadReply, kAnybody)
 CAIRN_METHOD(109, "coded_map", CodedMapRequest, ChunkMapReply, kAnybody)
+CAIRN_METHOD(110, "disk_work", DiskWorkRequest, DiskWorkReply, kAnybody)
 // master to chunkserver
 CAIRN_METHOD(150, "raise_version", RaiseVersionRequest, RaiseVersionReply, kMasters)
 CAIRN_METHOD(151, "copy_chunk", CopyChunkRequest, RaiseVersionReply, kMasters)

@@ -141,3 +141,14 @@ struct ReleasedChunk {
   sequence @2 :UInt64;            # of the last write
   length @3 :UInt64;              # end of the last byte in the chunk
 }
+
+struct DiskWork {
+  # The last two seconds of a chunkserver's busiest disk. disk_work.h judges it.
+
+  jobs @0 :UInt32;                # reads, writes and syncs that it has finished
+  busyUs @1 :UInt64;              # the time in which it had any
+  silentUs @2 :UInt64;            # for how long it has finished none, although it has some
+  busy @3 :Bool;                  # it has had enough jobs to explain a late answer
+  stuck @4 :Bool;                 # one of the server's disks hangs, or is far slower than a hard disk
+  hardDisk @5 :Bool;
+}

@@ -14,6 +14,7 @@ namespace {
 constexpr Duration kLinger = std::chrono::milliseconds(100);
 
 constexpr size_t kGivenUpMax = 64;
+constexpr Duration kOvertimeStep = std::chrono::milliseconds(250);
 
 uint32_t milliseconds_left(TimePoint deadline, TimePoint now) {
   if (deadline == kNever) return kNoDeadlineMs;
@@ -122,7 +123,7 @@ void ClientCore::send(PendingCall& call, TimePoint now) {
       .method = call.method,
       .request_id = call.id,
       .trace_id = call.options.trace_id,
-      .deadline_ms = milliseconds_left(call.options.deadline, now),
+      .deadline_ms = milliseconds_left(call.last_deadline(), now),
       .answer_bytes = static_cast<uint32_t>(std::min<size_t>(call.options.answer_bytes_hint, kMaxPayloadBytes))};
   call.state = PendingCall::State::kSent;
   in_flight_bytes_ += call.bytes;
@@ -268,9 +269,27 @@ Error ClientCore::late(const PendingCall& call) const {
 
 void ClientCore::watch_deadline(const PendingCall& call) {
   if (call.options.deadline == kNever) return;
-  deadlines_.push(call.options.deadline, call.id, slots_.size() - free_slots_.size(),
-                  [this](uint64_t id) { return find(id) != nullptr; });
+  const Duration time = call.options.deadline - call.started;
+  look_at(call, call.started + (call.options.overtime ? time / 2 : time));
   arm_timer();
+}
+
+void ClientCore::look_at(const PendingCall& call, TimePoint when) {
+  deadlines_.push(when, call.id, slots_.size() - free_slots_.size(),
+                  [this](uint64_t id) { return find(id) != nullptr; });
+}
+
+// wait_for_name() may have postponed the deadline.
+void ClientCore::check_time(PendingCall& call, TimePoint now) {
+  const RpcClient::CallOptions& options = call.options;
+  const bool granted = options.overtime != nullptr && options.overtime->is_granted() && now < call.last_deadline();
+  if (now < options.deadline) {
+    if (options.overtime != nullptr) look_at(call, std::min(options.deadline, now + kOvertimeStep));
+  } else if (granted) {
+    look_at(call, now + kOvertimeStep);
+  } else {
+    finish(call, late(call));
+  }
 }
 
 void ClientCore::arm_timer() {
@@ -286,8 +305,7 @@ void ClientCore::timer_fired() {
   // Ended calls are skipped here, which is cheaper than moving the timer whenever a call ends.
   while (!deadlines_.empty() && deadlines_.earliest() <= now) {
     PendingCall* call = find(deadlines_.pop());
-    // wait_for_name() postpones deadlines.
-    if (call && looked_up_at_ != kNever && call->options.deadline <= now) finish(*call, late(*call));
+    if (call && looked_up_at_ != kNever) check_time(*call, now);
   }
   arm_timer();
 }

@@ -37,6 +37,8 @@ struct PendingCall {
   void await_suspend(std::coroutine_handle<> handle) noexcept { waiter = handle; }
   void await_resume() const noexcept {}
 
+  TimePoint last_deadline() const { return options.overtime ? options.deadline + kOvertimeMax : options.deadline; }
+
   enum class State : uint8_t {
     kNew,
     kWaiting,    // for a connection or memory
@@ -170,6 +172,8 @@ class ClientCore : public std::enable_shared_from_this<ClientCore> {
   void release_written(Connection& connection);
   void resume_finished();
   void watch_deadline(const PendingCall& call);
+  void look_at(const PendingCall& call, TimePoint when);
+  void check_time(PendingCall& call, TimePoint now);
   void arm_timer();
   void timer_fired();
   Error late(const PendingCall& call) const;

@@ -125,6 +125,16 @@ struct RpcClientOptions {
   uint32_t lanes = 4;  // see CallOptions::lane
 };
 
+// Lets a call continue past its deadline, for up to kOvertimeMax. The server is told the longest time.
+class Overtime {
+ public:
+  virtual ~Overtime() = default;
+  // Called several times per second, once half of the call's time has passed. From the deadline on, false ends the
+  // call.
+  virtual bool is_granted() = 0;
+};
+inline constexpr Duration kOvertimeMax = std::chrono::seconds(60);
+
 // Calls one server. It connects for the first call, and again after a failure. When a connection breaks, its calls fail
 // immediately with kUnavailable. When connecting fails, calls fail immediately until the pause is over, so that clients
 // do not flood a server that is down.
@@ -148,6 +158,7 @@ class RpcClient {
     bool in_order = true;
     // False: the server keeps this request until it has news, and its wait causes no pings (see keep_alive).
     bool pings = true;
+    Overtime* overtime = nullptr;  // must outlive the call
   };
   Task<Result<RpcMessage>> call(MethodId method, RpcMessage request, CallOptions options);
   // Connects all lanes now, because many calls will follow.

@@ -2,9 +2,12 @@
 
 namespace cairn {
 
-void BlockingPool::wait_for_disk(const Clock& clock, const std::string& disk) {
-  disk_ = std::make_shared<UsedDisk>(UsedDisk{
-      .clock = clock, .causes = executor().causes(), .name = std::make_shared<std::string>(disk), .totals = {}});
+void BlockingPool::wait_for_disk(const Clock& clock, const std::string& disk, JobWatcher watcher) {
+  disk_ = std::make_shared<UsedDisk>(UsedDisk{.clock = clock,
+                                              .causes = executor().causes(),
+                                              .name = std::make_shared<std::string>(disk),
+                                              .totals = {},
+                                              .watcher = std::move(watcher)});
 }
 
 Future<void> BlockingPool::start(const std::shared_ptr<Work>& work) {
@@ -17,8 +20,11 @@ Future<void> BlockingPool::start(const std::shared_ptr<Work>& work) {
     work->began = clock->now();
     work->run();
   };
-  auto done = [work, disk = disk_, before = disk_->causes.current(), queued = disk_->clock.now()] {
+  const TimePoint queued = disk_->clock.now();
+  if (disk_->watcher) disk_->watcher(false, queued);
+  auto done = [work, disk = disk_, before = disk_->causes.current(), queued] {
     const TimePoint now = disk->clock.now();
+    if (disk->watcher) disk->watcher(true, now);
     ++disk->totals.jobs;
     disk->totals.time += now - queued;
     Causes::Id cause = disk->causes.add(

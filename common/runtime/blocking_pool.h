@@ -33,7 +33,9 @@ class BlockingPool {
     Duration time{};
   };
   // From now on, the jobs of run() count as waits for this disk (causes.h). The clock must outlive the executor's work.
-  void wait_for_disk(const Clock& clock, const std::string& disk);
+  // `watcher` runs on the loop when a job is submitted, and when it has ended. It may outlive the pool.
+  using JobWatcher = std::function<void(bool ended, TimePoint now)>;
+  void wait_for_disk(const Clock& clock, const std::string& disk, JobWatcher watcher = nullptr);
   Totals totals() const { return disk_ ? disk_->totals : Totals(); }
 
   // Usage: `Result<T> r = co_await pool.run([...]() -> Result<T> {...});`. What the function uses must belong to it, or
@@ -59,6 +61,7 @@ class BlockingPool {
     Causes& causes;
     Causes::Name name;
     Totals totals;
+    JobWatcher watcher;
   };
   template <class F>
   struct TypedWork final : Work {

@@ -30,6 +30,8 @@ class File {
   virtual Result<size_t> read(uint64_t offset, std::span<std::byte> out) = 0;
   // The same without waiting for the disk (RWF_NOWAIT). kAgain if that is impossible. Thread-safe.
   virtual Result<size_t> read_cached(uint64_t offset, std::span<std::byte> out) = 0;
+  // Brings the range into the page cache, and reads no further ahead. A hint that may do nothing. Thread-safe.
+  virtual void fetch(uint64_t /*offset*/, uint64_t /*size*/) {}
   // Writes all of `data` at `offset`. kNoSpace, kIo. Thread-safe for ranges that do not overlap.
   virtual Result<void> write(uint64_t offset, std::span<const std::byte> data) = 0;
   virtual Result<void> write_gather(uint64_t offset, std::span<const std::span<const std::byte>> pieces) = 0;

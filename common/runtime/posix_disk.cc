@@ -104,6 +104,17 @@ class PosixFile final : public File {
   Result<void> allocate(uint64_t offset, uint64_t size) override {
     return fall(0, offset, size, "reserving space in ");
   }
+  // Linux cuts each hint to the disk's read-ahead, and does not wait for the data.
+  void fetch(uint64_t offset, uint64_t size) override {
+    constexpr uint64_t kHintBytes = 128 << 10;
+    if (size == 0) return;
+    for (uint64_t done = 0; done < size; done += kHintBytes) {
+      const auto bytes = static_cast<off_t>(std::min(kHintBytes, size - done));
+      (void)::posix_fadvise(fd_.fd(), static_cast<off_t>(offset + done), bytes, POSIX_FADV_WILLNEED);
+    }
+    std::byte last{};
+    (void)read(offset + size - 1, std::span(&last, 1));
+  }
   Result<void> punch_hole(uint64_t offset, uint64_t size) override {
     return fall(FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, size, "punching a hole in ");
   }

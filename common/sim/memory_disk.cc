@@ -71,6 +71,11 @@ void MemoryDisk::spend(Duration fixed, uint64_t bytes) {
   }
 }
 
+void MemoryDisk::transfer(const Node& node, uint64_t offset, uint64_t bytes) {
+  const bool continues = std::exchange(head_, {node.id, offset + bytes}) == std::pair(node.id, offset);
+  spend(continues ? Duration::zero() : speed_.seek, bytes);
+}
+
 void MemoryDisk::count_space(Node& node) {
   bool used = node.links > 0 || node.open_files > 0;
   uint64_t bytes = used ? node.content.allocated_bytes() : 0;
@@ -445,6 +450,14 @@ void MemoryDisk::set_speed(DiskSpeed speed) {
 Duration MemoryDisk::take_cost() {
   std::lock_guard lock(mutex_);
   return std::exchange(cost_, Duration::zero());
+}
+
+Duration MemoryDisk::take_delay(TimePoint now) {
+  const std::lock_guard lock(mutex_);
+  const Duration cost = std::exchange(cost_, Duration::zero());
+  if (!speed_.queues || cost == Duration::zero()) return cost;
+  busy_until_ = std::max(busy_until_, now) + cost;
+  return busy_until_ - now;
 }
 
 DiskCounters MemoryDisk::counters() const {

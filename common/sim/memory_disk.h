@@ -26,6 +26,8 @@ struct DiskSpeed {
   Duration operation = Duration::zero();
   Duration sync = Duration::zero();
   uint64_t bytes_per_second = 0;  // zero: unlimited
+  Duration seek = Duration::zero();  // for a read or write that does not continue the previous one
+  bool queues = false;               // the disk serves one job at a time, and others wait
 };
 
 struct DiskCounters {
@@ -92,6 +94,8 @@ class MemoryDisk final : public Disk {
   void set_speed(DiskSpeed speed);
   // The time that the operations since the last call would have taken.
   Duration take_cost();
+  // The same for operations that begin at `now`, with their time in the disk's queue.
+  Duration take_delay(TimePoint now);
   DiskCounters counters() const;
 
  private:
@@ -124,6 +128,7 @@ class MemoryDisk final : public Disk {
   Result<void> change_names(const std::string& doing, NameChange change);
   void make_durable(const NameChange& change);
   void spend(Duration fixed, uint64_t bytes);
+  void transfer(const Node& node, uint64_t offset, uint64_t bytes);
   void count_space(Node& node);
   NodePtr make_node(bool folder);
   std::unique_ptr<File> make_file(NodePtr node, const std::string& path, OpenFlags flags);
@@ -151,6 +156,8 @@ class MemoryDisk final : public Disk {
   bool keeps_extents_ = false;
   DiskSpeed speed_;
   Duration cost_ = Duration::zero();
+  TimePoint busy_until_{};
+  std::pair<uint64_t, uint64_t> head_;  // the node and offset at which the last transfer ended
   DiskCounters counters_;
 };
 

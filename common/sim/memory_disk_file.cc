@@ -34,8 +34,19 @@ class MemoryDisk::OpenFile final : public File {
     Result<void> ready = check(offset, out);
     if (!ready) return ready.error();
     ++disk_.counters_.reads;
-    disk_.spend(disk_.speed_.operation, out.size());
+    if (flags_.direct || !is_fetched(offset, offset + out.size())) {
+      disk_.spend(disk_.speed_.operation, 0);
+      disk_.transfer(*node_, offset, out.size());
+    }
     return node_->content.read(offset, out, flags_.direct);
+  }
+
+  void fetch(uint64_t offset, uint64_t size) override {
+    const std::lock_guard lock(disk_.mutex_);
+    if (is_fetched(offset, offset + size)) return;
+    disk_.spend(disk_.speed_.operation, 0);
+    disk_.transfer(*node_, offset, size);
+    node_->fetched[offset + size] = offset;
   }
 
   Result<size_t> read_cached(uint64_t offset, std::span<std::byte> out) override {
@@ -63,7 +74,7 @@ class MemoryDisk::OpenFile final : public File {
     return change("writing ", [&] {
       ++disk_.counters_.writes;
       disk_.counters_.bytes_written += data.size();
-      disk_.spend(Duration::zero(), data.size());
+      disk_.transfer(*node_, offset, data.size());
       node_->content.write(offset, std::move(data), flags_.direct);
     });
   }
@@ -117,6 +128,15 @@ class MemoryDisk::OpenFile final : public File {
   }
 
  private:
+  bool is_fetched(uint64_t begin, uint64_t end) const {
+    while (begin < end) {
+      const auto range = node_->fetched.upper_bound(begin);
+      if (range == node_->fetched.end() || range->second > begin) return false;
+      begin = range->first;
+    }
+    return true;
+  }
+
   Result<void> check(uint64_t offset, std::span<const std::byte> memory) const {
     if (life_ != disk_.crashes_) return Error(ErrorCode::kIo, path_ + " was open before the crash");
     if (flags_.direct && !aligned(offset, memory)) {

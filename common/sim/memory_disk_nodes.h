@@ -21,6 +21,7 @@ struct MemoryDisk::Node {
   uint64_t counted_bytes = 0;  // included in used_bytes_
   uint64_t crashes = 0;        // MemoryDisk::crashes_ after the last crash that reached it
   bool locked = false;
+  std::map<uint64_t, uint64_t> fetched;  // ranges of File::fetch(), as end and begin: reading them costs no time
 };
 
 // One operation on names, durable as a whole or not at all. Without a node, the name is removed.

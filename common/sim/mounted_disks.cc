@@ -34,6 +34,13 @@ Duration MountedDisks::take_cost() {
   return cost;
 }
 
+Duration MountedDisks::take_delay(TimePoint now) {
+  Duration delay = Duration::zero();
+  for (const Mount& one : mounts_)
+    delay += one.disk->take_delay(now);
+  return delay;
+}
+
 Result<void> MountedDisks::rename(const std::string& from, const std::string& to) {
   if (number_of(from) != number_of(to)) return Error(ErrorCode::kInvalid, to + " is on another disk than " + from);
   return of(from).rename(from, to);

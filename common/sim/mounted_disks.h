@@ -23,8 +23,9 @@ class MountedDisks final : public Disk {
   size_t size() const { return mounts_.size(); }
   MemoryDisk& at(size_t number) { return *mounts_.at(number).disk; }
   size_t number_of(const std::string& path) const;
-  // The sum of MemoryDisk::take_cost() of all disks.
+  // The sums of these functions of MemoryDisk, for all disks.
   Duration take_cost();
+  Duration take_delay(TimePoint now);
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenFlags flags) override {
     return of(path).open(path, flags);

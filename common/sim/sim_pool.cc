@@ -61,7 +61,7 @@ void SimPool::run_one(const std::shared_ptr<State>& state) {
   job.work();
   job.work = nullptr;
   const SimOptions& options = node.simulator().options();
-  Duration cost = node.disks().take_cost();
+  Duration cost = node.disks().take_delay(node.simulator().now());
   if (!options.pool_works_late) cost += Simulator::draw(*node.machine_random_, options.pool_min, options.pool_max);
   node.schedule(cost, Simulator::EventKind::kPool, "done", 0, [state, done = std::move(job.done)]() mutable {
     --state->pending;

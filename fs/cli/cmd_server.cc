@@ -98,7 +98,7 @@ Task<int> care_for_servers(RealWorld& world, Cluster cluster, std::vector<Server
 
 void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
   print_line("cluster {}\n", cluster);
-  TextTable table({"ID", "CHUNKSERVER", "DIRECTORY", "STATE", "USED", "FREE", "CHUNKS", "DISK"});
+  TextTable table({"ID", "CHUNKSERVER", "DIRECTORY", "STATE", "USED", "FREE", "CHUNKS", "KIND", "DISK"});
   for (const ServerStatus& server : servers) {
     for (const DiskReport& disk : server.space.disks) {
       const bool good = disk.state == "ok";
@@ -109,7 +109,8 @@ void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
                  in_colour(disk.state, good                     ? Colour::kGood
                                        : disk.state == "failed" ? Colour::kBad
                                                                 : Colour::kWarning),
-                 human_bytes(used), human_bytes(disk.free_bytes), std::to_string(disk.chunks), what});
+                 human_bytes(used), human_bytes(disk.free_bytes), std::to_string(disk.chunks),
+                 disk.kind.empty() ? "-" : disk.kind, what});
     }
   }
   table.print();

@@ -165,7 +165,8 @@ void Client::connect_parts() {
   master.set_leases([this] { return held_leases(); }, [this](uint64_t term) { leases.told(term); });
   master.before_resuming([this] { return leases.catch_up(); });
   master.on_session_lost([this] { return session_loss.run(); });
-  master.set_writes_back([this] { return recalls.writes_back(servers.writes().arrived_bytes()); });
+  master.set_writes_back(
+      [this] { return recalls.writes_back(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
   master.set_own_changes(&journal);
   journal.on_refused([this](const MetaOp& op, const std::vector<InodeId>& touched) { change_refused(op, touched); });
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });

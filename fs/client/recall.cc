@@ -106,8 +106,8 @@ Task<void> RecallHandler::handle(Recall recall) {
   if (inode.writer()) parts_.leases.released(inode, inode.writer()->release_chunks());
 }
 
-bool RecallHandler::writes_back(uint64_t sent_bytes) {
-  if (sent_bytes - std::exchange(sent_bytes_, sent_bytes) < kSentPerRenewalMin) return false;
+bool RecallHandler::writes_back(uint64_t sent_bytes, bool queued) {
+  if (sent_bytes - std::exchange(sent_bytes_, sent_bytes) < kSentPerRenewalMin && !queued) return false;
   return std::ranges::any_of(parts_.files.written(), [this](const Inode* inode) {
     return parts_.leases.recalling(*inode) && has_unwritten(*inode);
   });

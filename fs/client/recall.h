@@ -50,7 +50,8 @@ class RecallHandler {
   Task<void> forget_lease(InodeId inode);
   // Whether a recall waits for written data, and the chunkservers have taken much data since the last call.
   // `sent_bytes`: all that they have taken from this mount.
-  bool writes_back(uint64_t sent_bytes);
+  // `queued`: instead, its data waits for a busy one.
+  bool writes_back(uint64_t sent_bytes, bool queued);
 
  private:
   void forget_known(const Recall& recall);

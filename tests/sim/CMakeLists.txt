@@ -67,6 +67,7 @@ cairn_test(sim_test
     old_disk_test.cc
     one_open_file_test.cc
     open_files_test.cc
+    overload_test.cc
     own_changes_test.cc
     read_ahead_test.cc
     repair_test.cc

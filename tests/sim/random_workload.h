@@ -64,6 +64,8 @@ std::string fault_names(uint32_t faults);
 
 // Number of masters in the cluster of this seed.
 size_t masters_of(uint64_t seed);
+// Whether its chunkservers treat their disks as hard disks.
+bool has_hard_disks(uint64_t seed);
 
 struct WorkloadOptions {
   size_t masters = 0;        // 0: masters_of(seed)

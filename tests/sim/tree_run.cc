@@ -89,6 +89,7 @@ class TreeRun {
 
   static SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
     SimClusterOptions cluster;
+    cluster.server.store.hard_disk = has_hard_disks(seed);
     cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
     cluster.chunkservers = 4;
     cluster.mounts = 1 + kWritingMounts;

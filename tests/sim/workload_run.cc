@@ -32,6 +32,7 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
   if (options.events && options.story) cluster.simulator.trace = options.story;
   cluster.master.state.open_kv = cluster.server.store.open_kv = open_damageable_store;
   cluster.client.names_local = options.names;
+  cluster.server.store.hard_disk = has_hard_disks(seed);
   if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
   if (options.copies) cluster.client.clone_min_bytes = 1;  // most files are smaller than the default
@@ -57,6 +58,10 @@ SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options)
 size_t masters_of(uint64_t seed) {
   constexpr std::array<size_t, 4> kMasters = {1, 3, 3, 5};
   return kMasters[make_seeded_random(seed ^ 0x3a57e25)->below(kMasters.size())];
+}
+
+bool has_hard_disks(uint64_t seed) {
+  return make_seeded_random(seed ^ 0xd15c)->chance(1, 2);
 }
 
 bool parse_faults(std::string_view text, uint32_t& faults) {

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "chunkserver/store/disk_meter.h"
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 
@@ -11,6 +12,26 @@ namespace cairn {
 namespace {
 
 constexpr const char* kDrainingMark = "/DRAINING";  // an empty file
+
+using OpenedStore = Result<std::unique_ptr<ChunkStore>>;
+
+Task<void> open_into(World* world, StoreOptions options, StoreIdentity identity, std::optional<OpenedStore>* out) {
+  OpenedStore opened = co_await ChunkStore::open(*world, std::move(options), std::move(identity));
+  out->emplace(std::move(opened));
+}
+
+// A hard disk takes seconds. Opens nothing while the identity is incomplete: each store then passes its own to the
+// next.
+Task<std::vector<std::optional<OpenedStore>>> open_hard_disks_together(World* world, std::vector<StoreOptions> options,
+                                                                       StoreIdentity identity) {
+  std::vector<std::optional<OpenedStore>> opened(options.size());
+  TaskGroup tasks(world->executor(), world->clock());
+  for (size_t i = 0; i < options.size() && identity.cluster && identity.server; ++i) {
+    if (options[i].hard_disk) tasks.spawn(open_into(world, options[i], identity, &opened[i]));
+  }
+  co_await tasks.stop();
+  co_return opened;
+}
 
 }  // namespace
 
@@ -32,11 +53,14 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
   goes_on_empty_ = goes_on_empty;
   Error last(ErrorCode::kIo);
   std::vector<ServerId> formerly;
-  for (StoreOptions& one : options) {
+  std::vector<std::optional<OpenedStore>> stores = co_await open_hard_disks_together(&world_, options, identity);
+  for (size_t i = 0; i < options.size(); ++i) {
+    StoreOptions& one = options[i];
     std::string folder = one.folder;
     const bool watched = one.watched;
     const DiskIdentity disk = one.disk;
-    Result<std::unique_ptr<ChunkStore>> opened = co_await ChunkStore::open(world_, std::move(one), identity);
+    if (!stores[i]) co_await open_into(&world_, std::move(one), identity, &stores[i]);
+    OpenedStore& opened = *stores[i];
     if (!opened && is_the_configurations(opened.code())) co_return opened.error();
     if (!opened) {
       log_error("store_set.unusable", "directory={} error={}", folder, quoted(opened.error().message()));
@@ -63,7 +87,8 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
       store(number).fail(error);
       check(number);
     };
-    members_.back()->watch = std::make_unique<DiskWatch>(world_, folder, std::move(given_up), std::move(failed));
+    auto work = [this, number] { return store(number).disk_work(); };
+    members_.back()->watch = std::make_unique<DiskWatch>(world_, folder, std::move(given_up), std::move(failed), work);
   }
   if (members_.empty()) co_return last;
   StoreIdentity common = members_.front()->store->identity();
@@ -243,6 +268,14 @@ StoreSpace DataDisks::space() {
     ++sum.stores;
   }
   return sum;
+}
+
+DiskWork DataDisks::work() {
+  std::vector<DiskWork> each;
+  for (const auto& member : members_) {
+    if (!member->out) each.push_back(member->store->disk_work());
+  }
+  return work_of_server(each);
 }
 
 std::vector<KnownFolder> DataDisks::folders() const {

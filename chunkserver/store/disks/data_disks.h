@@ -78,6 +78,7 @@ class DataDisks {
   StoreSpace space();
   std::vector<std::string> failures() const;
   std::vector<DiskReport> reports();
+  DiskWork work();
   std::vector<KnownFolder> folders() const;
 
  private:

@@ -11,6 +11,7 @@ namespace cairn {
 struct DisksBelow {
   std::string filesystem;            // empty: unknown
   std::vector<std::string> devices;  // the physical disks; several for a RAID; none: unknown
+  bool hard_disk = false;            // one of them is
 };
 
 // The same as numbers, which also differ between machines. 0: unknown.

@@ -9,11 +9,12 @@
 namespace cairn {
 
 DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
-                     std::function<void(const Error&)> failed)
+                     std::function<void(const Error&)> failed, std::function<DiskWork()> work)
     : world_(world),
       folder_(std::move(folder)),
       given_up_(std::move(given_up)),
       failed_(std::move(failed)),
+      work_(std::move(work)),
       pool_(world.make_pool("disk-watch", 1)),
       tasks_(world.executor(), world.clock()) {}
 
@@ -35,15 +36,27 @@ Task<void> DiskWatch::probe(std::shared_ptr<Probe> probe) {
   probe->ended.notify_all();
 }
 
+// A disk that counts as flash may be a hard disk in a virtual machine, but must not be slower than one.
+bool DiskWatch::is_busy() const {
+  constexpr uint32_t kHardDiskJobsMin = 100;
+  const DiskWork work = work_();
+  return diagnose(work, {}) == Diagnosis::kBusy && (work.hard_disk || work.jobs >= kHardDiskJobsMin);
+}
+
 Task<void> DiskWatch::run() {
   for (;;) {
     Result<void> slept = co_await tasks_.sleep_for(kPeriod);
     if (!slept) co_return;
     auto current = std::make_shared<Probe>(world_.executor());  // shared by both tasks
     tasks_.spawn(probe(current));
-    const TimePoint until = world_.clock().now() + kHangs;
-    while (!current->took && world_.clock().now() < until && !tasks_.stop_requested())
-      (void)co_await current->ended.wait_until(world_.clock(), until);
+    TimePoint until = world_.clock().now() + kHangs;
+    bool was_busy = false;
+    while (!current->took && world_.clock().now() < until && !tasks_.stop_requested()) {
+      (void)co_await current->ended.wait_until(world_.clock(), world_.clock().now() + kSlow);
+      if (current->took || !is_busy()) continue;
+      was_busy = true;
+      until = std::max(until, world_.clock().now() + kHangs / 2);
+    }
     if (tasks_.stop_requested()) co_return;
     if (!current->took) {
       const Error hangs(ErrorCode::kTimeout, fmt::format("the disk hangs: a write has not finished for {} s",
@@ -58,6 +71,7 @@ Task<void> DiskWatch::run() {
       failed_(current->written.error());
       co_return;
     }
+    if (was_busy) continue;
     const Duration took = *current->took;
     const bool slow = usual_ != Duration() && took > std::max(kSlow, usual_ * kTimesSlower);
     slow_ones_ = slow ? slow_ones_ + 1 : 0;

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "common/base/result.h"
+#include "common/proto/disk_work.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
 #include "common/runtime/world.h"
@@ -19,9 +20,10 @@ namespace cairn {
 class DiskWatch {
  public:
   // `given_up` is called with the reason when the disk hangs or is too slow. It returns true if the disk is no longer
-  // used; then the watch ends. It also ends after it has called `failed` with the error of a write.
+  // used; then the watch ends. It also ends after it has called `failed` with the error of a write. A late probe does
+  // not count while `work` shows that the disk is only busy.
   DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
-            std::function<void(const Error&)> failed);
+            std::function<void(const Error&)> failed, std::function<DiskWork()> work);
   void start();
   Task<void> stop() { return tasks_.stop(); }
 
@@ -38,6 +40,7 @@ class DiskWatch {
     Result<void> written;
     Condition ended;
   };
+  bool is_busy() const;
   Task<void> run();
   Task<void> probe(std::shared_ptr<Probe> probe);
 
@@ -45,6 +48,7 @@ class DiskWatch {
   std::string folder_;
   std::function<bool(const Error&)> given_up_;
   std::function<void(const Error&)> failed_;
+  std::function<DiskWork()> work_;
   Duration usual_{};
   int slow_ones_ = 0;
   std::unique_ptr<BlockingPool> pool_;

@@ -9,6 +9,8 @@ namespace cairn {
 namespace {
 
 constexpr uint32_t kScrubReadBytes = 1 * kMiB;
+constexpr uint32_t kHardDiskScrubBytes = 16 * kMiB;                        // the seek then takes an eighth of the time
+constexpr Duration kHardDiskScrubTimeMin = std::chrono::milliseconds(50);  // a quicker range has holes
 constexpr size_t kPageChunks = 256;
 constexpr Duration kSavePositionEvery = std::chrono::minutes(1);
 constexpr int kPartOfTime = 10;
@@ -100,9 +102,17 @@ Task<bool> Scrubber::scrub_all() {
   co_return true;
 }
 
+// The estimate for a busy disk follows a slower one by a hundredth with each read.
+Duration Scrubber::service_time(Duration took, uint32_t bytes, bool was_busy) {
+  if (bytes != kHardDiskScrubBytes || took < kHardDiskScrubTimeMin) return took;
+  quickest_ = took > quickest_ ? std::min(took, quickest_ + quickest_ / 100) : took;
+  return was_busy ? quickest_ : took;
+}
+
 Task<bool> Scrubber::scrub_chunk(ReplicaStatus status) {
-  for (uint32_t at = 0; at < status.length; at += kScrubReadBytes) {
-    uint32_t part = std::min(kScrubReadBytes, status.length - at);
+  for (uint32_t at = 0, part = 0; at < status.length; at += part) {
+    const DiskWork work = store_.disk_work();
+    part = std::min(work.hard_disk ? kHardDiskScrubBytes : kScrubReadBytes, status.length - at);
     const TimePoint begun = clock_.now();
     Result<void> verified = co_await store_.verify(status.chunk, status.version, at, part, &verified_);
     const uint32_t skipped = std::min(part, verified_.take_skipped_bytes());
@@ -115,7 +125,8 @@ Task<bool> Scrubber::scrub_chunk(ReplicaStatus status) {
     progress_.bytes += part - skipped;
     const uint64_t paced_bytes = part - skipped + skipped / kSkipsPerRead;
     Duration rest = Duration(paced_bytes * 1'000'000'000 / rate_) - took;
-    if (options_.round_within > Duration::zero()) rest = std::max(rest, took * (kPartOfTime - 1));
+    if (options_.round_within > Duration::zero())
+      rest = std::max(rest, service_time(took, part - skipped, work.busy) * kPartOfTime - took);
     Result<void> paced = co_await tasks_.sleep_for(std::max(rest, Duration::zero()));
     if (!paced) co_return false;
   }

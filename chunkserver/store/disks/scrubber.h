@@ -57,6 +57,8 @@ class Scrubber {
   // Return false if the scrubber is to stop.
   Task<bool> scrub_all();
   Task<bool> scrub_chunk(ReplicaStatus status);
+  // The disk's own time for a read that took `took`, without its wait behind the work of others.
+  Duration service_time(Duration took, uint32_t bytes, bool was_busy);
 
   ChunkStore& store_;
   Clock& clock_;
@@ -68,6 +70,7 @@ class Scrubber {
   bool unsaved_ = false;  // a chunk was verified, or a pass with chunks has ended
   TimePoint saved_at_{};
   uint64_t rate_ = 0;
+  Duration quickest_ = Duration::max();  // of the recent long reads of a hard disk
   ScrubProgress progress_;
   VerifiedBlocks verified_;  // in this pass
   TaskGroup tasks_;

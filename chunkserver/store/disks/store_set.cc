@@ -238,6 +238,7 @@ auto StoreSet::ask(ChunkId chunk, Request request) -> std::invoke_result_t<Reque
 }
 
 Task<Result<WriteResult>> StoreSet::write(ChunkWrite write, TimePoint deadline) {
+  const TimePoint missing_at = world_.clock().now() + kMissingWriteWait;
   const ChunkId chunk = write.chunk;
   const MoveGate::Ticket ticket = co_await gate_.enter(chunk);
   const bool first = write.sequence == 1;
@@ -253,7 +254,7 @@ Task<Result<WriteResult>> StoreSet::write(ChunkWrite write, TimePoint deadline) 
     if (!found) co_return found.error();
     number = *found;
     if (number) break;
-    Result<void> waited = co_await placed_.wait_until(world_.clock(), deadline);
+    Result<void> waited = co_await placed_.wait_until(world_.clock(), std::min(deadline, missing_at));
     if (!waited) co_return not_here(chunk);
   }
   Result<WriteResult> done = co_await disks_.ask(*number, disks_.store(*number).write(std::move(write), deadline));

@@ -76,6 +76,7 @@ class StoreSet final : public ChunkStore {
   StoreSpace space() override;
   std::vector<std::string> failures() const override { return disks_.failures(); }
   std::vector<DiskReport> disk_reports() override { return disks_.reports(); }
+  DiskWork disk_work() override { return disks_.work(); }
   Task<Result<void>> drain_disk(std::string folder, bool draining) override;
   std::vector<ChunkStore*> disks() override;
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) override;

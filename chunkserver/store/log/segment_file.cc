@@ -97,6 +97,13 @@ bool SegmentFile::try_read(uint32_t block, std::span<std::byte> out) {
   return got && *got == out.size();
 }
 
+Result<void> SegmentFile::fetch(uint32_t block, uint32_t blocks) {
+  const Result<File*> file = reader();
+  if (!file) return file.error();
+  (*file)->fetch(block * kBlockSizeBytes, blocks * kBlockSizeBytes);
+  return {};
+}
+
 Result<void> SegmentFile::sync() {
   Result<File*> file = writer();
   if (!file) return file.error();

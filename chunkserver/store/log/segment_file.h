@@ -29,6 +29,8 @@ class SegmentFile {
   Result<void> read(uint32_t block, std::span<std::byte> out, bool past_cache = false);
   // The same, but returns false instead of waiting for the disk. For the event loop.
   bool try_read(uint32_t block, std::span<std::byte> out);
+  // As File::fetch().
+  Result<void> fetch(uint32_t block, uint32_t blocks);
   Result<void> sync();
   // Reserves disk space for the blocks [from_block, to_block). Does nothing if the disk does not support it.
   Result<void> reserve(uint32_t from_block, uint32_t to_block);

@@ -16,11 +16,12 @@ constexpr Duration kGiveWay = std::chrono::milliseconds(200);
 }  // namespace
 
 ValueLog::ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool,
-                   bool keeps_extents)
+                   bool keeps_extents, bool hard_disk)
     : world_(world),
       folder_(std::move(folder)),
       segment_blocks_(static_cast<uint32_t>(segment_size_bytes / kBlockSizeBytes)),
       keeps_extents_(keeps_extents),
+      hard_disk_(hard_disk),
       pool_(write_pool),
       write_slots_(world.executor(), kWritesAtOnce),
       room_mutex_(world.executor()),
@@ -52,6 +53,7 @@ void ValueLog::add_recovered(uint32_t number, SegmentRecord record) {
   segment->live_blocks = record.live_blocks;
   segment->dead_blocks = record.dead_blocks;
   dead_blocks_ += record.dead_blocks;
+  if (is_mostly_holes(*segment)) mostly_holes_.insert(number);
   segments_[number] = std::move(segment);
 }
 
@@ -246,6 +248,10 @@ std::vector<ValueLog::SegmentPtr> ValueLog::take_changed() {
   for (const SegmentPtr& segment : changed)
     segment->record_changed = false;
   std::erase_if(changed, [this](const SegmentPtr& segment) { return find(segment->number) != segment; });
+  for (const SegmentPtr& segment : changed) {
+    mostly_holes_.erase(segment->number);
+    if (is_mostly_holes(*segment)) mostly_holes_.insert(segment->number);
+  }
   return changed;
 }
 
@@ -255,7 +261,7 @@ std::vector<ValueLog::SegmentPtr> ValueLog::take_changed() {
 void ValueLog::died(Segment& segment, Hole range) {
   uint32_t blocks = range.range.blocks;
   waiting_.insert(segment.number);
-  if (blocks >= hole_blocks_min(keeps_extents_)) {
+  if (blocks >= hole_blocks_min(keeps_extents_, hard_disk_)) {
     to_punch_[segment.number].push_back(range);
   } else {
     segment.dead_blocks += blocks;
@@ -340,6 +346,7 @@ void ValueLog::remove(Segment& segment) {
   dead_blocks_ -= segment.dead_blocks;
   to_punch_.erase(segment.number);
   waiting_.erase(segment.number);
+  mostly_holes_.erase(segment.number);
   // Otherwise the file would stay open, and keep its space, until the next batch.
   std::erase_if(changed_, [&segment](const SegmentPtr& one) { return one.get() == &segment; });
   if (segment.opened) opened_.erase(*std::exchange(segment.opened, std::nullopt));
@@ -385,11 +392,19 @@ std::vector<ValueLog::Round> ValueLog::choose(uint64_t blocks_left) {
   return rounds;
 }
 
+bool ValueLog::is_mostly_holes(const Segment& segment) const {
+  const SegmentRecord& record = segment.record;
+  if (!record.closed || record.shared_ranges > 0 || record.live_blocks == 0) return false;
+  return uint64_t{record.live_blocks} * kCleanBelow < segment_blocks_;
+}
+
+// A large disk has too many segments to look at all of them.
 uint32_t ValueLog::mostly_holes() const {
-  for (const auto& [number, segment] : segments_) {
-    const SegmentRecord& record = segment->record;
-    if (!record.closed || record.shared_ranges > 0 || record.live_blocks == 0) continue;
-    if (uint64_t{record.live_blocks} * kCleanBelow < segment_blocks_) return number;
+  for (const uint32_t number : mostly_holes_) {
+    if (is_mostly_holes(*segments_.at(number))) return number;
+  }
+  for (const SegmentPtr& segment : changed_) {
+    if (find(segment->number) == segment && is_mostly_holes(*segment)) return segment->number;
   }
   return 0;
 }

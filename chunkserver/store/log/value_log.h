@@ -41,9 +41,11 @@ inline constexpr size_t kOpenSegmentsMax = 256;
 // segment that was full, the copying costs at most a third of the original writes. See segment_cleaner.h for others.
 inline constexpr uint64_t kCleanBelow = 4;
 inline constexpr uint32_t kHoleBlocksMin = 16;
+inline constexpr uint32_t kHardDiskHoleBlocksMin = 256;  // new segments would be scattered over shorter holes
 // A freed range is long if it has at least this many blocks.
-constexpr uint32_t hole_blocks_min(bool keeps_extents) {
-  return keeps_extents ? UINT32_MAX : kHoleBlocksMin;
+constexpr uint32_t hole_blocks_min(bool keeps_extents, bool hard_disk = false) {
+  if (keeps_extents) return UINT32_MAX;
+  return hard_disk ? kHardDiskHoleBlocksMin : kHoleBlocksMin;
 }
 
 std::string segment_path(const std::string& folder, uint32_t segment);
@@ -82,11 +84,12 @@ class ValueLog {
   using SegmentPtr = std::shared_ptr<Segment>;
 
   ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool,
-           bool keeps_extents = false);
+           bool keeps_extents = false, bool hard_disk = false);
 
   std::string path_of(uint32_t segment) const { return segment_path(folder_, segment); }
   uint32_t segment_blocks() const { return segment_blocks_; }
   bool keeps_extents() const { return keeps_extents_; }
+  bool hard_disk() const { return hard_disk_; }
   // The longest run that allocate() returns.
   uint32_t max_run_blocks() const;
 
@@ -194,6 +197,7 @@ class ValueLog {
     std::vector<LogRange> holes;
   };
   void changed(const SegmentPtr& segment);
+  bool is_mostly_holes(const Segment& segment) const;
   void died(Segment& segment, Hole range);
   bool unread_since(uint64_t epoch) const { return pins_.empty() || pins_.begin()->first > epoch; }
   bool removable(const Segment& segment) const;
@@ -211,6 +215,7 @@ class ValueLog {
   const std::string folder_;
   const uint32_t segment_blocks_;
   const bool keeps_extents_;
+  const bool hard_disk_;
   BlockingPool& pool_;
   Semaphore write_slots_;  // one per write; during give_way(), a write takes all
   TimePoint give_way_until_{};
@@ -219,6 +224,7 @@ class ValueLog {
   uint32_t next_segment_ = 1;
   Mutex room_mutex_;
   std::vector<SegmentPtr> changed_;                 // those with record_changed
+  std::set<uint32_t> mostly_holes_;                 // as of the last batch
   std::set<uint32_t> waiting_;                      // segments that may have something to reclaim
   std::map<uint32_t, std::vector<Hole>> to_punch_;  // by segment
   uint64_t dead_blocks_ = 0;                        // of all segments

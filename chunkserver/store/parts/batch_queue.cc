@@ -87,31 +87,24 @@ Task<void> BatchQueue::run() {
 
 Task<size_t> BatchQueue::place_together() {
   size_t jobs = 0;
-  std::vector<ExtentMap::Pending*> blocks;
+  std::vector<std::vector<ExtentMap::Pending>*> placed;
+  std::vector<BlockBytes> bytes;
   for (const Job& job : jobs_) {
-    if (blocks.size() * kBlockSizeBytes >= kBatchBytesMax) break;
+    if (bytes.size() * kBlockSizeBytes >= kBatchBytesMax) break;
     ++jobs;
     if (!job.blocks) continue;
-    size_t before = blocks.size();
-    size_t bytes = 0;
-    for (ExtentMap::Pending& block : *job.blocks) {
-      if (!block.bytes.piece || block.place) continue;
-      blocks.push_back(&block);
-      bytes += without_zeros(block.bytes.span()).size();
-    }
-    // The value log stores whole blocks, but the key-value store only the bytes of a tiny file.
-    if (2 * bytes < (blocks.size() - before) * kBlockSizeBytes) blocks.resize(before);
+    const std::vector<BlockBytes> own = ExtentMap::unplaced(*job.blocks);
+    if (is_mostly_empty(own)) continue;
+    placed.push_back(job.blocks);
+    bytes.insert(bytes.end(), own.begin(), own.end());
   }
-  if (!runs_.wants_log(static_cast<uint32_t>(blocks.size()))) co_return jobs;
-  std::vector<BlockBytes> bytes;
-  bytes.reserve(blocks.size());
-  for (const ExtentMap::Pending* block : blocks)
-    bytes.push_back(block->bytes);
+  if (!runs_.wants_log(static_cast<uint32_t>(bytes.size()))) co_return jobs;
   Result<std::vector<LogPlace>> places = co_await runs_.store(std::move(bytes));
   // If the disk is almost full, the key-value store may still use the reserve.
   if (!places) co_return jobs;
-  for (size_t i = 0; i < blocks.size(); ++i)
-    blocks[i]->place = (*places)[i];
+  std::span<const LogPlace> left = *places;
+  for (std::vector<ExtentMap::Pending>* blocks : placed)
+    left = ExtentMap::place(*blocks, left);
   co_return jobs;
 }
 

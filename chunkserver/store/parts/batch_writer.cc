@@ -36,6 +36,13 @@ const WriteBatch& BatchWriter::fill() {
   return batch_;
 }
 
+bool is_mostly_empty(const std::vector<BlockBytes>& blocks) {
+  size_t bytes = 0;
+  for (const BlockBytes& block : blocks)
+    bytes += without_zeros(block.span()).size();
+  return 2 * bytes < blocks.size() * kBlockSizeBytes;
+}
+
 std::string_view without_zeros(std::span<const std::byte> bytes) {
   size_t size = bytes.size();
   while (size >= sizeof(uint64_t)) {

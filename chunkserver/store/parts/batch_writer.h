@@ -40,6 +40,9 @@ class BatchWriter {
   size_t bytes_ = 0;
 };
 
+// Whether the blocks are less than half full on average. The value log stores whole blocks, but the key-value store
+// only the bytes of a tiny file.
+bool is_mostly_empty(const std::vector<BlockBytes>& blocks);
 // `bytes` without trailing zeros.
 std::string_view without_zeros(std::span<const std::byte> bytes);
 

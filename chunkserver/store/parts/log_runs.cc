@@ -23,6 +23,10 @@ LogRuns::LogRuns(uint32_t inline_limit_bytes, ValueLog& log, SpaceGuard& space, 
       io_(io),
       tasks_(tasks) {}
 
+bool LogRuns::waits_for_rounds() const {
+  return log_.hard_disk() && space_.is_ample();
+}
+
 Task<Result<std::vector<LogRange>>> LogRuns::allocate(uint32_t blocks) {
   std::vector<LogRange> runs;
   while (blocks > 0) {
@@ -79,7 +83,8 @@ Task<void> LogRuns::write(ChunkPtr chunk, LogPlace place, std::vector<BlockBytes
 }
 
 void LogRuns::spill(const ChunkPtr& chunk) {
-  if (chunk->map.unplaced_blocks() < kSpillBlocks || chunk->log_writes.spilling_ || !wants_log(kSpillBlocks)) return;
+  if (chunk->map.unplaced_blocks() < kSpillBlocks || chunk->log_writes.spilling_ || !writes_at_once(kSpillBlocks))
+    return;
   chunk->log_writes.spilling_ = true;
   tasks_.spawn(run_spill(chunk));
 }

@@ -26,6 +26,11 @@ class LogRuns {
 
   // Whether so many blocks that are stored together belong into the value log.
   bool wants_log(uint32_t blocks) const { return blocks > inline_limit_blocks_; }
+  // Whether data stays in memory until its commit, which then needs CommitRounds. True on a hard disk, unless that is
+  // almost full: data that is accepted must then have its space.
+  bool waits_for_rounds() const;
+  // Whether a write of so many blocks goes to the value log as it arrives.
+  bool writes_at_once(uint32_t blocks) const { return wants_log(blocks) && !waits_for_rounds(); }
 
   // ---- blocks of a write, which become durable with the chunk's next commit
 

@@ -1,7 +1,6 @@
 #include "chunkserver/store/parts/store_cloner.h"
 
 #include <algorithm>
-#include <cstring>
 #include <fmt/format.h>
 #include <memory>
 #include <string>
@@ -53,13 +52,14 @@ Result<StoreCloner::Content> StoreCloner::read_content(const KvStore& kv, BodyId
   return content;
 }
 
-StoreCloner::StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs, SegmentRecords& segments,
-                         BatchQueue& batches, SpaceGuard& space, StoreNumbers& numbers, StoreHealth& health,
-                         TaskGroup& tasks)
+StoreCloner::StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs, InlineMover& mover,
+                         SegmentRecords& segments, BatchQueue& batches, SpaceGuard& space, StoreNumbers& numbers,
+                         StoreHealth& health, TaskGroup& tasks)
     : chunks_(chunks),
       log_(log),
       reader_(reader),
       runs_(runs),
+      mover_(mover),
       segments_(segments),
       batches_(batches),
       space_(space),
@@ -72,35 +72,16 @@ Task<Result<ReplicaStatus>> StoreCloner::clone(ChunkId source, uint64_t source_v
   return run_owned(tasks_, clone_now(source, source_version, target, target_version, owner));
 }
 
-Task<Result<void>> StoreCloner::move_to_log(ChunkPtr chunk, Content* content) {
-  for (const auto& [number, extents] : content->groups)
-    chunk->map.load(number, extents);
-  auto piece = std::make_shared<Piece>();
-  piece->data = Buffer::zeros(content->inline_blocks.size() * kBlockSizeBytes);
-  std::vector<BlockBytes> data;
-  std::vector<ExtentMap::Pending> moves;
-  for (const auto& [block, bytes] : content->inline_blocks) {
-    const ExtentGroup* extents = chunk->map.committed(block / kBlocksPerGroup);
-    const BlockEntry entry = extents ? extents->at(block % kBlocksPerGroup) : BlockEntry{};
-    if (entry.kind != BlockKind::kInline || bytes.size() > kBlockSizeBytes) co_return Result<void>{};  // damaged
-    const auto index = static_cast<uint32_t>(data.size());
-    std::memcpy(piece->data.mutable_span().data() + index * kBlockSizeBytes, bytes.data(), bytes.size());
-    piece->checksums.push_back(entry.checksum);  // the old one, so that readers still notice damaged data
-    data.push_back({piece, index});
-    moves.push_back({.block = block, .bytes = data.back()});
+// Inline blocks that cannot be moved are copied.
+Task<Result<StoreCloner::Content>> StoreCloner::content_of(ChunkPtr chunk) {
+  const auto read = [body = chunk->body](const KvStore& kv) { return read_content(kv, body); };
+  Result<Content> content = co_await reader_.run(read);
+  if (content && runs_.wants_log(static_cast<uint32_t>(content->inline_blocks.size()))) {
+    const Result<void> moved = co_await mover_.move_locked(chunk);
+    if (moved) content = co_await reader_.run(read);
   }
-  Result<std::vector<LogPlace>> places = co_await runs_.store(std::move(data));
-  if (!places) co_return health_.usable();
-  for (size_t i = 0; i < moves.size(); ++i)
-    moves[i].place = (*places)[i];
-  Result<void> written = co_await batches_.commit(
-      [this, &chunk, &moves](BatchWriter& writer) { segments_.add(writer, *chunk, chunk->map.plan(moves)); });
-  if (!written) co_return written;
-  content->inline_blocks.clear();
-  for (auto& [number, extents] : content->groups)
-    extents = *chunk->map.committed(number);
-  chunks_.touched(chunk->id);
-  co_return Result<void>{};
+  if (!content) health_.records_unreadable(chunk->id, content.error());
+  co_return content;
 }
 
 Task<Result<ReplicaStatus>> StoreCloner::clone_now(ChunkId source, uint64_t source_version, ChunkId target,
@@ -122,18 +103,10 @@ Task<Result<ReplicaStatus>> StoreCloner::clone_now(ChunkId source, uint64_t sour
   if (!from->sealed() || from->unsynced()) {
     co_return Error(ErrorCode::kConflict, "chunk " + to_string(source) + " is not sealed");
   }
-  Result<Content> content =
-      co_await reader_.run([body = from->body](const KvStore& kv) { return read_content(kv, body); });
-  if (!content) {
-    health_.records_unreadable(source, content.error());
-    co_return content.error();
-  }
+  Result<Content> content = co_await content_of(from);
+  if (!content) co_return content.error();
   Result<void> space = co_await space_.take((content->inline_blocks.size() + 1) * kBlockSizeBytes);
   if (!space) co_return space.error();
-  if (runs_.wants_log(static_cast<uint32_t>(content->inline_blocks.size()))) {
-    Result<void> moved = co_await move_to_log(from, &*content);
-    if (!moved) co_return moved.error();
-  }
   std::vector<LogPlace> shared = content->log_places();
   auto missing = std::ranges::find_if(shared, [this](const LogPlace& place) { return !log_.find(place.segment); });
   if (missing != shared.end()) {

@@ -11,6 +11,7 @@
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/batch_queue.h"
 #include "chunkserver/store/parts/chunk_table.h"
+#include "chunkserver/store/parts/inline_mover.h"
 #include "chunkserver/store/parts/log_runs.h"
 #include "chunkserver/store/parts/segment_records.h"
 #include "chunkserver/store/parts/store_health.h"
@@ -22,8 +23,9 @@ namespace cairn {
 
 class StoreCloner {
  public:
-  StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs, SegmentRecords& segments,
-              BatchQueue& batches, SpaceGuard& space, StoreNumbers& numbers, StoreHealth& health, TaskGroup& tasks);
+  StoreCloner(ChunkTable& chunks, ValueLog& log, KvReader& reader, LogRuns& runs, InlineMover& mover,
+              SegmentRecords& segments, BatchQueue& batches, SpaceGuard& space, StoreNumbers& numbers,
+              StoreHealth& health, TaskGroup& tasks);
 
   // As in ChunkStore.
   Task<Result<ReplicaStatus>> clone(ChunkId source, uint64_t source_version, ChunkId target, uint64_t target_version,
@@ -32,8 +34,8 @@ class StoreCloner {
  private:
   struct Content;
   static Result<Content> read_content(const KvStore& kv, BodyId source);
-  // The caller holds the commit_mutex. Updates `content`.
-  Task<Result<void>> move_to_log(ChunkPtr chunk, Content* content);
+  // The caller holds the commit_mutex.
+  Task<Result<Content>> content_of(ChunkPtr chunk);
   Task<Result<ReplicaStatus>> clone_now(ChunkId source, uint64_t source_version, ChunkId target,
                                         uint64_t target_version, OwnerHint owner);
 
@@ -41,6 +43,7 @@ class StoreCloner {
   ValueLog& log_;
   KvReader& reader_;
   LogRuns& runs_;
+  InlineMover& mover_;
   SegmentRecords& segments_;
   BatchQueue& batches_;
   SpaceGuard& space_;

@@ -9,12 +9,14 @@
 
 namespace cairn {
 
-StoreCommitter::StoreCommitter(ChunkTable& chunks, ValueLog& log, LogRuns& runs, SegmentRecords& segments,
-                               BatchQueue& batches, StoreFlusher& flusher, StoreNumbers& numbers, StoreHealth& health,
-                               TaskGroup& tasks)
+StoreCommitter::StoreCommitter(ChunkTable& chunks, ValueLog& log, LogRuns& runs, CommitRounds& rounds,
+                               InlineMover& mover, SegmentRecords& segments, BatchQueue& batches, StoreFlusher& flusher,
+                               StoreNumbers& numbers, StoreHealth& health, TaskGroup& tasks)
     : chunks_(chunks),
       log_(log),
       runs_(runs),
+      rounds_(rounds),
+      mover_(mover),
       segments_(segments),
       batches_(batches),
       flusher_(flusher),
@@ -60,12 +62,46 @@ Task<Result<void>> StoreCommitter::prepare(ChunkPtr chunk, const std::vector<Ext
   co_return shared;
 }
 
+StoreCommitter::Snapshot StoreCommitter::take(Chunk& chunk) {
+  Snapshot snapshot{
+      .pending = chunk.map.snapshot(), .record = chunk.record(), .log_writes_before = chunk.log_writes.next()};
+  snapshot.record.synced_sequence = chunk.sequence;
+  flusher_.mark_clean(chunk);
+  return snapshot;
+}
+
+// The blocks get the round's places last: these are synced already, and the overlay does not know them.
+Task<Result<StoreCommitter::Snapshot>> StoreCommitter::take_and_prepare(ChunkPtr chunk, bool in_round) {
+  Snapshot snapshot;
+  Result<std::vector<LogPlace>> places;
+  if (in_round) {
+    places = co_await rounds_.store(*chunk, chunk->map.unplaced_blocks(), [this, &chunk, &snapshot] {
+      snapshot = take(*chunk);
+      return ExtentMap::unplaced(snapshot.pending);
+    });
+  } else {
+    snapshot = take(*chunk);
+  }
+  Result<void> prepared = places ? Result<void>() : places.error();
+  if (prepared) prepared = co_await prepare(chunk, &snapshot.pending, snapshot.log_writes_before);
+  if (!prepared) {
+    if (places) log_.free_uncommitted(*places);
+    log_.free_uncommitted(chunk->map.cancel(snapshot.pending));
+    flusher_.mark_dirty(chunk);
+    co_return prepared.error();
+  }
+  ExtentMap::place(snapshot.pending, *places);
+  co_return snapshot;
+}
+
 Task<Result<void>> StoreCommitter::commit_locked(ChunkPtr chunk, Goal goal, Change change) {
   if (health_.failed()) co_return health_.usable();
   if (chunk->removed) co_return was_removed(chunk->id);
   bool nothing_to_do = !change && !chunk->unsynced() && !goal.seal_at && goal.raise_to <= chunk->version;
   if (nothing_to_do) co_return Result<void>{};
-  Result<void> placed = co_await runs_.place_overlay(chunk);
+  const bool has_rounds = runs_.waits_for_rounds();
+  Result<void> placed;
+  if (!has_rounds) placed = co_await runs_.place_overlay(chunk);
   if (!placed) {
     health_.fail_if_disk(placed.error());
     co_return placed;
@@ -75,17 +111,12 @@ Task<Result<void>> StoreCommitter::commit_locked(ChunkPtr chunk, Goal goal, Chan
     co_return Error(code,
                     fmt::format("chunk {} has received {} writes, not {}", chunk->id, chunk->sequence, *goal.seal_at));
   }
-  // Writes that arrive from here on belong to the next commit.
-  std::vector<ExtentMap::Pending> pending = chunk->map.snapshot();
-  StoredChunkRecord record = chunk->record();
-  record.synced_sequence = chunk->sequence;
-  flusher_.mark_clean(*chunk);
-  Result<void> prepared = co_await prepare(chunk, &pending, chunk->log_writes.next());
-  if (!prepared) {
-    log_.free_uncommitted(chunk->map.cancel(pending));
-    flusher_.mark_dirty(chunk);
-    co_return prepared;
-  }
+  Semaphore::Permit short_addition;
+  const bool in_round = has_rounds && !rounds_.lets_pass(*chunk, short_addition);
+  Result<Snapshot> snapshot = co_await take_and_prepare(chunk, in_round);
+  if (!snapshot) co_return snapshot.error();
+  std::vector<ExtentMap::Pending>& pending = snapshot->pending;
+  StoredChunkRecord& record = snapshot->record;
   Result<void> written = co_await batches_.commit(
       [this, &chunk, &pending, &record, &goal, &change](BatchWriter& writer) {
         ExtentMap::Plan plan = chunk->map.plan(pending);
@@ -116,10 +147,11 @@ Task<Result<void>> StoreCommitter::commit_locked(ChunkPtr chunk, Goal goal, Chan
           if (!chunk->in_kv) numbers_.chunk_added();
         }
       },
-      &pending);
+      has_rounds ? nullptr : &pending);
   if (!written) co_return written;
   chunk->in_kv = true;
-  chunk->map.finish(pending);
+  chunk->map.finish(pending, !in_round || !runs_.wants_log(static_cast<uint32_t>(pending.size())));
+  if (short_addition.units() > 0) mover_.added(chunk->id, static_cast<uint32_t>(short_addition.units()));
   if (!chunk->install) chunk->synced_sequence = std::max(chunk->synced_sequence, record.synced_sequence);
   flusher_.recount(*chunk);
   chunks_.touched(chunk->id);

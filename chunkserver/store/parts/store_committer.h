@@ -13,6 +13,7 @@
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/batch_queue.h"
 #include "chunkserver/store/parts/chunk_table.h"
+#include "chunkserver/store/parts/inline_mover.h"
 #include "chunkserver/store/parts/log_runs.h"
 #include "chunkserver/store/parts/segment_records.h"
 #include "chunkserver/store/parts/store_flusher.h"
@@ -24,8 +25,9 @@ namespace cairn {
 
 class StoreCommitter {
  public:
-  StoreCommitter(ChunkTable& chunks, ValueLog& log, LogRuns& runs, SegmentRecords& segments, BatchQueue& batches,
-                 StoreFlusher& flusher, StoreNumbers& numbers, StoreHealth& health, TaskGroup& tasks);
+  StoreCommitter(ChunkTable& chunks, ValueLog& log, LogRuns& runs, CommitRounds& rounds, InlineMover& mover,
+                 SegmentRecords& segments, BatchQueue& batches, StoreFlusher& flusher, StoreNumbers& numbers,
+                 StoreHealth& health, TaskGroup& tasks);
 
   // As in ChunkStore.
   Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items);
@@ -47,6 +49,16 @@ class StoreCommitter {
     uint64_t raise_to = 0;  // the new version; 0: unchanged
     std::optional<uint64_t> seal_at;  // seal the chunk, if this is its last accepted write
   };
+  // What a commit makes durable. Writes that arrive after take() belong to the next one.
+  struct Snapshot {
+    std::vector<ExtentMap::Pending> pending;
+    StoredChunkRecord record;
+    uint64_t log_writes_before = 0;
+  };
+
+  Snapshot take(Chunk& chunk);
+  // Takes the snapshot, and does all steps up to the batch. After an error, the data is dirty again.
+  Task<Result<Snapshot>> take_and_prepare(ChunkPtr chunk, bool in_round);
   Task<Result<WriteResult>> sync_one(SyncItem item);
   // Completes even if the caller is destroyed.
   Task<Result<void>> commit_owned(ChunkPtr chunk, Goal goal);
@@ -58,6 +70,8 @@ class StoreCommitter {
   ChunkTable& chunks_;
   ValueLog& log_;
   LogRuns& runs_;
+  CommitRounds& rounds_;
+  InlineMover& mover_;
   SegmentRecords& segments_;
   BatchQueue& batches_;
   StoreFlusher& flusher_;

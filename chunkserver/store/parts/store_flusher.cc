@@ -16,8 +16,9 @@ constexpr Duration kRetryDelay = 1s;
 
 }  // namespace
 
-StoreFlusher::StoreFlusher(uint64_t limit_bytes, StoreHealth& health, TaskGroup& tasks, Commit commit)
+StoreFlusher::StoreFlusher(uint64_t limit_bytes, bool hard_disk, StoreHealth& health, TaskGroup& tasks, Commit commit)
     : limit_bytes_(limit_bytes),
+      hard_disk_(hard_disk),
       health_(health),
       tasks_(tasks),
       commit_(std::move(commit)),
@@ -58,7 +59,7 @@ void StoreFlusher::mark_dirty(const ChunkPtr& chunk) {
     }
   }
   const uint64_t flush_bytes = is_part(chunk->id) ? kPartFlushBytes : kChunkFlushBytes;
-  if (uint64_t{chunk->map.overlay_blocks()} * kBlockSizeBytes >= flush_bytes) start(chunk);
+  if (!hard_disk_ && uint64_t{chunk->map.overlay_blocks()} * kBlockSizeBytes >= flush_bytes) start(chunk);
   if (pressed()) kick_.notify_all();
 }
 

@@ -1,6 +1,7 @@
 // StoreFlusher commits chunks in the background. It counts the data in memory that is not durable yet, and lets writers
 // wait at the limit. It starts a commit 4 s after a chunk's creation or oldest unsynced write, when the chunk has
 // 16 MiB unsynced, or when the total reaches half of the limit. A slow disk can therefore exceed kMaxUnsyncedAge.
+// A hard disk has no limit per chunk, because each commit costs it several seeks.
 //
 // Event-loop thread only. Its tasks belong to the given group.
 #pragma once
@@ -22,7 +23,7 @@ class StoreFlusher {
  public:
   // `commit` makes everything durable that a chunk has accepted.
   using Commit = std::function<Task<Result<void>>(ChunkPtr)>;
-  StoreFlusher(uint64_t limit_bytes, StoreHealth& health, TaskGroup& tasks, Commit commit);
+  StoreFlusher(uint64_t limit_bytes, bool hard_disk, StoreHealth& health, TaskGroup& tasks, Commit commit);
 
   // The chunk has data that no commit includes yet.
   void mark_dirty(const ChunkPtr& chunk);
@@ -46,6 +47,7 @@ class StoreFlusher {
   Task<Result<void>> flush_idle(ChunkPtr chunk);
 
   const uint64_t limit_bytes_;
+  const bool hard_disk_;
   StoreHealth& health_;
   TaskGroup& tasks_;
   const Commit commit_;

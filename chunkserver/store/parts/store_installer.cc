@@ -149,7 +149,7 @@ Task<Result<void>> StoreInstaller::fill_run(ChunkPtr chunk, uint32_t first_block
                                             std::vector<uint32_t> checksums) {
   const auto blocks = static_cast<uint32_t>(checksums.size());
   Result<std::vector<LogRange>> runs;
-  if (runs_.wants_log(blocks)) runs = co_await runs_.allocate(blocks);
+  if (runs_.writes_at_once(blocks)) runs = co_await runs_.allocate(blocks);
   if (!runs) co_return runs.error();
   if (chunk->removed) {
     runs_.free(*runs);

@@ -19,35 +19,44 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       lock(std::move(recovered.lock)),
       kv(std::move(recovered.kv)),
       log_pool(world.make_pool("store-log", kLogThreads)),
-      log(world, options.folder + "/log", options.segment_size_bytes, *log_pool, recovered.keeps_extents),
+      log(world, options.folder + "/log", options.segment_size_bytes, *log_pool, recovered.keeps_extents,
+          options.hard_disk),
       commit_pool(world.make_pool("store-commit", 1)),
       read_pool(world.make_pool("store-read", kReadThreads)),
       merge_pool(world.make_pool("store-merge", 1)),
+      meter(std::make_shared<DiskMeter>(options.hard_disk)),
       health(options.folder),
       numbers(std::move(recovered.record)),
       kv_reader(*kv, *read_pool),
       chunks(world.executor(), world.clock(), options.cache_limit_bytes, kv_reader, numbers, health),
-      flusher(options.unsynced_limit_bytes, health, *tasks,
+      flusher(options.unsynced_limit_bytes, options.hard_disk, health, *tasks,
               [this](ChunkPtr chunk) { return committer.commit(std::move(chunk)); }),
       space(world, *read_pool, SpaceAccount(options.reserve_bytes, options.disk.directories), flusher, log, health,
             [this] { reclaimer.kick(); }),
       runs(options.inline_limit_bytes, log, space, flusher, health, *io, *tasks),
       segments(log, kv_reader, *log_pool, health),
       batches(*kv, *commit_pool, log, segments, runs, numbers, health, *io, [this] { reclaimer.kick(); }),
-      committer(chunks, log, runs, segments, batches, flusher, numbers, health, *tasks),
-      reader(chunks, log, kv_reader, health),
+      rounds(runs, *io),
+      mover(chunks, kv_reader, runs, rounds, segments, batches, space, *tasks),
+      committer(chunks, log, runs, rounds, mover, segments, batches, flusher, numbers, health, *tasks),
+      fetcher(options.hard_disk, chunks, log, kv_reader, *tasks),
+      reader(chunks, log, kv_reader, fetcher, health),
       writer(world.clock(), chunks, reader, log, runs, space, flusher, health),
       merger(merge_space(options), numbers.next_body(), *kv, *merge_pool, world.clock(), space, health,
              [this] { reclaimer.kick(); }),
       purger(log, kv_reader, segments, batches, merger, health, *tasks),
       remover(chunks, log, batches, flusher, purger, numbers, *tasks),
       installer(chunks, runs, space, flusher, committer, remover, numbers, health, *tasks),
-      cloner(chunks, log, kv_reader, runs, segments, batches, space, numbers, health, *tasks),
+      cloner(chunks, log, kv_reader, runs, mover, segments, batches, space, numbers, health, *tasks),
       relatives(chunks, log, kv_reader, segments, reader, committer, space, *tasks),
       cleaner(options.clean_bytes_per_second, chunks, log, kv_reader, runs, segments, batches, space, health, *tasks),
       reclaimer(log, segments, cleaner, merger, space, health, *tasks) {
-  for (BlockingPool* pool : serving_pools())
-    pool->wait_for_disk(world.clock(), options.folder);
+  for (size_t queue = 0; queue < DiskMeter::kQueues; ++queue) {
+    auto count = [meter = meter, queue](bool ended, TimePoint now) {
+      ended ? meter->finished(queue, now) : meter->submitted(queue, now);
+    };
+    serving_pools()[queue]->wait_for_disk(world.clock(), options.folder, std::move(count));
+  }
   for (const auto& [number, record] : recovered.segments)
     log.add_recovered(number, record);
   log.start(recovered.next_segment);

@@ -5,10 +5,14 @@
 #include <array>
 #include <memory>
 
+#include "chunkserver/store/disk_meter.h"
+#include "chunkserver/store/hard_disks/commit_rounds.h"
+#include "chunkserver/store/hard_disks/stripe_fetcher.h"
 #include "chunkserver/store/kv_reader.h"
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/batch_queue.h"
 #include "chunkserver/store/parts/chunk_table.h"
+#include "chunkserver/store/parts/inline_mover.h"
 #include "chunkserver/store/parts/log_runs.h"
 #include "chunkserver/store/parts/segment_records.h"
 #include "chunkserver/store/parts/store_cloner.h"
@@ -39,7 +43,9 @@ struct StoreParts {
   // Makes everything durable, and stops the tasks. The last batch contains `note`, unless that is 0.
   Task<void> close(uint64_t note = 0);
   // The pools that requests wait for.
-  std::array<BlockingPool*, 3> serving_pools() const { return {log_pool.get(), commit_pool.get(), read_pool.get()}; }
+  std::array<BlockingPool*, DiskMeter::kQueues> serving_pools() const {
+    return {log_pool.get(), commit_pool.get(), read_pool.get()};
+  }
 
   // `io` has only final steps: batches, and writes to the log. `tasks` has everything that may start such steps. Both
   // are destroyed first, because their tasks use the parts.
@@ -55,6 +61,7 @@ struct StoreParts {
   const std::unique_ptr<BlockingPool> read_pool;
   const std::unique_ptr<BlockingPool> merge_pool;
 
+  const std::shared_ptr<DiskMeter> meter;  // shared with the pools' completions
   StoreHealth health;
   StoreNumbers numbers;
   KvReader kv_reader;
@@ -64,7 +71,10 @@ struct StoreParts {
   LogRuns runs;
   SegmentRecords segments;
   BatchQueue batches;
+  CommitRounds rounds;
+  InlineMover mover;
   StoreCommitter committer;
+  StripeFetcher fetcher;
   StoreReader reader;
   StoreWriter writer;
   TableMerger merger;

@@ -225,6 +225,11 @@ Task<Result<ReadResult>> StoreReader::read(ChunkId id, uint64_t version, uint32_
     co_return found.error();
   }
   ChunkPtr chunk = std::move(*found);
+  if (fetcher_.begins_or_runs(chunk, offset, length)) {
+    co_await fetcher_.wait_for(chunk, offset);
+    const Result<void> right = chunk->check_version(version);
+    if (!right && version != chunk->version) co_return right.error();
+  }
   ReadResult result;
   result.offset = offset / kBlockSizeBytes * kBlockSizeBytes;
   uint64_t end = blocks_for(std::min(offset + length, chunk->length_bytes)) * kBlockSizeBytes;

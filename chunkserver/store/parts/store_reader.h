@@ -6,6 +6,7 @@
 
 #include <cstdint>
 
+#include "chunkserver/store/hard_disks/stripe_fetcher.h"
 #include "chunkserver/store/kv_reader.h"
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/chunk_table.h"
@@ -15,8 +16,8 @@ namespace cairn {
 
 class StoreReader {
  public:
-  StoreReader(ChunkTable& chunks, ValueLog& log, KvReader& reader, StoreHealth& health)
-      : chunks_(chunks), log_(log), reader_(reader), health_(health) {}
+  StoreReader(ChunkTable& chunks, ValueLog& log, KvReader& reader, StripeFetcher& fetcher, StoreHealth& health)
+      : chunks_(chunks), log_(log), reader_(reader), fetcher_(fetcher), health_(health) {}
 
   // As in ChunkStore.
   Task<Result<ReadResult>> read(ChunkId id, uint64_t version, uint32_t offset, uint32_t length);
@@ -45,6 +46,7 @@ class StoreReader {
   ChunkTable& chunks_;
   ValueLog& log_;
   KvReader& reader_;
+  StripeFetcher& fetcher_;
   StoreHealth& health_;
 };
 

@@ -86,6 +86,7 @@ Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options
   if (options.open_kv) return options.open_kv(disk, folder);
   LevelDbOptions tuning;
   tuning.syncs_all_batches = true;
+  if (options.hard_disk) tuning.log_fill_bytes = std::min<uint64_t>(4 * kMiB, merge_space(options) / 16);
   tuning.block_cache_bytes = std::max<uint64_t>(options.cache_limit_bytes / 2, 8 * kMiB);
   tuning.table_index_bytes = options.table_index_bytes;
   tuning.write_buffer_bytes = merge_space(options) / 4;

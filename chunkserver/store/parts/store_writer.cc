@@ -83,6 +83,7 @@ Task<Result<void>> StoreWriter::create(ChunkId id, uint64_t version, OwnerHint o
 // Returns the copy that writes of this version go to: the existing one, or one that is being filled.
 Task<Result<ChunkPtr>> StoreWriter::find_for_write(ChunkId id, uint64_t version, uint64_t sequence, OwnerHint owner,
                                                    TimePoint deadline) {
+  deadline = std::min(deadline, clock_.now() + kMissingWriteWait);
   while (true) {
     Result<ChunkPtr> found = co_await chunks_.find(id);
     ChunkPtr incoming = chunks_.incoming(id);
@@ -113,8 +114,9 @@ Task<Result<void>> StoreWriter::wait_until_next(ChunkPtr chunk, uint64_t version
       co_return Error(ErrorCode::kOldVersion, "chunk " + to_string(chunk->id) + " is sealed");
     }
     if (sequence == chunk->sequence + 1 && !chunk->applying()) co_return Result<void>{};
-    Result<void> waited = co_await chunk->may_write.wait_until(clock_, deadline);
-    if (!waited) {
+    const TimePoint until = std::min(deadline, clock_.now() + kMissingWriteWait);
+    Result<void> waited = co_await chunk->may_write.wait_until(clock_, until);
+    if (!waited && (!chunk->applying() || clock_.now() >= deadline)) {
       co_return Error(ErrorCode::kMissingWrites, fmt::format("chunk {}: write {} arrived, but write {} is missing",
                                                              chunk->id, sequence, chunk->sequence + 1));
     }
@@ -230,7 +232,7 @@ Task<Result<void>> StoreWriter::take_data(ChunkPtr chunk, ChunkWrite write) {
   if (!parts) co_return parts.error();
   const uint32_t blocks = parts->whole_blocks();
   Result<std::vector<LogRange>> runs;
-  if (runs_.wants_log(blocks)) runs = co_await runs_.allocate(blocks);
+  if (runs_.writes_at_once(blocks)) runs = co_await runs_.allocate(blocks);
   if (!runs) co_return runs.error();
   if (chunk->removed) {
     runs_.free(*runs);

@@ -33,6 +33,8 @@ class SpaceGuard {
   uint64_t free_bytes() const { return account_.free_bytes(); }
   uint64_t total_bytes() const { return account_.total_bytes(); }
   uint64_t disk_free_bytes() const { return account_.disk_free_bytes(); }
+  // Whether other programs are unlikely to take the space of data that waits in memory.
+  bool is_ample() const { return free_bytes() >= kGiB; }
 
  private:
   World& world_;

@@ -8,6 +8,7 @@ namespace {
 constexpr Duration kBusyPause = 100ms;  // so that neighboring ranges can merge
 constexpr Duration kIdlePause = 1s;
 constexpr uint64_t kLeastStepBytes = kMiB;
+constexpr uint64_t kLeastHardDiskStepBytes = 256 * kMiB;  // it discards nothing, and each step costs a sync
 constexpr uint64_t kStepsMax = 128;  // more data gets larger steps, so that reclaiming keeps up with any writer
 constexpr int kPauseAfterStep = 15;  // times as long as the step took
 constexpr Duration kStepPauseMin = 2ms, kStepPauseMax = 60ms;
@@ -30,7 +31,7 @@ uint64_t StoreReclaimer::due_bytes() const {
 // A disk that discards 64 MiB at once can block all other requests for 50 ms.
 Task<Result<void>> StoreReclaimer::reclaim_in_steps() {
   const uint64_t due = log_.unpunched_bytes();
-  const uint64_t step = std::max(kLeastStepBytes, due / kStepsMax);
+  const uint64_t step = std::max(log_.hard_disk() ? kLeastHardDiskStepBytes : kLeastStepBytes, due / kStepsMax);
   for (uint64_t left = due;; left -= step) {
     const bool urgent = left + log_.dead_bytes() > space_.free_bytes() / kUrgentPart;
     const TimePoint began = tasks_.clock().now();
@@ -43,7 +44,7 @@ Task<Result<void>> StoreReclaimer::reclaim_in_steps() {
 }
 
 Task<void> StoreReclaimer::run() {
-  Duration pause = kBusyPause;
+  Duration pause = log_.hard_disk() && space_.is_ample() ? kIdlePause : kBusyPause;
   while (!health_.failed()) {
     Result<void> slept = co_await tasks_.sleep_for(pause);
     if (!slept) break;

@@ -22,6 +22,7 @@ constexpr size_t kCasesNamedMax = 3;
 constexpr Duration kRoundTripSlow = 5ms;
 constexpr int kPingsResentMin = 3;  // a single pause of a virtual machine is not a loss
 constexpr Duration kClockOffsetMax = 2s;
+constexpr uint64_t kHardDiskReadUs = 3'000;           // flash takes a tenth of that
 constexpr uint64_t kMasterSyncSlowUs = 20'000;        // a hard disk
 constexpr uint64_t kChunkserverSyncSlowUs = 100'000;  // an overloaded or failing one
 constexpr uint64_t kMountSilentMs = 6000;             // two renewals
@@ -237,6 +238,7 @@ class ClusterChecks {
     Cases failing;
     Cases slow_masters;
     Cases slow;
+    Cases seeks;
     Cases system;
     Cases shared;
     Cases untested;
@@ -254,6 +256,9 @@ class ClusterChecks {
         if (disk.sync_us > (server.is_master ? kMasterSyncSlowUs : kChunkserverSyncSlowUs))
           (server.is_master ? slow_masters : slow)
               .push_back(fmt::format("a sync in {} takes {}", where, human_duration_us(disk.sync_us)));
+        if (disk.flash_read_us > kHardDiskReadUs)
+          seeks.push_back(
+              fmt::format("{} counts as flash, but a read takes {}", where, human_duration_us(disk.flash_read_us)));
         if (!disk.filesystem.empty() && !is_tested(disk.filesystem))
           untested.push_back(fmt::format("{} is on {}", where, disk.filesystem));
         if (server.is_master || disk.device.empty()) continue;
@@ -268,6 +273,8 @@ class ClusterChecks {
         "changes of names and each fsync wait for it: move the master to an SSD of its own");
     add("slow_disk", true, slow,
         "find other users of the disk ('iostat -x 1'); if it has none, drain it with 'cairn server drain'");
+    add("undetected_hard_disk", false, seeks,
+        "if it is a hard disk, add DIRECTORY=hdd to store.kinds, and restart the chunkserver");
     add("system_disk", false, system,
         "give the data its own disk: a full one would also stop the machine's other services");
     add("shared_disk", !one_machine_, shared,

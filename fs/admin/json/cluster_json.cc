@@ -220,7 +220,8 @@ boost::json::array disks_json(ClusterId cluster, const std::vector<ServerStatus>
                        {"free_bytes", disk.free_bytes},
                        {"chunks", disk.chunks},
                        {"device", disk.description},
-                       {"smart", disk.smart}});
+                       {"smart", disk.smart},
+                       {"kind", disk.kind}});
     }
   }
   return disks;

@@ -273,12 +273,14 @@ Task<void> ChunkWriter::ask_to_write(ReplicaAddress replica, Message message, Pr
   }
   std::vector<ReplicaAddress> behind = message.common.chain;
   auto answered = std::make_shared<Promise<ChunkWriteReply>>(std::move(done));
-  TimePoint asked = behind.empty() ? servers_.asks(replica) : servers_.asks_row(replica, answered);
+  TimePoint asked = behind.empty() ? servers_.asks(replica) : servers_.asks_row(replica, behind, answered);
   RpcClient::CallOptions options{.deadline = asked + kChunkWriteDeadline};
   if (message.in_lane) options.lane = message.common.chunk.value;
-  // The link may just have become slow. A chain that really hangs is given up much earlier.
+  // The link may just have become slow. A chain that really hangs is given up much earlier, and then gets no overtime.
   if (!behind.empty())
     options.deadline += time_on_slowest_link(std::min(servers_.writes().in_flight_bytes(), kChunkSizeBytes));
+  OvertimeWhile overtime([&] { return behind.empty() ? servers_.is_busy(replica.address) : !answered->is_set(); });
+  options.overtime = &overtime;
   RpcClient& server = servers_.client(replica.address);
   Result<Answer<ChunkWriteReply>> answer = Error(ErrorCode::kUnavailable);
   if (message.ranges.empty()) {
@@ -287,6 +289,8 @@ Task<void> ChunkWriter::ask_to_write(ReplicaAddress replica, Message message, Pr
     ChunkWriteManyRequest request{.common = std::move(message.common), .ranges = std::move(message.ranges)};
     answer = co_await typed_call(server, std::move(request), options, std::move(message.data));
   }
+  // The first server of a chain may still be waiting for another one.
+  if (answer.failed_with(ErrorCode::kTimeout) && answered->is_set()) co_return;
   servers_.note_answer(replica, asked, answer.has_value(), behind.empty());
   if (!answer) {
     answered->set(answer.error());
@@ -367,7 +371,8 @@ Task<Result<void>> ChunkWriter::catch_up(ServerId server, uint64_t from, Chain c
     if (!write) continue;  // durable everywhere meanwhile
     ChunkWriteRequest request = request_for(sequence, *write);
     Payload data = write->data;
-    RpcClient::CallOptions options{.deadline = world_.clock().now() + kChunkWriteDeadline};
+    auto overtime = servers_.while_busy(address);
+    RpcClient::CallOptions options{.deadline = world_.clock().now() + kChunkWriteDeadline, .overtime = &overtime};
     auto answer = co_await typed_call(servers_.client(address), std::move(request), options, std::move(data));
     if (!answer) co_return answer.error();
     if (chain != this->chain()) co_return Result<void>();

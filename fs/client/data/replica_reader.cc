@@ -62,6 +62,10 @@ Task<Result<void>> ReplicaReader::read(ReplicaAddress replica, ChunkPlace place,
   RpcClient::CallOptions options{.deadline = asked + (hurries ? servers_.patience(size) : kChunkReadDeadline)};
   if (size > kSmallTransferBytes) options.lane = place.chunk.value + offset / kMiB;
   options.in_order = false;
+  OvertimeWhile overtime([&] {
+    return hurries ? servers_.is_worth_waiting_for(replica.address, asked) : servers_.is_busy(replica.address);
+  });
+  options.overtime = &overtime;
   auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
   ticket.end(answer.has_value(), servers_.latency(replica.address));
   if (!answer) {
@@ -102,6 +106,8 @@ Task<Result<void>> ReplicaReader::read_decoded(ReplicaAddress decoder, ChunkPlac
   RpcClient::CallOptions options{.deadline = asked + kChunkReadDeadline};
   if (size > kSmallTransferBytes) options.lane = place.chunk.value + offset / kMiB;
   options.in_order = false;
+  auto overtime = servers_.while_busy(decoder.address);
+  options.overtime = &overtime;
   CodedReadRequest request{.source = source_of(place), .offset = offset, .length = size};
   auto answer = co_await typed_call(servers_.client(decoder.address), std::move(request), options);
   ticket.end(answer.has_value(), servers_.latency(decoder.address));
@@ -114,18 +120,19 @@ Task<Result<void>> ReplicaReader::read_decoded(ReplicaAddress decoder, ChunkPlac
 }
 
 Task<Result<Answer<ChunkMapReply>>> ReplicaReader::ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
-                                                           TimePoint deadline) {
+                                                           RpcClient::CallOptions options) {
   RpcClient& client = servers_.client(replica.address);
-  if (!place.parts)
-    return typed_call(client, ChunkMapRequest{place.capability, place.chunk, place.version}, {.deadline = deadline});
+  if (!place.parts) return typed_call(client, ChunkMapRequest{place.capability, place.chunk, place.version}, options);
   CodedMapRequest request{source_of(place)};
   request.source.parts.doubtful = avoided_parts(*place.parts);
-  return typed_call(client, std::move(request), {.deadline = deadline});
+  return typed_call(client, std::move(request), options);
 }
 
 Task<Result<void>> ReplicaReader::read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out) {
   TimePoint asked = world_.clock().now();
-  auto answer = co_await ask_map(replica, place, asked + kChunkReadDeadline);
+  auto overtime = servers_.while_busy(replica.address);
+  const RpcClient::CallOptions options{.deadline = asked + kChunkReadDeadline, .overtime = &overtime};
+  auto answer = co_await ask_map(replica, place, options);
   if (!answer) {
     ErrorCode code = answer.error().code;
     if (code == ErrorCode::kUnavailable || code == ErrorCode::kTimeout) servers_.note_failure(replica, asked);

@@ -57,7 +57,7 @@ class ReplicaReader {
   // Verifies the answer, and cuts the range out of it.
   static Result<Payload> take_answer(Answer<ChunkReadReply>& answer, uint32_t offset, uint32_t size, uint32_t limit);
   Task<Result<Answer<ChunkMapReply>>> ask_map(const ReplicaAddress& replica, const ChunkPlace& place,
-                                              TimePoint deadline);
+                                              RpcClient::CallOptions options);
 
   World& world_;
   ChunkMaster& master_;

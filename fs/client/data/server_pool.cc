@@ -32,6 +32,8 @@ constexpr Duration kWatchPeriod = std::chrono::milliseconds(300);
 constexpr Duration kDoubtLasts = std::chrono::seconds(10);
 // After this time without an answer, a chain is replaced by direct requests. The time on the link does not count.
 constexpr Duration kRowHangs = std::chrono::milliseconds(500);
+constexpr Duration kAskWhyAfter = std::chrono::milliseconds(200);  // so that the next look has the answer
+constexpr int kRoundTripsToConnect = 4;
 constexpr Duration kCatchUpAfterLookup = std::chrono::seconds(2);
 constexpr uint64_t kWriteMessageBytesMin = 2 * kSmallTransferBytes;
 constexpr uint64_t kWriteMessageBytesMax = kMiB;
@@ -74,6 +76,7 @@ struct ServerPool::Server {
   std::unique_ptr<RpcClient> client;
   TimePoint avoid_until{};
   TimePoint failed_at{};
+  Duration last_read_took{};
   bool silent = false;
   bool probing = false;  // probe() is running
   std::vector<PendingSync> syncs;
@@ -86,6 +89,7 @@ struct ServerPool::Server {
 ServerPool::ServerPool(World& world, Hello hello, uint32_t lanes)
     : world_(world),
       options_{.hello = std::move(hello), .lanes = lanes},
+      busy_(world, options_.hello),
       writes_(world),
       reads_(world, kFirstReadsBytes),
       tasks_(world.executor(), world.clock()) {}
@@ -107,6 +111,32 @@ ServerPool::Server& ServerPool::server(const std::string& address) {
 
 RpcClient& ServerPool::client(const std::string& address) {
   return *server(address).client;
+}
+
+bool ServerPool::is_busy(const std::string& address) {
+  ask_why_late(address);
+  return busy_.is_busy(address);
+}
+
+// A single read may hang on a disk that otherwise works. It then takes much longer than the others.
+bool ServerPool::is_worth_waiting_for(const std::string& address, TimePoint asked) {
+  ask_why_late(address);
+  const Duration patience = std::max<Duration>(kChunkReadDeadline, 2 * server(address).last_read_took);
+  return busy_.is_worth_waiting_for(address) && world_.clock().now() < asked + patience;
+}
+
+bool ServerPool::waits_for_busy_server() const {
+  const auto is_busy = [this](const std::string& address) { return busy_.is_busy(address); };
+  return std::ranges::any_of(slow_.owing_since(world_.clock().now()), is_busy) ||
+         std::ranges::any_of(rows_, [this](const Row& row) { return !row.done->is_set() && is_only_busy(row); });
+}
+
+void ServerPool::ask_why_late(const std::string& address) {
+  const Duration link_delay = own_delay() + kRoundTripsToConnect * client(address).round_trip();
+  busy_.ask(address, link_delay);
+  for (const Server* other : answered_last_) {
+    if (other != nullptr && other->replica.address != address) return busy_.ask(other->replica.address, link_delay);
+  }
 }
 
 void ServerPool::open_lanes(const std::vector<ReplicaAddress>& replicas) {
@@ -161,7 +191,8 @@ Task<void> ServerPool::run_syncs(Server& server) {
     for (Server::PendingSync& pending : batch)
       request.items.push_back(std::move(pending.item));
     TimePoint asked = asks(server.replica);
-    RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline};
+    auto overtime = while_busy(server.replica.address);
+    RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline, .overtime = &overtime};
     Result<Answer<ChunkSyncReply>> answer = silence(server.replica.address);
     if (!server.silent) answer = co_await typed_call(*server.client, std::move(request), options);
     note_answer(server.replica, asked, answer.has_value());
@@ -203,7 +234,8 @@ Task<void> ServerPool::run_writes(Server& server) {
       server.writes.pop_front();
     }
     TimePoint asked = asks(server.replica);
-    RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline};
+    auto overtime = while_busy(server.replica.address);
+    RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline, .overtime = &overtime};
     Result<Answer<WriteFilesReply>> answer = silence(server.replica.address);
     if (!server.silent) answer = co_await typed_call(*server.client, std::move(request), options, std::move(data));
     if (answer.failed_with(ErrorCode::kNotSupported)) {  // a server of 0.1.0
@@ -221,7 +253,8 @@ Task<void> ServerPool::run_writes(Server& server) {
 
 Task<void> ServerPool::write_one(Server& server, PendingWrite write) {
   TimePoint asked = asks(server.replica);
-  RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline};
+  auto overtime = while_busy(server.replica.address);
+  RpcClient::CallOptions options{.deadline = asked + kChunkSyncDeadline, .overtime = &overtime};
   auto answer = co_await typed_call(*server.client, std::move(write.request), options, std::move(write.data));
   note_answer(server.replica, asked, answer.has_value());
   if (answer && !answer->reply.acks.empty()) {
@@ -255,13 +288,26 @@ TimePoint ServerPool::asks(const ReplicaAddress& replica) {
   return now;
 }
 
-TimePoint ServerPool::asks_row(const ReplicaAddress& first, std::shared_ptr<Promise<ChunkWriteReply>> done) {
+TimePoint ServerPool::asks_row(const ReplicaAddress& first, const std::vector<ReplicaAddress>& behind,
+                               std::shared_ptr<Promise<ChunkWriteReply>> done) {
   const TimePoint now = world_.clock().now();
   Server& head = server(first.address);
   head.replica.server = first.server;
-  rows_.push_back({.first = &head, .asked = now, .moved = now, .done = std::move(done)});
+  Row& row = rows_.emplace_back(Row{.servers = {&head}, .asked = now, .moved = now, .done = std::move(done)});
+  for (const ReplicaAddress& replica : behind)
+    row.servers.push_back(&server(replica.address));
   begin_to_watch();
   return now;
+}
+
+bool ServerPool::is_only_busy(const Row& row) const {
+  bool busy = false;
+  for (const Server* member : row.servers) {
+    const Diagnosis diagnosis = busy_.diagnosis(member->replica.address).value_or(Diagnosis::kSlow);
+    if (diagnosis == Diagnosis::kSlow) return false;
+    busy = busy || diagnosis == Diagnosis::kBusy;
+  }
+  return busy;
 }
 
 // Later messages to the same server are given up too, so that the writes of a chunk are sent again in order.
@@ -271,8 +317,12 @@ void ServerPool::give_up_rows(TimePoint now) {
   const Duration patience = kRowHangs + time_on_slowest_link(std::min(in_flight, kWriteMessageBytesMax));
   std::set<const Server*> hanging;
   for (Row& row : rows_) {
-    if (now >= row.moved + patience) hanging.insert(row.first);
-    if (!hanging.contains(row.first)) continue;
+    if (now >= row.moved + kAskWhyAfter) {
+      for (const Server* member : row.servers)
+        ask_why_late(member->replica.address);
+    }
+    if (now >= row.moved + patience && !is_only_busy(row)) hanging.insert(row.servers.front());
+    if (!hanging.contains(row.servers.front())) continue;
     doubt_until_ = now + kDoubtLasts;
     row.done->set(ChunkWriteReply());
   }
@@ -290,19 +340,28 @@ Task<void> ServerPool::watch() {
     if (!slept) break;
     const TimePoint now = world_.clock().now();
     give_up_rows(now);
+    for (const std::string& address : slow_.owing_since(now - kAskWhyAfter))
+      ask_why_late(address);
     const std::vector<std::string> laggards = slow_.laggards(now);
     if (laggards.empty() && slow_.in_doubt(now)) trial_.begin(now);
     for (const std::string& address : laggards)
-      drop_laggard(address);
+      tasks_.spawn(drop_laggard(address));
   }
   watching_ = false;
 }
 
-// Disconnects a server that delays all others. Its requests then fail, and chunks continue without its replicas, as
-// after any failure. A server whose name has just been looked up may not have received them yet.
-void ServerPool::drop_laggard(const std::string& address) {
+// Disconnects a server that delays all others, unless it is only busy. Its requests then fail, and chunks continue
+// without its replicas, as after any failure. A server whose name has just been looked up may not have received them
+// yet.
+Task<void> ServerPool::drop_laggard(std::string address) {
   Server& laggard = server(address);
-  if (laggard.client->looked_up_at() > world_.clock().now() - kCatchUpAfterLookup) return;
+  if (laggard.client->looked_up_at() > world_.clock().now() - kCatchUpAfterLookup) co_return;
+  ask_why_late(address);
+  co_await busy_.wait_for_answer(address);
+  if (busy_.is_busy(address)) {
+    slow_.excuse(address);
+    co_return;
+  }
   if (!slow(address)) log_slow(laggard.replica, "writes");
   slow_.mark(address, world_.clock().now());
   laggard.client->drop("it responds much more slowly than the others");
@@ -313,7 +372,7 @@ bool ServerPool::wants_trial(uint64_t bytes) const {
 }
 
 void ServerPool::note_trial(const ChainTrial::Times& times) {
-  if (const std::optional<std::string> laggard = trial_.answered(times)) drop_laggard(*laggard);
+  if (const std::optional<std::string> laggard = trial_.answered(times)) tasks_.spawn(drop_laggard(*laggard));
 }
 
 bool ServerPool::in_doubt() const {
@@ -321,7 +380,9 @@ bool ServerPool::in_doubt() const {
 }
 
 void ServerPool::note_read(const std::string& address, TimePoint asked, uint64_t bytes) {
-  if (asked >= client(address).looked_up_at()) slow_.read(address, world_.clock().now() - asked, bytes);
+  Server& answered = server(address);
+  answered.last_read_took = world_.clock().now() - asked;
+  if (asked >= answered.client->looked_up_at()) slow_.read(address, answered.last_read_took, bytes);
 }
 
 void ServerPool::note_late_read(const ReplicaAddress& replica) {
@@ -339,7 +400,7 @@ void ServerPool::note_failure(const ReplicaAddress& replica, TimePoint asked) {
   Server& failed = server(replica.address);
   failed.replica.server = replica.server;
   failed.avoid_until = now + kAvoidFor;
-  if (now - asked < kWaitedInVain) return;
+  if (now - asked < kWaitedInVain || busy_.is_busy(replica.address)) return;
   failed.failed_at = now;
   if (failed.silent || tasks_.stop_requested()) return;
   failed.silent = true;
@@ -351,6 +412,7 @@ void ServerPool::note_success(const ReplicaAddress& replica) {
   Server& answered = server(replica.address);
   answered.avoid_until = TimePoint{};
   answered.silent = false;
+  if (answered_last_[0] != &answered) answered_last_ = {&answered, answered_last_[0]};
 }
 
 // Pings a silent server until it answers.
@@ -419,6 +481,7 @@ std::set<std::string> ServerPool::in_trouble() const {
 Task<void> ServerPool::stop() {
   for (auto& [address, server] : servers_)
     co_await server->client->stop();
+  co_await busy_.stop();
   co_await tasks_.stop();
 }
 

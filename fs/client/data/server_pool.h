@@ -3,6 +3,7 @@
 // Event-loop thread only. Must outlive the readers and writers that use it; stop() closes all connections.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -10,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "common/busy/busy_servers.h"
 #include "common/proto/messages.h"
 #include "common/rpc/rpc.h"
 #include "common/rpc/transfer_window.h"
@@ -21,7 +23,8 @@
 
 namespace cairn {
 
-// These limits are for slow disks. Keepalives (rpc.h) detect a server that is down or disconnected within 2 s.
+// These limits are for slow disks; a busy one gets more time (BusyServers). Keepalives (rpc.h) detect a server that is
+// down or disconnected within 2 s.
 inline constexpr Duration kChunkWriteDeadline = std::chrono::seconds(10);
 inline constexpr Duration kChunkSyncDeadline = std::chrono::seconds(20);
 inline constexpr Duration kChunkReadDeadline = std::chrono::seconds(5);
@@ -40,6 +43,16 @@ class ServerPool {
   // The shortest round trip to this server or any earlier one; zero: unknown. The server's own time can be far too
   // long: its connection may have begun behind the data for other servers.
   Duration latency(const std::string& address);
+
+  // As in BusyServers, for a late call, and a read that was sent at `asked`. Both also ask the server again.
+  bool is_busy(const std::string& address);
+  bool is_worth_waiting_for(const std::string& address, TimePoint asked);
+  // Lets a call continue while its server is busy. `address` must outlive the result.
+  auto while_busy(const std::string& address) {
+    return OvertimeWhile([this, &address] { return is_busy(address); });
+  }
+  // Whether a write or sync waits for a busy server.
+  bool waits_for_busy_server() const;
 
   // The two directions of this machine's link.
   TransferWindow& writes() { return writes_; }
@@ -64,7 +77,8 @@ class ServerPool {
   // Likewise, for a request to the first server of a chain, in which each one waits for the next. If the chain hangs,
   // it is unknown which server is responsible. `done` then soon gets a reply without acknowledgements, and the caller
   // must ask each server directly.
-  TimePoint asks_row(const ReplicaAddress& first, std::shared_ptr<Promise<ChunkWriteReply>> done);
+  TimePoint asks_row(const ReplicaAddress& first, const std::vector<ReplicaAddress>& behind,
+                     std::shared_ptr<Promise<ChunkWriteReply>> done);
   // `well`: it succeeded. `alone`: the server did not have to wait for others in a chain.
   void note_answer(const ReplicaAddress& replica, TimePoint asked, bool well, bool alone = true);
   // How long to wait for a read before asking another replica.
@@ -111,13 +125,17 @@ class ServerPool {
   void begin_to_watch();
   Task<void> probe(Server& server);
   Task<void> watch();
-  void drop_laggard(const std::string& address);
+  Task<void> drop_laggard(std::string address);
+  // Also asks another server, for comparison.
+  void ask_why_late(const std::string& address);
   Duration own_delay() const { return writes_.delay() + reads_.delay(); }
 
   World& world_;
   RpcClientOptions options_;
   std::map<std::string, std::unique_ptr<Server>> servers_;
   SlowServers slow_;
+  BusyServers busy_;
+  std::array<const Server*, 2> answered_last_{};  // two different servers, or null
   ChainTrial trial_;
   SyncedRoute synced_route_;
   Duration latency_{};
@@ -126,12 +144,13 @@ class ServerPool {
   uint64_t closed_bytes_ = 0;  // reserved since `closed_since_`
   TimePoint closed_since_{};
   struct Row {
-    const Server* first;
+    std::vector<const Server*> servers;
     TimePoint asked;
     TimePoint moved;  // when an earlier one was last answered: until then, this one may have been queued
     std::shared_ptr<Promise<ChunkWriteReply>> done;
   };
   void give_up_rows(TimePoint now);
+  bool is_only_busy(const Row& row) const;
 
   std::vector<Row> rows_;  // chains without an answer, and some that have answered
   bool watching_ = false;

@@ -81,6 +81,14 @@ bool SlowServers::waits() const {
   return std::ranges::any_of(servers_, [](const auto& entry) { return !entry.second.owed.empty(); });
 }
 
+std::vector<std::string> SlowServers::owing_since(TimePoint time) const {
+  std::vector<std::string> found;
+  for (const auto& [address, server] : servers_) {
+    if (!server.owed.empty() && server.owed.begin()->first <= time) found.push_back(address);
+  }
+  return found;
+}
+
 bool SlowServers::overdue(const Server& server, TimePoint now) {
   if (server.owed.empty()) return false;
   const auto& [asked, queued] = *server.owed.begin();

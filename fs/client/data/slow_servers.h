@@ -30,6 +30,10 @@ class SlowServers {
   // `well`: it succeeded. `alone`: the server did not have to wait for others in a chain.
   void answered(const std::string& address, TimePoint asked, TimePoint now, bool well, bool alone = true);
   bool waits() const;  // whether any server still has to answer
+  // Servers that have not answered a request from this time or before.
+  std::vector<std::string> owing_since(TimePoint time) const;
+  // The server's recent times were due to its queue.
+  void excuse(const std::string& address) { servers_[address].answers = 0; }
   // Servers that delay all others. Either an answer has been due for long, while others have answered requests at least
   // as recent in much less time. Or the server has repeatedly taken many times as long as the others.
   std::vector<std::string> laggards(TimePoint now) const;

@@ -16,8 +16,6 @@ constexpr int kRoundsMax = 4;  // after the first; each over all replicas, with 
 // Without a sequence number, a layout omits servers that are being compared, until the others count as down (3 s).
 constexpr int kRoundsWithoutSequence = 8;
 constexpr Backoff kRoundPauses(100ms, 800ms);
-// A stream reads this much from one replica: enough for few seeks, and its read-ahead still keeps several disks busy.
-constexpr uint64_t kStripeBytes = 16 * kMiB;
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end.
 constexpr Duration kRaiseWait = std::chrono::seconds(20);

@@ -42,7 +42,8 @@ FileWriter::FileWriter(WriterShared& shared, Inode& inode)
       sender_(shared, inode, unsent_, chunks_, pending_, opener_, errors_),
       committer_(shared, inode, chunks_, pending_, sender_, errors_, tasks_, [this] { return open(); }),
       lease_(shared, inode, pending_, changes_, errors_, tasks_),
-      write_back_(pending_, tasks_, [this] { return committer_.sync(Committer::Kind::kBackground); }),
+      write_back_(pending_, shared.write_back_due, tasks_,
+                  [this] { return committer_.sync(Committer::Kind::kBackground); }),
       tasks_(shared.world.executor(), shared.world.clock()) {
   pending_.on_change([this] { kept_.follow(); });
 }

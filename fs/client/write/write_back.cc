@@ -2,6 +2,13 @@
 
 namespace cairn {
 
+void WriteBack::plan() {
+  if (planned_) return;
+  const TimePoint now = tasks_.clock().now();
+  if (next_due_ <= now) next_due_ = now + kWriteBackDelay;
+  plan_after(next_due_ - now);
+}
+
 void WriteBack::plan_after(Duration delay) {
   if (std::exchange(planned_, true)) return;
   tasks_.spawn(run(delay));

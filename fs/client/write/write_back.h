@@ -12,7 +12,7 @@
 
 namespace cairn {
 
-// Time from a write until it is synced in the background.
+// The longest time from a write until it is synced in the background.
 inline constexpr Duration kWriteBackDelay = std::chrono::milliseconds(300);
 // Pause before an attempt without an answer is repeated.
 inline constexpr Duration kWriteBackRetry = std::chrono::seconds(1);
@@ -24,11 +24,12 @@ class WriteBack {
  public:
   // `sync`: makes everything that was written durable, and commits it.
   using Sync = std::function<Task<Result<void>>()>;
-  WriteBack(const PendingAttributes& pending, TaskGroup& tasks, Sync sync)
-      : pending_(pending), tasks_(tasks), sync_(std::move(sync)) {}
+  // `next_due`: shared by all files of the mount. They are written back together, so that a disk syncs once for all.
+  WriteBack(const PendingAttributes& pending, TimePoint& next_due, TaskGroup& tasks, Sync sync)
+      : pending_(pending), next_due_(next_due), tasks_(tasks), sync_(std::move(sync)) {}
 
   // Call after each write. Has no effect if an attempt is already planned.
-  void plan() { plan_after(kWriteBackDelay); }
+  void plan();
   // Starts a sync now, to free the memory of KeptWrites. Has no effect while an earlier call's sync is running.
   void hurry();
   bool planned() const { return planned_; }
@@ -43,6 +44,7 @@ class WriteBack {
   Task<void> sync_now();
 
   const PendingAttributes& pending_;
+  TimePoint& next_due_;
   TaskGroup& tasks_;
   Sync sync_;
   bool planned_ = false;

@@ -36,6 +36,7 @@ struct WriterShared {
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
   bool draining = false;  // slows down writes, for FileSystem::drain()
+  TimePoint write_back_due{};  // for WriteBack
   WriteThreads threads{world};
 
   TimePoint deadline() const { return world.clock().now() + request_timeout; }

@@ -137,6 +137,7 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
     room_.full.freed(request.server, room_.now());
   }
   server->copy_bytes_per_second = request.copy_bytes_per_second;
+  server->disk_work = request.disk_work;
   if (request.has_clients)
     room_.clients_until = room_.now() + 2 * std::chrono::milliseconds(room_.options.heartbeat_ms);
   reply.has_clients = room_.has_clients();

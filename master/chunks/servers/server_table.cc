@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/proto/disk_work.h"
 #include "common/proto/messages.h"
 #include "master/placement/fallen_together.h"
 
@@ -134,6 +135,16 @@ void ServerTable::found_slow(ServerId id) {
 bool ServerTable::slow(ServerId id) const {
   const LiveServer* server = find(id);
   return server && world_.clock().now() < server->slow_until;
+}
+
+bool ServerTable::busy(ServerId id) const {
+  const LiveServer* server = find(id);
+  if (server == nullptr || !server->disk_work || !alive(id)) return false;
+  std::vector<DiskWork> all;
+  for (const auto& [other, live] : servers_) {
+    if (live.disk_work && alive(other)) all.push_back(*live.disk_work);
+  }
+  return diagnose(*server->disk_work, all) == Diagnosis::kBusy;
 }
 
 void ServerTable::suspect(ServerId id) {

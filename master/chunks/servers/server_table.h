@@ -34,6 +34,7 @@ struct LiveServer {
   uint64_t incarnation = 0;
   SpaceReport space;
   FreedSpace freed;
+  std::optional<DiskWork> disk_work;
   TimePoint heard{};                   // when its last heartbeat arrived
   uint64_t promised_bytes = 0;         // granted since it last reported its free space
   uint32_t copies_running = 0;         // repairs that it is the source or target of
@@ -88,6 +89,8 @@ class ServerTable {
   // if others suffice. Ignored if it has just started.
   void found_slow(ServerId server);
   bool slow(ServerId server) const;
+  // Whether its last heartbeat shows that requests wait for each other, and not for a slow disk.
+  bool busy(ServerId server) const;
   // An order could not reach the server: it counts as down until its next heartbeat.
   void suspect(ServerId server);
   // A client has waited for the server in vain. It counts as down if its last heartbeat is at least `overdue` old.

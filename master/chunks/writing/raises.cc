@@ -22,7 +22,7 @@ struct Raises::Round {
 namespace {
 constexpr int kConflictsMax = 5;
 constexpr size_t kDoubtedMax = 10'000;
-// To record a version is one small write. A server that takes longer hangs.
+// To record a version is one small write. A server that takes longer hangs, unless it is busy.
 constexpr Duration kRaiseHangs = std::chrono::milliseconds(1500);
 constexpr Duration kSlowRaiseHangs = std::chrono::milliseconds(200);  // for servers that were slow recently
 }  // namespace
@@ -30,7 +30,10 @@ constexpr Duration kSlowRaiseHangs = std::chrono::milliseconds(200);  // for ser
 Task<void> Raises::order_raise_one(ChunkId chunk, uint64_t from, uint64_t to, ServerId server,
                                    std::shared_ptr<Round> round) {
   RaiseVersionRequest request{.chunk = chunk, .from_version = from, .to_version = to};
-  auto reply = co_await room_.order(server, std::move(request));
+  const TimePoint give_up = room_.now() + kOvertimeMax;
+  auto reply = co_await room_.order(server, request);
+  while (reply.failed_with(ErrorCode::kTimeout) && room_.servers.busy(server) && room_.now() < give_up)
+    reply = co_await room_.order(server, request);
   if (reply) {
     round->answers.push_back({.server = server, .incarnation = reply->incarnation, .status = reply->status});
   } else if (reply.failed_with(ErrorCode::kNotFound)) {
@@ -51,6 +54,8 @@ Task<std::vector<Raises::Answer>> Raises::order_raise(ChunkId chunk, uint64_t fr
     tasks_.spawn(order_raise_one(chunk, from, to, server, round));
   const TimePoint begun = room_.now();
   auto slow = [this](ServerId server) { return room_.servers.slow(server); };
+  auto busy = [this](ServerId server) { return room_.servers.busy(server); };
+  TimePoint excused_until = begun;
   bool hang = false;  // the servers that have not answered
   while (!round->waiting.empty()) {
     if (hang && round->answers.size() >= enough) break;
@@ -59,8 +64,12 @@ Task<std::vector<Raises::Answer>> Raises::order_raise(ChunkId chunk, uint64_t fr
       continue;
     }
     const TimePoint until = begun + (std::ranges::all_of(round->waiting, slow) ? kSlowRaiseHangs : kRaiseHangs);
-    Result<void> changed = co_await round->changed.wait_until(room_.clock(), until);
+    Result<void> changed = co_await round->changed.wait_until(room_.clock(), std::max(until, excused_until));
     if (changed) continue;
+    if (std::ranges::any_of(round->waiting, busy)) {
+      excused_until = room_.now() + kSlowRaiseHangs;
+      continue;
+    }
     hang = true;
     for (ServerId server : round->waiting)
       room_.servers.found_slow(server);

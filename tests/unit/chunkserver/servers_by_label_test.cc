@@ -41,6 +41,22 @@ TEST(SplitByLabels, DirectoriesWithTheSameLabelsAreAServer) {
   EXPECT_THAT(all[2].others_here, testing::Optional(IsEmpty()));
 }
 
+TEST(CheckKinds, NamesWhatIsWrong) {
+  ChunkServerSettings server = settings();
+  server.kinds = {"/disk1=hdd", "/old=flash"};
+  EXPECT_TRUE(check_kinds(server));
+  const std::vector<std::pair<std::string, std::string>> cases = {{"hdd", "is not DIRECTORY=hdd"},
+                                                                  {"/disk2=ssd", "is not DIRECTORY=hdd"},
+                                                                  {"/disk9=hdd", "/disk9 is not among"},
+                                                                  {"/disk1=flash", "/disk1 has two entries"}};
+  for (const auto& [wrong, message] : cases) {
+    server.kinds = {"/disk1=hdd", wrong};
+    const Result<void> checked = check_kinds(server);
+    ASSERT_TRUE(checked.failed_with(ErrorCode::kInvalid)) << wrong;
+    EXPECT_THAT(checked.error().message(), HasSubstr(message));
+  }
+}
+
 TEST(SplitByLabels, WhatIsWrongIsNamed) {
   for (const char* wrong : {"flash", "/disk1=", "/disk9=flash"}) {
     Result<std::vector<ChunkServerSettings>> all = split_by_labels(settings(), {wrong});

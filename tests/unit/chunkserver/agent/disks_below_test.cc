@@ -43,6 +43,22 @@ TEST_F(DisksBelowTest, PartitionsVolumesAndArraysLeadToTheirWholeDisks) {
   EXPECT_THAT(physical_disks(top / "loop0"), testing::ElementsAre("loop0"));
 }
 
+TEST_F(DisksBelowTest, OnlyRealDisksThatRotateAreHardDisks) {
+  const auto is_hard = [this](const std::string& path, int rotational, const std::string& vendor) {
+    std::filesystem::create_directories(top / path / "queue");
+    std::filesystem::create_directories(top / path / "device");
+    std::ofstream(top / path / "queue/rotational") << rotational << "\n";
+    std::ofstream(top / path / "device/vendor") << vendor << "\n";
+    return is_hard_disk(top / path);
+  };
+  EXPECT_TRUE(is_hard("pci0000:00/ata1/block/sda", 1, "ATA     "));
+  EXPECT_TRUE(is_hard("virtual/block/loop0", 1, ""));
+  EXPECT_FALSE(is_hard("pci0000:00/ata2/block/sdb", 0, "ATA     "));
+  EXPECT_FALSE(is_hard("pci0000:00/virtio1/block/vda", 1, "0x1af4"));
+  EXPECT_FALSE(is_hard("pci0000:00/host2/block/sdc", 1, "VMware  "));
+  EXPECT_FALSE(is_hard_disk(top / "none"));
+}
+
 TEST_F(DisksBelowTest, OneUnreadableDeviceMakesAllUnknown) {
   add_device("sda");
   add_device("md0", {"sda", "gone"});

@@ -3,9 +3,11 @@ cairn_test(chunk_store_test
     disks/chunk_places_test.cc
     parts/chunk_table_test.cc
     data_folders_test.cc
+    disk_meter_test.cc
     disks/disk_watch_test.cc
     space/erased_test.cc
     extent_map_test.cc
+    hard_disks/hard_disk_test.cc
     space/orphaned_data_test.cc
     disks/physical_disks_test.cc
     store_crash_test.cc

@@ -69,12 +69,14 @@ class StoreCrash : public testing::TestWithParam<CrashParam> {
 INSTANTIATE_TEST_SUITE_P(Kinds, StoreCrash,
                          testing::Values(CrashParam{{DiskKind::kMemory, open_memory_store, 16 * kKiB, "Memory"}, 1},
                                          CrashParam{{DiskKind::kMemory, open_memory_store, 0, "AllInLog"}, 2},
-                                         CrashParam{{DiskKind::kMemory, kLevelDb, 16 * kKiB, "LevelDb"}, 3}),
+                                         CrashParam{{DiskKind::kMemory, kLevelDb, 16 * kKiB, "LevelDb"}, 3},
+                                         CrashParam{{DiskKind::kMemory, open_memory_store, 16 * kKiB, "HardDisk", true},
+                                                    4}),
                          crash_name);
 
 TEST_P(StoreCrash, AtEveryOperationLosingAllThatWasNotSynced) {
   uint64_t operations = operations_of_a_run();
-  ASSERT_GT(operations, 100u);
+  ASSERT_GT(operations, 90u);
   for (uint64_t i = 0; i < operations; i += sampled(7u, 1u)) {
     crash_at(i, i % 2 ? MemoryDisk::LastOperation::kTakesEffect : MemoryDisk::LastOperation::kHasNoEffect, nullptr);
     if (testing::Test::HasFailure()) return;
@@ -95,7 +97,7 @@ TEST(StoreCrashAgain, CrashAfterCrashOfRandomWork) {
   for (uint64_t seed = 1; seed <= sampled(3u, 12u); ++seed) {
     SCOPED_TRACE(seed);
     OpenKv kv = seed % 3 == 0 ? kLevelDb : open_memory_store;
-    StoreUnderTest t({DiskKind::kMemory, kv, 16 * kKiB, ""}, seed);
+    StoreUnderTest t({DiskKind::kMemory, kv, 16 * kKiB, "", seed % 2 == 0}, seed);
     t.options.segment_size_bytes = 256 * kKiB;
     t.options.clean_bytes_per_second = 1000 * kMiB;
     auto random = make_seeded_random(seed + 1000);

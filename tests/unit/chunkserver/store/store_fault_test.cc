@@ -96,7 +96,8 @@ TEST(StoreRestart, OpenChunksAreUnverifiedAfterTheMachineRestartedAndSealedOnesA
 }
 
 class StoreDisk : public testing::TestWithParam<StoreParam> {};
-INSTANTIATE_TEST_SUITE_P(Kinds, StoreDisk, testing::Values(kAllParams[0], kAllParams[1], kAllParams[2], kAllParams[3]),
+INSTANTIATE_TEST_SUITE_P(Kinds, StoreDisk,
+                         testing::Values(kAllParams[0], kAllParams[1], kAllParams[2], kAllParams[3], kAllParams[6]),
                          param_name);
 
 TEST_P(StoreDisk, AFullDiskIsSaidWhenTheWriteComesAndDeletingGivesTheSpaceBack) {

@@ -32,6 +32,7 @@ struct StoreParam {
   OpenKv kv = open_memory_store;
   uint32_t inline_limit_bytes = 16 * kKiB;
   const char* name = "";
+  bool hard_disk = false;
 };
 inline std::string param_name(const testing::TestParamInfo<StoreParam>& info) {
   return info.param.name;
@@ -43,6 +44,7 @@ inline const StoreParam kAllParams[] = {
     {DiskKind::kMemory, open_memory_store, 0, "MemoryDiskAllInLog"},
     {DiskKind::kPosix, kLevelDb, 16 * kKiB, "PosixDiskLevelDb"},
     {DiskKind::kPosix, open_memory_store, 0, "PosixDiskAllInLog"},
+    {DiskKind::kMemory, open_memory_store, 16 * kKiB, "HardDisk", true},
 };
 
 inline Buffer filled(size_t size, char byte) {
@@ -94,6 +96,7 @@ class StoreUnderTest {
     }
     options.folder = temp_ + "/store";
     options.open_kv = param.kv;
+    options.hard_disk = param.hard_disk;
     options.inline_limit_bytes = param.inline_limit_bytes;
     options.segment_size_bytes = 1 * kMiB;
     options.reserve_bytes = 0;

@@ -20,7 +20,8 @@ class DiskWatchTest : public ::testing::Test {
         reasons_.push_back(error.message());
         return takes_it_;
       };
-      auto watch = std::make_shared<DiskWatch>(world, "/data", given_up, [this](const Error&) { ++failures_; });
+      auto watch = std::make_shared<DiskWatch>(
+          world, "/data", given_up, [this](const Error&) { ++failures_; }, [this] { return work_; });
       watch->start();
       return watch;
     });
@@ -28,6 +29,7 @@ class DiskWatchTest : public ::testing::Test {
   void each_sync_takes(Duration time) { node_.memory_disk().set_speed({.sync = time}); }
 
   bool takes_it_ = true;
+  DiskWork work_;
   int failures_ = 0;
   std::vector<std::string> reasons_;
   Simulator simulator_{7};
@@ -40,6 +42,20 @@ TEST_F(DiskWatchTest, LeavesADiskAloneThatWorks) {
   each_sync_takes(900ms);  // too fast for clients to notice
   simulator_.run_for(1h);
   EXPECT_TRUE(reasons_.empty()) << reasons_.front();
+}
+
+TEST_F(DiskWatchTest, WaitsForABusyDiskUntilItIsStuck) {
+  each_sync_takes(1ms);
+  simulator_.run_for(1min);
+  work_ = {.busy = true, .hard_disk = true};
+  for (const Duration time : {2s, 30s}) {
+    each_sync_takes(time);
+    simulator_.run_for(10min);
+  }
+  EXPECT_TRUE(reasons_.empty()) << reasons_.front();
+  work_.stuck = true;
+  simulator_.run_for(1min);
+  EXPECT_EQ(reasons_.size(), 1u);
 }
 
 TEST_F(DiskWatchTest, GivesUpADiskThatHangs) {

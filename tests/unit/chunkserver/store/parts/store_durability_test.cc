@@ -18,7 +18,7 @@ class StoreFlusherTest : public testing::Test {
   TaskGroup tasks{world, world};
   StoreHealth health{"/store"};
   int commits = 0;
-  StoreFlusher flusher{8 * kBlockSizeBytes, health, tasks, [this](ChunkPtr) { return commit(); }};
+  StoreFlusher flusher{8 * kBlockSizeBytes, false, health, tasks, [this](ChunkPtr) { return commit(); }};
   ChunkPtr chunk = std::make_shared<Chunk>(world, kA, StoredChunkRecord{.body = BodyId(1)});
 };
 

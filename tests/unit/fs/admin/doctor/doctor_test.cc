@@ -76,6 +76,13 @@ TEST_F(Doctor, DisksCertificatesVersionsAndBackups) {
                                 "backup!", "few_masters!"}));
 }
 
+TEST_F(Doctor, FlashWithSlowReadsMayBeAHardDisk) {
+  examined(1).disks[0].flash_read_us = 500;
+  EXPECT_EQ(findings(), Checks{});
+  examined(1).disks[0].flash_read_us = 9000;
+  EXPECT_EQ(findings(), Checks{"undetected_hard_disk"});
+}
+
 TEST_F(Doctor, AnUntestedFilesystemIsNamed) {
   examined(0).disks[0].filesystem = "ext4";
   examined(1).disks[0].filesystem = "btrfs";

@@ -29,13 +29,14 @@ class WriteBackTest : public testing::Test {
     co_return Result<void>();
   }
   WriteBack write_back(std::vector<Duration>& times) {
-    return WriteBack(pending_, *tasks_, [this, &times] { return sync(&times); });
+    return WriteBack(pending_, due_, *tasks_, [this, &times] { return sync(&times); });
   }
 
   Simulator simulator_{1};
   SimNode& node_ = simulator_.add_node("client");
   Attributes known_;
   PendingAttributes pending_{known_};
+  TimePoint due_{};
   bool answers_ = true;
   TimePoint began_;
   std::vector<Duration> times_;  // of the syncs
@@ -54,6 +55,18 @@ TEST_F(WriteBackTest, WritesWithin300MillisecondsAreSyncedOnce) {
   simulator_.run_for(10s);
   EXPECT_THAT(times_, ElementsAre(300ms));
   EXPECT_FALSE(write_back.planned());
+}
+
+TEST_F(WriteBackTest, AllDirtyFilesAreSyncedWhenTheFirstIsDue) {
+  std::vector<Duration> others;
+  WriteBack one = write_back(times_);
+  WriteBack other = write_back(others);
+  one.plan();
+  simulator_.run_for(200ms);
+  other.plan();
+  simulator_.run_for(1s);
+  EXPECT_THAT(times_, ElementsAre(300ms));
+  EXPECT_EQ(times_, others);
 }
 
 TEST_F(WriteBackTest, ASyncWithoutAnAnswerIsRepeatedEverySecond) {

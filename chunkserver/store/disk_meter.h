@@ -1,0 +1,54 @@
+// DiskMeter measures how long a disk had jobs in the last two seconds, and how many it finished.
+//
+// Pure: time is an argument. Event-loop thread only.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
+#include "common/proto/messages.h"
+#include "common/runtime/clock.h"
+
+namespace cairn {
+
+class DiskMeter {
+ public:
+  static constexpr size_t kQueues = 3;  // the pools of a store
+
+  explicit DiskMeter(bool hard_disk) : hard_disk_(hard_disk) {}
+
+  void submitted(size_t queue, TimePoint now);
+  void finished(size_t queue, TimePoint now);
+  // A request moves so many bytes. Large ones count as several jobs, so that disks with different work compare.
+  void moves(uint64_t bytes, TimePoint now);
+  DiskWork report(TimePoint now);
+
+ private:
+  static constexpr size_t kSlots = 20;
+  struct Slot {
+    Duration busy{};
+    uint32_t jobs = 0;
+    uint64_t bytes = 0;
+  };
+  struct Queue {
+    uint32_t pending = 0;
+    TimePoint moved{};  // when it last finished a job, or stopped being empty
+  };
+
+  bool has_jobs() const;
+  void advance(TimePoint now);
+  Slot sum_of_last(size_t slots) const;
+
+  const bool hard_disk_;
+  std::array<Queue, kQueues> queues_;
+  std::array<Slot, kSlots> slots_;  // a ring
+  TimePoint counted_to_{};
+  TimePoint moved_{};  // as in Queue, for the whole disk
+};
+
+// The report of a server with these disks: that of the busiest one, but stuck if any is.
+DiskWork work_of_server(std::span<const DiskWork> disks);
+
+}  // namespace cairn

@@ -1,0 +1,67 @@
+#include "chunkserver/store/disk_meter.h"
+
+#include <gtest/gtest.h>
+
+#include "common/proto/disk_work.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+
+// Two seconds in which a job begins in each `period`.
+DiskWork work_with(Duration job, Duration period, bool hard_disk = false) {
+  DiskMeter meter(hard_disk);
+  TimePoint now(1000s);
+  for (const TimePoint end = now + 2s; now < end; now += period) {
+    meter.submitted(0, now);
+    meter.finished(0, now + job);
+  }
+  return meter.report(now);
+}
+
+TEST(DiskMeter, TellsIdleAndBusyAndSlowDisksApart) {
+  EXPECT_EQ(diagnose(work_with(1ms, 100ms), {}), Diagnosis::kIdle);
+  EXPECT_EQ(diagnose(work_with(20ms, 20ms, true), {}), Diagnosis::kBusy);
+  EXPECT_EQ(diagnose(work_with(1s, 1s, true), {}), Diagnosis::kSlow);
+}
+
+TEST(DiskMeter, FlashIsSlowIfAnotherDiskDoesItsWorkInMuchLessTime) {
+  const std::vector<DiskWork> as_much = {work_with(100us, 10ms)};
+  const std::vector<DiskWork> less = {work_with(100us, 100ms)};
+  EXPECT_EQ(diagnose(work_with(10ms, 10ms), as_much), Diagnosis::kSlow);
+  EXPECT_EQ(diagnose(work_with(10ms, 10ms), less), Diagnosis::kBusy);
+  EXPECT_EQ(diagnose(work_with(10ms, 10ms, true), as_much), Diagnosis::kBusy);
+}
+
+TEST(DiskMeter, NoticesAHangAfterASecond) {
+  DiskMeter meter(true);
+  const TimePoint began(1000s);
+  meter.submitted(0, began);
+  EXPECT_FALSE(meter.report(began + 500ms).stuck);
+  EXPECT_EQ(meter.report(began + 500ms).silent_us, 500'000u);
+  EXPECT_TRUE(meter.report(began + 1s).stuck);
+  EXPECT_TRUE(meter.report(began + 1h).stuck);
+  meter.finished(0, began + 1h);
+  EXPECT_EQ(diagnose(meter.report(began + 2h), {}), Diagnosis::kIdle);
+}
+
+TEST(DiskMeter, ReadsFromCachesDoNotHideAHang) {
+  DiskMeter meter(false);
+  TimePoint now(1000s);
+  meter.submitted(0, now);
+  for (int i = 0; i < 500; ++i, now += 10ms) {
+    meter.submitted(1, now);
+    meter.finished(1, now);
+  }
+  EXPECT_TRUE(meter.report(now).stuck);
+}
+
+TEST(DiskMeter, AServerIsStuckIfOneOfItsDisksIs) {
+  const std::vector<DiskWork> disks = {work_with(1ms, 100ms), work_with(20ms, 20ms), {.stuck = true}};
+  EXPECT_EQ(diagnose(work_of_server(std::span(disks).first(2)), {}), Diagnosis::kBusy);
+  EXPECT_EQ(diagnose(work_of_server(disks), {}), Diagnosis::kSlow);
+}
+
+}  // namespace
+}  // namespace cairn
