@@ -96,6 +96,16 @@ Task<int> care_for_servers(RealWorld& world, Cluster cluster, std::vector<Server
   co_return status;
 }
 
+void mark_outdated_disks(std::vector<ServerStatus>& servers) {
+  for (ServerStatus& server : servers) {
+    for (DiskReport& disk : server.space.disks) {
+      if (server.alive || disk.state != "ok") continue;
+      disk.state = "unknown";
+      disk.reason = "its chunkserver does not respond";
+    }
+  }
+}
+
 void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
   print_line("cluster {}\n", cluster);
   TextTable table({"ID", "CHUNKSERVER", "DIRECTORY", "STATE", "USED", "FREE", "CHUNKS", "KIND", "DISK"});
@@ -120,6 +130,7 @@ Task<int> show_disks(RealWorld& world, Cluster cluster, std::vector<ServerId> id
   const ServerId only = ids.empty() ? ServerId() : ids.front();
   Result<std::vector<ServerStatus>> servers = co_await list_servers(world, cluster, only);
   if (!servers) co_return complain("server disks", servers.error());
+  mark_outdated_disks(*servers);
   if (arguments.json) {
     print_json(disks_json(cluster.id, *servers));
   } else {
