@@ -75,6 +75,9 @@ ConfigScheme scheme_for(Settings& s) {
   scheme.list("store.kinds", &s.server.kinds, {.example = {"/disk1/cairn=hdd"}},
               "Kinds of disks that are not detected, such as hard disks in a virtual machine, as DIRECTORY=hdd or "
               "DIRECTORY=flash.");
+  scheme.text("store.index", &s.server.index, {},
+              "Existing directory on flash for the indexes of hard disks. Indexes move at the next start after a "
+              "change. If the flash fails, all these disks are lost. Empty: each disk has its own index.");
   scheme.integer(
       "store.disk_shared_by", &s.server.disk_shared_by, {.min = 1, .max = 1000},
       "Number of chunkservers with directories on the same disks. Each reports its share of the space to the masters.");
@@ -132,6 +135,7 @@ Result<void> load_settings(const std::string& config, const std::vector<std::str
   for (const std::string& folder : settings.server.folders) {
     if (loaded) loaded = check_data_place(folder);
   }
+  if (loaded && !settings.server.index.empty()) loaded = check_data_place(settings.server.index);
   if (!loaded) return loaded;
   ScrubberOptions& scrubber = settings.server.scrubber;
   if (scrubber.bytes_per_second == ScrubberOptions{}.bytes_per_second) scrubber.round_within = kScrubRoundWithin;

@@ -1,6 +1,7 @@
 #include "chunkserver/server.h"
 
 #include <algorithm>
+#include <filesystem>
 #include <optional>
 #include <set>
 #include <utility>
@@ -62,11 +63,47 @@ std::map<std::string, std::string> logs_on_flash(ChunkStore& store) {
   return logs;
 }
 
+// The same for all spellings of a path, with one slash at its end.
+std::string plain_path(const std::string& folder) {
+  return (std::filesystem::path(folder) / "").lexically_normal().string();
+}
+
+bool is_hard_disk(const ChunkServerSettings& settings, const std::string& folder, const DisksBelow& below) {
+  for (const std::string& text : settings.kinds) {
+    if (plain_path(text.substr(0, text.rfind('='))) == plain_path(folder)) return text.ends_with("=hdd");
+  }
+  return below.hard_disk || settings.store.hard_disk;
+}
+
+// As in StoreOptions::indexes.
+std::optional<std::string> wanted_indexes(const ChunkServerSettings& settings) {
+  const auto& unmounted = settings.folder_rules.unmounted;
+  const std::optional<std::string> place =
+      unmounted && !settings.index.empty() ? unmounted(settings.index) : std::nullopt;
+  if (!place) return settings.index.substr(0, settings.index.find_last_not_of('/') + 1);
+  log_error("store.index_not_moved", "to={} error={}", quoted(settings.index),
+            quoted("nothing is mounted at " + *place + ", but /etc/fstab has a disk for it"));
+  return std::nullopt;
+}
+
+// A directory is also lost with the disks of its index. The index may or may not move, so both places count.
+void add_disks_of_index(Disk& disk, const ChunkServerSettings& settings, const StoreOptions& store, DisksBelow& below) {
+  const Result<std::optional<StoreIdentity>> identity = read_identity(disk, store.folder);
+  const std::string present = identity && *identity ? (*identity)->index : "";
+  for (const std::string& place : {present, store.indexes.value_or("")}) {
+    if (place.empty() || below.devices.empty() || !disk.exists(place).value_or(false)) continue;
+    const std::vector<std::string> devices = settings.disks_below(place).devices;
+    below.devices.insert(below.devices.end(), devices.begin(), devices.end());
+    if (devices.empty()) below.devices.clear();  // unknown
+  }
+}
+
 struct Found {
   ChosenFolders folders;
   StoreIdentity identity;
   ServerState state;
   std::vector<DisksBelow> disks;  // for each usable directory
+  std::vector<StoreOptions> stores;  // likewise
 };
 Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
   Result<ChosenFolders> chosen = choose_data_folders(disk, settings.folders, settings.folder_rules);
@@ -77,14 +114,17 @@ Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
   Result<ServerState> state = load_server_state(disk, chosen->usable);
   if (!state) return state.error();
   std::vector<DisksBelow> disks;
-  for (const std::string& folder : chosen->usable)
-    disks.push_back(settings.disks_below ? settings.disks_below(folder) : DisksBelow());
-  return Found{std::move(*chosen), *identity, *state, std::move(disks)};
-}
-
-bool is_hard_disk(const ChunkServerSettings& settings, const std::string& folder, const DisksBelow& below) {
-  if (std::ranges::count(settings.kinds, folder + "=flash") > 0) return false;
-  return std::ranges::count(settings.kinds, folder + "=hdd") > 0 || below.hard_disk || settings.store.hard_disk;
+  std::vector<StoreOptions> stores;
+  const std::optional<std::string> indexes = wanted_indexes(settings);
+  for (const std::string& folder : chosen->usable) {
+    DisksBelow& below = disks.emplace_back(settings.disks_below ? settings.disks_below(folder) : DisksBelow());
+    StoreOptions& store = stores.emplace_back(settings.store);
+    store.folder = folder;
+    store.hard_disk = is_hard_disk(settings, folder, below);
+    store.indexes = store.hard_disk ? indexes : "";
+    add_disks_of_index(disk, settings, store, below);
+  }
+  return Found{std::move(*chosen), *identity, *state, std::move(disks), std::move(stores)};
 }
 
 bool is_wildcard(const Address& address) {
@@ -100,9 +140,17 @@ Result<void> check_kinds(const ChunkServerSettings& settings) {
     const std::string folder = text.substr(0, text.rfind('='));
     if (text != folder + "=hdd" && text != folder + "=flash")
       return Error(ErrorCode::kInvalid, "store.kinds: '" + text + "' is not DIRECTORY=hdd or DIRECTORY=flash");
-    if (std::ranges::count(settings.folders, folder) == 0)
+    if (std::ranges::count(settings.folders, plain_path(folder), plain_path) == 0)
       return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " is not among store.directories");
-    if (!named.insert(folder).second) return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " has two entries");
+    if (!named.insert(plain_path(folder)).second)
+      return Error(ErrorCode::kInvalid, "store.kinds: " + folder + " has two entries");
+  }
+  if (settings.index.empty()) return {};
+  if (!settings.index.starts_with('/') || settings.index.contains('\n'))
+    return Error(ErrorCode::kInvalid, "store.index: '" + settings.index + "' is not an absolute path");
+  for (const std::string& folder : settings.folders) {
+    if (plain_path(settings.index).starts_with(plain_path(folder)))
+      return Error(ErrorCode::kInvalid, "store.index must be outside of the data directory " + folder);
   }
   return {};
 }
@@ -174,12 +222,12 @@ Task<Result<void>> ChunkServer::open_store() {
   if (!identity.server) identity.server = ServerId(world_.random().next_id());
 
   const std::vector<std::string>& usable = found->folders.usable;
-  std::vector<StoreOptions> options(usable.size(), settings_.store);
+  std::vector<StoreOptions> options = std::move(found->stores);
+  const auto hard_disks = static_cast<uint32_t>(std::ranges::count(options, true, &StoreOptions::hard_disk));
   const std::vector<DiskIdentity> disks = identify_disks(found->disks, world_.boot_id());
   for (size_t i = 0; i < options.size(); ++i) {
-    options[i].folder = usable[i];
     options[i].disk = disks[i];
-    options[i].hard_disk = is_hard_disk(settings_, usable[i], found->disks[i]);
+    options[i].indexes_beside = std::max(hard_disks, 1U);
   }
   Result<std::unique_ptr<ChunkStore>> store(nullptr);
   std::vector<KnownFolder> in_use;
@@ -311,7 +359,7 @@ void ChunkServer::start_disk_checks() {
     p.watch.emplace(
         world_, p.folders.front(), given_up, [&p](const Error& error) { p.store->fail(error); },
         [&p] { return p.store->disk_work(); });
-    p.watch->start();
+    p.watch->start(p.store->identity().index);
   }
   for (const auto& scrubber : p.scrubbers)
     scrubber->start();

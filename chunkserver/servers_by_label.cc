@@ -59,8 +59,12 @@ Result<std::string> returned(Disk& disk, const std::set<std::string>& left_out, 
   for (const std::string& folder : left_out) {
     Result<std::optional<StoreIdentity>> found = read_identity(disk, folder);
     if (!found || !*found || (*found)->cluster != own.cluster || (*found)->server != own.server) continue;
-    if (in_use.contains((*found)->store_id) || !check_index_exists(disk, folder)) continue;
-    if (write_file(disk, folder + "/PROBE", "is the disk there?\n")) return folder;
+    const std::string home = index_home(folder, **found);
+    if (in_use.contains((*found)->store_id) || !check_index_exists(disk, folder, home)) continue;
+    const auto is_writable = [&disk](const std::string& path) {
+      return write_file(disk, path + "/PROBE", "is the disk there?\n").has_value();
+    };
+    if (is_writable(folder) && (home == folder || is_writable(home))) return folder;
   }
   return ErrorCode::kNotFound;
 }

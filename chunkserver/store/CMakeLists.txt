@@ -24,6 +24,7 @@ cairn_library(chunk_store
     disks/scrubber.cc
     disks/store_set.cc
     hard_disks/commit_rounds.cc
+    hard_disks/index_place.cc
     hard_disks/stripe_fetcher.cc
     log/segment_content.cc
     log/segment_file.cc

@@ -22,6 +22,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,7 @@ struct StoreIdentity {
   ServerId server;
   uint64_t store_id = 0;           // random, chosen when the directory is created
   std::vector<ServerId> formerly;  // previous servers, the last one last
+  std::string index = {};          // the directory that contains kv/; empty: the data directory
 };
 
 struct StoreOptions {
@@ -69,6 +71,9 @@ struct StoreOptions {
   bool watched = false;                         // stop using a disk that hangs or has become very slow (disk_watch.h)
   DiskIdentity disk;                            // of `folder`
   bool hard_disk = false;                       // avoid seeks (docs/decisions/045-hard-disks.md)
+  // The index moves to a directory in this one. Empty: to `folder`. Nothing: it stays where it is.
+  std::optional<std::string> indexes = {};
+  uint32_t indexes_beside = 1;  // the number of stores that share the space there
 };
 
 // The file that a chunk belongs to: a hint for rebuilding a lost namespace.

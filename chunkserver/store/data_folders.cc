@@ -72,7 +72,9 @@ Look look_at(Disk& disk, const std::string& folder) {
   look.empty = !look.is_store && check_is_new(disk, folder).has_value();
   if (!identity || !identity->has_value()) return look;
   look.store_id = (*identity)->store_id;
-  if (Result<void> index = check_index_exists(disk, folder); !index) look.wrong = index.error().context;
+  // An index that is elsewhere may have a new path, so only opening the store can tell whether it is missing.
+  const Result<void> index = (*identity)->index.empty() ? check_index_exists(disk, folder, folder) : Result<void>();
+  if (!index) look.wrong = index.error().context;
   Result<std::string> bytes = read_file(disk, list_in(folder));
   if (bytes.failed_with(ErrorCode::kNotFound)) return look;  // written by release 0.1.0
   Result<std::vector<KnownFolder>> known = bytes ? decode(*bytes, list_in(folder)) : bytes.error();

@@ -9,12 +9,15 @@ namespace cairn {
 namespace {
 
 constexpr std::string_view kFile = "/IDENTITY";
+constexpr std::string_view kIndexKey = "index ";
 constexpr std::string_view kMagic = "cairn chunk store";
 
 // Lines of "key value"; the last one is the checksum of all before it.
 std::string text_of(const StoreIdentity& identity) {
   std::string text = fmt::format("{}\nformat {}\ncluster {:016x}\nserver {:016x}\nstore {:016x}\n", kMagic,
-                                 kStoreFormat, identity.cluster.value, identity.server.value, identity.store_id);
+                                 identity.index.empty() ? 1 : kStoreFormat, identity.cluster.value,
+                                 identity.server.value, identity.store_id);
+  if (!identity.index.empty()) text += fmt::format("{}{}\n", kIndexKey, identity.index);
   for (ServerId server : identity.formerly)
     text += fmt::format("formerly {:016x}\n", server.value);
   text += fmt::format("crc32c {:08x}\n", crc32c(text));
@@ -68,6 +71,11 @@ Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string
   if (!cluster || !server || !store) return damaged;
   StoreIdentity identity{
       .cluster = ClusterId(*cluster), .server = ServerId(*server), .store_id = *store, .formerly = {}};
+  if (*format == kStoreFormat) {
+    const std::string_view line = take_line(text).value_or("");
+    if (!line.starts_with(kIndexKey) || line == kIndexKey) return damaged;
+    identity.index = line.substr(kIndexKey.size());
+  }
   while (std::optional<uint64_t> former = take_number(text, "formerly", 16))
     identity.formerly.emplace_back(*former);
   return std::optional(std::move(identity));

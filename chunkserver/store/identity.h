@@ -11,7 +11,13 @@
 
 namespace cairn {
 
-inline constexpr uint32_t kStoreFormat = 1;
+// Only a directory whose index is elsewhere has format 2, so that older releases still open all others.
+inline constexpr uint32_t kStoreFormat = 2;
+
+// The directory that contains the index (kv/) of this data directory.
+inline std::string index_home(const std::string& folder, const StoreIdentity& identity) {
+  return identity.index.empty() ? folder : identity.index;
+}
 
 // Returns nothing if the file or the directory does not exist. kCorrupt; kNotSupported for a newer format.
 Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string& folder);

@@ -41,43 +41,50 @@ Result<std::vector<std::string>> names_in(Disk& disk, const std::string& folder)
   return names;
 }
 
-Error wrong_index(const std::string& folder, const std::string& what) {
-  return {ErrorCode::kCorrupt, "its index " + folder + "/kv " + what +
-                                   ". Put the right one back. If that is lost, empty " + folder +
+Error wrong_index(const std::string& folder, const std::string& home, const std::string& what) {
+  return {ErrorCode::kCorrupt, "its index " + home + "/kv " + what +
+                                   (home == folder ? ". Put" : ". Mount its disk, or put") +
+                                   " the right one back. If that is lost, empty " + folder +
                                    ", and run: cairn-chunkserver --new-directory " + folder};
 }
 
 // The first start writes to the index before it creates STARTS or a segment.
-Result<void> check_never_started(Disk& disk, const std::string& folder) {
+Result<void> check_never_started(Disk& disk, const std::string& folder, const std::string& home) {
   const Result<bool> started = disk.exists(starts_path(folder));
   if (!started) return started.error();
   const Result<std::vector<std::string>> names = names_in(disk, folder + "/log");
   if (!names) return names.error();
   if (*started || std::ranges::any_of(*names, [](const std::string& name) { return segment_number(name).has_value(); }))
-    return wrong_index(folder, "is missing or empty");
+    return wrong_index(folder, home, "is missing or empty");
   return {};
 }
 
 }  // namespace
 
-Result<void> check_index_exists(Disk& disk, const std::string& folder) {
-  const Result<std::vector<std::string>> names = names_in(disk, folder + "/kv");
-  if (!names) return names.error();
-  if (!names->empty()) return {};
-  const Result<bool> is_being_replaced = disk.exists(folder + "/salvaged");  // store_salvage.h
-  if (!is_being_replaced) return is_being_replaced.error();
-  return *is_being_replaced ? Result<void>() : check_never_started(disk, folder);
+Result<bool> has_index(Disk& disk, const std::string& home) {
+  const Result<std::vector<std::string>> names = names_in(disk, home + "/kv");
+  return names ? Result<bool>(!names->empty()) : names.error();
 }
 
-Result<uint64_t> count_start(Disk& disk, const std::string& folder, const KvStore& kv, WriteBatch& batch) {
+Result<void> check_index_exists(Disk& disk, const std::string& folder, const std::string& home) {
+  const Result<bool> has = has_index(disk, home);
+  if (!has) return has.error();
+  if (*has) return {};
+  const Result<bool> is_being_replaced = disk.exists(home + "/salvaged");  // store_salvage.h
+  if (!is_being_replaced) return is_being_replaced.error();
+  return *is_being_replaced ? Result<void>() : check_never_started(disk, folder, home);
+}
+
+Result<uint64_t> count_start(Disk& disk, const std::string& folder, const std::string& home, const KvStore& kv,
+                             WriteBatch& batch) {
   if (kv.get(store_keys::store()).failed_with(ErrorCode::kNotFound)) {
-    if (Result<void> is_new = check_never_started(disk, folder); !is_new) return is_new.error();
+    if (Result<void> is_new = check_never_started(disk, folder, home); !is_new) return is_new.error();
   }
   const Result<uint64_t> of_index = starts_in(kv.get(store_keys::starts()));
   if (!of_index) return of_index;
   const Result<uint64_t> of_folder = starts_in(read_file(disk, starts_path(folder)));
   if (!of_folder) return of_folder;
-  if (*of_index < *of_folder) return wrong_index(folder, "is older than the data");
+  if (*of_index < *of_folder) return wrong_index(folder, home, "is older than the data");
   batch.put(store_keys::starts(), encode_starts(*of_index + 1));
   return *of_index + 1;
 }

@@ -14,13 +14,17 @@
 
 namespace cairn {
 
+// In these functions, `home` is the directory that contains kv/: index_home() of the data directory `folder`.
+Result<bool> has_index(Disk& disk, const std::string& home);
+
 // Fails if the directory was in use, and kv/ is missing or empty. Call it before opening the index, which would create
 // one.
-Result<void> check_index_exists(Disk& disk, const std::string& folder);
+Result<void> check_index_exists(Disk& disk, const std::string& folder, const std::string& home);
 
 // Fails if the directory was in use, and the open index has no records or is older. Otherwise adds this start to
 // `batch`, and returns its number.
-Result<uint64_t> count_start(Disk& disk, const std::string& folder, const KvStore& kv, WriteBatch& batch);
+Result<uint64_t> count_start(Disk& disk, const std::string& folder, const std::string& home, const KvStore& kv,
+                             WriteBatch& batch);
 // Call it when that batch is durable.
 Result<void> save_starts(Disk& disk, const std::string& folder, uint64_t starts);
 

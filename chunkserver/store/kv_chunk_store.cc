@@ -18,6 +18,8 @@ Task<Result<std::unique_ptr<ChunkStore>>> ChunkStore::open(World& world, StoreOp
   if (!recovered) co_return recovered.error();
   std::unique_ptr<KvChunkStore> store(new KvChunkStore(world, options, std::move(*recovered)));
   StoreParts& parts = store->parts_;
+  if (const std::string& home = store->identity_.index; !home.empty())
+    parts.space.watch_index(home, SpaceAccount(options.reserve_bytes * options.indexes_beside, options.indexes_beside));
   Result<void> sampled = co_await parts.space.sample();
   if (!sampled) co_return sampled.error();
   log_info("store.opened", "directory={} chunks={} segments={} boot={}", options.folder, parts.numbers.chunks(),
@@ -85,7 +87,9 @@ StoreSpace KvChunkStore::space() {
   if (failed()) return out;
   out.parts_apart = part_watch_.apart();
   // Dead data counts as free, because it is reclaimed when space is needed.
-  out.free_bytes = parts_.space.free_bytes() + parts_.log.dead_bytes() + parts_.merger.reclaimable_bytes();
+  out.free_bytes = parts_.space.free_bytes() + parts_.log.dead_bytes();
+  if (identity_.index.empty()) out.free_bytes += parts_.merger.reclaimable_bytes();
+  if (parts_.space.index_is_full()) out.free_bytes = 0;
   out.freeing_bytes = parts_.purger.queued_bytes() + parts_.reclaimer.freeing_bytes();
   if (parts_.space.outdated()) parts_.reclaimer.kick();
   return out;
@@ -98,13 +102,16 @@ std::vector<DiskReport> KvChunkStore::disk_reports() {
     load.calls += pool->totals().jobs;
     load.wait_us += to_microseconds(pool->totals().time);
   }
+  std::string reason = identity_.index.empty() ? "" : "index in " + identity_.index;
+  if (parts_.space.index_is_full()) reason += ", which is full";
+  if (failed()) reason = parts_.health.failure()->message();
   return {{.store = identity_.store_id,
            .folder = parts_.health.folder(),
            .total_bytes = own.total_bytes,
            .free_bytes = own.free_bytes,
            .chunks = own.chunks,
            .state = failed() ? "failed" : "ok",
-           .reason = failed() ? parts_.health.failure()->message() : "",
+           .reason = reason,
            .load = load,
            .device = disk_.device,
            .filesystem = disk_.filesystem,

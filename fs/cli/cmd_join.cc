@@ -67,6 +67,7 @@ Result<JoinToken> read_token(const std::string& named) {
 std::string option_of_other_role(const JoinOptions& options, PeerRole role) {
   const bool chunkserver = role == PeerRole::kChunkserver;
   if (!chunkserver && !options.disks.empty()) return "--disk";
+  if (!chunkserver && !options.index.empty()) return "--index";
   if (role != PeerRole::kClient && !options.mountpoint.empty()) return "--mount";
   if (role != PeerRole::kMaster && options.existing) return "--existing";
   if (!chunkserver && !options.domain.empty()) return "--domain";
@@ -99,6 +100,8 @@ void add_join_command(CLI::App& app, Action& action) {
       ->check(CLI::IsMember({"master", "chunkserver", "client", "admin"}));
   command->add_option("--disk", arguments->disks,
                       "Chunkserver: directory of a mounted disk, optionally DIRECTORY=LABEL; repeat it for each disk");
+  command->add_option("--index", arguments->index,
+                      "Chunkserver: directory of a mounted flash disk, for the indexes of its hard disks");
   command->add_option("--domain", arguments->domain, "Chunkserver: its failure domain, such as room-1/rack-2");
   command->add_option("--label", arguments->labels, "Chunkserver: a label that goals can prefer, such as flash");
   command->add_option(

@@ -5,6 +5,7 @@ import contextlib
 import itertools
 import json
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -227,6 +228,32 @@ def files_are_back_with_the_disk_that_had_failed(cluster):
         disk.clean()
 
 
+def the_indexes_of_hard_disks_move_to_flash(cluster):
+    cluster.configure({})
+    first, second, solid, flash = new_folders(cluster, "first", "second", "solid", "flash")
+    cluster.umount(only_copies_on(cluster, [first, second, solid]))
+    cluster.kill("chunkserver-1")
+    kinds = json.dumps([f"{first}=hdd", f"{second}=hdd", f"{solid}=flash"])
+    config = pathlib.Path(cluster.dir, "config", "chunkserver-1.toml")
+    config.write_text(config.read_text().replace("[store]\n", f'[store]\nkinds = {kinds}\nindex = "{flash}/"\n'))
+    cluster.start("chunkserver-1")
+    wait_for("the new place", lambda: all(f"index in {flash}/" in disks(cluster)[one].get("reason", "") for one in (first, second)))
+    assert [disks(cluster)[one]["kind"] for one in (first, solid)] == ["hdd", "flash"]
+    assert [os.path.exists(f"{one}/kv") for one in (first, second, solid)] == [False, False, True]
+    mnt = cluster.mount()
+    check_all(cluster, mnt)
+    write_files(mnt)
+
+    stop(cluster, "chunkserver-1")
+    os.rename(flash, f"{flash}-unmounted")
+    cluster.start("chunkserver-1")
+    wait_for("the index to be missed", lambda: disks(cluster)[first]["state"] == "failed")
+    assert "Mount its disk" in disks(cluster)[first]["reason"]
+    os.rename(f"{flash}-unmounted", flash)
+    wait_for("the disks to be taken up", lambda: all(disks(cluster)[one]["state"] == "ok" for one in (first, second)))
+    check_all(cluster, mnt)
+
+
 if __name__ == "__main__":
-    main([files_are_back_with_the_disk_that_had_failed, files_are_back_with_the_disk_that_was_not_mounted,
+    main([the_indexes_of_hard_disks_move_to_flash, files_are_back_with_the_disk_that_had_failed, files_are_back_with_the_disk_that_was_not_mounted,
           a_file_lies_on_the_disks_with_its_label, a_disk_is_known_wherever_it_is])

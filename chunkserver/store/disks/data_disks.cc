@@ -101,7 +101,7 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
     member->draining = draining && *draining;
   }
   for (const auto& member : members_) {
-    if (member->watch) member->watch->start();
+    if (member->watch) member->watch->start(member->store->identity().index);
   }
   co_return common;
 }
@@ -313,7 +313,7 @@ std::vector<DiskReport> DataDisks::reports() {
     for (DiskReport& report : member->store->disk_reports()) {
       if (member->out) {
         report.state = "failed";
-        if (report.reason.empty()) report.reason = member->why_out;
+        if (!member->store->failed()) report.reason = member->why_out;
       } else if (member->draining) {
         report.state = report.chunks == 0 ? "empty" : "draining";
       }

@@ -11,25 +11,30 @@ namespace cairn {
 DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
                      std::function<void(const Error&)> failed, std::function<DiskWork()> work)
     : world_(world),
-      folder_(std::move(folder)),
+      folders_{std::move(folder)},
       given_up_(std::move(given_up)),
       failed_(std::move(failed)),
       work_(std::move(work)),
       pool_(world.make_pool("disk-watch", 1)),
       tasks_(world.executor(), world.clock()) {}
 
-void DiskWatch::start() {
+void DiskWatch::start(std::string index) {
+  if (!index.empty()) folders_.push_back(std::move(index));
   tasks_.spawn(run());
 }
 
 Task<void> DiskWatch::probe(std::shared_ptr<Probe> probe) {
   const TimePoint began = world_.clock().now();
-  Result<void> written = co_await pool_->run([&disk = world_.disk(), path = folder_ + "/PROBE"]() -> Result<void> {
+  Result<void> written = co_await pool_->run([&disk = world_.disk(), folders = folders_]() -> Result<void> {
     static constexpr std::string_view kText = "is the disk there?\n";
-    Result<std::unique_ptr<File>> file = disk.open(path, {.create = true});
-    if (!file) return file.error();
-    Result<void> done = (*file)->write(0, std::as_bytes(std::span(kText)));
-    return done ? (*file)->sync() : done;
+    for (const std::string& folder : folders) {
+      Result<std::unique_ptr<File>> file = disk.open(folder + "/PROBE", {.create = true});
+      if (!file) return file.error();
+      Result<void> done = (*file)->write(0, std::as_bytes(std::span(kText)));
+      if (done) done = (*file)->sync();
+      if (!done) return done;
+    }
+    return {};
   });
   probe->written = std::move(written);
   probe->took = world_.clock().now() - began;

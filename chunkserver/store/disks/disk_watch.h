@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/base/result.h"
 #include "common/proto/disk_work.h"
@@ -24,7 +25,8 @@ class DiskWatch {
   // not count while `work` shows that the disk is only busy.
   DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
             std::function<void(const Error&)> failed, std::function<DiskWork()> work);
-  void start();
+  // `index`: as in StoreIdentity. Its disk is probed, too.
+  void start(std::string index = {});
   Task<void> stop() { return tasks_.stop(); }
 
   static constexpr Duration kPeriod = std::chrono::seconds(10);
@@ -45,7 +47,7 @@ class DiskWatch {
   Task<void> probe(std::shared_ptr<Probe> probe);
 
   World& world_;
-  std::string folder_;
+  std::vector<std::string> folders_;
   std::function<bool(const Error&)> given_up_;
   std::function<void(const Error&)> failed_;
   std::function<DiskWork()> work_;

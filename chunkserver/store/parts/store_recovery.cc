@@ -6,6 +6,7 @@
 #include <set>
 
 #include "chunkserver/store/data_folders.h"
+#include "chunkserver/store/hard_disks/index_place.h"
 #include "chunkserver/store/identity.h"
 #include "chunkserver/store/index_age.h"
 #include "chunkserver/store/log/segment_content.h"
@@ -46,6 +47,7 @@ Result<StoreIdentity> agree_on_identity(Disk& disk, const std::string& folder, S
     if (!is_new) return is_new.error();
     identity = expected;
     identity.store_id = new_store_id;
+    identity.index.clear();
   }
   Result<void> written = write_identity(disk, folder, identity);
   if (!written) return written.error();
@@ -96,8 +98,8 @@ Result<std::unique_ptr<KvStore>> open_kv(Disk& disk, const StoreOptions& options
   return std::unique_ptr<KvStore>(std::move(*opened));
 }
 
-Result<std::unique_ptr<WatchedStore>> open_index(Disk& disk, const StoreOptions& options) {
-  const std::string folder = options.folder + "/kv";
+Result<std::unique_ptr<WatchedStore>> open_index(Disk& disk, const StoreOptions& options, const std::string& home) {
+  const std::string folder = home + "/kv";
   Result<std::unique_ptr<KvStore>> kv = open_kv(disk, options, folder);
   if (kv.failed_with(ErrorCode::kCorrupt)) {
     return Error(ErrorCode::kCorrupt,
@@ -241,7 +243,8 @@ Result<void> count_freed(const KvStore& kv, SegmentsFound& found, WriteBatch& ba
 Result<void> recover_records(Disk& disk, const StoreOptions& options, const std::string& boot_id, KvStore& kv,
                              RecoveredStore& out) {
   WriteBatch batch;
-  const Result<uint64_t> starts = count_start(disk, options.folder, kv, batch);
+  const Result<uint64_t> starts =
+      count_start(disk, options.folder, index_home(options.folder, out.identity), kv, batch);
   if (!starts) return starts.error();
   batch.put(store_keys::fence(), {});
   Result<StoreRecord> record = recover_store_record(kv, boot_id, batch);
@@ -290,19 +293,21 @@ Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, St
   Result<DiskSpace> space = disk.space(log_folder);
   if (!space) return space.error();
   out.keeps_extents = space->keeps_extents;
-  Result<void> has_index = finish_salvage(disk, folder);
-  if (has_index) has_index = check_index_exists(disk, folder);
-  if (!has_index) return has_index.error();
-  Result<std::unique_ptr<WatchedStore>> kv = open_index(disk, options);
+  const OpenIndex open = [&](const std::string& path) { return open_kv(disk, options, path); };
+  Result<void> is_there = place_index(disk, options, out.identity, open);
+  const std::string home = index_home(folder, out.identity);
+  if (is_there) is_there = finish_salvage(disk, home);
+  if (is_there) is_there = check_index_exists(disk, folder, home);
+  if (!is_there) return is_there.error();
+  Result<std::unique_ptr<WatchedStore>> kv = open_index(disk, options, home);
   if (!kv) return kv.error();
 
   Result<void> done;
   if (!(*kv)->damage()) done = recover_records(disk, options, boot_id, **kv, out);
   if ((*kv)->damage()) {
-    const auto open = [&](const std::string& path) { return open_kv(disk, options, path); };
-    done = salvage_store(disk, folder, std::move(*kv), open);
+    done = salvage_store(disk, folder, home, std::move(*kv), open);
     if (!done) return done.error();
-    kv = open_index(disk, options);
+    kv = open_index(disk, options, home);
     if (!kv) return kv.error();
     out.note = 0;  // it would tell the masters that no chunk was lost
     done = recover_records(disk, options, boot_id, **kv, out);

@@ -17,7 +17,7 @@
 namespace cairn {
 namespace {
 
-// In the data directory. The first becomes the second when it is complete, and that becomes damaged-N.
+// Beside kv/. The first becomes the second when it is complete, and that becomes damaged-N.
 constexpr const char* kSalvaging = "/salvaging";
 constexpr const char* kSalvaged = "/salvaged";
 constexpr const char* kNewIndex = "/new";  // in these
@@ -26,8 +26,8 @@ constexpr size_t kSalvagedBatchBytes = kMiB;
 // Fills the new index.
 class Salvage {
  public:
-  Salvage(Disk& disk, std::string folder, const KvStore& damaged, KvStore& fresh)
-      : disk_(disk), folder_(std::move(folder)), damaged_(damaged), fresh_(fresh) {}
+  Salvage(Disk& disk, std::string folder, std::string work, const KvStore& damaged, KvStore& fresh)
+      : disk_(disk), folder_(std::move(folder)), work_(std::move(work)), damaged_(damaged), fresh_(fresh) {}
 
   Result<void> run() {
     Result<void> step = copy_chunks();
@@ -51,6 +51,7 @@ class Salvage {
 
   Disk& disk_;
   const std::string folder_;
+  const std::string work_;
   const KvStore& damaged_;
   KvStore& fresh_;
   WriteBatch batch_;
@@ -191,7 +192,7 @@ Result<void> Salvage::rebuild_segment(uint32_t segment, bool has_file) {
 Result<void> Salvage::set_aside(uint32_t segment, const std::vector<uint32_t>& references) {
   Result<std::unique_ptr<File>> from = disk_.open(segment_path(folder_ + "/log", segment), {.read_only = true});
   if (!from) return from.error();
-  Result<std::unique_ptr<File>> to = disk_.open(segment_path(folder_ + kSalvaging, segment), {.create = true});
+  Result<std::unique_ptr<File>> to = disk_.open(segment_path(work_, segment), {.create = true});
   if (!to) return to.error();
   Buffer buffer = Buffer::allocate(kBlockSizeBytes);
   for (uint64_t block = 0;; ++block) {
@@ -224,42 +225,43 @@ Result<void> rename_durably(Disk& disk, const std::string& from, const std::stri
   return step ? disk.sync_folder(parent_folder(from)) : step;
 }
 
-Result<void> build_index(Disk& disk, const std::string& folder, const KvStore& damaged, const OpenIndex& open) {
-  const std::string work = folder + kSalvaging;
+Result<void> build_index(Disk& disk, const std::string& folder, const std::string& home, const KvStore& damaged,
+                         const OpenIndex& open) {
+  const std::string work = home + kSalvaging;
   Result<void> step = disk.remove_tree(work);
   if (step) step = make_durable_folder(disk, work);
   if (!step) return step;
   const Result<std::unique_ptr<KvStore>> fresh = open(work + kNewIndex);
   if (!fresh) return fresh.error();
-  step = Salvage(disk, folder, damaged, **fresh).run();
+  step = Salvage(disk, folder, work, damaged, **fresh).run();
   return step ? disk.sync_folder(work) : step;
 }
 
 }  // namespace
 
-Result<void> salvage_store(Disk& disk, const std::string& folder, std::unique_ptr<KvStore> damaged,
-                           const OpenIndex& open) {
-  Result<void> step = build_index(disk, folder, *damaged, open);
+Result<void> salvage_store(Disk& disk, const std::string& folder, const std::string& home,
+                           std::unique_ptr<KvStore> damaged, const OpenIndex& open) {
+  Result<void> step = build_index(disk, folder, home, *damaged, open);
   damaged.reset();
   if (!step) {
-    (void)disk.remove_tree(folder + kSalvaging);  // the disk may be full
-    return step.error().in("copying the intact records of the damaged index " + folder +
+    (void)disk.remove_tree(home + kSalvaging);  // the disk may be full
+    return step.error().in("copying the intact records of the damaged index " + home +
                            "/kv (recovery.md, \"A chunkserver's index is damaged or missing\")");
   }
-  step = rename_durably(disk, folder + kSalvaging, folder + kSalvaged);
-  return step ? finish_salvage(disk, folder) : step;
+  step = rename_durably(disk, home + kSalvaging, home + kSalvaged);
+  return step ? finish_salvage(disk, home) : step;
 }
 
-Result<void> finish_salvage(Disk& disk, const std::string& folder) {
-  const std::string work = folder + kSalvaged;
+Result<void> finish_salvage(Disk& disk, const std::string& home) {
+  const std::string work = home + kSalvaged;
   const Result<std::vector<std::string>> names = disk.list(work);
   if (!names) return names.failed_with(ErrorCode::kNotFound) ? Result<void>() : names.error();
   const auto has = [&names](std::string_view name) { return std::ranges::count(*names, name.substr(1)) > 0; };
   Result<void> step;
-  if (!has("/kv")) step = rename_durably(disk, folder + "/kv", work + "/kv");
-  if (step && has(kNewIndex)) step = rename_durably(disk, work + kNewIndex, folder + "/kv");
+  if (!has("/kv")) step = rename_durably(disk, home + "/kv", work + "/kv");
+  if (step && has(kNewIndex)) step = rename_durably(disk, work + kNewIndex, home + "/kv");
   for (uint64_t number = 1; step; ++number) {
-    const std::string aside = folder + "/damaged-" + std::to_string(number);
+    const std::string aside = home + "/damaged-" + std::to_string(number);
     const Result<bool> taken = disk.exists(aside);
     if (!taken) return taken.error();
     if (!*taken) return rename_durably(disk, work, aside);

@@ -21,12 +21,12 @@ namespace cairn {
 // Opens or creates a key-value store in this directory.
 using OpenIndex = std::function<Result<std::unique_ptr<KvStore>>(const std::string& folder)>;
 
-// `damaged` is the open index of the data directory `folder`. If the new index cannot be built, the directory is
-// unchanged.
-Result<void> salvage_store(Disk& disk, const std::string& folder, std::unique_ptr<KvStore> damaged,
-                           const OpenIndex& open);
+// `damaged` is the open index of the data directory `folder`, and is in `home`. If the new index cannot be built,
+// both directories are unchanged.
+Result<void> salvage_store(Disk& disk, const std::string& folder, const std::string& home,
+                           std::unique_ptr<KvStore> damaged, const OpenIndex& open);
 
 // Puts a new index in place, if a crash has interrupted salvage_store() after it was complete.
-Result<void> finish_salvage(Disk& disk, const std::string& folder);
+Result<void> finish_salvage(Disk& disk, const std::string& home);
 
 }  // namespace cairn

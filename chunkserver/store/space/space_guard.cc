@@ -24,16 +24,29 @@ bool SpaceGuard::outdated() const {
   return !sampling_ && world_.clock().now() - sampled_at_ > kSampleAge;
 }
 
+Result<void> SpaceGuard::try_charge(uint64_t bytes, SpaceFor purpose) {
+  if (index_ && !index_->account.try_charge(bytes, purpose))
+    return Error(ErrorCode::kNoSpace, index_->home + ", which has the index of " + health_.folder() + ", is full");
+  if (!account_.try_charge(bytes, purpose)) return Error(ErrorCode::kNoSpace, health_.folder() + " is full");
+  return {};
+}
+
 Task<Result<void>> SpaceGuard::take(uint64_t bytes, SpaceFor purpose) {
-  if (!account_.try_charge(bytes, purpose)) {
-    Result<void> sampled = co_await sample();
+  Result<void> charged = try_charge(bytes, purpose);
+  if (!charged) {
+    const Result<void> sampled = co_await sample();
     if (!sampled) co_return sampled;
-    if (!account_.try_charge(bytes, purpose)) {
-      reclaim_();
-      co_return Error(ErrorCode::kNoSpace, health_.folder() + " is full");
-    }
+    charged = try_charge(bytes, purpose);
   }
-  if (outdated()) reclaim_();
+  if (!charged || outdated()) reclaim_();
+  co_return charged;
+}
+
+Task<Result<void>> SpaceGuard::sample(SpaceAccount& account, std::string folder, uint64_t reserved_ahead_bytes) {
+  account.begin_sample(flusher_.memory_only_bytes(), reserved_ahead_bytes);
+  const Result<DiskSpace> space = co_await pool_.run([disk = &world_.disk(), folder] { return disk->space(folder); });
+  if (!space) co_return space.error();
+  account.end_sample(*space);
   co_return Result<void>{};
 }
 
@@ -41,18 +54,16 @@ Task<Result<void>> SpaceGuard::sample() {
   while (sampling_)
     co_await sampled_.wait();
   sampling_ = true;
-  account_.begin_sample(flusher_.memory_only_bytes(), log_.reserved_ahead_bytes());
-  Result<DiskSpace> space =
-      co_await pool_.run([disk = &world_.disk(), folder = health_.folder()] { return disk->space(folder); });
+  Result<void> sampled = co_await sample(account_, health_.folder(), log_.reserved_ahead_bytes());
+  if (sampled && index_) {
+    sampled = co_await sample(index_->account, index_->home, 0);
+    index_->is_full = index_->account.free_bytes() < kChunkSizeBytes;
+  }
   sampling_ = false;
   sampled_at_ = world_.clock().now();
-  if (space) account_.end_sample(*space);
   sampled_.notify_all();
-  if (!space) {
-    health_.fail_if_disk(space.error());
-    co_return space.error();
-  }
-  co_return Result<void>{};
+  if (!sampled) health_.fail_if_disk(sampled.error());
+  co_return sampled;
 }
 
 }  // namespace cairn

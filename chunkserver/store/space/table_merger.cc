@@ -35,8 +35,9 @@ void TableMerger::erased(BodyId body, uint64_t bytes) {
 
 bool TableMerger::much_is_erased() const {
   if (!can_merge()) return false;
-  const bool is_short = space_.free_bytes() < space_.total_bytes() / kShortPart;
-  return erased_.bytes() > space_.free_bytes() / kErasedPart || (is_short && erased_.has_unknown());
+  const SpaceAccount& space = space_.of_index();
+  const bool is_short = space.free_bytes() < space.total_bytes() / kShortPart;
+  return erased_.bytes() > space.free_bytes() / kErasedPart || (is_short && erased_.has_unknown());
 }
 
 uint64_t TableMerger::due_bytes() const {

@@ -34,7 +34,7 @@ class TableMerger {
   uint64_t due_bytes() const;
 
  private:
-  bool can_merge() const { return space_.disk_free_bytes() >= merge_bytes_; }
+  bool can_merge() const { return space_.of_index().disk_free_bytes() >= merge_bytes_; }
   bool much_is_erased() const;
 
   const uint64_t merge_bytes_;

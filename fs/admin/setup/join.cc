@@ -117,6 +117,18 @@ bool is_on_system_disk(const std::string& path) {
   return ::stat("/", &root) == 0 && ::stat(path.c_str(), &status) == 0 && status.st_dev == root.st_dev;
 }
 
+// For a directory that will be created at the top of a disk.
+Result<void> check_new_directory(const std::string& folder) {
+  std::error_code ignored;
+  const stdfs::path disk = stdfs::path(folder).parent_path();
+  if (!stdfs::is_directory(disk, ignored))
+    return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
+  if (const std::optional<std::string> place = unmounted_above(folder))
+    return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
+  const Result<void> fits = check_data_place(folder);
+  return fits ? check_visible(folder) : fits;
+}
+
 // Adds the data directory for "DISK" or "DISK=LABEL". It is not the mount point itself, which also exists while the
 // disk is not mounted. DISK may also be one of the directories that are `used` already.
 Result<void> add_disk(const std::string& named, const std::vector<std::string>& used, WantedChunkserver& wanted) {
@@ -132,13 +144,7 @@ Result<void> add_disk(const std::string& named, const std::vector<std::string>& 
   const auto known = std::ranges::find_if(used, is_meant);
   const std::string folder = known != used.end() ? *known : (disk / "cairn").string();
   if (known == used.end()) {
-    if (!stdfs::is_directory(disk, ignored))
-      return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
-    if (const std::optional<std::string> place = unmounted_above(folder))
-      return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
-    Result<void> fits = check_data_place(folder);
-    if (fits) fits = check_visible(folder);
-    if (!fits) return fits;
+    if (Result<void> fits = check_new_directory(folder); !fits) return fits;
   }
   wanted.directories = united(wanted.directories, {folder});
   if (at != std::string::npos) wanted.directory_labels = united(wanted.directory_labels, {folder + named.substr(at)});
@@ -284,6 +290,13 @@ Result<WantedChunkserver> Join::wanted_chunkserver(const ConfigFile& config) con
   }
   if (options_.disks.empty() && config.list("store.directories").empty())
     wanted.directories = {std::string(kServerDataFolder) + "/chunks"};
+  if (options_.index.empty()) return wanted;
+  wanted.index = (stdfs::absolute(options_.index) / "cairn-index").lexically_normal().string();
+  if (wanted.index == config.text("store.index")) return wanted;
+  if (const Result<void> fits = check_new_directory(wanted.index); !fits) return fits.error();
+  report_.warning("if the disk below " + wanted.index +
+                  " fails, all hard disks of this chunkserver are lost with it: use a mirror (RAID 1). See "
+                  "hard-disks.md");
   return wanted;
 }
 
@@ -305,6 +318,7 @@ Result<std::string> Join::as_chunkserver() {
   const Result<WantedChunkserver> wanted = wanted_chunkserver(*config);
   if (!wanted) return wanted.error();
   const std::vector<std::string> used = config->list("store.directories");
+  const bool has_new_index = !wanted->index.empty() && wanted->index != config->text("store.index");
   const SystemdUnit unit("cairn-chunkserver");
   Result<void> done = configure_chunkserver(*config, *wanted);
   if (done) done = check_changes(*config, unit.name(), options_.force, unit.has_process());
@@ -314,6 +328,7 @@ Result<std::string> Join::as_chunkserver() {
   for (const std::string& folder : wanted->directories) {
     if (done && std::ranges::find(used, folder) == used.end()) done = make_directory(folder);
   }
+  if (done && has_new_index) done = give_to_servers(wanted->index);
   if (done) done = save(*config);
   if (done) done = install_certificate();
   if (done) done = start(unit, config->path());

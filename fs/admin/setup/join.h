@@ -17,6 +17,7 @@ struct JoinOptions {
   std::string domain;               // of a chunkserver
   std::vector<std::string> disks;   // of a chunkserver: DIRECTORY or DIRECTORY=LABEL
   std::vector<std::string> labels;  // of a chunkserver
+  std::string index;                // of a chunkserver: a mounted disk for store.index
   std::string mountpoint;           // of a client; empty: mounts nothing
   bool force = false;               // change an existing configuration, and replace the certificate
   bool existing = false;            // a master never creates a cluster

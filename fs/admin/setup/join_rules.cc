@@ -105,6 +105,7 @@ Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& 
   set_address(config, "chunkserver", wanted.address, kChunkserverPort + 1);
   if (!wanted.domain.empty()) config.set_text("chunkserver.domain", wanted.domain);
   if (!wanted.labels.empty()) config.set_list("chunkserver.labels", wanted.labels);
+  if (!wanted.index.empty()) config.set_text("store.index", wanted.index);
   if (wanted.directories.empty()) return {};
   for (const std::string& used : config.list("store.directories")) {
     if (std::ranges::find(wanted.directories, used) != wanted.directories.end() || is_surely_empty(used)) continue;

@@ -31,6 +31,7 @@ struct WantedChunkserver {
   std::vector<std::string> labels = {};
   std::vector<std::string> directories = {};
   std::vector<std::string> directory_labels = {};  // DIRECTORY=LABEL; all of them, if `directories` is not empty
+  std::string index = {};
 };
 // kNotEmpty if a directory that may contain data would no longer be used.
 Result<void> configure_chunkserver(ConfigFile& config, const WantedChunkserver& wanted);

@@ -43,7 +43,7 @@ TEST(SplitByLabels, DirectoriesWithTheSameLabelsAreAServer) {
 
 TEST(CheckKinds, NamesWhatIsWrong) {
   ChunkServerSettings server = settings();
-  server.kinds = {"/disk1=hdd", "/old=flash"};
+  server.kinds = {"/disk1=hdd", "//old/=flash"};
   EXPECT_TRUE(check_kinds(server));
   const std::vector<std::pair<std::string, std::string>> cases = {{"hdd", "is not DIRECTORY=hdd"},
                                                                   {"/disk2=ssd", "is not DIRECTORY=hdd"},
@@ -55,6 +55,16 @@ TEST(CheckKinds, NamesWhatIsWrong) {
     ASSERT_TRUE(checked.failed_with(ErrorCode::kInvalid)) << wrong;
     EXPECT_THAT(checked.error().message(), HasSubstr(message));
   }
+}
+
+TEST(CheckKinds, TheIndexIsOutsideOfTheDataDirectories) {
+  ChunkServerSettings server = settings();
+  for (const char* index : {"ssd", "/disk1", "/disk1/index", "/ssd\n"}) {
+    server.index = index;
+    EXPECT_TRUE(check_kinds(server).failed_with(ErrorCode::kInvalid)) << index;
+  }
+  server.index = "/disk10";
+  EXPECT_TRUE(check_kinds(server));
 }
 
 TEST(SplitByLabels, WhatIsWrongIsNamed) {

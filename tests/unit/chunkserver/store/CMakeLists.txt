@@ -8,6 +8,7 @@ cairn_test(chunk_store_test
     space/erased_test.cc
     extent_map_test.cc
     hard_disks/hard_disk_test.cc
+    hard_disks/index_place_test.cc
     space/orphaned_data_test.cc
     disks/physical_disks_test.cc
     store_crash_test.cc

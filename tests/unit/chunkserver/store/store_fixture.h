@@ -20,7 +20,7 @@
 
 namespace cairn {
 
-inline constexpr StoreIdentity kTestIdentity{ClusterId(0xC1), ServerId(0x51), 0};
+inline const StoreIdentity kTestIdentity{ClusterId(0xC1), ServerId(0x51), 0};
 inline constexpr ChunkId kA{101};
 inline constexpr ChunkId kB{102};
 

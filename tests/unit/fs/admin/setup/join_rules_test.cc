@@ -117,6 +117,13 @@ TEST_F(JoinRules, ADiskThatIsNamedWithoutALabelKeepsItsOwn) {
   EXPECT_THAT(file.list("store.labels"), testing::UnorderedElementsAre("/a=flash", "/b=tape"));
 }
 
+TEST_F(JoinRules, AJoinWithoutAnIndexKeepsTheConfiguredOne) {
+  ConfigFile file = config("[store]\ndirectories = ['/a']\n");
+  ASSERT_TRUE(configure_chunkserver(file, {.index = "/ssd/cairn-index"}));
+  ASSERT_TRUE(configure_chunkserver(file, {.directories = {"/a"}}));
+  EXPECT_EQ(file.text("store.index"), "/ssd/cairn-index");
+}
+
 TEST_F(JoinRules, AMasterWithDataKeepsItsAddress) {
   ConfigFile file = config("[master]\nadvertise = '10.0.0.1:9400'\nfolder = " + toml_text(folder_));
   EXPECT_TRUE(configure_master(file, "10.0.0.2:9400"));
