@@ -98,6 +98,17 @@ void add_disks_of_index(Disk& disk, const ChunkServerSettings& settings, const S
   }
 }
 
+// A copy names the same index as its original, so neither may be opened.
+Result<void> refuse_copies(const ChosenFolders& chosen) {
+  std::map<uint64_t, std::string> seen;
+  for (const KnownFolder& one : chosen.known) {
+    if (std::ranges::count(chosen.usable, one.folder) == 0 || seen.emplace(one.store_id, one.folder).second) continue;
+    return Error(ErrorCode::kInvalid,
+                 one.folder + " is a copy of " + seen[one.store_id] + ": they have the same store id");
+  }
+  return {};
+}
+
 struct Found {
   ChosenFolders folders;
   StoreIdentity identity;
@@ -108,6 +119,7 @@ struct Found {
 Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
   Result<ChosenFolders> chosen = choose_data_folders(disk, settings.folders, settings.folder_rules);
   if (!chosen) return chosen.error();
+  if (const Result<void> unique = refuse_copies(*chosen); !unique) return unique.error();
   const std::vector<ServerId> others_here = settings.others_here.value_or(std::vector<ServerId>());
   Result<StoreIdentity> identity = find_identity(disk, chosen->usable, others_here);
   if (!identity) return identity.error();

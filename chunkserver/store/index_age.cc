@@ -75,18 +75,26 @@ Result<void> check_index_exists(Disk& disk, const std::string& folder, const std
   return *is_being_replaced ? Result<void>() : check_never_started(disk, folder, home);
 }
 
+Result<uint64_t> starts_of(const KvStore& kv) {
+  return starts_in(kv.get(store_keys::starts()));
+}
+
 Result<uint64_t> count_start(Disk& disk, const std::string& folder, const std::string& home, const KvStore& kv,
                              WriteBatch& batch) {
   if (kv.get(store_keys::store()).failed_with(ErrorCode::kNotFound)) {
     if (Result<void> is_new = check_never_started(disk, folder, home); !is_new) return is_new.error();
   }
-  const Result<uint64_t> of_index = starts_in(kv.get(store_keys::starts()));
+  const Result<uint64_t> of_index = starts_of(kv);
   if (!of_index) return of_index;
   const Result<uint64_t> of_folder = starts_in(read_file(disk, starts_path(folder)));
   if (!of_folder) return of_folder;
   if (*of_index < *of_folder) return wrong_index(folder, home, "is older than the data");
-  batch.put(store_keys::starts(), encode_starts(*of_index + 1));
-  return *of_index + 1;
+  // A copy of the directory names the same index. So STARTS may lag only by one start, which has not saved it.
+  const bool is_apart = home != folder && *of_folder > 0;
+  if (is_apart && *of_index > *of_folder + 1) return wrong_index(folder, home, "is newer than the data");
+  const uint64_t start = (is_apart ? *of_folder : *of_index) + 1;
+  batch.put(store_keys::starts(), encode_starts(start));
+  return start;
 }
 
 Result<void> save_starts(Disk& disk, const std::string& folder, uint64_t starts) {

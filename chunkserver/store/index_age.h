@@ -21,13 +21,15 @@ Result<bool> has_index(Disk& disk, const std::string& home);
 // one.
 Result<void> check_index_exists(Disk& disk, const std::string& folder, const std::string& home);
 
-// Fails if the directory was in use, and the open index has no records or is older. Otherwise adds this start to
-// `batch`, and returns its number.
+// Fails if the directory was in use, and the open index has no records, is older, or is elsewhere and newer.
+// Otherwise adds this start to `batch`, and returns its number.
 Result<uint64_t> count_start(Disk& disk, const std::string& folder, const std::string& home, const KvStore& kv,
                              WriteBatch& batch);
 // Call it when that batch is durable.
 Result<void> save_starts(Disk& disk, const std::string& folder, uint64_t starts);
 
+// The number of starts that this index has seen.
+Result<uint64_t> starts_of(const KvStore& kv);
 // For an index that is built again: makes it as new as the directory.
 Result<void> take_over_starts(Disk& disk, const std::string& folder, WriteBatch& batch);
 

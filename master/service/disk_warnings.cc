@@ -63,7 +63,9 @@ void add_shared(std::vector<std::string>& out, const std::vector<ServerStatus>& 
     if (!server.alive) continue;
     std::map<uint64_t, std::vector<std::string>> by_disk;
     for (const DiskReport& disk : server.space.disks) {
-      const uint64_t id = disk.device != 0 ? disk.device : disk.filesystem;
+      // Hard disks whose indexes share flash have the same device on purpose.
+      const bool may_share_index = disk.kind == "hdd" && !disk.members.empty();
+      const uint64_t id = disk.device != 0 && !may_share_index ? disk.device : disk.filesystem;
       if (id != 0 && disk.state != "failed") by_disk[id].push_back(disk.folder);
     }
     for (const auto& [id, folders] : by_disk) {

@@ -30,8 +30,11 @@ class IndexMove {
     }
     const Result<bool> same = *at_new ? are_one_directory() : Result<bool>(false);
     if (!same || *same) return same ? Result<bool>(false) : same;
-    step = check_age(from_);  // an outdated index must not replace a newer one
-    if (step) step = copy();
+    const Result<uint64_t> start = prepare_starts();
+    if (!start) return start.error();
+    if (*at_new) step = check_is_replaceable(*start);
+    if (!step) return step.error();
+    step = copy();
     if (step) return true;
     (void)disk_.remove_tree(to_ + kMoving);
     return step.error();
@@ -46,6 +49,28 @@ class IndexMove {
     WriteBatch unused;
     const Result<uint64_t> starts = count_start(disk_, options_.folder, home, **kv, unused);
     return starts ? Result<void>() : starts.error();
+  }
+
+  // Returns the number of the next start. STARTS may lag behind, which only an index in the data directory allows.
+  Result<uint64_t> prepare_starts() const {
+    const Result<std::unique_ptr<KvStore>> kv = open_(from_ + "/kv");
+    if (!kv) return kv.error();
+    WriteBatch unused;
+    const Result<uint64_t> start = count_start(disk_, options_.folder, from_, **kv, unused);
+    if (!start || *start == 1) return start;
+    const Result<void> saved = save_starts(disk_, options_.folder, *start - 1);
+    if (!saved) return saved.error();
+    return count_start(disk_, options_.folder, to_, **kv, unused);
+  }
+
+  // The index at the new home may be the rest of an earlier move. But if this directory is a copy, it is the
+  // original's.
+  Result<void> check_is_replaceable(uint64_t start) const {
+    const Result<std::unique_ptr<KvStore>> kv = open_(to_ + "/kv");
+    const Result<uint64_t> starts = kv ? starts_of(**kv) : kv.error();
+    if (!starts) return starts.error();
+    if (*starts < start) return {};
+    return Error(ErrorCode::kExists, to_ + " has a newer index, so this directory is an old copy");
   }
 
   Result<void> make_home() const {
@@ -88,12 +113,14 @@ class IndexMove {
     return step ? disk_.sync_folder(to_) : step;
   }
 
-  // Leaves the reserve, because other indexes may be in use there.
+  // Leaves the space that all stores with an index there need to accept data.
   Result<void> copy_file(const std::string& from, const std::string& to) const {
     const Result<uint64_t> size = disk_.file_size(from);
     const Result<DiskSpace> space = size ? disk_.space(to_) : size.error();
     if (!space) return space.error();
-    if (space->free_bytes < *size + options_.reserve_bytes) return Error(ErrorCode::kNoSpace, to_ + " is too full");
+    const uint64_t stores = to_ == options_.folder ? 1 : options_.indexes_beside;
+    if (space->free_bytes < *size + stores * (options_.reserve_bytes + kChunkSizeBytes))
+      return Error(ErrorCode::kNoSpace, to_ + " is too full");
     return copy_prefix(disk_, from, to, *size);
   }
 

@@ -36,6 +36,13 @@ TEST(DiskWarnings, DirectoriesOfOneServerOnOneDiskAreNamed) {
   EXPECT_EQ(disk_warnings(std::vector(100, a), 2, 1).size(), 6U);
 }
 
+TEST(DiskWarnings, HardDisksMayShareFlashForTheirIndexes) {
+  ServerStatus a = server("a", 50 * kGiB);
+  a.space.disks = {{.folder = "/1", .device = 7, .filesystem = 1, .members = {7, 8, 9}, .kind = "hdd"},
+                   {.folder = "/2", .device = 7, .filesystem = 2, .members = {7, 8, 9}, .kind = "hdd"}};
+  EXPECT_THAT(disk_warnings({a, server("b", 50 * kGiB)}, 2, 1), IsEmpty());
+}
+
 TEST(DiskWarnings, AServerIsNamedBeforeItIsFull) {
   EXPECT_THAT(disk_warnings({server("a", 9 * kGiB), server("b", 50 * kGiB)}, 2, 1),
               ElementsAre("chunkserver a is nearly full: 91 %, 9.0 GiB left"));

@@ -117,6 +117,25 @@ TEST(IndexPlace, AnOutdatedCopyIsNotTakenForTheIndex) {
   EXPECT_EQ(t.run_with(t.flash), home);
 }
 
+TEST(IndexPlace, AnOldCopyOfTheDirectoryNeitherReplacesNorUsesTheIndex) {
+  FilledStore t({.disk = DiskKind::kPosix, .kv = kLevelDb, .hard_disk = true});
+  const std::string original = t.options.folder;
+  std::filesystem::copy(original, original + "-before", std::filesystem::copy_options::recursive);
+  const std::string home = t.run_with(t.flash);
+  std::filesystem::copy(original, original + "-after", std::filesystem::copy_options::recursive);
+  (void)t.run_with(t.flash);
+  (void)t.run_with(t.flash);
+  t.options.folder = original + "-before";
+  t.open();
+  EXPECT_EQ(t.store->identity().index, "");
+  t.close();
+  t.options.folder = original + "-after";
+  t.options.indexes = "";
+  EXPECT_THAT(t.try_open().error().message(), testing::HasSubstr("is newer than the data"));
+  t.options.folder = original;
+  EXPECT_EQ(t.run_with(t.flash), home);
+}
+
 TEST(IndexPlace, AnotherNameOfTheSameDirectoryDeletesNothing) {
   FilledStore t({.disk = DiskKind::kPosix, .kv = kLevelDb, .hard_disk = true});
   (void)t.run_with(t.flash);
