@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <map>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +15,16 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using ::testing::Pair;
+
+// QEMU's emulator for single programs ignores MADV_REMOVE, and reports success.
+bool can_return_memory() {
+  void* page = ::mmap(nullptr, kMiB, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  auto* first = static_cast<volatile char*>(page);
+  *first = 1;
+  const bool is_ignored = ::madvise(page, kMiB, MADV_REMOVE) == 0 && *first == 1;
+  ::munmap(page, kMiB);
+  return !is_ignored;
+}
 
 class StateMemoryTest : public testing::Test {
  protected:
@@ -50,6 +61,7 @@ class StateMemoryTest : public testing::Test {
 };
 
 TEST_F(StateMemoryTest, ReservedMemoryIsUsedNextAndReturnedWhenIdle) {
+  if (!can_return_memory()) GTEST_SKIP() << "this emulator keeps all memory";
   const int64_t before = bytes_used();
   const std::function<void()> map = memory_->reserve_mapped();
   EXPECT_FALSE(memory_->reserve_mapped());
@@ -107,6 +119,7 @@ TEST_F(StateMemoryTest, NewerFormatIsRefusedOnlyIfItSaysSo) {
 }
 
 TEST_F(StateMemoryTest, UnusedMemoryReturnsToTheKernel) {
+  if (!can_return_memory()) GTEST_SKIP() << "this emulator keeps all memory";
   for (uint64_t key = 0; key < 16; ++key)
     put(key, "", std::string(kMiB, 'x'));
   memory_->commit();
