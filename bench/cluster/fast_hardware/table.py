@@ -14,7 +14,7 @@ class Row:
 ROWS = (
     Row("aes.seconds_per_gib", "AES-128-GCM alone, s per GiB"),
     Row("mount.read.loop", "mount's loop, read, in multiples of AES", "≤ 0.6"),
-    Row("mount.write.loop", "mount's loop, write, in multiples of AES", "≤ 2"),
+    Row("mount.write.loop", "mount's loop, write, in multiples of AES", "≤ 1"),
     Row("chunkserver.read.loop", "chunkserver's loop, read, in multiples of AES", "≤ 0.5"),
     Row("chunkserver.write.loop", "chunkserver's loop, write, in multiples of AES", "≤ 1"),
     Row("mount.read.busiest", "busiest thread's share: mount, read", "≤ 0.4"),
