@@ -113,7 +113,7 @@ struct Found {
   ChosenFolders folders;
   StoreIdentity identity;
   ServerState state;
-  std::vector<DisksBelow> disks;  // for each usable directory
+  std::vector<DisksBelow> disks;     // for each usable directory
   std::vector<StoreOptions> stores;  // likewise
 };
 Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {

@@ -213,6 +213,7 @@ def index(system: System, meter: Meter) -> None:
     warm_up, measured = chosen[:INDEX_WARM_UP_FILES], chosen[INDEX_WARM_UP_FILES:]
 
     def measure_reads(name: str) -> None:
+        assert isinstance(system, Cairn)
         system.restart_cold()
         for_each(warm_up, read)  # opens LevelDB's tables, which a server does only once
         with meter.row(f"{name}, per file", read_bytes=len(measured) * size_bytes, count=len(measured)):

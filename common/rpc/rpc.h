@@ -125,7 +125,7 @@ struct RpcClientOptions {
   uint32_t lanes = 4;  // see CallOptions::lane
 };
 
-// Lets a call continue past its deadline, for up to kOvertimeMax. The server is told the longest time.
+// Lets a call continue past its deadline, for up to kOvertimeMax. The request carries the longest time.
 class Overtime {
  public:
   virtual ~Overtime() = default;

@@ -82,7 +82,7 @@ Task<void> StripeFetcher::wait_for(ChunkPtr chunk, uint32_t offset) {
   }
 }
 
-// Loads the extents of the whole chunk, because they lie together. Needs no pin: nobody uses what it reads.
+// Loads the extents of the whole chunk, because they lie together. Needs no pin, because the data is not used.
 Task<void> StripeFetcher::fetch(ChunkPtr chunk, uint32_t stripe) {
   const Semaphore::Permit turn = co_await turn_.lock();
   (void)co_await chunks_.load_groups(chunk, chunk->map.missing_groups(0, blocks_for(chunk->length_bytes)));
