@@ -12,7 +12,7 @@ cmake --install "$build" --prefix "$tree" >/dev/null
 if [ -e "$programs/cairn-csi" ]; then cmake --install "$build" --prefix "$tree" --component csi >/dev/null; fi
 
 # The manual's pages are installed beside README.md.
-sed -i -E 's#\]\(docs/#](#g; s#\]\(\.\./(README|CHANGELOG)\.md#](\1.md#g' "$tree"/share/doc/cairn/*.md
+sed -i -E 's#\]\(docs/#](#g; s#\]\(\.\./(README|CHANGELOG)#](\1#g' "$tree"/share/doc/cairn/*.md
 
 mkdir -p "$tree"/share/{bash-completion/completions,fish/vendor_completions.d,zsh/site-functions,man/man8}
 "$programs/cairn" completion bash >"$tree/share/bash-completion/completions/cairn"

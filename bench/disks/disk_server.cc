@@ -21,7 +21,7 @@
 #include <unistd.h>
 #include <vector>
 
-#include "disk_model.h"
+#include "bench/disks/disk_model.h"
 
 namespace cairn::bench {
 namespace {

@@ -10,6 +10,7 @@ from source_text import CODE_FOLDERS, Finding, files, read
 # These are built only with an option, so it is sufficient if a CMake file names them.
 NAMED_IS_ENOUGH = {
     "bench/cluster/": "bench/cluster/CMakeLists.txt",
+    "bench/disks/": "bench/disks/disk.py",
     "bench/micro/": "bench/micro/CMakeLists.txt",
     "bench/scale/": "bench/scale/CMakeLists.txt",
     "fs/csi/": "fs/csi/CMakeLists.txt",

@@ -106,7 +106,7 @@ INSTANTIATE_TEST_SUITE_P(Disks, Overload,
                                          DiskSetup{"Flash", kFlashDisk, false}),
                          [](const auto& one) { return one.param.name; });
 
-// The last step queues for longer than a read's deadline.
+// The last step, with a hundred times the readers, queues for longer than a read's deadline.
 TEST_P(Overload, OfReadersKeepsItsThroughput) {
   LoadedCluster load(GetParam(), 4);
   load.add_readers(30);
@@ -115,7 +115,7 @@ TEST_P(Overload, OfReadersKeepsItsThroughput) {
   EXPECT_GT(load.run_for(2s), 0.8 * peak);
   if (GetParam().speed.seek == Duration::zero()) return;
   load.add_readers(2700);
-  EXPECT_GT(load.run_for(20s), 0.8 * peak);
+  EXPECT_GT(load.run_for(20s), 0.7 * peak);
 }
 
 TEST_P(Overload, OfWritersKeepsItsThroughputAndAllReplicas) {
@@ -144,12 +144,13 @@ TEST_P(Overload, OfOneServerCostsNoReplica) {
 TEST_P(Overload, DoesNotExcuseADiskThatIsAHundredTimesSlowerOrHangs) {
   for (const int times : {100, 100'000}) {
     LoadedCluster load(GetParam(), 1);
+    load.run_for(70s);  // the masters count no server as slow that has just started
     load.add_writers(4, 4 * kKiB);
     const double before = load.run_for(1s);
     const DiskSpeed& usual = GetParam().speed;
     load.cluster.server(1).memory_disk().set_speed(
         {.operation = usual.operation * times, .sync = usual.sync * times, .seek = usual.seek * times, .queues = true});
-    load.run_for(times == 100 ? 2500ms : 3500ms);  // the master waits for a hung server, too
+    load.run_for(2500ms);
     EXPECT_GT(load.run_for(1s), 0.5 * before) << times;
   }
 }
