@@ -109,6 +109,16 @@ def data_in_hidden_places_is_refused_by_both(c):
     wait_for("the new disk", lambda: "/home/disk/cairn" in c.hosts["desk"].run("cairn server disks"))
 
 
+def the_index_of_a_hard_disk_goes_to_flash(c):
+    s3 = c.hosts["s3"]
+    s3.write("/root/token", token(c.hosts["desk"], "chunkserver"))
+    s3.run("systemctl stop cairn-chunkserver")
+    s3.run("""sed -i '/^\\[store\\]/a kinds = ["/disk1/cairn=hdd"]' /etc/cairn/chunkserver.toml""")
+    assert "/ssd is not a directory" in s3.attempt("cairn join --force --index /ssd /root/token")[1]
+    assert "use a mirror" in s3.run("mkdir /ssd && cairn join --force --index /ssd/ /root/token 2>&1")
+    s3.run("test -e /ssd/cairn-index/*/kv/CURRENT && test ! -e /disk1/cairn/kv")
+
+
 def without_a_disk_the_directory_is_named(c):
     s2 = c.hosts["s2"]
     s2.write("/root/token", token(c.hosts["desk"], "chunkserver"))
@@ -121,7 +131,8 @@ def main():
     cluster = Cluster(folder)
     try:
         for step in (one_command_a_machine, the_same_join_changes_nothing, a_mountpoint_may_have_any_name, wrong_words_are_refused,
-                     data_in_hidden_places_is_refused_by_both, without_a_disk_the_directory_is_named):
+                     data_in_hidden_places_is_refused_by_both, the_index_of_a_hard_disk_goes_to_flash,
+                     without_a_disk_the_directory_is_named):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)
     except NotHere as missing:
