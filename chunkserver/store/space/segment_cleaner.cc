@@ -26,7 +26,7 @@ constexpr uint64_t kDeadPart = 8, kDeadPartIfRewriting = 2;
 // On ext4, a hole costs as much as moving this many live blocks.
 constexpr uint64_t kMovesAHole = 8;
 constexpr size_t kGroupsMovedMax = 8;  // per chunk: 2 MiB
-constexpr size_t kMovesAtOnce = 16;    // concurrently: they share syncs and batches
+constexpr size_t kGroupsAtOnce = 128;  // concurrent moves share syncs and batches
 
 // Verifies the data before it is moved, so that damaged blocks are reported and not copied.
 Result<Buffer> read_verified(SegmentFile& file, const std::vector<ExtentMap::Move>& moves,
@@ -137,8 +137,11 @@ Task<Result<void>> SegmentCleaner::move_out(uint32_t segment) {
   uint64_t bytes = 0;
   for (size_t next = 0; next < users->size();) {
     std::vector<Future<uint64_t>> moves;
-    for (; next < users->size() && moves.size() < kMovesAtOnce; ++next)
+    for (size_t groups = 0; next < users->size() && groups < kGroupsAtOnce; ++next) {
+      // Syncs cost a hard disk far more than small files do. Flash takes few at a time, which keeps its queues short.
+      groups += log_.hard_disk() ? (*users)[next].groups.size() : kGroupsMovedMax;
       moves.push_back(start_owned(tasks_, move_groups(std::move((*users)[next]), segment)));
+    }
     Result<void> all;
     for (Future<uint64_t>& move : moves) {
       Result<uint64_t> moved = co_await std::move(move);
