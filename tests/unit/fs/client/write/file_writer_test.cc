@@ -45,7 +45,7 @@ TEST_F(FileWriterTest, NoWriteOvertakesOneThatWaitsForItsChecksums) {
   const Buffer large = Buffer::zeros(WriteThreads::kLargeBytes);
   EXPECT_TRUE(append(1));
   (void)run(cluster_.client().for_writers.threads.checksums(InodeId(99), 0, large));
-  const StillWanted always;
+  const FileWriter::StillWanted always;
   const auto first = FileCluster::begin(tasks_, writer_.write(1, large, always));
   EXPECT_EQ(append(5), 1 + large.size());
   EXPECT_TRUE(first->has_value());
