@@ -129,9 +129,9 @@ TEST_F(SlowLink, LetsSmallCallsThrough) {
   start();
   limit(node(), 10);
   begin_writers(4, 4 * kMiB);
-  sim().run_for(2s);
+  sim().run_for(3s);  // until the first, large window has passed
   for (int i = 0; i < 3; ++i) {
-    EXPECT_LT(seconds_of(fs().stat_fs(kRootInode)), 0.7);
+    EXPECT_LT(seconds_of(fs().stat_fs(kRootInode)), 0.6);
     EXPECT_LT(seconds_of(write_small_file(fs(), "small" + std::to_string(i), 4096)), 2.5) << "four round trips";
   }
   EXPECT_EQ(running_, 4);
