@@ -115,7 +115,32 @@ void Sender::cache_torn_pages(const Payload& data) {
 
 // ---------------------------------------------------------------- sending
 
+// After a snapshot, each opening makes a new chunk on all replicas. send_chunk() repeats an opening that fails here.
+Task<void> Sender::open_in_parallel(TimePoint until) {
+  std::vector<uint64_t> indexes;
+  for (const uint64_t index : unsent_.chunks()) {
+    if (!chunks_.contains(index) && index * kChunkSizeBytes < inode_.attributes.size) indexes.push_back(index);
+  }
+  if (indexes.size() < 2) co_return;
+  TaskGroup openings(shared_.world.executor(), shared_.world.clock());
+  for (const uint64_t index : indexes)
+    openings.spawn(open_existing(index, until));
+  co_await openings.stop();
+}
+
+// A commit must not name a chunk past the end of a file that was truncated or deleted meanwhile.
+Task<void> Sender::open_existing(uint64_t index, TimePoint until) {
+  (void)co_await opener_.open(index, until, false);
+  const uint64_t begin = index * kChunkSizeBytes;
+  if (!unsent_.overlaps(begin, begin + kChunkSizeBytes) && chunks_.contains(index)) chunks_.retire(index);
+}
+
 Task<Result<void>> Sender::send_all(Delivery delivery, TimePoint until) {
+  if (unsent_.pieces() > 1) {
+    const WriteErrors::Moment began = errors_.now();
+    co_await open_in_parallel(until);
+    if (errors_.session_ended_since(began)) co_return errors_.last();
+  }
   while (!unsent_.empty()) {
     Result<void> sent = co_await send_chunk(chunk_index(unsent_.first_offset()), delivery, until);
     if (!sent) co_return sent;

@@ -64,9 +64,11 @@ class Sender {
   void discard();
 
  private:
-  // Whether too many chunks must still be opened for unsent data, together with this one. They are opened one after the
-  // other, and a recall of the lease waits for that.
+  // Whether too many chunks must still be opened for unsent data, together with this one. A recall of the lease waits
+  // for that.
   bool opens_too_many(uint64_t index) const;
+  Task<void> open_in_parallel(TimePoint until);
+  Task<void> open_existing(uint64_t index, TimePoint until);
   Task<Result<void>> send_chunk(uint64_t index, Delivery delivery, TimePoint until);
   void put(uint64_t offset, const Buffer& data, Semaphore::Permit room, const Collected& collected,
            PieceChecksums checksums);
