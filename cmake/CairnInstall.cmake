@@ -16,7 +16,8 @@ install(CODE "
 # Not CMAKE_INSTALL_LIBDIR, which may be lib64 or lib/x86_64-linux-gnu: systemd only reads lib.
 install(
   FILES deploy/systemd/cairn-master.service deploy/systemd/cairn-chunkserver.service
-        deploy/systemd/cairn-chunkserver@.service deploy/systemd/cairn-mount@.service deploy/systemd/cairn-dashboard.service
+        deploy/systemd/cairn-chunkserver@.service deploy/systemd/cairn-mount@.service deploy/systemd/cairn-mirror@.service
+        deploy/systemd/cairn-dashboard.service
         deploy/systemd/cairn-disk-health.service deploy/systemd/cairn-disk-health.timer deploy/systemd/cairn-servers.target
   DESTINATION lib/systemd/system)
 install(PROGRAMS deploy/systemd/cairn-disk-health DESTINATION "${CMAKE_INSTALL_SBINDIR}")

@@ -39,6 +39,7 @@ FILES = {
     "cairn": {
         "/etc/cairn/tls, ~/.config/cairn/tls": "Certificates of this machine and of a user.",
         "/etc/cairn/tls/masters": "Addresses of the masters, used without --master.",
+        "/etc/cairn/mirror-NAME.conf": "Directory and options for the unit cairn-mirror@NAME.service.",
         "/etc/cairn/mount.conf": "Masters and mount options for the unit cairn-mount@.service, and CAIRN_MOUNT_UPGRADE.",
         "/var/lib/cairn/local, ~/.local/share/cairn": "The local cluster (cairn local up) of root and of a user.",
     },

@@ -1,6 +1,7 @@
 add_subdirectory(client)
 add_subdirectory(fuse)
 add_subdirectory(mount)
+add_subdirectory(mirror)
 add_subdirectory(admin)
 add_subdirectory(dashboard)
 add_subdirectory(cli)

@@ -137,12 +137,31 @@ Task<Result<ChunkRelativesReply>> ChunkService::relatives(ChunkRelativesRequest 
   co_return ChunkRelativesReply{std::move(*found)};
 }
 
+// An outdated replica may share a block that the others have overwritten.
+Task<Result<void>> ChunkService::check_reader_of(std::string capability, ChunkId chunk, uint64_t version,
+                                                 uint64_t sequence) {
+  if (const Result<Capability> allowed = parts_.access.verify_reader(capability, chunk, version); !allowed)
+    co_return allowed.error();
+  const Result<ReplicaStatus> status = co_await parts_.store.status(chunk);
+  co_return check_has_writes(status, version, sequence);
+}
+
 Task<Result<SharedBlocksReply>> ChunkService::shared_blocks(SharedBlocksRequest request, RpcRequest raw) {
   Result<void> ready = co_await parts_.access.wait_ready(raw.deadline);
   if (!ready) co_return ready.error();
-  Result<Capability> allowed =
-      parts_.access.verify(request.capability, request.chunk, request.version, CapabilityRights::kCopy);
-  if (!allowed) co_return allowed.error();
+  if (request.relatives.size() == 1 && !request.relative_capability.empty()) {
+    Result<void> allowed =
+        co_await check_reader_of(request.capability, request.chunk, request.version, request.sequence);
+    if (allowed) {
+      allowed = co_await check_reader_of(request.relative_capability, request.relatives.front(),
+                                         request.relative_version, request.relative_sequence);
+    }
+    if (!allowed) co_return allowed.error();
+  } else {
+    const Result<Capability> allowed =
+        parts_.access.verify(request.capability, request.chunk, request.version, CapabilityRights::kCopy);
+    if (!allowed) co_return allowed.error();
+  }
   Result<std::vector<SharedBlocks>> found =
       co_await parts_.store.shared_blocks(request.chunk, request.version, std::move(request.relatives));
   if (!found) co_return found.error();

@@ -50,6 +50,7 @@ class ChunkService {
   Task<Result<ChunkMapReply>> map(ChunkMapRequest request, RpcRequest raw);
   Task<Result<DiskWorkReply>> disk_work(DiskWorkRequest request, RpcRequest raw);
   Task<Result<ChunkRelativesReply>> relatives(ChunkRelativesRequest request, RpcRequest raw);
+  Task<Result<void>> check_reader_of(std::string capability, ChunkId chunk, uint64_t version, uint64_t sequence);
   Task<Result<SharedBlocksReply>> shared_blocks(SharedBlocksRequest request, RpcRequest raw);
 
   Task<Result<RaiseVersionReply>> raise(RaiseVersionRequest request, RpcRequest raw);

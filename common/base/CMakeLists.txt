@@ -53,6 +53,7 @@ cairn_library(base
     printable.cc
     quantity.cc
     random.cc
+    sha256.cc
     wait.cc
   DEPS cairn::fmt cairn::string
   PRIVATE_DEPS Boost::headers OpenSSL::Crypto PkgConfig::ISAL prometheus-cpp::core Threads::Threads)

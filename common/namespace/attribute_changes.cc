@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/namespace/snapshot_inodes.h"
+
 namespace cairn {
 
 namespace {
@@ -87,6 +89,11 @@ void remove_link(Attributes& a, FileTime now) {
 void remove_directory(Attributes& a, FileTime now) {
   a.nlink = 0;
   touch(a, now);
+}
+
+Result<void> check_hides_no_snapshots(const Attributes& directory, std::string_view new_name) {
+  if (!directory.has_snapshots || new_name != kSnapshotsName) return {};
+  return Error(ErrorCode::kBusy, "an entry named '.snapshots' would hide the directory's snapshots");
 }
 
 bool renames_in_place(const RenameOp& rename, bool replaces) {

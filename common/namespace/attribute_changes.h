@@ -30,6 +30,8 @@ void remove_link(Attributes& a, FileTime now);
 // For a directory that is removed.
 void remove_directory(Attributes& a, FileTime now);
 
+// kBusy if a rename to this name would hide the directory's snapshots.
+Result<void> check_hides_no_snapshots(const Attributes& directory, std::string_view new_name);
 // Whether the new name has the position of the old one in listings: only within a directory, and if no entry is
 // replaced.
 bool renames_in_place(const RenameOp& rename, bool replaces);

@@ -128,6 +128,12 @@ Description describe_one(const SnapshotOp& op) {
   return {
       .rights = {{op.directory, Need::kManage}}, .frees_space = op.remove, .about_trees = true, .freezes = !op.remove};
 }
+Description describe_one(const MirrorOp& op) {
+  using enum MirrorChange;
+  const bool freezes =
+      op.change == kHandOver || op.change == kRevert || op.change == kFinish || op.change == kTakeState;
+  return {.rights = {{op.directory, Need::kManage}}, .frees_space = !freezes, .about_trees = true, .freezes = freezes};
+}
 Description describe_one(const CloneTreeOp& op) {
   return {.names = {{op.directory, op.name, NameAfter::kObject}},
           .inodes = {{}},
@@ -224,6 +230,11 @@ NamedInode inode_after(const Description& it, NameAfter after, const std::vector
 
 Description describe(const MetaOp& op) {
   return std::visit([](const auto& one) { return describe_one(one); }, op);
+}
+
+bool changes_snapshots(MirrorChange change) {
+  using enum MirrorChange;
+  return change == kPromote || change == kPin || change == kForget || describe_one(MirrorOp{.change = change}).freezes;
 }
 
 User* user_in(MetaOp& op) {

@@ -75,6 +75,8 @@ struct Description {
 Description describe(const MetaOp& op);
 // The member `user` of an operation that a command asks for; null for other operations.
 User* user_in(MetaOp& op);
+// Whether such a MirrorOp may take or delete snapshots.
+bool changes_snapshots(MirrorChange change);
 
 // All inodes that an operation changes.
 struct Affected {

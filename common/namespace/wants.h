@@ -98,6 +98,12 @@ inline std::vector<Want> wants_of(const TreeInfoRequest& request) {
 inline std::vector<Want> wants_of(const ListTrashRequest& request) {
   return {{.inode = request.directory, .need = Need::kInside}};
 }
+inline std::vector<Want> wants_of(const SnapshotChangesRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
+}
+inline std::vector<Want> wants_of(const MirrorInfoRequest& request) {
+  return {{.inode = request.directory, .need = Need::kInside}};
+}
 inline std::vector<Want> wants_of(const AccountsRequest& request) {
   return {{.inode = request.directory, .need = Need::kInside}};
 }

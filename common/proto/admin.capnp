@@ -7,6 +7,7 @@ using Changes = import "/common/proto/changes.capnp";
 using Sessions = import "/common/proto/sessions.capnp";
 using Survivals = import "/common/proto/survival.capnp";
 using Cold = import "/common/proto/cold.capnp";
+using Mirror = import "/common/proto/mirror.capnp";
 using Control = import "/common/proto/control.capnp";
 using Types.as;
 using Types.defined;
@@ -121,6 +122,7 @@ struct StatusReply {
   cold @20 :Cold.ColdStatus $optional;  # null: a master up to 0.3.0
   certificates @21 :ExpiringCertificates $optional;  # null: a master up to 0.4.0
   survival @22 :Survivals.Survival $optional;  # null: a master up to 0.4.0
+  mirrors @23 :List(Mirror.MirrorStatus);
 }
 
 struct InfoRequest {

@@ -4,6 +4,7 @@
 @0xc7e51d09a3b6f284;
 
 using Cxx = import "/capnp/c++.capnp";
+using Mirror = import "/common/proto/mirror.capnp";
 using Trees = import "/common/proto/trees.capnp";
 using Types = import "/common/proto/types.capnp";
 using Types.also;
@@ -335,6 +336,7 @@ struct MetaOp $message {
     escrow @27 :Trees.EscrowOp;
     claim @28 :Trees.ClaimOp;
     createTree @29 :Trees.CreateTreeOp;
+    mirror @30 :Mirror.MirrorOp;
   }
 }
 

@@ -245,13 +245,19 @@ struct ChunkRelativesReply {
 }
 
 struct SharedBlocksRequest {
-  # Which blocks a chunk shares with these relatives. The capability must permit copying.
+  # Which blocks a chunk shares with these relatives. The capability must permit copying. Or there is one relative, and
+  # both capabilities permit reading.
 
   capability @0 :Data;
   chunk @1 :UInt64 $as("ChunkId");
   version @2 :UInt64;
   relatives @3 :List(UInt64) $as("ChunkId") $itemsMax("kComparedMax");
   # at most 8; a block is listed for the first one that has it
+
+  relativeCapability @4 :Data;    # this and the rest: only from clients
+  relativeVersion @5 :UInt64;
+  sequence @6 :UInt64;            # this and the next: as in ChunkLocation
+  relativeSequence @7 :UInt64;
 }
 
 struct SharedBlocks {

@@ -60,6 +60,8 @@ CAIRN_METHOD(32, "accounts", AccountsRequest, AccountsReply, kClients)
 CAIRN_METHOD(33, "report_activity", ReportActivityRequest, ReportActivityReply, kClients)
 CAIRN_METHOD(34, "decode_chunk", DecodeChunkRequest, DecodeChunkReply, kClients)
 CAIRN_METHOD(35, "rates", RatesRequest, RatesReply, kClients)
+CAIRN_METHOD(36, "snapshot_changes", SnapshotChangesRequest, SnapshotChangesReply, kClients)
+CAIRN_METHOD(37, "mirror_info", MirrorInfoRequest, MirrorInfoReply, kClients)
 // any program to chunkserver; a capability determines what it may do with which chunk
 CAIRN_METHOD(100, "chunk_write", ChunkWriteRequest, ChunkWriteReply, kAnybody)
 CAIRN_METHOD(101, "chunk_sync", ChunkSyncRequest, ChunkSyncReply, kAnybody)

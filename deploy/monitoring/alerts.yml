@@ -93,6 +93,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Cold data stays in copies; 'cairn status' gives the reason
+      - alert: CairnMirrorBehind
+        expr: max by (cluster, namespace, job, directory, role, peer) (last_over_time(cairn_mirror_trouble[2m])) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The mirror of {{ $labels.directory }} is behind, fails, or differs from its source;
+            'cairn mirror status' gives the reason
       - alert: CairnCertificateNeedsRenewal
         # A renewed certificate's series just ends. The count ends the last alerts without waiting for that.
         expr: >-

@@ -69,6 +69,7 @@ set -- configure
 /usr/bin/cairn
 /usr/sbin/mount.cairn
 /usr/lib/systemd/system/cairn-dashboard.service
+/usr/lib/systemd/system/cairn-mirror@.service
 /usr/lib/systemd/system/cairn-mount@.service
 /usr/lib/systemd/system/cairn-servers.target
 /usr/lib/sysusers.d/cairn.conf

@@ -36,6 +36,7 @@ cairn_library(admin
     json/doctor_json.cc
     json/json_text.cc
     json/locks_json.cc
+    json/mirror_json.cc
     json/survival_json.cc
     json/trees_json.cc
     local/cluster_place.cc
@@ -81,3 +82,8 @@ cairn_cold_library(admin)
 cairn_library(trash_removals SOURCES trees/trash_removals.cc DEPS cairn::messages)
 cairn_library(tree_listings SOURCES trees/snapshot_diff.cc trees/trash_selection.cc
   DEPS cairn::admin cairn::trash_removals cairn::proto cairn::runtime)
+
+# The commands of the mirror, with their pipes and processes.
+cairn_library(mirror_commands SOURCES mirror/descriptor_pipe.cc mirror/mirror_commands.cc mirror/source_command.cc
+  DEPS cairn::admin cairn::mirror)
+cairn_cold_library(mirror_commands)

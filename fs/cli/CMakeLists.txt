@@ -20,12 +20,14 @@ cairn_executable(cairn
     cmd_lock.cc
     cmd_master.cc
     cmd_metadata.cc
+    cmd_mirror.cc
     cmd_mount.cc
     cmd_ok_to_stop.cc
     cmd_purge.cc
     cmd_quota.cc
     cmd_rate.cc
     cmd_remount.cc
+    cmd_send.cc
     cmd_server.cc
     cmd_snapshot.cc
     cmd_status.cc
@@ -38,9 +40,10 @@ cairn_executable(cairn
     interrupts.cc
     main.cc
     master_table.cc
+    mirror_table.cc
     mount_words.cc
     output.cc
     rate_options.cc
     trace_output.cc
     usage.cc
-  DEPS cairn::dashboard cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)
+  DEPS cairn::dashboard cairn::mirror_commands cairn::admin cairn::typed_values cairn::mount cairn::json cairn::tls cairn::runtime cairn::base cairn::version CLI11::CLI11)

@@ -1,12 +1,14 @@
-// cairn snapshot create|list|delete|diff|restore|schedule|allow|deny (docs/snapshots.md).
+// cairn snapshot create|list|delete|diff|checksum|restore|schedule|allow|deny (docs/snapshots.md).
 #include <climits>
 #include <fmt/core.h>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "common/base/log.h"
 #include "common/base/quantity.h"
 #include "fs/admin/json/trees_json.h"
+#include "fs/admin/mirror/mirror_commands.h"
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/commands.h"
@@ -20,7 +22,7 @@ namespace {
 
 struct SnapshotArguments {
   std::string path;  // a directory, or a path in a snapshot
-  std::string name, newer_name, to;
+  std::string name, newer_name, to, masters;
   std::vector<std::string> names;
   ScheduleChanges schedule;
   bool json = false;
@@ -114,6 +116,7 @@ void print_differences(const std::vector<Difference>& differences, bool json) {
     if (json) {
       boost::json::object change{{"change", to_string(one.kind)}, {"path", one.path}, {"directory", one.directory}};
       if (renamed) change["old_path"] = one.old_path;
+      if (one.written) change["written"] = *one.written;
       changes.push_back(std::move(change));
     } else {
       const char* slash = one.directory ? "/" : "";
@@ -130,6 +133,14 @@ Result<void> show_differences(const SnapshotArguments& arguments) {
       diff_snapshots(*directory, arguments.path, arguments.name, arguments.newer_name);
   if (!differences) return differences.error();
   print_differences(*differences, arguments.json);
+  return {};
+}
+
+Result<void> print_checksum(const SnapshotArguments& arguments) {
+  set_log_level(LogLevel::kError);
+  const Result<std::string> checksum = checksum_of_snapshot({.path = arguments.path, .masters = arguments.masters});
+  if (!checksum) return checksum.error();
+  print_line("{}  {}", *checksum, arguments.path);
   return {};
 }
 
@@ -211,6 +222,11 @@ void add_snapshot_commands(CLI::App& app, Action& action) {
   add_typed_option(*diff, "newer", arguments->newer_name, parse_snapshot_name, "TEXT",
                    "Name of another snapshot (default: the directory as it is now)");
   diff->add_flag("--json", arguments->json, "Print JSON");
+
+  add_masters_of_place(
+      *add("checksum", "Read a snapshot, and print a hash that is equal for its copies in other clusters",
+           print_checksum, "snapshot", "DIRECTORY/.snapshots/NAME"),
+      arguments->masters);
 
   CLI::App* restore = add("restore", "Restore a snapshot, or a file or directory in it", restore_from_snapshot,
                           "snapshot", "DIRECTORY/.snapshots/NAME, or a path below it");

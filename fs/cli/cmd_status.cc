@@ -15,6 +15,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/master_table.h"
+#include "fs/cli/mirror_table.h"
 #include "fs/cli/output.h"
 #include "fs/cli/run_with_masters.h"
 
@@ -143,6 +144,10 @@ void print(const StatusReply& status, const SeenGroup& group) {
   print_cold(status.cold.value_or(ColdStatus()));
   if (status.backup_age_ms == 1) print_line("metadata backup: up to date");
   if (status.backup_age_ms > 1) print_line("metadata backup: {} old", rough_duration_text(status.backup_age_ms));
+  if (!status.mirrors.empty()) {
+    print_line("");
+    print_mirrors(status.mirrors);
+  }
   if (status.sessions_total > kSessionsShown) {
     print_line("\n{} sessions ('cairn status --json' lists them)", status.sessions_total);
   } else if (!status.sessions.empty()) {

@@ -21,6 +21,11 @@ inline void add_masters_option(CLI::App& command, std::string& masters) {
   command.add_option("--master", masters, "Addresses of the masters: HOST:PORT[,HOST:PORT]");
 }
 
+// For commands that need no mount then (MirrorPlace).
+inline void add_masters_of_place(CLI::App& command, std::string& masters) {
+  command.add_option("--master", masters, "Use no mount, but these masters; the path is then one in the cluster");
+}
+
 // For arguments whose empty value, as from an unset shell variable, would select another action.
 inline std::string not_empty(const std::string& value) {
   return value.empty() ? "must not be empty" : "";
@@ -64,6 +69,8 @@ void add_warm_command(CLI::App& app, Action& action);
 void add_purge_command(CLI::App& app, Action& action);
 void add_trash_commands(CLI::App& app, Action& action);     // trash set|get|list|restore|empty
 void add_snapshot_commands(CLI::App& app, Action& action);  // snapshot create|list|delete|diff|restore|schedule|...
+void add_stream_commands(CLI::App& app, Action& action);    // send, receive
+void add_mirror_commands(CLI::App& app, Action& action);    // mirror pull|serve|status|promote|demote|revert|forget
 void add_quota_commands(CLI::App& app, Action& action);     // quota set|get|list|remove, usage on|off, du
 void add_claim_commands(CLI::App& app, Action& action);     // claim take|offer|release|show
 void add_rate_commands(CLI::App& app, Action& action);      // rate set|get

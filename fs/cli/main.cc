@@ -36,6 +36,8 @@ int main(int argc, char** argv) {
   cairn::add_trash_commands(app, action);
   cairn::add_purge_command(app, action);
   cairn::add_snapshot_commands(app, action);
+  cairn::add_stream_commands(app, action);
+  cairn::add_mirror_commands(app, action);
   cairn::add_quota_commands(app, action);
   cairn::add_rate_commands(app, action);
   cairn::add_claim_commands(app, action);

@@ -89,6 +89,8 @@ WriterShared Client::writer_dependencies() {
                             bool ours) { view.writer_heard(attributes, lease, ours); },
           .gave_up =
               [this](InodeId inode) {
+                const Inode* file = inodes.find(inode);
+                note_loss(file && file->writer() ? file->writer()->last_error() : Error(ErrorCode::kIo));
                 handles.keep_errors(inode);
                 view.writer_gave_up(inode);
               }};
@@ -164,7 +166,10 @@ void Client::connect_parts() {
   master.set_open_inodes([this] { return files.open_inodes(); });
   master.set_leases([this] { return held_leases(); }, [this](uint64_t term) { leases.told(term); });
   master.before_resuming([this] { return leases.catch_up(); });
-  master.on_session_lost([this] { return session_loss.run(); });
+  master.on_session_lost([this] {
+    note_loss(Error(ErrorCode::kSessionEnded, "the session with the masters has ended"));
+    return session_loss.run();
+  });
   master.set_writes_back(
       [this] { return recalls.writes_back(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
   master.set_own_changes(&journal);
@@ -222,7 +227,12 @@ std::vector<HeldLease> Client::held_leases() {
   return held;
 }
 
+void Client::note_loss(const Error& error) {
+  if (!loss_) loss_ = error;
+}
+
 void Client::change_refused(const MetaOp& op, const std::vector<InodeId>& touched) {
+  note_loss(Error(ErrorCode::kIo, "the masters have refused a change"));
   const Description what = describe(op);
   for (const NameUse& changed : what.names) {
     std::string name(changed.name);

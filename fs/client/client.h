@@ -130,6 +130,15 @@ class Client final : public FileSystem {
   Task<Result<uint64_t>> seek(HandleId handle, uint64_t offset, bool data) override {
     return ops::seek(*this, handle, offset, data);
   }
+  Task<Result<std::vector<ChunkLocation>>> layout(InodeId inode, uint64_t first, uint32_t count) override {
+    return ops::layout(*this, inode, first, count);
+  }
+  Task<Result<ChunkRanges>> data_ranges(HandleId handle, uint64_t index) override {
+    return ops::data_ranges(*this, handle, index);
+  }
+  Task<ChunkRanges> shared_ranges(ChunkLocation one, ChunkLocation other) override {
+    return replicas.read_shared(std::move(one), std::move(other));
+  }
   Task<Result<Attributes>> prepare_write(HandleId handle, StillWanted wanted) override {
     return ops::prepare_write(*this, handle, std::move(wanted));
   }
@@ -158,6 +167,7 @@ class Client final : public FileSystem {
   Task<Result<void>> fsync(HandleId handle, bool data_only) override { return ops::fsync(*this, handle, data_only); }
   Task<Result<void>> fsync_directory(InodeId directory) override { return ops::fsync_directory(*this, directory); }
   Task<Result<void>> sync_all(TimePoint deadline) override { return ops::sync_all(*this, deadline); }
+  std::optional<Error> take_loss() override { return std::exchange(loss_, std::nullopt); }
   Task<Result<void>> sync_tree(InodeId directory) override { return ops::sync_tree(*this, directory); }
   Task<Result<void>> drain(TimePoint deadline) override { return ops::drain(*this, deadline); }
   std::vector<Unsynced> unsynced() const override { return files.unsynced(); }
@@ -246,6 +256,9 @@ class Client final : public FileSystem {
   void change_refused(const MetaOp& op, const std::vector<InodeId>& touched);
   Task<void> tidy_up();            // twice per second: frees unused leases, writers and inodes
   Task<void> tell_access_times();  // in the background, in batches
+  void note_loss(const Error& error);
+
+  std::optional<Error> loss_;
 };
 
 }  // namespace cairn

@@ -45,6 +45,18 @@ Task<Result<uint64_t>> FileSystem::seek(HandleId, uint64_t, bool) {
   co_return Error(ErrorCode::kNotSupported);
 }
 
+Task<Result<std::vector<ChunkLocation>>> FileSystem::layout(InodeId, uint64_t, uint32_t) {
+  co_return Error(ErrorCode::kNotSupported);
+}
+
+Task<Result<FileSystem::ChunkRanges>> FileSystem::data_ranges(HandleId, uint64_t) {
+  co_return Error(ErrorCode::kNotSupported);
+}
+
+Task<FileSystem::ChunkRanges> FileSystem::shared_ranges(ChunkLocation, ChunkLocation) {
+  co_return ChunkRanges();
+}
+
 Task<Result<std::string>> FileSystem::command(InodeId, User, uint16_t, std::string, RequestId) {
   co_return Error(ErrorCode::kNotSupported, "the mount does not know this command: upgrade it");
 }

@@ -309,6 +309,15 @@ class FileSystem {
   // lseek(2) with SEEK_DATA or SEEK_HOLE: where data, or a hole, begins at or after `offset`. Each file ends with a
   // hole. kBeyondEnd: none follows.
   virtual Task<Result<uint64_t>> seek(HandleId handle, uint64_t offset, bool data);
+  // ---- for comparing the files of two snapshots without reading them
+  // The chunks with indexes in [first, first + count); only the first kLayoutChunksMax of them.
+  virtual Task<Result<std::vector<ChunkLocation>>> layout(InodeId inode, uint64_t first, uint32_t count);
+  // The ranges of the file's chunk at `index` that contain data.
+  using ChunkRanges = std::vector<ChunkMapReply::Range>;
+  virtual Task<Result<ChunkRanges>> data_ranges(HandleId handle, uint64_t index);
+  // Ranges in which two sealed chunks are certainly equal, because they share the blocks on a disk.
+  virtual Task<ChunkRanges> shared_ranges(ChunkLocation one, ChunkLocation other);
+
   virtual Task<Result<void>> flush(HandleId handle) = 0;
   virtual Task<Result<void>> fsync(HandleId handle, bool data_only) = 0;
   virtual Task<Result<void>> fsync_directory(InodeId directory) = 0;
@@ -330,7 +339,10 @@ class FileSystem {
 
   // Makes everything that this mount has written durable. `deadline` kNever: waits as long as necessary.
   virtual Task<Result<void>> sync_all(TimePoint deadline) = 0;
-  // The same, but may skip files outside the directory.
+  // The first reason since the last call why a change that had succeeded may be lost: an error of the write-back, also
+  // after a close, or the end of the session. sync_all() does not report these.
+  virtual std::optional<Error> take_loss() { return std::nullopt; }
+  // The same as sync_all(), but may skip files outside the directory.
   virtual Task<Result<void>> sync_tree(InodeId /*directory*/) { return sync_all(kNever); }
   // Prepares the end of this process while programs go on: slows down writes for good, and syncs until little is left.
   virtual Task<Result<void>> drain(TimePoint deadline) = 0;

@@ -1,10 +1,10 @@
 // The ioctl(2) with which commands reach the masters through a mount. It is made on an open directory. The kernel
 // reports who calls, so users need no certificate, and the mount's exports apply.
 //
-// `method` is that of TreeInfoRequest, ListTrashRequest, AccountsRequest or RatesRequest, with such a request as the
-// message. Or it is that of MutateRequest, with a MetaOp that has the members `directory` and `user`, and a
-// MutationReply as the answer. The mount fills in `session`, `directory` and `user`. It answers ActivityRequest and
-// TraceRequest itself.
+// `method` is that of a request about a directory, such as TreeInfoRequest (fs/client/ops/command.cc), with such a
+// request as the message. Or it is that of MutateRequest, with a MetaOp that has the members `directory` and `user`,
+// and a MutationReply as the answer. The mount fills in `session`, `directory` and `user`. It answers ActivityRequest
+// and TraceRequest itself.
 //
 // For an ioctl, the kernel neither refuses a read-only bind mount nor always reports the user. So the command's thread
 // first makes calls that the kernel does check: proofs (docs/decisions/026-proofs-of-commands.md). Their names end with

@@ -31,6 +31,14 @@ std::vector<InodeId> changed_inodes(const MetaOp& op) {
 
 }  // namespace
 
+InodeId claimed_by(const MetaOp& op) {
+  if (const auto* claim = std::get_if<ClaimOp>(&op); claim && claim->change == ClaimChange::kTake)
+    return claim->directory;
+  const auto* mirror = std::get_if<MirrorOp>(&op);
+  const bool takes = mirror && (mirror->change == MirrorChange::kTake || mirror->change == MirrorChange::kDemote);
+  return takes ? mirror->directory : InodeId();
+}
+
 // Reads this master's own state: if it no longer leads, the rest of the request fails.
 Task<Result<void>> ClaimGuard::check(SessionId session, InodeId inode) {
   if (!is_needed() || kept_.leases.exclusive_holder(inode) == session) co_return Result<void>();

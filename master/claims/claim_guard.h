@@ -12,6 +12,9 @@
 
 namespace cairn {
 
+// The directory whose claim the operation takes; 0: none.
+InodeId claimed_by(const MetaOp& op);
+
 class ClaimGuard {
  public:
   ClaimGuard(MasterCore& core, Sessions::Kept& kept, Sessions& sessions)

@@ -5,8 +5,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "common/namespace/field_codec.h"
 #include "common/proto/codec.h"
-#include "master/namespace/field_codec.h"
 
 namespace cairn {
 

@@ -36,6 +36,7 @@ enum class Ability : uint8_t {
   kRemovedLinks = 11,  // KeepRemovedLinks
   kSequences = 11,     // NoteSequences, and the fields that need it
   kRateLimits = 11,    // RateLimit in exports and trees
+  kMirrors = 11,       // MirrorOp
 };
 
 // kNotSupported. Names the first version with the ability.

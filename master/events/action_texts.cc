@@ -73,6 +73,14 @@ std::string settings_words(const SetTreeOp& op) {
   return "changed the snapshot settings of";
 }
 
+// Empty for the changes of each round.
+std::string mirror_words(const MirrorOp& op) {
+  if (op.change == MirrorChange::kHandOver) return "demoted";
+  if (op.change == MirrorChange::kRevert) return "began to revert the mirror";
+  if (op.change == MirrorChange::kPromote) return op.force ? "forced the promotion of" : "promoted the mirror";
+  return op.change == MirrorChange::kForget ? "ended the mirror " + op.peer + " of" : "";
+}
+
 }  // namespace
 
 std::string chunkserver_words(const ServerRecord& server) {
@@ -108,6 +116,8 @@ std::optional<TreeAction> tree_action_of(const MetaOp& op) {
                       create->directory};
   if (const auto* tree = std::get_if<SetTreeOp>(&op); tree && tree->user.admin)
     return TreeAction{tree->user.uid, settings_words(*tree), tree->directory};
+  if (const auto* mirror = std::get_if<MirrorOp>(&op); mirror && !mirror_words(*mirror).empty())
+    return TreeAction{mirror->user.uid, mirror_words(*mirror), mirror->directory};
   const auto* snapshot = std::get_if<SnapshotOp>(&op);
   if (!snapshot || !snapshot->user.admin) return std::nullopt;
   return TreeAction{snapshot->user.uid,

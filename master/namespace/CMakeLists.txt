@@ -15,6 +15,12 @@ cairn_library(master_namespace
     kept_files.cc
     keys.cc
     machine.cc
+    mirror/mirror_change.cc
+    mirror/mirror_pins.cc
+    mirror/mirror_reads.cc
+    mirror/mirror_rounds.cc
+    mirror/mirror_states.cc
+    mirror/snapshot_changes.cc
     trees/name_places.cc
     ops/clone.cc
     ops/access_times.cc
@@ -32,6 +38,7 @@ cairn_library(master_namespace
     ops/kept_dumps.cc
     ops/link.cc
     ops/locks.cc
+    ops/mirror.cc
     ops/mutation.cc
     ops/parts.cc
     ops/quota.cc

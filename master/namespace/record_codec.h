@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "common/base/result.h"
+#include "common/namespace/field_codec.h"
 #include "common/proto/messages.h"
-#include "master/namespace/field_codec.h"
 
 namespace cairn::record_codec {
 

@@ -20,6 +20,7 @@ cairn_library(master_service
     meta_mutations.cc
     meta_repairs.cc
     meta_service.cc
+    mirror_answers.cc
     object_locks.cc
     only_chunks.cc
     own_group.cc

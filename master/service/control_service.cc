@@ -111,6 +111,11 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   CounterRecord counters = machine.counters();
   ClusterRecord cluster = machine.cluster();
   std::vector<std::string> of_trees = co_await trees_.warnings();
+  Result<std::vector<MirrorStatus>> mirrors = co_await trees_.mirrors().statuses();
+  if (!mirrors) {
+    of_trees.push_back("the state of the mirrors cannot be read: " + mirrors.error().message());
+    mirrors = std::vector<MirrorStatus>();
+  }
   StatusReply reply;
   reply.cluster = core_.cluster();
   reply.program = program_;
@@ -134,6 +139,10 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   add_sessions(reply, request);
   reply.warnings = chunks_.overview().warnings();
   std::ranges::move(of_trees, std::back_inserter(reply.warnings));
+  reply.mirrors = std::move(*mirrors);
+  for (const MirrorStatus& mirror : reply.mirrors) {
+    if (!mirror.trouble.empty()) reply.warnings.push_back(mirror.trouble);
+  }
   std::ranges::move(rate_warnings(machine, sessions_), std::back_inserter(reply.warnings));
   if (request.sessions_max == 0 && reply.more_sessions) {
     reply.warnings.push_back(std::to_string(reply.sessions.size()) + " of " + std::to_string(reply.sessions_total) +

@@ -25,6 +25,8 @@ Task<Result<void>> MetaDecisions::decide(SessionId session, MetaOp& op) {
     done = co_await chunks_.prepare_goals(*goal);
   } else if (const auto* set = std::get_if<SetTreeOp>(&op); set && (set->bytes_per_second || set->changes_per_second)) {
     if (!core_.machine().counters().needs_level_11) done = missing_ability(Ability::kRateLimits);
+  } else if (std::holds_alternative<MirrorOp>(op)) {
+    if (!core_.machine().counters().needs_level_11) done = missing_ability(Ability::kMirrors);
   } else if (auto* rename = std::get_if<RenameOp>(&op)) {
     rename->keeps_place = core_.all_have(Ability::kJournals);  // masters of 0.1.0 lack this field
   } else if (auto* commit = std::get_if<CommitOp>(&op)) {

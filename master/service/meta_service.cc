@@ -11,6 +11,7 @@
 #include "master/namespace/trees/tree_reads.h"
 #include "master/rates/rate_limits.h"
 #include "master/service/closed_orphans.h"
+#include "master/service/mirror_answers.h"
 #include "master/service/only_chunks.h"
 #include "master/service/refresh.h"
 
@@ -106,6 +107,10 @@ void MetaService::add_handlers(MethodTable& methods) {
   add<RatesRequest>(methods,
                     [this](auto ask, auto rpc) { return answer_rates(&core_, &rights_, ask, rpc.connection); });
   add(methods, &MetaService::tree_info);
+  add<SnapshotChangesRequest>(
+      methods, [this](auto ask, auto rpc) { return answer_snapshot_changes(core_, rights_, ask, *rpc.connection); });
+  add<MirrorInfoRequest>(
+      methods, [this](auto ask, auto rpc) { return answer_mirror_info(core_, rights_, ask, *rpc.connection); });
   add(methods, &MetaService::list_trash);
   add(methods, &MetaService::accounts);
   add(methods, &MetaService::report_activity);
@@ -256,8 +261,7 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.op);
   if (!able) co_return able.error();
   const SessionId session = request.session;
-  const auto* claim = std::get_if<ClaimOp>(&request.op);
-  const InodeId claimed = claim && claim->change == ClaimChange::kTake ? claim->directory : InodeId();
+  const InodeId claimed = claimed_by(request.op);
   Result<MutationReply> reply(ErrorCode::kUnavailable);
   if (std::holds_alternative<JournalOp>(request.op)) {
     reply = co_await journals_.take(std::move(request), rpc.deadline);

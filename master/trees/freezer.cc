@@ -65,13 +65,21 @@ Task<void> Freezer::pause() {
 // mount may have confirmed the data.
 Task<Result<void>> Freezer::wait_recovered(TreeScope scope, TimePoint deadline) {
   for (;;) {
-    const Result<bool> waits = co_await search_.awaits_recovery(scope);
+    const Result<bool> waits = co_await search_.awaits_recovery(scope, false);
     if (!waits) co_return waits.error();
     if (!*waits) co_return Result<void>();
     if (now() >= deadline)
       co_return Error(ErrorCode::kOverload, "the files of a mount that has died are still being recovered");
     co_await pause();
   }
+}
+
+Task<Result<void>> Freezer::check_all_recovered(TreeScope scope) {
+  const Result<bool> waits = co_await search_.awaits_recovery(std::move(scope), true);
+  if (!waits) co_return waits.error();
+  if (!*waits) co_return Result<void>();
+  co_return Error(ErrorCode::kBusy,
+                  "the files of a mount that has died cannot be recovered while chunkservers are down");
 }
 
 Task<Result<void>> Freezer::take(Turn& turn, TimePoint deadline) {

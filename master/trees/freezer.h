@@ -37,6 +37,8 @@ class Freezer {
     Freezer* frozen_ = nullptr;
     uint64_t sessions_below_ = 0;
   };
+  // kBusy if a dead mount has open chunks in the scope. freeze() ignores those whose servers are down.
+  Task<Result<void>> check_all_recovered(TreeScope scope);
   // Takes the turn, and freezes no mount.
   Task<Result<void>> take(Turn& turn, TimePoint deadline);
   // Takes the turn, and freezes the mounts that write in the scope. kOverload names the mount that has held it up. All

@@ -7,6 +7,7 @@
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/trees/retention.h"
 
 namespace cairn {
@@ -24,7 +25,7 @@ std::vector<Schedules::Due> Schedules::find_due(const RecordReader& records) con
   size_t snapshots = 0, expired = 0;
   const int64_t now = core_.world().clock().wall().ns;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
-    if (tree.schedule.every_ms == 0 || running_.contains(directory)) return;
+    if (tree.schedule.every_ms == 0 || tree.mirror || running_.contains(directory)) return;
     auto failure = failures_.find(directory);
     const bool pauses = failure != failures_.end() && core_.world().clock().now() < failure->second.retry_at;
     Due due{.directory = directory};
@@ -39,7 +40,8 @@ std::vector<Schedules::Due> Schedules::find_due(const RecordReader& records) con
       scheduled.push_back(snapshot);
     }
     for (size_t i : expired_snapshots(created, tree.schedule.keep, now)) {
-      if (scheduled[i]->unfilled == 0 && expired++ < kScheduledAtOnce) due.expired.push_back(scheduled[i]->epoch);
+      const bool needed = scheduled[i]->unfilled != 0 || !check_not_pinned(tree, scheduled[i]->epoch);
+      if (!needed && expired++ < kScheduledAtOnce) due.expired.push_back(scheduled[i]->epoch);
     }
     if (due.snapshot || !due.expired.empty()) all.push_back(std::move(due));
   });
@@ -94,12 +96,29 @@ void Schedules::note_outcome(const std::vector<InodeId>& directories, const Resu
   }
 }
 
+Task<bool> Schedules::lies_in_mirror(InodeId directory) {
+  if (!core_.machine().counters().trees.had_claims) co_return false;
+  auto ask = [directory](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [directory](const RecordReader& records) -> Result<bool> {
+      return check_outside_mirrors(records, directory, "").has_value();
+    });
+  };
+  const Result<bool> is_outside = co_await core_.read(std::move(ask));
+  co_return !is_outside.value_or(true);
+}
+
 Task<void> Schedules::work_on(std::vector<Due> group) {
   const bool may_split = group.size() > 1;
   const Duration limit = may_split ? kSharedAttempt : kScheduleAttempt;
   std::vector<InodeId> directories;
   for (const Due& due : group) {
-    if (due.snapshot) directories.push_back(due.directory);
+    if (!due.snapshot) continue;
+    const bool pauses = co_await lies_in_mirror(due.directory);
+    if (!pauses) {
+      directories.push_back(due.directory);
+    } else {
+      failures_[due.directory] = {"it was in a mirror", core_.world().clock().now() + kScheduleRetry};
+    }
   }
   Result<MutationReply> made = MutationReply();
   if (!directories.empty()) made = co_await make(directories, limit);

@@ -37,6 +37,7 @@ class Schedules {
   };
   std::vector<Due> find_due(const RecordReader& records) const;
   void start(std::vector<Due> group);
+  Task<bool> lies_in_mirror(InodeId directory);
   Task<void> work_on(std::vector<Due> group);
   Task<Result<MutationReply>> make(std::vector<InodeId> directories, Duration limit);
   Task<Result<void>> thin(std::vector<Due> group, Duration limit);

@@ -6,6 +6,7 @@
 #include "common/base/units.h"
 #include "common/namespace/quota_errors.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/trees/tree_settings.h"
 #include "master/trees/retention.h"
 
@@ -24,7 +25,8 @@ void warn_of_schedules(const RecordReader& records, const TreeSituation& situati
     const int64_t late = situation.now - next_due(tree.schedule, tree.scheduled);
     auto failure = situation.failures.find(directory);
     const bool failed = failure != situation.failures.end();
-    if (late < (failed ? 0 : kOverdueNs) || ++count > kWarningsMax) return;
+    if (late < (failed ? 0 : kOverdueNs) || !check_outside_mirrors(records, directory, "")) return;
+    if (++count > kWarningsMax) return;
     warnings.push_back(fmt::format("the scheduled snapshot of {} is overdue by {} s{}", path_of(records, directory),
                                    late / kSecondNs, failed ? ": " + failure->second : ""));
   });

@@ -117,8 +117,13 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   const bool sets_trash = (settings && settings->trash_ms > 0u) || (create && create->trash_ms > 0u);
   if (done && sets_trash) done = co_await keep_removed_links();
   if (!done) co_return done;
-  const bool needs_upgrade = (settings && settings->trash_limit_ms) || std::holds_alternative<ClaimOp>(op);
+  auto* mirror = std::get_if<MirrorOp>(&op);
+  const bool needs_upgrade = (settings && settings->trash_limit_ms) || std::holds_alternative<ClaimOp>(op) || mirror;
   if (needs_upgrade && !core_.machine().counters().trees.upgraded) co_return missing_ability(Ability::kIndexedTrees);
+  if (mirror != nullptr) {
+    done = co_await prepare_mirror(*mirror, pass, deadline - kAnswerMargin);
+    co_return done;
+  }
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
     escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;
@@ -146,6 +151,22 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
     if constexpr (requires { one.sessions_below; }) one.sessions_below = pass.sessions_below();
   };
   std::visit(set_sessions, op);
+  co_return done;
+}
+
+// A recovery may still change the chunks of a dead writer. Other snapshots do not wait for chunkservers that are down,
+// but a mirror takes a chunk with the same id for unchanged.
+Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
+  if (!op.user.admin || !changes_snapshots(op.change)) co_return Result<void>();
+  const CounterRecord counters = core_.machine().counters();
+  if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
+  Result<void> done = mirrors_.find_expired(op);
+  std::vector<InodeId> directories{op.directory};
+  std::optional<TreeScope> freeze;
+  if (describe(op).freezes) freeze = TreeScope::below(directories);
+  if (done) done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
+  if (done && freeze && op.change != MirrorChange::kRevert) done = co_await freezer_.check_all_recovered(*freeze);
+  op.sessions_below = pass.sessions_below();
   co_return done;
 }
 
@@ -251,6 +272,7 @@ Task<void> Trees::keep_schedules() {
     const std::chrono::nanoseconds wall(core_.world().clock().wall().ns);
     (void)co_await tasks_.sleep_for(kTreesIdle - wall % kTreesIdle + kStepPause);
     schedules_.start_due();
+    co_await mirrors_.update_metrics();
   }
 }
 

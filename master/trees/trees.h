@@ -12,6 +12,7 @@
 #include "common/runtime/task_group.h"
 #include "master/trees/clone_filler.h"
 #include "master/trees/cold_savings.h"
+#include "master/trees/mirror_watch.h"
 #include "master/trees/schedules.h"
 #include "master/trees/tending.h"
 
@@ -26,6 +27,7 @@ class Trees {
   Orders& orders() { return orders_; }
   CloneFiller& clones() { return clones_; }
   ColdSavings& savings() { return savings_; }
+  MirrorWatch& mirrors() { return mirrors_; }
 
   // ---- operations of sessions
   // For all operations, before they are described. Decides whether a change of quotas freezes the mounts. Keep the
@@ -48,6 +50,7 @@ class Trees {
   Task<Result<void>> upgrade();
   Task<Result<void>> keep_removed_links();
   Task<Result<void>> check_user(const MetaOp& op);
+  Task<Result<void>> prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline);
   Task<void> tend();
   Task<void> fill_clones();
   Task<void> keep_schedules();
@@ -63,6 +66,7 @@ class Trees {
   CloneFiller clones_;
   Tending tending_;
   ColdSavings savings_{core_};
+  MirrorWatch mirrors_{core_};
   std::map<AccountId, TimePoint> reclaimed_;  // when escrow of these accounts was last reclaimed
   Mutex first_limits_{core_.world().executor()};  // held for a CreateTreeOp that freezes the mounts
   uint64_t first_rules_version_ = 0;              // when the term began

@@ -38,16 +38,16 @@ std::map<SessionId, std::vector<InodeId>> WriterSearch::held_by(const std::set<S
 }
 
 // Granted chunks do not count: a mount writes them only under a lease.
-Task<Result<bool>> WriterSearch::has_open_chunk(TreeScope scope, SessionId session, bool has_ended) {
+Task<Result<bool>> WriterSearch::has_open_chunk(TreeScope scope, SessionId session, Writer writer) {
   for (ChunkId after;;) {
     auto ask = [session, after](Machine& machine) { return machine.open_chunks(session, after, kOpenChunksPerRead); };
     const Result<std::vector<ChunkEntry>> open = co_await core_.read_blocking(ask);
     if (!open) co_return open.error();
     const bool has_more = open->size() == kOpenChunksPerRead;
-    if (has_more && !has_ended) co_return true;
+    if (has_more && writer == Writer::kAlive) co_return true;
     std::vector<InodeId> files;
     for (const ChunkEntry& entry : *open) {
-      if (entry.chunk.refs > 0 && !(has_ended && chunks_.cannot_recover(entry.chunk.owner)))
+      if (entry.chunk.refs > 0 && !(writer == Writer::kRecoverable && chunks_.cannot_recover(entry.chunk.owner)))
         files.push_back(entry.chunk.owner);
     }
     Result<bool> found = false;
@@ -73,16 +73,17 @@ Task<Result<std::set<SessionId>>> WriterSearch::find(TreeScope scope, std::set<S
   if (!holders) co_return holders.error();
   for (SessionId session : *holders) {
     if (found.contains(session) || !mounts.contains(session)) continue;
-    const Result<bool> writes = co_await has_open_chunk(scope, session, false);
+    const Result<bool> writes = co_await has_open_chunk(scope, session, Writer::kAlive);
     if (!writes) co_return writes.error();
     if (*writes) found.insert(session);
   }
   co_return found;
 }
 
-Task<Result<bool>> WriterSearch::awaits_recovery(TreeScope scope) {
+Task<Result<bool>> WriterSearch::awaits_recovery(TreeScope scope, bool also_stuck) {
   for (SessionId session : core_.machine().ended_sessions()) {
-    const Result<bool> open = co_await has_open_chunk(scope, session, true);
+    const Result<bool> open =
+        co_await has_open_chunk(scope, session, also_stuck ? Writer::kEnded : Writer::kRecoverable);
     if (!open || *open) co_return open;
   }
   co_return false;

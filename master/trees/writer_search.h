@@ -24,14 +24,16 @@ class WriterSearch {
   // Those of `mounts` that have an exclusive lease, a page slot, an open chunk or a request under way in the scope. All
   // sessions must have reported their leases. The answer stays true only after Writers::close().
   Task<Result<std::set<SessionId>>> find(TreeScope scope, std::set<SessionId> mounts);
-  // Whether an ended session has an open chunk in the scope. Chunks whose servers are down do not count.
-  Task<Result<bool>> awaits_recovery(TreeScope scope);
+  // Whether an ended session has an open chunk in the scope. Chunks whose servers are down count only with
+  // `also_stuck`.
+  Task<Result<bool>> awaits_recovery(TreeScope scope, bool also_stuck);
 
  private:
   // The inodes of everything but the open chunks. Adds the mounts with too many leases to `unread`.
   std::map<SessionId, std::vector<InodeId>> held_by(const std::set<SessionId>& mounts,
                                                     std::set<SessionId>& unread) const;
-  Task<Result<bool>> has_open_chunk(TreeScope scope, SessionId session, bool has_ended);
+  enum class Writer : uint8_t { kAlive, kEnded, kRecoverable };  // the last: has ended, and the chunk's servers are up
+  Task<Result<bool>> has_open_chunk(TreeScope scope, SessionId session, Writer writer);
 
   MasterCore& core_;
   Sessions::Kept& kept_;

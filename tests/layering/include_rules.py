@@ -62,10 +62,12 @@ MAY_INCLUDE = {
     "fs/client/data": ["common/base", "common/busy", "common/coding", "common/runtime", "common/proto", "common/rpc"],
     "fs/client": ["common/base", "common/locks", "common/namespace", "common/runtime", "common/proto",
                   "common/rpc", "fs/client/data"],
+    "fs/mirror": ["common/base", "common/namespace", "common/proto", "common/runtime", "fs/client/file_system.h"],
     "fs/fuse": ["common/*", "fs/client"],
     "fs/mount": ["common/*", "fs/client", "fs/fuse"],
     # `cairn fsck` checks the records itself.
-    "fs/admin": ["common/*", "fs/client", "fs/fuse", "fs/mount", "master/check", "master/core/command_codec.h"],
+    "fs/admin": ["common/*", "fs/client", "fs/fuse", "fs/mirror", "fs/mount", "master/check",
+                 "master/core/command_codec.h"],
     "fs/dashboard": ["common/base", "common/http", "common/runtime", "common/tls", "fs/admin"],
     # The command line talks to no server. `cairn mount` belongs to it.
     "fs/cli": ["common/base", "common/coding", "common/dump", PLAIN_TYPES, "common/runtime", "common/tls", "fs/admin",

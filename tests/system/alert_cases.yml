@@ -92,6 +92,17 @@ tests:
         exp_samples: [{labels: '{alertname="CairnClustersShareLabels"}', value: 1}]
       - {expr: ALERTS, eval_time: 20m, exp_samples: []}
 
+  - name: a mirror that is behind for a while
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_leading{job="a", instance="1"}', values: 1x20}
+      - {series: 'cairn_mirror_trouble{directory="/db", role="source", peer="b", job="a", instance="1"}', values: 1x9 0x10}
+    promql_expr_test:
+      - expr: count by (alertname, alertstate, directory) (ALERTS)
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="CairnMirrorBehind", alertstate="firing", directory="/db"}', value: 1}]
+      - {expr: ALERTS, eval_time: 12m, exp_samples: []}
+
   - name: a master that runs but does not advance
     interval: 1m
     input_series:

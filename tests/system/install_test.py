@@ -66,7 +66,7 @@ def systemd_takes_the_units(cluster):
     units = os.path.join(prefix, "lib/systemd/system")
     names = sorted(os.listdir(units))
     assert names == ["cairn-chunkserver.service", "cairn-chunkserver@.service", "cairn-dashboard.service", "cairn-disk-health.service",
-                     "cairn-disk-health.timer", "cairn-master.service", "cairn-mount@.service", "cairn-servers.target"], names
+                     "cairn-disk-health.timer", "cairn-master.service", "cairn-mirror@.service", "cairn-mount@.service", "cairn-servers.target"], names
     for name in names:
         # The programs are not in the system's directories here, but systemd-analyze checks that they exist.
         path = os.path.join(units, name)

@@ -8,6 +8,7 @@
 #include "common/base/quantity.h"
 #include "fs/admin/cluster/health.h"
 #include "fs/admin/json/cold_json.h"
+#include "fs/admin/json/mirror_json.h"
 #include "fs/admin/json/survival_json.h"
 
 namespace cairn {
@@ -142,6 +143,7 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
           {"masters", json_of_masters(group)},
           {"servers", chunkservers_json(status)},
           {"sessions", sessions_json(status)},
+          {"mirrors", mirrors_json(status.mirrors)},
           {"warnings", boost::json::value_from(warnings)}};
 }
 

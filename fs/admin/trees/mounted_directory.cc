@@ -217,6 +217,10 @@ Result<RatesReply> MountedDirectory::rates() const {
   return if_mount_counts(ask(RatesRequest{}));
 }
 
+Result<SnapshotChangesReply> MountedDirectory::snapshot_changes(const SnapshotChangesRequest& request) const {
+  return ask(request);
+}
+
 Result<ActivityReply> MountedDirectory::activity() const {
   return if_mount_counts(ask(ActivityRequest{.details = true}));
 }

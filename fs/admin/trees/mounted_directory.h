@@ -49,6 +49,8 @@ class MountedDirectory {
   Result<std::vector<AccountInfo>> accounts(AccountChoice choice, AccountId account = {}) const;
   // kNotSupported if the mount or the master is older than 0.5.0.
   Result<RatesReply> rates() const;
+  // For administrators. kNotSupported if the mount or the master is older than 0.5.0.
+  Result<SnapshotChangesReply> snapshot_changes(const SnapshotChangesRequest& request) const;
   // The mount itself answers these. Paths begin with ".".
   Result<ActivityReply> activity() const;
   Result<TraceReply> trace(const TraceRequest& request) const;

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <fcntl.h>
+#include <functional>
 #include <future>
 #include <sys/stat.h>
 #include <tuple>
+#include <unordered_set>
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
@@ -47,9 +49,12 @@ struct NameVersion {
 };
 using NameVersions = std::vector<NameVersion>;
 
+// Gets the inode numbers of a directory and of the top, as stat(2) shows them.
+using Enters = std::function<bool(uint64_t directory, uint64_t top)>;
+
 // Adds everything below `self` that is on `device`. Skips what is removed meanwhile: the tree may be the live one.
-Result<void> read_names_below(int directory, NameVersion self, const std::string& top, dev_t device, NameVersions& out,
-                              ProgressLine& progress) {
+Result<void> read_names_below(int directory, NameVersion self, const std::string& top, dev_t device,
+                              const Enters& enters, NameVersions& out, ProgressLine& progress) {
   progress.update({.what = "reading names", .done = out.size()});
   Result<std::vector<std::string>> names = names_in(directory, top + '/' + self.path);
   if (!names) return names.error();
@@ -62,37 +67,93 @@ Result<void> read_names_below(int directory, NameVersion self, const std::string
     }
     if (st.st_dev != device) continue;
     out.emplace_back(self.file, path, st);
-    if (!S_ISDIR(st.st_mode)) continue;
+    if (!S_ISDIR(st.st_mode) || !enters(st.st_ino, out.front().file)) continue;
     const OwnedFile below(::openat(directory, name.c_str(), O_PATH | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
     if (!below && errno == ENOENT) continue;
     if (!below) return errno_error(top + '/' + path);
-    if (Result<void> read = read_names_below(below.fd(), out.back(), top, device, out, progress); !read) return read;
+    if (Result<void> read = read_names_below(below.fd(), out.back(), top, device, enters, out, progress); !read)
+      return read;
   }
   return {};
 }
 
-Result<NameVersions> read_tree_version(const std::string& top, const ShowProgress& show) {
+Result<NameVersions> read_tree_version(const std::string& top, const Enters& enters, const ShowProgress& show) {
   ProgressLine progress(show);
   const OwnedFile directory(::open(top.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
   struct stat st{};
   if (!directory || ::fstat(directory.fd(), &st) != 0) return errno_error(top);
   NameVersions names = {NameVersion(0, ".", st)};
-  if (Result<void> read = read_names_below(directory.fd(), names.front(), top, st.st_dev, names, progress); !read)
+  if (Result<void> read = read_names_below(directory.fd(), names.front(), top, st.st_dev, enters, names, progress);
+      !read)
     return read.error();
   return names;
 }
 
-// Makes the numbers of one file equal in both versions. In two snapshots, all numbers differ by the same amount as
-// those of the top directory (shown_number()). `live`: one of the versions is not a snapshot.
+// A number that is equal for one file in all snapshots. Their numbers differ by the same amount as those of their top
+// directories (shown_number()).
+uint64_t aligned_number(uint64_t shown, uint64_t top) {
+  return (shown - (top & ~kLiveInodeMask)) % kFirstShownInSnapshot;
+}
+
+// The aligned numbers of these snapshot_file()s.
+std::unordered_set<uint64_t> aligned_numbers(const auto& files, InodeId top) {
+  const auto shown = [](uint64_t file) { return shown_number(snapshot_inode(1, file), 0); };
+  std::unordered_set<uint64_t> numbers;
+  for (const uint64_t file : files)
+    numbers.insert(aligned_number(shown(file), shown(snapshot_file(top))));
+  return numbers;
+}
+
+// Makes the numbers of one file equal in both versions. `live`: one of the versions is not a snapshot.
 void align_inode_numbers(NameVersions& names, bool live) {
-  const uint64_t top = names.front().file & ~kLiveInodeMask;
-  const auto aligned = [=](uint64_t inode) {
-    return live ? inode & kLiveInodeMask : (inode - top) % kFirstShownInSnapshot;
-  };
+  const uint64_t top = names.front().file;
+  const auto aligned = [=](uint64_t inode) { return live ? inode & kLiveInodeMask : aligned_number(inode, top); };
   for (NameVersion& name : names) {
     if (name.parent != 0) name.parent = aligned(name.parent);
     name.file = aligned(name.file);
   }
+}
+
+using TreeVersions = std::pair<NameVersions, NameVersions>;
+
+Result<TreeVersions> read_both(const std::string& older, const std::string& newer, const Enters& enters,
+                               const ShowProgress& show) {
+  std::future<Result<NameVersions>> reading = std::async(std::launch::async, read_tree_version, older, enters, nullptr);
+  Result<NameVersions> b = read_tree_version(newer, enters, show), a = reading.get();
+  if (!a) return a.error();
+  if (!b) return b.error();
+  const bool live = !in_snapshot(inode_number(older, a->front().file, Symlink::kFollow)) ||
+                    !in_snapshot(inode_number(newer, b->front().file, Symlink::kFollow));
+  align_inode_numbers(*a, live);
+  align_inode_numbers(*b, live);
+  return TreeVersions(std::move(*a), std::move(*b));
+}
+
+std::unordered_set<uint64_t> directories_of(const NameVersions& names) {
+  std::unordered_set<uint64_t> directories;
+  for (const NameVersion& name : names) {
+    if (name.directory()) directories.insert(name.file);
+  }
+  return directories;
+}
+
+// Leaves out the directories that both snapshots have, and below which nothing has changed. The first walk finds them:
+// it enters only the `marked` ones. If it meets a directory that only one snapshot has, a second walk must list that.
+Result<TreeVersions> read_changed_parts(const std::string& older, const std::string& newer,
+                                        const std::unordered_set<uint64_t>& marked, const ShowProgress& show) {
+  const auto is_marked = [&marked](uint64_t directory, uint64_t top) {
+    return marked.contains(aligned_number(directory, top));
+  };
+  Result<TreeVersions> parts = read_both(older, newer, is_marked, show);
+  if (!parts) return parts;
+  const std::unordered_set<uint64_t> in_older = directories_of(parts->first);
+  const std::unordered_set<uint64_t> in_newer = directories_of(parts->second);
+  if (in_older == in_newer) return parts;
+  const auto differs = [&](uint64_t directory, uint64_t top) {
+    const uint64_t number = aligned_number(directory, top);
+    return marked.contains(number) || !in_older.contains(number) || !in_newer.contains(number);
+  };
+  return read_both(older, newer, differs, show);
 }
 
 // Calls `pair` for names of both versions that have the same key, and removes these names.
@@ -120,14 +181,16 @@ bool same_permissions(const NameVersion& a, const NameVersion& b) {
   return std::tie(a.mode, a.uid, a.gid) == std::tie(b.mode, b.uid, b.gid);
 }
 
-void compare_versions(const NameVersion& a, const NameVersion& b, bool renamed, std::vector<Difference>& out) {
+// `written`: as in Difference.
+void compare_versions(const NameVersion& a, const NameVersion& b, bool renamed, std::optional<bool> written,
+                      std::vector<Difference>& out) {
   // A rename changes the ctime, and so does a change of a directory's entries.
   const bool touched = a.ctime != b.ctime && a.mtime == b.mtime && !renamed;
   if (renamed) out.push_back({DifferenceKind::kRenamed, b.path, b.directory(), a.path});
   if (!b.directory() && (a.size != b.size || a.mtime != b.mtime)) {
-    out.push_back({DifferenceKind::kModified, b.path});
-  } else if (touched || !same_permissions(a, b)) {
-    out.push_back({DifferenceKind::kAttributes, b.path, b.directory()});
+    out.push_back({DifferenceKind::kModified, b.path, false, {}, written});
+  } else if (touched || written == true || !same_permissions(a, b)) {
+    out.push_back({DifferenceKind::kAttributes, b.path, b.directory(), {}, written});
   }
 }
 
@@ -139,20 +202,32 @@ std::string_view to_string(DifferenceKind kind) {
 }
 
 Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer,
-                                              const ShowProgress& show) {
-  std::future<Result<NameVersions>> reading = std::async(std::launch::async, read_tree_version, older, nullptr);
-  Result<NameVersions> b = read_tree_version(newer, show), a = reading.get();
-  if (!a) return a.error();
-  if (!b) return b.error();
-  const bool live = !in_snapshot(inode_number(older, a->front().file, Symlink::kFollow)) ||
-                    !in_snapshot(inode_number(newer, b->front().file, Symlink::kFollow));
-  align_inode_numbers(*a, live);
-  align_inode_numbers(*b, live);
+                                              const std::optional<ChangedInodes>& changes, const ShowProgress& show) {
+  std::unordered_set<uint64_t> marked, written;
+  if (changes) {
+    struct stat st{};
+    if (::stat(older.c_str(), &st) != 0) return errno_error(older);
+    const InodeId top = inode_number(older, st.st_ino, Symlink::kFollow);
+    marked = aligned_numbers(changes->changed(), top);
+    marked.merge(aligned_numbers(changes->above(), top));
+    written = aligned_numbers(changes->written(), top);
+  }
+  Result<TreeVersions> versions = changes && !changes->parents_unknown()
+                                      ? read_changed_parts(older, newer, marked, show)
+                                      : read_both(older, newer, [](uint64_t, uint64_t) { return true; }, show);
+  if (!versions) return versions.error();
+  NameVersions* const a = &versions->first;
+  NameVersions* const b = &versions->second;
 
   std::vector<Difference> out;
-  const auto kept = [&](const NameVersion& x, const NameVersion& y) { compare_versions(x, y, false, out); };
+  const auto is_written = [&](const NameVersion& x) {
+    return changes ? std::optional(written.contains(x.file)) : std::nullopt;
+  };
+  const auto kept = [&](const NameVersion& x, const NameVersion& y) {
+    compare_versions(x, y, false, is_written(x), out);
+  };
   const auto renamed = [&](const NameVersion& x, const NameVersion& y) {
-    compare_versions(x, y, x.path != y.path, out);
+    compare_versions(x, y, x.path != y.path, is_written(x), out);
   };
   const auto replaced = [&](const NameVersion&, const NameVersion& y) {
     out.push_back({DifferenceKind::kReplaced, y.path, y.directory()});

@@ -2,11 +2,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "common/base/result.h"
+#include "common/namespace/changed_inodes.h"
 #include "fs/admin/progress.h"
 
 namespace cairn {
@@ -26,11 +28,14 @@ struct Difference {
   std::string path;  // relative; "." for the top
   bool directory = false;
   std::string old_path = {};  // kRenamed
+  // kModified and kAttributes: whether data of the file was written, whatever its times say. No value: unknown.
+  std::optional<bool> written = {};
 };
 
 // Each path is a snapshot of the same directory, or the directory itself. The result is sorted by path. Entries that
-// have only moved with their directory are not part of it.
+// have only moved with their directory are not part of it. With the `changes` of two snapshots, it lists only the
+// directories in which something has changed.
 Result<std::vector<Difference>> compare_trees(const std::string& older, const std::string& newer,
-                                              const ShowProgress& show);
+                                              const std::optional<ChangedInodes>& changes, const ShowProgress& show);
 
 }  // namespace cairn

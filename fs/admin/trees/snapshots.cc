@@ -34,6 +34,19 @@ Result<std::string> create_unnamed_snapshot(const MountedDirectory& directory) {
   }
 }
 
+// No value unless the user is an administrator and all programs are new enough. Both trees must be listed then.
+Result<std::optional<ChangedInodes>> ask_changes(const MountedDirectory& directory, uint64_t one_epoch,
+                                                 uint64_t other_epoch) {
+  ChangedInodes changes(one_epoch, other_epoch);
+  while (const std::optional<SnapshotChangesRequest> request = changes.next_request()) {
+    const Result<SnapshotChangesReply> reply = directory.snapshot_changes(*request);
+    if (reply.failed_with(ErrorCode::kPermission) || reply.failed_with(ErrorCode::kNotSupported)) return std::nullopt;
+    if (!reply) return reply.error();
+    changes.add(*reply);
+  }
+  return changes;
+}
+
 }  // namespace
 
 std::string path_of_snapshot(const std::string& directory, const std::string& name) {
@@ -56,11 +69,17 @@ Result<std::vector<Difference>> diff_snapshots(const MountedDirectory& directory
                                                const std::string& older, const std::string& newer) {
   Result<TreeInfoReply> info = directory.settings_and_snapshots();
   if (!info) return info.error();
+  std::vector<uint64_t> epochs;
   for (const std::string& name : {older, newer}) {
-    if (!name.empty() && std::ranges::count(info->snapshots, name, &SnapshotInfo::name) == 0)
-      return no_such_snapshot(name);
+    if (name.empty()) continue;
+    const auto snapshot = std::ranges::find(info->snapshots, name, &SnapshotInfo::name);
+    if (snapshot == info->snapshots.end()) return no_such_snapshot(name);
+    epochs.push_back(snapshot->epoch);
   }
-  return compare_trees(path_of_snapshot(path, older), newer.empty() ? path : path_of_snapshot(path, newer),
+  const Result<std::optional<ChangedInodes>> changes =
+      epochs.size() == 2 ? ask_changes(directory, epochs[0], epochs[1]) : std::nullopt;
+  if (!changes) return changes.error();
+  return compare_trees(path_of_snapshot(path, older), newer.empty() ? path : path_of_snapshot(path, newer), *changes,
                        directory.progress());
 }
 

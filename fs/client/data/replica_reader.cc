@@ -128,6 +128,27 @@ Task<Result<Answer<ChunkMapReply>>> ReplicaReader::ask_map(const ReplicaAddress&
   return typed_call(client, std::move(request), options);
 }
 
+Task<DataRanges> ReplicaReader::read_shared(ChunkLocation one, ChunkLocation other) {
+  for (const ReplicaAddress& replica : one.replicas) {
+    const bool has_both = std::ranges::count(other.replicas, replica.server, &ReplicaAddress::server) > 0;
+    if (!has_both || one.open || other.open || replica.address.empty() || avoids(replica)) continue;
+    SharedBlocksRequest request{.capability = one.capability,
+                                .chunk = one.chunk,
+                                .version = one.version,
+                                .relatives = {other.chunk},
+                                .relative_capability = other.capability,
+                                .relative_version = other.version,
+                                .sequence = one.sequence,
+                                .relative_sequence = other.sequence};
+    const RpcClient::CallOptions options{.deadline = world_.clock().now() + kChunkReadDeadline};
+    auto answer = co_await typed_call(servers_.client(replica.address), std::move(request), options);
+    if (!answer || answer->reply.shared.empty()) continue;
+    SharedBlocks& shared = answer->reply.shared.front();
+    if (shared.relative == other.chunk && shared.version == other.version) co_return std::move(shared.ranges);
+  }
+  co_return DataRanges();
+}
+
 Task<Result<void>> ReplicaReader::read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out) {
   TimePoint asked = world_.clock().now();
   auto overtime = servers_.while_busy(replica.address);

@@ -50,6 +50,8 @@ class ReplicaReader {
   uint16_t avoided_parts(const ChunkParts& parts) const;
   // Asks one replica which ranges contain data. They end at multiples of 4 KiB.
   Task<Result<void>> read_map(ReplicaAddress replica, ChunkPlace place, DataRanges* out);
+  // Asks the servers that have both chunks which blocks these share. None if no server knows of any.
+  Task<DataRanges> read_shared(ChunkLocation one, ChunkLocation other);
   // Asks the masters to check a replica that has failed with `error`.
   Task<void> report_bad(ChunkId chunk, uint64_t version, ServerId server, ErrorCode error = ErrorCode::kCorrupt);
 

@@ -83,6 +83,10 @@ Task<Result<std::string>> command(Client& client, InodeId directory, User user, 
       return ask_for_user<AccountsRequest>(client, directory, std::move(user), std::move(message));
     case Method<RatesRequest>::kId:
       return ask_for_user<RatesRequest>(client, directory, std::move(user), std::move(message));
+    case Method<SnapshotChangesRequest>::kId:
+      return ask_for_user<SnapshotChangesRequest>(client, directory, std::move(user), std::move(message));
+    case Method<MirrorInfoRequest>::kId:
+      return ask_for_user<MirrorInfoRequest>(client, directory, std::move(user), std::move(message));
     case Method<MutateRequest>::kId:
       return change_for_user(client, directory, std::move(user), std::move(message), request);
     default:

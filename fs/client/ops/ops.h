@@ -72,6 +72,8 @@ Task<void> release(Client& client, HandleId handle);
 Task<Result<Payload>> read(Client& client, HandleId handle, uint64_t offset, uint32_t size);
 Task<Result<Warmed>> warm(Client& client, HandleId handle, uint64_t offset, WallTime began);
 Task<Result<uint64_t>> seek(Client& client, HandleId handle, uint64_t offset, bool data);
+Task<Result<std::vector<ChunkLocation>>> layout(Client& client, InodeId inode, uint64_t first, uint32_t count);
+Task<Result<FileSystem::ChunkRanges>> data_ranges(Client& client, HandleId handle, uint64_t index);
 // write.cc
 Task<Result<Attributes>> prepare_write(Client& client, HandleId handle, StillWanted wanted);
 Task<Result<void>> write(Client& client, HandleId handle, uint64_t offset, Buffer data, StillWanted wanted,

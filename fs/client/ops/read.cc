@@ -100,4 +100,19 @@ Task<Result<uint64_t>> seek(Client& client, HandleId id, uint64_t offset, bool d
   co_return found;
 }
 
+Task<Result<std::vector<ChunkLocation>>> layout(Client& client, InodeId inode, uint64_t first, uint32_t count) {
+  auto reply = co_await client.master.ask(GetLayoutRequest{.inode = inode, .first_index = first, .count = count});
+  if (!reply) co_return reply.error();
+  co_return std::move(reply->chunks);
+}
+
+Task<Result<FileSystem::ChunkRanges>> data_ranges(Client& client, HandleId handle, uint64_t index) {
+  Handles::Handle* found = client.handles.find(handle);
+  if (found == nullptr) co_return Error(ErrorCode::kBadHandle);
+  Inode& inode = found->inode;
+  const Using use(inode);
+  Result<DataRanges> ranges = co_await client.files.reader(inode).data_ranges(index);
+  co_return ranges;
+}
+
 }  // namespace cairn::ops

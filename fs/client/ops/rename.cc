@@ -1,5 +1,7 @@
 #include <utility>
 
+#include "common/namespace/attribute_changes.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/client/ops/local_changes.h"
 #include "fs/client/ops/mutation.h"
 
@@ -31,6 +33,11 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
   bool known = (flags & ~(kRenameNoReplace | kRenameExchange | kRenameWhiteout)) == 0;
   if (!known || ((flags & kRenameExchange) != 0 && flags != kRenameExchange))
     co_return Error(ErrorCode::kInvalid, "unsupported rename flags");
+  if (new_name == kSnapshotsName) {  // the masters could refuse a local rename only afterwards
+    const Result<AttributesView> directory = co_await get_attributes(client, new_parent);
+    Result<void> shown = directory ? check_hides_no_snapshots(directory->attributes, new_name) : directory.error();
+    if (!shown) co_return shown;
+  }
   Result<void> written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
   if (!written) co_return written;
   bool trash = client.escrow.rules().trash;

@@ -26,6 +26,16 @@ uint32_t first_hole(const DataRanges& map, uint32_t from, uint32_t end) {
 }
 }  // namespace
 
+Task<Result<DataRanges>> map_chunk(ReaderShared& shared, ChunkFinder& chunks, uint64_t index) {
+  DataRanges map;
+  ChunkFinder::Ask ask = [&shared, &map](ReplicaAddress replica, ChunkPlace place) {
+    return shared.replicas.read_map(std::move(replica), std::move(place), &map);
+  };
+  const Result<void> asked = co_await chunks.ask_replicas(index, 0, std::move(ask));
+  if (!asked) co_return asked.error();
+  co_return map;
+}
+
 Task<Result<uint64_t>> search_data(ReaderShared& shared, ChunkFinder& chunks, uint64_t offset, uint64_t end,
                                    bool data) {
   Clock& clock = shared.world.clock();
@@ -40,15 +50,11 @@ Task<Result<uint64_t>> search_data(ReaderShared& shared, ChunkFinder& chunks, ui
     if (!data && *there > index) co_return offset;
     if (*there > last) break;
     uint64_t begin = *there * kChunkSizeBytes;
-    DataRanges map;
-    ChunkFinder::Ask ask = [&shared, &map](ReplicaAddress replica, ChunkPlace place) {
-      return shared.replicas.read_map(std::move(replica), std::move(place), &map);
-    };
-    Result<void> asked = co_await chunks.ask_replicas(*there, 0, std::move(ask));
-    if (!asked) co_return asked.error();
+    const Result<DataRanges> map = co_await map_chunk(shared, chunks, *there);
+    if (!map) co_return map.error();
     auto from = static_cast<uint32_t>(std::max(offset, begin) - begin);
     auto to = static_cast<uint32_t>(std::min(end - begin, kChunkSizeBytes));
-    uint32_t found = data ? first_data(map, from, to) : first_hole(map, from, to);
+    uint32_t found = data ? first_data(*map, from, to) : first_hole(*map, from, to);
     if (found < to) co_return begin + found;
     offset = begin + to;
   }

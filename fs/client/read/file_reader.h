@@ -39,6 +39,7 @@ class FileReader {
   Task<Result<uint64_t>> seek(uint64_t offset, uint64_t end, bool data) {
     return search_data(shared_, chunks_, offset, end, data);
   }
+  Task<Result<DataRanges>> data_ranges(uint64_t index) { return map_chunk(shared_, chunks_, index); }
   Task<void> prefetch_layout() { return chunks_.prefetch(); }
   // Chunks have moved or changed: drops the cached layout, and fetched data.
   void forget_layout() {

@@ -2,7 +2,7 @@
 import { isOld } from "./api.js";
 import { chart } from "./chart.js";
 import { doctorCard } from "./doctor.js";
-import { bar, card, choice, h, loaded } from "./dom.js";
+import { bar, card, choice, h, loaded, table } from "./dom.js";
 import { eventsCard } from "./events.js";
 import { bytes, count, counted, duration, microseconds, rate, shortAddress } from "./format.js";
 import { survival } from "./survival.js";
@@ -55,6 +55,13 @@ function coldData({ cold }) {
     h("div", { class: "figure" }, h("h2", {}, label), h("div", { class: "value" }, bytes(size))))));
 }
 
+/** Nothing if the cluster has no mirror, and is the source of none. */
+function mirrorsCard({ mirrors }) {
+  const columns = [["Directory", (mirror) => mirror.path], ["Role", (mirror) => mirror.role], ["Peer", (mirror) => mirror.peer ?? ""],
+    ["Lag", (mirror) => duration(mirror.lag_ms), "number"], ["State", (mirror) => mirror.state ?? "none yet"]];
+  return mirrors.length > 0 && card("Mirrors", false, table(columns, mirrors, ""));
+}
+
 function charts(history) {
   const calls = history.calls_per_second;
   const latency = history.wait_us_per_second.map((wait, i) => calls[i] ? wait / calls[i] : null);
@@ -75,6 +82,7 @@ export const overview = {
       page.refresh();
     });
     return [h("div", { class: "view" }, !isOld(status) && [healthBanner(status), survival(status)]), h("div", {}, !status.error && figures(status)),
-      card("History", ranges, loaded(history, charts)), doctorCard(doctor, page), eventsCard(events, page), !status.error && coldData(status)];
+      card("History", ranges, loaded(history, charts)), doctorCard(doctor, page), eventsCard(events, page), !status.error && coldData(status),
+      !status.error && mirrorsCard(status)];
   },
 };

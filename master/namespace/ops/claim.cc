@@ -8,9 +8,7 @@
 #include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
-namespace {
 
-// A session that began in this log entry does not count: it has not written yet.
 bool is_connected(const Transaction& tx, const Claim& claim) {
   return std::ranges::any_of(tx.sessions_before(), [&](const auto& entry) {
     if (!belongs_to(claim, entry.second)) return false;
@@ -19,14 +17,13 @@ bool is_connected(const Transaction& tx, const Claim& claim) {
   });
 }
 
-}  // namespace
-
 Result<MutationReply> apply_op(OpContext& op, const ClaimOp& change) {
   if (Result<InodeRecord> directory = find_directory(op.tx, change.directory); !directory) return directory.error();
   if (!change.user.admin) return Error(ErrorCode::kPermission, "only root may do this");
   if (op.record.mountpoint.empty()) return Error(ErrorCode::kInvalid, "only a mount can have a claim");
   if (Result<void> ready = check_name_index(op.tx); !ready) return ready.error();
   TreeRecord tree = tree_of(op.tx, change.directory);
+  if (tree.mirror) return Error(ErrorCode::kReadOnly, "it is a mirror: 'cairn mirror promote' makes it writable");
   const bool takes = change.change == ClaimChange::kTake;
   if (tree.claim && !belongs_to(*tree.claim, op.record) && !change.force) {
     if (!takes || (!tree.claim->offered && is_connected(op.tx, *tree.claim)))

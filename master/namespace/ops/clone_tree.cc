@@ -13,6 +13,7 @@
 
 #include "common/base/units.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/accounts.h"
@@ -292,6 +293,8 @@ Result<MutationReply> apply_op(OpContext& op, const CloneTreeOp& clone) {
   if (!parent) return parent.error();
   Result<void> allowed = may_snapshot(tx, clone.user, *source);
   if (allowed) allowed = check_no_limits(tx, clone);
+  if (allowed && !in_snapshot(clone.source))
+    allowed = check_outside_mirrors(tx, clone.source, "it may be between two states: clone one of its snapshots");
   if (allowed) allowed = check_name_index(tx);
   if (allowed) allowed = check_frozen(tx, clone.sessions_below);
   if (!allowed) return allowed.error();

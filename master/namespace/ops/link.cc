@@ -1,6 +1,7 @@
 #include "common/base/units.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/name_places.h"
 
 namespace cairn {
@@ -13,7 +14,9 @@ Result<MutationReply> apply_op(OpContext& op, const LinkOp& link) {
   if (!parent) return parent.error();
   if (find_entry(op.tx, *parent, link.new_name)) return ErrorCode::kExists;
   if (inode->attributes.type == FileType::kDirectory) return ErrorCode::kPermission;
-  if (inode->attributes.nlink >= kMaxLinks) return ErrorCode::kTooManyLinks;
+  // Within a round of a mirror, a file may have the names of two states, and one in the work directory.
+  const uint32_t most_links = is_receiver(op.record) ? 2 * kMaxLinks + 1 : kMaxLinks;
+  if (inode->attributes.nlink >= most_links) return ErrorCode::kTooManyLinks;
   // The file was unlinked, and exists because a session has it open. Only an inode that never had a name can get one.
   if (inode->attributes.nlink == 0 && !take_from_orphans(op.tx, link.inode)) return ErrorCode::kNotFound;
 

@@ -51,6 +51,7 @@ Result<MutationReply> apply_op(OpContext& op, const PurgeTrashOp& purge);
 Result<MutationReply> apply_op(OpContext& op, const SetQuotaOp& set);
 Result<MutationReply> apply_op(OpContext& op, const CreateTreeOp& create);
 Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow);
+Result<MutationReply> apply_op(OpContext& op, const MirrorOp& asked);
 // Calls one of these, with the checks that all share: snapshots are read-only, and quotas hold.
 Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what);
 
@@ -150,8 +151,14 @@ Result<ClusterRecord> restoring_cluster(const Transaction& tx);
 // ---------------------------------------------------------------- snapshots.cc
 // Returns the epoch. An empty name makes a hidden snapshot.
 Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string name, bool scheduled);
-// The snapshot disappears immediately; TendTrees frees its versions. kBusy while a clone needs it.
+// Likewise, and checks the name. `extended`: as in SnapshotOp.
+Result<uint64_t> make_named_snapshot(Transaction& tx, InodeId directory, const std::string& name, bool extended);
+// The snapshot disappears immediately; TendTrees frees its versions. kBusy while a clone or a mirror needs it.
 Result<void> delete_snapshot(Transaction& tx, uint64_t epoch);
+
+// ---------------------------------------------------------------- claim.cc
+// Whether the claim's mount has a session. One that began in this log entry does not count: it has not written yet.
+bool is_connected(const Transaction& tx, const Claim& claim);
 
 // ---------------------------------------------------------------- tree_rights.cc
 // kAgain until all inodes know their directories.

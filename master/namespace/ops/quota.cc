@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "common/namespace/quota_errors.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/accounts.h"
@@ -94,6 +95,10 @@ Result<MutationReply> apply_op(OpContext& op, const SetQuotaOp& set) {
   if (!directory) return directory.error();
   const AccountId id = account_named_by(set);
   if (Result<void> allowed = check_quota(tx, set, id); !allowed) return allowed.error();
+  if (id.kind == AccountKind::kTree && set.limits && set.limits->any() && set.directory != kRootInode) {
+    const Result<void> outside = check_outside_mirrors(tx, directory->parent, "it can have a quota only at its top");
+    if (!outside) return outside.error();
+  }
   if (set.relaxes && !relaxes_limits(tx, set)) return Error(ErrorCode::kAgain, "the quota has just been changed");
   if (!set.relaxes) {
     ++tx.counters().trees.rules_version;

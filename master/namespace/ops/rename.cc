@@ -1,6 +1,7 @@
 // rename and its flags. The checks have the same order as in the VFS (do_renameat2, vfs_rename).
 #include <utility>
 
+#include "common/namespace/attribute_changes.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/accounts.h"
@@ -62,6 +63,10 @@ Result<void> check(OpContext& op, const RenameOp& rename, Rename& r) {
     }
   }
   if (r.same_inode()) return {};
+  if (op.tx.counters().needs_level_11) {  // older masters would not refuse it
+    if (Result<void> shown = check_hides_no_snapshots(r.new_directory().attributes, rename.new_name); !shown)
+      return shown;
+  }
   if (r.target && !rename.exchange) {
     if (r.source_is_directory() && !r.target_is_directory()) return ErrorCode::kNotDirectory;
     if (!r.source_is_directory() && r.target_is_directory()) return ErrorCode::kIsDirectory;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "master/namespace/census/census.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/history.h"
@@ -314,6 +315,7 @@ Result<InodeRecord> lost_and_found(Transaction& tx) {
 Reply apply_command(Transaction& tx, const RepairMetadata& repair) {
   if (Result<void> done = run(tx, repair); !done) return done.error();
   void_census(tx);  // whatever has damaged the records may have gone past it
+  doubt_mirrors(tx);
   return ReplyBody{EmptyReply{}};
 }
 

@@ -8,6 +8,7 @@
 #include "master/namespace/chunk_table.h"
 #include "master/namespace/cold/cold_goals.h"
 #include "master/namespace/cold/part_records.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/history.h"
@@ -121,6 +122,7 @@ Reply apply_command(Transaction& tx, const BeginRestore& begin) {
                                       .renewed_ms = counters.log_time_ms,
                                       .ended = true});
   void_census(tx);
+  doubt_mirrors(tx);
   cluster->keys.clear();
   cluster->version_floor = std::max(cluster->version_floor, begin.first);
   cluster->restore = RestoreRecord{

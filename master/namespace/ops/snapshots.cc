@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/crc32c.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/snapshot_view.h"
@@ -19,6 +20,11 @@ Result<void> check_snapshot_name(const Transaction& tx, InodeId directory, std::
   if (tx.dentry(directory, kSnapshotsName))
     return Error(ErrorCode::kExists, "the directory has an entry named '.snapshots': rename it first");
   return {};
+}
+
+// It could show half of a round. And below the top, it would keep a round from removing its directory.
+Result<void> check_no_mirror(const Transaction& tx, InodeId directory) {
+  return check_outside_mirrors(tx, directory, "it has only the snapshots that it receives");
 }
 
 // The slots that programs see in inode numbers (shown_number()). No two visible snapshots may have the same one.
@@ -76,15 +82,25 @@ Result<uint64_t> make_snapshot(Transaction& tx, InodeId directory, std::string n
   return epoch;
 }
 
+Result<uint64_t> make_named_snapshot(Transaction& tx, InodeId directory, const std::string& name, bool extended) {
+  if (const Result<void> named = check_snapshot_name(tx, directory, name); !named) return named.error();
+  ShownSlots shown(tx);
+  const Result<uint64_t> made = make_snapshot(tx, directory, name, false);
+  if (!made) return made;
+  shown.assign(tx.snapshots.edit(*made % kSnapshotSlots), extended ? crc32c(to_string(directory) + '/' + name) : *made);
+  return made;
+}
+
 Result<void> delete_snapshot(Transaction& tx, uint64_t epoch) {
   const SnapshotRecord* found = tx.snapshots.find(epoch % kSnapshotSlots);
   if (!found || found->epoch != epoch || found->deleting) return ErrorCode::kNotFound;
   if (found->unfilled > 0)
     return Error(ErrorCode::kBusy, "a clone of this snapshot is still being filled: try again in a moment");
+  TreeRecord tree = tree_of(tx, found->root);
+  if (Result<void> unpinned = check_not_pinned(tree, epoch); !unpinned) return unpinned;
   SnapshotRecord& snapshot = tx.snapshots.edit(epoch % kSnapshotSlots);
   snapshot.deleting = true;
   ++tx.counters().trees.deleting;
-  TreeRecord tree = tree_of(tx, snapshot.root);
   std::erase(tree.epochs, epoch);
   tree.named -= snapshot.name.empty() ? 0 : 1;
   tree.change = std::max(tree.change + 1, tx.context().index);
@@ -105,18 +121,16 @@ Result<MutationReply> apply_op(OpContext& op, const SnapshotOp& snapshot) {
     return done ? Result<MutationReply>(MutationReply{}) : done.error();
   }
   if (done) done = check_snapshot_name(op.tx, snapshot.directory, snapshot.name);
+  if (done) done = check_no_mirror(op.tx, snapshot.directory);
   if (done) done = check_name_index(op.tx);
   if (done) done = check_frozen(op.tx, snapshot.sessions_below);
   if (!done) return done.error();
-  ShownSlots shown(op.tx);
-  Result<uint64_t> made = make_snapshot(op.tx, snapshot.directory, snapshot.name, false);
+  const Result<uint64_t> made = make_named_snapshot(op.tx, snapshot.directory, snapshot.name, snapshot.extended);
   if (!made) return made.error();
-  SnapshotRecord& record = op.tx.snapshots.edit(*made % kSnapshotSlots);
   if (snapshot.extended) {
     op.tx.counters().trees.needs_level_10 = true;
-    record.by_admin = snapshot.user.admin;
+    op.tx.snapshots.edit(*made % kSnapshotSlots).by_admin = snapshot.user.admin;
   }
-  shown.assign(record, snapshot.extended ? crc32c(to_string(snapshot.directory) + '/' + snapshot.name) : *made);
   return MutationReply{};
 }
 
@@ -130,6 +144,7 @@ Reply apply_command(Transaction& tx, const MakeSnapshots& make) {
     if (!tree || tree->schedule.every_ms == 0) continue;
     tx.savepoint();
     Result<void> named = check_snapshot_name(tx, make.directories[i], make.name);
+    if (named) named = check_no_mirror(tx, make.directories[i]);
     Result<uint64_t> made = named ? make_snapshot(tx, make.directories[i], make.name, true) : named.error();
     if (made) {
       shown.assign(tx.snapshots.edit(*made % kSnapshotSlots), *made);

@@ -9,8 +9,11 @@
 namespace cairn {
 
 bool belongs_to(const Claim& claim, const SessionRecord& session);
+// Whether the session is one that writes a mirror.
+bool is_receiver(const SessionRecord& session);
 
 // kReadOnly, with the directory and its mount, if one of the inode's names is in a tree that another mount has claimed.
+// A receiver ignores other claims, but may change only what it has claimed itself.
 Result<void> check_claims(const RecordReader& records, const SessionRecord& session, InodeId inode);
 
 // Whether the inode is this directory, or has a name below it.

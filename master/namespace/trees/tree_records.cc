@@ -1,6 +1,7 @@
 #include "master/namespace/trees/tree_records.h"
 
-#include "master/namespace/field_codec.h"
+#include "common/namespace/field_codec.h"
+#include "common/namespace/mirror_fields.h"
 #include "master/namespace/record_codec.h"
 
 namespace cairn {
@@ -35,18 +36,34 @@ static void visit(auto& io, KeepRule& v) {
 static void visit(auto& io, Claim& v) {
   io(v.host, v.mountpoint, v.offered);
 }
+static void visit(auto& io, MirrorRound& v) {
+  io(v.target, v.name, v.current_at, v.is_final, v.source, v.resent, v.position, v.session, v.revert_from, v.revert_to);
+}
+static void visit(auto& io, MirrorCheck& v) {
+  io(v.cursor, v.verified_at, v.doubted_at, v.source_repaired_at, v.damaged, v.difference, v.resend);
+}
+static void visit(auto& io, MirrorRecord& v) {
+  io(v.base, v.source, v.is_final, v.demoted, v.handed_to, v.reverted, v.since, v.round, v.report, v.check);
+}
+static void visit(auto& io, MirrorPin& v) {
+  io(v.mirror, v.epochs, v.confirmed, v.since, v.repaired_at, v.report);
+}
 
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
-  const bool rated = v.rate.any();
-  if (io.has_more(v.trash_limit_ms || v.schedule.by_admin || v.claim || rated))
+  const bool mirrors = v.mirror || !v.pins.empty();
+  const bool since_rates = v.rate.any() || mirrors;
+  if (io.has_more(v.trash_limit_ms || v.schedule.by_admin || v.claim || since_rates))
     io(v.trash_limit_ms, v.schedule.by_admin);
-  if (io.has_more(v.claim || rated)) io(v.claim);
-  if (io.has_more(rated)) io(v.rate.bytes_per_second, v.rate.changes_per_second);
+  if (io.has_more(v.claim || since_rates)) io(v.claim);
+  if (io.has_more(since_rates)) io(v.rate.bytes_per_second, v.rate.changes_per_second);
+  if (io.has_more(mirrors)) io(v.mirror, v.pins);
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);
-  if (io.has_more(v.by_admin || v.shown_slot != 0)) io(v.by_admin, v.shown_slot);
+  const bool of_mirror = v.life != SnapshotLife::kLasting || v.origin;
+  if (io.has_more(v.by_admin || v.shown_slot != 0 || of_mirror)) io(v.by_admin, v.shown_slot);
+  if (io.has_more(of_mirror)) io(v.life, v.origin, v.current_at);
 }
 static void visit(auto& io, VersionRecord& v) {
   io(v.since, v.spans, v.value);

@@ -86,7 +86,7 @@ struct Claim {
   bool operator==(const Claim&) const = default;
 };
 
-// Key: a directory. Exists only while it has settings, a claim or snapshots.
+// Key: a directory. Exists only while it has settings, a claim, snapshots or mirrors.
 struct TreeRecord {
   std::optional<uint64_t> trash_ms;  // no value: inherited
   std::optional<bool> owner_snapshots;
@@ -98,7 +98,16 @@ struct TreeRecord {
   std::optional<uint64_t> trash_limit_ms;
   std::optional<Claim> claim;
   RateLimit rate;
+  std::optional<MirrorRecord> mirror;  // the directory is one; it then also has a claim
+  std::vector<MirrorPin> pins;         // of the mirrors whose source it is
   bool operator==(const TreeRecord&) const = default;
+};
+
+// When a MirrorOp deletes a snapshot.
+enum class SnapshotLife : uint8_t {
+  kLasting = 0,      // never
+  kWhileNeeded = 1,  // as soon as no mirror needs it
+  kExpiring = 2,     // by MirrorOp::keep
 };
 
 // Key: the slot, which is the epoch modulo kSnapshotSlots.
@@ -114,6 +123,9 @@ struct SnapshotRecord {
   std::string deleted_to;  // deleting: the key of the version with which this continues
   bool by_admin = false;   // the directory's owner may not delete it
   uint16_t shown_slot = 0;  // as in Attributes
+  SnapshotLife life = SnapshotLife::kLasting;
+  StateId origin = {};     // a mirror has received this state; none: the snapshot is an original
+  int64_t current_at = 0;  // with `origin`: as in MirrorState
 };
 
 // An old record that snapshots show. Key: the live key, with the cluster's last epoch at the time of the change.

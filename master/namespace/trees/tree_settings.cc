@@ -62,7 +62,7 @@ void put_tree(Transaction& tx, InodeId directory, TreeRecord tree) {
   if (before && before->rate.any()) --counters.rated_trees;
   if (tree.rate.any()) ++counters.rated_trees;
   if (tree.trash_ms || tree.trash_limit_ms || tree.owner_snapshots || tree.schedule.every_ms != 0 || tree.claim ||
-      tree.rate.any() || !tree.epochs.empty()) {
+      tree.rate.any() || !tree.epochs.empty() || !tree.pins.empty()) {
     tx.trees.put(directory, std::move(tree));
   } else {
     tx.trees.erase(directory);

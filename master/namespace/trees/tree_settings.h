@@ -18,7 +18,7 @@ TrashTime trash_time(const RecordReader& records, InodeId directory);     // wit
 uint64_t trash_limit_ms(const RecordReader& records, InodeId directory);  // 0: none
 bool owners_may_snapshot(const RecordReader& records, InodeId directory);
 
-// Writes the record, or erases it if it has no settings, claim or snapshots.
+// Writes the record, or erases it if it has no settings, claim, snapshots or mirrors.
 void put_tree(Transaction& tx, InodeId directory, TreeRecord tree);
 TreeRecord tree_of(const RecordReader& records, InodeId directory);
 // Call this when a directory is removed. Drops its settings and its account.

@@ -78,6 +78,9 @@ inline void randomize(AccountChoice& value, Random& random) {
 inline void randomize(ClaimChange& value, Random& random) {
   value = static_cast<ClaimChange>(1 + random.below(3));
 }
+inline void randomize(MirrorChange& value, Random& random) {
+  value = static_cast<MirrorChange>(1 + random.below(13));
+}
 inline void randomize(OrderKind& value, Random& random) {
   value = static_cast<OrderKind>(random.below(3));
 }

@@ -22,8 +22,10 @@ LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc", "top_directory.cc")
 THROUGH_A_MOUNT = ("mounted_directory.cc",)
 # Requests that these commands do not send to a server, although a source that they use names them.
 NOT_SENT = {"cmd_trace.cc": {"activity", "trace"},
+            "cmd_send.cc": {"status"},
+            "cmd_snapshot.cc": {"status"},
             "cmd_doctor.cc": {"care_for_server", "remove_server", "set_balancing"},
-            "cmd_dashboard.cc": {"remove_server", "set_balancing", "why"}}
+            "cmd_dashboard.cc": {"remove_server", "set_balancing", "snapshot_changes", "why"}}
 
 
 def methods():
@@ -59,7 +61,7 @@ def sources_of(path, found):
     if path in found or not path.exists() or path.name in LOCAL_CLUSTER + THROUGH_A_MOUNT:
         return
     found.add(path)
-    for part in re.findall(r'#include "(fs/(?:admin|dashboard)/[\w/]+)\.h"', path.read_text()):
+    for part in re.findall(r'#include "(fs/(?:admin|dashboard|mirror)/[\w/]+)\.h"', path.read_text()):
         sources_of(SOURCE / f"{part}.cc", found)
 
 

@@ -1,0 +1,30 @@
+#include "fs/admin/json/mirror_json.h"
+
+#include "common/base/quantity.h"
+
+namespace cairn {
+
+boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors) {
+  const auto or_null = [](const std::string& text) { return text.empty() ? nullptr : boost::json::value(text); };
+  boost::json::array all;
+  for (const MirrorStatus& mirror : mirrors) {
+    all.push_back(
+        boost::json::object{{"path", mirror.path},
+                            {"role", mirror.receives ? "mirror" : "source"},
+                            {"peer", or_null(mirror.peer)},
+                            {"state", or_null(mirror.state)},
+                            {"lag_ms", mirror.lag_ms},
+                            {"max_lag_ms", mirror.report.max_lag_ms},
+                            {"pace_ms", mirror.report.pace_ms},
+                            {"host", or_null(mirror.report.host)},
+                            {"in_round", mirror.in_round},
+                            {"final", mirror.is_final},
+                            {"demoted", mirror.demoted},
+                            {"verified", or_null(mirror.verified_at == 0 ? "" : utc_text(mirror.verified_at))},
+                            {"error", or_null(mirror.report.error)},
+                            {"warning", or_null(mirror.trouble)}});
+  }
+  return all;
+}
+
+}  // namespace cairn

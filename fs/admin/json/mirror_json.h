@@ -1,0 +1,14 @@
+// The JSON of `cairn mirror status`, which is also part of `cairn status` (docs/monitoring.md).
+#pragma once
+
+#include <vector>
+
+#include <boost/json.hpp>
+
+#include "common/proto/messages.h"
+
+namespace cairn {
+
+boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors);
+
+}  // namespace cairn

@@ -1,0 +1,218 @@
+// cairn mirror pull|serve|status|promote|demote|revert|forget (docs/mirror.md).
+#include <algorithm>
+#include <cstdio>
+#include <memory>
+#include <string>
+#include <unistd.h>
+#include <utility>
+
+#include "common/base/log.h"
+#include "fs/admin/json/mirror_json.h"
+#include "fs/admin/mirror/mirror_commands.h"
+#include "fs/admin/trees/snapshots.h"
+#include "fs/cli/commands.h"
+#include "fs/cli/mirror_table.h"
+#include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
+
+namespace cairn {
+namespace {
+
+constexpr const char* kDefaultKeep = "5min,48h:1h,30d:1d";
+
+struct MirrorArguments {
+  MirrorPlace place;
+  PullCommand pull{.options = {.keep = *parse_keep_rules(kDefaultKeep)}};
+  std::string name;  // of a snapshot or a mirror
+  uint64_t wait_ms = mirror::kDefaultMaxLagMs;
+  bool force = false, empty = false, json = false, verbose = false;
+};
+
+Result<int> run_pull(const MirrorArguments& arguments) {
+  PullCommand command = arguments.pull;
+  const std::string& path = arguments.place.path;
+  if (!command.link.empty() && !arguments.place.masters.empty())
+    return complain("mirror pull: --link needs a directory on a mount, so leave out --master", kExitUsage);
+  bool is_news = true;  // the first round, and the first one after a failure
+  bool has_failed = false;
+  command.received = [&](const std::string& snapshot, uint64_t bytes) {
+    if (!std::exchange(is_news, false) && !arguments.verbose && !command.options.once) return;
+    print_line("received {} in {} bytes", path_of_snapshot(path, snapshot), bytes);
+    (void)std::fflush(stdout);
+  };
+  command.options.failed = [&](const std::string& reason) {
+    is_news = has_failed = true;
+    complain("mirror pull " + path + ": " + reason + (command.options.once ? "" : "; trying again"));
+  };
+  const Result<bool> promoted = pull_mirror(arguments.place, command);
+  if (promoted.failed_with(ErrorCode::kNotEmpty))  // systemd must not start it again
+    return complain("mirror pull " + path, promoted.error(), kExitUsage);
+  if (!promoted) return promoted.error();
+  if (*promoted) print_line("{} was promoted, and is no longer a mirror", path);
+  return has_failed && command.options.once ? kExitFailed : kExitOk;
+}
+
+Result<int> run_serve(const MirrorArguments& arguments) {
+  if (::isatty(STDOUT_FILENO) != 0)
+    return complain("mirror serve: 'cairn mirror pull --from' starts this command, without a terminal", kExitUsage);
+  const Result<void> done = serve_mirror(arguments.place);
+  return done ? Result<int>(kExitOk) : done.error();
+}
+
+Result<int> run_mirror_status(const MirrorArguments& arguments) {
+  const Result<std::vector<MirrorStatus>> mirrors = mirror_statuses(arguments.place);
+  if (!mirrors) return mirrors.error();
+  if (arguments.json) print_json(boost::json::object{{"mirrors", mirrors_json(*mirrors)}});
+  if (!arguments.json && mirrors->empty()) print_line("the cluster has no mirror, and is the source of none");
+  if (!arguments.json && !mirrors->empty()) print_mirrors(*mirrors);
+  int status = kExitOk;
+  for (const MirrorStatus& mirror : *mirrors) {
+    if (mirror.trouble.empty()) continue;
+    if (!arguments.json) print_line("{} {}", in_colour("warning:", Colour::kWarning), mirror.trouble);
+    status = kExitDegraded;
+  }
+  return status;
+}
+
+Result<int> run_promote(const MirrorArguments& arguments) {
+  const std::string& path = arguments.place.path;
+  const auto waiting = [said = false]() mutable {
+    if (!std::exchange(said, true))
+      complain(
+          "waiting for the source's final state, which needs 'cairn mirror demote' there and 'cairn mirror pull' here. "
+          "If the source is lost, use --force");
+  };
+  const Result<mirror::Promotion> done = promote_mirror(arguments.place, arguments.force, arguments.wait_ms, waiting);
+  if (!done) return done.error();
+  if (!done->state.id) {
+    print_line("{} is writable again", path);
+  } else if (done->is_final) {
+    print_line("{} is writable, and has everything that its source had", path);
+  } else {
+    print_line("{} is writable. It has the state of {}, which is {} old ({})", path,
+               local_time_text(done->state.current_at), human_duration_ms(done->age_ms), done->state.name);
+  }
+  return kExitOk;
+}
+
+Result<int> run_demote(const MirrorArguments& arguments) {
+  const Result<mirror::Demotion> done = demote_source(arguments.place, arguments.name);
+  if (!done) return done.error();
+  print_line("{} is a read-only mirror, and its final state is {}", arguments.place.path, done->state);
+  for (const std::string& directory : done->with_snapshots)
+    print_line("  {} has snapshots: a round that removes it will stop until you delete them", directory);
+  return kExitOk;
+}
+
+Result<int> run_revert(const MirrorArguments& arguments) {
+  const std::string& path = arguments.place.path;
+  if (arguments.empty != arguments.name.empty())
+    return complain("mirror revert: give either the name of a snapshot or --empty", kExitUsage);
+  const std::string name = without_trailing_slashes(arguments.name).filename();
+  const Result<std::string> kept = revert_mirror(arguments.place, name);
+  if (!kept) return kept.error();
+  print_line("{} is {}", path, arguments.empty ? "empty" : "back at " + name);
+  if (!kept->empty()) print_line("its previous content is in {}", path_of_snapshot(path, *kept));
+  return kExitOk;
+}
+
+Result<int> run_forget(const MirrorArguments& arguments) {
+  const Result<void> done = forget_mirror(arguments.place, arguments.name);
+  return done ? Result<int>(kExitOk) : done.error();
+}
+
+Result<uint64_t> parse_round_interval_ms(const std::string& text) {
+  Result<uint64_t> ms = parse_typed_duration_ms(text);
+  if (!ms || *ms >= kScheduleEveryMinMs) return ms;
+  return refuse_text(text, "is too short: use at least 1s");
+}
+
+Result<uint64_t> parse_mirror_rate(std::string text) {
+  constexpr uint64_t kRateMin = kKiB;
+  constexpr uint64_t kRateMax = uint64_t{1} << 40;
+  if (text.ends_with("/s")) text.resize(text.size() - 2);
+  Result<uint64_t> bytes = parse_typed_bytes(text);
+  if (!bytes || *bytes == 0 || (*bytes >= kRateMin && *bytes <= kRateMax)) return bytes;
+  return refuse_text(text, "is not between 1KiB and 1TiB per second");
+}
+
+void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
+  mirror::PullOptions& options = arguments.pull.options;
+  command
+      .add_option("--from", arguments.pull.from,
+                  "Command that runs 'cairn mirror serve' at the source; repeat it for others")
+      ->required()
+      ->allow_extra_args(false)
+      ->check(not_empty);
+  add_typed_option(command, "--every", options.every_ms, parse_round_interval_ms, "DURATION",
+                   "Time between states (default: 10s)");
+  add_typed_option(
+      command, "--keep", options.keep, parse_keep_rules, "RULES",
+      std::string("Received snapshots to keep, as in 'snapshot schedule' (default: ") + kDefaultKeep + ")");
+  add_typed_option(command, "--max-lag", options.max_lag_ms, parse_round_interval_ms, "DURATION",
+                   "Both sites warn of a longer lag (default: 15min)");
+  add_typed_option(command, "--rate", options.bytes_per_second, parse_mirror_rate, "SIZE",
+                   "Most bytes per second on the link, such as 50MiB (default: no limit)");
+  add_typed_option(command, "--verify-rate", options.verified_bytes_per_second, parse_mirror_rate, "SIZE",
+                   "Bytes per second that both sites read to compare the trees; 0: none (default: 16MiB)");
+  add_typed_option(command, "--pace", options.pace_ms, parse_typed_duration_ms, "DURATION",
+                   "Least time between states for each chunk of which a part was rewritten (default: 50ms)");
+  command.add_option("--link", arguments.pull.link, "Keep a symbolic link to the newest snapshot at this path")
+      ->check(not_empty);
+  command.add_flag("--once", options.once, "End when the mirror has a state from after the start");
+  command.add_flag("-v,--verbose", arguments.verbose, "Print each round");
+  command.footer(
+      "Examples:\n"
+      "  cairn mirror pull /mnt/cairn/db --from 'ssh a1 cairn mirror serve /mnt/cairn/db'\n"
+      "  cairn mirror pull /mnt/cairn/db --from 'ssh a1' --from 'ssh a2'    # with a command in authorized_keys");
+}
+
+}  // namespace
+
+void add_mirror_commands(CLI::App& app, Action& action) {
+  auto arguments = std::make_shared<MirrorArguments>();
+  CLI::App* mirror = app.add_subcommand("mirror", "Keep a directory seconds behind one in another cluster");
+  mirror->require_subcommand(1);
+  const auto add = [&](const std::string& name, const std::string& help, Result<int> (*run)(const MirrorArguments&)) {
+    CLI::App* command = mirror->add_subcommand(name, help);
+    command->add_option("directory", arguments->place.path, "Directory on a Cairn mount")
+        ->required(run != run_mirror_status)
+        ->check(not_empty);
+    add_masters_of_place(*command, arguments->place.masters);
+    set_action(*command, action, [=] {
+      set_log_level(LogLevel::kError);
+      const Result<int> status = run(*arguments);
+      return status ? *status : complain_about("mirror " + name, arguments->place.path, status.error());
+    });
+    return command;
+  };
+
+  add_pull_options(*add("pull", "Follow a source, round after round; makes an empty directory a mirror", run_pull),
+                   *arguments);
+  add("serve", "Send a directory to 'cairn mirror pull', on standard input and output", run_serve);
+
+  CLI::App* status = add("status", "Show the lag of mirrors, at either site", run_mirror_status);
+  status->add_flag("--json", arguments->json, "Print JSON");
+  status->footer("The exit status is 3 if there is a warning.");
+
+  CLI::App* promote = add("promote", "Make a mirror writable, when it has the final state of its source", run_promote);
+  CLI::Option* force =
+      promote->add_flag("--force", arguments->force, "Do not wait; later changes of the source are missing");
+  add_typed_option(*promote, "--wait", arguments->wait_ms, parse_typed_duration_ms, "DURATION",
+                   "Longest wait for the final state (default: 15min)")
+      ->excludes(force);
+
+  add("demote", "Make a source read-only, so that its mirror can take over", run_demote)
+      ->add_option("--to", arguments->name, "The mirror that takes over, if there are several");
+
+  CLI::App* revert =
+      add("revert", "Bring a mirror back to one of its snapshots; its content stays as a snapshot", run_revert);
+  revert->add_option("snapshot", arguments->name, "Name of the snapshot");
+  revert->add_flag("--empty", arguments->empty, "Empty it instead; the next round copies everything");
+
+  add("forget", "At the source: stop keeping snapshots for a mirror that has ended", run_forget)
+      ->add_option("mirror", arguments->name, "Its name, from the column PEER of 'cairn mirror status'")
+      ->required();
+}
+
+}  // namespace cairn

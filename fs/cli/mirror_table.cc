@@ -1,0 +1,30 @@
+#include "fs/cli/mirror_table.h"
+
+#include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
+
+namespace cairn {
+namespace {
+
+std::string role_words(const MirrorStatus& mirror) {
+  if (!mirror.receives) return "source";
+  if (mirror.in_round) return "mirror, in a round";
+  if (mirror.demoted) return "mirror, demoted";
+  return mirror.is_final ? "mirror, final" : "mirror";
+}
+
+}  // namespace
+
+void print_mirrors(const std::vector<MirrorStatus>& mirrors) {
+  const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : text; };
+  TextTable table({"DIRECTORY", "ROLE", "PEER", "LAG", "STATE", "VERIFIED"});
+  for (const MirrorStatus& mirror : mirrors) {
+    const std::string verified = mirror.verified_at == 0 ? "not yet" : local_time_text(mirror.verified_at);
+    table.add({mirror.path, role_words(mirror), or_dash(mirror.peer),
+               in_colour(human_duration_ms(mirror.lag_ms), mirror.trouble.empty() ? Colour::kPlain : Colour::kWarning),
+               or_dash(mirror.state), mirror.receives ? verified : "-"});
+  }
+  table.print();
+}
+
+}  // namespace cairn

@@ -1,0 +1,44 @@
+// NameChanges applies the records that change names to the live tree of a mirror. Each of them can be repeated, because
+// it looks at the live name first.
+//
+// Event-loop thread only.
+#pragma once
+
+#include <string>
+
+#include "fs/mirror/receive/base_cursor.h"
+#include "fs/mirror/receive/file_receiver.h"
+#include "fs/mirror/receive/work_directory.h"
+#include "fs/mirror/site.h"
+
+namespace cairn::mirror {
+
+class NameChanges {
+ public:
+  // All arguments must outlive it. `cursor` has the current path.
+  NameChanges(Site& site, const SiteInfo& info, const BaseCursor& cursor, WorkDirectory& work)
+      : fs_(site.fs()), top_(site.directory()), info_(info), cursor_(cursor), work_(work) {}
+
+  Task<Result<void>> leave(Leave leave);
+  Task<Result<void>> attach(InodeId directory, std::string name);
+  struct Created {
+    InodeId inode;
+    FileSystem::HandleId handle = 0;  // of a regular file that did not exist yet
+  };
+  Task<Result<Created>> create(InodeId directory, Create create);
+  Task<Result<void>> link(InodeId directory, Link link);
+
+ private:
+  // Like look_up(). Refuses the names that a stream must not use.
+  Task<Result<Attributes>> find_live(InodeId directory, std::string name);
+  Task<Result<Created>> find_or_make(InodeId directory, std::string name, const Create* create);
+  Task<Result<Created>> make(InodeId directory, std::string name, const Create* create);
+
+  FileSystem& fs_;
+  const InodeId top_;
+  const SiteInfo& info_;
+  const BaseCursor& cursor_;
+  WorkDirectory& work_;
+};
+
+}  // namespace cairn::mirror

@@ -1,0 +1,78 @@
+#include "fs/mirror/receive/work_directory.h"
+
+#include <fmt/core.h>
+#include <utility>
+#include <vector>
+
+#include "fs/mirror/file_attributes.h"
+#include "fs/mirror/listing.h"
+
+namespace cairn::mirror {
+
+// Users of the source cannot guess the nanoseconds, and so cannot take the name.
+WorkDirectory::WorkDirectory(FileSystem& fs, InodeId top, const StateId& round)
+    : fs_(fs),
+      top_(top),
+      name_(fmt::format(".cairn-receiving-{}-{:x}", round.epoch, static_cast<uint64_t>(round.created))) {}
+
+Task<Result<InodeId>> WorkDirectory::find() {
+  if (inode_) co_return inode_;
+  const Result<Attributes> found = co_await look_up(fs_, top_, name_);
+  if (!found) co_return found.error();
+  inode_ = found->inode;
+  co_return inode_;
+}
+
+Task<Result<InodeId>> WorkDirectory::find_or_create() {
+  const Result<InodeId> found = co_await find();
+  if (!found || *found) co_return found;
+  const Result<Entry> made = co_await fs_.make_directory(top_, name_, 0700, {});
+  if (!made) co_return made.error();
+  inode_ = made->attributes.inode;
+  co_return inode_;
+}
+
+Task<Result<void>> WorkDirectory::remove() {
+  const Result<InodeId> found = co_await find();
+  if (!found || !*found) co_return found ? Result<void>() : found.error();
+  Result<void> done = co_await empty_directory(fs_, std::exchange(inode_, {}), name_);
+  if (done) done = co_await fs_.remove_directory(top_, name_);
+  co_return done;
+}
+
+Task<Result<void>> empty_directory(FileSystem& fs, InodeId directory, std::string path) {
+  struct Level {
+    InodeId inode;
+    std::string name;
+    Listing entries;
+  };
+  std::vector<Level> levels;
+  levels.push_back(
+      {.inode = directory, .name = std::move(path), .entries = Listing(fs, directory, Listing::With::kNames)});
+  for (;;) {
+    Result<std::optional<DirectoryEntry>> next = co_await levels.back().entries.next();
+    Result<void> done = next ? Result<void>() : next.error();
+    std::string name;
+    if (next && *next && (*next)->type == FileType::kDirectory) {
+      const InodeId below = (*next)->inode;
+      levels.push_back({.inode = below, .name = (*next)->name, .entries = Listing(fs, below, Listing::With::kNames)});
+    } else if (next && *next) {
+      name = (*next)->name;
+      done = co_await fs.unlink(levels.back().inode, name);
+    } else if (next) {
+      if (levels.size() == 1) co_return done;
+      name = std::move(levels.back().name);
+      levels.pop_back();
+      done = co_await fs.remove_directory(levels.back().inode, name);
+      if (done.failed_with(ErrorCode::kBusy))
+        done = Error(ErrorCode::kBusy, "this directory has snapshots: delete them with 'cairn snapshot delete'");
+    }
+    if (done) continue;
+    std::string where;
+    for (const Level& level : levels)
+      where += level.name + '/';
+    co_return error_at(where + name, done.error());
+  }
+}
+
+}  // namespace cairn::mirror

@@ -1,0 +1,35 @@
+// WorkDirectory is where a round keeps the inodes that have lost their place, until they get another one or the round
+// ends. It lies in the mirror's top directory, and exists only if a round needs it.
+//
+// Event-loop thread only.
+#pragma once
+
+#include <string>
+
+#include "fs/client/file_system.h"
+
+namespace cairn::mirror {
+
+class WorkDirectory {
+ public:
+  // `round` makes its name unique.
+  WorkDirectory(FileSystem& fs, InodeId top, const StateId& round);
+
+  const std::string& name() const { return name_; }
+  // 0 if it does not exist.
+  Task<Result<InodeId>> find();
+  Task<Result<InodeId>> find_or_create();
+  // With everything in it.
+  Task<Result<void>> remove();
+
+ private:
+  FileSystem& fs_;
+  const InodeId top_;
+  const std::string name_;
+  InodeId inode_;
+};
+
+// Removes everything in a directory, at any depth. Errors name the path below `path`.
+Task<Result<void>> empty_directory(FileSystem& fs, InodeId directory, std::string path);
+
+}  // namespace cairn::mirror

@@ -1,0 +1,214 @@
+#include "fs/mirror/service/roles.h"
+
+#include <fmt/core.h>
+#include <map>
+#include <utility>
+
+#include "common/base/error_words.h"
+#include "common/base/quantity.h"
+#include "fs/mirror/receive/receiver.h"
+#include "fs/mirror/send/tree_sender.h"
+#include "fs/mirror/verify/snapshot_walk.h"
+
+namespace cairn::mirror {
+namespace {
+
+constexpr Duration kLookAgain = 250ms;
+constexpr size_t kNamedPathsMax = 10;
+
+Task<Result<SiteInfo>> take_by_force(Site& site) {
+  const Result<void> taken = co_await site.apply({.change = MirrorChange::kTake, .force = true});
+  if (!taken) co_return taken.error();
+  Result<SiteInfo> info = co_await site.info();
+  co_return info;
+}
+
+Task<Result<void>> remove_everything(Site& site) {
+  Result<void> done = co_await empty_directory(site.fs(), site.directory(), ".");
+  if (done) done = co_await site.fs().sync_all(site.world().clock().now() + site.options().client.request_timeout);
+  if (const std::optional<Error> loss = site.fs().take_loss()) done = *loss;
+  if (done) done = co_await site.apply({.change = MirrorChange::kFinish});
+  co_return done;
+}
+
+Result<void> check_can_be_promoted(const SiteInfo& info, bool force) {
+  if (!info.mirror) return Error(ErrorCode::kInvalid, "it is not a mirror");
+  if (info.mirror->demoted && !force)
+    return Error(ErrorCode::kInvalid,
+                 "it was demoted, and has received nothing since. To undo that, make sure that no "
+                 "mirror was promoted, and add --force");
+  if (info.base() != nullptr || info.mirror->demoted || !force) return {};
+  return Error(ErrorCode::kInvalid,
+               "it has no complete state, because its first round is unfinished. Nothing was changed. To give it up, "
+               "run 'cairn mirror revert DIRECTORY --empty', and remove the directory");
+}
+
+Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::function<void()> waiting) {
+  const TimePoint deadline = site.world().clock().now() + patience;
+  for (;;) {
+    const Result<SiteInfo> info = co_await site.info();
+    Result<void> done = info ? check_can_be_promoted(*info, false) : info.error();
+    if (!done) co_return done;
+    const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
+    if (mirror.is_final && !mirror.round) co_return done;
+    if (mirror.report.max_lag_ms == 0)
+      co_return Error(ErrorCode::kInvalid, "no 'cairn mirror pull' can bring it a final state: add --force");
+    if (site.world().clock().now() >= deadline) {
+      const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
+      co_return Error(ErrorCode::kTimeout,
+                      "the source's final state has not arrived" + cause +
+                          ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running "
+                          "here. If the source is lost, add --force");
+    }
+    waiting();
+    done = co_await site.sleep_for(kLookAgain);
+    if (!done) co_return site.check_not_stopped();
+  }
+}
+
+// A round would write outside the tree through such a file.
+Task<Result<std::vector<std::string>>> inspect_for_demotion(Site& site) {
+  struct Linked {
+    uint32_t unseen_names = 0;
+    std::string path;
+  };
+  std::map<InodeId, Linked> linked;
+  std::vector<std::string> with_snapshots;
+  SnapshotWalk walk(site.fs(), site.directory());
+  for (;;) {
+    const Result<std::optional<SnapshotWalk::Visit>> next = co_await walk.next();
+    if (const Result<void> running = site.check_not_stopped(); !running || !next)
+      co_return running ? next.error() : running.error();
+    if (!*next) break;
+    const Attributes& inode = (*next)->attributes;
+    if (inode.has_snapshots && (*next)->depth > 0) with_snapshots.push_back(walk.path());
+    if (inode.type == FileType::kDirectory || inode.nlink < 2) continue;
+    const auto [file, is_new] = linked.try_emplace(inode.inode);
+    if (is_new) file->second = {.unseen_names = inode.nlink, .path = walk.path()};
+    if (--file->second.unseen_names == 0) linked.erase(file);
+  }
+  if (linked.empty()) co_return with_snapshots;
+  std::string paths;
+  size_t named = 0;
+  for (auto file = linked.begin(); file != linked.end() && named++ < kNamedPathsMax; ++file)
+    paths += (paths.empty() ? "" : ", ") + file->second.path;
+  co_return Error(
+      ErrorCode::kInvalid,
+      fmt::format("a mirror would also change hard links outside the directory. Remove those links, or replace "
+                  "these files by copies ({} in all): {}",
+                  linked.size(), paths));
+}
+
+Result<std::string> choose_successor(const SiteInfo& info, const std::string& to) {
+  if (to.empty() && info.pins.size() <= 1) return info.pins.empty() ? "" : info.pins.front().mirror;
+  if (info.pin_of(to) != nullptr) return to;
+  std::string names;
+  for (const MirrorPin& pin : info.pins)
+    names += (names.empty() ? "" : ", ") + pin.mirror;
+  if (names.empty()) return Error(ErrorCode::kNotFound, "it has no mirror: leave out --to");
+  return Error(ErrorCode::kInvalid, "choose the mirror that becomes the source with --to: " + names);
+}
+
+}  // namespace
+
+Task<Result<SiteInfo>> take(Site& site, bool create, Duration patience) {
+  const TimePoint deadline = site.world().clock().now() + patience;
+  for (;;) {
+    const Result<void> taken = co_await site.apply({.change = MirrorChange::kTake, .create = create});
+    if (taken) break;
+    if (!taken.failed_with(ErrorCode::kBusy) || site.world().clock().now() >= deadline) co_return taken.error();
+    const Result<void> slept = co_await site.sleep_for(1s);
+    if (!slept) co_return slept.error();
+  }
+  Result<SiteInfo> info = co_await site.info();
+  co_return info;
+}
+
+Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch) {
+  Result<SiteInfo> info = co_await site.info();
+  if (!info) co_return info.error();
+  const bool was_whole = info->mirror && !info->mirror->round;
+  MirrorOp op{
+      .change = MirrorChange::kRevert, .name = timed_name("before-revert", info->now), .round = {.revert_to = epoch}};
+  Result<void> done = co_await site.apply(std::move(op));
+  if (done) info = co_await site.info();
+  if (!done || !info) co_return done ? info.error() : done.error();
+  const MirrorRound round = info->mirror.value_or(MirrorRecord()).round.value_or(MirrorRound());
+  const MirrorState* from = info->with_epoch(round.revert_from);
+  const MirrorState* to = info->with_epoch(epoch);
+  if (from == nullptr || round.session != site.fs().session() || (epoch != 0 && to == nullptr))
+    co_return Error(ErrorCode::kConflict, "the revert was interrupted: run it again");
+  if (to == nullptr) {
+    done = co_await remove_everything(site);
+  } else {
+    Receiver receiver(site, *info, {});
+    TreeSender sender(site, receiver, *from, *to, {});
+    done = co_await sender.run();
+    co_await receiver.stop();
+  }
+  if (!done) co_return done.error();
+  co_return was_whole ? from->name : "";
+}
+
+Task<Result<std::string>> revert(Site& site, std::string snapshot) {
+  Result<SiteInfo> info = co_await site.info();
+  if (!info) co_return info.error();
+  if (!info->mirror)
+    co_return Error(ErrorCode::kInvalid,
+                    "it is not a mirror: 'cairn mirror demote' makes it one, and 'cairn snapshot "
+                    "restore' rolls other directories back");
+  const Result<MirrorState> state = snapshot.empty() ? MirrorState() : info->with_name(snapshot);
+  if (state) info = co_await take_by_force(site);
+  if (!state || !info) co_return state ? info.error() : state.error();
+  Result<std::string> kept = co_await revert_taken(site, state->epoch);
+  co_return kept;
+}
+
+Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::function<void()> waiting) {
+  Result<void> done;
+  if (!force) done = co_await wait_for_final_state(site, patience, std::move(waiting));
+  if (!done) co_return done.error();
+  Result<SiteInfo> info = co_await site.info();
+  done = info ? check_can_be_promoted(*info, force) : info.error();
+  if (done) info = co_await take_by_force(site);
+  if (done) done = info ? check_can_be_promoted(*info, force) : info.error();
+  if (!done) co_return done.error();
+  const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
+  Promotion promotion{.is_final = mirror.is_final};
+  if (const MirrorState* base = info->base()) {
+    promotion.state = *base;
+    promotion.age_ms = info->age_ms(*base);
+  }
+  if (mirror.round && force) {
+    const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
+    if (!reverted) co_return Error(reverted.code(), "undoing the unfinished round: " + reason_of(reverted.error()));
+  }
+  done = co_await site.apply({.change = MirrorChange::kPromote, .force = force});
+  if (!done) co_return done.error();
+  co_return promotion;
+}
+
+// No mirror can get a final state before the inspection has passed. So a refusal can safely undo the demotion.
+Task<Result<Demotion>> demote(Site& site, std::string to) {
+  Result<SiteInfo> info = co_await site.info();
+  const Result<std::string> successor = info ? choose_successor(*info, to) : info.error();
+  if (!successor) co_return successor.error();
+  Result<void> done =
+      co_await site.apply({.change = MirrorChange::kDemote, .report = {.max_lag_ms = kDefaultMaxLagMs}});
+  if (!done) co_return done.error();
+  Result<std::vector<std::string>> with_snapshots = co_await inspect_for_demotion(site);
+  if (!with_snapshots) {
+    done = co_await site.apply({.change = MirrorChange::kPromote, .force = true});
+    const char* const state = done ? ". The directory is writable again" : ". The directory stays read-only";
+    co_return Error(with_snapshots.code(), reason_of(with_snapshots.error()) + state);
+  }
+  MirrorOp op{.change = MirrorChange::kHandOver, .peer = *successor, .name = timed_name("final", info->now)};
+  done = co_await site.apply(std::move(op));
+  if (done) info = co_await site.info();
+  if (!done || !info) co_return done ? info.error() : done.error();
+  co_return Demotion{.state = info->base() != nullptr ? info->base()->name : "",
+                     .mirror = *successor,
+                     .with_snapshots = std::move(*with_snapshots)};
+}
+
+}  // namespace cairn::mirror

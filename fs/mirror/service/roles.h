@@ -1,0 +1,41 @@
+// What `cairn mirror revert`, `promote` and `demote` do. They take the mirror from a running `pull`. The Site must be a
+// receiver; close it after an error. Event-loop thread only.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "fs/mirror/site.h"
+
+namespace cairn::mirror {
+
+inline constexpr uint64_t kDefaultMaxLagMs = 15ULL * 60 * 1000;
+
+// Takes the mirror, and waits up to `patience` while another receiver has it. `create`: as in MirrorOp.
+Task<Result<SiteInfo>> take(Site& site, bool create, Duration patience);
+
+// Brings a mirror that the site has taken to the snapshot with this epoch; 0: to the empty directory. Returns the name
+// of the snapshot that keeps the previous content; empty if that was only half of a round.
+Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch);
+// The same for any mirror, by the snapshot's name; empty: the empty directory.
+Task<Result<std::string>> revert(Site& site, std::string snapshot);
+
+struct Promotion {
+  MirrorState state;  // without an id if the directory was demoted, and has no final state yet
+  uint64_t age_ms = 0;
+  bool is_final = false;
+};
+// Without `force`, waits up to `patience` for the source's final state. `waiting` is called meanwhile.
+Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::function<void()> waiting);
+
+struct Demotion {
+  std::string state;                        // the snapshot with the final state
+  std::string mirror;                       // the one that gets it as final; empty: there is none
+  std::vector<std::string> with_snapshots;  // subdirectories that a round cannot remove
+};
+// `to`: the mirror that may be promoted; needed only if there are several.
+Task<Result<Demotion>> demote(Site& site, std::string to);
+
+}  // namespace cairn::mirror

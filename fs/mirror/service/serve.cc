@@ -1,0 +1,199 @@
+#include "fs/mirror/service/serve.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/error_words.h"
+#include "fs/mirror/send/tree_sender.h"
+#include "fs/mirror/stream/stream_reader.h"
+#include "fs/mirror/stream/stream_writer.h"
+#include "fs/mirror/verify/check_sender.h"
+
+namespace cairn::mirror {
+namespace {
+
+constexpr uint64_t kEveryMinMs = 1000;
+constexpr uint64_t kLookAgainMs = 500;  // for a demotion, or a mirror's next state
+constexpr uint64_t kVerifiedMsMax = 60'000;
+
+// The answer to one Request.
+class RoundOffer {
+ public:
+  // `rewritten_chunks`: those of the previous round, which it then updates.
+  RoundOffer(Site& site, StreamWriter& writer, Request request, uint64_t& rewritten_chunks)
+      : site_(site), writer_(writer), request_(std::move(request)), rewritten_chunks_(rewritten_chunks) {
+    request_.report.pace_ms = std::min(request_.pace_ms * rewritten_chunks_, kTreeTimeMaxMs);
+    request_.report.host.resize(std::min<size_t>(request_.report.host.size(), kMaxNameBytes));
+  }
+
+  Task<Result<void>> run() {
+    Result<void> done = co_await refresh();
+    if (!done) co_return done;
+    const bool lacks_base = request_.base && info_.with_id(request_.base) == nullptr;
+    if (lacks_base || (request_.target && info_.with_id(request_.target) == nullptr)) {
+      done = co_await refuse(lacks_base);
+      co_return done;
+    }
+    done = co_await pin(request_.base, request_.target);
+    if (done && request_.wants_round && request_.base && !request_.target) done = co_await verify();
+    if (!done) co_return done;
+    Result<StateId> target = request_.wants_round ? request_.target : StateId();
+    if (request_.wants_round && !request_.target) target = co_await wait_for_target();
+    if (!target) co_return target.error();
+    if (*target) {
+      done = co_await send_round(*target);
+    } else {
+      done = co_await writer_.put(Idle{});
+    }
+    co_return done;
+  }
+
+ private:
+  Task<Result<void>> refresh() {
+    Result<SiteInfo> info = co_await site_.info();
+    if (!info) co_return info.error();
+    info_ = std::move(*info);
+    co_return Result<void>();
+  }
+
+  Task<Result<void>> pin(StateId base, StateId target) {
+    MirrorOp op{.change = MirrorChange::kPin,
+                .peer = request_.mirror,
+                .base = base,
+                .round = {.target = target},
+                .report = request_.report};
+    Result<void> done = co_await site_.apply(std::move(op));
+    if (done) done = co_await refresh();
+    co_return done;
+  }
+
+  // The common state stays until the mirror has reverted to it.
+  Task<Result<void>> refuse(bool lacks_base) {
+    Refusal refusal{.reason = lacks_base ? Refusal::Reason::kNoBase : Refusal::Reason::kNoTarget};
+    for (const StateId& state : request_.states) {
+      if (lacks_base && info_.with_id(state) != nullptr) refusal.common = state;
+    }
+    if (lacks_base) request_.report.error = "it has changes that the source lacks: see 'cairn mirror status' there";
+    Result<void> done;
+    if (refusal.common || info_.pin_of(request_.mirror) != nullptr) done = co_await pin({}, refusal.common);
+    if (done) done = co_await writer_.put(std::move(refusal));
+    co_return done;
+  }
+
+  uint64_t interval_ms() const { return std::max({request_.every_ms, request_.report.pace_ms, kEveryMinMs}); }
+
+  Task<Result<void>> verify() {
+    const MirrorState* base = info_.with_id(request_.base);
+    if (request_.verified_bytes_per_second == 0 || base == nullptr) co_return Result<void>();
+    const uint64_t bytes = request_.verified_bytes_per_second * (std::min(interval_ms(), kVerifiedMsMax) / 1000);
+    Result<void> done = co_await send_checks(site_, writer_, base->top, request_.cursor, bytes);
+    if (done) done = co_await writer_.flush();
+    if (done) done = co_await refresh();
+    co_return done;
+  }
+
+  // A snapshot that the mirror has not confirmed is offered again. Otherwise each failed attempt would leave one.
+  const MirrorState* unconfirmed() const {
+    const MirrorPin* pin = info_.pin_of(request_.mirror);
+    if (pin == nullptr || pin->epochs.empty() || pin->epochs.back() == pin->confirmed || request_.wants_new_state)
+      return nullptr;
+    const MirrorState* state = info_.with_epoch(pin->epochs.back());
+    return state != nullptr && state->id != request_.base ? state : nullptr;
+  }
+
+  Task<Result<StateId>> take_state() {
+    MirrorOp op{.change = MirrorChange::kTakeState, .peer = request_.mirror, .name = timed_name("mirror", info_.now)};
+    Result<void> done = co_await site_.apply(std::move(op));
+    if (done) done = co_await refresh();
+    if (!done) co_return done.error();
+    request_.wants_new_state = false;
+    co_return unconfirmed() != nullptr ? unconfirmed()->id : StateId();
+  }
+
+  // A source that is itself a mirror passes on its newest state. No state: it has no newer one.
+  Task<Result<StateId>> wait_for_target() {
+    const int64_t began = info_.now;
+    for (;;) {
+      const MirrorState* base = info_.with_id(request_.base);
+      const bool waits = base != nullptr && request_.every_ms != 0;
+      const uint64_t waited_ms = static_cast<uint64_t>(std::max<int64_t>(info_.now - began, 0) / 1'000'000);
+      const uint64_t age_ms = waits ? std::max(info_.age_ms(*base), waited_ms) : UINT64_MAX;
+      if (info_.mirror) {
+        if (info_.base() != nullptr && info_.base()->id != request_.base) co_return info_.base()->id;
+        if (request_.every_ms == 0 || waited_ms >= kEveryMinMs) co_return StateId();
+      } else if (unconfirmed() != nullptr) {
+        co_return unconfirmed()->id;
+      } else if (age_ms >= interval_ms()) {
+        Result<StateId> taken = co_await take_state();
+        co_return taken;
+      }
+      const uint64_t pause_ms = info_.mirror ? kLookAgainMs : std::min(kLookAgainMs, interval_ms() - age_ms);
+      Result<void> done = co_await site_.sleep_for(std::chrono::milliseconds(pause_ms));
+      if (done) done = writer_.state();
+      if (done) done = co_await refresh();
+      if (!done) co_return done.error();
+    }
+  }
+
+  // Only the sender that has begun a round can complete it: another one has other inodes, and so other steps.
+  Task<Result<void>> send_round(StateId id) {
+    Result<void> done;
+    if (info_.mirror && !request_.target) done = co_await pin(request_.base, id);
+    if (!done) co_return done;
+    const MirrorState* base = info_.with_id(request_.base);
+    const MirrorState* target = info_.with_id(id);
+    const MirrorPin* pin = info_.pin_of(request_.mirror);
+    if (target == nullptr || pin == nullptr || (request_.base && base == nullptr))
+      co_return Error(ErrorCode::kStale, "the snapshot was deleted");
+    const bool is_final = info_.mirror && info_.mirror->handed_to == request_.mirror && info_.base() == target;
+    Begin begin{.source = info_.name,
+                .age_ms = info_.age_ms(*target),
+                .is_final = is_final,
+                .repaired_at = pin->repaired_at,
+                .resent = base != nullptr ? request_.resend : "",
+                .position = request_.target ? request_.position : ""};
+    TreeSender sender(site_, writer_, base != nullptr ? std::optional(*base) : std::nullopt, *target, std::move(begin));
+    if (request_.target && sender.first_position() != request_.position) {
+      done = co_await refuse(false);
+      co_return done;
+    }
+    done = co_await sender.run();
+    rewritten_chunks_ = sender.rewritten_chunks();
+    co_return done;
+  }
+
+  Site& site_;
+  StreamWriter& writer_;
+  Request request_;
+  uint64_t& rewritten_chunks_;
+  SiteInfo info_;
+};
+
+}  // namespace
+
+Task<Result<void>> serve(Site& site, Pipe& pipe) {
+  for (uint64_t rewritten_chunks = 0;;) {
+    StreamReader reader(pipe);
+    const Result<bool> opened = co_await reader.open();
+    if (!opened || !*opened) co_return opened ? Result<void>() : opened.error();
+    Result<Record> record = co_await reader.next();
+    if (!record) co_return record.error();
+    auto* request = std::get_if<Request>(&*record);
+    if (request == nullptr) co_return Error(ErrorCode::kCorrupt, "the input is not from 'cairn mirror pull'");
+    StreamWriter writer(site.world(), pipe, request->bytes_per_second);
+    writer.keep_alive();
+    RoundOffer offer(site, writer, std::move(*request), rewritten_chunks);
+    const Result<void> answered = co_await offer.run();
+    if (!answered) (void)co_await writer.put(Refusal{.message = reason_of(answered.error())});
+    co_await writer.stop();
+    if (!answered) co_return writer.state() ? answered : writer.state();
+  }
+}
+
+Task<void> refuse_to_serve(World& world, Pipe& pipe, Error error) {
+  StreamWriter writer(world, pipe);
+  (void)co_await writer.put(Refusal{.message = reason_of(error)});
+  co_await writer.stop();
+}
+
+}  // namespace cairn::mirror

@@ -1,0 +1,78 @@
+// Site is one end of a mirror: a session with a cluster, and a directory there (docs/decisions/046-mirror.md).
+//
+// Event-loop thread only. Await close() before destroying it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/runtime/task_group.h"
+#include "fs/client/file_system.h"
+
+namespace cairn::mirror {
+
+struct SiteOptions {
+  ClientOptions client;  // the masters, host and program
+  ClusterId cluster;     // 0: any
+  InodeId directory;     // 0: the one at `path`
+  std::string path;      // in the cluster. With `directory`: where that must still be; empty: anywhere
+  uint32_t uid = 0;      // for the events
+};
+
+// The masters' answer about the directory, with all its states.
+struct SiteInfo : MirrorInfoReply {
+  // These return null if there is none.
+  const MirrorState* with_epoch(uint64_t epoch) const;
+  const MirrorState* with_id(const StateId& id) const;  // the newest one
+  const MirrorState* base() const { return mirror ? with_epoch(mirror->base) : nullptr; }
+  const MirrorPin* pin_of(const std::string& peer) const;
+  // kNotFound, with advice.
+  Result<MirrorState> with_name(const std::string& snapshot) const;
+
+  uint64_t age_ms(const MirrorState& state) const;
+  // The live inode of one in a snapshot.
+  InodeId live(InodeId in_snapshot) const;
+};
+
+class Site {
+ public:
+  enum class Role : uint8_t { kReader, kReceiver };  // a receiver can change only the mirror that it has taken
+  // When `stopper` is asked to stop, long operations end with kCancelled.
+  static Task<Result<std::unique_ptr<Site>>> open(World& world, SiteOptions options, Role role, TaskGroup& stopper);
+  Site(World& world, SiteOptions options, TaskGroup& stopper, std::unique_ptr<FileSystem> fs);
+  // Drops changes that cannot be made durable within a few seconds.
+  Task<void> close();
+
+  World& world() const { return world_; }
+  FileSystem& fs() const { return *fs_; }
+  InodeId directory() const { return options_.directory; }
+  // With the directory and its path, so that another Site can find out if it was replaced.
+  const SiteOptions& options() const { return options_; }
+  Result<void> check_not_stopped() const;
+  Task<Result<void>> sleep_for(Duration time) { return stopper_.sleep_for(time); }
+
+  // kStale if the directory has been moved or removed.
+  Task<Result<SiteInfo>> info();
+  Task<Result<void>> apply(MirrorOp op);
+  Task<Result<SnapshotChangesReply>> changes(SnapshotChangesRequest request);
+
+ private:
+  Task<Result<void>> find_directory();
+  template <class Reply>
+  Task<Result<Reply>> ask(uint16_t method, std::string message);
+
+  World& world_;
+  SiteOptions options_;
+  TaskGroup& stopper_;
+  std::unique_ptr<KernelCaches> no_kernel_;
+  std::unique_ptr<FileSystem> fs_;
+};
+
+// The name for a snapshot that is taken now, such as "mirror-2026-12-25T18-00-00Z".
+std::string timed_name(const std::string& stem, int64_t now);
+// Only the end of a text that is too long for the masters.
+std::string shortened(std::string text);
+
+}  // namespace cairn::mirror

@@ -1,0 +1,153 @@
+// The records of a mirror's streams. docs/internals/formats.md describes their bytes, which never change: all later
+// releases must read a stored stream. Plain values.
+//
+// A round is Begin, all Leaves, one Select for each changed inode, and End. A Select or a Create opens an inode, and
+// the next Close ends it. The *base* is the state from which the round begins. Old inodes are named by their paths in
+// the base, so no record can name anything outside the tree.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "common/base/buffer.h"
+#include "common/base/result.h"
+#include "common/proto/messages.h"
+#include "common/runtime/task.h"
+
+namespace cairn::mirror {
+
+inline constexpr size_t kDataBytesMax = kMiB;                   // of one Data
+inline constexpr uint64_t kCopiedBytesMax = uint64_t{1} << 46;  // of the file that a Create copies
+inline constexpr size_t kPathNamesMax = 1024;                   // of one Path
+inline constexpr size_t kOfferedStatesMax = 1000;               // of one Request
+
+struct FileAttributes {
+  uint32_t mode = 0, uid = 0, gid = 0;
+  uint64_t size = 0;  // of a directory: its entries
+  FileTime atime = 0, mtime = 0;
+  std::map<std::string, std::string> xattrs;  // with the ACLs
+  bool operator==(const FileAttributes&) const = default;
+};
+
+// ---------------------------------------------------------------- a round
+
+// `position` here and below: where a sender can resume the round; see kRoundOrderBytes.
+struct Begin {
+  StateId base;  // none: the empty directory
+  StateId target;
+  std::string name;    // of the target's snapshot
+  std::string source;  // MirrorInfoReply::name; empty in a stored stream
+  uint64_t age_ms = 0;
+  bool is_final = false;
+  int64_t repaired_at = 0;  // MirrorPin::repaired_at
+  std::string resent;       // MirrorRound::resent
+  std::string position;
+};
+// Changes the *current path* in the base: keeps its first names, and adds others.
+struct Path {
+  uint64_t kept = 0;
+  std::vector<std::string> names;
+};
+// The entry at the current path no longer exists. `stays`: its file gets or keeps another name.
+struct Leave {
+  bool stays = false;
+};
+// Opens the inode at the current path. `empties`: all its data follows.
+struct Select {
+  FileType type = FileType::kDirectory;
+  bool empties = false;
+};
+// Gives the inode at the current path a name in the open directory.
+struct Attach {
+  std::string name;
+};
+// Creates an inode in the open directory, and opens it.
+struct Create {
+  std::string name;
+  FileType type = FileType::kRegular;
+  uint32_t rdev = 0;
+  std::string target;     // of a symbolic link
+  uint64_t link_key = 0;  // not 0: Links may follow
+  bool copies = false;    // it begins as a copy of the file at the current path
+};
+// Gives a file that this round has created another name, in the open directory.
+struct Link {
+  std::string name;
+  uint64_t link_key = 0;
+};
+struct Data {
+  uint64_t offset = 0;
+  Buffer bytes;
+};
+struct Hole {
+  uint64_t offset = 0, length = 0;
+};
+struct Close {
+  FileAttributes attributes;
+};
+// Everything before it must become durable.
+struct Checkpoint {
+  std::string position;
+};
+struct End {
+  std::string position;
+  FileAttributes top;
+};
+
+// ---------------------------------------------------------------- between `pull` and `serve`
+
+// The only record of a stream from `pull`. The answer is a round, which Checks may precede, or Idle, or a Refusal.
+struct Request {
+  std::string mirror;  // MirrorInfoReply::name
+  StateId base;
+  std::vector<StateId> states;  // others that it has, oldest first
+  StateId target;               // of its unfinished round
+  std::string position;         // in that round
+  std::string resend;           // a path to send in full
+  bool wants_round = true;      // false: it only confirms its base
+  bool wants_new_state = false;
+  uint64_t every_ms = 0, pace_ms = 0;
+  uint64_t bytes_per_second = 0;           // 0: no limit
+  uint64_t verified_bytes_per_second = 0;  // 0: no Checks
+  std::string cursor;                      // MirrorCheck::cursor
+  MirrorReport report;
+};
+// Describes the inode at the current path, with the data in [offset, end).
+struct Check {
+  FileType type = FileType::kRegular;
+  uint64_t size = 0, offset = 0, end = 0;
+  std::string attributes_hash, data_hash;
+};
+// Follows the last Check. An empty cursor: they have reached the end of the tree.
+struct Checked {
+  std::string cursor;
+};
+struct Idle {};
+struct Refusal {
+  enum class Reason : uint8_t { kFailure = 0, kNoBase = 1, kNoTarget = 2 };  // the source lacks that state
+  Reason reason = Reason::kFailure;
+  std::string message;
+  StateId common;  // kNoBase: the newest of Request::states that the source has
+};
+
+// A record's type in a stream is its position here, so only append.
+using Record = std::variant<Begin, Path, Leave, Select, Attach, Create, Link, Data, Hole, Close, Checkpoint, End,
+                            Request, Check, Checked, Idle, Refusal>;
+
+// Whether it is the last record of its stream.
+bool ends_stream(const Record& record);
+void append_record(std::string& frame, const Record& record);
+// Removes the first record from the frame. kCorrupt if there is none.
+Result<Record> take_record(Buffer& frame);
+std::string encode(const FileAttributes& attributes);
+
+class RecordSink {
+ public:
+  virtual ~RecordSink() = default;
+  virtual Task<Result<void>> put(Record record) = 0;
+};
+
+}  // namespace cairn::mirror

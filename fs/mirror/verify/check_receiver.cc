@@ -1,0 +1,62 @@
+#include "fs/mirror/verify/check_receiver.h"
+
+#include <utility>
+
+#include "common/base/error_words.h"
+#include "fs/mirror/listing.h"
+#include "fs/mirror/verify/hashes.h"
+
+namespace cairn::mirror {
+
+Task<Result<void>> CheckReceiver::put(Record record) {
+  Result<void> done = site_.check_not_stopped();
+  if (auto* checked = std::get_if<Checked>(&record); checked != nullptr && done)
+    done = co_await store(std::move(*checked));
+  if (!done || finding_) co_return done;
+  if (auto* path = std::get_if<Path>(&record)) {
+    done = co_await cursor_.move(std::move(*path));
+    if (!done.failed_with(ErrorCode::kNotFound)) co_return done;
+    finding_ = Finding{.words = "it is missing"};
+  } else if (auto* check = std::get_if<Check>(&record)) {
+    Result<std::optional<Finding>> found = co_await compare(std::move(*check));
+    if (!found) co_return found.error();
+    finding_ = std::move(*found);
+  }
+  co_return Result<void>();
+}
+
+Task<Result<std::optional<CheckReceiver::Finding>>> CheckReceiver::compare(Check check) {
+  const Result<Attributes> inode = co_await attributes_of(site_.fs(), cursor_.last().inode);
+  if (!inode) co_return inode.error();
+  if (inode->type != check.type) co_return Finding{.words = "it has another type"};
+  const bool is_directory = check.type == FileType::kDirectory;
+  if (inode->size != check.size)
+    co_return Finding{.words = is_directory ? "it has other entries" : "its size differs",
+                      .can_be_resent = !is_directory};
+  const Result<std::string> attributes = co_await hash_attributes(site_.fs(), *inode);
+  if (!attributes) co_return attributes.error();
+  if (*attributes != check.attributes_hash) co_return Finding{.words = "its attributes differ", .can_be_resent = true};
+  const Result<DataHash> data = co_await hash_data(site_.fs(), *inode, check.offset, check.end, UINT64_MAX);
+  if (!data) co_return Finding{.words = "it cannot be read (" + in_words(data.error()) + ")", .can_be_resent = true};
+  if (data->hash != check.data_hash) co_return Finding{.words = "its data differs", .can_be_resent = true};
+  co_return std::nullopt;
+}
+
+// A path is sent again only once. If it still differs, sending does not help.
+Task<Result<void>> CheckReceiver::store(Checked checked) {
+  MirrorOp op{.change = MirrorChange::kVerify, .check = check_};
+  MirrorCheck& check = op.check;
+  if (finding_) {
+    const std::string path = cursor_.is_at_top() ? "." : cursor_.path();
+    check.damaged = shortened(path);
+    check.resend = finding_->can_be_resent && check.damaged == path && check_.damaged != path;
+    check.difference = shortened(finding_->words + (check.resend ? "; the next round sends it again"
+                                                                 : "; run 'cairn mirror revert DIRECTORY --empty'"));
+  } else {
+    op.completes = checked.cursor.empty();
+    check = {.cursor = std::move(checked.cursor), .doubted_at = check_.doubted_at};
+  }
+  return site_.apply(std::move(op));
+}
+
+}  // namespace cairn::mirror

@@ -1,0 +1,40 @@
+// CheckReceiver is the mirror's part in comparing it with its source. It takes the Paths, Checks and the Checked of one
+// answer, and stores the result with the masters. At a difference the comparison stays where it is, until the
+// difference is gone.
+//
+// Event-loop thread only.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "fs/mirror/receive/base_cursor.h"
+#include "fs/mirror/site.h"
+
+namespace cairn::mirror {
+
+class CheckReceiver final : public RecordSink {
+ public:
+  // `top`: of the base. `check`: as the masters have it.
+  CheckReceiver(Site& site, InodeId top, MirrorCheck check)
+      : site_(site), cursor_(site.fs(), top), check_(std::move(check)) {}
+
+  Task<Result<void>> put(Record record) override;
+
+ private:
+  struct Finding {
+    std::string words;
+    bool can_be_resent = false;
+  };
+
+  // No value: the inode is as described.
+  Task<Result<std::optional<Finding>>> compare(Check check);
+  Task<Result<void>> store(Checked checked);
+
+  Site& site_;
+  BaseCursor cursor_;
+  MirrorCheck check_;
+  std::optional<Finding> finding_;  // the first one, at the cursor's path
+};
+
+}  // namespace cairn::mirror

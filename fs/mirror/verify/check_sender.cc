@@ -1,0 +1,95 @@
+#include "fs/mirror/verify/check_sender.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "common/base/bytes.h"
+#include "common/base/log.h"
+#include "common/namespace/mirror_fields.h"
+#include "fs/mirror/verify/hashes.h"
+#include "fs/mirror/verify/snapshot_walk.h"
+
+namespace cairn::mirror {
+namespace {
+
+constexpr uint64_t kBytesPerInode = 80 * kKiB;  // 200 files take as long as 16 MiB
+
+struct CheckCursor {
+  uint64_t offset = 0;
+  std::vector<uint64_t> cookies;
+};
+
+std::string encode_cursor(const CheckCursor& cursor) {
+  ByteWriter writer;
+  writer.varint(cursor.offset / kMiB);
+  for (const uint64_t cookie : cursor.cookies)
+    writer.varint(cookie);
+  return writer.take();
+}
+
+CheckCursor decode_cursor(const std::string& bytes) {
+  ByteReader reader(bytes);
+  CheckCursor cursor{.offset = reader.varint() * kMiB};
+  while (reader.ok() && !reader.at_end())
+    cursor.cookies.push_back(reader.varint());
+  return reader.ok() ? cursor : CheckCursor();
+}
+
+Task<Result<std::pair<Check, uint64_t>>> check_of(FileSystem& fs, Attributes inode, uint64_t offset, uint64_t bytes) {
+  const uint64_t end = inode.type == FileType::kRegular ? inode.size : 0;
+  offset = std::min(offset, end);
+  Result<std::string> attributes = co_await hash_attributes(fs, inode);
+  if (!attributes) co_return attributes.error();
+  Result<DataHash> data = co_await hash_data(fs, inode, offset, end, bytes);
+  if (!data) co_return data.error();
+  Check check{.type = inode.type,
+              .size = inode.size,
+              .offset = offset,
+              .end = data->end,
+              .attributes_hash = std::move(*attributes),
+              .data_hash = std::move(data->hash)};
+  co_return std::pair(std::move(check), std::max(data->read_bytes, kBytesPerInode));
+}
+
+// Returns the next cursor. Where that would be too long, the walk goes on to a shallower place.
+Task<Result<std::string>> put_checks(Site& site, RecordSink& sink, InodeId top, CheckCursor from, uint64_t bytes) {
+  SnapshotWalk walk(site.fs(), top, from.cookies);
+  for (;;) {
+    Result<std::optional<SnapshotWalk::Visit>> next = co_await walk.next();
+    if (!next || !*next) co_return next ? Result<std::string>("") : next.error();
+    SnapshotWalk::Visit& visit = **next;
+    const bool may_stop = visit.depth > 0 && visit.depth < kCheckCursorBytesMax / 10 - 1;
+    if (bytes == 0 && may_stop) co_return encode_cursor({.cookies = walk.cookies()});
+    Result<void> done = site.check_not_stopped();
+    if (done && visit.depth > 0)
+      done = co_await sink.put(Path{.kept = visit.depth - 1, .names = {std::move(visit.name)}});
+    if (!done) co_return done.error();
+    if (visit.is_repeated) continue;
+    const uint64_t offset = from.offset != 0 && walk.cookies() == from.cookies ? from.offset : 0;
+    from.offset = 0;
+    auto check = co_await check_of(site.fs(), visit.attributes, offset, may_stop ? bytes : UINT64_MAX);
+    bytes -= std::min(bytes, check ? check->second : bytes);
+    if (!check) {
+      log_warning("mirror.not_compared", "path={} error={}", quoted(walk.path()), quoted(check.error().message()));
+      continue;
+    }
+    const uint64_t end = check->first.end;
+    done = co_await sink.put(std::move(check->first));
+    if (!done) co_return done.error();
+    if (visit.attributes.type == FileType::kRegular && end < visit.attributes.size)
+      co_return encode_cursor({.offset = end, .cookies = walk.cookies()});
+  }
+}
+
+}  // namespace
+
+Task<Result<void>> send_checks(Site& site, RecordSink& sink, InodeId top, std::string cursor, uint64_t bytes) {
+  const uint64_t at_least = 2 * kBytesPerInode;  // the top, and one entry
+  Result<std::string> next = co_await put_checks(site, sink, top, decode_cursor(cursor), std::max(bytes, at_least));
+  if (!next) co_return next.error();
+  Result<void> done = co_await sink.put(Checked{std::move(*next)});
+  co_return done;
+}
+
+}  // namespace cairn::mirror

@@ -1,0 +1,16 @@
+// The source's part in comparing a mirror: describes the next part of a snapshot that both sites have.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "fs/mirror/site.h"
+#include "fs/mirror/stream/records.h"
+
+namespace cairn::mirror {
+
+// Puts Paths and Checks from `cursor` on, and then Checked. Reads about `bytes`; each inode counts as 80 KiB. Skips
+// files that the source cannot read: they say nothing about the mirror.
+Task<Result<void>> send_checks(Site& site, RecordSink& sink, InodeId top, std::string cursor, uint64_t bytes);
+
+}  // namespace cairn::mirror

@@ -1,0 +1,30 @@
+// The snapshots of mirrors and their sources as states, and the rules that other operations must obey in a mirror
+// (docs/decisions/046-mirror.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "master/namespace/transaction.h"
+
+namespace cairn {
+
+// Null unless the snapshot exists, and has a name.
+const SnapshotRecord* snapshot_with_epoch(const RecordReader& records, const TreeRecord& tree, uint64_t epoch);
+MirrorState state_of(const RecordReader& records, ClusterId cluster, const SnapshotRecord& snapshot);
+// The epoch of the directory's newest snapshot with this state; 0: none.
+uint64_t epoch_of_state(const RecordReader& records, ClusterId cluster, const TreeRecord& tree, const StateId& id);
+// MirrorInfoReply::name.
+std::string mirror_name(ClusterId cluster, InodeId directory);
+
+// kBusy, with the remedy, if a mirror needs this snapshot of the directory.
+Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch);
+// kReadOnly if the directory is a mirror, or lies in one. `what` is what cannot be done there.
+Result<void> check_outside_mirrors(const RecordReader& records, InodeId directory, const std::string& what);
+
+// Call this when records were repaired or recovered. That may have changed existing snapshots, so all mirrors must be
+// compared with their sources again.
+void doubt_mirrors(Transaction& tx);
+void doubt(MirrorCheck& check, int64_t now);  // likewise, for one mirror
+
+}  // namespace cairn

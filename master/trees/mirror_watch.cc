@@ -1,0 +1,84 @@
+#include "master/trees/mirror_watch.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/printable.h"
+#include "master/namespace/mirror/mirror_reads.h"
+#include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/trees/tree_settings.h"
+#include "master/trees/retention.h"
+
+namespace cairn {
+
+namespace {
+constexpr size_t kExpiredAtOnce = 1000;
+}  // namespace
+
+// By the times of arrival, so the source cannot make old states expire.
+Result<void> MirrorWatch::find_expired(MirrorOp& op) const {
+  const auto is_sound = [](const KeepRule& rule) {
+    return rule.every_ms > 0 && std::max(rule.every_ms, rule.for_ms) <= kTreeTimeMaxMs;
+  };
+  if (op.keep.size() > kKeepRulesMax || !std::ranges::all_of(op.keep, is_sound))
+    return Error(ErrorCode::kInvalid, "the rules of --keep are too many, or have an invalid time");
+  op.expired.clear();
+  return core_.machine().read(ReadMode::kMemoryOnly, [&](const RecordReader& records) -> Result<void> {
+    const TreeRecord tree = tree_of(records, op.directory);
+    std::vector<uint64_t> epochs;
+    std::vector<int64_t> created;
+    for (const uint64_t epoch : tree.epochs) {
+      const SnapshotRecord* snapshot = snapshot_with_epoch(records, tree, epoch);
+      if (snapshot == nullptr || snapshot->life != SnapshotLife::kExpiring) continue;
+      epochs.push_back(epoch);
+      created.push_back(snapshot->created);
+    }
+    const int64_t now = core_.world().clock().wall().ns;
+    created.push_back(now);  // the snapshot that the operation takes
+    for (const size_t position : expired_snapshots(created, op.keep, now)) {
+      if (op.expired.size() < kExpiredAtOnce) op.expired.push_back(epochs[position]);
+    }
+    return {};
+  });
+}
+
+Task<Result<std::vector<MirrorStatus>>> MirrorWatch::statuses() {
+  const auto any = [](const RecordReader& records) -> Result<bool> {
+    bool found = false;
+    records.trees.each(
+        [&found](InodeId, const TreeRecord& tree) { found = found || tree.mirror || !tree.pins.empty(); });
+    return found;
+  };
+  if (!core_.machine().read(ReadMode::kMemoryOnly, any).value_or(true)) co_return std::vector<MirrorStatus>();
+  auto ask = [now = core_.world().clock().wall().ns](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [now](const RecordReader& records) -> Result<std::vector<MirrorStatus>> {
+      return read_mirror_statuses(records, now);
+    });
+  };
+  Result<std::vector<MirrorStatus>> all = co_await core_.read(std::move(ask));
+  co_return all;
+}
+
+Task<void> MirrorWatch::update_metrics() {
+  const Result<std::vector<MirrorStatus>> all = co_await statuses();
+  remove_gauges();
+  Metrics& metrics = core_.world().metrics();
+  for (const MirrorStatus& status : all.value_or(std::vector<MirrorStatus>())) {
+    const Labels labels = {{"directory", printable(status.path)},
+                           {"role", status.receives ? "mirror" : "source"},
+                           {"peer", printable(status.peer)}};
+    metrics.gauge("cairn_mirror_lag_seconds", "Age of the newest state that the mirror has", labels)
+        .set(static_cast<double>(status.lag_ms) / 1000);
+    metrics.gauge("cairn_mirror_max_lag_seconds", "The mirror's --max-lag; 0 if it has none", labels)
+        .set(static_cast<double>(status.report.max_lag_ms) / 1000);
+    metrics.gauge("cairn_mirror_trouble", "1 if 'cairn status' warns of the mirror", labels)
+        .set(status.trouble.empty() ? 0 : 1);
+  }
+}
+
+void MirrorWatch::remove_gauges() {
+  for (const char* name : {"cairn_mirror_lag_seconds", "cairn_mirror_max_lag_seconds", "cairn_mirror_trouble"})
+    core_.world().metrics().remove_gauges(name);
+}
+
+}  // namespace cairn

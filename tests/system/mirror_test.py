@@ -1,0 +1,176 @@
+"""`cairn mirror`, `send` and `receive` between real clusters. mirror_sim_test has the faults.
+
+    mirror_test.py [NAME...]
+"""
+
+import json
+import os
+import random
+import re
+import signal
+import subprocess
+
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from support.coded_files import forms
+from support.hosts import SOURCE
+from support.mirrors import pull_once, pulling, second_site, serving, status_of, wait_rounds
+from support.tree_tools import (ALICE, MIB, assert_consistent, assert_tree, attempt, cairn, cairn_json, describe, make_directory,
+                                make_varied_tree, read, refused, start, write)
+
+
+def manual_block(words):
+    blocks = re.findall(r"^```sh\n(.*?)^```$", read(f"{SOURCE}/docs/mirror.md").decode(), re.S | re.M)
+    return next(block for block in blocks if words in block)
+
+
+def shell(script, **kwargs):
+    return run(["bash", "-ec", script], env={**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}"}, **kwargs)
+
+
+def checksum(snapshot):
+    return cairn("snapshot", "checksum", snapshot).split()[0]
+
+
+def code(path):
+    cairn("sync", path)
+    cairn("goal", "set", "--now", path, "4+2")
+    wait_for("the file to be coded", lambda: forms(path) == {"coded"})
+
+
+def the_manual_leads_to_a_failover_and_back(cluster):
+    def do(words, state="", check=True):
+        script = manual_block(words).replace("/var/lib/", f"{cluster.folder}/").replace("/mnt/", f"{cluster.folder}/")
+        return shell(script.replace("STATE", state), check=check)
+
+    cluster.mounts += [f"{cluster.folder}/a", f"{cluster.folder}/b"]
+    try:
+        assert do("echo one").stdout.endswith("one\n")
+        assert "is writable" in do("echo two").stdout
+        refusal = do("names the common state", check=False)
+        assert refusal.returncode == 1, refusal.stdout
+        state = re.search(r"last common state is (\S+)\.", refusal.stdout)[1]
+        assert do("before-revert", state).stdout.endswith("one\nthree\none\ntwo\n")
+        assert "has everything that its source had" in do("demote /mnt/b/db").stdout
+        write(f"{cluster.folder}/a/db/log", b"four")
+        pull_once(f"{cluster.folder}/b/db", f"{cluster.folder}/a/db")
+        assert read(f"{cluster.folder}/b/db/log") == b"four"
+        do("down --dir /var/lib/cairn-b")
+    finally:
+        for site in "ab":
+            attempt("local", "down", "--dir", f"{cluster.folder}/cairn-{site}")
+
+
+def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
+    mount, = start(cluster)
+    db, restored = f"{mount}/db", f"{mount}/restored"
+    make_varied_tree(db)
+    cairn("snapshot", "create", db, "monday")
+    os.rename(f"{db}/a", f"{db}/empty/a")
+    os.unlink(f"{db}/link")
+    write(f"{db}/new", random.Random(1).randbytes(3 * MIB))
+    cairn("snapshot", "create", db, "tuesday")
+    shell(manual_block("cairn send").replace("/mnt/cairn", mount), cwd=cluster.folder)
+    assert_tree(restored, describe(db))
+    for name in ("monday", "tuesday"):
+        assert checksum(f"{restored}/.snapshots/{name}") == checksum(f"{db}/.snapshots/{name}")
+    assert checksum(f"{db}/.snapshots/monday") != checksum(f"{db}/.snapshots/tuesday")
+
+    def receive(stream):
+        return subprocess.run([CAIRN, "receive", f"{mount}/again"], input=stream, capture_output=True, timeout=PATIENCE, check=False)
+
+    monday, tuesday = read(f"{cluster.folder}/monday.cairn"), read(f"{cluster.folder}/tuesday.cairn")
+    assert cairn("send", "--dry-run", f"{db}/.snapshots/monday").startswith(f"{len(monday)} bytes")
+    assert b"which this directory does not have" in receive(tuesday).stderr
+    assert receive(monday).returncode == 0
+    changed = tuesday[:-MIB] + bytes([tuesday[-MIB] ^ 1]) + tuesday[1 - MIB:]
+    for stream, reason in ((tuesday[:-1], b"cut off"), (changed, b"damaged"), (monday, b"already"), (b"text" * 9, b"not a stream")):
+        done = receive(stream)
+        assert done.returncode == 1 and reason in done.stderr, done.stderr
+    assert_tree(f"{mount}/again/.snapshots/monday", describe(f"{db}/.snapshots/monday"))
+    assert receive(tuesday).returncode == 0
+    assert_tree(f"{mount}/again", describe(db))
+    assert_consistent(cluster)
+
+
+def streams_of_version_1_are_read(cluster):
+    mount, = start(cluster)
+    shell(f"cat version-1-whole version-1-changes | cairn receive {mount}/old", cwd=f"{SOURCE}/tests/fuzz/corpus/stream")
+    found = describe(f"{mount}/old")
+    assert sorted(found) == ["", "/fifo", "/large", "/link", "/new", "/new/again", "/new/moved", "/new/moved/file", "/new/one", "/new/two"]
+    assert read(f"{mount}/old/new/moved/file") == bytes(4096) + b"x" * 4096 + b"end"
+    assert read(f"{mount}/old/large") == b"changed" + b"y" * (2 * MIB - 7)
+    assert (found["/new/moved/file"]["same as"], found["/new/two"]["same as"]) == ("/new/again", "/new/one")
+    assert found["/link"]["target"] == "old/file"
+    file = found["/new/again"]
+    assert (file["mode"], file["owner"], file["mtime"], file["xattrs"]) == ("0o100640", (1000, 2000), 10**18, {"user.colour": b"blue"})
+
+
+def coded_files_are_mirrored_and_both_sites_notice_a_stall(cluster):
+    mount, = start(cluster)
+    source = make_directory(f"{mount}/db")
+    write(f"{source}/cold", random.Random(1).randbytes(8 * MIB))
+    code(f"{source}/cold")
+    with second_site() as (site, other):
+        mirror, link = f"{other}/db", f"{site.folder}/newest"
+        pull_once(mirror, source)
+        code(f"{mirror}/cold")
+        with open(f"{source}/cold", "r+b") as f:
+            os.pwrite(f.fileno(), b"changed", 5 * MIB)
+        assert int(re.search(r"in (\d+) bytes", pull_once(mirror, source))[1]) < 10_000
+        assert_tree(mirror, describe(source))
+
+        with pulling(mirror, source, "--max-lag", "2s", "--link", link) as pull:
+            wait_for("the link and the verification", lambda: os.path.islink(link) and status_of(mirror)["verified"])
+            cairn("snapshot", "restore", os.readlink(link), f"{other}/drill")
+            write(f"{other}/drill/cold")
+            write(f"{source}/new")
+            wait_rounds(mirror, 2)
+            wait_for("the new file", lambda: os.path.exists(f"{link}/new"))
+            pull.send_signal(signal.SIGTERM)
+            assert pull.wait(PATIENCE) == 0
+        for one, directory in ((cluster, source), (site, mirror)):
+            wait_for("the warning", lambda: "behind" in (status_of(directory)["warning"] or ""))
+            refused("cairn mirror pull", "mirror", "status", directory, status=3)
+            assert any("behind" in warning for warning in one.status()["warnings"])
+            assert "behind" in json.dumps(json.loads(attempt("doctor", "--master", one.masters(), "--json").stdout))
+        refused("says: no route", "mirror", "pull", mirror, "--once", "--from", "echo no route >&2")
+        assert "no route" in status_of(mirror)["error"]
+        assert_consistent(site)
+
+
+def a_mirror_inside_its_source_is_refused(cluster):
+    mount, = start(cluster)
+    inside = make_directory(f"{mount}/db/inside")
+    for source in (inside, f"{mount}/db"):
+        refused("outside its source", "mirror", "pull", inside, *serving(source), "--once")
+    refused("--empty", "mirror", "promote", "--force", inside)
+    cairn("mirror", "revert", inside, "--empty")
+    os.rmdir(inside)
+    assert cairn_json("mirror", "status", "--master", cluster.masters())["mirrors"] == []
+    refused("not a symbolic link", "mirror", "pull", f"{mount}/copy", *serving(f"{mount}/db"), "--once", "--link", f"{mount}/db")
+    refused("use --force", "mirror", "promote", f"{mount}/copy", "--wait", "1s")
+
+
+def diff_finds_data_with_a_restored_time(cluster):
+    mount, = start(cluster)
+    db = make_directory(f"{mount}/db")
+    for name in ("written", "chmod", "same"):
+        write(f"{make_directory(f'{db}/{name}')}/file")
+        os.utime(f"{db}/{name}/file", (1, 1))
+    cairn("snapshot", "create", db, "one")
+    write(f"{db}/written/file", b"DATA")
+    os.utime(f"{db}/written/file", (1, 1))
+    os.chmod(f"{db}/chmod/file", 0o600)
+    cairn("snapshot", "create", db, "two")
+    changes = cairn_json("snapshot", "diff", db, "one", "two")["changes"]
+    assert {change["path"]: change.pop("written") for change in changes} == {"chmod/file": False, "written/file": True}
+    assert cairn_json("snapshot", "diff", db, "one", "two", uid=ALICE)["changes"] == changes
+
+    assert run(["mv", "-T", f"{db}/same", f"{db}/.snapshots"], check=False).returncode != 0
+    assert sorted(os.listdir(f"{db}/.snapshots")) == ["one", "two"]
+    os.rename(f"{db}/same", f"{db}/written/.snapshots")
+
+
+if __name__ == "__main__":
+    main([the_manual_leads_to_a_failover_and_back, streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
+          coded_files_are_mirrored_and_both_sites_notice_a_stall, a_mirror_inside_its_source_is_refused, diff_finds_data_with_a_restored_time])
