@@ -96,9 +96,11 @@ foreach(subject IN ITEMS full_cluster locks upkeep)
   cairn_long_test(sim_${subject}_long_test PROGRAM sim_test SOURCE ${subject}_test.cc)
 endforeach()
 
+add_subdirectory(mirror)
 add_subdirectory(rates)
 add_subdirectory(survival)
-cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS cairn::random_workload cairn::survival_sim cairn::allocator CLI11::CLI11)
+cairn_test_program(cairn_sim SOURCES sim_main.cc
+  DEPS cairn::mirror_sim cairn::random_workload cairn::survival_sim cairn::allocator CLI11::CLI11)
 cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --masters 1)
 # With copies between files.
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
@@ -115,6 +117,9 @@ cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LON
 cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT 1 ARGS --names)
 # Snapshots, clones, trash and quotas.
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
+# Two clusters and a mirror.
+cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 80 ARGS --mirror)
+cairn_seeds_test(sim_mirror_calm_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 40 ARGS --mirror --faults none)
 # The losses that the data survives, and the stops that the masters allow.
 cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --survival)
 # Both disks of a chunk are away while its version bump is pending.

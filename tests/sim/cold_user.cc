@@ -51,7 +51,7 @@ void code_quickly(SimClusterOptions& cluster) {
   cluster.master.delete_grace = std::chrono::seconds(3);
 }
 
-ColdUser::ColdUser(SimCluster& cluster) : cluster_(cluster), node_(cluster.simulator().add_node("goals")) {}
+ColdUser::ColdUser(SimCluster& cluster) : cluster_(cluster), node_(cluster.add_node("goals")) {}
 
 ColdUser::~ColdUser() {
   if (node_.running()) node_.crash(Crash::kProcess);

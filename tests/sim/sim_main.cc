@@ -9,6 +9,7 @@
 #include <CLI/CLI.hpp>
 
 #include "common/base/log.h"
+#include "tests/sim/mirror/mirror_run.h"
 #include "tests/sim/random_workload.h"
 #include "tests/sim/survival/survival_run.h"
 
@@ -29,6 +30,7 @@ struct Arguments {
   bool copies = false;
   bool names = false;
   bool trees = false;
+  bool mirror = false;
   bool survival = false;
   bool restarts = false;
   double bound = 0;
@@ -41,6 +43,7 @@ double seconds(Duration duration) {
 bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& options,
              std::map<std::string, uint64_t>& counts) {
   auto run_workload = arguments.survival ? survival::run_survival_seed
+                      : arguments.mirror ? mirror::run_mirror_seed
                       : arguments.trees  ? run_tree_seed
                       : arguments.kernel ? run_kernel_seed
                                          : run_seed;
@@ -66,6 +69,9 @@ bool run_one(uint64_t seed, const Arguments& arguments, const WorkloadOptions& o
   if (!ok && arguments.survival) {
     fmt::print("  {}\n  again: cairn_sim --survival --seed {} --masters {} --steps {} --story\n", result.failure, seed,
                result.masters, options.operations);
+  } else if (!ok && arguments.mirror) {
+    fmt::print("  {}\n  again: cairn_sim --mirror --seed {} --masters {} --steps {} --faults {} --story\n",
+               result.failure, seed, options.masters, options.operations, arguments.faults);
   } else if (!ok) {
     fmt::print("  {}\n  again: cairn_sim {}{}{}--seed {} --masters {} --steps {} --faults {} --story\n", result.failure,
                arguments.kernel   ? "--kernel "
@@ -97,6 +103,7 @@ int run(int argc, char** argv) {
   app.add_flag("--kernel", arguments.kernel,
                "Instead: applications on mounts with a model of the kernel, and what they may see");
   app.add_flag("--trees", arguments.trees, "Instead: snapshots, clones, a trash and a quota; with or without faults");
+  app.add_flag("--mirror", arguments.mirror, "Instead: two clusters and a mirror; with or without faults");
   app.add_flag("--survival", arguments.survival,
                "Instead: check the masters' claims about losses and stops, in random layouts");
   app.add_option("--bound", arguments.bound,

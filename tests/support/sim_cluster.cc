@@ -96,20 +96,31 @@ SimNodeOptions SimCluster::node_options(SimNodeOptions options) {
 }
 
 SimCluster::SimCluster(uint64_t seed, SimClusterOptions options)
-    : options_(std::move(options)), simulator_(seed, options_.simulator) {
+    : options_(std::move(options)),
+      own_simulator_(std::make_unique<Simulator>(seed, options_.simulator)),
+      simulator_(*own_simulator_) {
+  add_nodes();
+}
+
+SimCluster::SimCluster(Simulator& simulator, std::string prefix, SimClusterOptions options)
+    : options_(std::move(options)), simulator_(simulator), prefix_(std::move(prefix)) {
+  add_nodes();
+}
+
+void SimCluster::add_nodes() {
   for (size_t i = 0; i < options_.masters + options_.spare_masters; ++i)
-    masters_.push_back({.node = &simulator_.add_node(i == 0 ? "master" : "master" + std::to_string(i), node_options()),
+    masters_.push_back({.node = &add_node(i == 0 ? "master" : "master" + std::to_string(i), node_options()),
                         .wanted = i < options_.masters});
   for (size_t i = 0; i < options_.chunkservers; ++i) {
-    servers_.push_back(&simulator_.add_node("server" + std::to_string(i),
-                                            node_options({.disk_bytes = options_.chunkserver_disk_bytes})));
+    servers_.push_back(
+        &add_node("server" + std::to_string(i), node_options({.disk_bytes = options_.chunkserver_disk_bytes})));
   }
   for (size_t i = 0; i < options_.mounts; ++i) {
     SimNodeOptions machine = node_options();
-    mounts_.push_back(&simulator_.add_node("mount" + std::to_string(i), machine));
-    if (options_.kernels) kernels_.push_back(&simulator_.add_node("kernel" + std::to_string(i), machine));
+    mounts_.push_back(&add_node("mount" + std::to_string(i), machine));
+    if (options_.kernels) kernels_.push_back(&add_node("kernel" + std::to_string(i), machine));
   }
-  if (masters_.size() > 1) administrator_ = &simulator_.add_node("admin", node_options());
+  if (masters_.size() > 1) administrator_ = &add_node("admin", node_options());
 }
 
 // Programs must end before their nodes are destroyed.

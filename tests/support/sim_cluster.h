@@ -59,12 +59,17 @@ struct SimClusterOptions {
 class SimCluster {
  public:
   SimCluster(uint64_t seed, SimClusterOptions options = {});
+  // One of several clusters in a simulator, which must outlive it. The names of its nodes begin with `prefix`.
+  SimCluster(Simulator& simulator, std::string prefix, SimClusterOptions options);
   ~SimCluster();
 
   // Starts everything. Returns true when one master leads a group of all masters, all chunkservers are registered, and
   // all mounts have a session.
   bool start();
   Simulator& simulator() { return simulator_; }
+  SimNode& add_node(const std::string& name, SimNodeOptions options = {}) {
+    return simulator_.add_node(prefix_ + name, options);
+  }
   SimNode& master(size_t i = 0) { return *masters_[i].node; }
   SimNode& server(size_t i) { return *servers_[i]; }
   SimNode& mount_node(size_t i) { return *mounts_[i]; }
@@ -139,13 +144,16 @@ class SimCluster {
     T value = co_await operation(*fs);
     result->emplace(std::move(value));
   }
+  void add_nodes();
   SimNodeOptions node_options(SimNodeOptions options = {});  // adds errors of the clocks
   Address address_of(size_t i) const;
   bool make_group();
   Task<void> add_all_masters(std::shared_ptr<bool> done);
 
   SimClusterOptions options_;
-  Simulator simulator_;
+  std::unique_ptr<Simulator> own_simulator_;  // null if it is shared
+  Simulator& simulator_;
+  std::string prefix_;
   std::vector<Master> masters_;
   std::vector<SimNode*> servers_;
   std::set<std::pair<size_t, size_t>> lost_disks_;  // chunkserver and disk

@@ -1,0 +1,12 @@
+# `cairn_sim --mirror`: two clusters, of which one mirrors a directory of the other.
+cairn_library(mirror_sim
+  SOURCES
+    mirror_run.cc
+    sim_link.cc
+    sim_site.cc
+    site_faults.cc
+    tree_changer.cc
+    tree_picture.cc
+  DEPS cairn::mirror cairn::random_workload)
+
+cairn_test(mirror_sim_test SOURCES pull_test.cc stored_streams_test.cc DEPS cairn::mirror_sim LABELS sim)
