@@ -127,7 +127,7 @@ Task<Result<SiteInfo>> take(Site& site, bool create, Duration patience) {
 Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch) {
   Result<SiteInfo> info = co_await site.info();
   if (!info) co_return info.error();
-  const bool was_whole = info->mirror && !info->mirror->round;
+  const bool was_whole = info->base() != nullptr && !info->mirror->round;
   MirrorOp op{
       .change = MirrorChange::kRevert, .name = timed_name("before-revert", info->now), .round = {.revert_to = epoch}};
   Result<void> done = co_await site.apply(std::move(op));

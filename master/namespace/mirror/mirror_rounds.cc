@@ -86,7 +86,7 @@ Result<void> begin_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   return {};
 }
 
-// The directory's present content stays as a snapshot, unless it is only half of a round.
+// The directory's present content stays as a snapshot, unless it is empty, or only half of a round.
 Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
   if (mirror.demoted && mirror.base == 0) return unfinished_demotion();
   MirrorRound round{.session = change.op.session, .revert_to = change.asked.round.revert_to};
@@ -98,8 +98,8 @@ Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
     round.name = state.name;
     round.current_at = state.current_at;
   }
-  const Result<uint64_t> epoch =
-      change.take_snapshot(change.asked.name, mirror.round ? SnapshotLife::kWhileNeeded : SnapshotLife::kLasting);
+  const SnapshotLife life = mirror.round || mirror.base == 0 ? SnapshotLife::kWhileNeeded : SnapshotLife::kLasting;
+  const Result<uint64_t> epoch = change.take_snapshot(change.asked.name, life);
   if (!epoch) return epoch.error();
   round.revert_from = *epoch;
   round.source = mirror.source;
