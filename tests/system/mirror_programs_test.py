@@ -73,7 +73,6 @@ def stop_within_a_round(pull, mirror, source):
     """Without help, a round could be too short to meet."""
     def is_stopped_within():
         write(f"{source}/ballast", random.randbytes(4 * MIB))
-        wait_for("a round", lambda: status_of(mirror)["in_round"])
         pull.send_signal(signal.SIGSTOP)
         if status_of(mirror)["in_round"]:
             return True

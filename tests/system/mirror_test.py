@@ -148,7 +148,7 @@ def a_mirror_inside_its_source_is_refused(cluster):
     os.rmdir(inside)
     assert cairn_json("mirror", "status", "--master", cluster.masters())["mirrors"] == []
     refused("not a symbolic link", "mirror", "pull", f"{mount}/copy", *serving(f"{mount}/db"), "--once", "--link", f"{mount}/db")
-    refused("use --force", "mirror", "promote", f"{mount}/copy", "--wait", "1s")
+    refused("source is lost", "mirror", "promote", f"{mount}/copy", "--wait", "1s")
 
 
 def diff_finds_data_with_a_restored_time(cluster):
