@@ -37,7 +37,7 @@ struct PullOptions {
   bool once = false;  // end at a state from after the start, or when each source has failed
   // After each round, with the name of the new snapshot and the size of the stream.
   std::function<Task<void>(std::string, uint64_t)> received;
-  std::function<void(const std::string&)> failed;  // with the reason, unless it is the same as before
+  std::function<void(const std::string&)> failed;  // with the reason, unless it repeats the last one
 };
 
 class Puller {
