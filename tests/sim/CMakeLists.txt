@@ -5,6 +5,13 @@ cairn_library(random_workload
     clone_user.cc
     cold_user.cc
     damaged_block.cc
+    faults/cluster_faults.cc
+    faults/group_faults.cc
+    faults/late_return.cc
+    faults/master_states.cc
+    faults/old_server_disk.cc
+    faults/outages.cc
+    faults/table_damage.cc
     file_model.cc
     kernel_history.cc
     kernel_locks.cc
@@ -22,16 +29,9 @@ cairn_library(random_workload
     volume_model.cc
     workload_check.cc
     workload_copy.cc
-    workload_faults.cc
-    workload_late_return.cc
-    workload_lookups.cc
-    workload_master_disk.cc
-    workload_masters.cc
     workload_names.cc
-    workload_old_disk.cc
     workload_ops.cc
     workload_run.cc
-    workload_tables.cc
   DEPS cairn::client cairn::master_check cairn::sim_cluster cairn::sim_kernel)
 
 cairn_test(sim_test

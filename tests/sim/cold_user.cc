@@ -6,7 +6,7 @@
 
 #include "common/base/capability.h"
 #include "common/rpc/rpc_typed.h"
-#include "tests/sim/workload_run.h"
+#include "tests/sim/sleep_on.h"
 
 namespace cairn {
 

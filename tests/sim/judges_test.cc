@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 #include <memory>
 
-#include "tests/sim/dead_sessions.h"
+#include "tests/sim/faults/dead_sessions.h"
 #include "tests/sim/kernel_history.h"
 #include "tests/sim/lock_history.h"
 #include "tests/sim/lost_names.h"

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "tests/sim/kernel_run.h"
-#include "tests/sim/workload_run.h"
+#include "tests/sim/sleep_on.h"
 
 namespace cairn {
 

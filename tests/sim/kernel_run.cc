@@ -5,8 +5,8 @@
 #include <fmt/format.h>
 
 #include "master/namespace/keys.h"
+#include "tests/sim/sleep_on.h"
 #include "tests/sim/submount_user.h"
-#include "tests/sim/workload_run.h"
 
 namespace cairn {
 

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "tests/sim/cold_user.h"
-#include "tests/sim/dead_sessions.h"
+#include "tests/sim/faults/dead_sessions.h"
 #include "tests/sim/kernel_history.h"
 #include "tests/sim/lock_history.h"
 #include "tests/sim/random_workload.h"

@@ -86,7 +86,6 @@ struct RunResult {
   uint64_t faults = 0;
   uint64_t events = 0;
   uint64_t errors = 0;   // operations that failed when they were allowed to
-  uint64_t changes = 0;  // of the group of masters
   uint64_t copies = 0;   // copies that moved no data
   uint64_t restarts = 0;  // of the mounts' processes
   uint64_t coded = 0;     // chunks, at the end

@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "tests/sim/workload_run.h"
+#include "tests/sim/sleep_on.h"
 
 namespace cairn {
 

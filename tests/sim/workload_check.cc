@@ -80,7 +80,7 @@ Task<Result<void>> WorkloadRun::read_and_adopt(FileSystem& fs, FileSystem::Handl
   Result<AttributesView> view = co_await fs.get_attributes(object->inode);
   if (!view) co_return view.error();
   uint64_t size = view->attributes.size;
-  if (!object->model.size_is_possible(size, full_until_ != TimePoint{}))
+  if (!object->model.size_is_possible(size, faults_.full_until() != TimePoint{}))
     co_return Error(ErrorCode::kCorrupt,
                     name + ": size " + std::to_string(size) + " cannot be; " + object->model.describe(0));
   object->model.begin_adoption(size);
@@ -175,8 +175,8 @@ Task<Result<void>> WorkloadRun::verify_file(FileSystem& fs, ObjectPtr object, st
 
 void WorkloadRun::verify_parts() {
   // The last files become cold, and name lookups that began during a fault end.
-  if (!cold_ || !run_for(std::max<Duration>(2s, calm_at_ - cluster_.simulator().now()))) return;
-  const Result<uint64_t> coded = cold_->check_parts(rotten_);
+  if (!cold_ || !run_for(std::max<Duration>(2s, faults_.outages().calm_at() - cluster_.simulator().now()))) return;
+  const Result<uint64_t> coded = cold_->check_parts(faults_.has_rot());
   if (!coded) return fail("the parts of " + coded.error().message());
   result_.coded = *coded;
   const std::optional<size_t> leader = cluster_.leading_master();

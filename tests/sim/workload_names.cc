@@ -11,9 +11,10 @@ namespace cairn {
 void WorkloadRun::note_told_by_time() {
   TimePoint now = cluster_.simulator().now();
   // A new leader accepts no changes before the sessions of dead mounts have ended. Found by seed 8004452.
-  bool well = ill_.empty() && now > calm_at_ + kWellAfter && !dead_sessions_.left(now);
+  Outages& outages = faults_.outages();
+  bool well = !outages.any_is_ill() && now > outages.calm_at() + kWellAfter && !outages.dead_sessions().left(now);
   // A mount's changes also wait while the leadership moves. Found by seed 50005583.
-  if (well && now > handed_over_at_ + kWellAfter) told_until_ = now - kToldWithin;
+  if (well && now > faults_.group().handed_over_at() + kWellAfter) told_until_ = now - kToldWithin;
 }
 
 void WorkloadRun::names_changed(const Worker& worker, const NameChanges& changes) {

@@ -34,20 +34,13 @@ uint64_t random_length(Random& random) {
 }
 }  // namespace
 
-Task<void> sleep_on(World& world, Duration duration) {
-  Promise<void> promise(world.executor());
-  Clock::TimerId timer = world.clock().call_at(world.clock().now() + duration, [&promise] { promise.set({}); });
-  Result<void> slept = co_await promise.future();
-  if (!slept) world.clock().cancel(timer);
-}
-
 Task<void> WorkloadRun::work(Worker& worker) {
   FileSystem* fs = cluster_.file_system(worker.mount);
   World& world = cluster_.mount_node(worker.mount);
   while (worker.left > 0 && fs && !failed()) {
     --worker.left;
     co_await one(*fs, worker);
-    co_await sleep_on(world, random_->chance(1, 3) ? some_time(400ms) : some_time(20ms));
+    co_await sleep_on(world, some_time(*random_, random_->chance(1, 3) ? 400ms : 20ms));
   }
   worker.running = false;
 }
@@ -95,7 +88,7 @@ bool WorkloadRun::answered(const std::string& what, const std::optional<Error>& 
   bool of_the_world = error->code == ErrorCode::kIo || error->code >= ErrorCode::kTimeout;
   bool of_the_disk = error->code == ErrorCode::kNoSpace && may_be_full();
   // A file or name has disappeared with the mount that created it.
-  bool of_the_dead = options_.names && dead_sessions_.left(cluster_.simulator().now()) &&
+  bool of_the_dead = options_.names && faults_.outages().dead_sessions().left(cluster_.simulator().now()) &&
                      (error->code == ErrorCode::kStale || error->code == ErrorCode::kNotFound);
   if ((!rough_ || !of_the_world) && !of_the_disk && !of_the_dead) fail(what + " failed: " + error->message());
   return false;

@@ -6,53 +6,18 @@
 #include <iterator>
 #include <utility>
 
-#include "common/base/units.h"
-#include "tests/sim/damaged_block.h"
-
 namespace cairn {
 
 namespace {
 constexpr size_t kWorkersPerMount = 2;
 constexpr size_t kFolders = 3;
 constexpr size_t kNames = 5;
-constexpr Duration kWallErrorMax = 20s;
-constexpr Duration kChangeEnds = 120s;                 // without other faults
+constexpr uint32_t kAddedOperations = 15;              // of each worker
 constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus the possible cost of a stall
 constexpr std::string_view kNameOfFault[] = {
     "kill-server", "kill-master", "kill-mount",  "power-server", "power-master", "power-all", "partition",      "reset",
     "pause",       "full",        "rot",         "rough",        "transfer",     "members",   "isolate",        "wall",
     "kill-most",   "stop-master", "master-disk", "lookups",      "late-return",  "tables",    "old-server-disk"};
-
-SimClusterOptions cluster_options(uint64_t seed, const WorkloadOptions& options) {
-  SimClusterOptions cluster;
-  std::unique_ptr<Random> random = make_seeded_random(seed ^ 0x5eed);
-  cluster.mounts = 1 + random->below(2);
-  cluster.simulator.latency_max = std::chrono::microseconds(100 + random->below(4000));
-  cluster.simulator.pool_max = std::chrono::microseconds(50 + random->below(3000));
-  if (options.events && options.story) cluster.simulator.trace = options.story;
-  cluster.master.state.open_kv = cluster.server.store.open_kv = open_damageable_store;
-  cluster.client.names_local = options.names;
-  cluster.server.store.hard_disk = has_hard_disks(seed);
-  if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
-  if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
-  if (options.copies) cluster.client.clone_min_bytes = 1;  // most files are smaller than the default
-  if (codes_chunks(seed)) {
-    code_quickly(cluster);
-    cluster.chunkservers = seed % 5 < 2 ? 6 : 3;
-  }
-  prepare_late_return(seed, options, cluster);
-  cluster.masters = options.masters != 0 ? options.masters : masters_of(seed);
-  if (cluster.masters == 1) return cluster;
-  cluster.spare_masters = 1;
-  cluster.simulator.pool_works_late = random->chance(1, 2);
-  cluster.drift_ppm_max = kDriftPpmMax;
-  cluster.wall_error_max = kWallErrorMax;
-  // Some logs are so short that masters need checkpoints from others.
-  constexpr std::array<uint64_t, 3> kTrailing = {5, 50, 10'000};
-  cluster.master.log_trailing_entries = kTrailing[random->below(kTrailing.size())];
-  cluster.master.checkpoint_log_bytes = 16 * kKiB;
-  return cluster;
-}
 }  // namespace
 
 size_t masters_of(uint64_t seed) {
@@ -119,7 +84,8 @@ WorkloadRun::WorkloadRun(uint64_t seed, const WorkloadOptions& options)
       seed_(seed),
       random_(make_seeded_random(seed)),
       rough_((options.faults & kRough) != 0 && !options.names && seed % 4 == 3),
-      cluster_(seed, cluster_options(seed, options)) {
+      cluster_(seed, cluster_for_faults(seed, options)),
+      faults_(cluster_, *random_, *this, fault_options()) {
   for (size_t folder = 0; folder < kFolders; ++folder) {
     for (size_t name = 0; name < kNames; ++name)
       slots_.push_back({.folder = folder,
@@ -138,6 +104,13 @@ WorkloadRun::WorkloadRun(uint64_t seed, const WorkloadOptions& options)
       workers_.push_back(std::move(worker));
     }
   }
+}
+
+FaultOptions WorkloadRun::fault_options() {
+  FaultOptions faults{.seed = seed_, .kinds = options_.faults, .rough = rough_, .local_names = options_.names};
+  for (size_t mount = 0; mount < cluster_.mounts(); ++mount)
+    faults.clients.push_back(&cluster_.mount_node(mount));
+  return faults;
 }
 
 void WorkloadRun::fail(const std::string& reason) {
@@ -164,6 +137,26 @@ void WorkloadRun::start_workers(size_t mount) {
 
 bool WorkloadRun::work_left() const {
   return std::ranges::any_of(workers_, [](const Worker& worker) { return worker.left > 0 || worker.running; });
+}
+
+void WorkloadRun::add_work() {
+  for (Worker& worker : workers_)
+    worker.left += kAddedOperations;
+}
+
+bool WorkloadRun::may_be_full() {
+  return cluster_.simulator().now() < faults_.full_until();
+}
+
+// Data that is not durable may have failed in the background. The next write, fsync or close will report it.
+bool WorkloadRun::may_be_lost(const Object& object) {
+  return (rough_ || may_be_full()) && !object.model.clean();
+}
+
+void WorkloadRun::client_died(const SimNode& node) {
+  for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
+    if (&node == &cluster_.mount_node(mount)) abandon(mount);
+  }
 }
 
 // The mount's process has ended: pending operations of its workers may have taken effect or not.
@@ -193,9 +186,10 @@ void WorkloadRun::abandon(size_t mount) {
 }
 
 void WorkloadRun::watch_bounds() {
-  tend_damage();
+  faults_.tables().tend();
   if (!cluster_.fatal().empty()) fail(cluster_.fatal());
-  if (group()) compare_states();
+  const std::string wrong = group() && !failed() ? states_.compare(faults_.tables().node()) : "";
+  if (!wrong.empty()) fail(wrong);
   for (const auto& [number, running] : running_) {
     Duration took = cluster_.simulator().now() - running.second;
     Duration bound = rough_ ? 2 * kBound : kBound;
@@ -203,19 +197,14 @@ void WorkloadRun::watch_bounds() {
   }
 }
 
-// Runs the simulation and the actions planned in `later_`. Returns false after a failure.
 bool WorkloadRun::run_for(Duration duration) {
   Simulator& simulator = cluster_.simulator();
   TimePoint end = simulator.now() + duration;
   while (simulator.now() < end && !failed()) {
     TimePoint until = std::min(end, simulator.now() + 1s);
-    if (!later_.empty()) until = std::min(until, std::max(later_.begin()->first, simulator.now()));
+    if (const auto due = faults_.outages().next_due()) until = std::min(until, std::max(*due, simulator.now()));
     if (until > simulator.now()) simulator.run_until([this] { return failed(); }, until - simulator.now());
-    while (!later_.empty() && later_.begin()->first <= simulator.now()) {
-      std::function<void()> action = std::move(later_.begin()->second);
-      later_.erase(later_.begin());
-      action();
-    }
+    faults_.outages().run_due();
     for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
       if (cluster_.file_system(mount)) start_workers(mount);
     }
@@ -224,27 +213,34 @@ bool WorkloadRun::run_for(Duration duration) {
   return !failed();
 }
 
-bool WorkloadRun::wait_ready(const std::string& when) {
-  auto ready = [this] {
-    bool all = masters_are_open() && cluster_.registered_servers() == cluster_.servers();
-    for (size_t mount = 0; mount < cluster_.mounts(); ++mount)
-      all = all && cluster_.file_system(mount);
-    return all;
-  };
-  if (!cluster_.simulator().run_until(ready, 60s)) fail("the cluster is not ready 60 s after " + when);
-  return !failed();
-}
-
 // ---- the run
 
 RunResult WorkloadRun::run() {
   std::string failure = at_end();
   result_.failure = failure_.empty() ? failure : failure_;
+  for (const auto& [kind, count] : faults_.outages().counts())
+    result_.faults += count;
   result_.trace_hash = cluster_.simulator().trace_hash();
   result_.masters = cluster_.wanted_masters().size();
   result_.events = cluster_.simulator().events();
   result_.simulated = cluster_.simulator().now().time_since_epoch() - 1000s;
   return result_;
+}
+
+void WorkloadRun::work_with_faults() {
+  TimePoint deadline = cluster_.simulator().now() + 600s;
+  while (work_left() && !failed()) {
+    run_for(some_time(*random_, 700ms));
+    if (!failed() && work_left()) {
+      note_told_by_time();
+      faults_.begin_next();
+    }
+    if (cluster_.simulator().now() > deadline) fail("the workers have not ended after 600 s");
+  }
+  if (!faults_.finish()) return;
+  for (deadline = cluster_.simulator().now() + 600s; work_left() && run_for(1s);) {
+    if (cluster_.simulator().now() > deadline) fail("the workers have not ended 600 s after the late return");
+  }
 }
 
 std::string WorkloadRun::at_end() {
@@ -259,23 +255,8 @@ std::string WorkloadRun::at_end() {
   }
   bool made = do_on(0, "creating directories", [this](FileSystem& fs) { return make_folders(fs); });
   if (!made) return failure_;
-  TimePoint deadline = cluster_.simulator().now() + 600s;
-  while (work_left() && !failed()) {
-    run_for(some_time(700ms));
-    if (!failed() && work_left()) next_fault();
-    if (cluster_.simulator().now() > deadline) fail("the workers have not ended after 600 s");
-  }
-  wait_for_repair_of_old_disk();
-  while (damage_.node && !failed())
-    run_for(1s);
-  run_late_return();
-  if (failed()) return failure_;
-  heal_all();
-  if (!run_for(1ms) || !wait_ready("the end of all faults")) return failure_;
-  for (TimePoint limit = cluster_.simulator().now() + kChangeEnds; changing_ && !failed();) {
-    run_for(1s);
-    if (cluster_.simulator().now() > limit) fail("the change of the group does not end");
-  }
+  work_with_faults();
+  if (!failed()) faults_.recover();
   if (failed()) return failure_;
   // First, because a dead mount may have removed the name of a file.
   if (!do_on(0, "resolving names", [this](FileSystem& fs) { return resolve_names(fs, 0); })) return failure_;
@@ -284,14 +265,15 @@ std::string WorkloadRun::at_end() {
   }
   if (random_->chance(1, 2) && (options_.faults & kPowerAll) != 0) {
     tell("power cut of everything at the end");
-    cut_all_power();
-    heal_all();
-    if (!run_for(1ms) || !wait_ready("the last power cut")) return failure_;
+    faults_.cut_all_power();
+    faults_.outages().heal_all();
+    if (!run_for(1ms) || !faults_.wait_until_ready("the last power cut")) return failure_;
   }
   verify_parts();
   for (size_t mount = 0; mount < cluster_.mounts(); ++mount)
     do_on(mount, "verifying", [this](FileSystem& fs) { return verify_all(fs); });
-  if (!failed() && group() && !masters_become_equal()) fail("the masters do not become equal:" + masters_said());
+  const std::string wrong = group() && !failed() ? states_.compare_when_caught_up() : "";
+  if (!wrong.empty()) fail(wrong);
   return failure_;
 }
 

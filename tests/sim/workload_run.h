@@ -1,5 +1,5 @@
-// WorkloadRun is one run of the random workload (random_workload.h): the model of names and files, the workers, and the
-// faults. Private to tests/sim.
+// WorkloadRun is one run of the random workload (random_workload.h): the model of names and files, and the workers.
+// Private to tests/sim.
 //
 // One thread. Workers are tasks on the mounts' nodes: a crash of a mount destroys them, and abandon() records their
 // pending operations.
@@ -11,27 +11,20 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "tests/sim/cold_user.h"
-#include "tests/sim/dead_sessions.h"
+#include "tests/sim/faults/cluster_faults.h"
+#include "tests/sim/faults/master_states.h"
 #include "tests/sim/lost_names.h"
 #include "tests/sim/random_workload.h"
-#include "tests/sim/server_image.h"
-#include "tests/support/saved_master.h"
+#include "tests/sim/sleep_on.h"
 #include "tests/support/sim_cluster.h"
 
 namespace cairn {
 
-inline constexpr Duration kSessionIsOver = std::chrono::seconds(15);
-
-Task<void> sleep_on(World& world, Duration duration);
-// If this seed has kLateReturn: repair begins soon, and has a server to spare.
-void prepare_late_return(uint64_t seed, const WorkloadOptions& options, SimClusterOptions& cluster);
-
-class WorkloadRun {
+class WorkloadRun final : private FaultedRun {
  public:
   WorkloadRun(uint64_t seed, const WorkloadOptions& options);
   RunResult run();
@@ -55,12 +48,6 @@ class WorkloadRun {
     TimePoint at{};
     TimePoint began{};
   };
-  struct TableDamage {  // until it is repaired
-    SimNode* node = nullptr;
-    TimePoint since{};
-    TimePoint next{};  // when the next step of the repair is due
-    bool restarted = false;
-  };
   // Names a running operation, and checks its time limit.
   class Running {
    public:
@@ -76,74 +63,22 @@ class WorkloadRun {
   };
 
   // workload_run.cc
-  void fail(const std::string& reason);
-  void tell(const std::string& line);
+  void fail(const std::string& reason) override;
+  void tell(const std::string& line) override;
+  bool run_for(Duration duration) override;
+  void add_work() override;
+  void client_died(const SimNode& node) override;
+  FaultOptions fault_options();
   void start_workers(size_t mount);
   bool work_left() const;
   void abandon(size_t mount);
   void watch_bounds();
-  bool run_for(Duration duration);
-  bool wait_ready(const std::string& when);
+  void work_with_faults();
   std::string at_end();
   bool failed() const { return !failure_.empty(); }
-
-  // workload_faults.cc
-  void next_fault();
-  void kill_unheard(SimNode& node);
-  void cut_or_reset(uint32_t kind, Duration most);
-  void heal_all();
-  void crash(SimNode& node, Crash kind);
-  void restart_later(SimNode& node, Duration after);
-  void restart(SimNode& node);
-  SimNode& any_node(bool with_mounts);
-  Duration some_time(Duration most);
-  void cut_all_power();
-  void fill_disk(SimNode& node);
-  void flip_byte(SimNode& node);
+  bool group() const { return cluster_.masters() > 1; }
   bool may_be_full();
   bool may_be_lost(const Object& object);
-
-  // workload_late_return.cc
-  void run_late_return();
-  void work_for(Duration duration);
-  void remove_absent_server(ServerId server);
-
-  // workload_old_disk.cc
-  size_t server_with_old_disk() const { return seed_ % cluster_.servers(); }
-  bool old_disk_fault();  // true: no other fault is to begin now
-  bool old_disk_is_being_repaired();
-  void wait_for_repair_of_old_disk();
-
-  // workload_masters.cc
-  bool group() const { return cluster_.masters() > 1; }
-  SimNode& some_master();
-  std::optional<size_t> master_of(const SimNode& node);
-  void group_fault(uint32_t kind, Duration most);
-  void isolate(size_t master, Duration most);
-  void kill_most(Duration most);
-  void stop_master(size_t master, Duration most);
-  void change_members();
-  Task<void> replace_master(size_t old, size_t fresh, bool dead);
-  Task<void> hand_over(MasterId to);
-  bool masters_are_open();
-  void compare_states();
-  bool masters_become_equal();
-  std::string masters_said();
-
-  // workload_master_disk.cc
-  void restore_master_disk();
-
-  // workload_lookups.cc
-  void disturb_lookups();
-  void heal_lookups();
-
-  // workload_tables.cc
-  SimNode* node_for_damage();
-  void damage_tables();
-  void restart_damaged();
-  bool tend_damaged_master(size_t master);
-  bool tend_damaged_server(ChunkServer& server);
-  void tend_damage();
 
   // workload_ops.cc
   Task<void> work(Worker& worker);
@@ -209,25 +144,12 @@ class WorkloadRun {
   std::vector<NameChanges> unsure_names_;
   std::array<std::deque<Made>, 2> untold_;  // by mount, with --names: changes that may not have reached the masters yet
   LostNames lost_names_;
-  TimePoint handed_over_at_{};
   TimePoint told_until_{};  // earlier changes are on the masters' disks
-  DeadSessions dead_sessions_;
-  TableDamage damage_;
   std::array<uint64_t, 2> lives_{1, 1};
   std::deque<Worker> workers_;
-  std::multimap<TimePoint, std::function<void()>> later_;
-  TimePoint calm_at_{};
-  Duration quiet_time_ = std::chrono::seconds(1);  // after a fault, without kRough
-  TimePoint full_until_{};                         // until then, some disk was full
-  std::set<SimNode*> ill_;
-  std::set<SimNode*> stopping_;          // got SIGTERM; must be killed if still running
-  bool changing_ = false;                // a change of the group is in progress
-  std::optional<SavedMaster> saved_master_;
-  std::map<uint64_t, uint64_t> states_;  // hash of the masters' state after each log entry
-  bool rotten_ = false;                  // a byte has flipped
-  std::optional<ServerImage> server_snapshot_;
-  bool has_old_disk_ = false;  // a chunkserver has, and is not repaired yet
   SimCluster cluster_;
+  ClusterFaults faults_;
+  MasterStates states_{cluster_};
   std::optional<ColdUser> cold_;
 };
 

@@ -1,6 +1,6 @@
 #include "tests/sim/mirror/sim_link.h"
 
-#include "tests/sim/workload_run.h"
+#include "tests/sim/sleep_on.h"
 
 namespace cairn::mirror {
 
