@@ -4,53 +4,66 @@
 #include <fmt/core.h>
 #include <utility>
 
-#include "fs/mirror/receive/work_directory.h"
 #include "tests/sim/cold_user.h"
+#include "tests/sim/faults/master_states.h"
 #include "tests/sim/mirror/site_faults.h"
 #include "tests/sim/mirror/tree_changer.h"
+#include "tests/sim/sleep_on.h"
 #include "tests/sim/tree_model.h"
-#include "tests/sim/workload_run.h"
-#include "tests/support/check_machine.h"
 
 namespace cairn::mirror {
 namespace {
 
 constexpr int kCommandAttempts = 30;
+// Of each wait. Later faults would hide a stall, because each one makes `pull` begin again.
+constexpr Duration kFaultsWithin = 20s;
+
+bool has_local_names(uint64_t seed) {
+  return seed % 8 != 0 && seed % 8 != 7;
+}
 
 SimClusterOptions options_of_site(uint64_t seed, const WorkloadOptions& options) {
-  SimClusterOptions cluster{.masters = options.masters != 0 ? options.masters : std::min<size_t>(masters_of(seed), 3),
-                            .mounts = 2};
-  cluster.server.store.hard_disk = has_hard_disks(seed);
-  cluster.client.names_local = seed % 4 != 0;
+  SimClusterOptions cluster = cluster_for_faults(seed, options);
+  cluster.mounts = 2;
+  cluster.client.names_local = has_local_names(seed);
   cluster.client.clone_min_bytes = 1;
-  if (codes_chunks(seed)) code_quickly(cluster);
+  if (seed % 3 != 0) cluster.server.store.inline_limit_bytes = 2 * kBlockSizeBytes;  // only the value log has rot
   return cluster;
+}
+
+FaultOptions faults_of_site(uint64_t seed, uint32_t kinds) {
+  return {.seed = seed, .kinds = kinds, .rough = (kinds & kRough) != 0 && seed % 4 == 3, .local_names = true};
 }
 
 // A site with its users and its faults. The writer also tries to change a mirror.
 struct BusySite : SimSite {
-  BusySite(Simulator& simulator, const std::string& site_name, SimClusterOptions options, Random& random)
-      : SimSite(simulator, site_name, std::move(options)), name(site_name), faults(*this, random) {}
-  std::string name;
+  BusySite(Simulator& simulator, const std::string& name, uint64_t site_seed, const WorkloadOptions& options,
+           FaultedRun& run)
+      : SimSite(simulator, name, options_of_site(site_seed, options)),
+        seed(site_seed),
+        random(make_seeded_random(site_seed ^ 0x517e)),
+        faults(*this, *random, run, faults_of_site(site_seed, options.faults)) {}
+  const uint64_t seed;
+  std::unique_ptr<Random> random;
   SiteFaults faults;
   std::optional<ColdUser> cold;
   uint32_t steps_left = 0;
   std::weak_ptr<TreeChanger> writer;  // expires when it has no steps left, or its mount dies
 };
 
-class MirrorRun {
+class MirrorRun final : private FaultedRun {
  public:
   MirrorRun(uint64_t seed, const WorkloadOptions& options)
       : options_(options),
         seed_(seed),
         random_(make_seeded_random(seed)),
-        simulator_(seed),
-        one_(simulator_, "a", options_of_site(seed, options), *random_),
-        other_(simulator_, "b", options_of_site(~seed, options), *random_) {}
+        simulator_(seed, options_of_site(seed, options).simulator),
+        one_(simulator_, "a", seed, options, *this),
+        other_(simulator_, "b", random_->next_u64(), options, *this) {}
 
   RunResult run() {
-    prepare(one_, seed_);
-    prepare(other_, ~seed_);
+    prepare(one_);
+    prepare(other_);
     for (int left = random_->chance(1, 4) ? 2 : 1; left > 0 && ok(); --left) {
       follow(2);
       const uint64_t kind = random_->below(5);
@@ -59,18 +72,20 @@ class MirrorRun {
       if (kind > 2) fail_over_and_back();
     }
     follow(1);
+    end_faults();
+    catch_up();
     check_masters(one_);
     check_masters(other_);
-    result_.masters = one_.cluster().masters();
+    result_.masters = one_.cluster().wanted_masters().size();
     result_.trace_hash = simulator_.trace_hash();
     result_.events = simulator_.events();
-    result_.simulated = simulator_.now().time_since_epoch();
+    result_.simulated = simulator_.now().time_since_epoch() - 1000s;
     return result_;
   }
 
  private:
   bool ok() const { return result_.failure.empty(); }
-  void fail(const std::string& why) {
+  void fail(const std::string& why) override {
     if (ok()) result_.failure = why;
   }
   template <class T>
@@ -78,7 +93,7 @@ class MirrorRun {
     if (!result) fail(what + ": " + result.error().message());
     if constexpr (!std::is_void_v<T>) return result ? std::move(*result) : T();
   }
-  void tell(const std::string& line) {
+  void tell(const std::string& line) override {
     if (options_.story)
       options_.story(
           fmt::format("{:.3f} {}", simulator_.now().time_since_epoch() / std::chrono::duration<double>(1), line));
@@ -87,14 +102,14 @@ class MirrorRun {
     tell(what);
     ++result_.counts[what];
   }
-  SiteInfo info_of(BusySite& site) { return must("asking the masters of " + site.name, site.info()); }
+  SiteInfo info_of(BusySite& site) { return must("asking the masters of " + site.name(), site.info()); }
   TreePicture picture(BusySite& site, InodeId directory) {
-    return ok() ? must("reading a tree at " + site.name, site.picture(directory)) : TreePicture();
+    return ok() ? must("reading a tree at " + site.name(), site.picture(directory)) : TreePicture();
   }
   TreePicture picture(BusySite& site, const StateId& id) {
     const SiteInfo info = info_of(site);
     const MirrorState* state = info.with_id(id);
-    if (state == nullptr) fail(fmt::format("{} has lost the state with the epoch {}", site.name, id.epoch));
+    if (state == nullptr) fail(fmt::format("{} has lost the state with the epoch {}", site.name(), id.epoch));
     return picture(site, state != nullptr ? state->top : InodeId());
   }
   void compare(const std::string& what, const TreePicture& found, const TreePicture& expected) {
@@ -102,12 +117,14 @@ class MirrorRun {
     note("compared " + what);
   }
 
-  void prepare(BusySite& site, uint64_t seed) {
-    must("starting " + site.name, site.start());
-    if (ok() && seed % 5 == 0)
+  void prepare(BusySite& site) {
+    must("starting " + site.name(), site.start());
+    if (ok() && site.seed % 5 == 0)
       must("a trash", site.observe(change_trees(site.observer(), site.top(), SetTreeOp{.trash_ms = 3'600'000})));
-    if (!ok() || !codes_chunks(seed)) return;
-    must("a cold goal", site.cold.emplace(site.cluster()).set_cold_goal(site.top(), kFourPlusTwo.number));
+    if (!ok() || !codes_chunks(site.seed)) return;
+    ColdUser& cold = site.cold.emplace(site.cluster());
+    must("a cold goal", cold.set_cold_goal(site.top(), kFourPlusTwo.number));
+    cold.change_goals(site.seed);
   }
 
   // ---------------------------------------------------------------- what goes on all the time
@@ -116,7 +133,7 @@ class MirrorRun {
     while (site->steps_left > 0) {
       --site->steps_left;
       const std::string done = co_await writer->step();
-      tell(site->name + " " + done);
+      tell(site->name() + " " + done);
       ++result_.operations;
       co_await sleep_on(site->cluster().mount_node(SiteFaults::kWritingMount), 1ms * random_->below(50));
     }
@@ -177,23 +194,31 @@ class MirrorRun {
     unchecked_.clear();
   }
 
+  // Short steps let faults meet the few milliseconds of a fast round.
+  void take_step() {
+    start_writer(one_);
+    start_writer(other_);
+    if (pull_ && !mirror_->pull_node().running()) start_pull();
+    simulator_.run_for(1ms * random_->below(random_->chance(1, 2) ? 20 : 300));
+    if (!unchecked_.empty()) check_round();
+  }
+
+  bool run_for(Duration duration) override {
+    for (const TimePoint end = simulator_.now() + duration; ok() && simulator_.now() < end;)
+      take_step();
+    return ok();
+  }
+  void add_work() override { source_->steps_left += options_.operations / 10; }
+  void client_died(const SimNode& /*node*/) override {}
+
   void live_until(const std::string& what, const std::function<bool()>& condition) {
-    const TimePoint deadline = simulator_.now() + SimSite::kWaitMax;
+    const TimePoint began = simulator_.now();
     while (ok() && !condition()) {
-      if (simulator_.now() > deadline) fail(what + " does not come; the last error of pull: " + last_error_);
-      start_writer(one_);
-      start_writer(other_);
-      if (pull_ && !mirror_->pull_node().running()) start_pull();
-      // Short steps let faults meet the few milliseconds of a fast round.
-      simulator_.run_for(1ms * random_->below(random_->chance(1, 2) ? 20 : 300));
-      if (!unchecked_.empty()) check_round();
-      if (options_.faults == 0 || !random_->chance(1, 12)) continue;
-      BusySite& site = random_->chance(1, 2) ? one_ : other_;
-      const std::string fault = site.faults.begin_one();
-      if (fault.empty()) continue;
-      tell("at " + site.name + ":");
-      note("fault: " + fault);
-      ++result_.faults;
+      const Duration waited = simulator_.now() - began;
+      if (waited > SimSite::kWaitMax) fail(what + " does not come; the last error of pull: " + last_error_);
+      take_step();
+      if (has_faults_ && waited < kFaultsWithin && random_->chance(1, 8))
+        (random_->chance(1, 2) ? one_ : other_).faults.begin_one();
     }
   }
 
@@ -203,7 +228,7 @@ class MirrorRun {
     for (int attempt = 1; ok(); ++attempt) {
       const SiteInfo info = info_of(site);
       if (!ok() || is_done(info)) return;
-      tell(what + " at " + site.name);
+      tell(what + " at " + site.name());
       const SimSite::Outcome outcome = site.begin_command(Site::Role::kReceiver, command(info));
       live_until("the end of " + what, [&] { return outcome->has_value() || !site.command_node().running(); });
       const Result<void> done = outcome->value_or(Error(ErrorCode::kCancelled, "it was killed"));
@@ -238,7 +263,7 @@ class MirrorRun {
     const auto command = [&](const SiteInfo& /*info*/) -> SimSite::Command {
       if (!std::exchange(is_first, false)) {
         stop_writer(site);
-        (void)site.observe(empty_directory(site.observer(), site.outside(), "outside"));
+        (void)site.observe(remove_files(site.observer(), site.outside()));
       }
       return [](Site& opened) { return outcome_of(demote(opened, "")); };
     };
@@ -328,18 +353,35 @@ class MirrorRun {
     compare("the state before a failback", picture(*mirror_, kept->top), last);
   }
 
+  void end_faults() {
+    has_faults_ = false;
+    for (BusySite* site : {&one_, &other_}) {
+      if (ok()) site->faults.of_cluster().finish();
+      if (ok()) site->faults.of_cluster().recover();
+      for (const auto& [name, count] : site->faults.counts()) {
+        result_.counts["fault: " + name] += count;
+        result_.faults += count;
+      }
+    }
+  }
+
+  // One round may be complete, and the next one may have its state from before the writer's end.
+  void catch_up() {
+    stop_writer(*source_);
+    TreePicture mirrored, live;
+    for (int rounds = 0; rounds < 3 && ok() && (rounds == 0 || mirrored != live); ++rounds) {
+      const size_t before = received_.size();
+      live_until("a last round", [&] { return received_.size() > before; });
+      if (ok()) mirrored = received_.back().second;
+      live = picture(*source_, source_->top());
+    }
+    compare("the end", mirrored, live);
+  }
+
   void check_masters(BusySite& site) {
-    SimCluster& cluster = site.cluster();
-    if (!cluster.fatal().empty()) fail(cluster.fatal());
-    const auto is_ready = [&cluster] {
-      const std::optional<size_t> leader = cluster.leading_master();
-      return leader && cluster.master_server(*leader)->machine().has_cluster();
-    };
-    if (!simulator_.run_until(is_ready, 60s)) fail("no master leads");
-    if (!ok()) return;
-    const Machine& machine = cluster.master_server(cluster.leading_master().value_or(0))->machine();
-    const std::string errors = testing::errors_of(testing::check_machine(machine));
-    if (!errors.empty()) fail("fsck: " + errors);
+    if (!site.cluster().fatal().empty()) fail(site.cluster().fatal());
+    const std::string wrong = ok() ? MasterStates(site.cluster()).compare_when_caught_up() : "";
+    if (!wrong.empty()) fail(wrong);
     if (site.cold)
       result_.coded += std::ranges::count_if(site.cold->chunks(), [](const auto& one) { return one.chunk.is_coded(); });
   }
@@ -351,6 +393,7 @@ class MirrorRun {
   SimSite::Outcome pull_;  // null: none is to run
   std::string unchecked_;  // the snapshot of the last round
   std::string last_error_;
+  bool has_faults_ = options_.faults != 0;
   bool promotes_ = false;  // `pull` may fail without a fault
   std::vector<std::pair<StateId, TreePicture>> received_;
   Simulator simulator_;

@@ -21,7 +21,8 @@ auto patiently(Simulator& simulator, Attempt attempt) {
 }  // namespace
 
 SimSite::SimSite(Simulator& simulator, const std::string& name, SimClusterOptions options)
-    : cluster_(simulator, name + "-", std::move(options)),
+    : name_(name),
+      cluster_(simulator, name + "-", std::move(options)),
       pull_node_(simulator.add_node(name + "-pull")),
       serve_node_(simulator.add_node(name + "-serve")),
       command_node_(simulator.add_node(name + "-command")) {}

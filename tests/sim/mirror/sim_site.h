@@ -35,6 +35,7 @@ class SimSite {
   SimSite& operator=(const SimSite&) = delete;
   Result<void> start();
 
+  const std::string& name() const { return name_; }
   SimCluster& cluster() { return cluster_; }
   InodeId top() const { return top_; }
   InodeId outside() const { return outside_; }
@@ -72,6 +73,7 @@ class SimSite {
   Task<void> run_serve(std::unique_ptr<WireEnd> pipe);
   Result<std::unique_ptr<SourceLink>> connect(World& world);
 
+  const std::string name_;
   SimCluster cluster_;
   SimNode& pull_node_;
   SimNode& serve_node_;

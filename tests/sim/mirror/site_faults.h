@@ -1,13 +1,14 @@
-// SiteFaults makes random faults at one site, one at a time. Each one heals automatically, except that the caller must
-// start a killed `pull` or command again.
+// SiteFaults makes random faults at one site: those of any cluster, and beside them those of a mirror's processes and
+// link. Each one heals automatically, except that the caller must start a killed `pull` or command again.
 //
-// One thread. Do not call it from an event of the simulator.
+// One thread.
 #pragma once
 
-#include <functional>
+#include <cstdint>
+#include <map>
 #include <string>
-#include <vector>
 
+#include "tests/sim/faults/cluster_faults.h"
 #include "tests/sim/mirror/sim_site.h"
 
 namespace cairn::mirror {
@@ -15,30 +16,27 @@ namespace cairn::mirror {
 class SiteFaults {
  public:
   static constexpr size_t kWritingMount = 1;
-  SiteFaults(SimSite& site, Random& random)
-      : site_(site), cluster_(site.cluster()), simulator_(cluster_.simulator()), random_(random) {}
+  // The site adds the clients to `options`.
+  SiteFaults(SimSite& site, Random& random, FaultedRun& run, FaultOptions options);
 
-  // Returns the kind of the fault; empty while the site recovers from the previous one.
-  std::string begin_one();
+  // Does nothing while the site recovers from the previous fault. May run the simulation.
+  void begin_one();
+  ClusterFaults& of_cluster() { return cluster_faults_; }
+  // By their names.
+  std::map<std::string, uint64_t> counts();
 
  private:
-  std::string fault_of_cluster();
-  std::string fault_of_mirror();
-  void heal_after(Duration time, std::function<void()> heal);
-  Duration some_time();
-  Crash some_crash();
-  SimNode& some_node();
-  void kill_master(size_t master);
-  void kill_server(size_t server);
-  void kill_writer();
-  void stop(SimNode& node, Duration time);
-  void fill_disks();
+  void tend();
+  std::string begin_fault_of_mirror();
+  void stop_receiver(SimNode& node);
+  void fill_all_disks();
 
   SimSite& site_;
-  SimCluster& cluster_;
   Simulator& simulator_;
   Random& random_;
-  TimePoint calm_at_{};
+  ClusterFaults cluster_faults_;
+  TimePoint calm_at_{};  // for faults of the mirror
+  std::map<std::string, uint64_t> counts_;
 };
 
 }  // namespace cairn::mirror

@@ -199,4 +199,17 @@ Task<std::string> TreeChanger::change_snapshots() {
   co_return fmt::format("{} a snapshot of directory {}", op.remove ? "delete" : "take", directory);
 }
 
+Task<Result<void>> remove_files(FileSystem& fs, InodeId directory) {
+  const Result<FileSystem::Listing> page = co_await fs.read_directory(directory, 0, 20, false);
+  if (!page) co_return page.error();
+  for (const DirectoryEntry& entry : page->entries) {
+    if (entry.type == FileType::kDirectory) {
+      (void)co_await remove_files(fs, entry.inode);
+    } else {
+      (void)co_await fs.unlink(directory, entry.name);
+    }
+  }
+  co_return Result<void>();
+}
+
 }  // namespace cairn::mirror

@@ -46,4 +46,7 @@ class TreeChanger {
   FileSystem::HandleId open_ = 0;
 };
 
+// At any depth. Directories stay, and errors are ignored.
+Task<Result<void>> remove_files(FileSystem& fs, InodeId directory);
+
 }  // namespace cairn::mirror
