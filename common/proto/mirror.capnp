@@ -190,9 +190,10 @@ struct MirrorStatus {
   state @4 :Data;                 # the snapshot with the mirror's newest state; empty: it has none
   lagMs @5 :UInt64;               # the age of that state, or else of the mirror
   report @6 :MirrorReport;
-  inRound @7 :Bool;               # this and the rest: only if it `receives`
+  inRound @7 :Bool;               # this and the next three: only if it `receives`
   isFinal @8 :Bool;
   demoted @9 :Bool;
   verifiedAt @10 :Int64;          # 0: never, or not since the metadata was repaired
   trouble @11 :Data;              # its warning in `cairn status`; empty: none
+  name @12 :Data;                 # of this end, as in the other end's `peer`
 }

@@ -5,6 +5,7 @@ cairn_library(master_trees
     clone_limits.cc
     cold_savings.cc
     freezer.cc
+    mirror_statuses.cc
     mirror_watch.cc
     orders.cc
     quota_freezes.cc

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "common/base/printable.h"
-#include "master/namespace/mirror/mirror_reads.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/trees/tree_settings.h"
+#include "master/trees/mirror_statuses.h"
 #include "master/trees/retention.h"
 
 namespace cairn {
@@ -50,9 +50,9 @@ Task<Result<std::vector<MirrorStatus>>> MirrorWatch::statuses() {
     return found;
   };
   if (!core_.machine().read(ReadMode::kMemoryOnly, any).value_or(true)) co_return std::vector<MirrorStatus>();
-  auto ask = [now = core_.world().clock().wall().ns](Machine& machine, ReadMode mode) {
-    return machine.read(mode, [now](const RecordReader& records) -> Result<std::vector<MirrorStatus>> {
-      return read_mirror_statuses(records, now);
+  auto ask = [cluster = core_.cluster(), now = core_.world().clock().wall().ns](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [cluster, now](const RecordReader& records) -> Result<std::vector<MirrorStatus>> {
+      return read_mirror_statuses(records, cluster, now);
     });
   };
   Result<std::vector<MirrorStatus>> all = co_await core_.read(std::move(ask));

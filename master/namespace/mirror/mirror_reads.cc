@@ -1,9 +1,6 @@
 #include "master/namespace/mirror/mirror_reads.h"
 
 #include <algorithm>
-#include <fmt/core.h>
-#include <string>
-#include <tuple>
 
 #include "common/namespace/mirror_fields.h"
 #include "master/namespace/mirror/mirror_states.h"
@@ -14,85 +11,13 @@ namespace cairn {
 namespace {
 
 constexpr size_t kStatesPerPage = 2000;
-constexpr size_t kMirrorStatusesMax = 200;
+
+}  // namespace
 
 std::string path_for_mirrors(const RecordReader& records, InodeId directory) {
   const std::string path = path_of(records, directory);
   return path.size() <= kMirrorTextBytesMax ? path : "..." + path.substr(path.size() - kMirrorTextBytesMax);
 }
-
-std::string lag_text(uint64_t ms) {
-  const uint64_t seconds = ms / 1000;
-  if (seconds < 120) return fmt::format("{} s", seconds);
-  return seconds < 7200 ? fmt::format("{} min", seconds / 60) : fmt::format("{} h", seconds / 3600);
-}
-
-bool is_late(const MirrorStatus& status) {
-  return status.report.max_lag_ms != 0 && status.lag_ms > status.report.max_lag_ms;
-}
-
-// What follows the mirror's name in a warning; empty if it is neither late nor failing.
-std::string lag_words(const MirrorStatus& status, const std::string& usual_remedy) {
-  if (!is_late(status) && status.report.error.empty()) return {};
-  const std::string lag = lag_text(status.lag_ms);
-  const std::string late = status.state.empty() ? " has had no complete state for " + lag : " is " + lag + " behind";
-  if (!status.report.error.empty()) return late + ": " + status.report.error;
-  if (status.report.pace_ms < status.report.max_lag_ms / 2) return late + ": " + usual_remedy;
-  return fmt::format("{}: programs rewrite parts of so many chunks that rounds are {} apart (--pace)", late,
-                     lag_text(status.report.pace_ms));
-}
-
-std::string trouble_of_mirror(const MirrorStatus& status, const MirrorCheck& check) {
-  const std::string mirror = "the mirror " + status.path;
-  if (!check.damaged.empty())
-    return fmt::format("{} differs from its source: {}: {}", mirror, check.damaged, check.difference);
-  std::string remedy = "check that 'cairn mirror pull' runs";
-  if (status.in_round) remedy = "a round is under way, or 'cairn mirror pull' has stopped";
-  if (status.is_final) remedy = "its source was demoted, so run 'cairn mirror promote'";
-  if (status.demoted) remedy = "it was demoted, so run 'cairn mirror pull' from the new source";
-  if (const std::string late = lag_words(status, remedy); !late.empty()) return mirror + late;
-  if (check.doubted_at <= check.verified_at || status.report.max_lag_ms == 0) return {};
-  return mirror + " is not yet compared with its source, since the metadata of one of them was repaired or recovered";
-}
-
-MirrorStatus status_at(const RecordReader& records, InodeId directory, uint64_t epoch, int64_t since, int64_t now) {
-  MirrorStatus status{.directory = directory, .path = path_for_mirrors(records, directory)};
-  if (const SnapshotRecord* snapshot = snapshot_with_epoch(records, *records.trees.find(directory), epoch)) {
-    status.state = snapshot->name;
-    since = state_of(records, {}, *snapshot).current_at;
-  }
-  status.lag_ms = static_cast<uint64_t>(std::max<int64_t>(now - since, 0) / 1'000'000);
-  return status;
-}
-
-MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, const MirrorRecord& mirror, int64_t now) {
-  MirrorStatus status = status_at(records, directory, mirror.base, mirror.since, now);
-  status.receives = true;
-  status.peer = mirror.source.empty() && mirror.round ? mirror.round->source : mirror.source;
-  status.report = mirror.report;
-  status.in_round = mirror.round.has_value();
-  status.is_final = mirror.is_final;
-  status.demoted = mirror.demoted;
-  if (mirror.check.doubted_at <= mirror.check.verified_at) status.verified_at = mirror.check.verified_at;
-  status.trouble = trouble_of_mirror(status, mirror.check);
-  return status;
-}
-
-MirrorStatus status_of_source(const RecordReader& records, InodeId directory, const MirrorPin& pin, int64_t now) {
-  MirrorStatus status = status_at(records, directory, pin.confirmed, pin.since, now);
-  status.peer = pin.mirror;
-  status.report = pin.report;
-  const std::string late = lag_words(status,
-                                     "check 'cairn mirror pull' at the other site, or end the mirror with "
-                                     "'cairn mirror forget'");
-  if (late.empty()) return status;
-  status.trouble = fmt::format("the mirror {} of {}{}", pin.mirror, status.path, late);
-  if (is_late(status) && !status.state.empty())
-    status.trouble += fmt::format(". The snapshot {} keeps old data for it", status.state);
-  return status;
-}
-
-}  // namespace
 
 Result<MirrorInfoReply> read_mirror_info(const RecordReader& records, const MirrorInfoRequest& request,
                                          ClusterId cluster, int64_t now) {
@@ -117,21 +42,6 @@ Result<MirrorInfoReply> read_mirror_info(const RecordReader& records, const Mirr
       reply.states.push_back(state_of(records, cluster, *snapshot));
   }
   return reply;
-}
-
-std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, int64_t now) {
-  std::vector<MirrorStatus> all;
-  records.trees.each([&](InodeId directory, const TreeRecord& tree) {
-    if (tree.mirror) all.push_back(status_of_mirror(records, directory, *tree.mirror, now));
-    for (const MirrorPin& pin : tree.pins)
-      all.push_back(status_of_source(records, directory, pin, now));
-  });
-  std::ranges::sort(all, {}, [](const MirrorStatus& status) {
-    return std::tuple(status.trouble.empty(), std::string_view(status.path), !status.receives,
-                      std::string_view(status.peer));
-  });
-  if (all.size() > kMirrorStatusesMax) all.resize(kMirrorStatusesMax);
-  return all;
 }
 
 }  // namespace cairn

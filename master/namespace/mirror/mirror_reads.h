@@ -2,7 +2,7 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
+#include <string>
 
 #include "common/proto/messages.h"
 #include "master/namespace/record_reader.h"
@@ -11,7 +11,7 @@ namespace cairn {
 
 Result<MirrorInfoReply> read_mirror_info(const RecordReader& records, const MirrorInfoRequest& request,
                                          ClusterId cluster, int64_t now);
-// Both ends of all mirrors. Those with trouble come first, because a long list is cut.
-std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, int64_t now);
+// Only the end of a very long path.
+std::string path_for_mirrors(const RecordReader& records, InodeId directory);
 
 }  // namespace cairn

@@ -1,0 +1,16 @@
+// The lag and the warning of each mirror, for `cairn status`. Call this through Machine::read().
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "common/proto/messages.h"
+#include "master/namespace/record_reader.h"
+
+namespace cairn {
+
+// Both ends of all mirrors. Those with trouble come first, because a long list is cut. `now` is the leader's wall
+// clock.
+std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, ClusterId cluster, int64_t now);
+
+}  // namespace cairn
