@@ -111,12 +111,13 @@ class RoundOffer {
   }
 
   // A source that is itself a mirror passes on its newest state. No state: it has no newer one.
+  // The wait uses this machine's timer, because the leader's clock may go back.
   Task<Result<StateId>> wait_for_target() {
-    const int64_t began = info_.now;
+    const TimePoint began = site_.world().clock().now();
     for (;;) {
       const MirrorState* base = info_.with_id(request_.base);
       const bool waits = base != nullptr && request_.every_ms != 0;
-      const uint64_t waited_ms = static_cast<uint64_t>(std::max<int64_t>(info_.now - began, 0) / 1'000'000);
+      const auto waited_ms = static_cast<uint64_t>((site_.world().clock().now() - began) / 1ms);
       const uint64_t age_ms = waits ? std::max(info_.age_ms(*base), waited_ms) : UINT64_MAX;
       if (info_.mirror) {
         if (info_.base() != nullptr && info_.base()->id != request_.base) co_return info_.base()->id;
