@@ -31,7 +31,7 @@ int send_to_output(const StreamArguments& arguments) {
 }
 
 void print_checked(const mirror::Begin& begin, uint64_t bytes) {
-  const std::string content = begin.base ? "the changes since " + utc_text(begin.base.created) : "everything";
+  const std::string content = begin.base ? "the changes since " + mirror::base_in_words(begin) : "everything";
   print_line("complete: the snapshot {} of {} from the cluster {}, with {}, in {}", begin.name,
              utc_text(begin.target.created), begin.target.cluster, content, human_bytes(bytes));
 }

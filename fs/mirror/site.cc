@@ -120,6 +120,10 @@ Task<Result<void>> Site::find_directory() {
   co_return Result<void>();
 }
 
+std::string Site::revert_command(const MirrorState* state) const {
+  return fmt::format("'cairn mirror revert {} {}'", options_.as_argument, state != nullptr ? state->name : "--empty");
+}
+
 Result<void> Site::check_not_stopped() const {
   if (!stopper_.stop_requested()) return {};
   return Error(ErrorCode::kCancelled, "it was interrupted");

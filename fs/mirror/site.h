@@ -19,6 +19,8 @@ struct SiteOptions {
   InodeId directory;     // 0: the one at `path`
   std::string path;      // in the cluster. With `directory`: where that must still be; empty: anywhere
   uint32_t uid = 0;      // for the events
+
+  std::string as_argument = "DIRECTORY";  // how commands in messages name it
 };
 
 // The masters' answer about the directory, with all its states.
@@ -50,6 +52,8 @@ class Site {
   InodeId directory() const { return options_.directory; }
   // With the directory and its path, so that another Site can find out if it was replaced.
   const SiteOptions& options() const { return options_; }
+  // The command for a message, in quotes. Without a state, it empties the mirror.
+  std::string revert_command(const MirrorState* state) const;
   Result<void> check_not_stopped() const;
   Task<Result<void>> sleep_for(Duration time) { return stopper_.sleep_for(time); }
 

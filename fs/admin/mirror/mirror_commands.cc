@@ -1,8 +1,11 @@
 #include "fs/admin/mirror/mirror_commands.h"
 
+#include <algorithm>
+#include <cctype>
 #include <csignal>
 #include <fcntl.h>
 #include <filesystem>
+#include <optional>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <utility>
@@ -18,7 +21,6 @@
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/mirror/service/serve.h"
-#include "fs/mirror/service/stored_streams.h"
 #include "fs/mirror/site.h"
 #include "fs/mirror/verify/hashes.h"
 
@@ -85,9 +87,21 @@ class CommandLoop {
   TaskGroup signals_{world_->executor(), world_->clock()};
 };
 
+// No value if a shell would need quotes.
+std::optional<std::string> as_argument(const MirrorPlace& place) {
+  const auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::string_view("/._-+:,@").contains(static_cast<char>(c));
+  };
+  std::error_code unknown;
+  const std::string path = place.masters.empty() ? std::filesystem::absolute(place.path, unknown).string() : place.path;
+  if (path.empty() || !std::ranges::all_of(path + place.masters, is_plain)) return std::nullopt;
+  return place.masters.empty() ? path : "--master " + place.masters + " " + path;
+}
+
 Result<SiteOptions> find_site(const MirrorPlace& place) {
   SiteOptions site{.client = {.program = "cairn mirror " + std::string(version()), .threads = default_io_threads()},
                    .uid = ::geteuid()};
+  site.as_argument = as_argument(place).value_or(site.as_argument);
   if (!place.masters.empty()) {
     Result<std::vector<Address>> masters = parse_masters(place.masters);
     if (!masters) return masters.error();
@@ -103,11 +117,15 @@ Result<SiteOptions> find_site(const MirrorPlace& place) {
   return site;
 }
 
+bool is_missing_on_mount(const MirrorPlace& place) {
+  return place.masters.empty() && ::access(place.path.c_str(), F_OK) != 0 && errno == ENOENT;
+}
+
 // Only on a Cairn mount: the directory of a mount that is missing must stay empty.
 Result<SiteOptions> find_or_create_site(const MirrorPlace& place) {
   std::error_code unknown;
   const std::filesystem::path path = std::filesystem::absolute(without_trailing_slashes(place.path), unknown);
-  if (place.masters.empty() && ::access(path.c_str(), F_OK) != 0 && errno == ENOENT) {
+  if (is_missing_on_mount(place)) {
     if (const Result<MountedFile> parent = find_file(path.parent_path(), "", {.follow = true}); !parent)
       return parent.error();
     if (::mkdir(path.c_str(), S_IRWXU) != 0 && errno != EEXIST) return errno_error(place.path);
@@ -192,12 +210,17 @@ Result<std::string> checksum_of_snapshot(const MirrorPlace& snapshot) {
                                [&](Site& site) { return mirror::snapshot_checksum(site, *name); });
 }
 
+// A stream that is refused at its start leaves no new directory.
 Result<void> receive_stream(const MirrorPlace& place, const std::function<void(const std::string&)>& received) {
+  const bool is_new = is_missing_on_mount(place);
   const Result<SiteOptions> options = find_or_create_site(place);
   CommandLoop loop;
   DescriptorPipe pipe = loop.standard_pipe();
-  return loop.on_site(options, Site::Role::kReceiver,
-                      [&](Site& site) { return mirror::receive_streams(site, pipe, received); });
+  const Result<void> done = loop.on_site(options, Site::Role::kReceiver,
+                                         [&](Site& site) { return mirror::receive_streams(site, pipe, received); });
+  if (!done && is_new && options && mirror_statuses(place).failed_with(ErrorCode::kNotFound))
+    (void)::rmdir(place.path.c_str());
+  return done;
 }
 
 Result<void> check_stream(const std::function<void(const mirror::Begin&, uint64_t)>& checked) {

@@ -10,6 +10,7 @@
 #include "common/base/result.h"
 #include "fs/mirror/service/pull.h"
 #include "fs/mirror/service/roles.h"
+#include "fs/mirror/service/stored_streams.h"
 
 namespace cairn {
 

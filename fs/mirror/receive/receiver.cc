@@ -75,7 +75,7 @@ Result<void> Receiver::named(const Result<void>& result, const std::string& name
 
 // The old work directory of an unfinished round may be part of a revert's base, so a revert needs another name.
 Task<Result<void>> Receiver::apply(Begin begin) {
-  work_.emplace(site_.fs(), site_.directory(), reverts_ ? begin.base : begin.target);
+  work_.emplace(site_, reverts_ ? begin.base : begin.target);
   names_.emplace(site_, info_, cursor_, *work_);
   position_ = begin.position;
   if (reverts_) co_return Result<void>();

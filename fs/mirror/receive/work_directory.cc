@@ -10,9 +10,10 @@
 namespace cairn::mirror {
 
 // Users of the source cannot guess the nanoseconds, and so cannot take the name.
-WorkDirectory::WorkDirectory(FileSystem& fs, InodeId top, const StateId& round)
-    : fs_(fs),
-      top_(top),
+WorkDirectory::WorkDirectory(Site& site, const StateId& round)
+    : site_(site),
+      fs_(site.fs()),
+      top_(site.directory()),
       name_(fmt::format(".cairn-receiving-{}-{:x}", round.epoch, static_cast<uint64_t>(round.created))) {}
 
 Task<Result<InodeId>> WorkDirectory::find() {
@@ -35,12 +36,13 @@ Task<Result<InodeId>> WorkDirectory::find_or_create() {
 Task<Result<void>> WorkDirectory::remove() {
   const Result<InodeId> found = co_await find();
   if (!found || !*found) co_return found ? Result<void>() : found.error();
-  Result<void> done = co_await empty_directory(fs_, std::exchange(inode_, {}), name_);
+  Result<void> done = co_await empty_directory(site_, std::exchange(inode_, {}), name_);
   if (done) done = co_await fs_.remove_directory(top_, name_);
   co_return done;
 }
 
-Task<Result<void>> empty_directory(FileSystem& fs, InodeId directory, std::string path) {
+Task<Result<void>> empty_directory(Site& site, InodeId directory, std::string path) {
+  FileSystem& fs = site.fs();
   struct Level {
     InodeId inode;
     std::string name;
@@ -50,6 +52,7 @@ Task<Result<void>> empty_directory(FileSystem& fs, InodeId directory, std::strin
   levels.push_back(
       {.inode = directory, .name = std::move(path), .entries = Listing(fs, directory, Listing::With::kNames)});
   for (;;) {
+    if (const Result<void> running = site.check_not_stopped(); !running) co_return running;
     Result<std::optional<DirectoryEntry>> next = co_await levels.back().entries.next();
     Result<void> done = next ? Result<void>() : next.error();
     std::string name;

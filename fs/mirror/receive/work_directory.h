@@ -6,14 +6,14 @@
 
 #include <string>
 
-#include "fs/client/file_system.h"
+#include "fs/mirror/site.h"
 
 namespace cairn::mirror {
 
 class WorkDirectory {
  public:
   // `round` makes its name unique.
-  WorkDirectory(FileSystem& fs, InodeId top, const StateId& round);
+  WorkDirectory(Site& site, const StateId& round);
 
   const std::string& name() const { return name_; }
   // 0 if it does not exist.
@@ -23,6 +23,7 @@ class WorkDirectory {
   Task<Result<void>> remove();
 
  private:
+  Site& site_;
   FileSystem& fs_;
   const InodeId top_;
   const std::string name_;
@@ -30,6 +31,6 @@ class WorkDirectory {
 };
 
 // Removes everything in a directory, at any depth. Errors name the path below `path`.
-Task<Result<void>> empty_directory(FileSystem& fs, InodeId directory, std::string path);
+Task<Result<void>> empty_directory(Site& site, InodeId directory, std::string path);
 
 }  // namespace cairn::mirror

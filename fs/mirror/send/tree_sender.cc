@@ -65,6 +65,7 @@ TreeSender::TreeSender(Site& site, RecordSink& sink, std::optional<MirrorState> 
       places_(site.fs(), base_ ? base_->top : InodeId()),
       output_(site, sink, places_, begin_, {base_ ? base_->epoch : 0, target_.epoch}) {
   begin_.base = base_ ? base_->id : StateId();
+  begin_.base_name = base_ ? base_->name : "";
   begin_.target = target_.id;
   begin_.name = target_.name;
   begin_.position = output_.first_position();

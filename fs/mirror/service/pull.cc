@@ -27,18 +27,16 @@ uint64_t verification_rate(const MirrorCheck& check, int64_t now, uint64_t usual
   return rests ? 0 : usual;
 }
 
-Error diverged(const SiteInfo& info, const StateId& common) {
+Error diverged(const Site& site, const MirrorState* common) {
   const std::string problem = "the source does not have this mirror's newest state";
-  if (const MirrorState* state = info.with_id(common)) {
-    return {
-        ErrorCode::kConflict,
-        fmt::format("{0}. Their last common state is {1}. To go back there, run 'cairn mirror revert DIRECTORY {1}'. "
-                    "That keeps the present content as a snapshot",
-                    problem, state->name)};
+  if (common == nullptr) {
+    return {ErrorCode::kConflict, fmt::format("{}, nor any other of its states. Check that it serves the right "
+                                              "directory. To copy everything again, run {}",
+                                              problem, site.revert_command(nullptr))};
   }
-  return {ErrorCode::kConflict, problem +
-                                    ", nor any other of its states. Check that it serves the right directory. To copy "
-                                    "everything again, run 'cairn mirror revert DIRECTORY --empty'"};
+  return {ErrorCode::kConflict, fmt::format("{}. Their last common state is {}. To go back there, run {}. That keeps "
+                                            "the present content as a snapshot",
+                                            problem, common->name, site.revert_command(common))};
 }
 
 }  // namespace
@@ -171,7 +169,7 @@ Task<Result<void>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusa
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
   if (refusal.reason == Refusal::Reason::kNoBase) {
     is_over_ = true;
-    co_return diverged(*info, refusal.common);
+    co_return diverged(site, info->with_id(refusal.common));
   }
   if (refusal.reason != Refusal::Reason::kNoTarget || !mirror.round)
     co_return Error(ErrorCode::kIo, "at the source: " + refusal.message);

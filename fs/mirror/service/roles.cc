@@ -24,14 +24,14 @@ Task<Result<SiteInfo>> take_by_force(Site& site) {
 }
 
 Task<Result<void>> remove_everything(Site& site) {
-  Result<void> done = co_await empty_directory(site.fs(), site.directory(), ".");
+  Result<void> done = co_await empty_directory(site, site.directory(), ".");
   if (done) done = co_await site.fs().sync_all(site.world().clock().now() + site.options().client.request_timeout);
   if (const std::optional<Error> loss = site.fs().take_loss()) done = *loss;
   if (done) done = co_await site.apply({.change = MirrorChange::kFinish});
   co_return done;
 }
 
-Result<void> check_can_be_promoted(const SiteInfo& info, bool force) {
+Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool force) {
   if (!info.mirror) return Error(ErrorCode::kInvalid, "it is not a mirror");
   if (info.mirror->demoted && !force)
     return Error(ErrorCode::kInvalid,
@@ -39,15 +39,16 @@ Result<void> check_can_be_promoted(const SiteInfo& info, bool force) {
                  "mirror was promoted, and add --force");
   if (info.base() != nullptr || info.mirror->demoted || !force) return {};
   return Error(ErrorCode::kInvalid,
-               "it has no complete state, because its first round is unfinished. Nothing was changed. To give it up, "
-               "run 'cairn mirror revert DIRECTORY --empty', and remove the directory");
+               fmt::format("it has no complete state, because its first round is unfinished. Nothing was changed. To "
+                           "give it up, run {}, and remove the directory",
+                           site.revert_command(nullptr)));
 }
 
 Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::function<void()> waiting) {
   const TimePoint deadline = site.world().clock().now() + patience;
   for (;;) {
     const Result<SiteInfo> info = co_await site.info();
-    Result<void> done = info ? check_can_be_promoted(*info, false) : info.error();
+    Result<void> done = info ? check_can_be_promoted(site, *info, false) : info.error();
     if (!done) co_return done;
     const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
     if (mirror.is_final && !mirror.round) co_return done;
@@ -104,7 +105,7 @@ Result<std::string> choose_successor(const SiteInfo& info, const std::string& to
   if (info.pin_of(to) != nullptr) return to;
   std::string names;
   for (const MirrorPin& pin : info.pins)
-    names += (names.empty() ? "" : ", ") + pin.mirror;
+    names += (names.empty() ? "" : ", ") + pin.mirror + (pin.report.host.empty() ? "" : " on " + pin.report.host);
   if (names.empty()) return Error(ErrorCode::kNotFound, "it has no mirror: leave out --to");
   return Error(ErrorCode::kInvalid, "choose the mirror that becomes the source with --to: " + names);
 }
@@ -169,9 +170,9 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   if (!force) done = co_await wait_for_final_state(site, patience, std::move(waiting));
   if (!done) co_return done.error();
   Result<SiteInfo> info = co_await site.info();
-  done = info ? check_can_be_promoted(*info, force) : info.error();
+  done = info ? check_can_be_promoted(site, *info, force) : info.error();
   if (done) info = co_await take_by_force(site);
-  if (done) done = info ? check_can_be_promoted(*info, force) : info.error();
+  if (done) done = info ? check_can_be_promoted(site, *info, force) : info.error();
   if (!done) co_return done.error();
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
   Promotion promotion{.is_final = mirror.is_final};

@@ -43,7 +43,7 @@ Task<Result<void>> pass_round(StreamReader& reader, RecordSink* sink) {
 }
 
 // The masters check this, too, but do not know the remedy.
-Result<void> check_fits(const SiteInfo& info, const Begin& begin) {
+Result<void> check_fits(const Site& site, const SiteInfo& info, const Begin& begin) {
   const MirrorState* base = info.base();
   if (base != nullptr && base->id == begin.target)
     return Error(ErrorCode::kExists, fmt::format("it has this state already, as the snapshot '{}'", base->name));
@@ -54,21 +54,19 @@ Result<void> check_fits(const SiteInfo& info, const Begin& begin) {
                  "difference, with --since");
   if (const MirrorState* older = info.with_id(begin.base); older != nullptr && info.mirror) {
     return Error(ErrorCode::kConflict,
-                 fmt::format("the stream begins at '{0}', which is not the newest state. To go back "
-                             "there, run 'cairn mirror revert DIRECTORY {0}'",
-                             older->name));
+                 fmt::format("the stream begins at '{}', which is not the newest state. To go back there, run {}",
+                             older->name, site.revert_command(older)));
   }
   if (info.with_id(begin.base) != nullptr)
     return Error(ErrorCode::kConflict, "it is not a mirror: 'cairn mirror demote' makes it one");
-  return Error(
-      ErrorCode::kConflict,
-      fmt::format("the stream begins at a snapshot of {} from the cluster {}, which this directory does not have",
-                  utc_text(begin.base.created), begin.base.cluster));
+  return Error(ErrorCode::kConflict,
+               fmt::format("the stream begins at {} from the cluster {}, which this directory does not have",
+                           base_in_words(begin), begin.base.cluster));
 }
 
 Task<Result<std::string>> receive_round(Site& site, StreamReader& reader, Begin begin) {
   Result<SiteInfo> info = co_await site.info();
-  Result<void> done = info ? check_fits(*info, begin) : info.error();
+  Result<void> done = info ? check_fits(site, *info, begin) : info.error();
   if (done) info = co_await take(site, true, kEarlierReceiverWait);
   if (!done || !info) co_return done ? info.error() : done.error();
   Receiver receiver(site, *info, {.report = info->mirror.value_or(MirrorRecord()).report});
@@ -77,11 +75,10 @@ Task<Result<std::string>> receive_round(Site& site, StreamReader& reader, Begin 
   if (done) done = co_await pass_round(reader, &receiver);
   co_await receiver.stop();
   if (!done && has_begun) {
-    const std::string undo = info->base() != nullptr ? info->base()->name : "--empty";
     co_return Error(done.code(),
                     fmt::format("{}. The snapshots are unchanged, but the directory is between two states: "
-                                "receive the stream again, or run 'cairn mirror revert DIRECTORY {}'",
-                                reason_of(done.error()), undo));
+                                "receive the stream again, or run {}",
+                                reason_of(done.error()), site.revert_command(info->base())));
   }
   if (done) info = co_await site.info();
   if (!done || !info) co_return done ? info.error() : done.error();
@@ -89,6 +86,11 @@ Task<Result<std::string>> receive_round(Site& site, StreamReader& reader, Begin 
 }
 
 }  // namespace
+
+std::string base_in_words(const Begin& begin) {
+  const std::string snapshot = begin.base_name.empty() ? "a snapshot" : "the snapshot " + begin.base_name;
+  return snapshot + " of " + utc_text(begin.base.created);
+}
 
 Task<Result<uint64_t>> send_snapshot(Site& site, Pipe& pipe, std::string snapshot, std::string since) {
   const Result<SiteInfo> info = co_await site.info();

@@ -21,4 +21,7 @@ Task<Result<void>> receive_streams(Site& site, Pipe& pipe, std::function<void(co
 // Needs no cluster. `checked` gets a stream's first record, and its size.
 Task<Result<void>> check_streams(Pipe& pipe, std::function<void(const Begin&, uint64_t)> checked);
 
+// Such as "the snapshot monday of 2026-12-21T18:00:00Z".
+std::string base_in_words(const Begin& begin);
+
 }  // namespace cairn::mirror

@@ -54,6 +54,7 @@ bool RecordOrder::allows(const Begin& begin) {
   stage_ = Stage::kLeaves;
   has_base_ = static_cast<bool>(begin.base);
   path_names_ = 0;
+  if (!begin.base_name.empty() && !is_name(begin.base_name)) return false;
   return begin.target && is_name(begin.name) && begin.resent.size() <= kMirrorTextBytesMax &&
          std::max(begin.source.size(), begin.position.size()) <= kMaxNameBytes;
 }

@@ -26,6 +26,7 @@ static void visit(FieldDecoder& io, FileAttributes& v) {
 
 static void visit(auto& io, Begin& v) {
   io(v.base, v.target, v.name, v.source, v.age_ms, v.is_final, v.repaired_at, v.resent, v.position);
+  if (io.has_more(!v.base_name.empty())) io(v.base_name);
 }
 static void visit(auto& io, Path& v) {
   io(v.kept, v.names);

@@ -45,6 +45,7 @@ struct Begin {
   int64_t repaired_at = 0;  // MirrorPin::repaired_at
   std::string resent;       // MirrorRound::resent
   std::string position;
+  std::string base_name;  // of the base's snapshot at the sender, for messages
 };
 // Changes the *current path* in the base: keeps its first names, and adds others.
 struct Path {

@@ -51,7 +51,7 @@ Task<Result<void>> CheckReceiver::store(Checked checked) {
     check.damaged = shortened(path);
     check.resend = finding_->can_be_resent && check.damaged == path && check_.damaged != path;
     check.difference = shortened(finding_->words + (check.resend ? "; the next round sends it again"
-                                                                 : "; run 'cairn mirror revert DIRECTORY --empty'"));
+                                                                 : "; run " + site_.revert_command(nullptr)));
   } else {
     op.completes = checked.cursor.empty();
     check = {.cursor = std::move(checked.cursor), .doubted_at = check_.doubted_at};
