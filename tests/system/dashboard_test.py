@@ -12,6 +12,7 @@ import urllib.parse
 
 from local_cluster import PATIENCE, main, run, wait_for
 from support.browser import browser, dashboard
+from support.mirrors import pull_once, status_of
 from support.tree_tools import attempt, cairn
 from support.workloads import MARKUP, program
 
@@ -212,6 +213,14 @@ def lose_the_dashboard(page, cluster):
     while_it_hangs("const later = setTimeout; window.setTimeout = (call) => later(call, 500)", "", "server does not answer")
 
 
+def see_a_mirror(page, mnt):
+    assert "Mirrors" not in page.text()
+    os.mkdir(f"{mnt}/source")
+    pull_once(f"{mnt}/mirrored", f"{mnt}/source")
+    for text in ("Mirrors", "/mirrored", status_of(f"{mnt}/mirrored")["state"]):
+        page.shows(text)
+
+
 def the_page_shows_and_changes_the_cluster(cluster):
     cluster.master_count, cluster.chunkservers = 3, 4
     cluster.up()
@@ -224,6 +233,7 @@ def the_page_shows_and_changes_the_cluster(cluster):
         assert "token" not in page.driver.current_url
         change_data(page, mnt)
         see_cold_data(page, mnt)
+        see_a_mirror(page, mnt)
         change_servers(page, cluster)
         break_a_lock(page, cluster, mnt)
         see_findings_and_events(page, cluster, link)

@@ -5,6 +5,7 @@ import os
 import shutil
 import sys
 import tempfile
+import textwrap
 import time
 import traceback
 
@@ -103,6 +104,27 @@ def services_wait_for_a_mount_that_waits_for_its_masters(c):
       cp /tmp/mount.conf /etc/cairn/mount.conf; systemctl start cairn-mount@mnt-cairn""")
 
 
+def a_mirror_runs_as_a_service_through_ssh(c):
+    """The desk plays both sites. The machine a1 refuses connections."""
+    desk = c.hosts["desk"]
+    desk.write("/etc/cairn/mirror-db.conf", textwrap.dedent(c.manual.block("CAIRN_MIRROR_DIRECTORY")).replace("/db", "/copy"))
+    permission = c.manual.block("restrict,command=").split("ssh-ed25519")[0]
+    desk.run(f"""cd /root/.ssh; ssh-keygen -q -t ed25519 -N '' -f mirror
+      echo '{permission.strip()}' $(cat mirror.pub) >>authorized_keys
+      printf 'Host a1\\nPort 9\\nHost a1 a2\\nHostName desk\\nIdentityFile ~/.ssh/mirror\\n' >>config
+      mkdir /mnt/cairn/db; seq 100000 >/mnt/cairn/db/numbers
+      ssh a2 </dev/null
+      systemctl enable --now cairn-mirror@db""")
+    wait_for("the first round", lambda: desk.attempt("cmp /mnt/cairn/db/numbers /mnt/cairn/copy/numbers")[0] == 0)
+    assert "Connection refused" in desk.run("journalctl -u cairn-mirror@db")
+    desk.run("echo last >/mnt/cairn/db/last; cairn mirror demote /mnt/cairn/db; cairn mirror promote /mnt/cairn/copy")
+    assert desk.run("cat /mnt/cairn/copy/last") == "last\n"
+    show = "systemctl show -p ActiveState,Result cairn-mirror@db"
+    wait_for("the service to end", lambda: sorted(desk.run(show).split()) == ["ActiveState=inactive", "Result=success"])
+    desk.run("""systemctl disable cairn-mirror@db; cairn mirror promote --force /mnt/cairn/db
+      for one in db copy; do cairn mirror forget /mnt/cairn/$one $(cairn mirror status /mnt/cairn/$one | awk 'NR == 2 { print $4 }'); done""")
+
+
 def packages_remount_only_on_request(c):
     desk = c.hosts["desk"]
     program = "readlink /proc/$(systemctl show -p MainPID --value cairn-mount@mnt-cairn)/exe"
@@ -179,7 +201,7 @@ def an_export_replaces_masters_that_are_lost(c):
 STEPS = [the_manual_makes_a_cluster, every_master_is_healthy_and_one_leads, a_server_that_fails_often_is_started_again,
          chunkservers_may_read_what_disks_report_about_themselves,
          a_mount_comes_back_when_its_processes_are_killed, services_wait_for_a_mount_that_waits_for_its_masters,
-         packages_remount_only_on_request,
+         a_mirror_runs_as_a_service_through_ssh, packages_remount_only_on_request,
          needrestart_leaves_the_services_alone, a_line_in_fstab_mounts, packages_stop_what_they_remove]
 LONG_STEPS = [everything_comes_back_after_a_power_failure, machines_are_switched_off_in_order,
               an_export_replaces_masters_that_are_lost]

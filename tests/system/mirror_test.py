@@ -7,11 +7,13 @@ import json
 import os
 import random
 import re
+import shutil
 import signal
 import subprocess
 
 from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
 from support.coded_files import forms
+from support.dumps import import_into, restore_finished
 from support.hosts import SOURCE
 from support.mirrors import pull_once, pulling, second_site, serving, status_of, wait_rounds
 from support.tree_tools import (ALICE, MIB, assert_consistent, assert_tree, attempt, cairn, cairn_json, describe, make_directory,
@@ -49,6 +51,7 @@ def the_manual_leads_to_a_failover_and_back(cluster):
         refusal = do("names the common state", check=False)
         assert refusal.returncode == 1, refusal.stdout
         state = re.search(r"last common state is (\S+)\.", refusal.stdout)[1]
+        assert f"'cairn mirror revert {cluster.folder}/a/db {state}'" in refusal.stdout, refusal.stdout
         assert do("before-revert", state).stdout.endswith("one\nthree\none\ntwo\n")
         assert "has everything that its source had" in do("demote /mnt/b/db").stdout
         write(f"{cluster.folder}/a/db/log", b"four")
@@ -80,7 +83,8 @@ def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
 
     monday, tuesday = read(f"{cluster.folder}/monday.cairn"), read(f"{cluster.folder}/tuesday.cairn")
     assert cairn("send", "--dry-run", f"{db}/.snapshots/monday").startswith(f"{len(monday)} bytes")
-    assert b"which this directory does not have" in receive(tuesday).stderr
+    assert b"begins at the snapshot monday" in receive(tuesday).stderr
+    assert not os.path.exists(f"{mount}/again")
     assert receive(monday).returncode == 0
     changed = tuesday[:-MIB] + bytes([tuesday[-MIB] ^ 1]) + tuesday[1 - MIB:]
     for stream, reason in ((tuesday[:-1], b"cut off"), (changed, b"damaged"), (monday, b"already"), (b"text" * 9, b"not a stream")):
@@ -118,6 +122,7 @@ def coded_files_are_mirrored_and_both_sites_notice_a_stall(cluster):
             os.pwrite(f.fileno(), b"changed", 5 * MIB)
         assert int(re.search(r"in (\d+) bytes", pull_once(mirror, source))[1]) < 10_000
         assert_tree(mirror, describe(source))
+        assert status_of(source)["peer"] == status_of(mirror)["name"] != status_of(mirror)["peer"] == status_of(source)["name"]
 
         with pulling(mirror, source, "--max-lag", "2s", "--link", link) as pull:
             wait_for("the link and the verification", lambda: os.path.islink(link) and status_of(mirror)["verified"])
@@ -136,6 +141,23 @@ def coded_files_are_mirrored_and_both_sites_notice_a_stall(cluster):
         refused("says: no route", "mirror", "pull", mirror, "--once", "--from", "echo no route >&2")
         assert "no route" in status_of(mirror)["error"]
         assert_consistent(site)
+
+
+def the_trees_are_compared_after_a_recovery(cluster):
+    mount, = start(cluster)
+    source, mirror, dump = make_directory(f"{mount}/db"), f"{mount}/copy", f"{cluster.folder}/dump"
+    write(f"{source}/file")
+    pull_once(mirror, source)
+    cairn("metadata", "export", dump, "--master", cluster.masters())
+    cluster.kill("master")
+    shutil.rmtree(f"{cluster.dir}/master")
+    import_into(cluster, dump)
+    cluster.start("master")
+    wait_for("the recovery", lambda: restore_finished(cluster))
+    assert "not yet compared" in status_of(mirror)["warning"]
+    for _ in range(2):  # the first round reports the source's recovery
+        pull_once(mirror, source, "--verify-rate", "0")
+    assert status_of(mirror)["warning"] is None and status_of(mirror)["verified"]
 
 
 def a_mirror_inside_its_source_is_refused(cluster):
@@ -173,4 +195,5 @@ def diff_finds_data_with_a_restored_time(cluster):
 
 if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
-          coded_files_are_mirrored_and_both_sites_notice_a_stall, a_mirror_inside_its_source_is_refused, diff_finds_data_with_a_restored_time])
+          coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
+          a_mirror_inside_its_source_is_refused, diff_finds_data_with_a_restored_time])

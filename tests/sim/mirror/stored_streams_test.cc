@@ -17,6 +17,15 @@ class StoredStreams : public TwoSites {
     take("base");
     must(receive(b_, send(a_, "base")));
   }
+  void share_wrong_data() {
+    write(a_, "file", "right");
+    take("base");
+    std::vector<Record> records = must(records_of(send(a_, "base")));
+    for (Record& record : records) {
+      if (auto* data = std::get_if<Data>(&record)) data->bytes = Buffer::copy_of("wrong");
+    }
+    must(receive(b_, stream_of(std::move(records))));
+  }
   // A round from the mirror's newest state.
   Result<void> forge(std::vector<Record> records) {
     const Begin begin{.base = must(b_.info()).states.at(0).id,
@@ -90,14 +99,23 @@ TEST_F(StoredStreams, NoRecordTouchesTheSnapshots) {
   EXPECT_EQ(first_difference(must(b_.picture(base)), must(a_.picture(a_.top()))), "");
 }
 
+TEST_F(StoredStreams, AMissingBaseIsNamed) {
+  take("monday");
+  take("tuesday");
+  EXPECT_THAT(message_of(receive(b_, send(a_, "tuesday", "monday"))), HasSubstr("begins at the snapshot monday of"));
+}
+
+TEST_F(StoredStreams, AMirrorThatDiffersIsPromotedOnlyByForce) {
+  share_wrong_data();
+  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+  must(demote_site(a_));
+  must(pull_once());
+  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("differs from its source at file"));
+  must(promote_site(b_, true));
+}
+
 TEST_F(StoredStreams, VerificationFindsAndRepairsWrongData) {
-  write(a_, "file", "right");
-  take("base");
-  std::vector<Record> records = must(records_of(send(a_, "base")));
-  for (Record& record : records) {
-    if (auto* data = std::get_if<Data>(&record)) data->bytes = Buffer::copy_of("wrong");
-  }
-  must(receive(b_, stream_of(std::move(records))));
+  share_wrong_data();
   must(pull_once());
   EXPECT_EQ(record_of(b_).check.damaged, "file");
   must(pull_once());

@@ -1,0 +1,160 @@
+// The limits in docs/mirror.md: extreme trees, and what stops a round.
+#include "tests/sim/mirror/two_sites.h"
+#include "tests/sim/server_image.h"
+#include "tests/support/repetitions.h"
+
+namespace cairn::mirror {
+namespace {
+
+using testing::HasSubstr;
+
+Task<Result<void>> add_links(FileSystem& fs, InodeId file, InodeId directory, uint64_t count) {
+  for (uint64_t i = 0; i < count; ++i) {
+    const Result<Entry> linked = co_await fs.link(file, directory, std::to_string(i));
+    if (!linked) co_return linked.error();
+  }
+  co_return Result<void>();
+}
+
+// Returns the deepest directory.
+Task<Result<InodeId>> add_levels(FileSystem& fs, InodeId directory, uint64_t count) {
+  for (uint64_t i = 0; i < count; ++i) {
+    const Result<Entry> made = co_await fs.make_directory(directory, "d", 0755, {});
+    if (!made) co_return made.error();
+    directory = made->attributes.inode;
+  }
+  co_return directory;
+}
+
+class MirrorLimits : public TwoSites {
+ protected:
+  InodeId add_directory(const std::string& name) {
+    return must(a_.observe(a_.observer().make_directory(a_.top(), name, 0755, {}))).attributes.inode;
+  }
+  void expect_equal_after_a_round() {
+    must(pull_once());
+    EXPECT_EQ(difference(a_, b_), "");
+  }
+};
+
+// With more than 1,024 names, a file no longer knows all its directories.
+TEST_F(MirrorLimits, AFileWithVeryManyNamesStaysOneFile) {
+  const InodeId file = write(a_, "file", "one");
+  const InodeId links = add_directory("links");
+  must(a_.observe(add_links(a_.observer(), file, links, repetitions(1030U, kMaxLinks - 1))));
+  expect_equal_after_a_round();
+  write(a_, "file", "two");
+  must(a_.observe(a_.observer().rename(links, "7", a_.top(), "moved", 0)));
+  must(a_.observe(a_.observer().unlink(a_.top(), "file")));
+  must(a_.observe(a_.observer().link(file, add_directory("new"), "last")));
+  expect_equal_after_a_round();
+}
+
+// One Path has at most 1,024 names.
+TEST_F(MirrorLimits, ATreeMayBeVeryDeep) {
+  const InodeId deepest = must(a_.observe(add_levels(a_.observer(), a_.top(), repetitions(sampled(30, 1030), 10'000))));
+  must(a_.observe(write_at(a_.observer(), deepest, "file", 0, "one")));
+  must(pull_once());
+  must(a_.observe(write_at(a_.observer(), deepest, "file", 0, "two")));
+  expect_equal_after_a_round();
+  must(a_.observe(a_.observer().rename(a_.top(), "d", a_.outside(), "d", 0)));
+  expect_equal_after_a_round();
+}
+
+TEST_F(MirrorLimits, ADirectoryWithSnapshotsStopsTheRoundThatRemovesIt) {
+  const InodeId below = add_directory("below");
+  must(change(a_, SnapshotOp{.name = "own"}, below));
+  must(pull_once());
+  must(demote_site(a_));
+  must(pull_once());
+  must(promote_site(b_, false));
+  must(b_.observe(b_.observer().remove_directory(b_.top(), "below")));
+  const auto pull_back = [this] { return a_.wait_for(begin_pull(a_, b_, {.once = true})); };
+  EXPECT_FALSE(pull_back());
+  const std::string error = record_of(a_).report.error;
+  EXPECT_THAT(error, HasSubstr("has snapshots"));
+  const InodeId named = must(a_.observe(find_path(a_.observer(), a_.top(), error.substr(0, error.find(':')))));
+  must(change(a_, SnapshotOp{.name = "own", .remove = true}, named));
+  must(pull_back());
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
+TEST_F(MirrorLimits, SchedulesPauseInAMirror) {
+  const InodeId below = add_directory("below");
+  const auto snapshots = [this, below] {
+    return must(a_.observe(ask_about_trees(a_.observer(), below, MirrorInfoRequest{}))).states.size();
+  };
+  must(change(a_, SetTreeOp{.schedule = Schedule{.every_ms = 1000}}, below));
+  simulator_.run_for(3s);
+  must(demote_site(a_));
+  const size_t before = snapshots();
+  ASSERT_GT(before, 0U);
+  simulator_.run_for(10s);
+  EXPECT_EQ(snapshots(), before);
+  must(promote_site(a_, true));
+  simulator_.run_for(10s);
+  EXPECT_GT(snapshots(), before);
+}
+
+TEST_F(MirrorLimits, DemoteRefusesAClaimedDirectory) {
+  must(change(a_, ClaimOp{}));
+  EXPECT_THAT(message_of(demote_site(a_)), HasSubstr("cairn claim release"));
+  write(a_, "file", "still writable");
+}
+
+TEST_F(MirrorLimits, NoStateLacksWhatADeadWriterHasSynced) {
+  const InodeId file = write(a_, "log", "");
+  must(pull_once());
+  const FileSystem::HandleId handle = must(a_.observe(a_.observer().open(file, {.write = true}))).handle;
+  for (const uint64_t offset : {0, 4}) {
+    must(a_.observe(a_.observer().write(handle, offset, Buffer::copy_of("data"))));
+    must(a_.observe(a_.observer().fsync(handle, true)));
+  }
+  SimCluster& cluster = a_.cluster();
+  for (size_t server = 0; server < cluster.servers(); ++server)
+    SimSite::kill(cluster.server(server));
+  SimSite::kill(cluster.mount_node(0));
+  cluster.start_mount(0);
+  simulator_.run_for(30s);
+  EXPECT_THAT(message_of(pull_once()), HasSubstr("a mount that has died"));
+  for (size_t server = 0; server < cluster.servers(); ++server)
+    cluster.start_server(server);
+  simulator_.run_for(30s);
+  must(pull_once());
+  EXPECT_EQ(must(b_.observe(read_tree(b_.observer(), b_.top()))).at("log"), "datadata");
+}
+
+class LostAtTheMirror : public MirrorLimits {
+ protected:
+  void SetUp() override {
+    MirrorLimits::SetUp();
+    SimCluster& cluster = b_.cluster();
+    std::vector<ServerImage> without_chunks;
+    for (size_t server = 0; server < cluster.servers(); ++server)
+      without_chunks.emplace_back(cluster.server(server).disk());
+    write(a_, "lost", random_text(100'000, 1));
+    must(pull_once());
+    for (size_t server = 0; server < cluster.servers(); ++server) {
+      SimSite::kill(cluster.server(server));
+      without_chunks[server].write_to(cluster.server(server).disk());
+      cluster.start_server(server);
+    }
+    simulator_.run_for(30s);
+  }
+};
+
+TEST_F(LostAtTheMirror, VerificationRestoresAFile) {
+  must(pull_once());
+  EXPECT_EQ(record_of(b_).check.damaged, "lost");
+  expect_equal_after_a_round();
+}
+
+TEST_F(LostAtTheMirror, AFileThatChangesIsRestored) {
+  write(a_, "lost", "changed");
+  for (int i = 0; i < 3; ++i)
+    std::cout << message_of(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true}))) << "\n";
+  expect_equal_after_a_round();
+}
+
+}  // namespace
+}  // namespace cairn::mirror

@@ -1,0 +1,75 @@
+// How both sites notice that a mirror is late, or may differ from its source.
+#include "master/core/command_codec.h"
+#include "tests/sim/cold_user.h"
+#include "tests/sim/mirror/two_sites.h"
+
+namespace cairn::mirror {
+namespace {
+
+class Watch : public TwoSites {
+ protected:
+  // -1 if the leader has no such gauge.
+  double gauge(SimSite& site, const std::string& name) {
+    simulator_.run_for(2s);
+    const std::string page = site.cluster().master().metrics().render();
+    const size_t line = page.find("\n" + name + "{");
+    return line == std::string::npos ? -1 : std::stod(page.substr(page.find("} ", line) + 2));
+  }
+
+  // Like `cairn fsck --repair`, with totals that were right.
+  static void repair(SimSite& site) {
+    const std::string totals = cairn::encode(site.cluster().master_server()->machine().counters());
+    const RepairMetadata command{.kind = RepairMetadata::Kind::kTotals, .seen = totals, .wanted = totals};
+    ColdUser administrator(site.cluster());
+    const RepairMetadataReply reply =
+        must(administrator.ask(RepairMetadataRequest{.repairs = {encode_command(command)}}));
+    ASSERT_EQ(reply.outcomes.at(0).context, "");
+  }
+  void pull_without_verification() {
+    must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+  }
+};
+
+TEST_F(Watch, TheMetricsOfBothSitesShowADeadService) {
+  begin_pull(b_, a_, {.every_ms = 1000, .max_lag_ms = 20'000});
+  ASSERT_TRUE(run_until([this] { return round_bytes_.size() > 1; }));
+  for (SimSite* site : {&a_, &b_}) {
+    EXPECT_THAT(gauge(*site, "cairn_mirror_lag_seconds"), testing::DoubleNear(2, 2));
+    EXPECT_EQ(gauge(*site, "cairn_mirror_max_lag_seconds"), 20);
+    EXPECT_EQ(gauge(*site, "cairn_mirror_trouble"), 0);
+  }
+  SimSite::kill(b_.pull_node());
+  simulator_.run_for(20s);
+  for (SimSite* site : {&a_, &b_}) {
+    EXPECT_GT(gauge(*site, "cairn_mirror_lag_seconds"), 20);
+    EXPECT_EQ(gauge(*site, "cairn_mirror_trouble"), 1);
+  }
+  must(change(a_, MirrorOp{.change = MirrorChange::kForget, .peer = must(b_.info()).name}));
+  EXPECT_EQ(gauge(a_, "cairn_mirror_trouble"), -1);
+}
+
+TEST_F(Watch, ARepairAtEitherSiteIsAWarningUntilEverythingIsCompared) {
+  write(a_, "file", "one");
+  pull_without_verification();
+  for (SimSite* site : {&a_, &b_}) {
+    const int64_t verified_at = record_of(b_).check.verified_at;
+    repair(*site);
+    if (site == &a_) pull_without_verification();  // the round brings the news
+    EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 1);
+    pull_without_verification();
+    EXPECT_GT(record_of(b_).check.verified_at, verified_at);
+    EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 0);
+  }
+}
+
+TEST_F(Watch, RoundsContinueWhenTheClockOfTheSourceGoesBack) {
+  begin_pull(b_, a_, {.every_ms = 10'000});
+  ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+  simulator_.run_for(3s);
+  a_.cluster().master().shift_wall(-3600s);
+  simulator_.run_for(20s);
+  EXPECT_GT(round_bytes_.size(), 1U);
+}
+
+}  // namespace
+}  // namespace cairn::mirror
