@@ -22,6 +22,8 @@ class Receiver final : public RecordSink {
   Receiver(Site& site, SiteInfo info, MirrorOp settings);
 
   Task<Result<void>> put(Record record) override;
+  // Replaces the data of the open file by that of a file in a snapshot. This needs neither space nor chunkservers.
+  Task<Result<void>> clone(InodeId source) { return file_->copy(source); }
   Task<void> stop();
 
  private:

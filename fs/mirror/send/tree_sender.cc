@@ -284,7 +284,10 @@ Task<Result<std::optional<std::pair<PlaceId, Attributes>>>> TreeSender::find_twi
 
 Task<Result<void>> TreeSender::send_data_and_close(std::optional<Attributes> older, Attributes newer,
                                                    bool has_new_data) {
-  if (has_new_data) {
+  if (has_new_data && clone_ && newer.size <= kCopiedBytesMax) {
+    const Result<void> cloned = co_await clone_(newer.inode);
+    if (!cloned) co_return cloned;
+  } else if (has_new_data) {
     FileSender file(site_, output_, older, newer);
     const Result<void> sent = co_await file.run();
     if (!sent) co_return sent;

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -22,6 +23,9 @@ class TreeSender {
  public:
   // `begin`: the round's first record. The sender fills in its states, and may reset its position.
   TreeSender(Site& site, RecordSink& sink, std::optional<MirrorState> base, MirrorState target, Begin begin);
+
+  // For a receiver in the same cluster: `clone` replaces the open file's data by that of a file in the target.
+  void clone_with(std::function<Task<Result<void>>(InodeId)> clone) { clone_ = std::move(clone); }
 
   const std::string& first_position() const { return begin_.position; }
   // Errors name the path.
@@ -58,6 +62,7 @@ class TreeSender {
   const std::optional<MirrorState> base_;
   const MirrorState target_;
   Begin begin_;
+  std::function<Task<Result<void>>(InodeId)> clone_;
   ChangedInodes changes_;
   BasePlaces places_;
   RoundOutput output_;

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "common/base/error_words.h"
@@ -38,6 +39,14 @@ Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool 
                  "it was demoted, and has received nothing since. To undo that, make sure that no "
                  "mirror was promoted, and add --force");
   if (info.base() != nullptr || info.mirror->demoted || !force) return {};
+  const uint64_t half_a_round = info.mirror->round.value_or(MirrorRound()).revert_from;
+  for (const MirrorState& state : std::views::reverse(info.states)) {
+    if (state.epoch == half_a_round) continue;
+    return Error(
+        ErrorCode::kInvalid,
+        "it was emptied, and has received no complete state since. To promote its newest snapshot, first run " +
+            site.revert_command(&state));
+  }
   return Error(ErrorCode::kInvalid,
                fmt::format("it has no complete state, because its first round is unfinished. Nothing was changed. To "
                            "give it up, run {}, and remove the directory",
@@ -144,6 +153,7 @@ Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch) {
   } else {
     Receiver receiver(site, *info, {});
     TreeSender sender(site, receiver, *from, *to, {});
+    sender.clone_with([&receiver](InodeId source) { return receiver.clone(source); });
     done = co_await sender.run();
     co_await receiver.stop();
   }
@@ -182,7 +192,11 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   }
   if (mirror.round && force) {
     const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
-    if (!reverted) co_return Error(reverted.code(), "undoing the unfinished round: " + reason_of(reverted.error()));
+    if (!reverted) {
+      co_return Error(reverted.code(), fmt::format("undoing the unfinished round: {}. 'cairn snapshot restore' can "
+                                                   "instead clone the snapshot {} to a new directory",
+                                                   reason_of(reverted.error()), promotion.state.name));
+    }
   }
   done = co_await site.apply({.change = MirrorChange::kPromote, .force = force});
   if (!done) co_return done.error();

@@ -100,6 +100,34 @@ TEST_F(Pull, IsNotPromotedWithoutACompleteState) {
   EXPECT_TRUE(must(b_.picture(b_.top())).contains("./large"));
 }
 
+TEST_F(Pull, AFailoverWithinARoundNeedsNoSpace) {
+  write(a_, "removed", random_text(kMiB, 2));
+  must(pull_once());
+  const TreePicture state = must(b_.picture(b_.top()));
+  must(a_.observe(a_.observer().unlink(a_.top(), "removed")));
+  begin_long_round();
+  for (size_t server = 0; server < b_.cluster().servers(); ++server) {
+    MemoryDisk& disk = b_.cluster().server(server).memory_disk();
+    const DiskSpace space = must(disk.space("/"));
+    disk.set_capacity(space.total_bytes - space.free_bytes + 128 * kMiB);  // below a store's reserve
+  }
+  ASSERT_TRUE(run_until([this] { return !last_failure_.empty(); }));
+  SimSite::kill(b_.pull_node());
+  must(promote_site(b_, true));
+  EXPECT_EQ(first_difference(must(b_.picture(b_.top())), state), "");
+}
+
+TEST_F(Pull, PromoteNamesTheLastSnapshotOfAnEmptiedMirror) {
+  write(a_, "file", "one");
+  must(pull_once());
+  must(revert_site(b_, ""));
+  const std::string kept = must(b_.info()).states.back().name;
+  EXPECT_THAT(message_of(promote_site(b_, true)), HasSubstr("revert DIRECTORY " + kept));
+  must(revert_site(b_, kept));
+  must(promote_site(b_, true));
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
 TEST_F(Pull, NamesTheFileThatExceedsAQuota) {
   must(change(b_, SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}}));
   write(a_, "large", random_text(5000, 1));
