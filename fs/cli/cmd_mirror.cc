@@ -87,7 +87,8 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   if (!done->state.id) {
     print_line("{} is writable again", path);
   } else if (done->is_final) {
-    print_line("{} is writable, and has everything that its source had", path);
+    print_line("{} is writable, and has everything that its source had at {}", path,
+               local_time_text(done->state.current_at));
   } else {
     print_line("{} is writable. It has the state of {}, which is {} old ({})", path,
                local_time_text(done->state.current_at), human_duration_ms(done->age_ms), done->state.name);

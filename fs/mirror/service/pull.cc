@@ -145,7 +145,9 @@ Task<Result<bool>> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* i
     if (auto* refusal = std::get_if<Refusal>(&*record)) {
       if (in_round) refusal->reason = Refusal::Reason::kFailure;
       done = co_await obey(site, info, std::move(*refusal));
-    } else if (std::holds_alternative<Idle>(*record)) {
+    } else if (const auto* idle = std::get_if<Idle>(&*record)) {
+      if (idle->is_final && base != nullptr)
+        done = co_await site.apply({.change = MirrorChange::kReport, .base = base->id, .report = report()});
       is_up_to_date_ = options_.once;
     } else if (in_round || base == nullptr) {
       done = in_round ? Result<void>() : Error(ErrorCode::kCorrupt, "the source compares a mirror that has no state");

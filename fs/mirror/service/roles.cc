@@ -16,6 +16,13 @@ namespace {
 
 constexpr Duration kLookAgain = 250ms;
 constexpr size_t kNamedPathsMax = 10;
+constexpr uint64_t kFinalStateAgeMaxMs = 5ULL * 60 * 1000;
+
+// A source can undo its demotion. So its final state counts only while `pull` keeps confirming it.
+bool has_final_state(const SiteInfo& info) {
+  return info.base() != nullptr && info.mirror->is_final && !info.mirror->round &&
+         info.age_ms(*info.base()) <= kFinalStateAgeMaxMs;
+}
 
 Task<Result<SiteInfo>> take_by_force(Site& site) {
   const Result<void> taken = co_await site.apply({.change = MirrorChange::kTake, .force = true});
@@ -60,13 +67,13 @@ Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::func
     Result<void> done = info ? check_can_be_promoted(site, *info, false) : info.error();
     if (!done) co_return done;
     const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-    if (mirror.is_final && !mirror.round) co_return done;
+    if (has_final_state(*info)) co_return done;
     if (mirror.report.max_lag_ms == 0)
       co_return Error(ErrorCode::kInvalid, "no 'cairn mirror pull' can bring it a final state: add --force");
     if (site.world().clock().now() >= deadline) {
       const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
       co_return Error(ErrorCode::kTimeout,
-                      "the source's final state has not arrived" + cause +
+                      "the source has not confirmed its final state" + cause +
                           ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running "
                           "here. If the source is lost, add --force");
     }
@@ -185,7 +192,7 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   if (done) done = info ? check_can_be_promoted(site, *info, force) : info.error();
   if (!done) co_return done.error();
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  Promotion promotion{.is_final = mirror.is_final};
+  Promotion promotion{.is_final = has_final_state(*info)};
   if (const MirrorState* base = info->base()) {
     promotion.state = *base;
     promotion.age_ms = info->age_ms(*base);

@@ -43,7 +43,7 @@ class RoundOffer {
     if (*target) {
       done = co_await send_round(*target);
     } else {
-      done = co_await writer_.put(Idle{});
+      done = co_await writer_.put(Idle{.is_final = is_final(info_.with_id(request_.base))});
     }
     co_return done;
   }
@@ -78,6 +78,10 @@ class RoundOffer {
     if (refusal.common || info_.pin_of(request_.mirror) != nullptr) done = co_await pin({}, refusal.common);
     if (done) done = co_await writer_.put(std::move(refusal));
     co_return done;
+  }
+
+  bool is_final(const MirrorState* state) const {
+    return state != nullptr && info_.mirror && info_.mirror->handed_to == request_.mirror && info_.base() == state;
   }
 
   uint64_t interval_ms() const { return std::max({request_.every_ms, request_.report.pace_ms, kEveryMinMs}); }
@@ -146,10 +150,9 @@ class RoundOffer {
     const MirrorPin* pin = info_.pin_of(request_.mirror);
     if (target == nullptr || pin == nullptr || (request_.base && base == nullptr))
       co_return Error(ErrorCode::kStale, "the snapshot was deleted");
-    const bool is_final = info_.mirror && info_.mirror->handed_to == request_.mirror && info_.base() == target;
     Begin begin{.source = info_.name,
                 .age_ms = info_.age_ms(*target),
-                .is_final = is_final,
+                .is_final = is_final(target),
                 .repaired_at = pin->repaired_at,
                 .resent = base != nullptr ? request_.resend : "",
                 .position = request_.target ? request_.position : ""};

@@ -68,7 +68,9 @@ static void visit(auto& io, Check& v) {
 static void visit(auto& io, Checked& v) {
   io(v.cursor);
 }
-static void visit(auto& /*io*/, Idle& /*v*/) {}
+static void visit(auto& io, Idle& v) {
+  io(v.is_final);
+}
 static void visit(auto& io, Refusal& v) {
   io(v.reason, v.message, v.common);
 }

@@ -126,7 +126,10 @@ struct Check {
 struct Checked {
   std::string cursor;
 };
-struct Idle {};
+// The source has no newer state.
+struct Idle {
+  bool is_final = false;  // it is still demoted, and the mirror has its final state
+};
 struct Refusal {
   enum class Reason : uint8_t { kFailure = 0, kNoBase = 1, kNoTarget = 2 };  // the source lacks that state
   Reason reason = Reason::kFailure;

@@ -77,7 +77,7 @@ Result<void> begin_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   round.session = change.op.session;
   round.revert_from = round.revert_to = 0;
   mirror.round = std::move(round);
-  mirror.reverted = false;
+  mirror.reverted = mirror.is_final = false;
   mirror.report = asked.report;
   const bool repaired = asked.repaired_at != 0 && asked.repaired_at != mirror.check.source_repaired_at;
   if (!repaired) return {};
@@ -145,6 +145,15 @@ Result<void> continue_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   }
   const MirrorRound round = std::exchange(mirror.round, std::nullopt).value_or(MirrorRound());
   return finish_round(change, mirror, round);
+}
+
+// With `base`, the demoted source has just confirmed that it is still in that state.
+void note_report(MirrorChangeContext& change, MirrorRecord& mirror) {
+  mirror.report = change.asked.report;
+  const SnapshotRecord* snapshot = snapshot_with_epoch(change.op.tx, change.tree, mirror.base);
+  if (!change.asked.base || mirror.round || snapshot == nullptr || snapshot->origin != change.asked.base) return;
+  mirror.is_final = true;
+  change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).current_at = change.now();
 }
 
 // Progress from before a repair does not count.
@@ -226,7 +235,7 @@ Result<void> change_as_receiver(MirrorChangeContext& change) {
     case MirrorChange::kPromote:
       return promote(change, mirror);
     case MirrorChange::kReport:
-      mirror.report = change.asked.report;
+      note_report(change, mirror);
       return {};
     case MirrorChange::kVerify:
       note_check(change, mirror.check);

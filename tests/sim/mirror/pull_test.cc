@@ -193,6 +193,22 @@ TEST_F(Pull, ASwitchoverKeepsDataThatWasNeverSynced) {
   EXPECT_TRUE(a_.observe(write_at(a_.observer(), a_.top(), "late", 0, "x")).failed_with(ErrorCode::kReadOnly));
 }
 
+TEST_F(Pull, AFinalStateCountsOnlyWhileTheSourceConfirmsIt) {
+  must(pull_once());
+  must(demote_site(a_));
+  must(pull_once());
+  must(promote_site(a_, true));
+  write(a_, "later", "one");
+  b_.cluster().master().shift_wall(301s);
+  must(demote_site(a_));
+  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("has not confirmed its final state"));
+  must(pull_once());
+  b_.cluster().master().shift_wall(3600s);
+  must(pull_once());
+  must(promote_site(b_, false));
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
 TEST_F(Pull, DemoteRefusesHardLinksToTheOutside) {
   must(a_.observe(a_.observer().link(write(a_, "shared", "one"), a_.outside(), "other")));
   EXPECT_THAT(message_of(demote_site(a_)), HasSubstr("shared"));
