@@ -13,6 +13,7 @@ cairn_library(mirror
   SOURCES
     file_attributes.cc
     listing.cc
+    lost_chunks.cc
     receive/base_cursor.cc
     receive/file_receiver.cc
     receive/name_changes.cc

@@ -62,7 +62,8 @@ MAY_INCLUDE = {
     "fs/client/data": ["common/base", "common/busy", "common/coding", "common/runtime", "common/proto", "common/rpc"],
     "fs/client": ["common/base", "common/locks", "common/namespace", "common/runtime", "common/proto",
                   "common/rpc", "fs/client/data"],
-    "fs/mirror": ["common/base", "common/namespace", "common/proto", "common/runtime", "fs/client/file_system.h"],
+    "fs/mirror": ["common/base", "common/coding", "common/namespace", "common/proto", "common/runtime",
+                  "fs/client/file_system.h"],
     "fs/fuse": ["common/*", "fs/client"],
     "fs/mount": ["common/*", "fs/client", "fs/fuse"],
     # `cairn fsck` checks the records itself.

@@ -1,9 +1,11 @@
 #include "fs/mirror/receive/receiver.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/error_words.h"
 #include "fs/mirror/file_attributes.h"
+#include "fs/mirror/lost_chunks.h"
 
 namespace cairn::mirror {
 namespace {
@@ -158,6 +160,8 @@ Task<Result<void>> Receiver::apply(Select select) {
   }
   file_.emplace(site_.fs(), inode, 0);
   file_name_.clear();
+  file_has_old_data_ = !select.empties;
+  checked_to_ = 0;
   if (select.empties) done = co_await file_->empty();
   co_return named(done, "");
 }
@@ -184,6 +188,8 @@ Task<Result<void>> Receiver::apply(Create create) {
   }
   file_.emplace(site_.fs(), created->inode, created->handle);
   file_name_ = std::move(create.name);
+  file_has_old_data_ = create.copies;
+  checked_to_ = 0;
   Result<void> done;
   if (create.copies) done = co_await file_->copy(cursor_.last().inode);
   co_return named(done, file_name_);
@@ -191,14 +197,27 @@ Task<Result<void>> Receiver::apply(Create create) {
 
 // ---------------------------------------------------------------- data and attributes
 
+// A change of a lost chunk would fail only after a minute, and like one of a chunk whose servers are down.
+Task<Result<void>> Receiver::check_not_lost(uint64_t offset, uint64_t end) {
+  if (!file_has_old_data_ || end <= checked_to_) co_return Result<void>();
+  const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), file_->inode(), std::max(offset, checked_to_), end);
+  if (!is_lost) co_return is_lost.error();
+  checked_to_ = (end + kChunkSizeBytes - 1) / kChunkSizeBytes * kChunkSizeBytes;
+  if (!*is_lost) co_return Result<void>();
+  lost_path_ = cursor_.path();
+  co_return Error(ErrorCode::kIo, "the mirror's cluster has lost data of this file");
+}
+
 Task<Result<void>> Receiver::apply(Data data) {
-  const Result<void> written = co_await file_->write(std::move(data));
-  co_return named(written, file_name_);
+  Result<void> done = co_await check_not_lost(data.offset, data.offset + data.bytes.size());
+  if (done) done = co_await file_->write(std::move(data));
+  co_return named(done, file_name_);
 }
 
 Task<Result<void>> Receiver::apply(Hole hole) {
-  const Result<void> punched = co_await file_->punch(hole);
-  co_return named(punched, file_name_);
+  Result<void> done = co_await check_not_lost(hole.offset, hole.offset + hole.length);
+  if (done) done = co_await file_->punch(hole);
+  co_return named(done, file_name_);
 }
 
 Task<Result<void>> Receiver::apply(Close close) {

@@ -25,6 +25,8 @@ class Receiver final : public RecordSink {
   // Replaces the data of the open file by that of a file in a snapshot. This needs neither space nor chunkservers.
   Task<Result<void>> clone(InodeId source) { return file_->copy(source); }
   Task<void> stop();
+  // After an error: the path in the base of a file that must be sent in full, because its old data is lost. Or empty.
+  const std::string& lost_path() const { return lost_path_; }
 
  private:
   struct Directory {
@@ -48,6 +50,7 @@ class Receiver final : public RecordSink {
 
   Result<void> check_nothing_failed();
   Task<Result<void>> make_durable();
+  Task<Result<void>> check_not_lost(uint64_t offset, uint64_t end);
   Task<Result<void>> close_directory(FileAttributes attributes);
   Task<void> close_file(FileReceiver file, FileAttributes attributes, std::string path, Semaphore::Permit turn);
   Result<void> named(const Result<void>& result, const std::string& name) const;
@@ -65,6 +68,9 @@ class Receiver final : public RecordSink {
   std::string path_;                    // of the last of them
   std::optional<FileReceiver> file_;
   std::string file_name_;
+  bool file_has_old_data_ = false;  // that of the file at the cursor
+  uint64_t checked_to_ = 0;         // no chunk of it that was changed before this offset is lost
+  std::string lost_path_;
   std::optional<Error> failure_;  // of a file that was closed in the background
   Semaphore closing_;
   TaskGroup tasks_;

@@ -108,27 +108,30 @@ Task<Result<void>> TreeSender::find_changes() {
   for (const uint64_t file : changes_.changed()) {
     if (const std::optional<PlaceId> place = places_.of_changed(file)) changed_.emplace(file, *place);
   }
-  if (done && !begin_.resent.empty()) done = co_await find_resent();
+  std::istringstream paths(begin_.resent);
+  for (std::string path; done && std::getline(paths, path, '\0');)
+    done = co_await find_resent(std::move(path));
   co_return done;
 }
 
-// If the inode has left its path, a later comparison finds it again.
-Task<Result<void>> TreeSender::find_resent() {
+// An inode that has left its path is sent only if it has changed. Otherwise a later comparison finds it again.
+Task<Result<void>> TreeSender::find_resent(std::string path) {
   PlaceId place = kTopPlace;
-  InodeId newer = target_.top;
-  std::istringstream names(begin_.resent);
+  InodeId newer = target_.top;  // 0: the target has something else there
+  std::istringstream names(path);
   for (std::string name; std::getline(names, name, '/');) {
     if (name == ".") continue;
     if (name == ".." || places_.at(place).type != FileType::kDirectory) co_return Result<void>();
     const Result<Attributes> before = co_await look_up(site_.fs(), places_.at(place).inode, name);
-    const Result<Attributes> after = co_await look_up(site_.fs(), newer, name);
-    if (!before || !after) co_return before ? after.error() : before.error();
-    if (!before->inode || snapshot_file(before->inode) != snapshot_file(after->inode)) co_return Result<void>();
+    if (!before || !before->inode) co_return before ? Result<void>() : before.error();
+    Result<Attributes> after = Attributes();
+    if (newer) after = co_await look_up(site_.fs(), newer, name);
+    if (!after) co_return after.error();
     place = places_.add(place, name, before->inode, before->type);
-    newer = after->inode;
+    newer = snapshot_file(before->inode) == snapshot_file(after->inode) ? after->inode : InodeId();
   }
-  resent_ = snapshot_file(newer);
-  changed_.emplace(resent_, place);
+  resent_.insert(snapshot_file(places_.at(place).inode));
+  if (newer) changed_.emplace(snapshot_file(newer), place);
   co_return Result<void>();
 }
 
@@ -187,7 +190,7 @@ Task<Result<void>> TreeSender::send_old_file(Attributes newer, PlaceId place) {
   const Result<bool> is_due = co_await begin_step();
   if (!is_due || !*is_due) co_return is_due ? Result<void>() : is_due.error();
   const uint64_t file = snapshot_file(newer.inode);
-  const bool in_full = file == resent_ && newer.type == FileType::kRegular;
+  const bool in_full = resent_.contains(file) && newer.type == FileType::kRegular;
   const bool is_written = changes_.written().contains(file);
   std::optional<Attributes> older;
   if (is_written && !in_full) {
@@ -279,6 +282,7 @@ Task<Result<std::optional<std::pair<PlaceId, Attributes>>>> TreeSender::find_twi
   const Result<Attributes> twin = co_await look_up(site_.fs(), places_.at(*directory).inode, entry->name);
   if (!twin) co_return twin.error();
   if (!twin->inode || twin->type != entry->type || !is_worth_a_twin(*twin)) co_return std::nullopt;
+  if (twin->type == FileType::kRegular && resent_.contains(snapshot_file(twin->inode))) co_return std::nullopt;
   co_return std::pair(places_.add(*directory, entry->name, twin->inode, twin->type), *twin);
 }
 

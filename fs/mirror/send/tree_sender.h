@@ -44,7 +44,7 @@ class TreeSender {
 
   InodeId in_target(uint64_t file) const;
   Task<Result<void>> find_changes();
-  Task<Result<void>> find_resent();
+  Task<Result<void>> find_resent(std::string path);
   Task<Result<void>> send_leaves(uint64_t directory, PlaceId place);
   Task<Result<void>> send_old(uint64_t file, PlaceId place);
   Task<Result<void>> send_old_file(Attributes newer, PlaceId place);
@@ -68,7 +68,7 @@ class TreeSender {
   RoundOutput output_;
   std::map<uint64_t, PlaceId> changed_;              // by snapshot_file()
   std::map<uint64_t, std::vector<uint64_t>> added_;  // the cookies of each changed directory's new entries
-  uint64_t resent_ = 0;
+  std::unordered_set<uint64_t> resent_;              // files of the base whose data the receiver lacks
   std::unordered_set<uint64_t> linked_;  // new files with several names that are already sent
   std::vector<Level> levels_;
   uint64_t rewritten_chunks_ = 0;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "common/namespace/mirror_fields.h"
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
 #include "fs/mirror/stream/stream_reader.h"
@@ -27,6 +28,11 @@ uint64_t verification_rate(const MirrorCheck& check, int64_t now, uint64_t usual
   return rests ? 0 : usual;
 }
 
+std::string with_path(const std::string& paths, const std::string& path) {
+  if (('\0' + paths + '\0').contains('\0' + path + '\0')) return paths;
+  return paths.empty() ? path : paths + '\0' + path;
+}
+
 Error diverged(const Site& site, const MirrorState* common) {
   const std::string problem = "the source does not have this mirror's newest state";
   if (common == nullptr) {
@@ -47,6 +53,7 @@ Task<Result<void>> Puller::run() {
     if (stopper_.stop_requested())
       co_return options_.once ? Error(ErrorCode::kCancelled, "it was interrupted") : Result<void>();
     if (done || is_over_) co_return done;
+    if (std::exchange(has_remedy_, false)) continue;
     ++failures_;
     ++next_source_;
     if (options_.once && failures_ >= options_.sources.size()) co_return done;
@@ -157,7 +164,9 @@ Task<Result<bool>> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* i
     }
   }
   co_await receiver.stop();
+  if (!done && !receiver.lost_path().empty()) co_return note_lost_file(site, receiver.lost_path(), done.error());
   if (!done) co_return done.error();
+  if (in_round) lost_paths_.clear();
   failures_ = 0;
   read_bytes_ = reader.read_bytes();
   if (!std::exchange(error_, {}).empty() && !in_round)
@@ -179,6 +188,22 @@ Task<Result<void>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusa
   co_return reverted ? Result<void>() : reverted.error();
 }
 
+// The next attempt asks for other steps, so the source refuses to resume the round, and obey() undoes it.
+Error Puller::note_lost_file(const Site& site, const std::string& path, const Error& error) {
+  const std::string paths = with_path(lost_paths_, path);
+  if (paths == lost_paths_ || paths.size() > kMirrorTextBytesMax / 2)
+    return {error.code, reason_of(error) + ". To copy everything again, run " + site.revert_command(nullptr)};
+  lost_paths_ = paths;
+  has_remedy_ = true;
+  return {error.code, reason_of(error) + ", so the round begins again, and sends it in full"};
+}
+
+std::string Puller::paths_to_resend(const MirrorRecord& mirror) const {
+  if (lost_paths_.empty() && mirror.round) return mirror.round->resent;
+  const std::string all = mirror.check.resend ? with_path(lost_paths_, mirror.check.damaged) : lost_paths_;
+  return all.size() <= kMirrorTextBytesMax ? all : lost_paths_;
+}
+
 Request Puller::request_for(const SiteInfo& info) const {
   const MirrorRecord mirror = info.mirror.value_or(MirrorRecord());
   const MirrorRound round = mirror.round.value_or(MirrorRound());
@@ -187,7 +212,7 @@ Request Puller::request_for(const SiteInfo& info) const {
                   .base = info.base() != nullptr ? info.base()->id : StateId(),
                   .target = round.target,
                   .position = round.position,
-                  .resend = mirror.round || !check.resend ? round.resent : check.damaged,
+                  .resend = paths_to_resend(mirror),
                   .wants_round = !is_up_to_date_,
                   .wants_new_state = mirror.reverted,
                   .every_ms = options_.once ? 0 : options_.every_ms,

@@ -58,6 +58,8 @@ class Puller {
   Task<Result<bool>> read_answer(Site& site, Pipe& pipe, const SiteInfo* info);
   Task<Result<void>> obey(Site& site, const SiteInfo* info, Refusal refusal);
 
+  Error note_lost_file(const Site& site, const std::string& path, const Error& error);
+  std::string paths_to_resend(const MirrorRecord& mirror) const;
   Request request_for(const SiteInfo& info) const;
   MirrorReport report() const;
   Task<void> note_failure(Site* site, Error error);
@@ -69,8 +71,10 @@ class Puller {
   size_t failures_ = 0;  // since the last answer
   size_t next_source_ = 0;
   std::string error_;
+  std::string lost_paths_;  // as MirrorRound::resent: of files that have stopped the present round
   bool has_taken_ = false;  // in any attempt
   bool is_over_ = false;
+  bool has_remedy_ = false;  // for the last error, so the next attempt follows immediately
   bool was_promoted_ = false;
   bool link_failed_ = false;    // the last error is from the connection
   bool is_up_to_date_ = false;  // with `once`

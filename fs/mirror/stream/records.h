@@ -107,7 +107,7 @@ struct Request {
   std::vector<StateId> states;  // others that it has, oldest first
   StateId target;               // of its unfinished round
   std::string position;         // in that round
-  std::string resend;           // a path to send in full
+  std::string resend;           // as MirrorRound::resent
   bool wants_round = true;      // false: it only confirms its base
   bool wants_new_state = false;
   uint64_t every_ms = 0, pace_ms = 0;

@@ -132,7 +132,8 @@ class LostAtTheMirror : public MirrorLimits {
     std::vector<ServerImage> without_chunks;
     for (size_t server = 0; server < cluster.servers(); ++server)
       without_chunks.emplace_back(cluster.server(server).disk());
-    write(a_, "lost", random_text(100'000, 1));
+    for (const char* name : {"lost", "moved", "replaced"})
+      write(a_, name, random_text(kMiB, 1));
     must(pull_once());
     for (size_t server = 0; server < cluster.servers(); ++server) {
       SimSite::kill(cluster.server(server));
@@ -143,17 +144,23 @@ class LostAtTheMirror : public MirrorLimits {
   }
 };
 
-TEST_F(LostAtTheMirror, VerificationRestoresAFile) {
-  must(pull_once());
-  EXPECT_EQ(record_of(b_).check.damaged, "lost");
-  expect_equal_after_a_round();
+TEST_F(LostAtTheMirror, VerificationRestoresEachFile) {
+  for (const char* name : {"lost", "moved", "replaced"}) {
+    must(pull_once());
+    EXPECT_EQ(record_of(b_).check.damaged, name);
+    must(pull_once());
+  }
+  EXPECT_EQ(difference(a_, b_), "");
 }
 
-TEST_F(LostAtTheMirror, AFileThatChangesIsRestored) {
+TEST_F(LostAtTheMirror, FilesThatChangeAreSentInFull) {
   write(a_, "lost", "changed");
-  for (int i = 0; i < 3; ++i)
-    std::cout << message_of(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true}))) << "\n";
-  expect_equal_after_a_round();
+  write(a_, "moved", "changed");
+  must(a_.observe(a_.observer().rename(a_.top(), "moved", a_.top(), "elsewhere", 0)));
+  must(a_.observe(a_.observer().unlink(a_.top(), "replaced")));
+  write(a_, "replaced", "changed" + random_text(kMiB, 1));
+  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+  EXPECT_EQ(difference(a_, b_), "");
 }
 
 }  // namespace
