@@ -38,6 +38,7 @@ std::string trouble_of_mirror(const MirrorStatus& status, const MirrorCheck& che
   if (status.is_final) remedy = "its source was demoted, so run 'cairn mirror pull' and 'cairn mirror promote'";
   if (status.demoted) remedy = "it was demoted, so run 'cairn mirror pull' from the new source";
   if (const std::string late = lag_words(status, remedy); !late.empty()) return mirror + late;
+  if (!check.difference.empty()) return mirror + " cannot be compared with its source: " + check.difference;
   if (check.doubted_at <= check.verified_at || status.report.max_lag_ms == 0) return {};
   return mirror + " is not yet compared with its source, since the metadata of one of them was repaired or recovered";
 }

@@ -24,8 +24,8 @@ constexpr uint64_t kFasterInDoubt = 8;
 uint64_t verification_rate(const MirrorCheck& check, int64_t now, uint64_t usual) {
   if (check.resend) return 0;
   if (check.doubted_at > check.verified_at) return (usual != 0 ? usual : kDefaultVerifiedRate) * kFasterInDoubt;
-  const bool rests = check.cursor.empty() && check.damaged.empty() && now < check.verified_at + kBetweenComparisonsNs;
-  return rests ? 0 : usual;
+  const bool is_recent = now >= check.verified_at && now < check.verified_at + kBetweenComparisonsNs;
+  return is_recent && check.cursor.empty() && check.difference.empty() ? 0 : usual;
 }
 
 std::string with_path(const std::string& paths, const std::string& path) {

@@ -125,6 +125,7 @@ struct Check {
 // Follows the last Check. An empty cursor: they have reached the end of the tree.
 struct Checked {
   std::string cursor;
+  std::string obstacle;  // not empty: why the source cannot read the next file; `cursor` then has no meaning
 };
 // The source has no newer state.
 struct Idle {

@@ -4,6 +4,7 @@
 
 #include "common/base/error_words.h"
 #include "fs/mirror/listing.h"
+#include "fs/mirror/lost_chunks.h"
 #include "fs/mirror/verify/hashes.h"
 
 namespace cairn::mirror {
@@ -37,16 +38,29 @@ Task<Result<std::optional<CheckReceiver::Finding>>> CheckReceiver::compare(Check
   if (!attributes) co_return attributes.error();
   if (*attributes != check.attributes_hash) co_return Finding{.words = "its attributes differ", .can_be_resent = true};
   const Result<DataHash> data = co_await hash_data(site_.fs(), *inode, check.offset, check.end, UINT64_MAX);
-  if (!data) co_return Finding{.words = "it cannot be read (" + in_words(data.error()) + ")", .can_be_resent = true};
+  if (!data) {
+    Finding finding = co_await explain_failed_read(std::move(check), data.error());
+    co_return finding;
+  }
   if (data->hash != check.data_hash) co_return Finding{.words = "its data differs", .can_be_resent = true};
   co_return std::nullopt;
+}
+
+// Chunkservers that are only down must not make the source send a large file again.
+Task<CheckReceiver::Finding> CheckReceiver::explain_failed_read(Check check, Error error) {
+  const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), cursor_.last().inode, check.offset, check.end);
+  if (is_lost.value_or(false))
+    co_return Finding{.words = "the mirror's cluster has lost its data", .can_be_resent = true};
+  co_return Finding{.words = reason_of(error_at(cursor_.path(), error)), .is_obstacle = true};
 }
 
 // A path is sent again only once. If it still differs, sending does not help.
 Task<Result<void>> CheckReceiver::store(Checked checked) {
   MirrorOp op{.change = MirrorChange::kVerify, .check = check_};
   MirrorCheck& check = op.check;
-  if (finding_) {
+  if (finding_ ? finding_->is_obstacle : !checked.obstacle.empty()) {
+    if (check.damaged.empty()) check.difference = shortened(finding_ ? finding_->words : checked.obstacle);
+  } else if (finding_) {
     const std::string path = cursor_.is_at_top() ? "." : cursor_.path();
     check.damaged = shortened(path);
     check.resend = finding_->can_be_resent && check.damaged == path && check_.damaged != path;

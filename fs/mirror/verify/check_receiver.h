@@ -1,6 +1,6 @@
 // CheckReceiver is the mirror's part in comparing it with its source. It takes the Paths, Checks and the Checked of one
-// answer, and stores the result with the masters. At a difference the comparison stays where it is, until the
-// difference is gone.
+// answer, and stores the result with the masters. The comparison stays at a difference, or at a file that
+// either site cannot read, until that is gone.
 //
 // Event-loop thread only.
 #pragma once
@@ -25,10 +25,12 @@ class CheckReceiver final : public RecordSink {
   struct Finding {
     std::string words;
     bool can_be_resent = false;
+    bool is_obstacle = false;  // no difference is known, but the file cannot be read now
   };
 
   // No value: the inode is as described.
   Task<Result<std::optional<Finding>>> compare(Check check);
+  Task<Finding> explain_failed_read(Check check, Error error);
   Task<Result<void>> store(Checked checked);
 
   Site& site_;

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "common/base/bytes.h"
-#include "common/base/log.h"
+#include "common/base/error_words.h"
 #include "common/namespace/mirror_fields.h"
 #include "fs/mirror/verify/hashes.h"
 #include "fs/mirror/verify/snapshot_walk.h"
@@ -52,15 +52,15 @@ Task<Result<std::pair<Check, uint64_t>>> check_of(FileSystem& fs, Attributes ino
   co_return std::pair(std::move(check), std::max(data->read_bytes, kBytesPerInode));
 }
 
-// Returns the next cursor. Where that would be too long, the walk goes on to a shallower place.
-Task<Result<std::string>> put_checks(Site& site, RecordSink& sink, InodeId top, CheckCursor from, uint64_t bytes) {
+// Where the next cursor would be too long, the walk goes on to a shallower place.
+Task<Result<Checked>> put_checks(Site& site, RecordSink& sink, InodeId top, CheckCursor from, uint64_t bytes) {
   SnapshotWalk walk(site.fs(), top, from.cookies);
   for (;;) {
     Result<std::optional<SnapshotWalk::Visit>> next = co_await walk.next();
-    if (!next || !*next) co_return next ? Result<std::string>("") : next.error();
+    if (!next || !*next) co_return next ? Result<Checked>(Checked{}) : next.error();
     SnapshotWalk::Visit& visit = **next;
     const bool may_stop = visit.depth > 0 && visit.depth < kCheckCursorBytesMax / 10 - 1;
-    if (bytes == 0 && may_stop) co_return encode_cursor({.cookies = walk.cookies()});
+    if (bytes == 0 && may_stop) co_return Checked{encode_cursor({.cookies = walk.cookies()})};
     Result<void> done = site.check_not_stopped();
     if (done && visit.depth > 0)
       done = co_await sink.put(Path{.kept = visit.depth - 1, .names = {std::move(visit.name)}});
@@ -69,16 +69,14 @@ Task<Result<std::string>> put_checks(Site& site, RecordSink& sink, InodeId top, 
     const uint64_t offset = from.offset != 0 && walk.cookies() == from.cookies ? from.offset : 0;
     from.offset = 0;
     auto check = co_await check_of(site.fs(), visit.attributes, offset, may_stop ? bytes : UINT64_MAX);
-    bytes -= std::min(bytes, check ? check->second : bytes);
-    if (!check) {
-      log_warning("mirror.not_compared", "path={} error={}", quoted(walk.path()), quoted(check.error().message()));
-      continue;
-    }
+    if (!check)
+      co_return Checked{.obstacle = shortened("at the source: " + reason_of(error_at(walk.path(), check.error())))};
+    bytes -= std::min(bytes, check->second);
     const uint64_t end = check->first.end;
     done = co_await sink.put(std::move(check->first));
     if (!done) co_return done.error();
     if (visit.attributes.type == FileType::kRegular && end < visit.attributes.size)
-      co_return encode_cursor({.offset = end, .cookies = walk.cookies()});
+      co_return Checked{encode_cursor({.offset = end, .cookies = walk.cookies()})};
   }
 }
 
@@ -86,9 +84,9 @@ Task<Result<std::string>> put_checks(Site& site, RecordSink& sink, InodeId top, 
 
 Task<Result<void>> send_checks(Site& site, RecordSink& sink, InodeId top, std::string cursor, uint64_t bytes) {
   const uint64_t at_least = 2 * kBytesPerInode;  // the top, and one entry
-  Result<std::string> next = co_await put_checks(site, sink, top, decode_cursor(cursor), std::max(bytes, at_least));
+  Result<Checked> next = co_await put_checks(site, sink, top, decode_cursor(cursor), std::max(bytes, at_least));
   if (!next) co_return next.error();
-  Result<void> done = co_await sink.put(Checked{std::move(*next)});
+  Result<void> done = co_await sink.put(std::move(*next));
   co_return done;
 }
 

@@ -62,6 +62,28 @@ TEST_F(Watch, ARepairAtEitherSiteIsAWarningUntilEverythingIsCompared) {
   }
 }
 
+TEST_F(Watch, AFileThatCannotBeReadIsNeitherVerifiedNorSentAgain) {
+  write(a_, "file", random_text(100'000, 1));
+  must(pull_once());
+  simulator_.run_for(15s);
+  for (SimSite* site : {&a_, &b_}) {
+    SimCluster& cluster = site->cluster();
+    for (size_t server = 0; server < cluster.servers(); ++server)
+      SimSite::kill(cluster.server(server));
+    must(pull_once());
+    const MirrorCheck check = record_of(b_).check;
+    EXPECT_THAT(check.difference, testing::StartsWith(site == &a_ ? "at the source: file" : "file"));
+    EXPECT_EQ(std::tuple(check.verified_at, check.resend), std::tuple(0, false));
+    EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 1);
+    for (size_t server = 0; server < cluster.servers(); ++server)
+      cluster.start_server(server);
+    simulator_.run_for(15s);
+  }
+  must(pull_once());
+  EXPECT_NE(record_of(b_).check.verified_at, 0);
+  EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 0);
+}
+
 TEST_F(Watch, RoundsContinueWhenTheClockOfTheSourceGoesBack) {
   begin_pull(b_, a_, {.every_ms = 10'000});
   ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
