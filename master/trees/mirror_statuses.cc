@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <string>
 #include <tuple>
+#include <utility>
 
 #include "common/base/quantity.h"
 #include "master/namespace/mirror/mirror_reads.h"
@@ -13,6 +14,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kMirrorStatusesMax = 200;
+constexpr int64_t kClockErrorMaxNs = 60'000'000'000;
 
 bool is_late(const MirrorStatus& status) {
   return status.report.max_lag_ms != 0 && status.lag_ms > status.report.max_lag_ms;
@@ -49,6 +51,10 @@ MirrorStatus status_at(const RecordReader& records, InodeId directory, uint64_t 
     status.state = snapshot->name;
     since = state_of(records, {}, *snapshot).current_at;
   }
+  if (since - now > kClockErrorMaxNs) {
+    status.trouble = fmt::format("the lag of the mirror at {} is unknown: the leader's clock has gone back by {}",
+                                 status.path, human_duration_ms(static_cast<uint64_t>(since - now) / 1'000'000));
+  }
   status.lag_ms = static_cast<uint64_t>(std::max<int64_t>(now - since, 0) / 1'000'000);
   return status;
 }
@@ -62,7 +68,8 @@ MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, co
   status.is_final = mirror.is_final;
   status.demoted = mirror.demoted;
   if (mirror.check.doubted_at <= mirror.check.verified_at) status.verified_at = mirror.check.verified_at;
-  status.trouble = trouble_of_mirror(status, mirror.check);
+  if (std::string trouble = trouble_of_mirror(status, mirror.check); !trouble.empty())
+    status.trouble = std::move(trouble);
   return status;
 }
 

@@ -84,6 +84,14 @@ TEST_F(Watch, AFileThatCannotBeReadIsNeitherVerifiedNorSentAgain) {
   EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 0);
 }
 
+TEST_F(Watch, AClockThatGoesBackDoesNotHideADeadService) {
+  must(pull_once());
+  for (SimSite* site : {&a_, &b_}) {
+    site->cluster().master().shift_wall(-3600s);
+    EXPECT_EQ(gauge(*site, "cairn_mirror_trouble"), 1);
+  }
+}
+
 TEST_F(Watch, RoundsContinueWhenTheClockOfTheSourceGoesBack) {
   begin_pull(b_, a_, {.every_ms = 10'000});
   ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
