@@ -19,6 +19,7 @@ namespace cairn {
 namespace {
 
 constexpr const char* kDefaultKeep = "5min,48h:1h,30d:1d";
+constexpr uint64_t kKeptSnapshotsMax = 20'000;  // a cluster without free snapshots cannot even promote a mirror
 
 struct MirrorArguments {
   MirrorPlace place;
@@ -28,11 +29,26 @@ struct MirrorArguments {
   bool force = false, empty = false, json = false, verbose = false;
 };
 
+// Without rules, those of a year.
+uint64_t kept_snapshots(const mirror::PullOptions& options) {
+  constexpr uint64_t kYearMs = 365ULL * 24 * 3600 * 1000;
+  uint64_t count = options.keep.empty() ? kYearMs / options.every_ms : 0;
+  for (const KeepRule& rule : options.keep)
+    count += rule.for_ms / std::max(rule.every_ms, options.every_ms);
+  return count;
+}
+
 Result<int> run_pull(const MirrorArguments& arguments) {
   PullCommand command = arguments.pull;
   const std::string& path = arguments.place.path;
   if (!command.link.empty() && !arguments.place.masters.empty())
     return complain("mirror pull: --link needs a directory on a mount, so leave out --master", kExitUsage);
+  if (!command.options.once && kept_snapshots(command.options) > kKeptSnapshotsMax) {
+    return complain(fmt::format("mirror pull: --keep would keep more than {} snapshots: give old ones a longer "
+                                "interval, as in {}",
+                                kKeptSnapshotsMax, kDefaultKeep),
+                    kExitUsage);
+  }
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;
   command.received = [&](const std::string& snapshot, uint64_t bytes) {
