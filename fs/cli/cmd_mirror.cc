@@ -116,6 +116,7 @@ Result<int> run_demote(const MirrorArguments& arguments) {
   const Result<mirror::Demotion> done = demote_source(arguments.place, arguments.name);
   if (!done) return done.error();
   print_line("{} is a read-only mirror, and its final state is {}", arguments.place.path, done->state);
+  if (done->mirror.empty()) print_line("  no mirror has pulled from it, so any later one needs 'promote --force'");
   for (const std::string& directory : done->with_snapshots)
     print_line("  {} has snapshots: a round that removes it will stop until you delete them", directory);
   return kExitOk;
