@@ -278,7 +278,7 @@ Task<Result<void>> TreeSender::send_new_file(DirectoryEntry entry) {
 
 Task<Result<std::optional<std::pair<PlaceId, Attributes>>>> TreeSender::find_twin(const DirectoryEntry* entry) {
   const std::optional<PlaceId> directory = levels_.back().twin;
-  if (!directory || !is_worth_a_twin(entry->attributes.value_or(Attributes()))) co_return std::nullopt;
+  if (clone_ || !directory || !is_worth_a_twin(entry->attributes.value_or(Attributes()))) co_return std::nullopt;
   const Result<Attributes> twin = co_await look_up(site_.fs(), places_.at(*directory).inode, entry->name);
   if (!twin) co_return twin.error();
   if (!twin->inode || twin->type != entry->type || !is_worth_a_twin(*twin)) co_return std::nullopt;
