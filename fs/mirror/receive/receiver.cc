@@ -188,7 +188,7 @@ Task<Result<void>> Receiver::apply(Create create) {
   }
   file_.emplace(site_.fs(), created->inode, created->handle);
   file_name_ = std::move(create.name);
-  file_has_old_data_ = create.copies;
+  file_has_old_data_ = create.copies || created->handle == 0;  // or it is from an earlier attempt
   checked_to_ = 0;
   Result<void> done;
   if (create.copies) done = co_await file_->copy(cursor_.last().inode);
@@ -204,7 +204,7 @@ Task<Result<void>> Receiver::check_not_lost(uint64_t offset, uint64_t end) {
   if (!is_lost) co_return is_lost.error();
   checked_to_ = (end + kChunkSizeBytes - 1) / kChunkSizeBytes * kChunkSizeBytes;
   if (!*is_lost) co_return Result<void>();
-  lost_path_ = cursor_.path();
+  lost_path_ = cursor_.is_at_top() ? "." : cursor_.path();
   co_return Error(ErrorCode::kIo, "the mirror's cluster has lost data of this file");
 }
 

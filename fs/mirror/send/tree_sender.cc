@@ -266,7 +266,7 @@ Task<Result<void>> TreeSender::send_new_file(DirectoryEntry entry) {
     create.target = std::move(*target);
   }
   Result<void> done;
-  if (create.copies) {
+  if (*twin) {
     done = co_await output_.put_at((*twin)->first, std::move(create));
   } else {
     done = co_await output_.put(std::move(create));

@@ -1,4 +1,5 @@
 // The limits in docs/mirror.md: extreme trees, and what stops a round.
+#include "common/namespace/mirror_fields.h"
 #include "tests/sim/mirror/two_sites.h"
 #include "tests/sim/server_image.h"
 #include "tests/support/repetitions.h"
@@ -128,23 +129,43 @@ class LostAtTheMirror : public MirrorLimits {
  protected:
   void SetUp() override {
     MirrorLimits::SetUp();
-    SimCluster& cluster = b_.cluster();
-    std::vector<ServerImage> without_chunks;
-    for (size_t server = 0; server < cluster.servers(); ++server)
-      without_chunks.emplace_back(cluster.server(server).disk());
+    for (size_t server = 0; server < b_.cluster().servers(); ++server)
+      without_chunks_.emplace_back(b_.cluster().server(server).disk());
     for (const char* name : {"lost", "moved", "replaced"})
       write(a_, name, random_text(kMiB, 1));
     must(pull_once());
+  }
+  void lose_all_chunks() {
+    SimCluster& cluster = b_.cluster();
     for (size_t server = 0; server < cluster.servers(); ++server) {
       SimSite::kill(cluster.server(server));
-      without_chunks[server].write_to(cluster.server(server).disk());
+      without_chunks_[server].write_to(cluster.server(server).disk());
       cluster.start_server(server);
     }
     simulator_.run_for(30s);
   }
+
+ private:
+  std::vector<ServerImage> without_chunks_;
 };
 
+TEST_F(LostAtTheMirror, AResumedRoundBeginsAgain) {
+  must(a_.observe(a_.observer().unlink(a_.top(), "replaced")));
+  write(a_, "replaced", random_text(5 * kMiB, 2));
+  begin_pull(b_, a_, {.every_ms = 1000, .bytes_per_second = 200 * kKiB, .verified_bytes_per_second = 0});
+  while (record_of(b_).round.value_or(MirrorRound()).position.size() <= kRoundOrderBytes)
+    simulator_.run_for(1s);
+  SimSite::kill(b_.pull_node());
+  simulator_.run_for(15s);
+  lose_all_chunks();
+  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+  for (const char* name : {"lost", "moved"})
+    must(a_.observe(a_.observer().unlink(a_.top(), name)));
+  expect_equal_after_a_round();
+}
+
 TEST_F(LostAtTheMirror, VerificationRestoresEachFile) {
+  lose_all_chunks();
   for (const char* name : {"lost", "moved", "replaced"}) {
     must(pull_once());
     EXPECT_EQ(record_of(b_).check.damaged, name);
@@ -154,6 +175,7 @@ TEST_F(LostAtTheMirror, VerificationRestoresEachFile) {
 }
 
 TEST_F(LostAtTheMirror, FilesThatChangeAreSentInFull) {
+  lose_all_chunks();
   write(a_, "lost", "changed");
   write(a_, "moved", "changed");
   must(a_.observe(a_.observer().rename(a_.top(), "moved", a_.top(), "elsewhere", 0)));
