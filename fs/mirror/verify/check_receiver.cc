@@ -14,14 +14,17 @@ Task<Result<void>> CheckReceiver::put(Record record) {
   if (auto* checked = std::get_if<Checked>(&record); checked != nullptr && done)
     done = co_await store(std::move(*checked));
   if (!done || finding_) co_return done;
-  if (auto* path = std::get_if<Path>(&record)) {
-    done = co_await cursor_.move(std::move(*path));
+  if (auto* step = std::get_if<Path>(&record)) {
+    done = co_await cursor_.move(std::move(*step));
     if (!done.failed_with(ErrorCode::kNotFound)) co_return done;
     finding_ = Finding{.words = "it is missing"};
   } else if (auto* check = std::get_if<Check>(&record)) {
+    const bool reaches_end = check->type != FileType::kRegular || check->end == check->size;
     Result<std::optional<Finding>> found = co_await compare(std::move(*check));
     if (!found) co_return found.error();
     finding_ = std::move(*found);
+    if (!finding_ && reaches_end && !check_.damaged.empty() && check_.damaged == shortened(path()))
+      damage_is_gone_ = true;
   }
   co_return Result<void>();
 }
@@ -54,21 +57,25 @@ Task<CheckReceiver::Finding> CheckReceiver::explain_failed_read(Check check, Err
   co_return Finding{.words = reason_of(error_at(cursor_.path(), error)), .is_obstacle = true};
 }
 
-// A path is sent again only once. If it still differs, sending does not help.
+// A path is sent again only once. If it still differs, sending does not help. A known difference stays until the
+// comparison has passed it, because the next answer may be shorter than the one that found it.
 Task<Result<void>> CheckReceiver::store(Checked checked) {
-  MirrorOp op{.change = MirrorChange::kVerify, .check = check_};
+  const bool has_obstacle = finding_ ? finding_->is_obstacle : !checked.obstacle.empty();
+  MirrorOp op{.change = MirrorChange::kVerify,
+              .check = check_,
+              .completes = !finding_ && !has_obstacle && checked.cursor.empty()};
   MirrorCheck& check = op.check;
-  if (finding_ ? finding_->is_obstacle : !checked.obstacle.empty()) {
+  if (damage_is_gone_ || op.completes || check.damaged.empty())
+    check = {.cursor = check_.cursor, .doubted_at = check_.doubted_at};
+  if (has_obstacle) {
     if (check.damaged.empty()) check.difference = shortened(finding_ ? finding_->words : checked.obstacle);
   } else if (finding_) {
-    const std::string path = cursor_.is_at_top() ? "." : cursor_.path();
-    check.damaged = shortened(path);
-    check.resend = finding_->can_be_resent && check.damaged == path && check_.damaged != path;
-    check.difference = shortened(finding_->words + (check.resend ? "; the next round sends it again"
-                                                                 : "; run " + site_.revert_command(nullptr)));
+    check.damaged = shortened(path());
+    check.resend = finding_->can_be_resent && check.damaged == path() && check_.damaged != path();
+    const std::string remedy = check.resend ? "the next round sends it again" : "run " + site_.revert_command(nullptr);
+    check.difference = shortened(finding_->words + "; " + remedy);
   } else {
-    op.completes = checked.cursor.empty();
-    check = {.cursor = std::move(checked.cursor), .doubted_at = check_.doubted_at};
+    check.cursor = std::move(checked.cursor);
   }
   return site_.apply(std::move(op));
 }

@@ -31,11 +31,13 @@ class CheckReceiver final : public RecordSink {
   // No value: the inode is as described.
   Task<Result<std::optional<Finding>>> compare(Check check);
   Task<Finding> explain_failed_read(Check check, Error error);
+  std::string path() const { return cursor_.is_at_top() ? "." : cursor_.path(); }
   Task<Result<void>> store(Checked checked);
 
   Site& site_;
   BaseCursor cursor_;
   MirrorCheck check_;
+  bool damage_is_gone_ = false;     // check_.damaged was equal up to its end
   std::optional<Finding> finding_;  // the first one, at the cursor's path
 };
 

@@ -176,6 +176,9 @@ Result<void> promote(MirrorChangeContext& change, MirrorRecord mirror) {
   if (!mirror.check.damaged.empty() && !change.asked.force)
     return Error(ErrorCode::kConflict, "it differs from its source at " + mirror.check.damaged +
                                            ". Keep the source, with 'cairn mirror promote --force' there");
+  if (!mirror.check.difference.empty() && !change.asked.force)
+    return Error(ErrorCode::kConflict, "it cannot be compared with its source: " + mirror.check.difference +
+                                           ". Wait until that file can be read, or add --force");
   change.tree.mirror.reset();
   change.tree.claim.reset();
   // A failover must also work if there is no room for another pin.

@@ -114,6 +114,18 @@ TEST_F(StoredStreams, AMirrorThatDiffersIsPromotedOnlyByForce) {
   must(promote_site(b_, true));
 }
 
+TEST_F(StoredStreams, AShorterComparisonDoesNotEraseADifference) {
+  for (int i = 0; i < 5; ++i)
+    write(a_, std::to_string(i), "");
+  share_wrong_data();
+  must(pull_once());
+  must(pull_once());
+  ASSERT_EQ(record_of(b_).check.damaged, "file");
+  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = kKiB, .once = true})));
+  EXPECT_NE(record_of(b_).check.cursor, "");
+  EXPECT_EQ(record_of(b_).check.damaged, "file");
+}
+
 TEST_F(StoredStreams, VerificationFindsAndRepairsWrongData) {
   share_wrong_data();
   must(pull_once());

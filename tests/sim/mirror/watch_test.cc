@@ -84,6 +84,17 @@ TEST_F(Watch, AFileThatCannotBeReadIsNeitherVerifiedNorSentAgain) {
   EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 0);
 }
 
+TEST_F(Watch, AMirrorThatCannotBeReadIsNotPromoted) {
+  write(a_, "file", random_text(100'000, 1));
+  must(pull_once());
+  must(demote_site(a_));
+  simulator_.run_for(15s);
+  for (size_t server = 0; server < b_.cluster().servers(); ++server)
+    SimSite::kill(b_.cluster().server(server));
+  must(pull_once());
+  EXPECT_THAT(message_of(promote_site(b_, false)), testing::HasSubstr("cannot be compared with its source: file"));
+}
+
 TEST_F(Watch, AClockThatGoesBackDoesNotHideADeadService) {
   must(pull_once());
   for (SimSite* site : {&a_, &b_}) {
