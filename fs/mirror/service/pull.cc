@@ -153,8 +153,12 @@ Task<Result<bool>> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* i
       if (in_round) refusal->reason = Refusal::Reason::kFailure;
       done = co_await obey(site, info, std::move(*refusal));
     } else if (const auto* idle = std::get_if<Idle>(&*record)) {
-      if (idle->is_final && base != nullptr)
-        done = co_await site.apply({.change = MirrorChange::kReport, .base = base->id, .report = report()});
+      if (base != nullptr && (idle->is_final || info->mirror->is_final)) {
+        done = co_await site.apply({.change = MirrorChange::kReport,
+                                    .base = base->id,
+                                    .round = {.is_final = idle->is_final},
+                                    .report = report()});
+      }
       is_up_to_date_ = options_.once;
     } else if (in_round || base == nullptr) {
       done = in_round ? Result<void>() : Error(ErrorCode::kCorrupt, "the source compares a mirror that has no state");
@@ -221,6 +225,10 @@ Request Puller::request_for(const SiteInfo& info) const {
                   .verified_bytes_per_second = verification_rate(check, info.now, options_.verified_bytes_per_second),
                   .cursor = check.cursor,
                   .report = report()};
+  if (mirror.is_final) {  // a source that has undone its demotion must say so soon
+    request.every_ms = std::min<uint64_t>(request.every_ms, kRoundTimeMin / 1ms);
+    request.pace_ms = 0;
+  }
   for (size_t i = info.states.size() - std::min(info.states.size(), kOfferedStatesMax); i < info.states.size(); ++i)
     request.states.push_back(info.states[i].id);
   if (!check.damaged.empty()) request.report.error = shortened("it differs from its source at " + check.damaged);

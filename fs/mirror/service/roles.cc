@@ -15,6 +15,7 @@ namespace cairn::mirror {
 namespace {
 
 constexpr Duration kLookAgain = 250ms;
+constexpr Duration kSourceAnswersWithin = 4s;
 constexpr size_t kNamedPathsMax = 10;
 constexpr uint64_t kFinalStateAgeMaxMs = 5ULL * 60 * 1000;
 
@@ -60,24 +61,27 @@ Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool 
                            site.revert_command(nullptr)));
 }
 
+// If `pull` runs, it gets the time to confirm or withdraw a final state from before this call.
 Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::function<void()> waiting) {
-  const TimePoint deadline = site.world().clock().now() + patience;
+  const TimePoint began = site.world().clock().now();
   for (;;) {
     const Result<SiteInfo> info = co_await site.info();
     Result<void> done = info ? check_can_be_promoted(site, *info, false) : info.error();
     if (!done) co_return done;
     const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-    if (has_final_state(*info)) co_return done;
+    const Duration waited = site.world().clock().now() - began;
+    const bool is_final = has_final_state(*info);
+    if (is_final && (waited >= kSourceAnswersWithin || 1ms * info->age_ms(*info->base()) < waited)) co_return done;
     if (mirror.report.max_lag_ms == 0)
       co_return Error(ErrorCode::kInvalid, "no 'cairn mirror pull' can bring it a final state: add --force");
-    if (site.world().clock().now() >= deadline) {
+    if (!is_final && waited >= patience) {
       const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
       co_return Error(ErrorCode::kTimeout,
                       "the source has not confirmed its final state" + cause +
                           ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running "
                           "here. If the source is lost, add --force");
     }
-    waiting();
+    if (!is_final) waiting();
     done = co_await site.sleep_for(kLookAgain);
     if (!done) co_return site.check_not_stopped();
   }

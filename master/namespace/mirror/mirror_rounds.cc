@@ -147,13 +147,13 @@ Result<void> continue_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   return finish_round(change, mirror, round);
 }
 
-// With `base`, the demoted source has just confirmed that it is still in that state.
+// With `base`, the source has just said whether that state is its final one.
 void note_report(MirrorChangeContext& change, MirrorRecord& mirror) {
   mirror.report = change.asked.report;
   const SnapshotRecord* snapshot = snapshot_with_epoch(change.op.tx, change.tree, mirror.base);
   if (!change.asked.base || mirror.round || snapshot == nullptr || snapshot->origin != change.asked.base) return;
-  mirror.is_final = true;
-  change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).current_at = change.now();
+  mirror.is_final = change.asked.round.is_final;
+  if (mirror.is_final) change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).current_at = change.now();
 }
 
 // Progress from before a repair does not count.

@@ -209,6 +209,22 @@ TEST_F(Pull, AFinalStateCountsOnlyWhileTheSourceConfirmsIt) {
   EXPECT_EQ(difference(a_, b_), "");
 }
 
+TEST_F(Pull, AServiceNoticesThatADemotionWasUndone) {
+  begin_pull(b_, a_, {.every_ms = 3'600'000});
+  ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+  must(demote_site(a_));
+  simulator_.run_for(5s);
+  must(promote_site(a_, true));
+  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("has not confirmed its final state"));
+  must(demote_site(a_));
+  simulator_.run_for(5s);
+  must(promote_site(a_, true));
+  write(a_, "later", "one");
+  must(demote_site(a_));
+  must(promote_site(b_, false));
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
 TEST_F(Pull, DemoteRefusesHardLinksToTheOutside) {
   must(a_.observe(a_.observer().link(write(a_, "shared", "one"), a_.outside(), "other")));
   EXPECT_THAT(message_of(demote_site(a_)), HasSubstr("shared"));
