@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <vector>
 
+#include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/snapshot_view.h"
 #include "master/namespace/trees/tree_settings.h"
 
@@ -62,6 +63,16 @@ Result<void> check_outside_mirrors(const RecordReader& records, InodeId director
   });
   if (!top) return {};
   return Error(ErrorCode::kReadOnly, path_of(records, top) + " is a mirror, so " + what);
+}
+
+bool is_reverting(const RecordReader& records, SessionId id, const SessionRecord& session) {
+  if (!is_receiver(session)) return false;
+  bool found = false;
+  records.trees.each([&](InodeId /*directory*/, const TreeRecord& tree) {
+    found = found || (tree.mirror && tree.mirror->round && tree.mirror->round->session == id &&
+                      tree.mirror->round->revert_from != 0);
+  });
+  return found;
 }
 
 void doubt_mirrors(Transaction& tx) {

@@ -21,6 +21,9 @@ std::string mirror_name(ClusterId cluster, InodeId directory);
 Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch);
 // kReadOnly if the directory is a mirror, or lies in one. `what` is what cannot be done there.
 Result<void> check_outside_mirrors(const RecordReader& records, InodeId directory, const std::string& what);
+// Whether the session is reverting a mirror. No quota may stop that: the directory needs more on the way back, and a
+// failover depends on it. Reads all records of trees.
+bool is_reverting(const RecordReader& records, SessionId id, const SessionRecord& session);
 
 // Call this when records were repaired or recovered. That may have changed existing snapshots, so all mirrors must be
 // compared with their sources again.

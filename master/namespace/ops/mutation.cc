@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
+#include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/reply_codec.h"
 #include "master/namespace/trees/accounts.h"
@@ -82,7 +83,7 @@ Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what) {
   if (const auto* commit = std::get_if<CommitOp>(&what))
     payment = commit->without_escrow && !op.in_journal ? Payment::kOldMount : Payment::kEscrow;
   Result<void> paid = pay(op.tx, op.session, payment);
-  return paid ? reply : paid.error();
+  return paid || is_reverting(op.tx, op.session, op.record) ? reply : paid.error();
 }
 
 FileTime latest_time(const Transaction& tx) {

@@ -154,7 +154,8 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
   reply.escrow = kNoLimit;
   if (const AccountRecord* found = tx.accounts.find(escrow.account); !found || !found->limits.any()) return reply;
   if (escrow.amount.bytes > kNoLimit.bytes || escrow.amount.files > kNoLimit.files) return ErrorCode::kInvalid;
-  if (Result<void> fits = check_limits(tx, escrow.account, escrow.amount, true); !fits) return fits.error();
+  const Result<void> fits = check_limits(tx, escrow.account, escrow.amount, true);
+  if (!fits && !is_reverting(tx, op.session, op.record)) return fits.error();
   AccountRecord& account = tx.accounts.edit(escrow.account);
   std::erase_if(account.escrow, [&](const AccountRecord::Escrow& one) { return !tx.is_alive(one.session); });
   const Amount used = taken_of(account), promised = escrow_of(tx, account);

@@ -117,6 +117,24 @@ TEST_F(Pull, AFailoverWithinARoundNeedsNoSpace) {
   EXPECT_EQ(first_difference(must(b_.picture(b_.top())), state), "");
 }
 
+TEST_F(Pull, NoQuotaStopsAFailover) {
+  const InodeId shrunk = write(a_, "shrunk", random_text(6000, 1));
+  write(a_, "grown", random_text(2000, 2));
+  must(pull_once());
+  const TreePicture state = must(b_.picture(b_.top()));
+  must(change(b_, SetQuotaOp{.limits = Limits{.hard = {.bytes = 10'000, .files = 4}}}));
+  must(a_.observe(a_.observer().set_attributes(shrunk, {.size = 1})));
+  write(a_, "grown", random_text(9000, 3));
+  const InodeId added = must(a_.observe(a_.observer().make_directory(a_.top(), "added", 0755, {}))).attributes.inode;
+  must(a_.observe(write_at(a_.observer(), added, "file", 0, "")));
+  EXPECT_THAT(message_of(pull_once()), HasSubstr("quota"));
+  EXPECT_FALSE(pull_once());
+  EXPECT_THAT(must(a_.info()).pins.at(0).report.error, HasSubstr("quota"));
+  must(promote_site(b_, true));
+  EXPECT_EQ(first_difference(must(b_.picture(b_.top())), state), "");
+  EXPECT_TRUE(b_.observe(write_at(b_.observer(), b_.top(), "grown", 5000, "x")).failed_with(ErrorCode::kQuota));
+}
+
 TEST_F(Pull, PromoteNamesTheLastSnapshotOfAnEmptiedMirror) {
   write(a_, "file", "one");
   must(pull_once());
