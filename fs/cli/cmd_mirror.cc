@@ -100,8 +100,11 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   };
   const Result<mirror::Promotion> done = promote_mirror(arguments.place, arguments.force, arguments.wait_ms, waiting);
   if (!done) return done.error();
-  if (!done->state.id) {
+  if (!done->state.id || !done->handed_to.empty()) {
     print_line("{} is writable again", path);
+    if (!done->handed_to.empty())
+      print_line("  do not promote the mirror {} before it has pulled again: it would lack the next changes",
+                 done->handed_to);
   } else if (done->is_final) {
     print_line("{} is writable, and has everything that its source had at {}", path,
                local_time_text(done->state.current_at));
@@ -116,7 +119,11 @@ Result<int> run_demote(const MirrorArguments& arguments) {
   const Result<mirror::Demotion> done = demote_source(arguments.place, arguments.name);
   if (!done) return done.error();
   print_line("{} is a read-only mirror, and its final state is {}", arguments.place.path, done->state);
-  if (done->mirror.empty()) print_line("  no mirror has pulled from it, so any later one needs 'promote --force'");
+  if (done->mirror.empty()) {
+    print_line("  no mirror has pulled from it, so any later one needs 'promote --force'");
+  } else {
+    print_line("  the mirror {} can take over", done->mirror);
+  }
   for (const std::string& directory : done->with_snapshots)
     print_line("  {} has snapshots: a round that removes it will stop until you delete them", directory);
   return kExitOk;
@@ -177,7 +184,7 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
                    "Least time between states for each chunk of which a part was rewritten (default: 50ms)");
   command.add_option("--link", arguments.pull.link, "Keep a symbolic link to the newest snapshot at this path")
       ->check(not_empty);
-  command.add_flag("--once", options.once, "End when the mirror has a state from after the start");
+  command.add_flag("--once", options.once, "End when the mirror has the newest state of the source");
   command.add_flag("-v,--verbose", arguments.verbose, "Print each round");
   command.footer(
       "Examples:\n"

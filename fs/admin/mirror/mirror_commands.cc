@@ -87,14 +87,15 @@ class CommandLoop {
   TaskGroup signals_{world_->executor(), world_->clock()};
 };
 
-// No value if a shell would need quotes.
+// No value if a shell would need more than double quotes.
 std::optional<std::string> as_argument(const MirrorPlace& place) {
-  const auto is_plain = [](unsigned char c) {
-    return std::isalnum(c) != 0 || std::string_view("/._-+:,@").contains(static_cast<char>(c));
+  const auto is_plain = [](char c) {
+    return (c & 0x80) != 0 || std::isalnum(c) != 0 || std::string_view(" /._-+:,@").contains(c);
   };
   std::error_code unknown;
-  const std::string path = place.masters.empty() ? std::filesystem::absolute(place.path, unknown).string() : place.path;
+  std::string path = place.masters.empty() ? std::filesystem::absolute(place.path, unknown).string() : place.path;
   if (path.empty() || !std::ranges::all_of(path + place.masters, is_plain)) return std::nullopt;
+  if (path.contains(' ')) path = '"' + path + '"';
   return place.masters.empty() ? path : "--master " + place.masters + " " + path;
 }
 

@@ -71,7 +71,12 @@ Task<Result<void>> Puller::attempt() {
     co_return site.error();
   }
   site_options_ = (*site)->options();
-  const Result<void> done = co_await follow(**site);
+  Result<void> done = co_await follow(**site);
+  if (done.failed_with(ErrorCode::kInvalid) && has_taken_) {
+    const Result<SiteInfo> info = co_await (*site)->info();
+    was_promoted_ = info && !info->mirror;
+    if (was_promoted_) done = Result<void>();
+  }
   if (!done) co_await note_failure(site->get(), done.error());
   co_await (*site)->close();
   co_return done;
@@ -231,7 +236,11 @@ Request Puller::request_for(const SiteInfo& info) const {
   }
   for (size_t i = info.states.size() - std::min(info.states.size(), kOfferedStatesMax); i < info.states.size(); ++i)
     request.states.push_back(info.states[i].id);
-  if (!check.damaged.empty()) request.report.error = shortened("it differs from its source at " + check.damaged);
+  if (!check.damaged.empty()) {
+    request.report.error = shortened("it differs from its source at " + check.damaged);
+  } else if (!check.difference.empty() && error_.empty()) {
+    request.report.error = shortened("it cannot be compared with its source: " + check.difference);
+  }
   return request;
 }
 

@@ -78,8 +78,8 @@ Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::func
       const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
       co_return Error(ErrorCode::kTimeout,
                       "the source has not confirmed its final state" + cause +
-                          ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running "
-                          "here. If the source is lost, add --force");
+                          ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running here. Of several "
+                          "mirrors, only the one of 'demote --to' gets it. If the source is lost, add --force");
     }
     if (!is_final) waiting();
     done = co_await site.sleep_for(kLookAgain);
@@ -196,7 +196,7 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   if (done) done = info ? check_can_be_promoted(site, *info, force) : info.error();
   if (!done) co_return done.error();
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  Promotion promotion{.is_final = has_final_state(*info)};
+  Promotion promotion{.is_final = has_final_state(*info), .handed_to = mirror.handed_to};
   if (const MirrorState* base = info->base()) {
     promotion.state = *base;
     promotion.age_ms = info->age_ms(*base);

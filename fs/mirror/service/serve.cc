@@ -124,6 +124,8 @@ class RoundOffer {
       const auto waited_ms = static_cast<uint64_t>((site_.world().clock().now() - began) / 1ms);
       const uint64_t age_ms = waits ? std::max(info_.age_ms(*base), waited_ms) : UINT64_MAX;
       if (info_.mirror) {
+        if (info_.base() == nullptr && !info_.mirror->demoted)
+          co_return Error(ErrorCode::kUnavailable, "it is itself a mirror, and has no complete state to pass on");
         if (info_.base() != nullptr && info_.base()->id != request_.base) co_return info_.base()->id;
         if (request_.every_ms == 0 || waited_ms >= kEveryMinMs) co_return StateId();
       } else if (unconfirmed() != nullptr) {

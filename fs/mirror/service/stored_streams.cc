@@ -48,6 +48,11 @@ Result<void> check_fits(const Site& site, const SiteInfo& info, const Begin& beg
   if (base != nullptr && base->id == begin.target)
     return Error(ErrorCode::kExists, fmt::format("it has this state already, as the snapshot '{}'", base->name));
   if (begin.base == (base != nullptr ? base->id : StateId())) return {};
+  if (const MirrorState* same = info.with_id(begin.target); same != nullptr && base != nullptr) {
+    return Error(ErrorCode::kExists, fmt::format("it has this state already, as the snapshot '{}'. Continue with the "
+                                                 "stream that begins at '{}'",
+                                                 same->name, base->name));
+  }
   if (!begin.base)
     return Error(ErrorCode::kConflict,
                  "the stream has a whole snapshot, which needs a new directory. Or send only the "

@@ -135,6 +135,14 @@ TEST_F(Pull, NoQuotaStopsAFailover) {
   EXPECT_TRUE(b_.observe(write_at(b_.observer(), b_.top(), "grown", 5000, "x")).failed_with(ErrorCode::kQuota));
 }
 
+TEST_F(Pull, AnEmptiedMirrorHasNothingToPassOn) {
+  must(pull_once());
+  must(revert_site(b_, ""));
+  SimSite c(simulator_, "c", {});
+  must(c.start());
+  EXPECT_THAT(message_of(c.wait_for(begin_pull(c, b_, {.once = true}))), HasSubstr("no complete state to pass on"));
+}
+
 TEST_F(Pull, PromoteNamesTheLastSnapshotOfAnEmptiedMirror) {
   write(a_, "file", "one");
   must(pull_once());

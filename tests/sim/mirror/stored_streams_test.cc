@@ -62,6 +62,7 @@ TEST_F(StoredStreams, ACutStreamCanBeReceivedAgain) {
   must(receive(b_, stream));
   EXPECT_EQ(difference(a_, b_), "");
   EXPECT_THAT(message_of(receive(b_, stream)), HasSubstr("has this state already"));
+  EXPECT_THAT(message_of(receive(b_, send(a_, "base"))), HasSubstr("Continue with the stream that begins at 'next'"));
 }
 
 // A third site has the same states, but other inodes.
