@@ -43,11 +43,12 @@ TEST_F(Pull, SendsOnlyChangedBlocksWhateverTheTimesSay) {
   EXPECT_EQ(difference(a_, b_), "");
 }
 
+// So short a cut leaves the chunk as it is.
 TEST_F(Pull, ZeroesWhatATruncationHasRemoved) {
-  const InodeId file = write(a_, "file", random_text(100'000, 1));
+  const InodeId file = write(a_, "file", random_text(7000, 1));
   must(pull_once());
   must(a_.observe(a_.observer().set_attributes(file, {.size = 5000})));
-  must(a_.observe(a_.observer().set_attributes(file, {.size = 100'000})));
+  must(a_.observe(a_.observer().set_attributes(file, {.size = 7000})));
   must(pull_once());
   EXPECT_EQ(difference(a_, b_), "");
 }
@@ -68,6 +69,23 @@ TEST_F(Pull, KeepsItsRateAndResumesAfterAKill) {
   EXPECT_NEAR(static_cast<double>(a_.wire().carried_bytes) / seconds, kSlowBytesPerSecond, kSlowBytesPerSecond / 10.0);
   must(pull_once());
   EXPECT_LT(round_bytes_.front(), kLongRoundBytes * 3 / 4);
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
+TEST_F(Pull, ResumesOnlyAfterDataThatIsDurable) {
+  for (int i = 0; i < 40; ++i)
+    write(a_, std::to_string(i), random_text(100'000, i));
+  begin_pull(b_, a_, {.bytes_per_second = kSlowBytesPerSecond});
+  simulator_.run_for(2s);
+  for (size_t server = 0; server < b_.cluster().servers(); ++server)
+    b_.cluster().server(server).pause();
+  simulator_.run_for(12s);
+  SimSite::kill(b_.pull_node());
+  for (size_t server = 0; server < b_.cluster().servers(); ++server) {
+    SimSite::kill(b_.cluster().server(server));
+    b_.cluster().start_server(server);
+  }
+  must(pull_once());
   EXPECT_EQ(difference(a_, b_), "");
 }
 
