@@ -33,6 +33,7 @@ from database_work import PgBench  # noqa: E402
 KIB, MIB = 1 << 10, 1 << 20
 CHUNK = 64 * MIB
 DATABASE_SECONDS = 35
+RSYNC_IMAGE_SECONDS = 20
 
 
 def row(what: str, cairn: str, rsync: str = "") -> None:
@@ -44,6 +45,11 @@ def write_random(path: str, mib: int) -> None:
         for _ in range(mib):
             f.write(os.urandom(MIB))
         os.fsync(f.fileno())
+
+
+def bytes_received_by(rsync: list[str]) -> int:
+    output = subprocess.run(rsync, check=True, stdout=subprocess.PIPE, text=True).stdout
+    return int(re.findall(r"Total bytes received: (\d+)", output)[0])
 
 
 class Pair:
@@ -89,6 +95,17 @@ class Pair:
     def rsync(self) -> tuple[float, int]:
         seconds, output = self.copy_with("rsync", "-aHAX", "--delete", "--stats", "--no-human-readable", "--no-inc-recursive")
         return seconds, int(re.findall(r"Total bytes sent: (\d+)", output)[0])
+
+    def rsync_through(self, link: str, *options: str) -> list[str]:
+        """The command. rsync passes the host `env` to the link, which runs it as the start of the command."""
+        return ["rsync", "-aHAX", "--stats", "--no-human-readable", *options, "-e", link, f"env:{self.snapshot()}/.", self.copy]
+
+    def rsync_rate(self, link: str, *options: str) -> float:
+        """Bytes per second on the link, until the copy is durable."""
+        begin = time.monotonic()
+        received = bytes_received_by(self.rsync_through(link, *options))
+        self.b.cairn("sync", self.b.mount)
+        return received / (time.monotonic() - begin)
 
     def bytes_read_by_servers(self) -> int:
         programs = json.loads(self.a.cairn("local", "status", "--dir", self.a.data, "--json"))["programs"]
@@ -137,7 +154,10 @@ def measure_image(a: Cluster, b: Cluster, _: argparse.Namespace) -> None:
     before = pair.bytes_read_by_servers()
     seconds, sent, _memory = pair.pull()
     read = pair.bytes_read_by_servers() - before
-    row("100 blocks of a sparse 1 TiB image with 1,000 chunks", f"{sent // KIB} KiB sent, {read / MIB:.1f} MiB read, {seconds:.1f} s")
+    rsync = ["timeout", str(RSYNC_IMAGE_SECONDS), "rsync", "-a", "--sparse", "--progress", "--no-human-readable", f"{pair.snapshot()}/.", pair.copy]
+    passed = int(re.findall(r"(\d+) +\d+%", subprocess.run(rsync, check=False, capture_output=True, text=True).stdout)[-1])
+    row("100 blocks of a sparse 1 TiB image with 1,000 chunks", f"{sent // KIB} KiB sent, {read / MIB:.1f} MiB read, {seconds:.1f} s",
+        f"reads all of it: {RSYNC_IMAGE_SECONDS * (1 << 40) / passed / 60:.0f} min, at the rate of its first {RSYNC_IMAGE_SECONDS} s")
 
 
 def measure_copy(a: Cluster, b: Cluster, _: argparse.Namespace) -> None:
@@ -189,23 +209,40 @@ def measure_databases(a: Cluster, b: Cluster, arguments: argparse.Namespace) -> 
         subprocess.run(["rm", "-rf", server.local], check=False)
 
 
-def measure_link(a: Cluster, b: Cluster, arguments: argparse.Namespace) -> None:
-    counter = pathlib.Path(f"{arguments.dir}/counter")
-    pair = Pair(a, b, "killed")
+def wait_for_kill(counter: pathlib.Path) -> int:
+    """Until shortly before the mirror's second checkpoint. Returns the bytes that the link has carried."""
+    while (carried := sum(map(int, counter.read_text().split()))) < 370 * MIB:
+        time.sleep(0.02)
+    return carried
+
+
+def measure_kill(pair: Pair, counter: pathlib.Path) -> None:
     write_random(f"{pair.source}/file", 512)
+    link = f"{HERE}/slow_pipe.py 100000 0 {counter}"
     counter.write_text("")
-    with pair.pulling(link=f"{HERE}/slow_pipe.py 100000 0 {counter}", end=signal.SIGKILL):
-        while (first := sum(map(int, counter.read_text().split()))) < 370 * MIB:  # shortly before the second checkpoint
-            time.sleep(0.02)
-    row("repeated after a kill", f"{(first + pair.pull()[1]) / MIB - 512:.0f} MiB")
-    pair = Pair(a, b, "slow")
-    write_random(f"{pair.source}/file", 128)
-    seconds, sent, _ = pair.pull(link=f"{HERE}/slow_pipe.py 100 50 {os.devnull}")
-    row("use of a link with 100 Mbit/s and 50 ms", f"{sent / seconds / 125_000:.0f} %")
-    write_random(f"{pair.source}/other", 50)
-    seconds, sent, _ = pair.pull("--rate", "5MiB", link=f"{HERE}/slow_pipe.py 100 50 {os.devnull}")
-    row("the same with `--rate 5MiB`", f"{sent / seconds / MIB:.2f} MiB/s")
+    with pair.pulling(link=link, end=signal.SIGKILL):
+        pulled = wait_for_kill(counter)
+    pulled += pair.pull()[1]
+    counter.write_text("")
+    with subprocess.Popen(pair.rsync_through(link, "--inplace"), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True) as rsync:
+        try:
+            synced = wait_for_kill(counter)
+        finally:
+            os.killpg(rsync.pid, signal.SIGKILL)
+    synced += bytes_received_by(pair.rsync_through(link, "--inplace"))
+    row("repeated after a kill", f"{pulled / MIB - 512:.0f} MiB", f"{max(synced / MIB - 512, 0):.0f} MiB, with `--inplace`")
     counter.unlink()
+
+
+def measure_link(a: Cluster, b: Cluster, arguments: argparse.Namespace) -> None:
+    measure_kill(Pair(a, b, "killed"), pathlib.Path(f"{arguments.dir}/counter"))
+    pair, link = Pair(a, b, "slow"), f"{HERE}/slow_pipe.py 100 50 {os.devnull}"
+    write_random(f"{pair.source}/file", 128)
+    seconds, sent, _ = pair.pull(link=link)
+    row("use of a link with 100 Mbit/s and 50 ms", f"{sent / seconds / 125_000:.0f} %", f"{pair.rsync_rate(link) / 125_000:.0f} %")
+    write_random(f"{pair.source}/other", 50)
+    seconds, sent, _ = pair.pull("--rate", "5MiB", link=link)
+    row("the same with `--rate 5MiB`", f"{sent / seconds / MIB:.2f} MiB/s", f"{pair.rsync_rate(link, '--bwlimit=5M') / MIB:.2f} MiB/s")
 
 
 def first_writes_seconds(cluster: Cluster, files: int) -> float:
