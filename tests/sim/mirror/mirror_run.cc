@@ -282,14 +282,14 @@ class MirrorRun final : private FaultedRun {
     promotes_ = false;
   }
 
-  // No state: to the empty directory.
-  void revert_site(BusySite& site, const StateId& id) {
+  // No state: to the empty directory. Does nothing once `is_pointless`.
+  void revert_site(BusySite& site, const StateId& id, const std::function<bool(const SiteInfo&)>& is_pointless = {}) {
     const auto command = [&](const SiteInfo& info) -> SimSite::Command {
       const MirrorState* state = info.with_id(id);
       if (id && state == nullptr) fail("the state for a revert is lost");
       return [name = state != nullptr ? state->name : ""](Site& opened) { return outcome_of(revert(opened, name)); };
     };
-    repeat(site, "revert", command, [](const SiteInfo& /*info*/) { return false; });
+    repeat(site, "revert", command, [&](const SiteInfo& info) { return is_pointless && is_pointless(info); });
   }
 
   void revert_back_and_forth() {
@@ -297,11 +297,15 @@ class MirrorRun final : private FaultedRun {
     const SiteInfo before = info_of(*mirror_);
     if (!ok() || before.base() == nullptr) return;
     const auto [older, expected] = received_[random_->below(received_.size())];
-    if (before.with_id(older) != nullptr) {
-      revert_site(*mirror_, older);
-      compare("a revert", picture(*mirror_, mirror_->top()), expected);
-    }
     const StateId newest = before.base()->id;
+    // The masters may still finish a round of the killed `pull`, which lets old states expire. Found by seed 62302431.
+    const auto has_expired = [&](const SiteInfo& info) {
+      return info.with_id(older) == nullptr && info.base() != nullptr && info.base()->id != newest;
+    };
+    if (before.with_id(older) != nullptr) {
+      revert_site(*mirror_, older, has_expired);
+      if (!has_expired(info_of(*mirror_))) compare("a revert", picture(*mirror_, mirror_->top()), expected);
+    }
     if (random_->chance(1, 3) || info_of(*mirror_).with_id(newest) == nullptr) {
       revert_site(*mirror_, {});
       if (picture(*mirror_, mirror_->top()).size() != 1) fail("the mirror is not empty");
