@@ -7,6 +7,7 @@
 #include "common/base/units.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/space/cold_room.h"
+#include "master/namespace/trees/history.h"
 #include "master/placement/choose.h"
 
 namespace cairn {
@@ -390,12 +391,14 @@ Task<Result<Raises::Raised>> Raises::finish_recovery(ChunkId chunk, uint64_t ver
 }
 
 Task<bool> Raises::is_in_snapshot(ChunkEntry entry) {
-  auto ask = [inode = entry.chunk.owner, index = entry.chunk.index](Machine& machine) {
-    return machine.layout(inode, index, 1, ReadMode::kMayBlock);
-  };
   if (entry.chunk.refs == 0 || entry.chunk.shared) co_return entry.chunk.shared;
-  const Result<std::vector<FileChunk>> layout = co_await room_.look(ask);
-  co_return layout && !layout->empty() && layout->front().id == entry.id && layout->front().frozen;
+  auto ask = [entry = std::move(entry)](Machine& machine) {
+    return machine.read(ReadMode::kMayBlock, [&entry](const RecordReader& records) -> Result<bool> {
+      return is_read_only(records, entry.id, entry.chunk);
+    });
+  };
+  const Result<bool> is_shown = co_await room_.look(ask);
+  co_return is_shown.value_or(false);
 }
 
 Task<Result<void>> Raises::recover(ChunkId chunk, bool left_only) {

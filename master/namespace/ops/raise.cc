@@ -44,13 +44,6 @@ Result<void> check_members(const Transaction& tx, const BeginRaise& raise, const
   return {};
 }
 
-// Other files share the chunk, or a snapshot shows it.
-bool is_read_only(const Transaction& tx, ChunkId id, const ChunkRecord& chunk) {
-  if (chunk.shared) return true;
-  const std::optional<ChunkRef> ref = tx.snapshots.empty() ? std::nullopt : tx.ref(chunk.owner, chunk.index);
-  return ref && ref->chunk == id && is_frozen(tx, chunk.owner, *ref);
-}
-
 Result<void> check_writer(const Transaction& tx, const BeginRaise& raise, const ChunkRecord& chunk) {
   if (!raise.session) return {};
   if (is_read_only(tx, raise.chunk, chunk)) return chunk_conflict(raise.chunk, "several files share it");

@@ -149,6 +149,12 @@ bool is_frozen(const RecordReader& records, InodeId inode, const ChunkRef& ref) 
   return may_be_shown(records, ref.since) && newest_snapshot(records, spans_of_file(records, inode), ref.since) != 0;
 }
 
+bool is_read_only(const RecordReader& records, ChunkId id, const ChunkRecord& chunk) {
+  if (chunk.shared) return true;
+  const std::optional<ChunkRef> ref = records.snapshots.empty() ? std::nullopt : records.ref(chunk.owner, chunk.index);
+  return ref && ref->chunk == id && is_frozen(records, chunk.owner, *ref);
+}
+
 bool awaits_names(const RecordReader& records, InodeId file) {
   const TreeCounters& counters = records.counters().trees;
   return counters.unfilled > 0 && counters.clone_links > 0 && records.exists(linked_copy_key(file));

@@ -73,6 +73,27 @@ TEST_F(FrozenChunk, AnOpenOneIsSealedAndGetsItsCopiesBack) {
   expect_repair();
 }
 
+// Found by `cairn_sim --mirror`, seed 62303263.
+TEST_F(FrozenChunk, AnOpenOneInTheTrashGetsItsCopiesBack) {
+  write_with_two_copies();
+  call<MutationReply>([&](FS& fs) { return change_trees(fs, top_, SetTreeOp{.trash_ms = 3'600'000}); });
+  cluster_.simulator().run_for(10s);
+  take_snapshot();
+  const Machine& machine = cluster_.master_server()->machine();
+  const ChunkId id = machine.layout(file_.inode, 0, 1, ReadMode::kMayBlock).value().at(0).id;
+  const auto record = [&] { return machine.chunk(id, ReadMode::kMayBlock).value(); };
+  cluster_.mount_node(0).spawn(cluster_.file_system(0)->release(file_.handle));
+  cluster_.simulator().run_for(1s);
+  ASSERT_TRUE(cluster_.run<Result<void>>(0, [&](FS& fs) { return fs.unlink(top_, "f"); }).value());
+  cluster_.file_system(0)->forget(file_.inode);
+  cluster_.simulator().run_for(5s);
+  ASSERT_EQ(record().state, ChunkState::kOpen);
+  ASSERT_FALSE(machine.layout(file_.inode, 0, 1, ReadMode::kMayBlock));
+  kill_servers([holder = record().replicas.front().server](ServerId server) { return server == holder; });
+  cluster_.simulator().run_for(30s);
+  EXPECT_EQ(record().redundancy([this](ServerId server) { return !dead_.contains(server); }).copies(), 3U);
+}
+
 using StuckBump = FrozenChunk;
 
 TEST_F(StuckBump, TheLastReplicaCanStillBeRead) {
