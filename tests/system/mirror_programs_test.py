@@ -12,7 +12,7 @@ import sys
 from local_cluster import PATIENCE, main, run, wait_for
 from support.hosts import SOURCE
 from support.mirrors import pull_once, pulling, second_site, serving, status_of, wait_rounds
-from support.tree_tools import MIB, assert_consistent, assert_tree, cairn, describe, make_directory, refused, repeating, start, write
+from support.tree_tools import MIB, assert_consistent, assert_tree, attempt, cairn, describe, make_directory, refused, repeating, start, write
 
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "examples"))
 
@@ -101,7 +101,8 @@ def programs_survive_a_stopped_receiver_a_failover_and_a_failback(cluster):
                 least = programs.commits - 1
                 pull.send_signal(signal.SIGCONT)
                 wait_rounds(mirror, 2)
-                cairn("snapshot", "restore", f"{mirror}/.snapshots/{status_of(mirror)['state']}", f"{other}/drill")
+                wait_for("a state that --keep has not deleted", lambda: attempt(
+                    "snapshot", "restore", f"{mirror}/.snapshots/{status_of(mirror)['state']}", f"{other}/drill").returncode == 0)
                 stop_within_a_round(pull, mirror, source)
             for name in cluster.programs():
                 cluster.kill(name)

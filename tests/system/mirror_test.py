@@ -117,6 +117,7 @@ def coded_files_are_mirrored_and_both_sites_notice_a_stall(cluster):
     with second_site() as (site, other):
         mirror, link = f"{other}/db", f"{site.folder}/newest"
         pull_once(mirror, source)
+        first = f"{mirror}/.snapshots/{status_of(mirror)['state']}"  # --keep may delete later ones
         code(f"{mirror}/cold")
         with open(f"{source}/cold", "r+b") as f:
             os.pwrite(f.fileno(), b"changed", 5 * MIB)
@@ -126,7 +127,7 @@ def coded_files_are_mirrored_and_both_sites_notice_a_stall(cluster):
 
         with pulling(mirror, source, "--max-lag", "2s", "--link", link) as pull:
             wait_for("the link and the verification", lambda: os.path.islink(link) and status_of(mirror)["verified"])
-            cairn("snapshot", "restore", os.readlink(link), f"{other}/drill")
+            cairn("snapshot", "restore", first, f"{other}/drill")
             write(f"{other}/drill/cold")
             write(f"{source}/new")
             wait_rounds(mirror, 2)
