@@ -61,7 +61,7 @@ struct MirrorCheck {
   doubtedAt @2 :Int64;            # when the metadata of either site was last repaired or recovered
   sourceRepairedAt @3 :Int64;     # the last MirrorPin.repairedAt that the source has sent
   damaged @4 :Data;               # the path that differs; empty: none
-  difference @5 :Data;            # how, in words
+  difference @5 :Data;            # how, in words. Without `damaged`: why the comparison cannot continue
   resend @6 :Bool;                # the next round must send that path in full
 }
 
@@ -73,7 +73,7 @@ struct MirrorRound {
   currentAt @2 :Int64;            # as in MirrorState
   isFinal @3 :Bool;               # this and the next: for MirrorRecord
   source @4 :Data;
-  resent @5 :Data;                # the path that it sends in full; empty: none
+  resent @5 :Data;                # the paths that it sends in full, separated by zero bytes
   position @6 :Data;              # everything before it is durable; only the sender understands it
   session @7 :UInt64 $as("SessionId");  # the only one that may continue
   revertFrom @8 :UInt64;          # not 0: it is a revert, and this is the epoch of the directory before it
@@ -117,7 +117,7 @@ enum MirrorChange {
   checkpoint @5;                  # stores `round.position`
   revert @6;                      # takes the snapshot `name`, and begins a round to `round.revertTo`
   finish @7;                      # ends the round with a snapshot: `expires`, `keep`
-  report @8;                      # stores `report`
+  report @8;                      # stores `report`. With `base`: the source says whether that is final, in `round.isFinal`
   verify @9;                      # stores `check`: `completes`
   promote @10;                    # makes the directory writable: `force`
   pin @11;                        # the mirror `peer` has `base`, if given, and needs `round.target`, if given: `report`
@@ -157,7 +157,7 @@ struct MirrorState {
   name @1 :Data;
   epoch @2 :UInt64;
   top @3 :UInt64 $as("InodeId");  # the directory in the snapshot
-  currentAt @4 :Int64;            # when the original was in this state, by this cluster's clock
+  currentAt @4 :Int64;            # when the original was last known to be in this state, by this cluster's clock
 }
 
 struct MirrorInfoRequest {
