@@ -29,7 +29,7 @@ struct MirrorArguments {
   bool force = false, empty = false, json = false, verbose = false;
 };
 
-// Without rules, those of a year.
+// An estimate. `--keep all` has no rules, and counts as one year of rounds.
 uint64_t kept_snapshots(const mirror::PullOptions& options) {
   constexpr uint64_t kYearMs = 365ULL * 24 * 3600 * 1000;
   uint64_t count = options.keep.empty() ? kYearMs / options.every_ms : 0;

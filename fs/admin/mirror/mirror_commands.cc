@@ -87,7 +87,7 @@ class CommandLoop {
   TaskGroup signals_{world_->executor(), world_->clock()};
 };
 
-// No value if a shell would need more than double quotes.
+// The place as arguments of a suggested command. No value if it has characters that double quotes do not protect.
 std::optional<std::string> as_argument(const MirrorPlace& place) {
   const auto is_plain = [](char c) {
     return (c & 0x80) != 0 || std::isalnum(c) != 0 || std::string_view(" /._-+:,@").contains(c);

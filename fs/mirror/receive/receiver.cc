@@ -188,7 +188,7 @@ Task<Result<void>> Receiver::apply(Create create) {
   }
   file_.emplace(site_.fs(), created->inode, created->handle);
   file_name_ = std::move(create.name);
-  file_has_old_data_ = create.copies || created->handle == 0;  // or it is from an earlier attempt
+  file_has_old_data_ = create.copies || created->handle == 0;  // no handle: an earlier attempt made it
   checked_to_ = 0;
   Result<void> done;
   if (create.copies) done = co_await file_->copy(cursor_.last().inode);
@@ -197,7 +197,7 @@ Task<Result<void>> Receiver::apply(Create create) {
 
 // ---------------------------------------------------------------- data and attributes
 
-// A change of a lost chunk would fail only after a minute, and like one of a chunk whose servers are down.
+// Without this check, a write to a lost chunk fails only after a minute, with the same error as in an outage.
 Task<Result<void>> Receiver::check_not_lost(uint64_t offset, uint64_t end) {
   if (!file_has_old_data_ || end <= checked_to_) co_return Result<void>();
   const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), file_->inode(), std::max(offset, checked_to_), end);

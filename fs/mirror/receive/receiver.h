@@ -68,8 +68,8 @@ class Receiver final : public RecordSink {
   std::string path_;                    // of the last of them
   std::optional<FileReceiver> file_;
   std::string file_name_;
-  bool file_has_old_data_ = false;  // that of the file at the cursor
-  uint64_t checked_to_ = 0;         // no chunk of it that was changed before this offset is lost
+  bool file_has_old_data_ = false;  // from the base, or from an earlier attempt
+  uint64_t checked_to_ = 0;         // check_not_lost() has seen its changes up to this offset
   std::string lost_path_;
   std::optional<Error> failure_;  // of a file that was closed in the background
   Semaphore closing_;

@@ -28,7 +28,8 @@ struct Promotion {
   bool is_final = false;
   std::string handed_to;  // if it undoes a demotion: the mirror that may have got the final state
 };
-// Without `force`, waits up to `patience` for the source's final state. `waiting` is called meanwhile.
+// Without `force`, waits up to `patience` for a final state that the source has confirmed recently. `waiting` is called
+// meanwhile.
 Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::function<void()> waiting);
 
 struct Demotion {
