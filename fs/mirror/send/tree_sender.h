@@ -69,7 +69,7 @@ class TreeSender {
   std::map<uint64_t, PlaceId> changed_;              // by snapshot_file()
   std::map<uint64_t, std::vector<uint64_t>> added_;  // the cookies of each changed directory's new entries
   std::unordered_set<uint64_t> resent_;              // files of the base whose data the receiver lacks
-  std::unordered_set<uint64_t> linked_;  // new files with several names that are already sent
+  std::unordered_set<uint64_t> linked_;              // new files with several names that are already sent
   std::vector<Level> levels_;
   uint64_t rewritten_chunks_ = 0;
 };
