@@ -169,7 +169,9 @@ Task<Result<bool>> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* i
       done = in_round ? Result<void>() : Error(ErrorCode::kCorrupt, "the source compares a mirror that has no state");
       if (done) done = co_await receiver.put(std::move(*record));
     } else {
+      const bool is_checked = std::holds_alternative<Checked>(*record);
       done = co_await checks.put(std::move(*record));
+      if (is_checked) also_damaged_ = checks.lost_paths();
     }
   }
   co_await receiver.stop();
@@ -209,8 +211,14 @@ Error Puller::note_lost_file(const Site& site, const std::string& path, const Er
 
 std::string Puller::paths_to_resend(const MirrorRecord& mirror) const {
   if (lost_paths_.empty() && mirror.round) return mirror.round->resent;
-  const std::string all = mirror.check.resend ? with_path(lost_paths_, mirror.check.damaged) : lost_paths_;
-  return all.size() <= kMirrorTextBytesMax ? all : lost_paths_;
+  std::string paths = lost_paths_;
+  if (!mirror.check.resend) return paths;
+  const auto add_if_it_fits = [&paths](const std::string& path) {
+    if (std::string more = with_path(paths, path); more.size() <= kMirrorTextBytesMax) paths = std::move(more);
+  };
+  add_if_it_fits(mirror.check.damaged);
+  std::ranges::for_each(also_damaged_, add_if_it_fits);
+  return paths;
 }
 
 Request Puller::request_for(const SiteInfo& info) const {

@@ -72,6 +72,8 @@ class Puller {
   size_t next_source_ = 0;
   std::string error_;
   std::string lost_paths_;  // as MirrorRound::resent: of files that have stopped the present round
+  // Lost files that the comparison has seen after MirrorCheck::damaged.
+  std::vector<std::string> also_damaged_;
   bool has_taken_ = false;  // in any attempt
   bool is_over_ = false;
   bool has_remedy_ = false;  // for the last error, so the next attempt follows immediately

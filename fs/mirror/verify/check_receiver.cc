@@ -9,24 +9,49 @@
 
 namespace cairn::mirror {
 
+namespace {
+constexpr size_t kLostPathsMax = 500;  // more would hardly fit into one request
+}  // namespace
+
 Task<Result<void>> CheckReceiver::put(Record record) {
   Result<void> done = site_.check_not_stopped();
   if (auto* checked = std::get_if<Checked>(&record); checked != nullptr && done)
     done = co_await store(std::move(*checked));
-  if (!done || finding_) co_return done;
-  if (auto* step = std::get_if<Path>(&record)) {
+  if (!done) co_return done;
+  if (finding_) {
+    if (looks_for_losses_) co_await look_for_loss(std::move(record));
+  } else if (auto* step = std::get_if<Path>(&record)) {
     done = co_await cursor_.move(std::move(*step));
     if (!done.failed_with(ErrorCode::kNotFound)) co_return done;
-    finding_ = Finding{.words = "it is missing"};
+    finding_ = Finding{.words = "it is missing", .path = path()};
   } else if (auto* check = std::get_if<Check>(&record)) {
     const bool reaches_end = check->type != FileType::kRegular || check->end == check->size;
     Result<std::optional<Finding>> found = co_await compare(std::move(*check));
     if (!found) co_return found.error();
     finding_ = std::move(*found);
-    if (!finding_ && reaches_end && !check_.damaged.empty() && check_.damaged == shortened(path()))
+    if (finding_) {
+      finding_->path = path();
+      looks_for_losses_ = finding_->can_be_resent;
+    } else if (reaches_end && !check_.damaged.empty() && check_.damaged == shortened(path())) {
       damage_is_gone_ = true;
+    }
   }
   co_return Result<void>();
+}
+
+// A cluster rarely loses only one file, and one round can send many. This reads no data, because each read of a lost
+// chunk would take long to fail. A later comparison finds whatever this misses.
+Task<void> CheckReceiver::look_for_loss(Record record) {
+  if (auto* step = std::get_if<Path>(&record)) {
+    const Result<void> moved = co_await cursor_.move(std::move(*step));
+    looks_for_losses_ = static_cast<bool>(moved);
+    co_return;
+  }
+  const auto* check = std::get_if<Check>(&record);
+  if (check == nullptr || cursor_.last().type != FileType::kRegular) co_return;
+  const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), cursor_.last().inode, check->offset, check->end);
+  looks_for_losses_ = is_lost && lost_paths_.size() < kLostPathsMax;
+  if (is_lost.value_or(false)) lost_paths_.push_back(path());
 }
 
 Task<Result<std::optional<CheckReceiver::Finding>>> CheckReceiver::compare(Check check) {
@@ -70,8 +95,8 @@ Task<Result<void>> CheckReceiver::store(Checked checked) {
   if (has_obstacle) {
     if (check.damaged.empty()) check.difference = shortened(finding_ ? finding_->words : checked.obstacle);
   } else if (finding_) {
-    check.damaged = shortened(path());
-    check.resend = finding_->can_be_resent && check.damaged == path() && check_.damaged != path();
+    check.damaged = shortened(finding_->path);
+    check.resend = finding_->can_be_resent && check.damaged == finding_->path && check_.damaged != finding_->path;
     const std::string remedy = check.resend ? "the next round sends it again" : "run " + site_.revert_command(nullptr);
     check.difference = shortened(finding_->words + "; " + remedy);
   } else {

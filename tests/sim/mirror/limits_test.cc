@@ -174,6 +174,25 @@ TEST_F(LostAtTheMirror, VerificationRestoresEachFile) {
   EXPECT_EQ(difference(a_, b_), "");
 }
 
+// More names than fit into one request.
+TEST_F(LostAtTheMirror, AServiceFetchesManyFilesInOneRound) {
+  const InodeId below = add_directory("below");
+  for (int i = 0; i < 24; ++i)
+    must(
+        a_.observe(write_at(a_.observer(), below, std::string(200, 'n') + std::to_string(i), 0, random_text(9000, i))));
+  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+  lose_all_chunks();
+  round_bytes_.clear();
+  begin_pull(b_, a_, {.every_ms = 1000});
+  while (record_of(b_).check.verified_at == 0 && round_bytes_.size() < 10)
+    simulator_.run_for(1s);
+  EXPECT_LE(round_bytes_.size(), 6U);
+  EXPECT_EQ(last_failure_, "");
+  SimSite::kill(b_.pull_node());
+  simulator_.run_for(15s);
+  expect_equal_after_a_round();
+}
+
 TEST_F(LostAtTheMirror, FilesThatChangeAreSentInFull) {
   lose_all_chunks();
   write(a_, "lost", "changed");
