@@ -15,6 +15,7 @@ namespace {
 
 constexpr size_t kMirrorStatusesMax = 200;
 constexpr int64_t kClockErrorMaxNs = 60'000'000'000;
+constexpr uint64_t kComparisonMsMax = 30ULL * 24 * 3600 * 1000;
 
 bool is_late(const MirrorStatus& status) {
   return status.report.max_lag_ms != 0 && status.lag_ms > status.report.max_lag_ms;
@@ -31,7 +32,16 @@ std::string lag_words(const MirrorStatus& status, const std::string& usual_remed
                      human_duration_ms(status.report.pace_ms));
 }
 
-std::string trouble_of_mirror(const MirrorStatus& status, const MirrorCheck& check) {
+// Empty unless a comparison is under way, and none has reached the end for a long time.
+std::string slow_comparison_warning(const std::string& name, const MirrorRecord& mirror, int64_t now) {
+  const int64_t since = std::max(mirror.since, mirror.check.verified_at);
+  const auto ms = static_cast<uint64_t>(std::max<int64_t>(now - since, 0) / 1'000'000);
+  if (mirror.check.cursor.empty() || ms <= kComparisonMsMax) return {};
+  return name + " was not fully compared with its source for " + human_duration_ms(ms) + ": raise --verify-rate";
+}
+
+std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& record, int64_t now) {
+  const MirrorCheck& check = record.check;
   const std::string mirror = "the mirror " + status.path;
   if (!check.damaged.empty())
     return fmt::format("{} differs from its source: {}: {}", mirror, check.damaged, check.difference);
@@ -41,7 +51,8 @@ std::string trouble_of_mirror(const MirrorStatus& status, const MirrorCheck& che
   if (status.demoted) remedy = "it was demoted, so run 'cairn mirror pull' from the new source";
   if (const std::string late = lag_words(status, remedy); !late.empty()) return mirror + late;
   if (!check.difference.empty()) return mirror + " cannot be compared with its source: " + check.difference;
-  if (check.doubted_at <= check.verified_at || status.report.max_lag_ms == 0) return {};
+  if (status.report.max_lag_ms == 0) return {};
+  if (check.doubted_at <= check.verified_at) return slow_comparison_warning(mirror, record, now);
   return mirror + " is not yet compared with its source, since the metadata of one of them was repaired or recovered";
 }
 
@@ -68,7 +79,7 @@ MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, co
   status.is_final = mirror.is_final;
   status.demoted = mirror.demoted;
   if (mirror.check.doubted_at <= mirror.check.verified_at) status.verified_at = mirror.check.verified_at;
-  if (std::string trouble = trouble_of_mirror(status, mirror.check); !trouble.empty())
+  if (std::string trouble = trouble_of_mirror(status, mirror, now); !trouble.empty())
     status.trouble = std::move(trouble);
   return status;
 }

@@ -33,6 +33,14 @@ std::string with_path(const std::string& paths, const std::string& path) {
   return paths.empty() ? path : paths + '\0' + path;
 }
 
+// The masters warn of a comparison that never reaches the end, so one that is switched off must lose its place.
+Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
+  if (check.cursor.empty() || check.doubted_at > check.verified_at) co_return Result<void>();
+  check.cursor.clear();
+  Result<void> done = co_await site.apply({.change = MirrorChange::kVerify, .check = std::move(check)});
+  co_return done;
+}
+
 Error diverged(const Site& site, const MirrorState* common) {
   const std::string problem = "the source does not have this mirror's newest state";
   if (common == nullptr) {
@@ -95,6 +103,8 @@ Task<Result<void>> Puller::follow(Site& site) {
     error_ = info->mirror.value_or(MirrorRecord()).report.error;
   }
   Result<void> done = co_await site.apply({.change = MirrorChange::kReport, .report = report()});
+  if (done && options_.verified_bytes_per_second == 0)
+    done = co_await abandon_comparison(site, info->mirror.value_or(MirrorRecord()).check);
   if (!done) co_return done;
   Result<std::unique_ptr<SourceLink>> link = options_.sources[next_source_ % options_.sources.size()]();
   if (!link) co_return link.error();

@@ -62,6 +62,23 @@ TEST_F(Watch, ARepairAtEitherSiteIsAWarningUntilEverythingIsCompared) {
   }
 }
 
+TEST_F(Watch, AComparisonThatNeverEndsIsAWarning) {
+  for (const char* name : {"a", "b", "c", "d", "e", "f", "g", "h"})
+    write(a_, name, "one");
+  const auto trouble_after = [this](int days, uint64_t rate) {
+    b_.cluster().master().shift_wall(days * 24 * 3600s);
+    must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = rate, .once = true})));
+    return gauge(b_, "cairn_mirror_trouble");
+  };
+  must(pull_once());
+  EXPECT_EQ(trouble_after(29, 1), 0);
+  EXPECT_EQ(trouble_after(2, 1), 1);
+  EXPECT_EQ(trouble_after(0, 0), 0);
+  EXPECT_EQ(trouble_after(0, 1), 1);
+  EXPECT_EQ(trouble_after(0, kDefaultVerifiedRate), 0);
+  EXPECT_EQ(trouble_after(29, 1), 0);
+}
+
 TEST_F(Watch, AFileThatCannotBeReadIsNeitherVerifiedNorSentAgain) {
   write(a_, "file", random_text(100'000, 1));
   must(pull_once());
