@@ -93,10 +93,10 @@ Result<int> run_mirror_status(const MirrorArguments& arguments) {
 Result<int> run_promote(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
   const auto waiting = [said = false]() mutable {
-    if (!std::exchange(said, true))
-      complain(
-          "waiting for the source's final state, which needs 'cairn mirror demote' there and 'cairn mirror pull' here. "
-          "If the source is lost, use --force");
+    if (std::exchange(said, true)) return;
+    complain(
+        "waiting for the source's final state, which needs 'cairn mirror demote' there and 'cairn mirror pull' here. "
+        "If the source is lost, use --force");
   };
   const Result<mirror::Promotion> done = promote_mirror(arguments.place, arguments.force, arguments.wait_ms, waiting);
   if (!done) return done.error();
