@@ -21,7 +21,7 @@ struct SnapshotChangesRequest {
   oneEpoch @3 :UInt64;            # this and the next: of the snapshots, in any order
   otherEpoch @4 :UInt64;
   from @5 :Data;                  # `next` of the previous page; empty: from the start
-  parentsOf @6 :List(UInt64) $itemsMax("kParentsAskedMax");  # not empty: only list the parents of these directories
+  parentsOf @6 :List(UInt64) $itemsMax("kParentsAskedMax");  # not empty: only list their parents, and some above
 }
 
 struct SnapshotChangesReply {

@@ -35,18 +35,24 @@ class ChangePage {
     return reply_;
   }
 
+  // Fills the page with directories further up, because each request must first walk to the root.
   SnapshotChangesReply parents_of_directories(const std::vector<uint64_t>& files) {
-    for (const uint64_t file : files) {
-      const InodeId live = live_inode(records_, snapshot_inode(1, snapshot_file(InodeId{file})));
-      for (const uint64_t epoch : epochs_) {
-        const std::optional<InodeRecord> inode = shown(live, epoch);
-        if (inode && inode->attributes.type == FileType::kDirectory) add_parents(live, *inode);
-      }
-    }
+    for (const uint64_t file : files)
+      add_parents_of_directory(file);
+    for (size_t i = 0; i < reply_.parents.size() && reply_.parents.size() < kNumbersPerPage; ++i)
+      add_parents_of_directory(reply_.parents[i]);
     return reply_;
   }
 
  private:
+  void add_parents_of_directory(uint64_t file) {
+    const InodeId live = live_inode(records_, snapshot_inode(1, snapshot_file(InodeId{file})));
+    for (const uint64_t epoch : epochs_) {
+      const std::optional<InodeRecord> inode = shown(live, epoch);
+      if (inode && inode->attributes.type == FileType::kDirectory) add_parents(live, *inode);
+    }
+  }
+
   // The newest snapshot that shows a version lists it, and that may be one of another tree. Deleting a snapshot moves
   // its entries to other lists, but does not change their merged order.
   std::set<std::string> next_versions(const std::string& from) const {
