@@ -84,8 +84,9 @@ void touch_op(const RecordReader& reader, const MetaOp& op, std::set<InodeId>& s
   for (const NameUse& name : what.names) {
     touch_name(reader, name);
     // The way up to the root: a directory must not move into itself, and trees pass their settings down.
-    const bool inherits = (!reader.trees.empty() || !reader.accounts.empty()) && seen.insert(name.directory).second;
-    if (inherits || name.directory != what.names[0].directory) is_within(reader, name.directory, InodeId{});
+    const bool inherits = !reader.trees.empty() || !reader.accounts.empty();
+    if (inherits || name.directory != what.names[0].directory)
+      reader.each_above(name.directory, [&seen](InodeId above) { return seen.insert(above).second; });
   }
   for (const ChangedInode& changed : what.inodes) {
     if (!what.creates) reader.inode(changed.inode);
