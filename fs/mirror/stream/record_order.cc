@@ -127,7 +127,7 @@ bool RecordOrder::allows(const Check& check) const {
 }
 
 bool RecordOrder::allows(const Checked& checked) const {
-  return stage_ == Stage::kBeforeRound && checked.cursor.size() <= kCheckCursorBytesMax;
+  return stage_ == Stage::kBeforeRound && std::max(checked.cursor.size(), checked.again.size()) <= kCheckCursorBytesMax;
 }
 
 }  // namespace cairn::mirror

@@ -66,7 +66,7 @@ static void visit(auto& io, Check& v) {
   io(v.type, v.size, v.offset, v.end, v.attributes_hash, v.data_hash);
 }
 static void visit(auto& io, Checked& v) {
-  io(v.cursor, v.obstacle);
+  io(v.cursor, v.obstacle, v.again);
 }
 static void visit(auto& io, Idle& v) {
   io(v.is_final);

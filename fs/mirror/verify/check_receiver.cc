@@ -83,7 +83,8 @@ Task<CheckReceiver::Finding> CheckReceiver::explain_failed_read(Check check, Err
 }
 
 // A path is sent again only once. If it still differs, sending does not help. A known difference stays until the
-// comparison has passed it, because the next answer may be shorter than the one that found it.
+// comparison has passed it, because the next answer may be shorter than the one that found it. After an obstacle, the
+// next answer must be as long.
 Task<Result<void>> CheckReceiver::store(Checked checked) {
   const bool has_obstacle = finding_ ? finding_->is_obstacle : !checked.obstacle.empty();
   MirrorOp op{.change = MirrorChange::kVerify,
@@ -93,6 +94,7 @@ Task<Result<void>> CheckReceiver::store(Checked checked) {
   if (damage_is_gone_ || op.completes || check.damaged.empty())
     check = {.cursor = check_.cursor, .doubted_at = check_.doubted_at};
   if (has_obstacle) {
+    check.cursor = std::move(checked.again);
     if (check.damaged.empty()) check.difference = shortened(finding_ ? finding_->words : checked.obstacle);
   } else if (finding_) {
     check.damaged = shortened(finding_->path);

@@ -16,12 +16,14 @@ namespace {
 constexpr uint64_t kBytesPerInode = 80 * kKiB;  // 200 files take as long as 16 MiB
 
 struct CheckCursor {
+  uint64_t bytes_min = 0;  // that the answer from here must read
   uint64_t offset = 0;
   std::vector<uint64_t> cookies;
 };
 
 std::string encode_cursor(const CheckCursor& cursor) {
   ByteWriter writer;
+  writer.varint(cursor.bytes_min);
   writer.varint(cursor.offset / kMiB);
   for (const uint64_t cookie : cursor.cookies)
     writer.varint(cookie);
@@ -30,7 +32,7 @@ std::string encode_cursor(const CheckCursor& cursor) {
 
 CheckCursor decode_cursor(const std::string& bytes) {
   ByteReader reader(bytes);
-  CheckCursor cursor{.offset = reader.varint() * kMiB};
+  CheckCursor cursor{.bytes_min = reader.varint(), .offset = reader.varint() * kMiB};
   while (reader.ok() && !reader.at_end())
     cursor.cookies.push_back(reader.varint());
   return reader.ok() ? cursor : CheckCursor();
@@ -53,7 +55,8 @@ Task<Result<std::pair<Check, uint64_t>>> check_of(FileSystem& fs, Attributes ino
 }
 
 // Where the next cursor would be too long, the walk goes on to a shallower place.
-Task<Result<Checked>> put_checks(Site& site, RecordSink& sink, InodeId top, CheckCursor from, uint64_t bytes) {
+Task<Result<Checked>> put_checks(Site& site, RecordSink& sink, InodeId top, CheckCursor from) {
+  uint64_t bytes = from.bytes_min;
   SnapshotWalk walk(site.fs(), top, from.cookies);
   for (;;) {
     Result<std::optional<SnapshotWalk::Visit>> next = co_await walk.next();
@@ -84,8 +87,11 @@ Task<Result<Checked>> put_checks(Site& site, RecordSink& sink, InodeId top, Chec
 
 Task<Result<void>> send_checks(Site& site, RecordSink& sink, InodeId top, std::string cursor, uint64_t bytes) {
   const uint64_t at_least = 2 * kBytesPerInode;  // the top, and one entry
-  Result<Checked> next = co_await put_checks(site, sink, top, decode_cursor(cursor), std::max(bytes, at_least));
+  CheckCursor from = decode_cursor(cursor);
+  from.bytes_min = std::max({from.bytes_min, bytes, at_least});
+  Result<Checked> next = co_await put_checks(site, sink, top, from);
   if (!next) co_return next.error();
+  next->again = encode_cursor(from);
   Result<void> done = co_await sink.put(std::move(*next));
   co_return done;
 }

@@ -101,6 +101,20 @@ TEST_F(Watch, AFileThatCannotBeReadIsNeitherVerifiedNorSentAgain) {
   EXPECT_EQ(gauge(b_, "cairn_mirror_trouble"), 0);
 }
 
+TEST_F(Watch, AShorterComparisonDoesNotEraseAnObstacle) {
+  for (const char* name : {"a", "b", "c"})
+    write(a_, name, "");
+  write(a_, "file", random_text(100'000, 1));
+  must(pull_once());
+  simulator_.run_for(15s);
+  for (size_t server = 0; server < b_.cluster().servers(); ++server)
+    SimSite::kill(b_.cluster().server(server));
+  for (const uint64_t rate : {kDefaultVerifiedRate, kKiB}) {
+    must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = rate, .once = true})));
+    EXPECT_THAT(record_of(b_).check.difference, testing::StartsWith("file"));
+  }
+}
+
 TEST_F(Watch, AMirrorThatCannotBeReadIsNotPromoted) {
   write(a_, "file", random_text(100'000, 1));
   must(pull_once());
