@@ -61,7 +61,8 @@ Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool 
                            site.revert_command(nullptr)));
 }
 
-// If `pull` runs, it gets the time to confirm or withdraw a final state from before this call.
+// A final state from before this call counts only if no `pull` runs, and the last one has not failed. Otherwise the
+// source must confirm it, because it may have undone its demotion.
 Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::function<void()> waiting) {
   const TimePoint began = site.world().clock().now();
   for (;;) {
@@ -71,17 +72,22 @@ Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::func
     const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
     const Duration waited = site.world().clock().now() - began;
     const bool is_final = has_final_state(*info);
-    if (is_final && (waited >= kSourceAnswersWithin || 1ms * info->age_ms(*info->base()) < waited)) co_return done;
+    if (is_final && 1ms * info->age_ms(*info->base()) < waited) co_return done;
+    if (is_final && mirror.report.error.empty()) {
+      done = co_await site.apply({.change = MirrorChange::kTake});
+      if (!done.failed_with(ErrorCode::kBusy)) co_return done;
+    }
     if (mirror.report.max_lag_ms == 0)
       co_return Error(ErrorCode::kInvalid, "no 'cairn mirror pull' can bring it a final state: add --force");
-    if (!is_final && waited >= patience) {
+    const bool is_overdue = !is_final || waited >= kSourceAnswersWithin;
+    if (is_overdue && waited >= patience) {
       const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
       co_return Error(ErrorCode::kTimeout,
                       "the source has not confirmed its final state" + cause +
                           ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running here. Of several "
                           "mirrors, only the one of 'demote --to' gets it. If the source is lost, add --force");
     }
-    if (!is_final) waiting();
+    if (is_overdue) waiting();
     done = co_await site.sleep_for(kLookAgain);
     if (!done) co_return site.check_not_stopped();
   }

@@ -269,6 +269,20 @@ TEST_F(Pull, AServiceNoticesThatADemotionWasUndone) {
   EXPECT_EQ(difference(a_, b_), "");
 }
 
+TEST_F(Pull, AServiceThatCannotReachTheSourceVouchesForNoFinalState) {
+  begin_pull(b_, a_, {});
+  ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+  must(demote_site(a_));
+  simulator_.run_for(5s);
+  ASSERT_TRUE(record_of(b_).is_final);
+  a_.cluster().master().pause();
+  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("has not confirmed its final state"));
+  ASSERT_TRUE(run_until([this] { return !last_failure_.empty(); }));
+  simulator_.run_for(1s);
+  SimSite::kill(b_.pull_node());
+  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr(last_failure_));
+}
+
 TEST_F(Pull, DemoteRefusesHardLinksToTheOutside) {
   must(a_.observe(a_.observer().link(write(a_, "shared", "one"), a_.outside(), "other")));
   EXPECT_THAT(message_of(demote_site(a_)), HasSubstr("shared"));
