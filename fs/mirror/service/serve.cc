@@ -114,7 +114,8 @@ class RoundOffer {
     co_return unconfirmed() != nullptr ? unconfirmed()->id : StateId();
   }
 
-  // A source that is itself a mirror passes on its newest state. No state: it has no newer one.
+  // A source that is itself a mirror passes on its newest state. No state: it has no newer one. It also keeps the
+  // interval, from which `pull` knows how many snapshots it will have. Only a final state must not wait.
   // The wait uses this machine's timer, because the leader's clock may go back.
   Task<Result<StateId>> wait_for_target() {
     const TimePoint began = site_.world().clock().now();
@@ -126,8 +127,9 @@ class RoundOffer {
       if (info_.mirror) {
         if (info_.base() == nullptr && !info_.mirror->demoted)
           co_return Error(ErrorCode::kUnavailable, "it is itself a mirror, and has no complete state to pass on");
-        if (info_.base() != nullptr && info_.base()->id != request_.base) co_return info_.base()->id;
-        if (request_.every_ms == 0 || waited_ms >= kEveryMinMs) co_return StateId();
+        const bool is_newer = info_.base() != nullptr && info_.base()->id != request_.base;
+        if (is_newer && (age_ms >= interval_ms() || info_.mirror->demoted)) co_return info_.base()->id;
+        if (request_.every_ms == 0 || waited_ms >= interval_ms()) co_return StateId();
       } else if (unconfirmed() != nullptr) {
         co_return unconfirmed()->id;
       } else if (age_ms >= interval_ms()) {

@@ -283,6 +283,16 @@ TEST_F(Pull, AServiceThatCannotReachTheSourceVouchesForNoFinalState) {
   EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr(last_failure_));
 }
 
+TEST_F(Pull, TheMirrorOfAMirrorKeepsItsOwnInterval) {
+  begin_pull(b_, a_, {.every_ms = 1000});
+  ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
+  SimSite c(simulator_, "c", {});
+  must(c.start());
+  begin_pull(c, b_, {.every_ms = 20'000, .keep = {{.for_ms = 3'600'000, .every_ms = 1000}}});
+  simulator_.run_for(50s);
+  EXPECT_EQ(must(c.info()).states.size(), 3U);
+}
+
 TEST_F(Pull, DemoteRefusesHardLinksToTheOutside) {
   must(a_.observe(a_.observer().link(write(a_, "shared", "one"), a_.outside(), "other")));
   EXPECT_THAT(message_of(demote_site(a_)), HasSubstr("shared"));
