@@ -34,8 +34,10 @@ std::string with_path(const std::string& paths, const std::string& path) {
 }
 
 // The masters warn of a comparison that never reaches the end, so one that is switched off must lose its place.
+// At a finding it must stay, because the next step decides whether that finding is gone.
 Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
-  if (check.cursor.empty() || check.doubted_at > check.verified_at) co_return Result<void>();
+  if (check.cursor.empty() || !check.difference.empty() || check.doubted_at > check.verified_at)
+    co_return Result<void>();
   check.cursor.clear();
   Result<void> done = co_await site.apply({.change = MirrorChange::kVerify, .check = std::move(check)});
   co_return done;

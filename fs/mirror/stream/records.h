@@ -126,7 +126,7 @@ struct Check {
 struct Checked {
   std::string cursor;
   std::string obstacle;  // not empty: why the source cannot read the next file; `cursor` then has no meaning
-  std::string again;     // a cursor that repeats these Checks, even if the next answer would be shorter
+  std::string again;     // a cursor from which the next answer begins like this one, and reads at least as much
 };
 // The source has no newer state.
 struct Idle {

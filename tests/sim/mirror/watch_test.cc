@@ -109,7 +109,7 @@ TEST_F(Watch, AShorterComparisonDoesNotEraseAnObstacle) {
   simulator_.run_for(15s);
   for (size_t server = 0; server < b_.cluster().servers(); ++server)
     SimSite::kill(b_.cluster().server(server));
-  for (const uint64_t rate : {kDefaultVerifiedRate, kKiB}) {
+  for (const uint64_t rate : {kDefaultVerifiedRate, kKiB, uint64_t{0}, kKiB}) {
     must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = rate, .once = true})));
     EXPECT_THAT(record_of(b_).check.difference, testing::StartsWith("file"));
   }
