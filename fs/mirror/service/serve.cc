@@ -128,7 +128,9 @@ class RoundOffer {
         if (info_.base() == nullptr && !info_.mirror->demoted)
           co_return Error(ErrorCode::kUnavailable, "it is itself a mirror, and has no complete state to pass on");
         const bool is_newer = info_.base() != nullptr && info_.base()->id != request_.base;
-        if (is_newer && (age_ms >= interval_ms() || info_.mirror->demoted)) co_return info_.base()->id;
+        // The base's age includes this site's lag. So it counts only when restarts keep cutting the wait short.
+        const bool is_due = waited_ms >= interval_ms() || age_ms >= 2 * interval_ms() || info_.mirror->demoted;
+        if (is_newer && is_due) co_return info_.base()->id;
         if (request_.every_ms == 0 || waited_ms >= interval_ms()) co_return StateId();
       } else if (unconfirmed() != nullptr) {
         co_return unconfirmed()->id;
