@@ -95,17 +95,15 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   const auto waiting = [said = false]() mutable {
     if (std::exchange(said, true)) return;
     complain(
-        "waiting for the source's final state, which needs 'cairn mirror demote' there and 'cairn mirror pull' here. "
-        "If the source is lost, use --force");
+        "waiting for the source to confirm its final state, which needs 'cairn mirror demote' there and a running "
+        "'cairn mirror pull' here. If the source is lost, use --force");
   };
   const Result<mirror::Promotion> done = promote_mirror(arguments.place, arguments.force, arguments.wait_ms, waiting);
   if (!done) return done.error();
   if (!done->state.id || !done->handed_to.empty()) {
     print_line("{} is writable again", path);
-    if (!done->handed_to.empty())
-      print_line("  do not promote the mirror {} before it has pulled again: it would lack the next changes",
-                 done->handed_to);
-  } else if (done->is_final) {
+    if (!done->handed_to.empty()) print_line("  the mirror {} can no longer take over", done->handed_to);
+  } else if (!arguments.force) {
     print_line("{} is writable, and has everything that its source had at {}", path,
                local_time_text(done->state.current_at));
   } else {

@@ -47,7 +47,7 @@ std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& re
     return fmt::format("{} differs from its source: {}: {}", mirror, check.damaged, check.difference);
   std::string remedy = "check that 'cairn mirror pull' runs";
   if (status.in_round) remedy = "a round is under way, or 'cairn mirror pull' has stopped";
-  if (status.is_final) remedy = "its source was demoted, so run 'cairn mirror pull' and 'cairn mirror promote'";
+  if (status.is_final) remedy = "its source was demoted, so start 'cairn mirror pull', and run 'cairn mirror promote'";
   if (status.demoted) remedy = "it was demoted, so run 'cairn mirror pull' from the new source";
   if (const std::string late = lag_words(status, remedy); !late.empty()) return mirror + late;
   if (!check.difference.empty()) return mirror + " cannot be compared with its source: " + check.difference;

@@ -17,13 +17,6 @@ namespace {
 constexpr Duration kLookAgain = 250ms;
 constexpr Duration kSourceAnswersWithin = 4s;
 constexpr size_t kNamedPathsMax = 10;
-constexpr uint64_t kFinalStateAgeMaxMs = 5ULL * 60 * 1000;
-
-// A source can undo its demotion. So its final state counts only while `pull` keeps confirming it.
-bool has_final_state(const SiteInfo& info) {
-  return info.base() != nullptr && info.mirror->is_final && !info.mirror->round &&
-         info.age_ms(*info.base()) <= kFinalStateAgeMaxMs;
-}
 
 Task<Result<SiteInfo>> take_by_force(Site& site) {
   const Result<void> taken = co_await site.apply({.change = MirrorChange::kTake, .force = true});
@@ -61,33 +54,39 @@ Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool 
                            site.revert_command(nullptr)));
 }
 
-// A final state from before this call counts only if no `pull` runs, and the last one has not failed. Otherwise the
-// source must confirm it, because it may have undone its demotion.
+Error unconfirmed_final_state(const MirrorRecord& mirror) {
+  const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
+  const char* const remedy =
+      mirror.is_final ? "The mirror has that state, but the source may have undone 'demote'. Keep 'cairn mirror pull' "
+                        "running here, without --once"
+                      : "Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running here. Only the mirror "
+                        "that 'demote' names gets that state: to name this one, undo 'demote', and repeat it";
+  return {ErrorCode::kTimeout,
+          fmt::format("the source has not confirmed its final state{}. {}. If the source is lost, add --force", cause,
+                      remedy)};
+}
+
+// A source can undo its demotion. So a final state counts only when the source confirms it during this call. Each
+// confirmation changes the state's `current_at`. The first one may have been under way before, so this needs two.
 Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::function<void()> waiting) {
   const TimePoint began = site.world().clock().now();
-  for (;;) {
+  MirrorState seen;
+  for (int confirmations = 0;;) {
     const Result<SiteInfo> info = co_await site.info();
     Result<void> done = info ? check_can_be_promoted(site, *info, false) : info.error();
     if (!done) co_return done;
     const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-    const Duration waited = site.world().clock().now() - began;
-    const bool is_final = has_final_state(*info);
-    if (is_final && 1ms * info->age_ms(*info->base()) < waited) co_return done;
-    if (is_final && mirror.report.error.empty()) {
-      done = co_await site.apply({.change = MirrorChange::kTake});
-      if (!done.failed_with(ErrorCode::kBusy)) co_return done;
-    }
+    const MirrorState* state = mirror.is_final && !mirror.round ? info->base() : nullptr;
+    const bool is_confirmed = state != nullptr && state->epoch == seen.epoch && state->current_at != seen.current_at;
+    if (is_confirmed && ++confirmations == 2) co_return done;
+    if (state != nullptr) seen = *state;
     if (mirror.report.max_lag_ms == 0)
       co_return Error(ErrorCode::kInvalid, "no 'cairn mirror pull' can bring it a final state: add --force");
-    const bool is_overdue = !is_final || waited >= kSourceAnswersWithin;
-    if (is_overdue && waited >= patience) {
-      const std::string cause = mirror.report.error.empty() ? "" : " (" + mirror.report.error + ")";
-      co_return Error(ErrorCode::kTimeout,
-                      "the source has not confirmed its final state" + cause +
-                          ". Run 'cairn mirror demote' there, and keep 'cairn mirror pull' running here. Of several "
-                          "mirrors, only the one of 'demote --to' gets it. If the source is lost, add --force");
+    const Duration waited = site.world().clock().now() - began;
+    if (state == nullptr || waited >= kSourceAnswersWithin) {
+      if (waited >= patience) co_return unconfirmed_final_state(mirror);
+      waiting();
     }
-    if (is_overdue) waiting();
     done = co_await site.sleep_for(kLookAgain);
     if (!done) co_return site.check_not_stopped();
   }
@@ -202,7 +201,7 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   if (done) done = info ? check_can_be_promoted(site, *info, force) : info.error();
   if (!done) co_return done.error();
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  Promotion promotion{.is_final = has_final_state(*info), .handed_to = mirror.handed_to};
+  Promotion promotion{.handed_to = mirror.handed_to};
   if (const MirrorState* base = info->base()) {
     promotion.state = *base;
     promotion.age_ms = info->age_ms(*base);

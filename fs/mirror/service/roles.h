@@ -25,11 +25,9 @@ Task<Result<std::string>> revert(Site& site, std::string snapshot);
 struct Promotion {
   MirrorState state;  // without an id if the directory was demoted, and has no final state yet
   uint64_t age_ms = 0;
-  bool is_final = false;
   std::string handed_to;  // if it undoes a demotion: the mirror that may have got the final state
 };
-// Without `force`, waits up to `patience` for a final state that the source has confirmed recently. `waiting` is called
-// meanwhile.
+// Without `force`, waits up to `patience` until the source confirms a final state. `waiting` is called meanwhile.
 Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::function<void()> waiting);
 
 struct Demotion {

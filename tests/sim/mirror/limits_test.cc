@@ -67,8 +67,7 @@ TEST_F(MirrorLimits, ADirectoryWithSnapshotsStopsTheRoundThatRemovesIt) {
   must(change(a_, SnapshotOp{.name = "own"}, below));
   must(pull_once());
   must(demote_site(a_));
-  must(pull_once());
-  must(promote_site(b_, false));
+  must(promote_beside_pull());
   must(b_.observe(b_.observer().remove_directory(b_.top(), "below")));
   const auto pull_back = [this] { return a_.wait_for(begin_pull(a_, b_, {.once = true})); };
   EXPECT_FALSE(pull_back());

@@ -243,13 +243,10 @@ TEST_F(Pull, AFinalStateCountsOnlyWhileTheSourceConfirmsIt) {
   must(pull_once());
   must(promote_site(a_, true));
   write(a_, "later", "one");
-  b_.cluster().master().shift_wall(301s);
+  b_.cluster().master().shift_wall(-3600s);
+  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("may have undone 'demote'"));
   must(demote_site(a_));
-  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("has not confirmed its final state"));
-  must(pull_once());
-  b_.cluster().master().shift_wall(3600s);
-  must(pull_once());
-  must(promote_site(b_, false));
+  must(promote_beside_pull());
   EXPECT_EQ(difference(a_, b_), "");
 }
 

@@ -111,7 +111,7 @@ TEST_F(StoredStreams, AMirrorThatDiffersIsPromotedOnlyByForce) {
   must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
   must(demote_site(a_));
   must(pull_once());
-  EXPECT_THAT(message_of(promote_site(b_, false)), HasSubstr("differs from its source at file"));
+  EXPECT_THAT(message_of(promote_beside_pull()), HasSubstr("differs from its source at file"));
   must(promote_site(b_, true));
 }
 

@@ -81,6 +81,11 @@ class TwoSites : public testing::Test {
     return mirror.begin_pull(source, std::move(options));
   }
   Result<void> pull_once() { return b_.wait_for(begin_pull(b_, a_, {.once = true})); }
+  // The service confirms the final state.
+  Result<void> promote_beside_pull() {
+    begin_pull(b_, a_, {});
+    return promote_site(b_, false);
+  }
   bool run_until(const std::function<bool()>& condition) { return simulator_.run_until(condition, SimSite::kWaitMax); }
 
   // ---- stored streams
