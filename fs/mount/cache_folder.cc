@@ -19,11 +19,23 @@ Error cache_inside_mount(const std::string& parent) {
   return Error(ErrorCode::kInvalid, "cache_dir " + parent + " is inside the mount: use a directory on a local disk");
 }
 
-// The paths count too: the mount may not exist yet, and will then hide the directory.
+// Unlike weakly_canonical(), this also follows a link whose target does not exist.
+std::filesystem::path without_links(const std::filesystem::path& path, int& links_left) {
+  std::filesystem::path result;
+  for (const std::filesystem::path& name : path) {
+    result = (result / name).lexically_normal();
+    std::error_code no_link;
+    const std::filesystem::path target = std::filesystem::read_symlink(result, no_link);
+    if (!no_link && links_left-- > 0) result = without_links(result.parent_path() / target, links_left);
+  }
+  return result;
+}
+
+// The paths count too, because the mount may appear at any moment. It then hides the directory, or provides it.
 bool leads_into_mount(const std::string& parent, const std::string& mountpoint) {
-  std::error_code ignored;
-  std::filesystem::path path = std::filesystem::weakly_canonical(parent, ignored);
-  if (!path.empty() && !check_cache_place(path.string(), mountpoint)) return true;
+  int links_left = 40;  // as in Linux
+  std::filesystem::path path = without_links(parent, links_left);
+  if (!check_cache_place(path.string(), mountpoint)) return true;
   struct stat status{};
   while (::stat(path.c_str(), &status) != 0 && path.has_relative_path())
     path = path.parent_path();

@@ -1,5 +1,6 @@
 cairn_test(mount_process_test
   SOURCES
+    cache_folder_test.cc
     mount_registry_test.cc
     process_id_test.cc
     restart/succession_test.cc
