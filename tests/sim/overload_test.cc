@@ -1,8 +1,10 @@
 // Clusters whose disks are the limit. They must become slower, and keep their replicas.
 #include <gtest/gtest.h>
+#include <vector>
 
 #include "tests/sim/end_to_end.h"
 #include "tests/sim/sim_files.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -99,11 +101,15 @@ class LoadedCluster {
   uint64_t files_ = 0;
 };
 
+std::vector<DiskSetup> disk_setups() {
+  std::vector<DiskSetup> all{
+      {"Hard", kSeekingDisk, true}, {"HardInAVirtualMachine", kSeekingDisk, false}, {"Flash", kFlashDisk, false}};
+  all.resize(sampled(size_t{1}, all.size()));
+  return all;
+}
+
 class Overload : public testing::TestWithParam<DiskSetup> {};
-INSTANTIATE_TEST_SUITE_P(Disks, Overload,
-                         testing::Values(DiskSetup{"Hard", kSeekingDisk, true},
-                                         DiskSetup{"HardInAVirtualMachine", kSeekingDisk, false},
-                                         DiskSetup{"Flash", kFlashDisk, false}),
+INSTANTIATE_TEST_SUITE_P(Disks, Overload, testing::ValuesIn(disk_setups()),
                          [](const auto& one) { return one.param.name; });
 
 // The last step, with a hundred times the readers, queues for longer than a read's deadline.
