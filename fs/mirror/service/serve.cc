@@ -114,8 +114,8 @@ class RoundOffer {
     co_return unconfirmed() != nullptr ? unconfirmed()->id : StateId();
   }
 
-  // A source that is itself a mirror passes on its newest state. No state: it has no newer one. It also keeps the
-  // interval, from which `pull` knows how many snapshots it will have. Only a final state must not wait.
+  // A source that is itself a mirror passes on its newest state. No state: it has no newer one. Unless demoted, such a
+  // source also waits for the interval, because the limit of --keep assumes one state per interval.
   // The wait uses this machine's timer, because the leader's clock may go back.
   Task<Result<StateId>> wait_for_target() {
     const TimePoint began = site_.world().clock().now();

@@ -9,8 +9,8 @@
 
 namespace cairn::mirror {
 
-// Puts Paths and Checks from `cursor` on, and then Checked. Reads about `bytes`; each inode counts as 80 KiB. Stops at
-// a file that the source cannot read.
+// Puts Paths and Checks from `cursor` on, and then Checked. Reads about `bytes`, or more if the cursor is a
+// Checked::again. Each inode counts as 80 KiB. Stops at a file that the source cannot read.
 Task<Result<void>> send_checks(Site& site, RecordSink& sink, InodeId top, std::string cursor, uint64_t bytes);
 
 }  // namespace cairn::mirror
