@@ -1,9 +1,8 @@
 """Prepares the libraries that portable programs are linked with: libraries.py amd64|arm64
 
-They stay in build/portable-libraries until this directory's files or this machine's libraries change."""
+They stay in the cache (cache.py) until this directory's files or this machine's libraries change.
+build/portable-libraries/ARCH links to them."""
 
-import fcntl
-import hashlib
 import json
 import os
 import re
@@ -12,6 +11,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from cache import cached
 from mirror import Mirror
 
 HERE = Path(__file__).resolve().parent
@@ -35,11 +35,11 @@ def installed_versions() -> dict[str, str]:
 
 
 class Libraries:
-    def __init__(self, arch: str) -> None:
+    def __init__(self, arch: str, folder: Path) -> None:
         self.arch = arch
         self.processor = PROCESSORS[arch]
         self.triplet = f"{self.processor}-linux-gnu"
-        self.folder = ROOT / "build" / "portable-libraries" / arch
+        self.folder = folder
         self.glibc = self.folder / "conda" / f"{self.processor}-conda-linux-gnu" / "sysroot"
         # The system whose headers the compiler uses.
         self.debian = Path("/") if arch == "amd64" else self.folder / "debian"
@@ -58,25 +58,18 @@ class Libraries:
     def compiler(self, language: str = "clang") -> list[str]:
         return [f"{language}-19", f"--target={self.triplet}", f"--sysroot={self.debian}", "-O2", "-fPIC"]
 
-    def prepare(self) -> None:
-        inputs = [(HERE / name).read_text() for name in ("libraries.py", "mirror.py", *OWN_SOURCES)], installed_versions()
-        stamp = self.folder / f"complete-{hashlib.sha256(repr(inputs).encode()).hexdigest()[:16]}"
-        self.folder.parent.mkdir(parents=True, exist_ok=True)
-        with open(f"{self.folder}.lock", "w") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            if stamp.exists():
-                return
-            shutil.rmtree(self.folder, ignore_errors=True)
-            self.built.mkdir(parents=True)
-            print(f"fetching glibc {GLIBC} and Debian's libraries for {self.arch}", flush=True)
-            self.fetch()
-            self.build_isal()
-            self.build_prometheus()
-            for source in OWN_SOURCES:
-                subprocess.run([*self.compiler(), "-Wall", "-Werror", "-c", HERE / source], cwd=self.built, check=True)
-            # The linker must find this library, but none of its neighbors.
-            (self.built / "libgcc_s.so.1").symlink_to(self.debian / "lib" / self.triplet / "libgcc_s.so.1")
-            stamp.touch()
+    def build(self) -> None:
+        self.built.mkdir()
+        print(f"fetching glibc {GLIBC} and Debian's libraries for {self.arch}", file=sys.stderr)
+        self.fetch()
+        self.build_isal()
+        self.build_prometheus()
+        for source in OWN_SOURCES:
+            subprocess.run([*self.compiler(), "-Wall", "-Werror", "-c", HERE / source], cwd=self.built, check=True)
+        # The linker must find this library, but none of its neighbors.
+        (self.built / "libgcc_s.so.1").symlink_to(self.debian / "lib" / self.triplet / "libgcc_s.so.1")
+        for lists in self.folder.glob("apt*"):
+            shutil.rmtree(lists)
 
     def fetch(self) -> None:
         subprocess.run(["micromamba", "create", "--yes", "--quiet", "--prefix", self.folder / "conda", "--override-channels",
@@ -116,5 +109,19 @@ class Libraries:
         subprocess.run(["llvm-ar-19", "rcs", self.built / "libprometheus-cpp-core.a", core / "all.o"], check=True)
 
 
+def prepare(arch: str) -> Libraries:
+    inputs = [(HERE / name).read_text() for name in ("libraries.py", "mirror.py", *OWN_SOURCES)], installed_versions()
+    return Libraries(arch, Path(cached(f"portable-libraries-{arch}", inputs, lambda folder: Libraries(arch, Path(folder)).build())))
+
+
+def link_into_clone(libraries: Libraries) -> None:
+    """arm64.cmake needs a constant path, because another one would compile everything again."""
+    link = ROOT / "build" / "portable-libraries" / libraries.arch
+    link.parent.mkdir(parents=True, exist_ok=True)
+    if link.is_dir() and not link.is_symlink():  # from 0.5.0
+        shutil.rmtree(link)
+    subprocess.run(["ln", "--symbolic", "--force", "--no-target-directory", libraries.folder, link], check=True)
+
+
 if __name__ == "__main__":
-    Libraries(sys.argv[1]).prepare()
+    link_into_clone(prepare(sys.argv[1]))

@@ -12,7 +12,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from libraries import HERE, ROOT, Libraries
+from libraries import HERE, ROOT, Libraries, prepare
 from licences import write_notices, write_sources
 from link import link
 
@@ -109,7 +109,7 @@ def main(arch: str, build: str, out: str) -> None:
     os.makedirs(out, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=out, prefix="work-") as work:
         try:
-            release(Libraries(arch), Path(build), Path(out), Path(work))
+            release(prepare(arch), Path(build), Path(out), Path(work))
         except subprocess.CalledProcessError as failed:
             raise SystemExit(f"build-packages: {failed.cmd[0]} has failed with status {failed.returncode}") from None
 

@@ -1,14 +1,12 @@
 """Test machines: a fresh Debian, installed from the mirror that apt uses here, and hosts based on it. Each host has
 systemd, a network and a disk in its own namespaces, so it disappears with its first process. Needs root,
-mmdebstrap, overlayfs and cgroup2. The systems and Cairn's packages are made once for all tests. Also separates the
-ports and mounts of tests that share this machine."""
+mmdebstrap, overlayfs and cgroup2. The systems are made once for all clones, and Cairn's packages once per build.
+Also separates the ports and mounts of tests that share this machine."""
 
 import contextlib
 import ctypes
-import fcntl
 import functools
 import glob
-import hashlib
 import os
 import re
 import shutil
@@ -17,8 +15,12 @@ import socket
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 from local_cluster import PATIENCE, run, wait_for
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "deploy" / "portable"))
+from cache import CACHE, cached, latest  # noqa: E402
 
 SOURCE = os.environ.get("CAIRN_SOURCE_DIR") or os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(SOURCE, "build", "release")
@@ -64,54 +66,40 @@ def sources(release):
 
 def shared(name, inputs, make):
     """Returns a directory in the build directory that `make(directory)` has filled. Tests that run later or at the same
-    time get the same one while `inputs` stays the same. They must not change it."""
-    parent = os.path.abspath(os.path.join(BUILD, "shared", name))
-    os.makedirs(parent, exist_ok=True)
-    folder = os.path.join(parent, hashlib.sha256(repr(inputs).encode()).hexdigest()[:16])
-    with open(parent + ".lock", "w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not os.path.isdir(folder):
-            for old in os.listdir(parent):
-                remove_unless_used(os.path.join(parent, old))
-            os.mkdir(folder + ".half")
-            make(folder + ".half")
-            os.rename(folder + ".half", folder)
-        fcntl.flock(os.open(folder, os.O_RDONLY), fcntl.LOCK_SH)  # marks it as used until this process ends
-    return folder
+    time get the same one while `inputs` stays the same. They must not change it. For files that do not depend on the build,
+    use cached()."""
+    return latest(Path(os.path.abspath(BUILD), "shared", name), inputs, make)
 
 
-def remove_unless_used(folder):
-    fd = os.open(folder, os.O_RDONLY)
-    with contextlib.suppress(BlockingIOError):
-        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        shutil.rmtree(folder)
-    os.close(fd)
+def apt_settings():
+    """apt's settings for reaching the mirror, such as proxies."""
+    dump = run(["apt-config", "dump"]).stdout.splitlines()
+    return "".join(f"{line}\n" for line in dump if line.startswith("Acquire::") and '""' not in line and "::Languages" not in line)
 
 
+@functools.cache
 def fresh_system(release="bookworm"):
     """The root directory of a minimal Debian with systemd. That of the hosts also allows root to log in with ssh."""
     options = ["--mode=root", "--variant=minbase", "--format=directory", f"--include={PACKAGES[release]}", "--dpkgopt=force-unsafe-io",
                "--dpkgopt=path-exclude=/usr/share/locale/*", '--aptopt=Acquire::Languages "none"']
+    mirrors, settings = sources(release), apt_settings()
 
     def make(folder):
         if not shutil.which("mmdebstrap"):
             raise NotHere("mmdebstrap is not installed (deploy/install-deps.sh --test)")
         root = os.path.join(folder, "root")
         hide_other_mounts()  # if mmdebstrap is killed, its mounts of /dev and /sys must not remain for rmtree
-        made = subprocess.run(["mmdebstrap", *options, release, root, "-"], input=sources(release), text=True,
+        made = subprocess.run(["mmdebstrap", *options, release, root, "-"], input=mirrors, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=INSTALL_PATIENCE, check=False)
         if made.returncode != 0:
             raise NotHere(f"a fresh {RELEASES.get(release, release)} cannot be had from this machine's mirror: {made.stdout[-1000:]}")
-        # apt's settings for reaching the mirror, such as proxies.
-        dump = run(["apt-config", "dump"]).stdout.splitlines()
-        with open(f"{root}/etc/apt/apt.conf.d/90test", "w") as f:
-            f.write("\n".join(line for line in dump if line.startswith("Acquire::") and '""' not in line and "::Languages" not in line) + "\n")
+        Path(root, "etc/apt/apt.conf.d/90test").write_text(settings)
         for unit in MASKED_UNITS:
             os.symlink("/dev/null", f"{root}/etc/systemd/system/{unit}")
         if "openssh-server" in PACKAGES[release]:
             run(["chroot", root, "sh", "-ec", SSH_SETUP])
 
-    return os.path.join(shared(f"fresh-{release}", (options, MASKED_UNITS, SSH_SETUP), make), "root")
+    return os.path.join(cached(f"fresh-{release}", (options, MASKED_UNITS, SSH_SETUP, mirrors, settings), make), "root")
 
 
 def package_inputs():
@@ -190,7 +178,7 @@ def hide_other_mounts():
     run(["mount", "--make-rprivate", "/"])
     with open("/proc/self/mounts", "rb") as f:
         mounts = [line.split()[1:3] for line in f]
-    needed = [os.fsencode(os.path.realpath(path)) + b"/" for path in (SOURCE, BUILD, tempfile.gettempdir())]
+    needed = [os.fsencode(os.path.realpath(path)) + b"/" for path in (SOURCE, BUILD, CACHE, tempfile.gettempdir())]
     for escaped, kind in mounts:
         path = re.sub(rb"\\([0-7]{3})", lambda match: bytes([int(match[1], 8)]), escaped)
         foreign = kind == b"fuse.cairn" or path.startswith(needed[-1] + b"cairn-")

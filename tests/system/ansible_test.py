@@ -13,7 +13,7 @@ from pathlib import Path
 
 from local_cluster import BIN, PATIENCE, run, wait_for
 from support.earlier_releases import build
-from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, UNCOMPRESSED, Layer, Manual, Network, NotHere, fresh_system, shared
+from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, UNCOMPRESSED, Layer, Manual, Network, NotHere, cached, fresh_system
 from support.manual_cluster import Cluster, skip
 from support.release.files import Release
 
@@ -44,7 +44,7 @@ def base_system():
     def make(folder):
         Layer([fresh_system()], folder).run("sh", "-ec", script)
 
-    return [f"{shared('with-python', (fresh_system(), script), make)}/upper", fresh_system()]
+    return [f"{cached('with-python', (fresh_system(), script), make)}/upper", fresh_system()]
 
 
 class Control:
@@ -146,7 +146,7 @@ def old_packages():
         run([programs.parents[2] / "deploy/build-packages.sh", "--build", programs.parent, "--out", folder], INSTALL_PATIENCE,
             env={**os.environ, **UNCOMPRESSED})
 
-    return [path for path in glob.glob(f"{shared('packages-0.4.0', OLD_RELEASE, make)}/*.deb") if "dbgsym" not in path]
+    return [path for path in glob.glob(f"{cached('packages-0.4.0', OLD_RELEASE, make)}/*.deb") if "dbgsym" not in path]
 
 
 def a_cluster_of_0_4_0_is_upgraded_under_a_writer():

@@ -16,32 +16,30 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for
 from support.disks import disks
-from support.hosts import reserved_port
+from support.hosts import cached, reserved_port
 from support.restarts import Mount
 from support.tree_tools import read, write
 from support.upkeep import use_directories
 
-BUILD = os.environ.get("CAIRN_BUILD_DIR") or os.path.join(BIN, "..")
 MONITORING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "monitoring")
 
 
 def prometheus():
     """The program from Debian's package. The package is not installed, because that would start a service."""
-    folder = os.path.abspath(os.path.join(BUILD, "prometheus"))
-    program = os.path.join(folder, "usr", "bin", "prometheus")
-    if not os.path.exists(program):
-        os.makedirs(folder, exist_ok=True)
+    def make(folder):
         if run(["apt-get", "download", "prometheus"], cwd=folder, check=False).returncode != 0:
             run(["apt-get", "update"], check=False)
             done = run(["apt-get", "download", "prometheus"], cwd=folder, check=False)
             if done.returncode != 0:
-                shutil.rmtree(folder)
                 print(f"not tested: apt has no package prometheus: {done.stdout[-300:]}", flush=True)
                 sys.exit(77)
-        run(["dpkg-deb", "-x", glob.glob(f"{folder}/*.deb")[0], folder])
-    return program
+        package, = glob.glob(f"{folder}/*.deb")
+        run(["dpkg-deb", "-x", package, folder])
+        os.unlink(package)
+
+    return f"{cached('prometheus', None, make)}/usr/bin/prometheus"
 
 
 def promtool():

@@ -16,6 +16,8 @@ import sys
 import tempfile
 import time
 
+from support.hosts import cached
+
 ROOT = os.path.realpath(os.path.join(os.path.dirname(__file__), "..", ".."))
 SYSTEM = os.path.join(ROOT, "tests", "system")
 MODULES = ["virtio_pci", "virtio_console", "9pnet_virtio", "9p", "overlay", "fuse"]
@@ -59,13 +61,18 @@ def modules_of(lib, version):
     return done
 
 
+def default_package():
+    depends = subprocess.run(["apt-cache", "depends", "linux-image-amd64"], stdout=subprocess.PIPE, check=True, text=True).stdout
+    name = next(line.split()[1] for line in depends.splitlines() if "linux-image-6.1" in line)
+
+    def download(folder):
+        subprocess.run(["apt-get", "download", name], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
+
+    return glob.glob(f"{cached('kernel-package', name, download)}/*.deb")[0]
+
+
 def image_of(folder, package):
     """Unpacks the kernel's package. Returns (kernel, its modules)."""
-    if not package:
-        depends = subprocess.run(["apt-cache", "depends", "linux-image-amd64"], stdout=subprocess.PIPE, check=True, text=True).stdout
-        name = next(line.split()[1] for line in depends.splitlines() if "linux-image-6.1" in line)
-        subprocess.run(["apt-get", "download", name], cwd=folder, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
-        package = glob.glob(f"{folder}/{name}_*.deb")[0]
     subprocess.run(["dpkg-deb", "-x", package, f"{folder}/package"], check=True)
     version = os.listdir(f"{folder}/package/lib/modules")[0]
     subprocess.run(["depmod", "-b", f"{folder}/package", version], check=True)
@@ -126,7 +133,7 @@ def main():
         assert shutil.which(program), f"{program} is missing: deploy/install-deps.sh --long installs it"
     folder = tempfile.mkdtemp(prefix="cairn-old-kernel-", dir=os.path.join(ROOT, "build"))
     try:
-        kernel, modules = image_of(folder, os.path.abspath(package) if package else None)
+        kernel, modules = image_of(folder, os.path.abspath(package) if package else default_package())
         script = f"{folder}/commands.sh"
         with open(script, "w") as f:
             f.write("export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM=dumb\nuname -r\nfailed=0\n")

@@ -9,7 +9,7 @@ from local_cluster import run
 from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, UNCOMPRESSED, NotHere, package_inputs, shared
 
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "portable"))
-from libraries import CONDA_PLATFORMS, Libraries  # noqa: E402
+from libraries import CONDA_PLATFORMS, prepare  # noqa: E402
 from mirror import Mirror  # noqa: E402
 
 __all__ = ["CONDA_PLATFORMS", "Mirror", "Release"]
@@ -23,7 +23,6 @@ class Release:
         with open("/etc/os-release") as f:
             if "VERSION_CODENAME=bookworm" not in f.read() or not shutil.which("micromamba"):
                 raise NotHere("the portable release needs Debian 12 and micromamba")
-        self.libraries = Libraries(arch)
         words, patience = (["--build", BUILD], INSTALL_PATIENCE) if arch == "amd64" else (["--arch", arch], BUILD_PATIENCE)
 
         def make(folder):
@@ -32,6 +31,7 @@ class Release:
             run(["tar", "-x", "--strip-components=1", "-f", *glob.glob(f"{folder}/*-linux-*.tar.gz"), "-C", f"{folder}/unpacked"])
 
         self.folder = shared(f"portable-{arch}", package_inputs(), make)
+        self.libraries = prepare(arch)
         self.unpacked = f"{self.folder}/unpacked"
         self.archive, = self.find("*-linux-*.tar.gz")
 

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from local_cluster import run
-from support.hosts import ALONE, INSTALL_PATIENCE, shared
+from support.hosts import ALONE, INSTALL_PATIENCE, cached
 from support.release.files import CONDA_PLATFORMS, Mirror
 
 HERE = Path(__file__).parent
@@ -38,7 +38,7 @@ def system_files(libraries):
              "--override-channels", "--channel", "conda-forge", "libgcc"], INSTALL_PATIENCE)
         shutil.rmtree(f"{folder}/apt")
 
-    folder = shared(f"guest-{libraries.arch}", libraries.arch, make)
+    folder = cached(f"guest-{libraries.arch}", libraries.arch, make)
     return f"{folder}/bin/busybox", f"{folder}/conda/lib/libgcc_s.so.1"
 
 
@@ -53,7 +53,7 @@ def kernel(arch, release, package):
             Path(folder, "fuse.ko").write_bytes(subprocess.check_output(["xz", "-dcf", module]))
         shutil.rmtree(work)
 
-    return Path(shared(f"kernel-{release}-{arch}", package, make))
+    return Path(cached(f"kernel-{release}-{arch}", package, make))
 
 
 def passed(output):
