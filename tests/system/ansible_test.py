@@ -19,7 +19,7 @@ from support.release.files import Release
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "node4": "10.0.0.4"}
 FIRST = ["node1", "node2", "node3"]
-OLD_RELEASE = "aff30d72"  # 0.4.0
+OLD_VERSION, OLD_RELEASE = "0.5.0", "7e957e64"
 # Appends numbers through one descriptor, and syncs each.
 WRITER = """
 import os, time
@@ -146,15 +146,15 @@ def old_packages():
         run([programs.parents[2] / "deploy/build-packages.sh", "--build", programs.parent, "--out", folder], INSTALL_PATIENCE,
             env={**os.environ, **UNCOMPRESSED})
 
-    return [path for path in glob.glob(f"{cached('packages-0.4.0', OLD_RELEASE, make)}/*.deb") if "dbgsym" not in path]
+    return [path for path in glob.glob(f"{cached('earlier-packages', OLD_RELEASE, make)}/*.deb") if "dbgsym" not in path]
 
 
-def a_cluster_of_0_4_0_is_upgraded_under_a_writer():
+def the_previous_release_is_upgraded_under_a_writer():
     packages = old_packages()
     with machines() as (hosts, control):
         for name in FIRST:
             control.run(f"tar -c -C {os.path.dirname(packages[0])} {' '.join(map(os.path.basename, packages))} | $SSH root@{ADDRESSES[name]} tar -x")
-            hosts[name].run("dpkg --install *.deb; cairn --version | grep 0.4.0")
+            hosts[name].run(f"dpkg --install *.deb; cairn --version | grep -F {OLD_VERSION}")
         by_hand = Manual().block("cairn cluster token").replace("ssh root", "$SSH root").replace("cairn status", "")
         control.run(f"PATH={build(OLD_RELEASE)}:$PATH\n{by_hand}")
         writer = hosts["node1"]
@@ -168,13 +168,13 @@ def a_cluster_of_0_4_0_is_upgraded_under_a_writer():
         count = writer.run("touch stop; until test -s count; do sleep 0.2; done; cat count", PATIENCE).strip()
         assert count.isdigit(), count
         hosts["node2"].run(f"seq {count} | cmp - /mnt/cairn/numbers")
-        assert "0.4.0" not in json.dumps(control.status())
+        assert OLD_VERSION not in json.dumps(control.status())
         control.check_second_run()
 
 
 def main():
     try:
-        for test in (a_cluster_is_created_and_grows, a_cluster_of_0_4_0_is_upgraded_under_a_writer):
+        for test in (a_cluster_is_created_and_grows, the_previous_release_is_upgraded_under_a_writer):
             if test.__name__ in sys.argv or len(sys.argv) == 1:
                 test()
                 print(f"ok      {test.__name__}", flush=True)

@@ -37,6 +37,7 @@ RELEASES = {
     "0.2.0": Release("76cd37c"),
     "0.3.0": Release("20834fd0", has_trees=True, remounts=True),
     "0.4.0": Release("aff30d72", has_trees=True, remounts=True, has_cold_data=True),
+    "0.5.0": Release("7e957e64", has_trees=True, remounts=True, has_cold_data=True),
 }
 NEW = local_cluster.BIN
 
