@@ -9,6 +9,11 @@
 #   --masters N    number of masters: 1, 3 or 5 (default 1); missing ones are added
 #
 # The cluster belongs to the user who runs this script, also with sudo. The script itself calls sudo where it needs root.
+#
+# On systems other than Debian 12 and 13, it builds in a Debian container, and installs no packages on the host:
+#
+#   CAIRN_ENGINE        podman or docker (default: the first that works)
+#   CAIRN_BUILD_BASE    the image to start from (default: Debian's official image debian:12-slim)
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 mountpoint=/mnt/cairn
@@ -31,12 +36,19 @@ done
 [[ $masters =~ ^[135]$ ]] || fail "--masters $masters: use 1, 3 or 5"
 mountpoint=$(realpath -ms "$mountpoint")
 
-# The build needs apt, clang 19 and libraft 0.22.1. Derived systems, such as Linux Mint, name the release of their base.
-too_old='^(VERSION|UBUNTU|DEBIAN)_CODENAME="?(buster|bullseye|bionic|focal|jammy|noble|oracular)"?$'
-if ! command -v apt-get >/dev/null || grep -Eqs "$too_old" /etc/os-release; then
-  fail "Cairn cannot be built on this system. Use the portable release, which needs no compiler: unpack
-  cairn-VERSION-linux-$(uname -m).tar.gz, and run 'bin/cairn local up --mount DIRECTORY'. To create that archive, run
-  'deploy/build-packages.sh --portable' on Debian 12; a container is enough. See docs/install.md."
+[[ ${CAIRN_ENGINE:-} =~ ^(podman|docker|)$ ]] || fail "CAIRN_ENGINE=$CAIRN_ENGINE: use podman or docker"
+# shellcheck source=deploy/builder/engine.sh
+. "$here/deploy/builder/engine.sh"
+
+# Derived systems, such as Linux Mint, name the release of their base.
+is_release() { grep -Eqs "^(VERSION|UBUNTU|DEBIAN)_CODENAME=\"?($1)\"?\$" /etc/os-release; }
+# A build on the host needs apt, clang 19 and libraft 0.22.1. Later releases of Ubuntu may have them, but are not tested.
+if ! command -v apt-get >/dev/null || is_release 'buster|bullseye|bionic|focal|jammy|noble|oracular'; then
+  in_container=true
+elif is_release 'bookworm|trixie' || [ -e "$here/build/release/CMakeCache.txt" ] || [ -z "$(installed_engines)" ]; then
+  in_container=false
+else
+  in_container=true
 fi
 
 user=$(id -un)
@@ -44,8 +56,9 @@ drop_root=()
 # Not in a root shell that sudo has started. Mounts have their control sockets in XDG_RUNTIME_DIR.
 if [ "$(id -u)" = 0 ] && [ "${SUDO_UID:-0}" != 0 ] && [ "$(cat "/proc/$PPID/comm")" = sudo ]; then
   user=$SUDO_USER
-  drop_root=(setpriv "--reuid=$SUDO_UID" "--regid=$SUDO_GID" --init-groups env "USER=$user" "LOGNAME=$user"
-    "HOME=$(getent passwd "$SUDO_UID" | cut -d: -f6)")
+  drop_root=(setpriv "--reuid=$SUDO_UID" "--regid=$SUDO_GID" --init-groups)
+  command -v setpriv >/dev/null || drop_root=(sudo --preserve-env -u "$user")
+  drop_root+=(env "USER=$user" "LOGNAME=$user" "HOME=$(getent passwd "$SUDO_UID" | cut -d: -f6)")
   if [ -d "/run/user/$SUDO_UID" ]; then drop_root+=("XDG_RUNTIME_DIR=/run/user/$SUDO_UID"); fi
 fi
 as_user() { "${drop_root[@]}" "$@"; }
@@ -57,53 +70,75 @@ as_root() {
     sudo "$@"
   fi
 }
+is_mounted() { grep -qF " ${mountpoint// /\\040} " /proc/mounts; }
+
+# The clone may belong to root, or contain files that 'sudo tests/run.sh' has built.
+build_as=as_user
+for path in "$here" "$here"/build{,/container,/release,/release/.ninja_log}; do
+  [ ! -e "$path" ] || as_user test -w "$path" || build_as=as_root
+done
+
+run_as=as_user
+if $in_container; then
+  [[ $here != *:* ]] || fail "containers cannot use a path with a colon: move or rename $here"
+  choose_engine $build_as
+  if [ "$user" != root ] && ! command -v fusermount3 >/dev/null; then
+    echo "Without the package fuse3, only root can mount, so the cluster will belong to root."
+    echo "If it should belong to $user, press Ctrl-C, install fuse3, and run this script again."
+    run_as=as_root user=root
+  fi
+fi
 
 [ -c /dev/fuse ] || as_root modprobe fuse || true
 [ -c /dev/fuse ] || fail "/dev/fuse does not exist: this machine or container cannot mount FUSE filesystems"
-as_user test -w /dev/fuse || fail "$user cannot open /dev/fuse: run 'chmod 666 /dev/fuse' as root, or run this script in a root shell"
+$run_as test -w /dev/fuse || fail "$user cannot open /dev/fuse: run 'chmod 666 /dev/fuse' as root, or run this script in a root shell"
 
-if grep -qF " $mountpoint " /proc/mounts && as_user test -e "$mountpoint" && ! as_user test -w "$mountpoint"; then
+if is_mounted && $run_as test -e "$mountpoint" && ! $run_as test -w "$mountpoint"; then
   fail "$mountpoint is already a mount, and $user cannot write to it: unmount it, or choose another directory (--help)"
 fi
 
-step "Installing packages"
-"$here/deploy/install-deps.sh" --build --run
-
-step "Building Cairn"
-# The clone may belong to root, or contain files that 'sudo tests/run.sh' has built.
-build_as=as_user
-for path in "$here" "$here/build/release" "$here/build/release/.ninja_log"; do
-  [ ! -e "$path" ] || as_user test -w "$path" || build_as=as_root
-done
-$build_as cmake -S "$here" --preset release >/dev/null || fail "cmake failed; for its output run 'cmake --preset release' in $here"
-$build_as "$here/deploy/build-with-progress.sh" "$here/build/release" cairn cairn-master cairn-chunkserver
+if $in_container; then
+  step "Installing packages in a Debian image, with ${engine[-1]}"
+  prepare_image "$here"
+  step "Building Cairn in a container"
+  build_in_container $build_as "$here"
+else
+  step "Installing packages"
+  "$here/deploy/install-deps.sh" --build --run
+  step "Building Cairn"
+  $build_as cmake -S "$here" --preset release >/dev/null || fail "cmake failed; for its output run 'cmake --preset release' in $here"
+  $build_as "$here/deploy/build-with-progress.sh" "$here/build/release" cairn cairn-master cairn-chunkserver
+fi
 cairn=$here/build/release/bin/cairn
 
 step "Starting a local cluster and mounting it on $mountpoint"
 # Users can mount only on directories that they can write to.
-if ! grep -qF " $mountpoint " /proc/mounts; then
-  as_user mkdir -p "$mountpoint" 2>/dev/null || as_root mkdir -p "$mountpoint"
-  if ! as_user test -w "$mountpoint" && [ -z "$(ls -A "$mountpoint")" ]; then as_root chown "$user:" "$mountpoint"; fi
+if ! is_mounted; then
+  $run_as mkdir -p "$mountpoint" 2>/dev/null || as_root mkdir -p "$mountpoint"
+  if ! $run_as test -w "$mountpoint" && [ -z "$(ls -A "$mountpoint")" ]; then as_root chown "$user:" "$mountpoint"; fi
 fi
-as_user "$cairn" local up "${dir[@]}" --masters "$masters" --mount "$mountpoint"
+$run_as "$cairn" local up "${dir[@]}" --masters "$masters" --mount "$mountpoint"
 
 step "Copying a directory tree to it and comparing the copy"
 copy=$mountpoint/quickstart
-as_user rm -rf "$copy"
-as_user mkdir "$copy"
-for tree in "$here/fs" "$here/docs" /usr/include/linux; do
-  as_user cp -a "$tree" "$copy/"
-  as_user diff -r --no-dereference "$tree" "$copy/$(basename "$tree")" || fail "$copy/$(basename "$tree") differs from $tree"
-done
-echo "$(as_user find "$copy" -type f | wc -l) files copied; all are identical"
+$run_as rm -rf "$copy"
+$run_as mkdir "$copy"
+# Minimal systems have neither diff nor find.
+# shellcheck disable=SC2016  # the inner shell expands them
+checksums() { $run_as bash -O globstar -O dotglob -ec 'cd "$0"; for f in {fs,docs}/**; do [ ! -f "$f" ] || set -- "$@" "$f"; done; sha256sum "$@"' "$1"; }
+$run_as cp -a "$here/fs" "$here/docs" "$copy/"
+original=$(checksums "$here")
+[ "$(checksums "$copy")" = "$original" ] || fail "the files in $copy differ from those in $here"
+echo "$(wc -l <<<"$original") files copied; all are identical"
 
 step "The cluster is running. To continue in this shell:"
 show() { printf '  %-60s # %s\n' "$1" "$2"; }
 options=
 if [ ${#dir[@]} -gt 0 ]; then options=$(printf ' %q' "${dir[@]}"); fi
+if [ $run_as = as_root ]; then show "sudo -s" "the cluster belongs to root"; fi
 echo "  export PATH=\"$here/build/release/bin:\$PATH\""
 show "cairn status" "servers, free space, chunk health, mounts"
-show "cairn info $copy/docs/install.md" "the file's chunks and the servers that store them"
+show "cairn info $(printf %q "$copy")/docs/install.md" "the file's chunks and the servers that store them"
 show "cairn local down$options" "unmount and stop; the data stays"
-show "cairn local up$options --mount $mountpoint" "start again"
+show "cairn local up$options --mount $(printf %q "$mountpoint")" "start again"
 show "cairn dashboard" "prints a link to a web page that shows the cluster"

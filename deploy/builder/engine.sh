@@ -1,0 +1,65 @@
+# shellcheck shell=bash
+# The part of deploy/quickstart.sh that talks to podman or docker. Uses that script's as_root and fail.
+# See docs/decisions/048-quickstart-in-a-container.md.
+
+builder_image=localhost/cairn-builder
+builder_base=${CAIRN_BUILD_BASE:-docker.io/library/debian:12-slim}
+engine=()  # the command, set by choose_engine
+
+installed_engines() {
+  local name
+  for name in ${CAIRN_ENGINE:-podman docker}; do
+    if command -v "$name" >/dev/null; then echo "$name"; fi
+  done
+}
+
+# choose_engine as_user|as_root: finds an engine that responds, or ends the script.
+choose_engine() {
+  local as_owner=$1 name error errors=
+  for name in $(installed_engines); do
+    engine=("$as_owner" "$name")
+    if error=$("${engine[@]}" info 2>&1 >/dev/null); then return; fi
+    # Only root and the group docker can open Docker's socket. sudo would drop the variable, and reach another engine.
+    if [[ $name == docker && ${error,,} == *"permission denied"* ]]; then
+      engine=(as_root env ${DOCKER_HOST:+"DOCKER_HOST=$DOCKER_HOST"} docker)
+      echo "Docker refuses this user; trying it as root."
+      if error+=$'\n'$("${engine[@]}" info 2>&1 >/dev/null); then return; fi
+    fi
+    errors+="
+  $name is installed, but '$name info' fails:
+    ${error//$'\n'/$'\n'    }"
+  done
+  [ -z "$errors" ] || fail "on this system, Cairn is built in a container, but no container engine responds.$errors
+  Start Docker's engine ('sudo systemctl start docker'), or install or repair podman. Then run this script again."
+  fail "on this system, Cairn is built in a container, which needs ${CAIRN_ENGINE:-podman or docker}.
+  Install it, for example with 'sudo apt-get install podman' or 'sudo dnf install podman', and run this script again.
+  Or use a release that 'deploy/build-packages.sh --portable' has built on another machine: see docs/install.md."
+}
+
+# prepare_image CLONE: needs the network only if the image is missing or outdated.
+prepare_image() {
+  local deploy=$1/deploy inputs
+  inputs=$(cat - "$deploy/builder/Containerfile" "$deploy/install-deps.sh" <<<"$builder_base" | sha256sum | cut -c1-16)
+  if [[ $("${engine[@]}" image inspect "$builder_image" 2>/dev/null) == *"$inputs"* ]]; then
+    echo "The image $builder_image is up to date."
+    return
+  fi
+  # The host's network needs no further program, and reaches the same proxies and name servers as the user.
+  "${engine[@]}" build --force-rm --network host --build-arg "BASE=$builder_base" --label "cairn.inputs=$inputs" \
+    --tag "$builder_image" --file "$deploy/builder/Containerfile" "$deploy" ||
+    fail "${engine[-1]} could not build the image, which needs $builder_base and Debian's packages.
+  See 'Quick start in a container' in docs/install.md."
+}
+
+# build_in_container as_user|as_root CLONE: writes CLONE/build/release/{bin,lib}.
+build_in_container() {
+  local as_owner=$1 clone=$2 run_options=()
+  "$as_owner" mkdir -p "$clone/build/container" "$clone/build/release"
+  if [ -t 0 ] && [ -t 1 ]; then run_options+=(--interactive --tty); fi
+  if [ -n "${CMAKE_BUILD_PARALLEL_LEVEL:-}" ]; then run_options+=(--env "CMAKE_BUILD_PARALLEL_LEVEL=$CMAKE_BUILD_PARALLEL_LEVEL"); fi
+  # label=disable: SELinux lets the container use the clone, whose labels stay unchanged.
+  # --userns host: overrides a configuration that would leave the clone's owner without an id in the container.
+  "${engine[@]}" run --rm "${run_options[@]}" --network none --security-opt label=disable --userns host \
+    --volume "$clone:/source:ro" --volume "$clone/build/container:/source/build" --volume "$clone/build/release:/out" \
+    "$builder_image" /source/deploy/builder/inside.sh "$clone/build/release"
+}
