@@ -1,17 +1,22 @@
 # cairn-csi, the driver for Kubernetes (docs/decisions/037-kubernetes.md). It is built only if gRPC is installed
 # (deploy/install-deps.sh --csi).
-pkg_check_modules(GRPC QUIET grpc++ protobuf re2)  # gRPC does not name re2, which needs more of Abseil
 find_program(CAIRN_PROTOC protoc)
 find_program(CAIRN_GRPC_PLUGIN grpc_cpp_plugin)
-if(NOT GRPC_FOUND OR NOT CAIRN_PROTOC OR NOT CAIRN_GRPC_PLUGIN)
+# Each call of pkg-config takes seconds for gRPC, and pkg_check_modules() would make twenty. gRPC does not name re2,
+# which needs more of Abseil.
+execute_process(COMMAND "${PKG_CONFIG_EXECUTABLE}" --static --libs-only-l grpc++ protobuf re2
+                OUTPUT_VARIABLE grpc_libraries ERROR_QUIET)
+separate_arguments(grpc_libraries UNIX_COMMAND "${grpc_libraries}")
+if(NOT grpc_libraries OR NOT CAIRN_PROTOC OR NOT CAIRN_GRPC_PLUGIN)
   return()
 endif()
 
 # Static, like the other libraries whose versions differ between Debian's releases (CairnDependencies.cmake).
-set(archives ${GRPC_STATIC_LIBRARIES} cares)
+list(TRANSFORM grpc_libraries REPLACE "^-l" "" OUTPUT_VARIABLE archives)
+list(APPEND archives cares)
 list(REMOVE_DUPLICATES archives)
 list(REMOVE_ITEM archives ssl crypto z m rt dl pthread atomic)
-cairn_archives(grpc::static HEADERS ${GRPC_INCLUDE_DIRS} ARCHIVES ${archives})
+cairn_archives(grpc::static ARCHIVES ${archives})
 target_link_libraries(grpc::static INTERFACE OpenSSL::SSL z)
 
 set(generated)
@@ -29,10 +34,14 @@ foreach(schema csi registration)
     VERBATIM)
   list(APPEND generated ${outputs})
 endforeach()
-add_library(cairn_csi_protocol STATIC ${generated})
-set_target_properties(cairn_csi_protocol PROPERTIES UNITY_BUILD ON)
-# Its static variables have the same names as those of csi.pb.cc.
-set_source_files_properties("${CAIRN_GENERATED_DIR}/fs/csi/registration.pb.cc" PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# One batch, as in cairn_batch(). registration.pb.cc stays out: its static variables have the names of those of csi.pb.cc.
+set(batched fs/csi/csi.pb.cc fs/csi/csi.grpc.pb.cc fs/csi/registration.grpc.pb.cc)
+list(TRANSFORM batched REPLACE "(.+)" "#include <\\1>" OUTPUT_VARIABLE includes)
+list(JOIN includes "\n" includes)
+file(CONFIGURE OUTPUT protocol.cc CONTENT "${includes}\n" @ONLY)
+list(TRANSFORM batched PREPEND "${CAIRN_GENERATED_DIR}/")
+set_source_files_properties(${batched} PROPERTIES HEADER_FILE_ONLY ON)
+add_library(cairn_csi_protocol STATIC ${generated} "${CMAKE_CURRENT_BINARY_DIR}/protocol.cc")
 target_include_directories(cairn_csi_protocol SYSTEM PUBLIC "${CAIRN_GENERATED_DIR}")
 # clang-tidy takes the options for the sources in this directory from this library.
 target_include_directories(cairn_csi_protocol PRIVATE "${PROJECT_SOURCE_DIR}")
