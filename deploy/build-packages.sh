@@ -62,4 +62,5 @@ trap 'rm -rf "$tree"' EXIT
 "$root/deploy/install-tree.sh" "$build" "$tree/usr"
 rm -f "$out"/cairn*.deb
 # Later commits have later versions, so that apt upgrades from one to the next.
-"$root/deploy/pack-debs.sh" "$tree/usr" "$("$build/bin/cairn" --version | sed 's/^cairn //')" "$out"
+version=$("$build/bin/cairn" --version)
+"$root/deploy/pack-debs.sh" "$tree/usr" "${version#cairn }-$("$root/deploy/package-revision.sh")" "$out"

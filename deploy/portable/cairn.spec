@@ -6,7 +6,7 @@
 
 Name: cairn
 Version: %{cairn_version}
-Release: 1
+Release: 1.%{cairn_revision}
 Summary: Distributed filesystem: mounts and commands
 License: Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND BSL-1.0 AND MIT AND LGPL-2.1-only AND LGPL-3.0-only WITH LGPL-3.0-linking-exception AND GPL-3.0-or-later WITH GCC-exception-3.1
 # `cairn doctor --bundle` runs tar.

@@ -54,18 +54,25 @@ def pack_archive(tree: Path, version: str, archive: Path) -> None:
     subprocess.run(["tar", "--create", "--gzip", "--sort=name", "--owner=root:0", "--group=root:0", "--file", archive, top.name], cwd=top.parent, check=True)
 
 
-def pack_debs(tree: Path, version: str, arch: str, out: Path) -> None:
+def pack_debs(tree: Path, version: str, revision: str, arch: str, out: Path) -> None:
     # The suffix tells them from the packages that use the system's libraries.
-    subprocess.run([ROOT / "deploy/pack-debs.sh", tree, f"{version}-portable", out], stdout=subprocess.DEVNULL, check=True,
+    subprocess.run([ROOT / "deploy/pack-debs.sh", tree, f"{version}-portable.{revision}", out], stdout=subprocess.DEVNULL, check=True,
                    env={**os.environ, "DEB_HOST_ARCH": arch, "CAIRN_PORTABLE": "1", "DH_QUIET": "1"})
 
 
-def pack_rpms(tree: Path, version: str, processor: str, out: Path) -> None:
+def pack_rpms(tree: Path, version: str, revision: str, processor: str, out: Path) -> None:
     macros = {"_topdir": tree.parent / "rpm", "_dbpath": tree.parent / "rpm-database", "_rpmdir": out,
-              "cairn_tree": tree, "cairn_scripts": DEBIAN, "cairn_version": version.replace("-", "_"),
+              "cairn_tree": tree, "cairn_scripts": DEBIAN, "cairn_version": version.replace("-", "_"), "cairn_revision": revision,
               "_build_name_fmt": "%%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm"}
     definitions = [f"--define={name} {value}" for name, value in macros.items()]
     subprocess.run(["rpmbuild", "--quiet", "-bb", f"--target={processor}-linux", *definitions, HERE / "cairn.spec"], stdout=sys.stderr, check=True)
+
+
+def pack_packages(tree: Path, version: str, libraries: Libraries, out: Path) -> None:
+    """Only the packages need a revision. The archive's installer replaces files without comparing versions."""
+    revision = subprocess.check_output([ROOT / "deploy/package-revision.sh"], text=True).strip()
+    pack_debs(tree, version, revision, libraries.arch, out)
+    pack_rpms(tree, version, revision, libraries.processor, out)
 
 
 def publish(made: Path, libraries: Libraries, out: Path) -> None:
@@ -96,8 +103,7 @@ def release(libraries: Libraries, build: Path, out: Path, work: Path) -> None:
     write_notices(libraries, tree / "share/doc/cairn/licences", sources.name)
     write_sources(libraries, sources)
     pack_archive(tree, version, made / f"cairn-{version}-linux-{libraries.processor}.tar.gz")
-    pack_debs(tree, version, libraries.arch, made)
-    pack_rpms(tree, version, libraries.processor, made)
+    pack_packages(tree, version, libraries, made)
     publish(made, libraries, out)
     symbols = out / f"with-symbols-{libraries.arch}"
     shutil.rmtree(symbols, ignore_errors=True)

@@ -112,13 +112,14 @@ def package_inputs():
     return [(path, os.stat(path).st_size, os.stat(path).st_mtime_ns) for path in sorted(paths)]
 
 
+def build_packages(folder, **env):
+    run([os.path.join(SOURCE, "deploy", "build-packages.sh"), "--build", BUILD, "--out", folder], INSTALL_PATIENCE, env={**os.environ, **UNCOMPRESSED, **env})
+
+
 @functools.cache
 def package_folder():
     """The packages of the programs in the build directory, with those of their debug symbols. Compiles nothing."""
-    def make(folder):
-        run([os.path.join(SOURCE, "deploy", "build-packages.sh"), "--build", BUILD, "--out", folder], INSTALL_PATIENCE, env={**os.environ, **UNCOMPRESSED})
-
-    return shared("packages", package_inputs(), make)
+    return shared("packages", package_inputs(), build_packages)
 
 
 def packages():

@@ -15,7 +15,7 @@ from local_cluster import BIN, PATIENCE, run, wait_for
 from support.earlier_releases import build
 from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, UNCOMPRESSED, Layer, Manual, Network, NotHere, cached, fresh_system
 from support.manual_cluster import Cluster, skip
-from support.release.files import Release
+from support.release.files import Release, build_release
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "node4": "10.0.0.4"}
 FIRST = ["node1", "node2", "node3"]
@@ -149,6 +149,14 @@ def old_packages():
     return [path for path in glob.glob(f"{cached('earlier-packages', OLD_RELEASE, make)}/*.deb") if "dbgsym" not in path]
 
 
+def upgrade(control):
+    output = control.play()
+    assert output.count("TASK [Restart the master]") == output.count("TASK [Restart the chunkserver]") == 3
+    assert output.count("TASK [Wait until the cluster can do without this server]") == 6
+    for name in FIRST:
+        assert control.cluster.hosts[name].run("readlink /proc/$(systemctl show -p MainPID --value cairn-mount@mnt-cairn)/exe") == "/usr/bin/cairn\n"
+
+
 def the_previous_release_is_upgraded_under_a_writer():
     packages = old_packages()
     with machines() as (hosts, control):
@@ -162,13 +170,14 @@ def the_previous_release_is_upgraded_under_a_writer():
         writer.run("systemd-run --unit writer --remain-after-exit sh -c 'python3 /root/writer.py >/root/count 2>&1'")
         wait_for("the first number", lambda: writer.attempt("test -s /mnt/cairn/numbers")[0] == 0)
 
-        output = control.play()
-        assert output.count("TASK [Restart the master]") == output.count("TASK [Restart the chunkserver]") == 3
-        assert output.count("TASK [Wait until the cluster can do without this server]") == 6
+        upgrade(control)
+        assert OLD_VERSION not in json.dumps(control.status())
+        (control.home / "cairn-release").unlink()
+        build_release(control.home / "cairn-release")  # the same version again
+        upgrade(control)
         count = writer.run("touch stop; until test -s count; do sleep 0.2; done; cat count", PATIENCE).strip()
         assert count.isdigit(), count
         hosts["node2"].run(f"seq {count} | cmp - /mnt/cairn/numbers")
-        assert OLD_VERSION not in json.dumps(control.status())
         control.check_second_run()
 
 

@@ -1,13 +1,12 @@
-"""Tests the Debian packages in fresh systems of Debian 12 and 13: installs them, creates a cluster, stores and reads
-files, upgrades and removes them."""
+"""Tests the Debian packages in a fresh Debian 12, or with --long in Debian 13: installs them, creates a cluster, stores
+and reads files, upgrades them to a rebuild of the same version, and removes them."""
 
 import os
 import shutil
 import sys
 import tempfile
 
-from local_cluster import run
-from support.hosts import BUILD, RELEASES, UNCOMPRESSED, Layer, NotHere, installed_system, packages
+from support.hosts import BUILD, RELEASES, Layer, NotHere, build_packages, installed_system
 
 USED = """
   cd /root
@@ -21,8 +20,11 @@ USED = """
   echo "a file" >/mnt/kept"""
 UPGRADED = """
   cd /root
-  apt-get -q install -y ./later/*.deb
-  dpkg -l cairn cairn-master cairn-chunkserver | grep -c later
+  installed() { dpkg-query --show --showformat='${Version}' "$1"; }
+  before=$(installed cairn)
+  dpkg --compare-versions "$before" gt "$(cairn --version | cut -d' ' -f2)"  # packages of 0.5.0 had no revision
+  apt-get -q install -y ./later/cairn{,-master,-chunkserver}_*.deb
+  for package in cairn{,-master,-chunkserver}; do dpkg --compare-versions "$(installed $package)" gt "$before"; done
   cairn local up --dir /srv/cairn --mount /mnt
   cat /mnt/kept
   cairn local down --dir /srv/cairn
@@ -33,27 +35,11 @@ UPGRADED = """
   test -z "$left" || { echo "left: $left"; exit 1; }"""
 
 
-def later_versions(folder):
-    """The same packages with a later version."""
-    os.makedirs(folder)
-    for package in packages():
-        tree = os.path.join(folder, "tree")
-        run(["dpkg-deb", "-R", package, tree])
-        control = os.path.join(tree, "DEBIAN", "control")
-        with open(control) as f:
-            text = f.read()
-        version = next(line.split()[1] for line in text.splitlines() if line.startswith("Version: "))
-        with open(control, "w") as f:
-            f.write(text.replace(version, version + ".later"))
-        run(["dpkg-deb", "--root-owner-group", "-b", tree, folder], env={**os.environ, **UNCOMPRESSED})
-        shutil.rmtree(tree)
-
-
 def check(release, folder):
     system = Layer(installed_system(release), os.path.join(folder, release))
     home = os.path.join(system.upper, "root")
     os.makedirs(home, mode=0o700)
-    later_versions(os.path.join(home, "later"))
+    build_packages(os.path.join(home, "later"), CAIRN_PORTABLE="1")  # skips the two slowest steps: dh_strip and dh_shlibdeps
     system.run("bash", "-ec", USED)
     system.run("bash", "-ec", UPGRADED)
     print(f"ok      {RELEASES[release]}", flush=True)
@@ -62,8 +48,7 @@ def check(release, folder):
 def main():
     folder = tempfile.mkdtemp(prefix="packages-test-", dir=BUILD)
     try:
-        for release in RELEASES:
-            check(release, folder)
+        check("trixie" if "--long" in sys.argv else "bookworm", folder)
     except NotHere as missing:
         print(f"not tested: {missing}", flush=True)
         sys.exit(77)

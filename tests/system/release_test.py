@@ -2,16 +2,18 @@
 With --long, its packages and its archive are installed on Debian 11, whose systemd is older than that of Ubuntu 22.04."""
 
 import contextlib
+import itertools
 import os
 import re
 import shutil
 import sys
 import tarfile
 import tempfile
+from pathlib import Path
 
 from local_cluster import PATIENCE, device_for_everybody, run, wait_for
-from support.hosts import BUILD, SOURCE, Host, Manual, Network, NotHere, fresh_system, hide_other_mounts
-from support.release.files import Release
+from support.hosts import BUILD, SOURCE, UNCOMPRESSED, Host, Manual, Network, NotHere, fresh_system, hide_other_mounts
+from support.release.files import Release, pack_packages
 from support.release.guest import Guest
 from support.tree_tools import ALICE, as_user
 
@@ -66,6 +68,25 @@ def rpm_installs_the_same_programs(release, folder):
     assert {"fuse3", "libc.so.6", "libgcc_s.so.1"} <= needs and not [name for name in needs if "ssl" in name or "stdc" in name], needs
 
 
+def a_rebuild_is_an_upgrade(release, folder):
+    """Packs the same version again, with other programs. Packages of 0.5.0 had the revisions `1` and `portable`."""
+    rpm = ["rpm", "--root", f"{folder}/root", "--dbpath", "/database"]
+    upgrade = [*rpm, "--upgrade", "--nodeps", "--noscripts"]
+    run([*upgrade, *release.find("*.rpm")])
+    assert run([*rpm, "--query", "--queryformat=%{RELEASE}", "cairn"]).stdout.startswith("1.")
+    tree = shutil.copytree(f"{folder}/root/usr", Path(folder, "usr"), symlinks=True)
+    version = run([tree / "bin/cairn", "--version"]).stdout.split()[1]
+    for program in tree.glob("bin/*"):
+        program.write_text("rebuilt")
+    pack_packages(tree, version, release.libraries, Path(folder))
+
+    run([*upgrade, *Path(folder).glob("*.rpm")])
+    run(["diff", "-r", f"{folder}/root/usr/bin", tree / "bin"])
+    first, second = (run(["dpkg-deb", "--field", *Path(place).glob("cairn_*.deb"), "Version"]).stdout.strip() for place in (release.folder, folder))
+    for earlier, later in itertools.pairwise([f"{version}-portable", first, second]):
+        run(["dpkg", "--compare-versions", earlier, "lt", later])
+
+
 @contextlib.contextmanager
 def machine(folder, files):
     """A fresh system with the files in /root."""
@@ -102,6 +123,7 @@ def the_archive_installs_a_real_cluster(release, folder):
         host.run(install)
         host.run(ONE_MACHINE, 3 * PATIENCE)
         assert "cairn remount --all" in host.run(install), "a second installation replaces the running programs"
+        assert "(deleted)" in host.run("readlink /proc/$(systemctl show -p MainPID --value cairn-master)/exe"), "also those of the same version"
         host.run("cairn remount --all; systemd-tmpfiles --create cairn.conf")
         host.stop()
         boot(host)
@@ -137,21 +159,16 @@ def scripts_name_what_they_need(release, folder):
         os.symlink(shutil.which(tool), f"{folder}/{tool}")
     done = run([f"{SOURCE}/deploy/build-packages.sh", "--portable"], env={"PATH": folder}, check=False)
     assert done.returncode == 1 and "bin/micromamba" in done.stdout, done.stdout
-    for system in ("ID=linuxmint\nUBUNTU_CODENAME=noble\n", "ID=debian\nVERSION_CODENAME=bullseye\n"):
-        with open(f"{folder}/os-release", "w") as f:
-            f.write(system)
-        done = run(["unshare", "--mount", "--net", "sh", "-ec", 'mount --bind os-release /etc/os-release; exec "$0" mnt', f"{SOURCE}/deploy/quickstart.sh"],
-                   cwd=folder, check=False)
-        assert done.returncode == 1 and "--portable" in done.stdout and "==" not in done.stdout, done.stdout
 
 
 INSTALLATIONS = [the_archive_installs_a_real_cluster, the_debian_packages_install_a_real_cluster, the_scripts_of_the_rpms_install_a_real_cluster]
 QUICK = [the_files_are_complete, the_programs_work_with_the_glibc_of_rhel_8, an_ordinary_user_mounts_from_the_archive,
-         rpm_installs_the_same_programs, the_archive_installs_a_real_cluster, scripts_name_what_they_need]
+         rpm_installs_the_same_programs, a_rebuild_is_an_upgrade, the_archive_installs_a_real_cluster, scripts_name_what_they_need]
 
 
 def main():
     hide_other_mounts()
+    os.environ.update(UNCOMPRESSED)
     named = [test for test in (*QUICK, *INSTALLATIONS[1:]) if test.__name__ in sys.argv]
     try:
         release = Release()

@@ -11,9 +11,15 @@ from support.hosts import BUILD, INSTALL_PATIENCE, SOURCE, UNCOMPRESSED, NotHere
 sys.path.insert(0, os.path.join(SOURCE, "deploy", "portable"))
 from libraries import CONDA_PLATFORMS, prepare  # noqa: E402
 from mirror import Mirror  # noqa: E402
+from release import pack_packages  # noqa: E402
 
-__all__ = ["CONDA_PLATFORMS", "Mirror", "Release"]
+__all__ = ["CONDA_PLATFORMS", "Mirror", "Release", "build_release", "pack_packages"]
 BUILD_PATIENCE = 5400  # seconds for compiling everything for arm64
+
+
+def build_release(folder, arch="amd64"):
+    words, patience = (["--build", BUILD], INSTALL_PATIENCE) if arch == "amd64" else (["--arch", arch], BUILD_PATIENCE)
+    run([os.path.join(SOURCE, "deploy", "build-packages.sh"), "--portable", "--out", folder, *words], patience, env={**os.environ, **UNCOMPRESSED})
 
 
 class Release:
@@ -23,10 +29,9 @@ class Release:
         with open("/etc/os-release") as f:
             if "VERSION_CODENAME=bookworm" not in f.read() or not shutil.which("micromamba"):
                 raise NotHere("the portable release needs Debian 12 and micromamba")
-        words, patience = (["--build", BUILD], INSTALL_PATIENCE) if arch == "amd64" else (["--arch", arch], BUILD_PATIENCE)
 
         def make(folder):
-            run([os.path.join(SOURCE, "deploy", "build-packages.sh"), "--portable", "--out", folder, *words], patience, env={**os.environ, **UNCOMPRESSED})
+            build_release(folder, arch)
             os.mkdir(f"{folder}/unpacked")
             run(["tar", "-x", "--strip-components=1", "-f", *glob.glob(f"{folder}/*-linux-*.tar.gz"), "-C", f"{folder}/unpacked"])
 
