@@ -13,17 +13,23 @@ installed_engines() {
   done
 }
 
+ask_engine() {
+  "${engine[0]}" timeout --foreground --kill-after=5 60 "${engine[@]:1}" info >/dev/null && return
+  [ $? != 124 ] || echo "no answer within a minute"
+  return 1
+}
+
 # choose_engine as_user|as_root: finds an engine that responds, or ends the script.
 choose_engine() {
   local as_owner=$1 name error errors=
   for name in $(installed_engines); do
     engine=("$as_owner" "$name")
-    if error=$("${engine[@]}" info 2>&1 >/dev/null); then return; fi
+    if error=$(ask_engine 2>&1); then return; fi
     # Only root and the group docker can open Docker's socket. sudo would drop the variable, and reach another engine.
     if [[ $name == docker && ${error,,} == *"permission denied"* ]]; then
       engine=(as_root env ${DOCKER_HOST:+"DOCKER_HOST=$DOCKER_HOST"} docker)
       echo "Docker refuses this user; trying it as root."
-      if error+=$'\n'$("${engine[@]}" info 2>&1 >/dev/null); then return; fi
+      if error+=$'\n'$(ask_engine 2>&1); then return; fi
     fi
     errors+="
   $name is installed, but '$name info' fails:
@@ -45,7 +51,7 @@ prepare_image() {
     return
   fi
   # The host's network needs no further program, and reaches the same proxies and name servers as the user.
-  "${engine[@]}" build --force-rm --network host --build-arg "BASE=$builder_base" --label "cairn.inputs=$inputs" \
+  "${engine[@]}" build --no-cache --force-rm --network host --build-arg "BASE=$builder_base" --label "cairn.inputs=$inputs" \
     --tag "$builder_image" --file "$deploy/builder/Containerfile" "$deploy" ||
     fail "${engine[-1]} could not build the image, which needs $builder_base and Debian's packages.
   See 'Quick start in a container' in docs/install.md."
@@ -61,5 +67,7 @@ build_in_container() {
   # --userns host: overrides a configuration that would leave the clone's owner without an id in the container.
   "${engine[@]}" run --rm "${run_options[@]}" --network none --security-opt label=disable --userns host \
     --volume "$clone:/source:ro" --volume "$clone/build/container:/source/build" --volume "$clone/build/release:/out" \
-    "$builder_image" /source/deploy/builder/inside.sh "$clone/build/release"
+    "$builder_image" /source/deploy/builder/inside.sh "$clone/build/release" ||
+    fail "the build in ${engine[-1]} has ended with status $?. If memory ran out (137), set CMAKE_BUILD_PARALLEL_LEVEL=1.
+  If the container did not start (125 to 127), repair ${engine[-1]}, or choose another engine with CAIRN_ENGINE."
 }

@@ -17,7 +17,7 @@ class QuickstartMessages(unittest.TestCase):
         self.clone = self.directory / "clone"
         shutil.copytree(SOURCE / "deploy/builder", self.clone / "deploy/builder")
         shutil.copy(SOURCE / "deploy/quickstart.sh", self.clone / "deploy")
-        for name in ("bash", "dirname", "env", "grep", "realpath", "sed"):
+        for name in ("bash", "dirname", "env", "grep", "realpath", "sed", "timeout"):
             (self.directory / name).symlink_to(shutil.which(name))
         self.program("id", '[ "$1" = -u ] && echo 1000 || echo alice')
 
