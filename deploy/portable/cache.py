@@ -25,7 +25,7 @@ def cached(name: str, inputs: object, make: Make) -> str:
     """Returns a directory that `make(directory)` has filled this month, in any clone, for the same repr(inputs). Entries
     expire so that downloads follow Debian's updates. Those for other inputs stay until then: another clone may need them."""
     for lock in CACHE.glob("*.lock"):
-        with contextlib.suppress(BlockingIOError), locked(lock.with_suffix(""), fcntl.LOCK_NB):
+        with contextlib.suppress(BlockingIOError, PermissionError), locked(lock.with_suffix(""), fcntl.LOCK_NB):
             remove_unused(lock.with_suffix(""), keep=MONTH)
     return entry(CACHE / name, f"{MONTH}-{digest(inputs)}", make, keep=MONTH)
 
