@@ -17,6 +17,7 @@ option(CAIRN_PRECOMPILE "Use precompiled headers: faster, but hides a missing #i
 option(CAIRN_FUZZERS "Build tests/fuzz with libFuzzer instead of replaying its corpora" OFF)
 
 include(CairnCompiler)      # compiler, linker, flags
+include(CairnUpgradedPackages)
 include(CairnDependencies)  # every find_package, with the versions we need
 include(CairnBuildTime)     # batches, cold code, precompiled headers
 include(CairnTargets)       # cairn_library, cairn_executable, cairn_capnp, ...
