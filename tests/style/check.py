@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Checks new lines with clang-format, clang-tidy, flake8, shellcheck, ESLint, mypy and tsc, and their text for unclear phrases.
 
-  check.py [--since COMMIT] [--build DIR] [--tidy-minutes N]
+  check.py [--since COMMIT] [--build DIR] [--tidy-minutes N] [--only PART,...] [--fix] [--find-tools]
 
 Lines are new if they were added after COMMIT or are not committed yet. The default is the newest commit that is at
-least a day older than HEAD. Exit status: 1 if there are findings, 77 if a tool is missing."""
+least a day older than HEAD. Exit status: 1 if there are findings, 77 if a tool or the history is missing."""
 
 import argparse
 import collections
@@ -22,6 +22,8 @@ import phrases
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 NEW_FOR_SECONDS = 24 * 3600
 HUNK = re.compile(r"@@ -\S+ \+(\d+)(?:,(\d+))? @@")
+TOOLS_OF_PART = {"format": ["clang-format-19"], "python": ["flake8", "mypy"], "shell": ["shellcheck"], "javascript": ["eslint", "tsc"],
+                 "text": [], "tidy": ["clang-tidy-19"]}
 FINDING = re.compile(r"(?:\./)?([^:\s][^:]*):(\d+):")
 
 
@@ -31,11 +33,9 @@ def run(*command: str, text: str = "") -> str:
 
 
 def beginning() -> str:
-    """The newest commit that is a day older than HEAD. Empty if there is none, or no history."""
-    if run("git", "rev-parse", "--is-shallow-repository").strip() != "false":
-        return ""
+    """The newest commit that is a day older than HEAD. In a shallow clone without one, the oldest commit."""
     newest = int(run("git", "log", "-1", "--format=%ct"))
-    return run("git", "rev-list", "-1", f"--before={newest - NEW_FOR_SECONDS}", "HEAD").strip()
+    return (run("git", "rev-list", "-1", f"--before={newest - NEW_FOR_SECONDS}", "HEAD") or run("git", "rev-list", "--max-parents=0", "HEAD")).split()[0]
 
 
 def new_lines(since: str) -> dict[str, set[int]]:
@@ -49,7 +49,8 @@ def new_lines(since: str) -> dict[str, set[int]]:
             first, count = int(hunk[1]), int(hunk[2] or 1)
             lines[path].update(range(first, first + count))
     for path in run("git", "ls-files", "--others", "--exclude-standard").splitlines():
-        lines[path] = set(range(1, 1_000_000))
+        if (ROOT / path).is_file():
+            lines[path] = set(range(1, len((ROOT / path).read_bytes().splitlines()) + 1))
     return {path: numbers for path, numbers in lines.items() if (ROOT / path).is_file()}
 
 
@@ -71,11 +72,30 @@ class Check:
             if found and int(found[2]) in self.lines.get(found[1], ()) and ": note:" not in line:
                 into.append(line.replace(f"{ROOT}/", ""))
 
+    def misformatted(self) -> dict[str, str]:
+        """The formatted text of each file whose new lines are not formatted."""
+        def formatted(path: str) -> str:
+            numbers = self.lines[path]
+            ranges = zip(sorted(n for n in numbers if n - 1 not in numbers), sorted(n for n in numbers if n + 1 not in numbers))
+            command = ["clang-format-19", *(f"--lines={first}:{last}" for first, last in ranges), path]
+            return subprocess.check_output(command, cwd=ROOT, text=True)
+
+        files = [path for path in self.files(".cc", ".h") if self.lines[path]]
+        with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+            return {path: text for path, text in zip(files, pool.map(formatted, files)) if text != (ROOT / path).read_text()}
+
+    def fix(self) -> None:
+        """Formatting can change neighboring lines, which are then new, too."""
+        for _ in range(3):
+            if not (texts := self.misformatted()):
+                break
+            for path, text in texts.items():
+                (ROOT / path).write_text(text)
+                print(f"formatted {path}")
+            self.lines = new_lines(self.since)
+
     def format(self) -> None:
-        changes = run("git", "diff", "-U0", "--no-color", self.since, "--", "*.cc", "*.h")
-        wanted = run("clang-format-diff-19", "-p1", "-binary", "clang-format-19", text=changes)
-        for path in set(re.findall(r"^--- (\S+)", wanted, re.MULTILINE)):
-            self.findings.append(f"{path}: not as clang-format has it: git diff -U0 {self.since[:12]} | clang-format-diff-19 -p1 -i")
+        self.findings += [f"{path}: not formatted; tests/run.sh --fix formats it" for path in self.misformatted()]
 
     def python(self) -> None:
         if files := self.files(".py"):
@@ -131,19 +151,28 @@ def main() -> int:
     parser.add_argument("--since", default="")
     parser.add_argument("--build", default="build/release")
     parser.add_argument("--tidy-minutes", type=float, default=1)
+    parser.add_argument("--only", default=",".join(TOOLS_OF_PART), help="default: %(default)s")
+    parser.add_argument("--fix", action="store_true", help="format the new lines of C++ first")
+    parser.add_argument("--find-tools", action="store_true", help="only check that the tools and the history exist")
     arguments = parser.parse_args()
-    since = arguments.since or beginning()
-    if not since:
-        print("not checked: there is no history here that says what is new")
-        return 0
-    if missing := [tool for tool in ("clang-format-diff-19", "clang-tidy-19", "flake8", "mypy", "shellcheck", "eslint", "tsc") if not shutil.which(tool)]:
-        print(f"missing: {', '.join(missing)} (deploy/install-deps.sh)")
+    parts = arguments.only.split(",")
+    if not set(parts) <= set(TOOLS_OF_PART):
+        parser.error(f"--only {arguments.only}: the parts are {', '.join(TOOLS_OF_PART)}")
+    if missing := [tool for part in parts for tool in TOOLS_OF_PART[part] if not shutil.which(tool)]:
+        print(f"missing: {', '.join(missing)} (deploy/install-deps.sh --check)")
         return 77
-    check = Check(since, arguments.build, arguments.tidy_minutes)
-    for part in (check.format, check.python, check.shell, check.javascript, check.text, check.tidy):
+    if (git := subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True, text=True, check=False)).returncode:
+        print(f"git cannot tell which lines are new: {git.stderr.strip()}")
+        return 77
+    if arguments.find_tools:
+        return 0
+    check = Check(arguments.since or beginning(), arguments.build, arguments.tidy_minutes)
+    if arguments.fix:
+        check.fix()
+    for part in parts:
         begin = time.monotonic()
-        part()
-        print(f"{part.__name__}: {time.monotonic() - begin:.0f} s")
+        getattr(check, part)()
+        print(f"{part}: {time.monotonic() - begin:.0f} s")
     if check.hints:
         print("hints from clang-tidy:", *sorted(set(check.hints)), sep="\n")
     findings = sorted(set(check.findings))
