@@ -1,12 +1,12 @@
-# Cairn's build. Presets: release, dev, debug, asan, tsan, arm64 (CMakePresets.json). For the tests,
+# Cairn's build. Presets: release, dev, debug, asan, ubsan, tsan, arm64 (CMakePresets.json). For the tests,
 # see docs/internals/testing.md.
 cmake_minimum_required(VERSION 3.25)
 project(Cairn VERSION 0.6.0 DESCRIPTION "A distributed filesystem" LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_CURRENT_SOURCE_DIR}/cmake")
 
-set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers: empty, \"address,undefined\" or \"thread\"")
-set_property(CACHE CAIRN_SANITIZE PROPERTY STRINGS "" "address,undefined" "thread")
+set(CAIRN_SANITIZE "" CACHE STRING "Sanitizers: empty, \"address\", \"address,undefined\" or \"thread\"")
+set_property(CACHE CAIRN_SANITIZE PROPERTY STRINGS "" "address" "address,undefined" "thread")
 set(CAIRN_VERSION "" CACHE STRING "Version of the programs; empty: ${PROJECT_VERSION} and the commit, if git knows it")
 option(CAIRN_WERROR "Treat warnings in Cairn's own code as errors" ON)
 option(CAIRN_TESTS "Build the tests" ON)
@@ -17,6 +17,7 @@ option(CAIRN_PRECOMPILE "Use precompiled headers: faster, but hides a missing #i
 option(CAIRN_FUZZERS "Build tests/fuzz with libFuzzer instead of replaying its corpora" OFF)
 
 include(CairnCompiler)      # compiler, linker, flags
+include(CairnSanitizers)
 include(CairnUpgradedPackages)
 include(CairnDependencies)  # every find_package, with the versions we need
 include(CairnBuildTime)     # batches, cold code, precompiled headers

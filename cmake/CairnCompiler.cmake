@@ -37,6 +37,8 @@ find_library(CAIRN_COMPILER_ALLOCATOR jemalloc)
 if(CAIRN_COMPILER_ALLOCATOR)
   list(APPEND cairn_fast_compiler "LD_PRELOAD=${CAIRN_COMPILER_ALLOCATOR}" MALLOC_CONF=thp:always,metadata_thp:always)
 endif()
+# The compiler adds its processor time to this file, for the budget (tests/runner/costs.py).
+list(APPEND cairn_fast_compiler CC_PRINT_PROC_STAT=1 CC_PRINT_PROC_STAT_FILE=compile-times.csv)
 # With a base directory, clones in different places share one cache. In depend mode, ccache does not preprocess sources
 # to look them up. For precompiled headers, see CairnBuildTime.cmake.
 find_program(CAIRN_CCACHE ccache)
@@ -55,16 +57,6 @@ add_compile_options("-ffile-prefix-map=${PROJECT_SOURCE_DIR}/=" "-ffile-prefix-m
 
 # Libraries get the same option as programs, so that both can use one precompiled header.
 add_compile_options($<$<NOT:$<STREQUAL:$<TARGET_PROPERTY:TYPE>,MODULE_LIBRARY>>:-fPIE>)
-
-if(CAIRN_SANITIZE)
-  set(cairn_sanitize_flags "-fsanitize=${CAIRN_SANITIZE}" -fno-omit-frame-pointer -fno-sanitize-recover=all)
-  if(CAIRN_SANITIZE MATCHES "undefined")
-    # vptr checks need the type information of third-party classes, which Debian's LevelDB is built without.
-    list(APPEND cairn_sanitize_flags -fno-sanitize=vptr,function)
-  endif()
-  add_compile_options(${cairn_sanitize_flags})
-  add_link_options(${cairn_sanitize_flags})
-endif()
 
 if(CAIRN_FUZZERS)
   add_compile_options(-fsanitize=fuzzer-no-link)

@@ -58,7 +58,8 @@ target_link_options(raft::core INTERFACE "LINKER:--wrap=__sprintf_chk")
 
 if(CAIRN_TESTS)
   find_package(GTest)
-  find_package(Python3 3.9 COMPONENTS Interpreter)
+  set(Python3_ROOT_DIR /usr)  # only Debian's Python has the modules that deploy/install-deps.sh installs
+  find_package(Python3 3.10 COMPONENTS Interpreter)
   if(NOT GTest_FOUND OR NOT Python3_FOUND)
     message(STATUS "Tests are not built: GoogleTest or Python is missing (deploy/install-deps.sh --check)")
     set(CAIRN_TESTS OFF)

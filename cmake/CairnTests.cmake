@@ -2,7 +2,7 @@
 #
 #   cairn_test(base_test SOURCES error_test.cc ... DEPS cairn::base [LABELS unit] [NEEDS target...] [READS path...])
 #       GoogleTest program, one for each directory. Each source NAME_test.cc is a test in CTest: base_test.error. The
-#       program may use the simulated world (common/sim). A source that calls sampled() also gets the label seeds.
+#       program may use the simulated world (common/sim).
 #   cairn_long_test(kv_long_test PROGRAM kv_test SOURCE crash_test.cc [LABELS system] [NEEDS target...])
 #       Runs the tests of that source with all their repetitions (tests/support/repetitions.h).
 #   cairn_script_test(NAME usage_test SCRIPT usage_test.py [ARGS ...] [LABELS unit] [TIMEOUT 1200] [NEEDS cairn ...]
@@ -11,17 +11,18 @@
 #   cairn_test_program(cairn_sim SOURCES sim_main.cc DEPS ...)
 #       <build>/tests/cairn_sim, a program that tests run.
 #   cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 [LONG 20] [ARGS --copies ...])
-#       Runs a simulator's program with COUNT seeds, starting at SEED; with a sanitizer only the first tenth of them.
-#       The test sim_copies_long_test runs the next LONG seeds.
+#       Runs a simulator's program with COUNT seeds, starting at SEED. sim_copies runs the first tenth of them, and
+#       sim_copies_ci_test the others. sim_copies_long_test runs the next LONG seeds.
 #   cairn_fuzzer(frame_fuzz SOURCES frame_fuzz.cc CORPUS corpus/frame DEPS ...)
 #       LLVMFuzzerTestOneInput. Built with libFuzzer if CAIRN_FUZZERS is on, otherwise a unit test with the corpus.
 #
 # NEEDS names the programs that a test runs. READS names the other files and directories that it uses, relative to the
 # root of the repository. tests/run.sh builds the former, and --changed uses both.
 #
-# Labels: unit, sim, seeds (also runs in the release build, with more seeds or cases), layering, system (needs root and
-# /dev/fuse), long (only with tests/run.sh --long), asan (a system test that also runs in the asan build), threads (also
-# runs in the tsan build).
+# Labels:
+#   kind        unit (the default), sim, system (needs root and /dev/fuse), source (reads the source tree, and runs first)
+#   tier        quick, ci or long. A system test must name its tier; the default of the other kinds is quick
+#   sanitizers  asan, threads: the test also runs in the preset asan, or tsan. Tests in C++ get the label asan
 
 function(cairn_test_program NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;DEPS")
@@ -48,12 +49,7 @@ function(cairn_test NAME)
     string(REGEX REPLACE "_test\\.cc$" "" subject "${file}")
     cairn_register_test(${NAME}.${subject}
       COMMAND ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:${NAME}> --gtest_brief=1 --source=${file}
-      LABELS ${arg_LABELS} NEEDS ${NAME} ${arg_NEEDS} READS ${arg_READS})
-    # Otherwise a full run would try only the sample (tests/support/repetitions.h).
-    file(STRINGS "${source}" samples REGEX "[^_a-z]sampled\\(")
-    if(samples)
-      set_property(TEST ${NAME}.${subject} APPEND PROPERTY LABELS seeds)
-    endif()
+      LABELS asan ${arg_LABELS} NEEDS ${NAME} ${arg_NEEDS} READS ${arg_READS})
   endforeach()
 endfunction()
 
@@ -82,19 +78,24 @@ endfunction()
 function(cairn_seeds_test NAME)
   cmake_parse_arguments(PARSE_ARGV 1 arg "" "PROGRAM;SEED;COUNT;LONG" "ARGS")
   cairn_refuse_unknown(cairn_seeds_test)
-  if(CAIRN_SANITIZE AND "--twice" IN_LIST arg_ARGS)
-    return()
-  endif()
   set(command $<TARGET_FILE:${arg_PROGRAM}> --quiet ${arg_ARGS})
-  math(EXPR next_seed "${arg_SEED} + ${arg_COUNT}")
-  if(CAIRN_SANITIZE)
-    math(EXPR arg_COUNT "(${arg_COUNT} + 9) / 10")
+  set(sanitizer asan)
+  if("--twice" IN_LIST arg_ARGS)
+    set(sanitizer)
   endif()
-  cairn_register_test(${NAME} COMMAND ${command} --seed ${arg_SEED} --count ${arg_COUNT}
-    LABELS sim seeds NEEDS ${arg_PROGRAM})
+  math(EXPR tenth "(${arg_COUNT} + 9) / 10")
+  cairn_register_test(${NAME} COMMAND ${command} --seed ${arg_SEED} --count ${tenth}
+    LABELS sim ${sanitizer} NEEDS ${arg_PROGRAM})
+  if(arg_COUNT GREATER tenth)
+    math(EXPR seed "${arg_SEED} + ${tenth}")
+    math(EXPR count "${arg_COUNT} - ${tenth}")
+    cairn_register_test(${NAME}_ci_test COMMAND ${command} --seed ${seed} --count ${count}
+      LABELS sim ci NEEDS ${arg_PROGRAM})
+  endif()
   if(arg_LONG)
-    cairn_register_test(${NAME}_long_test COMMAND ${command} --seed ${next_seed} --count ${arg_LONG}
-      LABELS long NEEDS ${arg_PROGRAM})
+    math(EXPR seed "${arg_SEED} + ${arg_COUNT}")
+    cairn_register_test(${NAME}_long_test COMMAND ${command} --seed ${seed} --count ${arg_LONG}
+      LABELS sim long NEEDS ${arg_PROGRAM})
   endif()
 endfunction()
 
@@ -113,38 +114,79 @@ function(cairn_fuzzer NAME)
     cairn_test_program(${NAME} SOURCES ${arg_SOURCES} DEPS ${arg_DEPS} cairn_replay_main)
     set(options)
   endif()
-  cairn_register_test(${NAME} COMMAND ${NAME} ${options} "${arg_CORPUS}" NEEDS ${NAME} READS "${arg_CORPUS}")
+  cairn_decoder(${NAME})
+  cairn_register_test(${NAME} COMMAND $<TARGET_FILE:${NAME}> ${options} "${arg_CORPUS}"
+    LABELS asan NEEDS ${NAME} READS "${arg_CORPUS}")
 endfunction()
+
+# Checks the labels of the test NAME, and sets LABELS to them, with the defaults for the kind and the tier.
+function(cairn_complete_labels NAME)
+  set(kinds)
+  set(tiers)
+  set(sanitizers)
+  foreach(label IN LISTS ARGN)
+    if(label MATCHES "^(unit|sim|system|source)$")
+      list(APPEND kinds ${label})
+    elseif(label MATCHES "^(quick|ci|long)$")
+      list(APPEND tiers ${label})
+    elseif(label MATCHES "^(asan|threads)$")
+      list(APPEND sanitizers ${label})
+    else()
+      message(FATAL_ERROR "test ${NAME}: unknown label '${label}'; cmake/CairnTests.cmake lists the labels")
+    endif()
+  endforeach()
+  if(NOT kinds)
+    set(kinds unit)
+  endif()
+  if(NOT tiers AND NOT kinds STREQUAL "system")
+    set(tiers quick)
+  endif()
+  if(NOT "${kinds} ${tiers}" MATCHES "^[a-z]+ [a-z]+$")
+    message(FATAL_ERROR "test ${NAME} needs one tier (LABELS quick, ci or long) and one kind, but has '${ARGN}'")
+  endif()
+  set(LABELS ${kinds} ${tiers} ${sanitizers} PARENT_SCOPE)
+endfunction()
+
+# CTest starts the most expensive tests first, so that no core is idle at the end.
+file(STRINGS "${PROJECT_SOURCE_DIR}/tests/costs.txt" cairn_costs REGEX " release +test ")
+foreach(row IN LISTS cairn_costs)
+  if(row MATCHES "([^ ]+) +([0-9.]+)$")
+    set(cairn_cost_of_${CMAKE_MATCH_1} ${CMAKE_MATCH_2})
+  endif()
+endforeach()
 
 # Adds a test to CTest. The time limits only end a test that hangs: a slow or busy machine must never reach them.
 function(cairn_register_test NAME)
   cmake_parse_arguments(PARSE_ARGV 1 test "" "TIMEOUT" "COMMAND;LABELS;NEEDS;READS")
-  if(NOT test_LABELS)
-    set(test_LABELS unit)
+  if(NOT NAME MATCHES "^[A-Za-z0-9_.]+$")  # tests/run.sh puts it into a regular expression
+    message(FATAL_ERROR "test ${NAME}: use only letters, digits, '_' and '.' in its name")
   endif()
-  foreach(label IN LISTS test_LABELS)
-    if(NOT label MATCHES "^(unit|sim|seeds|layering|system|long|asan|threads)$")
-      message(FATAL_ERROR "test ${NAME}: unknown label '${label}' (unit, sim, seeds, layering, system, long, asan, threads)")
-    endif()
-  endforeach()
-  if("sim" IN_LIST test_LABELS)
+  cairn_complete_labels(${NAME} ${test_LABELS})
+  if(NOT test_TIMEOUT AND "long" IN_LIST LABELS)
+    set(test_TIMEOUT 7200)
+  elseif("sim" IN_LIST LABELS)
     # Simulations run at idle priority and can get no processor for minutes, so their limit counts processor time. At the
     # soft limit they get SIGXCPU.
     list(PREPEND test_COMMAND prlimit --cpu=900:905 --core=0)
     set(test_TIMEOUT 3600)
-  elseif(NOT test_TIMEOUT AND "long" IN_LIST test_LABELS)
-    set(test_TIMEOUT 7200)
   elseif(NOT test_TIMEOUT)
     set(test_TIMEOUT 1200)
+  endif()
+  set(environment "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin" "CAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR}"
+                  "CAIRN_BUILD_DIR=${PROJECT_BINARY_DIR}")
+  if(CAIRN_SANITIZE STREQUAL "address")
+    list(APPEND environment CAIRN_SAMPLES=1)  # tests/support/repetitions.h
+  elseif("asan" IN_LIST LABELS)
+    list(APPEND environment MALLOC_PERTURB_=165)  # glibc fills new and freed memory, so that reading it shows
   endif()
   list(TRANSFORM test_NEEDS REPLACE "(.+)" "$<TARGET_FILE:\\1>" OUTPUT_VARIABLE required)
   foreach(path IN LISTS test_READS)
     cmake_path(ABSOLUTE_PATH path BASE_DIRECTORY "${PROJECT_SOURCE_DIR}" NORMALIZE)
     list(APPEND required "${path}")
   endforeach()
-  add_test(NAME ${NAME} COMMAND ${test_COMMAND})
+  add_test(NAME ${NAME}
+    COMMAND "${Python3_EXECUTABLE}" -IS "${PROJECT_SOURCE_DIR}/tests/runner/measure.py" ${NAME} ${test_COMMAND})
   # 77: this machine lacks something that the test needs; its output names it.
-  set_tests_properties(${NAME} PROPERTIES
-    LABELS "${test_LABELS}" TIMEOUT ${test_TIMEOUT} SKIP_RETURN_CODE 77 REQUIRED_FILES "${required}"
-    ENVIRONMENT "CAIRN_BIN_DIR=${PROJECT_BINARY_DIR}/bin;CAIRN_SOURCE_DIR=${PROJECT_SOURCE_DIR};CAIRN_BUILD_DIR=${PROJECT_BINARY_DIR}")
+  set_tests_properties(${NAME} PROPERTIES LABELS "${LABELS}" TIMEOUT ${test_TIMEOUT} SKIP_RETURN_CODE 77
+    REQUIRED_FILES "${required}" ENVIRONMENT "${environment}" COST "0${cairn_cost_of_${NAME}}")
 endfunction()

@@ -6,14 +6,15 @@ set -euo pipefail
 usage() {
   cat <<'USAGE'
 usage: deploy/install-deps.sh [--build] [--package] [--run] [--check] [--test] [--databases] [--csi] [--kubernetes]
-                              [--portable] [--long] [--bench] [--list]
+                              [--quick] [--portable] [--long] [--bench] [--list]
 
   --build   compiler, build tools and libraries with their headers, for the programs alone
   --run     what the finished programs need at run time
   --package what deploy/build-packages.sh needs beyond that
   --portable  what it needs further with --portable; --test has them too
-  --check   for contributors: GoogleTest, sanitizers, formatters and linters
-  --test    tools that the system tests use (fio, rsync, sqlite3, podman, ...)
+  --quick   what `tests/run.sh` needs without options: GoogleTest, the fast linters, and a few tools
+  --check   that, and the sanitizers and the other linters
+  --test    tools that the system tests of `tests/run.sh --ci` use (fio, rsync, sqlite3, podman, ...)
   --databases  MariaDB and Redis without their services, for deploy/examples/databases.py; --test has them too
   --csi     gRPC and protobuf, to build cairn-csi; --test has them too
   --kubernetes  what `tests/run.sh --kubernetes` installs from Debian
@@ -55,10 +56,16 @@ build_packages=(
 run_packages=(
   fuse3 "$openssl" libisal2 libzstd1 libjemalloc2 libprometheus-cpp-core1.0
 )
-check_packages=(
+# Keep this list short: with their dependencies, at most 50 packages beyond those above.
+quick_packages=(
   libgtest-dev libgmock-dev python3
+  git clang-format-19 flake8 mypy shellcheck  # tests/style/check.py
+  acl iproute2 openssl rsync  # the system tests of the tier quick
+)
+check_packages=(
+  "${quick_packages[@]}"
   libclang-rt-19-dev llvm-19  # llvm-symbolizer: shows lines in the reports of sanitizers
-  git clang-format-19 clang-tidy-19 flake8 mypy shellcheck eslint node-typescript  # tests/style/check.py
+  clang-tidy-19 eslint node-typescript  # tests/style/check.py
   fish zsh  # run the completion scripts
 )
 package_packages=(debhelper dpkg-dev cmake git python3)
@@ -106,6 +113,7 @@ as_root() {
 }
 
 check_system() {
+  command -v dpkg-query >/dev/null || fail "this script and tests/run.sh need Debian. On $system, deploy/quickstart.sh builds Cairn in a container"
   case $system in
     debian-12 | debian-13) ;;
     *) say "Cairn is not tested on $system: using Debian 13's package names. If apt does not find one, install its" \
@@ -252,6 +260,7 @@ main() {
       --package) packages+=("${package_packages[@]}") ;;
       --portable) packages+=("${portable_packages[@]}") ;;
       --run) packages+=("${run_packages[@]}") ;;
+      --quick) packages+=("${quick_packages[@]}") ;;
       --check) packages+=("${check_packages[@]}") ;;
       --test) packages+=("${test_packages[@]}") ;;
       --databases) packages+=("${database_packages[@]}") ;;

@@ -1,3 +1,5 @@
+cairn_instrument(OFF)
+
 add_subdirectory(support)
 add_subdirectory(sim)
 add_subdirectory(unit)

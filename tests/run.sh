@@ -1,51 +1,65 @@
 #!/usr/bin/env bash
-# Installs missing packages, builds, runs all tests, and ends with a summary. See docs/internals/testing.md.
+# Installs missing packages, checks the source tree, builds and runs a tier of tests, and ends with a summary. See
+# docs/internals/testing.md.
 set -euo pipefail
 
 usage() {
   cat <<'USAGE'
 usage: tests/run.sh [options]
 
-  --changed [COMMIT]  only tests that the changes since COMMIT can affect (default: the uncommitted changes)
-  --preset NAME       only this preset (release, dev, debug, asan, tsan, arm64); otherwise release, asan,
-                      and tsan for the label threads
-  -R REGEX            only tests whose name matches
-  --long              the tests labelled 'long' too
+Without options, runs the quick tier: all unit tests and simulations, some seeds, and real mounts with faults.
+
+  --ci                instead, what CI adds: the other seeds and system tests, ASan, TSan, and the slower linters
+  --long              all tiers, with the tests that take minutes, and with UBSan for all code
   --kubernetes [CHECK...]  instead, the checks with real kubelets (tests/kubernetes); the last option
+
+These select from the quick tier and from that of CI. With --ci, the sanitizers run too.
+  --changed [COMMIT]  tests that the changes since COMMIT can affect (default: the uncommitted changes)
+  -R REGEX            tests whose name matches, without checking the style first
+  --preset NAME       tests in this preset: release, dev, debug, asan, ubsan, tsan or arm64
+
+  --fix               format the new lines of C++ first
+  --record            write the measured times into tests/costs.txt
+  --repeat N          run each system test N times beside a load, to find flaky ones
   --no-install        do not look for missing packages
   --no-system         leave out the tests that mount (they need root and /dev/fuse)
   -h, --help
 
-The presets asan and tsan run the labels unit, sim and asan; arm64 runs the unit tests in C++, in an emulator. The others
-run all tests. Together with asan, release leaves out what asan tests as well, except the label seeds, of which asan runs
-only a sample. Release also checks the style of new lines (tests/style/check.py). CAIRN_SKIP_ASAN=1 leaves out asan.
 CAIRN_JOBS sets how many jobs build and test in parallel (default: the number of cores). System tests mostly wait, so
-twice as many of them run at a time.
+twice as many of them run at a time. CAIRN_SKIP_ASAN=1 leaves out the sanitizers.
 
-Tests that this machine or user cannot run are skipped and named at the end. Exit status: 0 if all others passed. With
-CI=true a skipped group of tests is a failure.
+The first phase that fails ends the run. Tests that this machine or user cannot run are skipped and named at the end.
+Exit status: 0 if all others passed. With CI=true a skipped test is a failure.
 USAGE
 }
+refuse() { echo "run.sh: $*" >&2 && exit 2; }
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cd "$root"
 
-preset=${CAIRN_SKIP_ASAN:+release}
+tier=quick
+preset=
 install=true
-long=false
 system=true
+record=false
+fix=
+repeat=
 since=
 name_filter=
 while [ $# -gt 0 ]; do
   case $1 in
+    --ci) [ "$tier" = long ] || tier=ci ;;
+    --long) tier=long ;;
+    --kubernetes) exec tests/kubernetes/run.sh "${@:2}" ;;
     --changed)
       since=HEAD
       if [[ ${2:--} != -* ]]; then since=$2 && shift; fi
       ;;
-    --preset) preset=${2:?--preset needs a name}; shift ;;
     -R) name_filter=${2:?-R needs a regular expression}; shift ;;
-    --long) long=true ;;
-    --kubernetes) exec tests/kubernetes/run.sh "${@:2}" ;;
+    --preset) preset=${2:?--preset needs a name}; shift ;;
+    --fix) fix=--fix ;;
+    --record) record=true ;;
+    --repeat) repeat=${2:?--repeat needs a number}; shift ;;
     --no-install) install=false ;;
     --no-system) system=false ;;
     -h | --help) usage; exit 0 ;;
@@ -53,186 +67,257 @@ while [ $# -gt 0 ]; do
   esac
   shift
 done
-if [ -n "$since" ] && ! git rev-parse --quiet --verify "$since^{commit}" >/dev/null; then
-  echo "run.sh: --changed $since: git knows no such commit here" >&2
-  exit 2
-fi
+[[ ${repeat:-1} =~ ^[1-9][0-9]*$ ]] || refuse "--repeat $repeat: use a number, such as 5"
+grep -Eq -- "$name_filter" /dev/null || [ $? = 1 ] || refuse "-R $name_filter: this is not a regular expression"
+[ -z "$since" ] || git rev-parse --quiet --verify "$since^{commit}" >/dev/null ||
+  refuse "--changed $since: git knows no such commit here"
+! $record || [[ ${preset:-release} =~ ^(release|asan|tsan)$ ]] || refuse "--record: only release, asan and tsan have a budget"
+selection=$since$name_filter$preset  # empty if whole tiers run
+
+# The presets, and the tiers that run in the first of them.
+case $tier in
+  quick) presets=(release) tiers=quick ;;
+  ci) presets=(release asan tsan) tiers=ci ;;
+  long) presets=(release ubsan tsan) tiers='quick|ci|long' ;;
+esac
+[ -z "$selection" ] || tiers+='|quick|ci'
+[ -z "${CAIRN_SKIP_ASAN:-}" ] || presets=(release)
+[ -z "$preset" ] || presets=("$preset")
+[ "$preset" != arm64 ] || name_filter=${name_filter:-_test\\.}  # scripts cannot start its programs
+
 jobs=${CAIRN_JOBS:-$(nproc)}
 export ASAN_OPTIONS=${ASAN_OPTIONS:-detect_leaks=1:strict_string_checks=1:detect_stack_use_after_return=1}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
 export TSAN_OPTIONS=${TSAN_OPTIONS:-halt_on_error=1:second_deadlock_stack=1}
-if $long; then export CAIRN_NO_SAMPLES=1; fi  # see tests/support/repetitions.h
 
-# The results of this run: for each phase NAME.log, for each group of tests NAME.selected, and the table `phases`.
-results=build/results${preset:+-$preset}
-rm -rf "$results"
-mkdir -p "$results"
+# The results of this run: the table `phases`, NAME.log for each phase, and a directory PRESET-KIND for each group of tests.
+results=build/results-${preset:-$tier}
+{ rm -rf "$results" && mkdir -p "$results"; } || refuse "cannot write to $root/build: use sudo, or run 'sudo chown -R $(id -un) build'"
 skipped=()
-must_run=()  # groups that cannot be empty, unless their label was lost
 
 clock() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 say() { printf '\n== %s (%s)\n' "$*" "$(clock "$SECONDS")"; }
+has_failed() { grep -qsE '^[^ ]+ [^0]' "$results/phases"; }
 
 # phase NAME COMMAND...: runs the command, and records its output, its times and its status. Without the subshell,
 # `time` would also count a background job that ends meanwhile.
 phase() {
   local name=$1 began=$SECONDS status=0 TIMEFORMAT='%0U %0S' user kernel
   shift
+  ! has_failed || return
   say "$name"
   (time "$@" 2>&1 | tee "$results/$name.log") 2>"$results/$name.time" || status=$?
-  read -r user kernel <"$results/$name.time"
+  read -r user kernel < <(tail -n 1 "$results/$name.time")
   echo "$name $status $began $((SECONDS - began)) $((user + kernel))" >>"$results/phases"
   return "$status"
 }
 
-install_packages() {
-  deploy/install-deps.sh --build --run --check || return
-  # Only the system tests use these packages.
-  deploy/install-deps.sh --test || ! $system || return
-  if $long; then deploy/install-deps.sh --long; fi
+# Each background job gets its own process group, so that all of it can be ended.
+start_job() {
+  set -m
+  "$@" </dev/null &
+  set +m
 }
+end_jobs() {
+  local job
+  for job in $(jobs -pr); do
+    kill -- "-$job" && wait "$job" || true
+  done 2>/dev/null
+}
+
+clean_up() {
+  end_jobs
+  cat "$results"/*/ctest.pid 2>/dev/null | xargs -r kill 2>/dev/null || true
+  # After a run with sudo, the clone's owner can still build. The test hosts in shared/ must belong to root.
+  if [ "$(stat -c %u .)" = "${SUDO_UID:-}" ]; then
+    find build -xdev -name shared -prune -o -user 0 -exec chown -h "$SUDO_UID:$SUDO_GID" {} + || true
+  fi
+}
+trap clean_up EXIT
+
+# ---------------------------------------------------------------- groups of tests
 
 # Configures a preset, and prints CMake's output only if that fails.
 configure() {
   local output
+  [ "$1" != arm64 ] || python3 deploy/portable/libraries.py arm64 || return
   output=$(cmake --preset "$1" 2>&1) || { echo "$output" && return 1; }
 }
 
-# select_tests GROUP PRESET LABELS [LABEL_TO_LEAVE_OUT...]: writes the tests of a group that the options ask for.
-select_tests() {
-  local group=$1 directory=build/$2 labels=$3 without=("${@:4}")
-  $long || without+=(long)
-  $system || without+=(system)
-  tests/runner/select_tests.py "$directory" ${since:+--since "$since"} ${name_filter:+-R "$name_filter"} \
-    -L "^($labels)\$" -LE "^($(IFS='|' && echo "${without[*]:-none}"))\$" >"$results/$group.selected"
+# select_group PRESET KIND: writes the tests that the options ask for, each with the targets that it needs.
+select_group() {
+  local label=$tiers left_out=long
+  [ "$tier" != long ] || left_out=none
+  case $1-$2 in
+    *-source) label=source ;;
+    asan-* | ubsan-*) label=asan ;;
+    tsan-*) if [ -n "$preset" ]; then label=asan; else label=threads; fi ;;
+    arm64-sim | arm64-system) label=none ;;
+  esac
+  $system || [ "$2" != system ] || label=none
+  mkdir -p "$results/$1-$2"
+  tests/runner/select_tests.py "build/$1" ${since:+--since "$since"} ${name_filter:+-R "$name_filter"} \
+    -L "^$2\$" -L "^($label)\$" -LE "^$left_out\$" >"$results/$1-$2/selected"
 }
 
-# Builds the programs of the selected tests of a preset. The groups of a preset begin with its name.
-build_selected() {
-  local targets
-  mapfile -t targets < <(cut -s -d' ' -f2- "$results/$1"-*.selected | tr ' ' '\n' | sort -u)
+# build PRESET KIND...: selects the tests of these kinds, and builds their programs.
+build() {
+  local kind targets=()
+  [ "$1" = "${presets[0]}" ] || configure "$1" || return
+  for kind in "${@:2}"; do
+    select_group "$1" "$kind" || return
+    mapfile -t -O ${#targets[@]} targets < <(cut -s -d' ' -f2- "$results/$1-$kind/selected" | tr ' ' '\n' | sort -u)
+  done
   [ ${#targets[@]} = 0 ] || cmake --build "build/$1" -j "$jobs" --target "${targets[@]}"
 }
 
-# run_group GROUP JOBS
-run_group() {
-  local group=$1 names
-  names=$(cut -d' ' -f1 "$results/$group.selected" | sed 's/\./\\./g' | paste -s -d'|')
-  [ -z "$names" ] || phase "$group" ctest --test-dir "build/${group%%-*}" --output-on-failure --no-tests=error \
-    -j "$2" -R "^($names)\$" || true
+keep_busy() { while kill -0 $$; do :; done 2>/dev/null; }
+
+# call_ctest PRESET KIND
+call_ctest() {
+  local group=$root/$results/$1-$2 names status=0 options=(-j "$jobs")
+  names=$(cut -d' ' -f1 "$group/selected" | sed 's/\./\\./g' | paste -s -d'|')
+  case $2 in
+    system) options=(-j $((2 * jobs)) ${repeat:+--repeat "until-fail:$repeat"}) ;;
+    unit) options=(-j $((jobs + 1))) ;;  # some wait for real disks and timers
+    # Recording a stack for each allocation takes a tenth of the time. A simulation can be repeated by hand to get them.
+    sim) [ -n "$preset" ] || ASAN_OPTIONS=malloc_context_size=2:$ASAN_OPTIONS ;;
+  esac
+  (
+    echo "$BASHPID" >"$group/ctest.pid"
+    CAIRN_RESULTS=$group exec ctest --test-dir "build/$1" --output-on-failure --no-tests=error "${options[@]}" -R "^($names)\$"
+  ) || status=$?
+  rm "$group/ctest.pid"
+  [ "$status" = 0 ] || { [ "$1-$2$repeat" = release-system ] && tests/runner/flaky.py "build/$1" "$group"; }
 }
 
+# run_groups KIND PRESET...
+run_groups() {
+  local name
+  for name in "${@:2}"; do
+    [ ! -s "$results/$name-$1/selected" ] || phase "$name-$1" call_ctest "$name" "$1" || return
+  done
+}
+
+# ---------------------------------------------------------------- the run
+
+# check_style PHASE OPTION...
 check_style() {
-  local tidy_minutes=0.5
-  if $long; then tidy_minutes=5; fi
-  [ -n "$name_filter" ] || phase style tests/style/check.py --tidy-minutes "$tidy_minutes" ${since:+--since "$since"} || true
-}
-
-# ---------------------------------------------------------------- one preset
-
-build_one() {
-  local labels='.*'
-  [[ $preset != asan && $preset != tsan ]] || labels='unit|sim|asan'
-  if [ "$preset" = arm64 ]; then
-    labels=unit name_filter=${name_filter:-_test\\.}  # scripts cannot start its programs
-    python3 deploy/portable/libraries.py arm64 || return
+  local missing
+  [ -z "$name_filter" ] || [ -n "$fix" ] || return 0
+  if missing=$(tests/style/check.py --find-tools "${@:2}"); then
+    phase "$1" tests/style/check.py ${since:+--since "$since"} "${@:2}"
+  else
+    skipped+=("the checks of $1: $missing")
   fi
-  configure "$preset" &&
-    select_tests "$preset-tests" "$preset" "$labels" system &&
-    select_tests "$preset-system" "$preset" "$([ "$labels" = '.*' ] && echo system || echo asan)" &&
-    build_selected "$preset"
 }
 
-run_one_preset() {
-  phase "$preset-build" build_one || return 0
-  [ "$preset" != release ] || check_style
-  run_group "$preset-tests" "$jobs"
-  run_group "$preset-system" $((2 * jobs))
+configure_first_preset() { configure "${presets[0]}" && select_group "${presets[0]}" source; }
+
+# Compiles nothing, so a finding appears within a minute.
+check_source_tree() {
+  check_style style --only format,python,shell,text $fix || return
+  phase configure configure_first_preset || return
+  run_groups source "${presets[0]}" || return
+  [ -n "$selection" ] || $record || phase budget tests/runner/budget.py check
 }
 
-# ---------------------------------------------------------------- release and asan
-
-build_release() {
-  configure release &&
-    select_tests release-system release system asan &&
-    select_tests release-seeds release 'seeds|layering' &&
-    select_tests release-long release long system &&
-    build_selected release
+# A selection gets the large packages only if one of its tests may need them.
+install_further_packages() {
+  local options=(--check)
+  [ "$tier" != long ] || options+=(--long)
+  if $system && [ -n "$(tests/runner/select_tests.py "build/${presets[0]}" ${since:+--since "$since"} \
+    ${name_filter:+-R "$name_filter"} -L '^system$' -L "^($tiers)\$" -LE '^quick$')" ]; then options+=(--test); fi
+  deploy/install-deps.sh "${options[@]}" || return
+  cmake --build "build/${presets[0]}" --target build.ninja  # new packages can add programs
 }
 
-build_asan() {
-  configure asan &&
-    select_tests asan-sim asan sim long &&
-    select_tests asan-unit asan 'unit|asan' &&
-    build_selected asan
+# Nothing here runs in real time, so it may wait for minutes.
+build_and_simulate() {
+  local name
+  phase "${presets[0]}-build" build "${presets[0]}" unit sim || return
+  for name in "${presets[@]:1}"; do
+    phase "$name-build" build "$name" unit sim system || return
+  done
+  run_groups sim "${presets[@]}"
 }
+at_idle_priority() { chrt --idle --pid 0 "$BASHPID" && "$@"; }
 
-build_tsan() {
-  configure tsan && select_tests tsan-threads tsan threads && build_selected tsan
-}
-
-# Uses the processor time that the other phases leave. Nothing here runs in real time, so it may wait for minutes.
-work_in_the_background() {
-  chrt --idle --pid 0 "$BASHPID"
-  local built=true
-  phase asan-build build_asan || built=false
-  phase tsan-build build_tsan || true
-  # Recording a stack for each allocation takes a tenth of the time. A simulation can be repeated by hand to get them.
-  if $built; then ASAN_OPTIONS=malloc_context_size=2:$ASAN_OPTIONS run_group asan-sim "$jobs"; fi
-}
-
-run_release_and_asan() {
-  phase release-build build_release || return 0
-  set -m  # a separate process group, so that all of it can be killed at exit
-  work_in_the_background >"$results/beside.txt" 2>&1 &
+# System tests mostly wait. The compiler and the simulations use the processor time that they leave.
+run_system_tests_and_simulations() {
+  local beside loads=()
+  : >"$results/beside.txt"
+  start_job at_idle_priority build_and_simulate >>"$results/beside.txt" 2>&1
   beside=$!
-  set +m
-  trap 'kill -- "-$beside" 2>/dev/null || true' EXIT
-  run_group release-system $((2 * jobs))
-  check_style  # mostly on one core, so it runs while the other has work
-  run_group release-seeds "$jobs"
-  # Shows that output from its start, and follows it until the unit tests can run.
+  while [ -n "$repeat" ] && [ ${#loads[@]} -lt "$jobs" ]; do
+    start_job keep_busy
+    loads+=($!)
+  done
+  run_groups system "${presets[0]}" || return
+  [ ${#loads[@]} = 0 ] || kill "${loads[@]}"
   say "meanwhile"
-  tail -n +1 -f --pid "$beside" "$results/beside.txt" &
-  local shown=$!
-  until grep -q '^asan-build ' "$results/phases" || ! kill -0 "$beside" 2>/dev/null; do sleep 1; done
-  if grep -q '^asan-build 0 ' "$results/phases"; then run_group asan-unit "$jobs" >"$results/unit.txt"; fi
-  wait "$beside" || echo "beside 1 0 0 0" >>"$results/phases"
-  wait "$shown"
-  [ ! -e "$results/unit.txt" ] || cat "$results/unit.txt"
-  if grep -q '^tsan-build 0 ' "$results/phases"; then run_group tsan-threads "$jobs"; fi
-  run_group release-long "$jobs"
-  [ -n "$since$name_filter" ] || ! $system || must_run=(release-system release-seeds asan-sim asan-unit tsan-threads)
+  tail -n +1 -f -s 0.2 --pid "$beside" "$results/beside.txt"
+  wait "$beside"
+}
+
+run_phases() {
+  ! $install || phase packages deploy/install-deps.sh --build --run --quick || return
+  check_source_tree || return
+  ! $install || [ "$tiers" = quick ] || phase more-packages install_further_packages || return
+  [ "$tier" = quick ] || check_style javascript --only javascript || return
+  phase programs build "${presets[0]}" system || return
+  if [ -s "$results/${presets[0]}-system/selected" ]; then run_system_tests_and_simulations; else build_and_simulate; fi || return
+  run_groups unit "${presets[@]}" || return
+  run_groups system "${presets[@]:1}" || return
+  case $tier in
+    ci) check_style clang-tidy --only tidy --tidy-minutes 0.3 ;;
+    long) check_style clang-tidy --only tidy --tidy-minutes 5 ;;
+  esac
+}
+
+record_costs() {
+  [ "${presets[0]}" = release ] || configure release || return
+  tests/runner/budget.py record "$results" || return
+  # Rows of the other tier may still be missing, so only the next run refuses the table.
+  tests/runner/budget.py check || true
 }
 
 # ---------------------------------------------------------------- summary
 
-# Repeats the results, so that the end of the output is complete. Returns 1 if something has failed.
+# Prints the groups that cannot be empty, unless their label was lost.
+required_groups() {
+  [ -z "$selection" ] && $system || return 0
+  echo release-source release-system release-sim
+  [ "$tier" = ci ] || echo release-unit
+  [ ${#presets[@]} = 1 ] || echo "${presets[1]}"-{unit,sim,system} tsan-unit
+}
+
+name_further_tiers() {
+  [ -z "$selection" ] && [ "$tier" != long ] || return 0
+  echo "The tier $tier has passed. Further tiers:"
+  [ "$tier" = ci ] || echo "  tests/run.sh --ci    the other seeds and system tests, ASan, TSan, ESLint, tsc and clang-tidy; 2 GB of packages"
+  echo "  tests/run.sh --long  also upgrades, other kernels and systems, mutations, UBSan and long repetitions; many hours"
+}
+
+# summarize STATUS: repeats the results, so that the end of the output is complete. Returns 1 if something has failed.
 summarize() {
   local name status began elapsed processor failed=() ran=false
   while read -r name status _; do
-    if [ -e "$results/$name.selected" ]; then
+    if [ -d "$results/$name" ]; then
       ran=true
       printf '\n== %s: summary\n' "$name"
-      sed -n '/tests passed, /p; /^The following tests/,/^$/p' "$results/$name.log"
+      sed -n '/^Repeating /p; /tests passed, /p; /^The following tests/,/^$/p' "$results/$name.log"
       sed -n '/^failed:$/,/^$/p' "$results/$name.log"  # one line with the reason for each
-    elif [ "$name" = style ] && [ "$status" = 77 ]; then
-      skipped+=("the style checks: $(tail -n 1 "$results/style.log")")
-      continue
+      [ ! -e "$results/$name/flaky" ] || grep -av '^FLAKY: ' "$results/$name/flaky"
     elif [ "$status" != 0 ]; then
       printf '\n== %s: end of the output\n' "$name"
-      tail -n 30 "$results/$name.log" || true
+      tail -n 30 "$results/$name.log"
     fi
     [ "$status" = 0 ] || failed+=("$name")
   done <"$results/phases"
+  [ "$1" = 0 ] || [ ${#failed[@]} -gt 0 ] || failed=("the background job; see $results/beside.txt")
 
-  if $ran; then
-    printf '\n== the slowest tests, in seconds\n'
-    # 3/9 Test #3: base_test.error ......   Passed    0.02 sec
-    (cd "$results" && grep -H '' -- *.log) |
-      sed -nE 's/^(.*)\.log: *[0-9]+\/[0-9]+ Test +#[0-9]+: ([^ ]+) .* ([0-9]+)\.[0-9]+ sec$/\3 \2 (\1)/p' |
-      sort -rn | awk 'NR <= 10 { printf "%6d  %s %s\n", $1, $2, $3 }'
-  fi
+  ! $ran || tests/runner/budget.py compare "$results" || true
   printf '\n== phases, in minutes\n%-16s %8s %8s %10s\n' '' start elapsed processor
   while read -r name status began elapsed processor; do
     printf '%-16s %8s %8s %10s\n' "$name" "$(clock "$began")" "$(clock "$elapsed")" "$(clock "$processor")"
@@ -240,22 +325,28 @@ summarize() {
   printf '%-16s %8s %8s\n\n' total '' "$(clock "$SECONDS")"
 
   if [ ${#failed[@]} = 0 ] && ! $ran; then
-    if [ -n "$since" ]; then echo "The changes since $since affect none of these tests."; else failed=("no test ran"); fi
+    if [ -n "$since" ]; then echo "The changes since $since affect none of these tests."; else failed=("no test ran (long tests need --long)"); fi
   fi
-  for name in "${must_run[@]}"; do
-    [ ${#failed[@]} -gt 0 ] || [ -s "$results/$name.selected" ] || failed+=("$name has no tests")
+  for name in $(required_groups); do
+    [ ${#failed[@]} -gt 0 ] || [ -s "$results/$name/selected" ] || failed+=("$name has no tests")
   done
+  # Btrfs depends on the kernel, which no package can supply.
+  mapfile -t -O ${#skipped[@]} skipped < <(grep -ls '^77 ' "$results"/*/*.cost |
+    sed -E '/btrfs_test/d; s|.*/(.*)\.cost|\1: run its script to see what this machine lacks|')
+  grep -ahs '^FLAKY: ' "$results"/*/flaky || true
   if [ ${#skipped[@]} -gt 0 ]; then
     printf 'SKIPPED: %s\n' "${skipped[@]}"
     [ -z "${CI:-}" ] || failed+=("skipped tests, which CI must run")
   fi
   [ ${#failed[@]} = 0 ] || { printf 'FAILED: %s\n' "${failed[@]}" && return 1; }
+  name_further_tiers
 }
 
 if $system && { [ "$(id -u)" != 0 ] || [ ! -c /dev/fuse ]; }; then
   system=false
   skipped+=("the tests that mount: they need root and /dev/fuse")
 fi
-if $install; then phase packages install_packages; fi
-if [ -n "$preset" ]; then run_one_preset; else run_release_and_asan; fi
-summarize
+status=0
+run_phases && { ! $record || phase record record_costs; } || status=$?
+end_jobs
+summarize "$status"

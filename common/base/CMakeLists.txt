@@ -58,3 +58,4 @@ cairn_library(base
   DEPS cairn::fmt cairn::string
   PRIVATE_DEPS Boost::headers OpenSSL::Crypto PkgConfig::ISAL prometheus-cpp::core Threads::Threads)
 target_compile_definitions(cairn_base PRIVATE TOML_HEADER_ONLY=1)
+cairn_decoder(cairn_base)

@@ -12,8 +12,10 @@ cairn_capnp(schemas events.capnp
   survival.capnp cold.capnp control.capnp admin.capnp)
 
 # Writes the plain types, and the functions that convert them.
+cairn_instrument(OFF)
 cairn_batch(generator generator/main.cc generator/schemas.cc generator/write_codecs.cc generator/write_structs.cc)
 add_executable(cairn_generator ${SOURCES})
+cairn_instrument(ON)
 set_target_properties(cairn_generator PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${CMAKE_CURRENT_BINARY_DIR}")
 target_link_libraries(cairn_generator PRIVATE cairn::kj_fix cairn::fmt cairn_warnings)
 target_compile_options(cairn_generator PRIVATE -O0)
@@ -46,3 +48,4 @@ cairn_library(proto
   SOURCES codec.cc codec_wire.cc
   DEPS cairn::messages
   PRIVATE_DEPS cairn::schemas)
+cairn_decoder(cairn_proto)

@@ -14,3 +14,4 @@ cairn_library(rpc
     server_connection.cc
     transfer_window.cc
   DEPS cairn::base cairn::runtime)
+cairn_decoder(cairn_rpc)

@@ -7,6 +7,7 @@ cairn_library(mirror_stream
     stream/stream_writer.cc
   DEPS cairn::namespace_rules cairn::runtime cairn::base
   PRIVATE_DEPS PkgConfig::ZSTD)
+cairn_decoder(cairn_mirror_stream)
 
 # Sends, receives and compares trees through a FileSystem, so it also runs in the simulator.
 cairn_library(mirror

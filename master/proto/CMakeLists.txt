@@ -2,3 +2,4 @@
 cairn_library(master_proto
   SOURCES log_entry.cc
   DEPS cairn::base)
+cairn_decoder(cairn_master_proto)

@@ -1,4 +1,6 @@
 # One cairn_fuzzer() per decoder, with its corpus in corpus/.
+cairn_instrument(ON)
+
 add_library(cairn_replay_main STATIC replay_main.cc)
 target_link_libraries(cairn_replay_main PRIVATE cairn_warnings)
 

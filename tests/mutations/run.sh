@@ -6,7 +6,8 @@
 #   tests/mutations/run.sh 03 seal      those with a name that contains one of these
 #
 # Each NN-what.patch begins with the rule, the change, and the test that must fail: a program in build/.../tests with
-# its arguments. CAIRN_JOBS sets the number of build jobs. Exit status: 0 if every mutation was detected.
+# its arguments. With the line "Preset: asan", the test must fail in that preset, and pass in the preset release.
+# CAIRN_JOBS sets the number of build jobs. Exit status: 0 if every mutation was detected.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -21,19 +22,26 @@ trap 'rm -rf "$copy"' EXIT
 export GIT_CEILING_DIRECTORIES=$copy/..
 tar -C "$root" --exclude=./build --exclude=./.git -cf - . | tar -C "$copy" -xf -
 cd "$copy"
-# The patched sources are compiled separately, so that a mutation does not compile its whole library again.
-patched=$(sed -n 's|^+++ b/||p' "$here"/*.patch | sort -u | paste -s -d';')
-cmake --preset release "-DCAIRN_UNBATCHED=$patched" >configure.log 2>&1 || { cat configure.log >&2; exit 1; }
 
-build() { cmake --build build/release -j "$jobs" --target "$1" >build.log 2>&1; }
 field() { sed -n "s/^$2: //p" "$1" | head -n 1; }
 
-# Returns the test's status: 0 passed, 124 timed out, others failed.
+# build PRESET TEST. The patched sources are compiled separately, so that a mutation does not compile its whole library
+# again.
+build() {
+  local patched
+  if [ ! -d "build/$1" ]; then
+    patched=$(sed -n 's|^+++ b/||p' "${patches[@]}" | sort -u | paste -s -d';')
+    cmake --preset "$1" "-DCAIRN_UNBATCHED=$patched" >configure.log 2>&1 || { cat configure.log >&2; exit 1; }
+  fi
+  cmake --build "build/$1" -j "$jobs" --target "${2%% *}" >build.log 2>&1 || { tail -n 40 build.log >&2; return 1; }
+}
+
+# run_test PRESET TEST: runs it as CI does, and returns its status: 0 passed, 124 timed out, others failed.
 run_test() {
-  local words status=0
-  read -ra words <<<"$1"
-  timeout --kill-after=10 "$time_limit" "build/release/tests/${words[0]}" "${words[@]:1}" >test.log 2>&1 || status=$?
-  return "$status"
+  local words setting=MALLOC_PERTURB_=165
+  read -ra words <<<"$2"
+  [ "$1" != asan ] || setting=CAIRN_SAMPLES=1
+  timeout --kill-after=10 "$time_limit" env "$setting" "build/$1/tests/${words[0]}" "${words[@]:1}" >test.log 2>&1
 }
 
 wanted() {
@@ -51,42 +59,42 @@ bad=()
 noticed=0
 
 try() {
-  local patch=$1 name test target status=0
+  local patch=$1 name test preset
   name=$(basename "$patch" .patch)
   test=$(field "$patch" Test)
-  target=${test%% *}
-  if [ -z "${sound[$test]:-}" ]; then
-    build "$target" || { tail -n 40 build.log >&2; bad+=("$name: the tree does not build"); return; }
-    run_test "$test" || { tail -n 40 test.log >&2; bad+=("$name: '$test' fails without the mutation"); return; }
-    sound[$test]=yes
+  preset=$(field "$patch" Preset)
+  preset=${preset:-release}
+  if [ -z "${sound[$preset $test]:-}" ]; then
+    build "$preset" "$test" || { bad+=("$name: the tree does not build"); return; }
+    run_test "$preset" "$test" || { tail -n 40 test.log >&2; bad+=("$name: '$test' fails without the mutation"); return; }
+    sound[$preset $test]=yes
   fi
   git apply "$patch" || { bad+=("$name: does not apply"); return; }
-  if ! build "$target"; then
-    tail -n 40 build.log >&2
+  if ! build "$preset" "$test"; then
     bad+=("$name: does not build")
+  elif [ "$preset" != release ] && ! { build release "$test" && run_test release "$test"; }; then
+    bad+=("$name: fails without a sanitizer, too ($test)")
+  elif run_test "$preset" "$test"; then
+    bad+=("$name: nothing noticed ($test)")
   else
-    run_test "$test" || status=$?
-    if [ "$status" = 0 ]; then
-      bad+=("$name: nothing noticed ($test)")
-    else
-      noticed=$((noticed + 1))
-      printf 'noticed   %s (%s, status %d)\n' "$name" "$test" "$status"
-    fi
+    printf 'noticed   %s (%s, status %d)\n' "$name" "$test" $?
+    noticed=$((noticed + 1))
   fi
   git apply --reverse "$patch"
 }
 
-tried=0
+patches=()
 for patch in "$here"/*.patch; do
-  wanted "$patch" "$@" || continue
-  tried=$((tried + 1))
-  try "$patch"
+  if wanted "$patch" "$@"; then patches+=("$patch"); fi
 done
-if [ "$tried" = 0 ]; then
-  echo "run.sh: no patch is named so" >&2
+if [ ${#patches[@]} = 0 ]; then
+  echo "run.sh: no patch has such a name" >&2
   exit 2
 fi
-printf '%d mutations, %d noticed\n' "$tried" "$noticed"
+for patch in "${patches[@]}"; do
+  try "$patch"
+done
+printf '%d mutations, %d noticed\n' ${#patches[@]} "$noticed"
 if [ ${#bad[@]} -gt 0 ]; then
   printf 'BAD       %s\n' "${bad[@]}"
   exit 1

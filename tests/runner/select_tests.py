@@ -29,13 +29,16 @@ def output_of(*command: str | Path) -> str:
     return done.stdout
 
 
+def registered_tests(build: Path, ctest_options: list[str]) -> dict[str, dict[str, list[str]]]:
+    """The properties of each test."""
+    tests = json.loads(output_of("ctest", "--test-dir", build, "--show-only=json-v1", *ctest_options))["tests"]
+    return {test["name"]: {item["name"]: item["value"] for item in test["properties"]} for test in tests}
+
+
 def required_files(build: Path, ctest_options: list[str]) -> dict[str, list[Path]]:
     """For each test, the programs that it runs, and the files and directories that it reads."""
-    tests = {}
-    for test in json.loads(output_of("ctest", "--test-dir", build, "--show-only=json-v1", *ctest_options))["tests"]:
-        properties = {item["name"]: item["value"] for item in test["properties"]}
-        tests[test["name"]] = [Path(path) for path in properties.get("REQUIRED_FILES", [])]
-    return tests
+    return {name: [Path(path) for path in properties.get("REQUIRED_FILES", [])]
+            for name, properties in registered_tests(build, ctest_options).items()}
 
 
 class Changes:

@@ -52,6 +52,7 @@ cairn_test(sim_test
     end_to_end_test.cc
     exports_test.cc
     fast_network_test.cc
+    freed_space_test.cc
     full_cluster_test.cc
     given_up_test.cc
     host_names_test.cc
@@ -85,6 +86,7 @@ cairn_test(sim_test
     trees_test.cc
     trim_test.cc
     truncation_test.cc
+    uneven_overload_test.cc
     unsaid_test.cc
     unsent_test.cc
     upkeep_test.cc
@@ -92,7 +94,7 @@ cairn_test(sim_test
     waiting_writers_test.cc
   DEPS cairn::sim_cluster cairn::sim_kernel cairn::random_workload
   LABELS sim)
-foreach(subject IN ITEMS full_cluster locks upkeep)
+foreach(subject IN ITEMS freed_space locks upkeep)
   cairn_long_test(sim_${subject}_long_test PROGRAM sim_test SOURCE ${subject}_test.cc)
 endforeach()
 

@@ -3,6 +3,7 @@
 
 #include "common/base/crc32c.h"
 #include "tests/sim/coded_fixture.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -47,7 +48,7 @@ class CodedRepair : public CodedTest {
 
 TEST_F(CodedRepair, AnyTwoPartsMayBeLost) {
   for (size_t one = 0; one < kPartsMax; ++one) {
-    for (size_t other = one + 1; other < kPartsMax; ++other) {
+    for (size_t other = one + 1; other < kPartsMax; other += sampled(4, 1)) {
       SCOPED_TRACE(fmt::format("without {} and {}", one, other));
       start(quickly(8), one * kPartsMax + other);
       make("f", 300'001);

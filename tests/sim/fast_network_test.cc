@@ -4,6 +4,7 @@
 
 #include "tests/sim/end_to_end.h"
 #include "tests/sim/sim_files.h"
+#include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
@@ -157,6 +158,7 @@ class FastNetwork : public testing::Test {
 };
 
 TEST_F(FastNetwork, AStreamMovesAtLeast32MiBPerRoundTrip) {
+  if (only_samples()) GTEST_SKIP() << "other cases move smaller streams";
   start();
   const OpenFile file = must(kWriting, make_open_file(fs(kWriting), "large"));
   must(kWriting, write_in_pieces(fs(kWriting), file.handle, 0, 192 * kMiB));

@@ -1,118 +1,16 @@
-// A full or nearly full cluster: writers wait while space is being freed, otherwise they get ENOSPC quickly, and
-// refused data takes no space.
+// A full or nearly full cluster: writers wait while rebalancing makes space, and otherwise get ENOSPC quickly.
 #include <chrono>
 #include <gtest/gtest.h>
 #include <string>
 
 #include "common/base/units.h"
-#include "tests/sim/repair_fixture.h"
-#include "tests/support/random_text.h"
+#include "tests/sim/full_cluster_fixture.h"
 #include "tests/support/repetitions.h"
 
 namespace cairn {
 namespace {
 
 using namespace std::chrono_literals;
-
-// The content of the test files at `offset`. It is incompressible, because the chunkservers' LevelDB compresses.
-std::string content_at(uint64_t offset, size_t bytes) {
-  return random_text(bytes, /*seed=*/0, offset);
-}
-
-Task<Result<void>> write_synced_at(FS& fs, FS::HandleId handle, uint64_t offset, size_t bytes) {
-  Result<void> done;
-  for (size_t at = 0; done && at < bytes; at += kMiB)
-    done = co_await fs.write(handle, offset + at, Buffer::copy_of(content_at(offset + at, std::min(bytes - at, kMiB))));
-  if (done) done = co_await fs.fsync(handle, false);
-  co_return done;
-}
-
-Task<Result<void>> write_new_file(FS& fs, std::string name, size_t bytes) {
-  Result<OpenFile> file = co_await make_open_file(fs, std::move(name));
-  if (!file) co_return file.error();
-  Result<void> done = co_await write_synced_at(fs, file->handle, 0, bytes);
-  co_await fs.release(file->handle);
-  co_return done;
-}
-
-constexpr uint64_t kReserve = 32 * kMiB;  // per server
-
-class FullCluster : public RepairFixture {
- protected:
-  static SimClusterOptions small_disks(size_t servers, uint64_t bytes) {
-    SimClusterOptions options{.chunkservers = servers, .chunkserver_disk_bytes = bytes};
-    options.server.store.reserve_bytes = kReserve;
-    return options;
-  }
-  static ErrorCode code_of(const std::optional<Result<void>>& done) {
-    if (!done) return ErrorCode::kTimeout;
-    return *done ? ErrorCode{} : done->code();
-  }
-  ErrorCode try_to_write(SimCluster& cluster, const std::string& name, size_t bytes) {
-    return code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return write_new_file(fs, name, bytes); }));
-  }
-  uint64_t free_in_df(SimCluster& cluster) {
-    auto space = cluster.run<Result<StatFsReply>>(0, [](FS& fs) { return fs.stat_fs(kRootInode); });
-    EXPECT_TRUE(space && *space);
-    return space && *space ? (*space)->free_bytes : 0;
-  }
-  static uint64_t highest_version(SimCluster& cluster) {
-    uint64_t highest = 0;
-    for (const ChunkEntry& entry : *cluster.master_server()->machine().chunks(ChunkId{}, 10'000))
-      highest = std::max(highest, entry.chunk.highest_version);
-    return highest;
-  }
-  // Resizes the server's disk so that `bytes` more can be written to it.
-  static void leave(SimCluster& cluster, size_t server, uint64_t bytes) {
-    const DiskSpace space = *cluster.server(server).memory_disk().space("/");
-    cluster.server(server).memory_disk().set_capacity(space.total_bytes - space.free_bytes + kReserve + bytes);
-  }
-  uint64_t least_free(SimCluster& cluster) {
-    uint64_t least = UINT64_MAX;
-    for (const ServerStatus& server : ask(cluster, "master:9400", ServerDisksRequest{}).servers)
-      least = std::min(least, server.space.free_bytes);
-    return least;
-  }
-};
-
-// Closes a file without an fsync, and removes it before it is written back.
-Task<Result<void>> use_a_temporary_file(FS& fs, std::string name, size_t bytes) {
-  Result<OpenFile> file = co_await make_open_file(fs, name);
-  if (!file) co_return file.error();
-  Result<void> done;
-  for (size_t at = 0; done && at < bytes; at += kMiB)
-    done = co_await fs.write(file->handle, at, Buffer::copy_of(std::string(kMiB, 't')));
-  co_await fs.release(file->handle);
-  Result<void> removed = co_await fs.unlink(kRootInode, name);
-  co_return done ? removed : done;
-}
-
-TEST_F(FullCluster, TemporaryFilesTakeNoSpaceWhenTheyAreGone) {
-  SimCluster cluster(1, small_disks(3, kGiB));
-  ASSERT_TRUE(cluster.start());
-  cluster.simulator().run_for(2s);
-  const uint64_t before = least_free(cluster);
-  for (int i = 0; i < 20; ++i) {
-    const std::string name = "t" + std::to_string(i);
-    auto used = cluster.run<Result<void>>(0, [&](FS& fs) { return use_a_temporary_file(fs, name, 10 * kMiB); });
-    ASSERT_TRUE(used && *used);
-  }
-  cluster.simulator().run_for(90s);  // longer than the grace time
-  EXPECT_GT(least_free(cluster), before - 20 * kMiB);
-}
-
-TEST_F(FullCluster, WhatItRefusedTakesNoSpace) {
-  SimCluster cluster(2, small_disks(3, 400 * kMiB));
-  ASSERT_TRUE(cluster.start());
-  cluster.simulator().run_for(2s);
-  const uint64_t before = least_free(cluster);
-  for (int i = 0; i < repetitions(2, 4); ++i) {
-    const std::string name = "f" + std::to_string(i);
-    (void)cluster.run<Result<void>>(0, [&](FS& fs) { return use_a_temporary_file(fs, name, 500 * kMiB); });
-  }
-  cluster.simulator().run_for(90s);
-  EXPECT_GT(least_free(cluster), before - 20 * kMiB);
-}
 
 TEST_F(FullCluster, AnOpenChunkMovesOffFullServers) {
   SimClusterOptions options = small_disks(6, 2 * kGiB);
@@ -151,7 +49,6 @@ TEST_F(FullCluster, AnOpenChunkMovesOffFullServers) {
   }
 }
 
-// Rebalancing to the large server helps little, because it can store only one copy of each chunk.
 // The replicas differ in the last write, and neither server has space for a second copy of the chunk.
 class TwoFullServers : public FullCluster {
  protected:
@@ -224,7 +121,9 @@ TEST_F(TwoFullServers, SyncedDataCanBeReadAfterTheWriterHasDied) {
   expect_synced_data_on_the_other_mount();
 }
 
+// Rebalancing to the large server helps little, because it can store only one copy of each chunk.
 TEST_F(FullCluster, WhatDfShowsCanBeWritten) {
+  if (only_samples()) GTEST_SKIP() << "other cases fill smaller disks";
   SimCluster cluster(4, small_disks(4, 400 * kMiB));
   ASSERT_TRUE(cluster.start());
   cluster.server(0).memory_disk().set_capacity(2 * kGiB);
@@ -245,6 +144,7 @@ TEST_F(FullCluster, WhatDfShowsCanBeWritten) {
 }
 
 TEST_F(FullCluster, AWriterFasterThanRebalancingWaitsForIt) {
+  if (only_samples()) GTEST_SKIP() << "the next case waits for the rebalancing of smaller disks";
   SimCluster cluster(5, small_disks(4, 512 * kMiB));
   ASSERT_TRUE(cluster.start());
   cluster.server(3).crash(Crash::kProcess);
@@ -291,85 +191,6 @@ TEST_F(FullCluster, SmallFilesFitIntoTheLastSpace) {
     EXPECT_EQ(try_to_write(cluster, "f" + std::to_string(i), 3 * kMiB), ErrorCode{}) << i;
     cluster.simulator().run_for(1s);
   }
-}
-
-// The mount has chunks that were granted before the servers became full. If it gave up one after the other, the masters
-// would see more space being freed each time.
-TEST_F(FullCluster, AWriterStopsWaitingWhenTheFreedSpaceIsTooLittle) {
-  SimCluster cluster(9, small_disks(3, 2 * kGiB));
-  ASSERT_TRUE(cluster.start());
-  for (int i = 0; i < 20; ++i)
-    ASSERT_EQ(try_to_write(cluster, "f" + std::to_string(i), 1000), ErrorCode{});
-  for (size_t i = 0; i < 3; ++i)
-    leave(cluster, i, 0);
-  cluster.simulator().run_for(5s);
-  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "f0"); })), ErrorCode{});
-  const TimePoint began = cluster.simulator().now();
-  EXPECT_EQ(try_to_write(cluster, "too large", 40 * kMiB), ErrorCode::kNoSpace);
-  EXPECT_LT((cluster.simulator().now() - began) / 1s, 15);
-}
-
-TEST_F(FullCluster, AWriterWaitsForTheSpaceOfRemovedFiles) {
-  SimCluster cluster(7, small_disks(3, 400 * kMiB));
-  ASSERT_TRUE(cluster.start());
-  int files = 0;
-  while (try_to_write(cluster, "f" + std::to_string(files), 30 * kMiB) == ErrorCode{})
-    ++files;
-  for (int i = 0; i < 4; ++i) {
-    auto removed = cluster.run<Result<void>>(0, [&](FS& fs) { return fs.unlink(kRootInode, "f" + std::to_string(i)); });
-    ASSERT_EQ(code_of(removed), ErrorCode{});
-  }
-  EXPECT_EQ(try_to_write(cluster, "instead", 60 * kMiB), ErrorCode{});
-}
-
-Task<Result<void>> write_and_report(FS& fs, size_t bytes, std::optional<Result<void>>* outcome) {
-  *outcome = co_await write_new_file(fs, "large", bytes);
-  co_return Result<void>();
-}
-
-TEST_F(FullCluster, AWriterWaitsForDisksThatFreeSpaceSlowly) {
-  SimClusterOptions options = small_disks(3, kGiB);
-  options.server.store.segment_size_bytes = 128 * kKiB;  // so that there are many to remove
-  SimCluster cluster(11, options);
-  ASSERT_TRUE(cluster.start());
-  ASSERT_EQ(try_to_write(cluster, "old", 12 * kMiB), ErrorCode{});
-  cluster.simulator().run_for(5s);
-  for (size_t i = 0; i < 3; ++i) {
-    leave(cluster, i, 0);
-    cluster.server(i).memory_disk().set_speed({.operation = 100ms});
-  }
-  cluster.simulator().run_for(5s);
-  ASSERT_EQ(code_of(cluster.run<Result<void>>(0, [](FS& fs) { return fs.unlink(kRootInode, "old"); })), ErrorCode{});
-  const TimePoint began = cluster.simulator().now();
-  EXPECT_EQ(try_to_write(cluster, "new", 256 * kKiB), ErrorCode{});
-  EXPECT_GT((cluster.simulator().now() - began) / 1s, 12) << "the disks were not slow";
-}
-
-// Each time a server refuses the chunk again, the masters avoid it for twice as long.
-TEST_F(FullCluster, AWriterUsesFreedSpaceAlsoAfterSeveralRefusals) {
-  std::optional<Result<void>> written;
-  SimClusterOptions options = small_disks(3, 2 * kGiB);
-  options.server.store.segment_size_bytes = 4 * kMiB;  // so that little space is reserved in advance
-  SimCluster cluster(10, options);
-  ASSERT_TRUE(cluster.start());
-  constexpr int kSmallFiles = 16;
-  for (int i = 0; i < kSmallFiles; ++i)
-    ASSERT_EQ(try_to_write(cluster, "f" + std::to_string(i), 1000), ErrorCode{});
-  ASSERT_EQ(try_to_write(cluster, "old", 100 * kMiB), ErrorCode{});
-  const auto remove = [&](const std::string& name) {
-    return code_of(cluster.run<Result<void>>(0, [&](FS& fs) { return fs.unlink(kRootInode, name); }));
-  };
-  for (int i = 0; i < kSmallFiles; ++i) {
-    for (size_t server = 0; server < 3; ++server)
-      leave(cluster, server, 4 * kMiB);                       // in all rounds together, too little for the file
-    ASSERT_EQ(remove("f" + std::to_string(i)), ErrorCode{});  // so that the writer keeps waiting
-    if (i == 3) cluster.run<Result<void>>(0, [&](FS& fs) { return write_and_report(fs, 63 * kMiB, &written); }, 1ms);
-    cluster.simulator().run_for(1s);
-  }
-  ASSERT_FALSE(written);
-  ASSERT_EQ(remove("old"), ErrorCode{});
-  cluster.simulator().run_for(20s);
-  EXPECT_EQ(code_of(written), ErrorCode{});
 }
 
 }  // namespace

@@ -553,9 +553,9 @@ INSTANTIATE_TEST_SUITE_P(Locks, Exclusion, testing::Range<uint64_t>(1, repetitio
 TEST_P(Exclusion, HoldsWhateverHappens) {
   Storm storm(GetParam(), GetParam() % 2 == 0 ? 1 : 3);
   ASSERT_TRUE(storm.start());
-  storm.run(30s);
+  storm.run(sampled(8s, 30s));
   EXPECT_EQ(storm.wrong(), "");
-  EXPECT_GT(storm.rounds(), 50u);
+  EXPECT_GT(storm.rounds(), sampled(13u, 50u));
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr uint64_t kMany = 7000;  // a log command has space for 6,550
+const uint64_t kMany = sampled(1100, 7000);  // a log command has space for 6,550
 
 // The masters reserve the full size of each new chunk until they know how much it uses, so the disks must be large.
 SimClusterOptions two_mounts() {

@@ -67,7 +67,7 @@ TEST_F(Upkeep, ADrainedServerIsEmptiedWhileFilesAreWritten) {
   auto written = std::make_shared<uint64_t>(0);
   cluster.mount_node(0).spawn(append_for_ever(cluster.mount_node(0), cluster.file_system(0), (*made)->handle, written));
   cluster.simulator().run_for(10s);
-  for (size_t i = 0; i < repetitions(3u, 5u); ++i) {  // at least one of them has the chunk that is being written
+  for (size_t i = 0; i < repetitions(sampled(1u, 3u), 5u); ++i) {  // one of three has the chunk that is being written
     EXPECT_GT(chunks_on(cluster, i), 0u);
     EXPECT_EQ(care(cluster, i, ServerCare::kDrain), "");
     cluster.simulator().run_for(20s);
@@ -186,6 +186,7 @@ TEST_F(Upkeep, ANewServerGetsItsShareOnce) {
 }
 
 TEST_F(Upkeep, AFullClusterIsWrittenOnWhenOneServerIsAdded) {
+  if (only_samples()) GTEST_SKIP() << "full_cluster_test.cc adds a server to a smaller cluster";
   SimClusterOptions options{.chunkservers = 4, .chunkserver_disk_bytes = 512 * kMiB};
   options.server.store.reserve_bytes = kMiB;
   SimCluster cluster(57, options);

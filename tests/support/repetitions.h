@@ -11,11 +11,16 @@ Count repetitions(Count usual, Count in_long_run) {
   return std::getenv("CAIRN_LONG") ? in_long_run : usual;
 }
 
-// For tests that must try all their cases in each run, such as every crash point. A release build does that quickly,
-// and AddressSanitizer checks a sample, except with tests/run.sh --long. CMake gives their source the label `seeds`.
+// True in the preset asan, which checks each path, but leaves repetitions and large amounts to the release build. Both
+// presets share the tests' objects, so CTest sets a variable.
+inline bool only_samples() {
+  return std::getenv("CAIRN_SAMPLES") != nullptr;
+}
+
+// For tests that must try all their cases in each run, such as every crash point.
 template <class Count>
 Count sampled(Count sample, Count all) {
-  return __has_feature(address_sanitizer) && !std::getenv("CAIRN_NO_SAMPLES") ? sample : all;
+  return only_samples() ? sample : all;
 }
 
 }  // namespace cairn

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import threading
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 
 GIT = {**os.environ, "GIT_CONFIG_GLOBAL": "/dev/null", "GIT_CONFIG_SYSTEM": "/dev/null", "GIT_AUTHOR_NAME": "t", "GIT_AUTHOR_EMAIL": "t@t",
        "GIT_COMMITTER_NAME": "t", "GIT_COMMITTER_EMAIL": "t@t", "HOME": "/nonexistent"}
@@ -108,7 +108,7 @@ def maildir_delivery(cluster):
 
     def read_all():
         while len(seen) < 2 * count:
-            wait_for(f"a message after the first {len(seen)}", read)
+            wait_for_data(f"a message after the first {len(seen)}", read)
 
     in_threads(lambda: deliver(one, "a"), lambda: deliver(two, "b"), read_all)
     assert os.listdir(f"{one}/mail/new") == os.listdir(f"{one}/mail/tmp") == []

@@ -12,7 +12,7 @@ import subprocess
 import tempfile
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
 
 PAGE = 4096
 CHUNK = 64 << 20
@@ -278,7 +278,7 @@ def test_a_clone_that_is_killed_leaves_nothing(cluster):
         with subprocess.Popen([CAIRN, "clone", f"{mount}/file", f"{mount}/new"], stdin=subprocess.DEVNULL) as clone:
             wait_for("the clone to begin", lambda: len(os.listdir(mount)) == 2)
             clone.send_signal(number)
-            wait_for("the unfinished file to go", lambda: os.listdir(mount) == ["file"])
+            wait_for_data("the unfinished file to go", lambda: os.listdir(mount) == ["file"])
             for server in ("chunkserver-1", "chunkserver-2", "chunkserver-3"):
                 cluster.signal(server, signal.SIGCONT)
             assert clone.wait(PATIENCE) == -number

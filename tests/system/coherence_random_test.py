@@ -276,4 +276,4 @@ if __name__ == "__main__":
             SEED, SECONDS = (value, SECONDS) if option == "--seed" else (SEED, value)
     main([three_mounts, two_mounts_with_what_linux_6_1_has, leaders_are_killed, mounts_are_stopped, mounts_are_killed,
           processes_of_mounts_are_replaced],
-         only_by_name=[a_mount_is_stopped_for_a_minute])
+         only_by_name=[a_mount_is_stopped_for_a_minute], is_random=True)

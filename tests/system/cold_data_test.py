@@ -10,7 +10,7 @@ import random
 import shutil
 import sqlite3
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, wait_for, wait_for_data
 from support.coded_files import code, forms, uncached, wait_coded
 from support.dumps import check_of, import_into, metadata, rescue, restore_finished, wait_for_dumps
 from support.tree_tools import KIB, MIB, assert_consistent, attempt, cairn, cairn_json, fails, make_directory, read, refused, repeating, start, write
@@ -82,7 +82,7 @@ def two_lost_servers_are_survived_twice_and_a_third_is_reported(cluster, size=60
         cluster.start(f"chunkserver-{number}")
     remove_servers(cluster, lost)
     victims = [cluster.programs()[f"chunkserver-{number}"]["address"] for number in (3, 4)]
-    wait_for("the repair", lambda: not json.loads(attempt("ok-to-stop", *victims, "--master", cluster.masters(), "--json").stdout)["unreadable"], 900)
+    wait_for_data("the repair", lambda: not json.loads(attempt("ok-to-stop", *victims, "--master", cluster.masters(), "--json").stdout)["unreadable"], 900)
     wait_all_well(cluster)
     assert_consistent(cluster)
     for number in (1, 2, 5, 6):  # otherwise they would get the lost parts, and the third loss might be survived
@@ -328,7 +328,7 @@ def servers_that_the_export_does_not_know_bring_their_parts_late(cluster):
     wait_for("the known chunkservers to be heard", lambda: restore_finished(cluster))
     assert check_of(cluster)["lost_chunks"] == 1
     cluster.up()
-    wait_for("the parts to be found", lambda: check_of(cluster)["lost_chunks"] == 0)
+    wait_for_data("the parts to be found", lambda: check_of(cluster)["lost_chunks"] == 0)
     assert [check_of(cluster)[key] for key in ("unknown_chunks", "unknown_bytes")] == [1, len(data)]
     expect_recovered(cluster, {"f": data})
 

@@ -11,7 +11,7 @@ import shutil
 import signal
 import time
 
-from local_cluster import CAIRN, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, main, run, wait_ended, wait_for, wait_for_data
 from support.disks import Disk, disks
 from support.upkeep import KIB, MIB, content, start_and_wait, use_directories, was_avoided
 
@@ -81,7 +81,7 @@ def check_all(cluster, mnt):
         status = cluster.status()
         return status["chunks"]["lost"] == 0 and status["chunks"]["at_risk"] == 0 and not unreadable(mnt)
 
-    wait_for("every file to be there", none_lost)
+    wait_for_data("every file to be there", none_lost)
 
 
 def write_files(mnt):

@@ -11,7 +11,7 @@ import stat
 import subprocess
 import time
 
-from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, device_for_everybody, main, run, wait_for, wait_for_data
 from support.guests import Guests, close, exports
 from support.hosts import hide_other_mounts
 
@@ -63,7 +63,7 @@ def a_client_sees_what_is_exported_to_it(cluster):
     close(cluster)
     status = json.loads(run([CAIRN, "status", "--json", "--master", cluster.masters()], check=False).stdout)
     assert status["exports"] == {"rules": 2, "restricted": True}
-    wait_for("the mount to go on with less", lambda: os.listdir(everything) == ["projects"])
+    wait_for_data("the mount to go on with less", lambda: os.listdir(everything) == ["projects"])
     assert os.listdir(f"{everything}/projects") == ["a"]
     own = guests.mount("guest", subdir="projects/a")
     assert sorted(os.listdir(own)) == ["deep", "file"]
@@ -159,7 +159,7 @@ def without_an_export_calls_fail_at_once(cluster):
             with fails(errno.EACCES):
                 call()
         exports(cluster, "add", "/shared", "--client", "guest")
-        wait_for("the mount to work again", lambda: can_read(f"{guest}/f"))
+        wait_for_data("the mount to work again", lambda: can_read(f"{guest}/f"))
 
 
 def can_read(path):

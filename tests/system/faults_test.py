@@ -12,7 +12,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 
 MIB = 1 << 20
 # With these options, no call gives up while the master is stopped, and close() always waits for the chunkservers.
@@ -199,7 +199,7 @@ def who_is_killed_does_not_wait_for_what_it_wrote(cluster):
     master, *servers = [cluster.pid(name) for name in ("master", "chunkserver-1", "chunkserver-2")]
     stop(cluster, servers)
     writer = subprocess.Popen(["sh", "-c", f"exec >{mnt}/f; echo written; exec sleep 1000"])
-    wait_for("it to be written", lambda: sleeps(writer))
+    wait_for_data("it to be written", lambda: sleeps(writer))
     stop(cluster, [master])  # otherwise the wait for the chunkservers would end with an error
     writer.kill()
     writer.wait(PATIENCE)
@@ -218,7 +218,7 @@ def who_is_ended_does_not_wait_for_any_chunkserver(cluster):
                                         stdin=subprocess.PIPE) for number in (signal.SIGKILL, signal.SIGTERM)}
     for number in writers:
         path = f"{mnt}/{int(number)}"
-        wait_for("it to be written", lambda path=path: os.path.exists(path) and os.path.getsize(path) == 8)
+        wait_for_data("it to be written", lambda path=path: os.path.exists(path) and os.path.getsize(path) == 8)
     stop(cluster, servers)
     for writer in writers.values():
         writer.stdin.write(b"\n")

@@ -565,4 +565,4 @@ if __name__ == "__main__":
             ARGUMENTS[option] = sys.argv[at + 1] if option == "local" else int(sys.argv[at + 1])
             del sys.argv[at:at + 2]
     main([on_one_mount, on_two_mounts_by_turns, on_two_mounts_with_what_linux_6_1_has, while_servers_die, after_the_mount_was_killed,
-          after_one_of_two_mounts_was_killed])
+          after_one_of_two_mounts_was_killed], is_random=True)

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import tempfile
 
-from local_cluster import main, run, wait_ended, wait_for
+from local_cluster import main, run, wait_ended, wait_for, wait_for_data
 from support.system_calls import COLLAPSE, INSERT, KEEP_SIZE, PUNCH_HOLE, ZERO_RANGE, fallocate, outcome
 
 PAGE = 4096
@@ -330,7 +330,7 @@ def test_who_is_killed_while_it_asks_harms_nobody(cluster):
         assert os.lseek(fd, 0, os.SEEK_HOLE) == 16 * PAGE
         assert os.pread(fd, PAGE, 0) == b"x" * PAGE
         killed_in(cluster, one, fallocate, fd, PUNCH_HOLE | KEEP_SIZE, 0, 4 * PAGE)
-        wait_for("the range to be as the other mount sees it", lambda: os.pread(fd, PAGE, 0) == os.pread(theirs.fileno(), PAGE, 0))
+        wait_for_data("the range to be as the other mount sees it", lambda: os.pread(fd, PAGE, 0) == os.pread(theirs.fileno(), PAGE, 0))
         assert os.lseek(fd, 0, os.SEEK_DATA) == os.lseek(theirs.fileno(), 0, os.SEEK_DATA)
     cluster.umount(one)
     cluster.umount(two)

@@ -13,7 +13,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cut_off import in_own_network
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 from support.failovers import Worker, ask, go_on, group_of, other_leader, quiet, voters
 
 MASTER = os.path.join(BIN, "cairn-master")
@@ -292,7 +292,7 @@ def one_of_three_masters_is_left(cluster):
 
     cluster.start(left)
     for path in (mnt, other):
-        wait_for(f"{path} to go on", lambda: shows(f"{path}/folder/file", "synced"))
+        wait_for_data(f"{path} to go on", lambda: shows(f"{path}/folder/file", "synced"))
     with work(cluster, mnt) as worker:
         assert voters(cluster) == [address], cluster.group()
         with open(f"{other}/new", "w") as f:

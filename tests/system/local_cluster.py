@@ -15,31 +15,49 @@ import tempfile
 import time
 import traceback
 
+from support import races
+
 BIN = os.environ.get("CAIRN_BIN_DIR") or os.path.join(os.path.dirname(__file__), "..", "..", "build", "release", "bin")
 CAIRN = os.path.join(BIN, "cairn")
 # Seconds until a wait counts as a hang. A test that passes never waits this long, even on a slow and busy machine.
 PATIENCE = 180
+# The servers of Cluster.start(). They are children of this process, so tests/runner/measure.py cannot see their crashes.
+own_servers = []
+
+
+def crashed_servers():
+    """Also reaps the servers that have ended."""
+    return [server.args for server in list(own_servers) if -(server.poll() or 0) in races.CRASH_SIGNALS]
 
 
 def run(args, timeout=PATIENCE, check=True, **kwargs):
     """Runs a command. If it fails, the error contains its output."""
+    crashed_servers()
     done = subprocess.run(args, timeout=timeout, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
                           errors="replace", **kwargs)
     if check and done.returncode != 0:
-        raise AssertionError(f"{' '.join(map(str, args))[:200]}: status {done.returncode}: {done.stdout[-2000:]}")
+        words = list(map(str, args))
+        kind = races.PossibleRace if races.is_refusal(words, done.returncode, done.stdout) else AssertionError
+        raise kind(f"{' '.join(words)[:200]}: status {done.returncode}: {done.stdout[-2000:]}")
     return done
 
 
-def wait_for(what, condition, seconds=PATIENCE):
+def wait_for(what, condition, seconds=PATIENCE, failure=races.PossibleRace):
     """Polls until the condition has a true value, and returns that value. Changes in other processes cause no events.
     The pauses grow, because many conditions start a program."""
     end = time.monotonic() + seconds
     pause = 0.02
     while not (value := condition()):
-        assert time.monotonic() < end, f"{what}: not within {seconds} s"
+        if time.monotonic() >= end:
+            raise failure(f"{what}: not within {seconds} s")
         time.sleep(pause)
         pause = min(pause * 1.3, 0.25)
     return value
+
+
+def wait_for_data(what, condition, seconds=PATIENCE):
+    """Like wait_for(), for a condition on the names, attributes or content of files. A failure is never repeated."""
+    return wait_for(what, condition, seconds, AssertionError)
 
 
 def wait_ended(what, pid):
@@ -174,6 +192,7 @@ class Cluster:
                                        stderr=log, start_new_session=True)
         with open(f"/proc/{process.pid}/stat") as f:
             started = f.read().rsplit(")", 1)[1].split()[19]
+        own_servers.append(process)
         with open(os.path.join(self.dir, "run", name + ".pid"), "w") as f:
             f.write(f"{process.pid} {started}\n")
 
@@ -249,14 +268,19 @@ class Cluster:
             subprocess.run(["umount", "-l", path], stderr=subprocess.DEVNULL, timeout=30)
         shutil.rmtree(self.folder, ignore_errors=True)
 
-    def logs(self):
+    def log_text(self, last_lines=0):
+        """The logs of all programs: the last lines of each, or all lines."""
+        text = ""
         for folder in (os.path.join(self.dir, "log"), os.environ["CAIRN_RUN_DIR"]):
             for name in sorted(os.listdir(folder)) if os.path.isdir(folder) else []:
                 if not name.endswith((".log", ".err")):
                     continue
                 with open(os.path.join(folder, name), errors="replace") as f:
-                    lines = f.readlines()[-15:]
-                print(f"--- {name}\n{''.join(lines)}", file=sys.stderr)
+                    text += f"--- {name}\n{''.join(f.readlines()[-last_lines:])}\n"
+        return text
+
+    def logs(self):
+        print(self.log_text(15), end="", file=sys.stderr)
 
     def check_logs(self):
         """A mount logs when its own result of a change differs from the masters'. That is an error in every test."""
@@ -277,11 +301,15 @@ def place_in(test, error):
     return f"line {frame.lineno}: {frame.line[:150]}"
 
 
-def main(tests, only_by_name=(), masters=1, tcp=False):
+def main(tests, only_by_name=(), masters=1, tcp=False, is_random=False):
     """Runs each test with a new cluster. Names on the command line select tests, including those in `only_by_name`.
-    Prints the results."""
-    wanted = sys.argv[1:] or [test.__name__ for test in tests]
+    Prints the results. tests/runner/flaky.py sets CAIRN_ONLY_CASE to repeat one test. A random test is never repeated,
+    because its second run would make other calls."""
+    wanted = os.environ.pop("CAIRN_ONLY_CASE", "").split() or sys.argv[1:] or [test.__name__ for test in tests]
+    if unknown := set(wanted) - {test.__name__ for test in [*tests, *only_by_name]}:
+        sys.exit(f"this script has no test named {', '.join(sorted(unknown))}")
     failed = []
+    repeatable = {}
     for test in [*tests, *only_by_name]:
         if test.__name__ not in wanted:
             continue
@@ -290,6 +318,7 @@ def main(tests, only_by_name=(), masters=1, tcp=False):
         try:
             test(cluster)
             cluster.check_logs()
+            assert not crashed_servers(), f"crashed: {crashed_servers()}"
             print(f"ok      {test.__name__} ({time.monotonic() - begin:.1f} s)", flush=True)
         except BaseException as error:
             # Print the reason after the logs: they are long, and their reader may see only the end of the output.
@@ -297,6 +326,13 @@ def main(tests, only_by_name=(), masters=1, tcp=False):
             reason = traceback.format_exc().strip()
             failed.append(f"{test.__name__}: {place_in(test, error)}: {reason.splitlines()[-1][:300]}")
             print(f"FAILED  {test.__name__}\n{reason}", flush=True)
+            if isinstance(error, KeyboardInterrupt):
+                raise
+            if not is_random and not crashed_servers() and races.may_repeat(error, cluster.log_text()):
+                repeatable[test.__name__] = cluster.log_text(15) + reason
         finally:
             cluster.clean()
+            own_servers.clear()
+    if failed and len(repeatable) == len(failed):
+        races.offer_repetition(repeatable)
     sys.exit("failed:\n" + "\n".join(failed) if failed else 0)

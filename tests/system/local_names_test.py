@@ -7,7 +7,7 @@ import os
 import signal
 import threading
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 
 
 def tree(root):
@@ -97,7 +97,7 @@ def a_killed_mount_loses_only_the_end(cluster):
         wait_ended("the mount", pid)
         worker.join(PATIENCE)
         assert not worker.is_alive(), "a change hangs on a mount that is gone"
-        wait_for("the dead mount's names", lambda life=life: os.path.isdir(f"{other}/life{life}"))
+        wait_for_data("the dead mount's names", lambda life=life: os.path.isdir(f"{other}/life{life}"))
         left = sorted(int(name) for name in os.listdir(f"{other}/life{life}"))
         assert left == list(range(len(left))), f"something in the middle is missing: {left[-5:]}"
         assert len(left) > (synced or [-1])[-1], f"{len(left)} left, {synced[-1]} was synced"
@@ -117,7 +117,7 @@ def a_new_name_of_what_was_synced_is_on_disk(cluster):
         os.rename(f"{root}/new", f"{root}/document")
         os.kill(pid, signal.SIGKILL)
         wait_ended("the mount", pid)
-        wait_for("the document", lambda life=life: os.path.exists(f"{other}/careful{life}/document"))
+        wait_for_data("the document", lambda life=life: os.path.exists(f"{other}/careful{life}/document"))
         with open(f"{other}/careful{life}/document") as f:
             assert f.read() == "whole"
 

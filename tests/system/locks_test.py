@@ -19,7 +19,7 @@ import sys
 import tempfile
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 from support.system_calls import LIBC
 
 LIBC.mmap.restype = ctypes.c_void_p
@@ -165,7 +165,7 @@ def play(actors, seed, folders, expected=None):
             difference = f"seed {seed}, step {i} {(who, what, *rest)}: {answer}, on a local directory {expected[i]}"
             assert expected[i] in ("ok", "free"), difference
             # The kernel reports the end of an open file only after close() has returned.
-            wait_for(difference, lambda: actors[who].ask(what, *rest) == expected[i])
+            wait_for_data(difference, lambda: actors[who].ask(what, *rest) == expected[i])
         answers.append(answer)
     for actor in actors:
         assert actor.ask("close all") == "ok"

@@ -11,7 +11,7 @@ import shutil
 import signal
 import subprocess
 
-from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import BIN, CAIRN, PATIENCE, main, run, wait_for, wait_for_data
 from support.coded_files import forms
 from support.dumps import import_into, restore_finished
 from support.hosts import SOURCE
@@ -126,12 +126,12 @@ def coded_files_are_mirrored_and_both_sites_notice_a_stall(cluster):
         assert status_of(source)["peer"] == status_of(mirror)["name"] != status_of(mirror)["peer"] == status_of(source)["name"]
 
         with pulling(mirror, source, "--max-lag", "2s", "--link", link) as pull:
-            wait_for("the link and the verification", lambda: os.path.islink(link) and status_of(mirror)["verified"])
+            wait_for_data("the link and the verification", lambda: os.path.islink(link) and status_of(mirror)["verified"])
             cairn("snapshot", "restore", first, f"{other}/drill")
             write(f"{other}/drill/cold")
             write(f"{source}/new")
             wait_rounds(mirror, 2)
-            wait_for("the new file", lambda: os.path.exists(f"{link}/new"))
+            wait_for_data("the new file", lambda: os.path.exists(f"{link}/new"))
             pull.send_signal(signal.SIGTERM)
             assert pull.wait(PATIENCE) == 0
         for one, directory in ((cluster, source), (site, mirror)):

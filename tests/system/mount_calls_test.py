@@ -12,7 +12,7 @@ import subprocess
 import threading
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_ended, wait_for, wait_for_data
 from support.raw_calls import PAGE, in_c
 from support.system_calls import LIBC, checked, idmapped, user_namespace
 from support.tree_tools import repeating
@@ -233,15 +233,15 @@ def mount_anyway_hides_the_mountpoint_until_a_master_answers(cluster):
             return errno.errorcode[error.errno]
 
     cluster.start("master")
-    wait_for("the whole tree", lambda: names(paths["whole"]) == ["part"])
-    wait_for("the directory", lambda: names(paths["part"]) == ["inside"])
-    wait_for("the error", lambda: names(paths["missing"]) == "ESTALE")
+    wait_for_data("the whole tree", lambda: names(paths["whole"]) == ["part"])
+    wait_for_data("the directory", lambda: names(paths["part"]) == ["inside"])
+    wait_for_data("the error", lambda: names(paths["missing"]) == "ESTALE")
     with open(f"{paths['part']}/file", "w") as f:
         f.write("written")
         f.flush()
         os.fsync(f.fileno())
     os.rename(f"{paths['whole']}/part", f"{paths['whole']}/missing")
-    wait_for("the directory that was missing", lambda: "file" in names(paths["missing"]))
+    wait_for_data("the directory that was missing", lambda: "file" in names(paths["missing"]))
 
 
 def synchronous_writes_outlive_the_mount(cluster):

@@ -5,8 +5,8 @@ import os
 import shutil
 import subprocess
 
-from local_cluster import PATIENCE, main, run, wait_for
-from support.hosts import INSTALL_PATIENCE, Manual, hide_other_mounts, reserved_port, shared
+from local_cluster import PATIENCE, main, run, wait_for_data
+from support.hosts import INSTALL_PATIENCE, Manual, cached, hide_other_mounts, reserved_port
 from support.tree_tools import cairn, read, start, write
 
 
@@ -15,7 +15,7 @@ def rclone_folder():
         run(["micromamba", "create", "--yes", "--prefix", f"{folder}/conda", "--override-channels", "--channel", "conda-forge", "rclone>=1.65"],
             INSTALL_PATIENCE)
 
-    return shared("rclone", 1, make) + "/conda/bin"
+    return cached("rclone", 1, make) + "/conda/bin"
 
 
 def s3_clients_see_the_changes_of_other_mounts(cluster):
@@ -35,7 +35,7 @@ def s3_clients_see_the_changes_of_other_mounts(cluster):
     command = Manual().block("rclone serve s3").replace("/mnt/cairn", served).replace("127.0.0.1:9000", address)
     with subprocess.Popen(["bash", "-c", command.replace("rclone serve", "exec rclone serve")], env=env, stderr=subprocess.DEVNULL) as server:
         try:
-            wait_for("rclone", lambda: s3("cat", ":s3:data/first", check=False).stdout == "short")
+            wait_for_data("rclone", lambda: s3("cat", ":s3:data/first", check=False).stdout == "short")
             write(f"{bucket}/first", b"much longer")
             write(f"{bucket}/second")
             assert s3("cat", ":s3:data/first").stdout == "much longer"

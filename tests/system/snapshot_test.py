@@ -11,7 +11,7 @@ import signal
 import subprocess
 import time
 
-from local_cluster import CAIRN, PATIENCE, main, run, wait_for
+from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
 from support.guests import Guests, close, exports
 from support.tree_tools import (ALICE, BOB, MIB, as_user, assert_consistent, assert_tree, cairn, cairn_json, describe, fails, make_directory,
                                 make_varied_tree, read, refused, repeating, snapshot_names, start, trash_paths, write)
@@ -292,7 +292,7 @@ def a_schedule_survives_a_failover(cluster):
     assert first.startswith("auto-"), first
     cluster.kill(wait_for("a leader", cluster.leader))
     write(f"{tree}/after")
-    wait_for("a snapshot by the new leader", lambda: os.path.exists(f"{tree}/.snapshots/{snapshot_names(tree)[-1]}/after"))
+    wait_for_data("a snapshot by the new leader", lambda: os.path.exists(f"{tree}/.snapshots/{snapshot_names(tree)[-1]}/after"))
     wait_for("the oldest to be deleted", lambda: first not in snapshot_names(tree))
     assert "no schedule" in cairn("snapshot", "schedule", tree, "--off")
     names = snapshot_names(tree)

@@ -5,7 +5,7 @@ import errno
 import os
 import signal
 
-from local_cluster import CAIRN, main, run, wait_for
+from local_cluster import CAIRN, main, run, wait_for_data
 from support.tree_tools import MIB, fails, read, tmpfs_on, write
 
 
@@ -44,7 +44,7 @@ def a_submount_survives_others(cluster, options=""):
         finally:
             for pid in reversed(processes):
                 os.kill(pid, signal.SIGCONT)
-        wait_for("the new mode", lambda: os.stat(f"{mount}/home").st_mode & 0o777 == 0o750)
+        wait_for_data("the new mode", lambda: os.stat(f"{mount}/home").st_mode & 0o777 == 0o750)
 
     steps = [fail_to_rename, lambda: run([CAIRN, "remount", mount]), fail_to_remove, lambda: change_neighbors(other, mount, "job")]
     with tmpfs_on(f"{mount}/home/private"):

@@ -1,1 +1,1 @@
-cairn_script_test(NAME chunkserver_program_test SCRIPT program_test.py NEEDS cairn-chunkserver READS deploy/config)
+cairn_script_test(NAME chunkserver_program_test SCRIPT program_test.py LABELS asan NEEDS cairn-chunkserver READS deploy/config)

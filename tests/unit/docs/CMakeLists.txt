@@ -1,6 +1,6 @@
-cairn_script_test(NAME reference_tables_test SCRIPT reference_tables_test.py
+cairn_script_test(NAME reference_tables_test SCRIPT reference_tables_test.py LABELS source
   READS chunkserver common deploy/monitoring docs fs master tests/system/CMakeLists.txt)
 cairn_script_test(NAME phrases_test SCRIPT phrases_test.py READS tests/style)
-cairn_script_test(NAME links_test SCRIPT links_test.py
+cairn_script_test(NAME links_test SCRIPT links_test.py LABELS source
   READS CHANGELOG.md CONTRIBUTING.md README.md SECURITY.md bench chunkserver common deploy docs fs master)
-cairn_script_test(NAME main_table_test SCRIPT main_table_test.py READS README.md bench/results.md bench/cluster/filesystem)
+cairn_script_test(NAME main_table_test SCRIPT main_table_test.py LABELS source READS README.md bench/results.md bench/cluster/filesystem)

@@ -1,4 +1,11 @@
 # The scripts that build and run the tests, on a small project of their own (small_project.py).
 cairn_script_test(NAME build_progress_test SCRIPT build_progress_test.py READS deploy/build-with-progress.sh)
-cairn_script_test(NAME compiler_cache_test SCRIPT compiler_cache_test.py)
-cairn_script_test(NAME run_script_test SCRIPT run_script_test.py)
+cairn_script_test(NAME style_test SCRIPT style_test.py READS .clang-format tests/style)
+cairn_script_test(NAME upgraded_packages_test SCRIPT upgraded_packages_test.py)
+cairn_script_test(NAME budget_test SCRIPT budget_test.py LABELS ci)
+cairn_script_test(NAME compiler_cache_test SCRIPT compiler_cache_test.py LABELS ci)
+cairn_script_test(NAME flaky_test SCRIPT flaky_test.py LABELS ci READS tests/support/races.py tests/system/local_cluster.py)
+cairn_script_test(NAME run_script_test SCRIPT run_script_test.py LABELS ci)
+
+cairn_script_test(NAME quickstart_messages_test SCRIPT quickstart_messages_test.py READS deploy/quickstart.sh deploy/builder)
+cairn_script_test(NAME download_cache_test SCRIPT download_cache_test.py READS deploy/portable/cache.py)

@@ -1,48 +1,92 @@
 """tests/run.sh: which tests it runs, and what it reports."""
 
+import os
 import re
+import subprocess
 import unittest
 
 from small_project import SmallProject
 
-EVERYTHING = {"large_test", "small_test", "small_sim", "script_test"}
+SMALL = {"small_test", "small_sim", "small_sim_ci_test"}
+EVERYTHING = SMALL | {"large_test", "script_test"}
 
 
 class RunScript(SmallProject):
-    def run_tests(self, *options, status=0):
-        return self.run_command("tests/run.sh", "--no-install", "--no-system", *options, status=status)
-
     def selected(self, *options):
-        return set(re.findall(r"Test +#\d+: (\S+)", self.run_tests("--preset", "dev", *options)))
+        return set(re.findall(r"Test +#\d+: (\S+)", self.run_tests("--preset", "dev", "--no-system", *options)))
 
-    def test_a_full_run_ends_with_the_slowest_tests_and_the_phases(self):
-        self.write("tests/helper.py", "import time\ntime.sleep(1)\n")
-        slowest, phases = self.run_tests().split("== the slowest tests")[1].split("== phases")
-        lines = re.findall(r"(\d+)  (\S+) \((\S+)\)", slowest)
-        self.assertCountEqual([line[1:] for line in lines], [("script_test", "release-seeds"), ("small_sim", "release-seeds"), ("small_sim", "asan-sim"),
-                                                             ("large_test", "asan-unit"), ("small_test", "asan-unit")])
-        seconds = [int(line[0]) for line in lines]
-        self.assertEqual(seconds, sorted(seconds, reverse=True))
-        self.assertGreaterEqual(seconds[0], 1)
-        self.assertCountEqual(re.findall(r"^(\S+) .*\d:\d\d$", phases, re.M),
-                              ["release-build", "asan-build", "asan-sim", "asan-unit", "tsan-build", "release-seeds", "style",
-                               "total"])
+    def ran(self, tier):
+        """The names of the tests in each preset."""
+        found = {}
+        for path in self.root.glob(f"build/results-{tier}/*/*.cost"):
+            found.setdefault(path.parent.name.split("-")[0], set()).add(path.stem)
+        return found
 
-    def test_each_kind_of_failure_fails_the_run(self):
-        for name, text, failed in (("small/small.cc", "int status() { return 1; }\n", {"asan-sim", "asan-unit", "release-seeds"}),
-                                   ("large/value.h", "misspelled\n", {"asan-build"}),
-                                   ("small/small.cc", "misspelled\n", {"release-build"}),
-                                   ("tests/style/check.py", "#!/bin/sh\nexit 1\n", {"style"})):
-            with self.subTest(failed):
-                self.run_command("git", "checkout", "-q", ".")
-                self.write(name, text)
-                self.assertEqual(set(re.findall(r"^FAILED: (\S+)$", self.run_tests(status=1).split("== phases")[1], re.M)), failed)
+    def test_each_tier_runs_its_tests_and_names_the_later_tiers(self):
+        quick = {"script_test", "large_test", "small_test", "small_sim", "mount_test"}
+        ci = {"script_test", "small_sim_ci_test", "hosts_test"}
+        sanitized = {"large_test", "small_test", "small_sim", "hosts_test"}
+        self.assertRegex(self.run_tests(), r"(?s)all 5 tests.*== phases.*\ntotal .*run.sh --ci .*run.sh --long [^\n]*\n$")
+        self.assertEqual(self.ran("quick"), {"release": quick})
+        self.assertFalse((self.root / "build/asan").exists())
+        self.run_tests("--ci")
+        self.assertEqual(self.ran("ci"), {"release": ci, "asan": sanitized, "tsan": {"small_test"}})
+        self.run_tests("--long")
+        self.assertEqual(self.ran("long"), {"release": quick | ci | {"small_sim_long_test"}, "ubsan": sanitized, "tsan": {"small_test"}})
+        self.assertEqual(re.findall(r'"--seed" "(\d+)" "--count" "(\d+)"', self.run_command("ctest", "--test-dir", "build/release", "-N", "-V")),
+                         [("1", "2"), ("3", "18"), ("21", "5")])
+
+    def failure_after(self, name, text):
+        self.run_command("git", "checkout", "-q", ".")
+        self.write(name, text)
+        return re.findall(r"^FAILED: (.*)$", self.run_tests(status=1).split("== phases")[1], re.M)
+
+    def test_a_fault_in_the_source_tree_ends_the_run_before_the_build(self):
+        self.assertEqual(self.failure_after("tests/style/check.py", '#!/bin/sh\n[ "$1" = --find-tools ]\n'), ["style"])
+        self.assertEqual(self.failure_after("tests/helper.py", "raise ValueError\n"), ["release-source"])
+        self.assertEqual(self.failure_after("tests/CMakeLists.txt", "cairn_register_test(a COMMAND true LABELS system)\n"), ["configure"])
+        self.assertIn("test a needs one tier", (self.root / "build/results-quick/configure.log").read_text())
+        self.assertEqual(list(self.root.glob("build/**/*.batch.cc.o")), [])
+
+    def test_the_first_failed_phase_ends_the_run(self):
+        self.assertEqual(self.failure_after("large/value.h", "misspelled\n"), ["release-build"])
+        self.assertEqual(self.failure_after("small/small.cc", "int status() { return 1; }\n"), ["release-sim"])
+        self.assertEqual(self.failure_after("large/value.h", "constexpr int kValue = 1;\n"), ["release-unit"])
+        self.assertEqual(self.failure_after("tests/mount_test.py", "raise ValueError\n"), ["release-system"])
+
+    def test_skipped_checks_fail_only_in_ci(self):
+        self.write("tests/style/check.py", "#!/bin/sh\necho missing: mypy; exit 77\n")
+        self.assertIn("SKIPPED: the checks of style: missing: mypy", self.run_tests("--changed"))
+        self.environment["CI"] = "true"
+        self.assertIn("FAILED: skipped tests", self.run_tests("--changed", status=1))
+
+    def test_a_skipped_test_fails_in_ci(self):
+        self.write("tests/mount_test.py", "raise SystemExit(77)\n")
+        self.environment["CI"] = "true"
+        self.assertIn("SKIPPED: mount_test", self.run_tests("-R", "mount_test", status=1))
+
+    def test_a_test_cleans_up_when_the_run_is_terminated(self):
+        os.mkfifo(self.root / "events")
+        self.write("tests/mount_test.py", f"""if True:
+            import time
+            events = open("{self.root}/events", "w", buffering=1)
+            try:
+                print("started", file=events)
+                time.sleep(180)
+            except KeyboardInterrupt:
+                print("cleaned up", file=events)""")
+        with subprocess.Popen(["tests/run.sh", "--no-install", "-R", "mount_test"], cwd=self.root, env=self.environment,
+                              stdout=subprocess.PIPE) as script, open(self.root / "events") as events:
+            self.assertEqual(events.readline(), "started\n")
+            script.terminate()
+            self.assertEqual(events.read(), "cleaned up\n")
+            script.stdout.read()
 
     def test_a_name_that_matches_nothing_fails(self):
         self.assertIn("FAILED: no test ran", self.run_tests("--preset", "dev", "-R", "misspelled", status=1))
 
     def test_changed_selects_what_a_change_can_affect(self):
-        for name, expected in (("notes.md", set()), ("large/value.h", {"large_test"}), ("small/CMakeLists.txt", {"small_test", "small_sim"}),
+        for name, expected in (("notes.md", set()), ("large/value.h", {"large_test"}), ("small/CMakeLists.txt", SMALL),
                                ("tests/helper.py", {"script_test"}), ("tests/system/cluster.py", {"script_test"}),
                                ("manual.md", {"script_test"}), ("cmake/CairnTests.cmake", EVERYTHING)):
             with self.subTest(name):
@@ -54,7 +98,7 @@ class RunScript(SmallProject):
 
     def test_changed_builds_only_what_it_runs(self):
         self.write("small/small.cc", "int status() { return 1 - 1; }\n")
-        self.assertEqual(self.selected("--changed"), {"small_test", "small_sim"})
+        self.assertEqual(self.selected("--changed"), SMALL)
         self.assertFalse((self.root / "build/dev/tests/large_test").exists())
 
     def test_an_unknown_commit_is_refused(self):

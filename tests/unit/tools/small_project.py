@@ -8,15 +8,38 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(os.environ.get("CAIRN_SOURCE_DIR") or Path(__file__).parents[3])
-COPIED = ("CMakePresets.json", "cmake/CairnBuildTime.cmake", "cmake/CairnCompiler.cmake", "cmake/CairnTargets.cmake",
-          "cmake/CairnTests.cmake", "tests/run.sh", "tests/runner/select_tests.py")
+COPIED = ("CMakePresets.json", "cmake/*.cmake", "tests/run.sh", "tests/runner/*.py")
+COSTS = {"quick release build": "cairn_large cairn_small large_test small_test",
+         "quick release test": "large_test small_test small_sim script_test mount_test",
+         "ci release test": "small_sim_ci_test hosts_test",
+         "ci asan test": "large_test small_test small_sim hosts_test",
+         "ci tsan test": "small_test"}
+# Another CMakeLists.txt, with Cairn's own flags, ccache and a precompiled header.
+REAL_RULES = """
+    cmake_minimum_required(VERSION 3.25)
+    project(Small LANGUAGES C CXX)
+    set(CAIRN_BATCHES ON)
+    set(CAIRN_PRECOMPILE ON)
+    foreach(part IN ITEMS Compiler Sanitizers UpgradedPackages BuildTime Targets)
+      include(cmake/Cairn${part}.cmake)
+    endforeach()
+    set(cairn_product_headers large/value.h)
+    cairn_library(messages)
+    cairn_library(small SOURCES small/small.cc)
+    cairn_instrument(OFF)
+    add_executable(program tests/main.cc)
+    target_link_libraries(program cairn::small)
+    cairn_use_precompiled(program product)
+    """
 FILES = {
     ".gitignore": "/build/\n__pycache__/\n",
     "CMakeLists.txt": """
         cmake_minimum_required(VERSION 3.25)
-        project(Small LANGUAGES C CXX)
+        project(Small LANGUAGES CXX)
         set(CAIRN_BATCHES ON)
-        find_package(Python3 REQUIRED)
+        set(Python3_EXECUTABLE python3)
+        set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+        set(CMAKE_CXX_COMPILER_LAUNCHER env CC_PRINT_PROC_STAT=1 CC_PRINT_PROC_STAT_FILE=compile-times.csv)
         add_library(cairn_warnings INTERFACE)
         include(cmake/CairnBuildTime.cmake)
         include(cmake/CairnTargets.cmake)
@@ -37,17 +60,24 @@ FILES = {
     "tests/CMakeLists.txt": """
         foreach(name IN ITEMS large small)
           cairn_test_program(${name}_test SOURCES main.cc DEPS cairn::${name})
-          cairn_register_test(${name}_test COMMAND ${name}_test NEEDS ${name}_test)
         endforeach()
-        cairn_register_test(small_sim COMMAND $<TARGET_FILE:small_test> LABELS sim seeds NEEDS small_test)
-        cairn_script_test(NAME script_test SCRIPT script_test.py LABELS layering READS manual.md)
+        cairn_register_test(large_test COMMAND $<TARGET_FILE:large_test> LABELS asan NEEDS large_test)
+        cairn_register_test(small_test COMMAND $<TARGET_FILE:small_test> LABELS asan threads NEEDS small_test)
+        cairn_seeds_test(small_sim PROGRAM small_test SEED 1 COUNT 20 LONG 5)
+        cairn_script_test(NAME script_test SCRIPT script_test.py LABELS source READS manual.md)
+        cairn_script_test(NAME mount_test SCRIPT mount_test.py LABELS system quick)
+        cairn_script_test(NAME hosts_test SCRIPT mount_test.py LABELS system ci asan)
         """,
+    "tests/costs.txt": "limit programs 100\nlimit quick 100\nlimit ci 100\n"
+                       + "".join(f"{group} {name} 1\n" for group, names in COSTS.items() for name in names.split()),
+    "tests/mount_test.py": "",
     "tests/main.cc": "int status();\nint main() { return status(); }\n",
     "tests/script_test.py": "import helper\nif False:\n    from support.hosts import Host\n",
     "tests/support/hosts.py": "import cluster\n",
     "tests/system/cluster.py": "",
     "tests/helper.py": "",
     "tests/style/check.py": "#!/bin/sh\n",
+    "bin/id": "#!/bin/sh\necho 0\n",  # its system tests need no root
     "bin/chrt": "#!/bin/sh\n",  # at idle priority, a busy machine would delay the run for minutes
 }
 
@@ -55,9 +85,14 @@ FILES = {
 class SmallProject(unittest.TestCase):
     def setUp(self):
         self.root = Path(tempfile.mkdtemp(prefix="cairn-project-"))
-        self.addCleanup(shutil.rmtree, self.root)
-        for name, text in {**FILES, **{name: (SOURCE / name).read_text() for name in COPIED}}.items():
+        self.addCleanup(shutil.rmtree, self.root, ignore_errors=True)
+        # The settings of the run that contains this test must not reach its commands.
+        self.environment = {name: value for name, value in os.environ.items() if name != "CI" and not name.startswith(("CAIRN_", "CTEST_"))}
+        self.environment |= {"PATH": f"{self.root}/bin:/usr/bin:{os.environ['PATH']}", "CCACHE_DIR": f"{self.root}/build/cache"}
+        for name, text in FILES.items():
             self.write(name, text)
+        for path in (path for pattern in COPIED for path in SOURCE.glob(pattern)):
+            self.write(path.relative_to(SOURCE), path.read_text().replace("-c /dev/fuse", "-c /dev/null"))
         self.run_command("git", "init", "-q")
         self.commit()
 
@@ -73,9 +108,10 @@ class SmallProject(unittest.TestCase):
         self.run_command("git", "-c", "user.name=Test", "-c", "user.email=test@example.invalid", "-c", "commit.gpgsign=false", "commit", "-qm", "change")
 
     def run_command(self, *command, status=0):
-        """Returns the output. The settings of the run that contains this test must not reach the command."""
-        environment = {name: value for name, value in os.environ.items() if name != "CI" and not name.startswith(("CAIRN_", "CTEST_"))}
-        environment["PATH"] = f"{self.root}/bin:{environment['PATH']}"
-        done = subprocess.run(command, cwd=self.root, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        """Returns the output."""
+        done = subprocess.run(command, cwd=self.root, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         self.assertEqual(done.returncode, status, done.stdout)
         return done.stdout
+
+    def run_tests(self, *options, status=0):
+        return self.run_command("tests/run.sh", "--no-install", *options, status=status)

@@ -1,3 +1,5 @@
+cairn_instrument(ON)  # much of the tested code is in headers
+
 cairn_test(rpc_test
   SOURCES
     ../runtime/test_worlds.cc

@@ -1,3 +1,5 @@
+cairn_instrument(ON)  # much of the tested code is in headers
+
 cairn_test(runtime_test
   SOURCES
     address_test.cc

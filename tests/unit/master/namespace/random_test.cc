@@ -370,7 +370,7 @@ class RandomOperations : public ::testing::TestWithParam<uint64_t> {};
 
 TEST_P(RandomOperations, MatchTheModelInMemory) {
   RandomTree tree(GetParam(), MemoryStore::in_memory());
-  tree.run(15'000);
+  tree.run(sampled(3000, 15'000));
 }
 
 TEST_P(RandomOperations, MatchTheModelOnLevelDb) {

@@ -1,5 +1,6 @@
 // Names: create, link, unlink, rmdir and rename behave as on Linux.
 #include "common/base/units.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/master/namespace/machine_fixture.h"
 
 namespace cairn {
@@ -150,6 +151,7 @@ TEST_F(Link, ErrorsAreThoseOfLinux) {
 }
 
 TEST_F(Link, HasALimit) {
+  if (only_samples()) GTEST_SKIP() << "it repeats one operation";
   const InodeId f = file(kRootInode, "f");
   // One log entry creates all links, because only the last ones matter.
   std::vector<Command> links;

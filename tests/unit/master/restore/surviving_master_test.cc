@@ -12,6 +12,7 @@
 #include "master/consensus/raft_core.h"
 #include "master/core/command_codec.h"
 #include "master/proto/log_entry.h"
+#include "tests/support/repetitions.h"
 #include "tests/unit/master/consensus/quiet_logs.h"
 
 namespace cairn {
@@ -127,7 +128,7 @@ TEST(SurvivingMaster, ACrashLeavesTheOldMasterOrTheNewOne) {
   constexpr uint64_t kExchange = 60;
   ASSERT_GT(operations, kExchange);
   size_t old = 0, fresh = 0;
-  for (uint64_t stop = 0; stop < operations; stop += stop + kExchange < operations ? 20 : 1) {
+  for (uint64_t stop = 0; stop < operations; stop += stop + kExchange < operations ? 20 : sampled(5, 1)) {
     SCOPED_TRACE(stop);
     MemoryDisk disk;
     make_survivor(disk);
@@ -142,8 +143,8 @@ TEST(SurvivingMaster, ACrashLeavesTheOldMasterOrTheNewOne) {
     if (there == kLeft) EXPECT_TRUE(form(disk));
     if (::testing::Test::HasFailure()) return;
   }
-  EXPECT_GT(old, 10u);
-  EXPECT_GT(fresh, 10u);
+  EXPECT_GT(old, sampled(1u, 10u));
+  EXPECT_GT(fresh, sampled(1u, 10u));
 }
 
 }  // namespace

@@ -15,5 +15,5 @@ cairn_test(master_service_test
     waiting_master_test.cc
   DEPS cairn::master_service)
 
-cairn_script_test(NAME master_program_test SCRIPT program_test.py NEEDS cairn-master READS deploy/config)
+cairn_script_test(NAME master_program_test SCRIPT program_test.py LABELS asan NEEDS cairn-master READS deploy/config)
 cairn_long_test(master_service_journals_random_long_test PROGRAM master_service_test SOURCE journals_random_test.cc)

@@ -336,12 +336,12 @@ class SharedTree : public ::testing::TestWithParam<uint64_t> {
 };
 
 TEST_P(SharedTree, IsOneForAllSessions) {
-  for (int step = 0; step < 1000 && !HasFailure(); ++step) {
+  for (int step = 0; step < sampled(400, 1000) && !HasFailure(); ++step) {
     SCOPED_TRACE("step " + std::to_string(step));
     one_step();
   }
   if (!HasFailure()) compare_all();
-  EXPECT_GT(told(), 20u) << "the journals were hardly used";
+  EXPECT_GT(told(), sampled(8u, 20u)) << "the journals were hardly used";
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, SharedTree, ::testing::Range<uint64_t>(1, repetitions(3, 7)));

@@ -1,0 +1,63 @@
+"""The budget of the tests: what is measured and recorded, and which tables are refused."""
+
+import re
+import unittest
+
+from small_project import SmallProject
+
+# The script leaves a daemon behind, which uses one second of processor time.
+WITH_DAEMON = """
+import os, time
+reader, writer = os.pipe()
+if os.fork() == 0:
+    if os.fork() == 0:
+        os.setsid()
+        while time.process_time() < 1:
+            pass
+    os._exit(0)
+os.close(writer)
+os.read(reader, 1)
+"""
+
+
+class Budget(SmallProject):
+    def table(self):
+        return (self.root / "tests/costs.txt").read_text()
+
+    def test_each_fault_of_the_table_is_named(self):
+        self.run_command("cmake", "--preset", "release")
+        self.run_command("tests/runner/budget.py", "check")
+        table = self.table()
+        for old, new, message in (("limit ci 100", "limit ci 2", "the tier ci takes 7 s, and its limit is 2 s"),
+                                  ("release test large_test 1", "release test large_test 31", "large_test (release) takes 31 s"),
+                                  ("ci tsan test small_test 1", "", "no row 'ci tsan test small_test'"),
+                                  ("quick release build cairn_large 1", "", "no row 'quick release build cairn_large'"),
+                                  ("quick release test large_test", "ci release test large_test", "'ci release test large_test' belongs to no test"),
+                                  ("test large_test 1", "test large_test 1,5", "expected 'TIER PRESET")):
+            with self.subTest(message):
+                self.write("tests/costs.txt", table.replace(old, new))
+                self.assertIn(message, self.run_command("tests/runner/budget.py", "check", status=1))
+
+    def test_record_counts_daemons_and_keeps_the_other_rows(self):
+        self.write("tests/helper.py", WITH_DAEMON)
+        self.write("tests/costs.txt", re.sub(r".* cairn_large 1\n", "", self.table()).replace("script_test", "removed_test"))
+        self.assertIn("FAILED: budget", self.run_tests(status=1))
+        self.run_tests("--record")
+        self.assertGreaterEqual(float(re.search(r"script_test +(\S+)", self.table())[1]), 1)
+        self.assertRegex(self.table(), r"ci +tsan +test +small_test +1\.0\n")
+        self.run_command("tests/runner/budget.py", "check")
+
+    def test_a_slower_machine_changes_only_the_row_of_a_slower_test(self):
+        names = [f"test{number}" for number in range(12)]
+        self.write("tests/CMakeLists.txt", "".join(f"cairn_register_test({name} COMMAND true)\n" for name in names))
+        self.write("tests/costs.txt", self.table() + "".join(f"quick release test {name} 5\n" for name in names))
+        self.run_command("cmake", "--preset", "release")
+        for name in names:
+            self.write(f"results/release-unit/{name}.cost", "0 60" if name == "test0" else "0 15")
+        self.assertEqual(re.findall(r"(\S+) .* twice its share", self.run_command("tests/runner/budget.py", "compare", "results")), ["test0"])
+        self.run_command("tests/runner/budget.py", "record", "results")
+        self.assertEqual(re.findall(r" test\d+ +(\S+)", self.table()), ["20.0"] + 11 * ["5.0"])
+
+
+if __name__ == "__main__":
+    unittest.main()
