@@ -60,7 +60,13 @@ MemoryDisk::NodePtr MemoryDisk::make_node(bool folder) {
 
 Result<void> MemoryDisk::check_working(const std::string& doing) const {
   if (failing_ || frozen_ || detached_) return Error(ErrorCode::kIo, doing + ": the disk has failed");
+  if (shortage_ == Shortage::kMemory) return errno_error(doing, std::make_error_code(std::errc::not_enough_memory));
   return {};
+}
+
+Result<void> MemoryDisk::check_can_open(const std::string& path) const {
+  if (shortage_ != Shortage::kDescriptors) return {};
+  return errno_error("opening " + path, std::make_error_code(std::errc::too_many_files_open));
 }
 
 void MemoryDisk::spend(Duration fixed, uint64_t bytes) {
@@ -150,6 +156,7 @@ Result<MemoryDisk::Place> MemoryDisk::find_place(const std::string& path, const 
 
 Result<std::unique_ptr<File>> MemoryDisk::open(const std::string& path, OpenFlags flags) {
   std::lock_guard lock(mutex_);
+  if (Result<void> can = check_can_open(path); !can) return can.error();
   Result<Place> place = find_place(path, "opening " + path);
   if (!place) return place.error();
   if (place->node && flags.create && flags.exclusive) return Error(ErrorCode::kExists, path);
@@ -183,6 +190,7 @@ Result<uint64_t> MemoryDisk::file_size(const std::string& path) {
 
 Result<std::vector<std::string>> MemoryDisk::list(const std::string& folder) {
   std::lock_guard lock(mutex_);
+  if (Result<void> can = check_can_open(folder); !can) return can.error();
   Result<NodePtr> node = find_folder(folder, "listing " + folder);
   if (!node) return node.error();
   std::vector<std::string> names;
@@ -241,6 +249,7 @@ Result<void> MemoryDisk::remove_tree_locked(const std::string& path) {
 
 Result<void> MemoryDisk::remove_tree(const std::string& path) {
   std::lock_guard lock(mutex_);
+  if (Result<void> can = check_can_open(path); !can) return can.error();
   return remove_tree_locked(path);
 }
 
@@ -287,6 +296,7 @@ bool MemoryDisk::is_same_file(const std::string& first, const std::string& secon
 
 Result<void> MemoryDisk::sync_folder(const std::string& folder) {
   std::lock_guard lock(mutex_);
+  if (Result<void> can = check_can_open(folder); !can) return can.error();
   Result<NodePtr> node = find_folder(folder, "syncing the directory " + folder);
   if (!node) return node.error();
   return change("syncing the directory " + folder, [&] {
@@ -336,6 +346,7 @@ Result<DiskSpace> MemoryDisk::space(const std::string& folder) {
 
 Result<std::unique_ptr<FolderLock>> MemoryDisk::lock_folder(const std::string& folder) {
   std::lock_guard lock(mutex_);
+  if (Result<void> can = check_can_open(folder); !can) return can.error();
   Result<NodePtr> node = find_folder(folder, "locking " + folder);
   if (!node) return node.error();
   if ((*node)->locked) return Error(ErrorCode::kBusy, folder + " is in use by another process");
@@ -405,6 +416,11 @@ void MemoryDisk::fail_write_back(Node& node) {
   node.content.fail_sync();
   for (auto& [name, child] : node.names)
     fail_write_back(*child);
+}
+
+void MemoryDisk::set_shortage(Shortage shortage) {
+  std::lock_guard lock(mutex_);
+  shortage_ = shortage;
 }
 
 bool MemoryDisk::failing() const {

@@ -77,6 +77,12 @@ class MemoryDisk final : public Disk {
   // The same for all unsynced data: the kernel fails to write it in the background, and no program gets the error.
   void fail_write_back();
 
+  // The process lacks a resource, while the disk is intact. Without descriptors, the calls that open a file or a
+  // directory fail as with EMFILE. Without memory, all calls fail as with ENOMEM. They have no effect. crash() and
+  // heal() do not end the shortage.
+  enum class Shortage { kNone, kDescriptors, kMemory };
+  void set_shortage(Shortage shortage);
+
   // While the disk is frozen, every operation fails with kIo and is not counted. The simulator freezes the disk while
   // it destroys a crashed program: destructors must not write what a killed process would not have written.
   void set_frozen(bool frozen);
@@ -110,6 +116,7 @@ class MemoryDisk final : public Disk {
   // Call all of these with mutex_ held.
   Result<NodePtr> find(const std::string& path) const;
   Result<void> check_working(const std::string& doing) const;
+  Result<void> check_can_open(const std::string& path) const;
   // These three begin with check_working().
   Result<NodePtr> find_node(const std::string& path, const std::string& doing) const;
   Result<NodePtr> find_folder(const std::string& path, const std::string& doing) const;
@@ -150,6 +157,7 @@ class MemoryDisk final : public Disk {
   LastOperation last_operation_ = LastOperation::kHasNoEffect;
   bool failing_ = false;
   bool fail_next_sync_ = false;
+  Shortage shortage_ = Shortage::kNone;
   bool frozen_ = false;
   bool detached_ = false;
   bool nothing_cached_ = false;
