@@ -476,12 +476,15 @@ void SimNetwork::knock(std::shared_ptr<Dial> dial) {
   SimNode& target = dial->target;
   auto found = listening_.find(dial->key);
   bool full = found != listening_.end() && found->second->queue.size() >= kBacklogMax;
-  if (full || !target.powered_ || blocked(dial->node, target) || blocked(target, dial->node)) {
+  const uint64_t caller = target.firewall_.contains(dial->node.index_) ? dial->node.index_ : 0;
+  const Firewall rule = &target == &dial->node ? Firewall::kOpen : target.firewall_.at(caller);
+  if (full || rule == Firewall::kDrops || !target.powered_ || blocked(dial->node, target) ||
+      blocked(target, dial->node)) {
     later(kKnockAgain, "knock", 1, [this, dial] { knock(dial); });
     return;
   }
   Duration back = latency(target, dial->node);
-  if (found == listening_.end()) {
+  if (found == listening_.end() || rule == Firewall::kRejects) {
     later(back, "refuse", 0, [dial] {
       dial->done.set(Error(ErrorCode::kUnavailable, "connecting to " + dial->name + ": connection refused"));
     });

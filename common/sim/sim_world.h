@@ -73,6 +73,13 @@ enum class Crash {
   kPowerKeepsPart,  // a random part of it is kept; the boot id changes
 };
 
+// What a firewall does with new connections. Established ones pass.
+enum class Firewall {
+  kOpen,
+  kDrops,    // connecting times out
+  kRejects,  // connecting fails immediately
+};
+
 class Simulator {
  public:
   explicit Simulator(uint64_t seed, SimOptions options = {});
@@ -171,6 +178,9 @@ class SimNode final : public World {
   Simulator& simulator() { return simulator_; }
   SimLink& uplink() { return uplink_; }
   SimLink& downlink() { return downlink_; }
+  // For connections to this node from `caller`, or else from all other nodes. The node can still call others. The rule
+  // outlasts crashes and unblock_all().
+  void set_firewall(Firewall rule, const SimNode* caller = nullptr) { firewall_[caller ? caller->index_ : 0] = rule; }
 
   // Starts the process; the factory runs as its first event. Without an argument, the factory of the last start is
   // used. If there was none, the process runs only spawned tasks.
@@ -232,6 +242,7 @@ class SimNode final : public World {
   MountedDisks disks_;
   SimLink uplink_;
   SimLink downlink_;
+  std::map<uint64_t, Firewall> firewall_ = {{0, Firewall::kOpen}};  // by the caller's index; 0: all others
   std::unique_ptr<Metrics> metrics_;
   std::unique_ptr<Loop> loop_;
   std::unique_ptr<Transport> transport_;
