@@ -39,6 +39,8 @@ class ServersByLabel {
   // A missing or broken disk only disables its own server, if there are others.
   Task<Result<void>> start();
   Task<void> stop();
+  // In the order of the settings. Null while it does not run. A restart destroys it.
+  ChunkServer* server(size_t number = 0) const { return parts_[number]->server.get(); }
 
  private:
   struct Part {

@@ -70,6 +70,7 @@ Result<void> MemoryDisk::check_can_open(const std::string& path) const {
 }
 
 void MemoryDisk::spend(Duration fixed, uint64_t bytes) {
+  accessed_ = true;
   cost_ += fixed;
   if (speed_.bytes_per_second > 0) {
     cost_ +=
@@ -463,16 +464,23 @@ void MemoryDisk::set_speed(DiskSpeed speed) {
   speed_ = speed;
 }
 
+void MemoryDisk::hang_until(TimePoint end) {
+  const std::lock_guard lock(mutex_);
+  hangs_until_ = end;
+}
+
 Duration MemoryDisk::take_cost() {
   std::lock_guard lock(mutex_);
+  accessed_ = false;
   return std::exchange(cost_, Duration::zero());
 }
 
 Duration MemoryDisk::take_delay(TimePoint now) {
   const std::lock_guard lock(mutex_);
   const Duration cost = std::exchange(cost_, Duration::zero());
-  if (!speed_.queues || cost == Duration::zero()) return cost;
-  busy_until_ = std::max(busy_until_, now) + cost;
+  const TimePoint begin = std::exchange(accessed_, false) ? std::max(now, hangs_until_) : now;
+  if (!speed_.queues || cost == Duration::zero()) return begin - now + cost;
+  busy_until_ = std::max(busy_until_, begin) + cost;
   return busy_until_ - now;
 }
 

@@ -98,6 +98,8 @@ class MemoryDisk final : public Disk {
   Result<void> flip_byte(const std::string& path, uint64_t offset);
 
   void set_speed(DiskSpeed speed);
+  // Jobs that read or change the disk do not end before `end`, in the simulator's time. Their changes are not delayed.
+  void hang_until(TimePoint end);
   // The time that the operations since the last call would have taken.
   Duration take_cost();
   // The same for operations that begin at `now`, with their time in the disk's queue.
@@ -164,6 +166,8 @@ class MemoryDisk final : public Disk {
   bool keeps_extents_ = false;
   DiskSpeed speed_;
   Duration cost_ = Duration::zero();
+  bool accessed_ = false;  // since the cost was last taken
+  TimePoint hangs_until_{};
   TimePoint busy_until_{};
   std::pair<uint64_t, uint64_t> head_;  // the node and offset at which the last transfer ended
   DiskCounters counters_;

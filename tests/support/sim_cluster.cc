@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "chunkserver/servers_by_label.h"
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/sim/memory_store.h"
@@ -44,16 +45,24 @@ struct AdministratorProgram {
   TaskGroup tasks;
 };
 
+// With watched disks, the server is restarted as in the real program, so that they can return.
 struct ServerProgram {
-  ServerProgram(World& world, ChunkServerSettings settings)
-      : server(world, std::move(settings)), tasks(world.executor(), world.clock()) {
-    tasks.spawn(run(*this));
+  ServerProgram(World& world, const ChunkServerSettings& settings) : tasks(world.executor(), world.clock()) {
+    if (settings.store.watched) {
+      restarting.emplace(world, std::vector{settings}, "", settings.on_fatal);
+    } else {
+      plain.emplace(world, settings);
+    }
+    tasks.spawn(run(plain ? plain->start() : restarting->start()));
   }
-  static Task<void> run(ServerProgram& self) {
-    Result<void> started = co_await self.server.start();
+  Task<void> run(Task<Result<void>> start) {
+    const Result<void> started = co_await std::move(start);
     if (!started) log_warning("sim.server_failed", "error={}", quoted(started.error().message()));
   }
-  ChunkServer server;
+  ChunkServer* server() { return plain ? &*plain : restarting->server(); }
+
+  std::optional<ChunkServer> plain;
+  std::optional<ServersByLabel> restarting;
   TaskGroup tasks;
 };
 
@@ -248,7 +257,7 @@ std::optional<size_t> SimCluster::leading_master() {
 
 ChunkServer* SimCluster::chunk_server(size_t i) {
   ServerProgram* program = servers_[i]->running() ? servers_[i]->program<ServerProgram>() : nullptr;
-  return program ? &program->server : nullptr;
+  return program ? program->server() : nullptr;
 }
 
 size_t SimCluster::registered_servers() {

@@ -97,6 +97,10 @@ class SimCluster {
   // Pulls a disk out, or puts it back with its data. A chunkserver that runs is killed and started again, because its
   // store would still answer from memory. Without any disk, it stays down until the test starts it.
   void set_disk_lost(size_t i, size_t disk, bool lost);
+  // The chunkserver gives the disk up, and takes it back, only with `server.store.watched`.
+  void hang_disk(size_t i, size_t disk, Duration time) {
+    servers_[i]->disks().at(disk).hang_until(simulator_.now() + time);
+  }
 
   // ---- the group of masters
   // True for members, and for masters that are being added; false for removed ones. A program that starts gets the
