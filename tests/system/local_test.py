@@ -154,8 +154,10 @@ def a_dead_mount_is_mounted_again(cluster):
     assert "already mounted" in run([CAIRN, *again]).stdout
     record = cluster.mount_pids(mnt)
     os.stat(mnt)  # the kernel's cache must not make the mount look alive
-    os.kill(int(record["pid"]), signal.SIGSTOP)
-    for process in ("guardian_pid", "pid"):  # each would remove the mount after the other's end
+    # Each process would remove the mount after the other's end. Only the watchdog can be kept stopped: Linux continues
+    # a stopped process group when its parent ends.
+    os.kill(int(record["guardian_pid"]), signal.SIGSTOP)
+    for process in ("pid", "guardian_pid"):
         os.kill(int(record[process]), signal.SIGKILL)
         wait_ended(process, int(record[process]))
     run([CAIRN, *again])
