@@ -160,9 +160,7 @@ int complain(const Error& error) {
 // --new-directory: accepts an empty directory in place of one that contained chunks.
 int make_directory(const std::string& folder) {
   Result<void> made = check_data_place(folder);
-  if (std::optional<std::string> place = unmounted_above(folder); made && place) {
-    made = Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
-  }
+  if (made) made = check_disk_is_mounted(folder);
   if (made) made = prepare_data_folder(*make_posix_disk(), folder, make_system_random()->next_id());
   if (!made) return complain(made.error());
   // Root has created the file, but the server may run as another user.

@@ -93,7 +93,7 @@ std::optional<std::string> unmounted_above(const std::string& folder, const std:
   if (wanted.empty()) return std::nullopt;
   const auto mounted = places_in(mounts);
   std::error_code failed;
-  std::filesystem::path place = std::filesystem::weakly_canonical(folder, failed);
+  std::filesystem::path place = std::filesystem::weakly_canonical(std::filesystem::absolute(folder, failed), failed);
   if (failed) return std::nullopt;
   for (; place.has_relative_path(); place = place.parent_path()) {
     const std::string name = place.string();
@@ -101,6 +101,12 @@ std::optional<std::string> unmounted_above(const std::string& folder, const std:
     if (wanted.contains(name)) return name;
   }
   return std::nullopt;
+}
+
+Result<void> check_disk_is_mounted(const std::string& folder) {
+  const std::optional<std::string> place = unmounted_above(folder);
+  if (!place) return {};
+  return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
 }
 
 std::string filesystem_of(const std::string& folder, const std::string& mounts) {

@@ -20,6 +20,8 @@ Result<void> check_filesystem_type(uint64_t type, const std::string& folder);
 // end up on the wrong disk.
 std::optional<std::string> unmounted_above(const std::string& folder, const std::string& fstab = "/etc/fstab",
                                            const std::string& mounts = "/proc/self/mounts");
+// kBusy, with the remedy, if unmounted_above() finds a directory. Call it before a server's data is created.
+Result<void> check_disk_is_mounted(const std::string& folder);
 
 // The type of the filesystem of a directory, such as "ext4"; empty: unknown. Btrfs without copy-on-write, on which
 // rewriting data frees no space, is "btrfs (nodatacow)".

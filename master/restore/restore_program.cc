@@ -12,6 +12,7 @@
 
 #include "common/base/log.h"
 #include "common/base/quantity.h"
+#include "common/runtime/data_place.h"
 #include "common/runtime/folder_owner.h"
 #include "common/runtime/real_world.h"
 #include "common/tls/tls_settings.h"
@@ -146,6 +147,7 @@ int run_restore_program(int argc, char** argv) {
     if (!server) return fail(server.error(), 2);
     servers.push_back(std::move(*server));
   }
+  if (const Result<void> mounted = check_disk_is_mounted(arguments.folder); !mounted) return fail(mounted.error());
   const FolderOwner owner(arguments.folder);
   const int status =
       run_for_master(arguments.folder, [&](RealWorld& world) { return restore(world, arguments, std::move(servers)); });

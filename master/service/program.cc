@@ -21,6 +21,7 @@
 #include "common/runtime/resource_limits.h"
 #include "common/runtime/task_group.h"
 #include "common/tls/tls_settings.h"
+#include "master/consensus/master_folder.h"
 #include "master/service/master_server.h"
 #include "master/service/own_group.h"
 #include "master/service/prepare_folder.h"
@@ -266,6 +267,9 @@ int run_master_program(int argc, char** argv) {
   std::unique_ptr<RealWorld> world = RealWorld::make({.poll = settings.poll});
   RealWorld& real = *world;
   set_build_info(real.metrics(), settings.master.program);
+  // The status must not be 2, so that systemd starts the master again until its disk is mounted.
+  const Result<void> mounted = check_disk_is_mounted(master.folder);
+  if (!mounted && !read_master_identity(real.disk(), master.folder)) return fail_start(mounted.error());
   Result<std::shared_ptr<Credentials>> credentials =
       use_tls(real, settings.tls, PeerRole::kMaster, {tls_folder_beside(settings.master.folder)});
   if (!credentials) return fail_start(credentials.error());

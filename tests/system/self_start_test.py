@@ -106,5 +106,23 @@ def masters_find_each_other_and_never_create_a_second_cluster(cluster):
         servers.kill(*servers.processes)
 
 
+def a_master_waits_for_its_disk(cluster):
+    disk, fstab, address = f"{cluster.folder}/disk", f"{cluster.folder}/etc/fstab", f"unix:{cluster.folder}/master.sock"
+    for directory in (disk, os.path.dirname(fstab)):
+        os.mkdir(directory)
+    write(fstab, f"UUID=1 {disk} ext4 nofail 0 2\n".encode())
+    with_fstab = ["unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc && exec "$@"', os.path.dirname(fstab), f"{BIN}/cairn-master"]
+    settings = [f"--set=master.folder={disk}/master", f"--set=master.listen={address}", "--set=tls.mode=off"]
+    prepare = [*settings, "--init", "--prepare"]
+    for words in (prepare, [*settings, f"--set=master.group={address}"], [*settings, "--init"], [*settings, "--join"],
+                  ["import", "dump", "--folder", f"{disk}/master", "--address", address]):
+        done = run([*with_fstab, *words], check=False)
+        assert done.returncode == 1 and f"{disk}, but it is not mounted" in done.stdout, (words, done.stdout)
+        assert os.listdir(disk) == []
+    run(["mount", "-t", "tmpfs", "cairn-test", disk])
+    cluster.disks.append(disk)
+    run([*with_fstab, *prepare])
+
+
 if __name__ == "__main__":
-    main([masters_find_each_other_and_never_create_a_second_cluster])
+    main([masters_find_each_other_and_never_create_a_second_cluster, a_master_waits_for_its_disk])

@@ -123,9 +123,8 @@ Result<void> check_new_directory(const std::string& folder) {
   const stdfs::path disk = stdfs::path(folder).parent_path();
   if (!stdfs::is_directory(disk, ignored))
     return Error(ErrorCode::kNotFound, disk.string() + " is not a directory: create it, and mount the disk there");
-  if (const std::optional<std::string> place = unmounted_above(folder))
-    return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
-  const Result<void> fits = check_data_place(folder);
+  Result<void> fits = check_disk_is_mounted(folder);
+  if (fits) fits = check_data_place(folder);
   return fits ? check_visible(folder) : fits;
 }
 
@@ -379,8 +378,8 @@ Result<std::string> Join::as_master() {
   std::vector<Address> others = masters_;
   std::erase(others, *own);
   const bool prepared = master_is_prepared(*config);
-  if (const std::optional<std::string> place = prepared ? std::nullopt : unmounted_above(config->text("master.folder")))
-    return Error(ErrorCode::kBusy, "/etc/fstab has a disk for " + *place + ", but it is not mounted: mount it first");
+  if (!prepared) done = check_disk_is_mounted(config->text("master.folder"));
+  if (!done) return done.error();
   const bool had_data = unit.enabled() || unit.has_process();
   const Result<bool> creates = prepared ? Result<bool>(false) : must_create_cluster(*own, others, had_data);
   if (!creates) return creates.error();
