@@ -31,5 +31,6 @@ cairn_library(runtime
     tcp_transport.cc
     thread_pool.cc
     timer_queue.cc
+    written_output.cc
   DEPS cairn::base
   PRIVATE_DEPS cairn::asio)

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/runtime/written_output.h"
 #include "fs/admin/mirror/mirror_commands.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/commands.h"
@@ -27,7 +28,8 @@ int send_to_output(const StreamArguments& arguments) {
   const Result<uint64_t> bytes = send_stream(arguments.place, since, arguments.dry_run);
   if (!bytes) return complain_about("send", arguments.place.path, bytes.error());
   if (arguments.dry_run) print_line("{} bytes ({})", *bytes, human_bytes(*bytes));
-  return kExitOk;
+  const Result<void> synced = sync_output(STDOUT_FILENO, "standard output");
+  return synced ? kExitOk : complain("send", synced.error().in("the stream is incomplete"));
 }
 
 void print_checked(const mirror::Begin& begin, uint64_t bytes) {

@@ -1,11 +1,11 @@
 // cairn: the command line. If it is called as mount.cairn, it is the helper of mount(8).
 #include <algorithm>
-#include <cstdio>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "common/base/version.h"
+#include "common/runtime/written_output.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/mount_words.h"
@@ -75,9 +75,7 @@ int main(int argc, char** argv) {
     status = app.exit(error) == 0 ? cairn::kExitOk : usage;
   }
   // A script must not mistake a truncated token or JSON document for the whole.
-  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
-    cairn::complain("standard output is incomplete: check whether its disk is full");
+  if (!cairn::close_standard_output("cairn"))
     status = app.got_subcommand("fsck") ? status | cairn::kExitNotChecked : cairn::kExitFailed;
-  }
   return helper ? cairn::mount_helper_status(status) : status;
 }

@@ -14,6 +14,7 @@
 #include "common/base/version.h"
 #include "common/http/http_client.h"
 #include "common/runtime/posix_disk.h"
+#include "common/runtime/written_output.h"
 #include "fs/admin/cluster/masters.h"
 #include "fs/admin/doctor/secrets.h"
 #include "fs/admin/doctor/tool_output.h"
@@ -123,7 +124,9 @@ Result<std::vector<std::string>> write_bundle(const std::string& path, Documents
   if (!archive) return errno_error(path);
   add_machine(documents);
   std::erase_if(documents, [](const auto& document) { return document.second.empty(); });
-  if (const Result<void> written = write_documents(documents, archive.fd()); !written) {
+  Result<void> written = write_documents(documents, archive.fd());
+  if (written) written = sync_output(archive.fd(), path);
+  if (!written) {
     ::unlink(path.c_str());
     return written.error();
   }

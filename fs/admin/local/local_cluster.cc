@@ -68,7 +68,7 @@ Result<uint16_t> free_port() {
 Result<void> write_text(const std::string& path, const std::string& text) {
   std::ofstream out(path, std::ios::trunc);
   out << text;
-  out.flush();
+  out.close();
   if (!out) return errno_error("writing " + path);
   return {};
 }

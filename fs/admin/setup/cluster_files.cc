@@ -15,6 +15,7 @@
 
 #include "common/base/random.h"
 #include "common/runtime/boot_clock.h"
+#include "common/runtime/written_output.h"
 #include "common/tls/credentials.h"
 #include "common/tls/tls_settings.h"
 #include "fs/admin/cluster/masters.h"
@@ -59,8 +60,9 @@ Result<void> write_file(const std::string& path, const std::string& text, mode_t
   }
   Result<void> result;
   if (written != text.size() || ::fchmod(fd, mode) != 0 || ::fsync(fd) != 0) result = errno_error("writing " + path);
-  ::close(fd);
   if (result && force && ::rename(target.c_str(), path.c_str()) != 0) result = errno_error("replacing " + path);
+  if (result) result = sync_output(fd, path);  // for its name
+  if (::close(fd) != 0 && result) result = errno_error("closing " + path);
   if (!result) ::unlink(target.c_str());
   return result;
 }
