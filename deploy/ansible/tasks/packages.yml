@@ -41,8 +41,14 @@
   register: installed
   changed_when: "'Setting up' in installed.stdout"
 
+# Ansible's module needs dnf's Python library. RHEL 8 has that only for Python 3.6, which Ansible 2.17 cannot use.
+# The first command refuses a downgrade, as apt does.
 - name: Install the packages with dnf
   when: ansible_facts.pkg_mgr != 'apt'
-  ansible.builtin.dnf:
-    name: [/var/cache/cairn-packages/1.rpm, /var/cache/cairn-packages/2.rpm, /var/cache/cairn-packages/3.rpm]
-    disable_gpg_check: true
+  ansible.builtin.shell: |
+    rpm --upgrade --test --replacepkgs --nodeps --nosignature /var/cache/cairn-packages/[123].rpm &&
+      dnf install -y --setopt=localpkg_gpgcheck=0 /var/cache/cairn-packages/[123].rpm
+  environment:
+    LC_ALL: C
+  register: installed_rpm
+  changed_when: "'Nothing to do' not in installed_rpm.stdout ~ installed_rpm.stderr"
