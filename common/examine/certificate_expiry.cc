@@ -6,6 +6,7 @@
 #include <ranges>
 #include <utility>
 
+#include "common/proto/warnings.h"
 #include "common/tls/certificate.h"
 
 namespace cairn {
@@ -49,14 +50,15 @@ std::string end_and_holders(int64_t end_ns, const Sharers& sharers, WallTime now
   return text + ")";
 }
 
-CertificateWarning renewal_warning(const Sharers& sharers, uint64_t warn_before_ms, WallTime now) {
+Warning renewal_warning(const Sharers& sharers, uint64_t warn_before_ms, WallTime now) {
   const CertificateUse& use = *sharers.first;
-  CertificateWarning warning{
-      .text = fmt::format("the {} certificate {}{}", use.role, use.name.empty() ? "" : "'" + use.name + "' ",
-                          end_and_holders(use.expires, sharers, now)),
-      .remedy = fmt::format("run 'cairn cluster issue CA_DIRECTORY --role {} --name {} --force' and replace the files; "
-                            "no restart is needed",
-                            use.role, use.name.empty() ? "NAME" : use.name)};
+  Warning warning = make_warning(
+      WarningCode::kCertificateExpiring,
+      fmt::format("the {} certificate {}{}", use.role, use.name.empty() ? "" : "'" + use.name + "' ",
+                  end_and_holders(use.expires, sharers, now)),
+      fmt::format("run 'cairn cluster issue CA_DIRECTORY --role {} --name {} --force' and replace the files; "
+                  "no restart is needed",
+                  use.role, use.name.empty() ? "NAME" : use.name));
   if (use.issued != 0 && use.expires >= now.ns && is_within(use.issued, use.expires, warn_before_ms + 1))
     warning.remedy += ". If its short life is intended, lower master.certificate_warning";
   return warning;
@@ -81,7 +83,7 @@ void add_if_expiring(ExpiringCertificates& expiring, CertificateUse use, WallTim
   if (is_within(now.ns, end_of(use).ns, expiring.warn_before_ms)) expiring.uses.push_back(std::move(use));
 }
 
-std::vector<CertificateWarning> certificate_warnings(const ExpiringCertificates& expiring, WallTime now) {
+std::vector<Warning> certificate_warnings(const ExpiringCertificates& expiring, WallTime now) {
   std::vector<Sharers> authorities;
   std::vector<Sharers> certificates;
   for (const CertificateUse& use : expiring.uses) {
@@ -91,12 +93,12 @@ std::vector<CertificateWarning> certificate_warnings(const ExpiringCertificates&
       add_sharer(authorities, use, has_same_authority);
     if (!limited) add_sharer(certificates, use, has_same_certificate);
   }
-  std::vector<CertificateWarning> warnings;
+  std::vector<Warning> warnings;
   for (const Sharers& sharers : authorities | std::views::take(kCertificatesNamedMax)) {
-    warnings.push_back(
-        {.text =
-             "the cluster's certificate authority " + end_and_holders(sharers.first->authority_expires, sharers, now),
-         .remedy = "replace it and all certificates, as in \"Replace the certificate authority\" in security.md"});
+    warnings.push_back(make_warning(
+        WarningCode::kCertificateExpiring,
+        "the cluster's certificate authority " + end_and_holders(sharers.first->authority_expires, sharers, now),
+        "replace it and all certificates, as in \"Replace the certificate authority\" in security.md"));
   }
   uint64_t unnamed = expiring.omitted;
   for (const Sharers& sharers : certificates) {
@@ -107,8 +109,9 @@ std::vector<CertificateWarning> certificate_warnings(const ExpiringCertificates&
     }
   }
   if (unnamed > 0) {
-    warnings.push_back({.text = fmt::format("{} more servers or mounts use certificates that expire soon", unnamed),
-                        .remedy = "see 'certificates' and 'sessions' in 'cairn status --json'"});
+    warnings.push_back(
+        make_warning(WarningCode::kCertificateExpiring,
+                     fmt::format("{} more servers or mounts use certificates that expire soon", unnamed)));
   }
   return warnings;
 }

@@ -16,13 +16,7 @@ WallTime end_of(const CertificateUse& use);
 // Appends `use` if it ends within `expiring.warn_before_ms`.
 void add_if_expiring(ExpiringCertificates& expiring, CertificateUse use, WallTime now);
 
-struct CertificateWarning {
-  std::string text;
-  std::string remedy;
-
-  std::string sentence() const { return text + ": " + remedy; }
-};
 // One warning per CA and per certificate, in the order of their first uses. Their number and lengths are limited.
-std::vector<CertificateWarning> certificate_warnings(const ExpiringCertificates& expiring, WallTime now);
+std::vector<Warning> certificate_warnings(const ExpiringCertificates& expiring, WallTime now);
 
 }  // namespace cairn

@@ -39,8 +39,8 @@ add_custom_command(
   VERBATIM)
 add_custom_target(cairn_generated DEPENDS ${generated})
 
-# The plain types alone, for pure code.
-cairn_library(messages DEPS cairn::base)
+# The plain types and the warnings, for pure code.
+cairn_library(messages SOURCES warnings.cc DEPS cairn::base)
 add_dependencies(cairn_messages cairn_generated)
 
 # Cap'n Proto is an implementation detail: targets that link cairn::proto see only plain types and codec.h.

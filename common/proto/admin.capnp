@@ -97,6 +97,15 @@ struct ExpiringCertificates {
   omitted @2 :UInt64;             # number of further ones
 }
 
+struct Warning {
+  # Something that needs an administrator's attention. warnings.h creates them.
+
+  code @0 :Text;                  # stable, such as "cannot_write"; not an enum, so that older commands show new codes
+  level @1 :Text;                 # "warning" or "critical"
+  text @2 :Text;                  # for people: what is wrong
+  remedy @3 :Text;                # for people: what to do
+}
+
 struct StatusReply {
   cluster @0 :UInt64 $as("ClusterId");
   program @1 :Text;               # of the master, with its version
@@ -108,7 +117,7 @@ struct StatusReply {
   health @7 :ChunkHealth;
   servers @8 :List(ServerStatus);
   sessions @9 :List(SessionStatus);
-  warnings @10 :List(Text);       # sentences for people
+  warnings @10 :List(Text);       # `codedWarnings` as sentences, for commands up to 0.5.0
   sessionsTotal @11 :UInt64;      # 0: a master of 0.1.0, which lists all of them
   moreSessions @12 :Bool;         # there are sessions after the last one in `sessions`
   repair @13 :RepairStatus;
@@ -123,6 +132,7 @@ struct StatusReply {
   certificates @21 :ExpiringCertificates $optional;  # null: a master up to 0.4.0
   survival @22 :Survivals.Survival $optional;  # null: a master up to 0.4.0
   mirrors @23 :List(Mirror.MirrorStatus);
+  codedWarnings @24 :List(Warning) $omitDefault;  # always empty from a master up to 0.5.0, so use warnings_of()
 }
 
 struct InfoRequest {

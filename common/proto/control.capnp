@@ -18,7 +18,7 @@ struct DiskReport {
   totalBytes @2 :UInt64;
   freeBytes @3 :UInt64;           # as in SpaceReport
   chunks @4 :UInt64;
-  state @5 :Text;                 # "ok", "draining", "empty", "slow", "failed"
+  state @5 :Text;                 # "ok", "draining", "empty" or "failed"; read it with disk_state()
   reason @6 :Text;                # of the state, for people
   description @7 :Text;           # of the disk, by the operating system
   smart @8 :Text;                 # the disk's own health report; empty: unknown

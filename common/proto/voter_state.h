@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "common/base/units.h"
 #include "common/proto/messages.h"
 
 namespace cairn {
@@ -34,6 +35,18 @@ inline VoterState voter_state(const MasterStatusReply* own, const MasterStatusRe
   }
   if (own->disk_low) return VoterState::kDiskFull;
   return own->stalled || own->applied < required ? VoterState::kBehind : VoterState::kCounts;
+}
+
+// Whether one more failure would stop a group of several masters.
+inline bool has_no_spare_voter(size_t working, size_t voters) {
+  return voters > 1 && working <= voters / 2 + 1;
+}
+
+// False once the disk is full.
+inline bool is_disk_nearly_full(const MasterStatusReply& own) {
+  // Masters need little space: with this much left, even a large disk that is nearly full needs no warning.
+  constexpr uint64_t kEnoughBytes = 10 * kGiB;
+  return !own.disk_low && own.disk_free_bytes < std::min(own.disk_total_bytes / 10, kEnoughBytes);
 }
 
 }  // namespace cairn

@@ -32,17 +32,16 @@ struct MasterArguments {
 Task<int> show_group(RealWorld& world, std::vector<Address> masters, bool json) {
   SeenGroup group = co_await look_at_masters(world, masters);
   if (group.no_access && !json) co_return complain("master status", *group.no_access, kExitNotRunning);
-  std::vector<std::string> warnings = group.warnings();
+  const std::vector<Warning> warnings = group.warnings();
   if (json) {
     boost::json::object out{{"leader", group.leader ? group.masters[*group.leader].address : ""},
                             {"term", group.leading() ? group.leading()->term : 0},
-                            {"masters", json_of_masters(group)},
-                            {"warnings", boost::json::value_from(warnings)}};
+                            {"masters", json_of_masters(group)}};
+    add_warnings_json(out, warnings);
     print_json(std::move(out));
   } else {
     print_masters(group);
-    for (const std::string& warning : warnings)
-      print_line("{} {}", in_colour("warning:", Colour::kWarning), warning);
+    print_warnings(warnings);
     for (const SeenMaster& master : group.outdated)
       print_line("{} does not belong to a master of this group; remove it from your configuration", master.address);
   }

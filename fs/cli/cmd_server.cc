@@ -9,6 +9,7 @@
 #include <boost/json.hpp>
 
 #include "common/base/quantity.h"
+#include "common/proto/disk_state.h"
 #include "fs/admin/cluster/servers.h"
 #include "fs/admin/cluster/survival_text.h"
 #include "fs/admin/json/cluster_json.h"
@@ -99,7 +100,7 @@ Task<int> care_for_servers(RealWorld& world, Cluster cluster, std::vector<Server
 void mark_outdated_disks(std::vector<ServerStatus>& servers) {
   for (ServerStatus& server : servers) {
     for (DiskReport& disk : server.space.disks) {
-      if (server.alive || disk.state != "ok") continue;
+      if (server.alive || disk_state(disk) != DiskState::kOk) continue;
       disk.state = "unknown";
       disk.reason = "its chunkserver does not respond";
     }
@@ -111,14 +112,14 @@ void print_disks(ClusterId cluster, const std::vector<ServerStatus>& servers) {
   TextTable table({"ID", "CHUNKSERVER", "DIRECTORY", "STATE", "USED", "FREE", "CHUNKS", "KIND", "DISK"});
   for (const ServerStatus& server : servers) {
     for (const DiskReport& disk : server.space.disks) {
-      const bool good = disk.state == "ok";
+      const bool good = disk_state(disk) == DiskState::kOk;
       const uint64_t used = disk.total_bytes - std::min(disk.total_bytes, disk.free_bytes);
       std::string what = disk.description + (disk.smart.empty() ? "" : ", SMART: " + disk.smart);
       if (!disk.reason.empty()) what += (what.empty() ? "" : "; ") + disk.reason;
       table.add({to_string(server.server), server.address, disk.folder,
-                 in_colour(disk.state, good                     ? Colour::kGood
-                                       : disk.state == "failed" ? Colour::kBad
-                                                                : Colour::kWarning),
+                 in_colour(disk.state, good                                     ? Colour::kGood
+                                       : disk_state(disk) == DiskState::kFailed ? Colour::kBad
+                                                                                : Colour::kWarning),
                  human_bytes(used), human_bytes(disk.free_bytes), std::to_string(disk.chunks),
                  disk.kind.empty() ? "-" : disk.kind, what});
     }

@@ -110,8 +110,7 @@ void print_verdict(const ClusterStatus& status) {
   print_line("\nsurvives: {}", survival_line(status));
   for (const std::string& note : survival_notes(survival))
     print_line("  {}", note);
-  for (const std::string& warning : status.warnings)
-    print_line("{} {}", in_colour("warning:", Colour::kWarning), warning);
+  print_warnings(status.warnings);
   if (status.warnings.empty())
     print_line("{}{}", in_colour("healthy", Colour::kGood), survival.known ? "" : ", as far as is known");
 }
@@ -176,8 +175,8 @@ Task<int> show_status(RealWorld& world, std::vector<Address> masters, bool json)
   if (!status.leader && json) co_return kExitNotRunning;
   if (!status.leader) {
     complain("status", status.leader.error());
-    for (const std::string& warning : status.warnings)
-      complain(warning);
+    for (const Warning& warning : status.warnings)
+      complain(sentence_of(warning) + " [" + warning.code + "]");
     co_return kExitNotRunning;
   }
   if (!json) {

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "common/proto/warnings.h"
 #include "fs/cli/output.h"
 
 namespace cairn {
@@ -32,6 +33,15 @@ void print_masters(const SeenGroup& group) {
   }
   table.print();
   if (const std::string shared = group.shared_machine(); !shared.empty()) print_line("note: {}", shared);
+}
+
+// Scripts look for "warning:", so critical ones begin with it, too.
+void print_warnings(const std::vector<Warning>& warnings) {
+  for (const Warning& warning : warnings) {
+    const bool critical = is_critical(warning);
+    print_line("{} {} [{}{}]", in_colour("warning:", critical ? Colour::kBad : Colour::kWarning), sentence_of(warning),
+               warning.code, critical ? ", critical" : "");
+  }
 }
 
 }  // namespace cairn

@@ -6,4 +6,5 @@
 namespace cairn {
 
 void print_masters(const SeenGroup& group);
+void print_warnings(const std::vector<Warning>& warnings);
 }  // namespace cairn

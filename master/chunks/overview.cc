@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "common/proto/warnings.h"
 #include "master/chunks/cold/cold_status.h"
 #include "master/chunks/cold/policy.h"
 #include "master/placement/storable.h"
@@ -103,73 +104,83 @@ ServerDisksReply Overview::server_disks(const ServerDisksRequest& request) const
   return reply;
 }
 
-void Overview::add_unnamed_places(std::vector<std::string>& warnings) const {
+void Overview::add_unnamed_places(std::vector<Warning>& warnings) const {
   const ClusterView view = room_.servers.view();
   auto unnamed = [](const ServerView& server) { return server.is_alive() && server.domain.is_anywhere(); };
   const auto count = std::ranges::count_if(view.servers(), unnamed);
   if (count == 0) return;
   const ServerId first = std::ranges::find_if(view.servers(), unnamed)->server;
-  warnings.push_back(
-      "chunkserver " + room_.address_of(first).address +
-      (count == 1 ? " has" : " and " + std::to_string(count - 1) + " others have") +
-      " no domain, although others have one: new copies are placed there last; set chunkserver.domain and restart");
+  warnings.push_back(make_warning(WarningCode::kChunkserverWithoutDomain,
+                                  "chunkserver " + room_.address_of(first).address +
+                                      (count == 1 ? " has" : " and " + std::to_string(count - 1) + " others have") +
+                                      " no domain, although others have one: new copies are placed there last"));
 }
 
-std::vector<std::string> Overview::warnings() const {
-  std::vector<std::string> out;
+std::vector<Warning> Overview::warnings() const {
+  std::vector<Warning> out;
   restored_.add_warnings(out);
   refused_.add_warnings(out);
   ClusterRecord cluster = room_.core.machine().cluster();
   size_t alive = room_.servers.alive_count();
   for (const ServerStatus& server : servers()) {
     if (server.alive || server.maintenance_ms > 0) continue;
-    out.push_back(
-        "chunkserver " + server.address + " has been silent for " + std::to_string(server.silent_ms / 1000) + " s" +
-        (room_.servers.gone(server.server) ? "; if it is lost for good: cairn server remove " + to_string(server.server)
-                                           : ""));
+    out.push_back(make_warning(
+        WarningCode::kChunkserverDown,
+        "chunkserver " + server.address + " has been silent for " + std::to_string(server.silent_ms / 1000) + " s",
+        room_.servers.gone(server.server) ? "if it is lost for good: cairn server remove " + to_string(server.server)
+                                          : ""));
   }
   if (std::optional<Duration> left = full_in()) {
     const auto days = *left / std::chrono::days(1);
-    out.push_back(
+    out.push_back(make_warning(
+        WarningCode::kFullSoon,
         "at the current growth, the chunkservers will be full in " +
-        (days > 1 ? std::to_string(days) + " days" : std::to_string(*left / std::chrono::hours(1)) + " hours") +
-        ": add chunkservers or disks, or delete files");
+            (days > 1 ? std::to_string(days) + " days" : std::to_string(*left / std::chrono::hours(1)) + " hours")));
   }
   if (size_t fallen = room_.servers.view().fallen_together(); fallen > 0) {
-    out.push_back(std::to_string(fallen) +
-                  " chunkservers fell silent together: the masters wait for them, and meanwhile copy only chunks with "
-                  "a single copy; if they are lost for good: cairn server drain ID...");
+    out.push_back(make_warning(
+        WarningCode::kChunkserversDownTogether,
+        std::to_string(fallen) +
+            " chunkservers fell silent together: the masters wait for them, and meanwhile copy only chunks with "
+            "a single copy"));
   }
   add_unnamed_places(out);
   if (alive < cluster.default_goal.servers_needed()) {
-    out.push_back("goal " + std::to_string(cluster.default_goal.copies()) + " but only " + std::to_string(alive) +
-                  " chunkservers are alive");
+    out.push_back(make_warning(WarningCode::kTooFewChunkservers,
+                               "goal " + std::to_string(cluster.default_goal.copies()) + " but only " +
+                                   std::to_string(alive) + " chunkservers are alive"));
   }
   if (alive < cluster.default_min_copies) {
-    out.push_back("new data cannot be written: " + std::to_string(cluster.default_min_copies) +
-                  " chunkservers are needed");
+    out.push_back(make_warning(
+        WarningCode::kCannotWrite,
+        "new data cannot be written: " + std::to_string(cluster.default_min_copies) + " chunkservers are needed"));
   } else if (alive == cluster.default_min_copies) {
-    out.push_back("if one more chunkserver fails, new data cannot be written");
+    out.push_back(
+        make_warning(WarningCode::kNoSpareChunkserver, "if one more chunkserver fails, new data cannot be written"));
   }
   const ColdCounters cold = room_.core.machine().counters().cold;
   if (const std::string obstacle = cold.chunks_in(ColdForm::kWaiting) > 0 ? coding_obstacle(room_) : "";
       !obstacle.empty())
-    out.push_back("cold data stays in copies, because " + obstacle);
+    out.push_back(make_warning(WarningCode::kCodingBlocked, "cold data stays in copies, because " + obstacle));
   const bool coded = cold.coded_chunks() > 0;
   const ChunkHealth chunks = health();
   const ChunkHealth now = reachable();
   if (chunks.lost > 0)
-    out.push_back(std::to_string(chunks.lost) + " chunks have no copy left" + (coded ? ", or too few parts" : ""));
+    out.push_back(make_warning(WarningCode::kChunksLost, std::to_string(chunks.lost) + " chunks have no copy left" +
+                                                             (coded ? ", or too few parts" : "")));
   if (now.lost > chunks.lost)
-    out.push_back(std::to_string(now.lost - chunks.lost) +
-                  " chunks are unreadable until a chunkserver that is down returns");
+    out.push_back(make_warning(
+        WarningCode::kChunksUnreadable,
+        std::to_string(now.lost - chunks.lost) + " chunks are unreadable until a chunkserver that is down returns"));
   if (now.at_risk > 0)
-    out.push_back(std::to_string(now.at_risk) + " chunks have only one reachable copy" +
-                  (coded ? ", or no spare part" : ""));
+    out.push_back(make_warning(
+        WarningCode::kChunksSingleCopy,
+        std::to_string(now.at_risk) + " chunks have only one reachable copy" + (coded ? ", or no spare part" : "")));
   // Only the records cause this warning, so that maintenance does not. The number includes servers that are down.
   if (chunks.under_goal > 0 && now.under_goal > 0)
-    out.push_back(std::to_string(now.under_goal) + " chunks have fewer copies " + (coded ? "or parts " : "") +
-                  "than their goal");
+    out.push_back(make_warning(WarningCode::kChunksUnderGoal, std::to_string(now.under_goal) +
+                                                                  " chunks have fewer copies " +
+                                                                  (coded ? "or parts " : "") + "than their goal"));
   std::ranges::move(survival_.judge().warnings, std::back_inserter(out));
   return out;
 }

@@ -46,7 +46,7 @@ class Overview {
   ChunkHealth reachable() const { return down_.reachable(); }
   // As if the servers `without` were down.
   Survival survival(std::span<const ServerId> without = {}) const { return survival_.judge(without).survival; }
-  std::vector<std::string> warnings() const;
+  std::vector<Warning> warnings() const;
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
   // servers that have it, and once they are full on all. The total grows by what cold goals save.
   std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;
@@ -63,7 +63,7 @@ class Overview {
   };
 
   Space compute_space(Goal goal, uint8_t min_copies) const;
-  void add_unnamed_places(std::vector<std::string>& warnings) const;
+  void add_unnamed_places(std::vector<Warning>& warnings) const;
 
   const ChunkRoom& room_;
   const DownCopies& down_;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "common/proto/warnings.h"
 #include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
@@ -93,8 +94,8 @@ Task<Result<RatesReply>> answer_rates(MasterCore* core, ClientRights* rights, Ra
   co_return reply;
 }
 
-std::vector<std::string> rate_warnings(const Machine& machine, const Sessions& sessions) {
-  std::vector<std::string> warnings;
+std::vector<Warning> rate_warnings(const Machine& machine, const Sessions& sessions) {
+  std::vector<Warning> warnings;
   size_t count = 0;
   for (SessionId id : sessions.ignoring_rates()) {
     const Result<SessionRecord> session = machine.session(id);
@@ -102,11 +103,14 @@ std::vector<std::string> rate_warnings(const Machine& machine, const Sessions& s
     const auto owner = sessions.owners().find(id);
     const bool limited = may_be_limited(machine, owner == sessions.owners().end() ? Sessions::Owner() : owner->second);
     if (!limited || ++count > kRateWarningsMax) continue;
-    warnings.push_back(fmt::format("the mount {}:{} runs {}, which ignores rate limits: upgrade it", session->host,
-                                   session->mountpoint, session->program));
+    warnings.push_back(make_warning(WarningCode::kRateLimitsIgnored,
+                                    fmt::format("the mount {}:{} runs {}, which ignores rate limits", session->host,
+                                                session->mountpoint, session->program),
+                                    "upgrade it"));
   }
   if (count > kRateWarningsMax)
-    warnings.push_back(fmt::format("{} more mounts ignore rate limits", count - kRateWarningsMax));
+    warnings.push_back(make_warning(WarningCode::kRateLimitsIgnored,
+                                    fmt::format("{} more mounts ignore rate limits", count - kRateWarningsMax)));
   return warnings;
 }
 

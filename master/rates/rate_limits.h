@@ -22,6 +22,6 @@ Task<Result<RatesReply>> answer_rates(MasterCore* core, ClientRights* rights, Ra
                                       std::shared_ptr<RpcConnection> connection);
 
 // For `cairn status`.
-std::vector<std::string> rate_warnings(const Machine& machine, const Sessions& sessions);
+std::vector<Warning> rate_warnings(const Machine& machine, const Sessions& sessions);
 
 }  // namespace cairn

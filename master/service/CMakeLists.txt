@@ -27,6 +27,8 @@ cairn_library(master_service
     prepare_folder.cc
     raft_peers.cc
     refresh.cc
+    warning_metrics.cc
+    warning_watch.cc
   DEPS cairn::master_core cairn::master_chunks cairn::master_sessions cairn::master_access cairn::master_trees cairn::locks cairn::master_namespace cairn::master_leases
        cairn::master_placement cairn::master_consensus cairn::kv cairn::rpc cairn::dump cairn::proto cairn::http cairn::tls cairn::runtime
        cairn::master_claims cairn::master_rates cairn::master_events cairn::examine cairn::base)

@@ -108,18 +108,13 @@ ExpiringCertificates CertificateWatch::expiring(const std::vector<ServerStatus>&
   return found;
 }
 
-void CertificateWatch::add_to(StatusReply& reply, const StatusRequest& request) const {
+void CertificateWatch::add_to(StatusReply& reply) const {
   const std::map<SessionId, CertificateTerm> sessions = of_sessions();
   for (SessionStatus& session : reply.sessions) {
     const auto known = sessions.find(session.session);
     if (known != sessions.end()) session.certificate_expires = end_of(use_of({}, known->second)).ns;
   }
-  ExpiringCertificates found = expiring(reply.servers);
-  if (!request.judges_certificates) {
-    for (const CertificateWarning& warning : certificate_warnings(found, core_.world().clock().wall()))
-      reply.warnings.push_back(warning.sentence());
-  }
-  reply.certificates = std::move(found);
+  reply.certificates = expiring(reply.servers);
 }
 
 void update_certificate_metrics(Metrics& metrics, const std::optional<ExpiringCertificates>& expiring) {

@@ -29,7 +29,7 @@ class CertificateWatch {
   // `servers`: the cluster's chunkservers. The size of the result is limited.
   ExpiringCertificates expiring(const std::vector<ServerStatus>& servers) const;
   // Adds the certificates to a reply that has its chunkservers and sessions.
-  void add_to(StatusReply& reply, const StatusRequest& request) const;
+  void add_to(StatusReply& reply) const;
 
  private:
   std::map<SessionId, CertificateTerm> of_sessions() const;

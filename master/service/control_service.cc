@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "common/base/units.h"
+#include "common/examine/certificate_expiry.h"
+#include "common/proto/warnings.h"
 #include "master/namespace/cold/cold_goals.h"
-#include "master/rates/rate_limits.h"
-#include "master/service/disk_warnings.h"
 
 namespace cairn {
 
@@ -21,7 +21,8 @@ constexpr size_t kSessionBytes = 128;  // without its strings
 }  // namespace
 
 ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept& kept, Sessions& sessions, Trees& trees,
-                               ClientRights& rights, CertificateWatch& certificates, std::string program)
+                               ClientRights& rights, CertificateWatch& certificates, WarningWatch& warnings,
+                               std::string program)
     : core_(core),
       chunks_(chunks),
       leases_(kept.leases),
@@ -32,6 +33,7 @@ ControlService::ControlService(MasterCore& core, Chunks& chunks, Sessions::Kept&
       trees_(trees),
       rights_(rights),
       certificates_(certificates),
+      warnings_(warnings),
       exports_(core, kept, sessions),
       program_(std::move(program)) {}
 
@@ -110,12 +112,7 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   Machine& machine = core_.machine();
   CounterRecord counters = machine.counters();
   ClusterRecord cluster = machine.cluster();
-  std::vector<std::string> of_trees = co_await trees_.warnings();
-  Result<std::vector<MirrorStatus>> mirrors = co_await trees_.mirrors().statuses();
-  if (!mirrors) {
-    of_trees.push_back("the state of the mirrors cannot be read: " + mirrors.error().message());
-    mirrors = std::vector<MirrorStatus>();
-  }
+  std::vector<MirrorStatus> mirrors = co_await warnings_.read_trees();
   StatusReply reply;
   reply.cluster = core_.cluster();
   reply.program = program_;
@@ -137,24 +134,18 @@ Task<Result<StatusReply>> ControlService::status(StatusRequest request) {
   if (const std::optional<Duration> age = chunks_.overview().backup_age())
     reply.backup_age_ms = std::max<uint64_t>(static_cast<uint64_t>(*age / 1ms), 1);
   add_sessions(reply, request);
-  reply.warnings = chunks_.overview().warnings();
-  std::ranges::move(of_trees, std::back_inserter(reply.warnings));
-  reply.mirrors = std::move(*mirrors);
-  for (const MirrorStatus& mirror : reply.mirrors) {
-    if (!mirror.trouble.empty()) reply.warnings.push_back(mirror.trouble);
-  }
-  std::ranges::move(rate_warnings(machine, sessions_), std::back_inserter(reply.warnings));
+  reply.mirrors = std::move(mirrors);
+  certificates_.add_to(reply);
+  std::vector<Warning> warnings = warnings_.warnings();
+  if (reply.certificates && !request.judges_certificates)
+    std::ranges::move(certificate_warnings(*reply.certificates, core_.world().clock().wall()),
+                      std::back_inserter(warnings));
+  set_warnings(reply, std::move(warnings));
+  // Only a command of 0.1.0 gets this sentence, so it needs no code.
   if (request.sessions_max == 0 && reply.more_sessions) {
     reply.warnings.push_back(std::to_string(reply.sessions.size()) + " of " + std::to_string(reply.sessions_total) +
                              " sessions are listed: upgrade 'cairn' on this machine to list all");
   }
-  std::ranges::move(
-      disk_warnings(chunks_.overview().servers_with_disks(), cluster.default_goal, cluster.default_min_copies),
-      std::back_inserter(reply.warnings));
-  if (!core_.damage().empty()) reply.warnings.push_back("the master's " + core_.damage());
-  if (core_.log().status().disk_low)
-    reply.warnings.push_back("the disk of the master's log is full: the master accepts only changes that free space");
-  certificates_.add_to(reply, request);
   co_return reply;
 }
 

@@ -8,6 +8,8 @@
 #include <span>
 
 #include "common/base/units.h"
+#include "common/proto/disk_state.h"
+#include "common/proto/warnings.h"
 
 namespace cairn {
 
@@ -32,32 +34,34 @@ uint64_t percent_full(const SpaceReport& space) {
   return 100 - (space.total_bytes == 0 ? 0 : free / std::max<uint64_t>(1, space.total_bytes / 100));
 }
 
-void add_full(std::vector<std::string>& out, const std::vector<const ServerStatus*>& full, size_t servers) {
+void add_full(std::vector<Warning>& out, const std::vector<const ServerStatus*>& full, size_t servers) {
   if (full.size() == 1) {
-    out.push_back("chunkserver " + full.front()->address +
-                  " is full and gets no new chunks: delete files, or add a disk to it");
+    out.push_back(make_warning(WarningCode::kChunkserverFull,
+                               "chunkserver " + full.front()->address + " is full and gets no new chunks",
+                               "delete files, or add a disk to it"));
   } else if (!full.empty()) {
-    out.push_back(
-        fmt::format("{} of {} chunkservers are full and get no new chunks, for example {}: delete files, or add "
-                    "chunkservers or disks",
-                    full.size(), servers, full.front()->address));
+    out.push_back(make_warning(WarningCode::kChunkserverFull,
+                               fmt::format("{} of {} chunkservers are full and get no new chunks, for example {}",
+                                           full.size(), servers, full.front()->address)));
   }
 }
 
-void add_nearly_full(std::vector<std::string>& out, const std::vector<const ServerStatus*>& nearly, size_t servers) {
+void add_nearly_full(std::vector<Warning>& out, const std::vector<const ServerStatus*>& nearly, size_t servers) {
   if (nearly.empty()) return;
   const ServerStatus& most =
       **std::ranges::max_element(nearly, {}, [](const ServerStatus* server) { return percent_full(server->space); });
   std::string how = fmt::format("{} %, {} left", percent_full(most.space), approximate_size(most.space.free_bytes));
   if (nearly.size() == 1) {
-    out.push_back(fmt::format("chunkserver {} is nearly full: {}", most.address, how));
+    out.push_back(make_warning(WarningCode::kChunkserverNearlyFull,
+                               fmt::format("chunkserver {} is nearly full: {}", most.address, how)));
   } else {
-    out.push_back(fmt::format("{} of {} chunkservers are nearly full; the fullest is {}: {}", nearly.size(), servers,
-                              most.address, how));
+    out.push_back(make_warning(WarningCode::kChunkserverNearlyFull,
+                               fmt::format("{} of {} chunkservers are nearly full; the fullest is {}: {}",
+                                           nearly.size(), servers, most.address, how)));
   }
 }
 
-void add_shared(std::vector<std::string>& out, const std::vector<ServerStatus>& servers) {
+void add_shared(std::vector<Warning>& out, const std::vector<ServerStatus>& servers) {
   size_t shared = 0;
   for (const ServerStatus& server : servers) {
     if (!server.alive) continue;
@@ -66,37 +70,52 @@ void add_shared(std::vector<std::string>& out, const std::vector<ServerStatus>& 
       // Hard disks whose indexes share flash have the same device on purpose.
       const bool may_share_index = disk.kind == "hdd" && !disk.members.empty();
       const uint64_t id = disk.device != 0 && !may_share_index ? disk.device : disk.filesystem;
-      if (id != 0 && disk.state != "failed") by_disk[id].push_back(disk.folder);
+      if (id != 0 && disk_state(disk) != DiskState::kFailed) by_disk[id].push_back(disk.folder);
     }
     for (const auto& [id, folders] : by_disk) {
       if (folders.size() < 2 || ++shared > kSharedDisksNamed) continue;
       const auto named = std::span(folders).first(std::min(folders.size(), kSharedDisksNamed));
-      out.push_back(fmt::format(
-          "chunkserver {} has {} data directories on one disk ({}{}), which count as one: check that all "
-          "its disks are mounted, or drain and remove all but one of these directories",
-          server.address, folders.size(), fmt::join(named, ", "), named.size() < folders.size() ? ", ..." : ""));
+      out.push_back(make_warning(
+          WarningCode::kDiskShared,
+          fmt::format("chunkserver {} has {} data directories on one disk ({}{}), which count as one", server.address,
+                      folders.size(), fmt::join(named, ", "), named.size() < folders.size() ? ", ..." : "")));
     }
   }
   if (shared > kSharedDisksNamed) {
-    out.push_back(
-        fmt::format("{} disks in all have several data directories: 'cairn server disks' lists them", shared));
+    out.push_back(make_warning(WarningCode::kDiskShared,
+                               fmt::format("{} disks in all have several data directories", shared),
+                               "'cairn server disks' lists them"));
+  }
+}
+
+// A failed directory has its own warning, and an emptied one endangers no data.
+void add_failing(std::vector<Warning>& out, const ServerStatus& server) {
+  for (const DiskReport& disk : server.space.disks) {
+    const DiskState state = disk_state(disk);
+    if (!fails_smart(disk) || state == DiskState::kFailed || state == DiskState::kEmpty) continue;
+    out.push_back(make_warning(WarningCode::kDiskFailing,
+                               fmt::format("the disk below {} of chunkserver {} may fail soon (SMART: {})", disk.folder,
+                                           server.address, disk.smart)));
   }
 }
 
 }  // namespace
 
-std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies) {
-  std::vector<std::string> out;
+std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies) {
+  std::vector<Warning> out;
   std::vector<const ServerStatus*> full, nearly;
   size_t alive = 0;
   for (const ServerStatus& server : servers) {
     const SpaceReport& space = server.space;
     for (const std::string& failure : space.failures)
-      out.push_back("chunkserver " + server.address + " has a failed data directory: " + failure);
+      out.push_back(make_warning(WarningCode::kDiskFailed,
+                                 "chunkserver " + server.address + " has a failed data directory: " + failure));
     if (space.failures.empty() && space.stores_failed > 0) {
-      out.push_back(fmt::format("chunkserver {}: {} data directories have failed; its log lists them", server.address,
-                                space.stores_failed));
+      out.push_back(make_warning(WarningCode::kDiskFailed,
+                                 fmt::format("chunkserver {}: {} data directories have failed; its log lists them",
+                                             server.address, space.stores_failed)));
     }
+    add_failing(out, server);
     if (!server.alive || space.total_bytes == 0) continue;
     ++alive;
     if (space.free_bytes < kChunkSizeBytes) {
@@ -110,11 +129,15 @@ std::vector<std::string> disk_warnings(const std::vector<ServerStatus>& servers,
   add_nearly_full(out, nearly, alive);
   size_t with_room = alive - full.size();
   if (alive >= min_copies && with_room < min_copies) {
-    out.push_back(fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers have free space, {} are needed", with_room,
-                              min_copies));
+    out.push_back(make_warning(WarningCode::kCannotWrite,
+                               fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers have free space, {} are needed",
+                                           with_room, min_copies),
+                               "delete files, or add chunkservers or disks"));
   } else if (alive >= goal.servers_needed() && with_room < goal.servers_needed()) {
-    out.push_back(fmt::format("new files get fewer copies than their goal {}: only {} chunkservers have free space",
-                              goal.copies(), with_room));
+    out.push_back(
+        make_warning(WarningCode::kNoSpaceForGoal,
+                     fmt::format("new files get fewer copies than their goal {}: only {} chunkservers have free space",
+                                 goal.copies(), with_room)));
   }
   return out;
 }

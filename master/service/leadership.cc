@@ -23,7 +23,8 @@ struct Leadership::Leader {
         events(core, [this] { return chunks.overview().servers(); }),
         meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max),
         certificates(core, sessions, *owner.server_, settings.certificate_warning),
-        control(core, chunks, kept, sessions, trees, rights, certificates, settings.program),
+        warnings(core, chunks.overview(), sessions, trees),
+        control(core, chunks, kept, sessions, trees, rights, certificates, warnings, settings.program),
         exports(core, settings.program),
         requests(core.world().executor()) {
     control.on_revoked(owner.on_revoked_);
@@ -41,6 +42,7 @@ struct Leadership::Leader {
   Events events;
   MetaService meta;
   CertificateWatch certificates;
+  WarningWatch warnings;
   ControlService control;
   ExportService exports;
   MethodTable methods;
@@ -72,6 +74,7 @@ void Leadership::begin_term() {
   leader_->chunks.start();
   leader_->trees.start();
   leader_->events.start();
+  leader_->warnings.start();
 }
 
 void Leadership::end_term() {
@@ -113,6 +116,10 @@ const Overview* Leadership::overview() const {
 std::optional<ExpiringCertificates> Leadership::expiring_certificates() const {
   if (!leader_) return std::nullopt;
   return leader_->certificates.expiring(leader_->chunks.overview().servers());
+}
+
+std::vector<Warning> Leadership::warnings() const {
+  return leader_ ? leader_->warnings.warnings() : std::vector<Warning>();
 }
 
 void Leadership::look_at_mounts() {

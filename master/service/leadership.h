@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "common/rpc/rpc.h"
 #include "master/chunks/overview.h"
@@ -40,6 +41,8 @@ class Leadership {
   const Overview* overview() const;
   // No value outside of a term.
   std::optional<ExpiringCertificates> expiring_certificates() const;
+  // See WarningWatch. Empty outside of a term.
+  std::vector<Warning> warnings() const;
   // See CertificateWatch. Does nothing outside of a term.
   void look_at_mounts();
 

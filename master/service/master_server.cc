@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/examine/certificate_expiry.h"
 #include "common/examine/examiner.h"
 #include "common/http/http_server.h"
 #include "common/rpc/rpc.h"
@@ -18,6 +19,7 @@
 #include "master/service/leadership.h"
 #include "master/service/own_group.h"
 #include "master/service/raft_peers.h"
+#include "master/service/warning_metrics.h"
 
 namespace cairn {
 
@@ -388,7 +390,13 @@ Result<void> MasterServer::Impl::health() const {
 void MasterServer::Impl::update_metrics() {
   if (services) services->group.update_metrics();
   update_cluster_metrics(world.metrics(), core.get(), services ? services->leadership.overview() : nullptr);
-  update_certificate_metrics(world.metrics(), services ? services->leadership.expiring_certificates() : std::nullopt);
+  const std::optional<ExpiringCertificates> expiring =
+      services ? services->leadership.expiring_certificates() : std::nullopt;
+  update_certificate_metrics(world.metrics(), expiring);
+  std::vector<Warning> warnings = services ? services->leadership.warnings() : std::vector<Warning>();
+  if (expiring) std::ranges::move(certificate_warnings(*expiring, world.clock().wall()), std::back_inserter(warnings));
+  const MasterStatusReply own = services ? services->group.status() : MasterStatusReply{.joining = true};
+  update_warning_metrics(world.metrics(), warnings, group_warning_codes(own, log && log->status().removed));
 }
 
 // A follower cannot tell how far behind it is, so it asks the leader.

@@ -9,6 +9,7 @@
 
 #include "common/base/quantity.h"
 #include "common/coding/code.h"
+#include "common/proto/warnings.h"
 #include "master/survival/best_spreads.h"
 
 namespace cairn {
@@ -166,11 +167,17 @@ class ShortfallFinder {
     const std::string remedy =
         on_disks ? name_servers(facts_, shares_disk) + " will move them to different disks, if these have free space"
                  : remedy_for(obstacle);
-    (obstacle == Obstacle::kDowntime ? survival.notes : out_.warnings)
-        .push_back(
-            fmt::format("{}{} with goal {} does not survive the loss of {}, because its {} are too close together: {}",
-                        on_disks ? "up to " : "", human_bytes(misplaced.amount.bytes), name_of_cold_goal(goal),
-                        facts_.layout.name_of(kind, misplaced.fatal), code_of(goal) ? "parts" : "copies", remedy));
+    Warning warning = make_warning(
+        WarningCode::kDataMisplaced,
+        fmt::format("{}{} with goal {} does not survive the loss of {}, because its {} are too close together",
+                    on_disks ? "up to " : "", human_bytes(misplaced.amount.bytes), name_of_cold_goal(goal),
+                    facts_.layout.name_of(kind, misplaced.fatal), code_of(goal) ? "parts" : "copies"),
+        remedy);
+    if (obstacle == Obstacle::kDowntime) {
+      survival.notes.push_back(warning.text + ": " + remedy);
+    } else {
+      out_.warnings.push_back(std::move(warning));
+    }
   }
 
   const SurvivalFacts& facts_;

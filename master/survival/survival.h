@@ -12,7 +12,7 @@ namespace cairn {
 
 struct Judgement {
   Survival survival;
-  std::vector<std::string> warnings;  // about data that is placed worse than the manual promises
+  std::vector<Warning> warnings;      // about data that is placed worse than the manual promises
   uint64_t movable_chunks = 0;        // the part of this data that repair can move now
 };
 Judgement judge_survival(const SurvivalFacts& facts);

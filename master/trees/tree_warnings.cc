@@ -6,6 +6,7 @@
 #include "common/base/units.h"
 #include "common/namespace/quota_errors.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "common/proto/warnings.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/trees/tree_settings.h"
 #include "master/trees/retention.h"
@@ -17,8 +18,7 @@ constexpr size_t kWarningsMax = 5;  // of each kind
 constexpr int64_t kSecondNs = 1'000'000'000;
 constexpr int64_t kOverdueNs = 15 * kSecondNs;  // without a failure; longer than a dead mount can delay a snapshot
 
-void warn_of_schedules(const RecordReader& records, const TreeSituation& situation,
-                       std::vector<std::string>& warnings) {
+void warn_of_schedules(const RecordReader& records, const TreeSituation& situation, std::vector<Warning>& warnings) {
   size_t count = 0;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
     if (tree.schedule.every_ms == 0) return;
@@ -27,25 +27,30 @@ void warn_of_schedules(const RecordReader& records, const TreeSituation& situati
     const bool failed = failure != situation.failures.end();
     if (late < (failed ? 0 : kOverdueNs) || !check_outside_mirrors(records, directory, "")) return;
     if (++count > kWarningsMax) return;
-    warnings.push_back(fmt::format("the scheduled snapshot of {} is overdue by {} s{}", path_of(records, directory),
-                                   late / kSecondNs, failed ? ": " + failure->second : ""));
+    warnings.push_back(
+        make_warning(WarningCode::kSnapshotOverdue,
+                     fmt::format("the scheduled snapshot of {} is overdue by {} s{}", path_of(records, directory),
+                                 late / kSecondNs, failed ? ": " + failure->second : "")));
   });
   if (count > kWarningsMax)
-    warnings.push_back(fmt::format("{} more scheduled snapshots are overdue", count - kWarningsMax));
+    warnings.push_back(make_warning(WarningCode::kSnapshotOverdue,
+                                    fmt::format("{} more scheduled snapshots are overdue", count - kWarningsMax)));
 }
 
-void warn_of_quotas(const RecordReader& records, std::vector<std::string>& warnings) {
+void warn_of_quotas(const RecordReader& records, std::vector<Warning>& warnings) {
   size_t count = 0;
   records.accounts.each([&](AccountId id, const AccountRecord& account) {
     if (account.over_soft_ms == Amount{} || ++count > kWarningsMax) return;
     const std::string name = id.kind == AccountKind::kTree ? path_of(records, InodeId{id.number}) : to_string(id);
-    warnings.push_back(name + " exceeds the soft limit of its quota: see 'cairn quota list'");
+    warnings.push_back(make_warning(WarningCode::kQuotaSoftLimit, name + " exceeds the soft limit of its quota"));
   });
-  if (count > kWarningsMax) warnings.push_back(fmt::format("{} more soft limits are exceeded", count - kWarningsMax));
+  if (count > kWarningsMax)
+    warnings.push_back(make_warning(WarningCode::kQuotaSoftLimit,
+                                    fmt::format("{} more soft limits are exceeded", count - kWarningsMax)));
 }
 
 // A version is freed with the oldest snapshot that shows it, so the advice is to begin there.
-void warn_of_space(const RecordReader& records, std::vector<std::string>& warnings) {
+void warn_of_space(const RecordReader& records, std::vector<Warning>& warnings) {
   std::multimap<uint64_t, std::pair<InodeId, std::string>, std::greater<>> by_bytes;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
     uint64_t bytes = 0;
@@ -62,18 +67,18 @@ void warn_of_space(const RecordReader& records, std::vector<std::string>& warnin
   for (const auto& [bytes, tree] : by_bytes) {
     if (++count > kWarningsMax) break;
     const std::string path = path_of(records, tree.first);
-    warnings.push_back(
-        fmt::format("the cluster is nearly full, and the snapshots of {0} keep up to {1} MiB of old data per copy: "
-                    "delete the oldest "
-                    "first, with 'cairn snapshot delete MOUNTPOINT{0} {2}'",
-                    path, (bytes + kMiB - 1) / kMiB, tree.second));
+    warnings.push_back(make_warning(
+        WarningCode::kSnapshotsKeepSpace,
+        fmt::format("the cluster is nearly full, and the snapshots of {} keep up to {} MiB of old data per copy", path,
+                    (bytes + kMiB - 1) / kMiB),
+        fmt::format("delete the oldest first, with 'cairn snapshot delete MOUNTPOINT{} {}'", path, tree.second)));
   }
 }
 
 }  // namespace
 
-std::vector<std::string> tree_warnings(const RecordReader& records, const TreeSituation& situation) {
-  std::vector<std::string> warnings;
+std::vector<Warning> tree_warnings(const RecordReader& records, const TreeSituation& situation) {
+  std::vector<Warning> warnings;
   warn_of_schedules(records, situation, warnings);
   warn_of_quotas(records, warnings);
   if (situation.nearly_full) warn_of_space(records, warnings);

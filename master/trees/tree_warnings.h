@@ -17,6 +17,6 @@ struct TreeSituation {
 };
 
 // A few sentences for each of: overdue schedules, exceeded soft limits, snapshots that a full cluster should delete.
-std::vector<std::string> tree_warnings(const RecordReader& records, const TreeSituation& situation);
+std::vector<Warning> tree_warnings(const RecordReader& records, const TreeSituation& situation);
 
 }  // namespace cairn

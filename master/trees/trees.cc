@@ -214,10 +214,10 @@ Task<Result<StatFsReply>> Trees::adjust_space(StatFsRequest request, Goal goal, 
   co_return limited;
 }
 
-Task<std::vector<std::string>> Trees::warnings() {
+Task<std::vector<Warning>> Trees::warnings() {
   const TreeCounters trees = core_.machine().counters().trees;
   if (trees.last_epoch == 0 && trees.rules_version == 0 && schedules_.failures().empty())
-    co_return std::vector<std::string>();
+    co_return std::vector<Warning>();
   const ClusterRecord cluster = core_.machine().cluster();
   const auto [total, free] = chunks_.overview().space(cluster.default_goal, cluster.default_min_copies);
   // With too few servers nothing can be written, but deleting snapshots would not help.
@@ -229,12 +229,12 @@ Task<std::vector<std::string>> Trees::warnings() {
   for (const auto& [directory, failure] : schedules_.failures())
     situation.failures[directory] = failure.reason;
   auto ask = [situation](Machine& machine, ReadMode mode) {
-    return machine.read(mode, [&](const RecordReader& records) -> Result<std::vector<std::string>> {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<std::vector<Warning>> {
       return tree_warnings(records, situation);
     });
   };
-  Result<std::vector<std::string>> found = co_await core_.read(std::move(ask));
-  co_return found.value_or(std::vector<std::string>());
+  Result<std::vector<Warning>> found = co_await core_.read(std::move(ask));
+  co_return found.value_or(std::vector<Warning>());
 }
 
 // ---------------------------------------------------------------- in the background

@@ -43,7 +43,7 @@ class Trees {
 
   // Adds the trash to the free space, and applies the limits of trees.
   Task<Result<StatFsReply>> adjust_space(StatFsRequest request, Goal goal, StatFsReply space);
-  Task<std::vector<std::string>> warnings();
+  Task<std::vector<Warning>> warnings();
 
  private:
   Task<Result<void>> begin_using();

@@ -53,6 +53,7 @@ Health health_of(const ClusterStatus& status) {
     health.level = "warning";
     health.summary = "All data can be read, but the cluster needs attention.";
   }
+  if (std::ranges::any_of(status.warnings, is_critical)) health.level = "critical";
   return health;
 }
 

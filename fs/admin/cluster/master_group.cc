@@ -10,8 +10,8 @@
 
 #include "common/base/error_words.h"
 #include "common/base/quantity.h"
-#include "common/base/units.h"
 #include "common/proto/methods.h"
+#include "common/proto/warnings.h"
 #include "common/rpc/rpc_typed.h"
 #include "common/runtime/sync.h"
 #include "common/runtime/task_group.h"
@@ -25,12 +25,6 @@ constexpr Duration kAnswerLimit = std::chrono::seconds(1);
 constexpr Duration kOutdatedLimit = std::chrono::milliseconds(300);
 constexpr Duration kProbeLimit = std::chrono::seconds(3);
 constexpr Duration kProbePause = std::chrono::milliseconds(50);
-// Masters need little space: with this much left, even a large disk that is nearly full needs no warning.
-constexpr uint64_t kRoomEnoughBytes = 10 * kGiB;
-
-bool is_nearly_full(const MasterStatusReply& says) {
-  return says.disk_total_bytes > 0 && says.disk_free_bytes < std::min(says.disk_total_bytes / 10, kRoomEnoughBytes);
-}
 
 bool is_local_only(const std::string& text) {
   const Result<Address> address = parse_address(text);
@@ -262,31 +256,34 @@ size_t SeenGroup::voters_there() const {
   return static_cast<size_t>(std::ranges::count_if(masters, [this](const SeenMaster& one) { return votes(one); }));
 }
 
-std::vector<std::string> SeenGroup::warnings() const {
-  if (no_access) return {no_access->context};
-  std::vector<std::string> out;
+std::vector<Warning> SeenGroup::warnings() const {
+  if (no_access) return {make_warning(WarningCode::kNoAccess, no_access->context)};
+  std::vector<Warning> out;
   for (const SeenMaster& master : masters) {
     if (!master.says) {
-      out.push_back("master " + master.address + " does not answer: " + master.error);
-    } else if (master.says->joining) {
-      out.push_back("master " + master.address + " is waiting to be added: cairn master add " + master.address);
-    } else if (is_removed(master)) {
       out.push_back(
-          "master " + master.address +
-          " runs, but no longer belongs to the group: stop it, and empty its directory before you add it again");
+          make_warning(WarningCode::kMasterDown, "master " + master.address + " does not answer: " + master.error));
+    } else if (master.says->joining) {
+      out.push_back(make_warning(WarningCode::kMasterNotAdded, "master " + master.address + " is waiting to be added",
+                                 "cairn master add " + master.address));
+    } else if (is_removed(master)) {
+      out.push_back(make_warning(WarningCode::kMasterRemoved,
+                                 "master " + master.address + " runs, but no longer belongs to the group"));
     } else if (master.member && master.member->role != MasterRole::kVoter) {
-      out.push_back("master " + master.address + " is not a voter yet; to continue: cairn master add " +
-                    master.address);
+      out.push_back(make_warning(WarningCode::kMasterNotAdded, "master " + master.address + " is not a voter yet",
+                                 "to continue: cairn master add " + master.address));
     } else if (leader && !votes(master) && state_of(master) != VoterState::kDiskFull) {
-      out.push_back("master " + master.address + " " + obstacle_of(master) +
-                    ", so it does not count; if that lasts, check its disk, network and log, or replace it");
+      out.push_back(make_warning(WarningCode::kMasterNotCounting,
+                                 "master " + master.address + " " + obstacle_of(master) + ", so it does not count"));
     }
-    if (master.says && !master.says->disk_low && is_nearly_full(*master.says)) {
-      out.push_back(fmt::format("the disk with the log of master {} is nearly full: {} left", master.address,
-                                human_bytes(master.says->disk_free_bytes)));
+    if (master.says && is_disk_nearly_full(*master.says)) {
+      out.push_back(make_warning(WarningCode::kMasterDiskNearlyFull,
+                                 fmt::format("the disk with the log of master {} is nearly full: {} left",
+                                             master.address, human_bytes(master.says->disk_free_bytes))));
     }
     if (master.says && master.says->disk_low && (!leader || &masters[*leader] != &master))
-      out.push_back("the disk with the log of master " + master.address + " is full: it cannot lead");
+      out.push_back(make_warning(WarningCode::kMasterDiskFull,
+                                 "the disk with the log of master " + master.address + " is full: it cannot lead"));
   }
   size_t all = voters();
   size_t there = voters_there();
@@ -294,11 +291,14 @@ std::vector<std::string> SeenGroup::warnings() const {
   if (!leader && all > 0) {
     there = static_cast<size_t>(
         std::ranges::count_if(masters, [](const SeenMaster& master) { return master.is_voter() && master.says; }));
-    out.push_back(fmt::format("no master leads; {} of {} answer, {} are needed{}", there, all, needed,
-                              there < needed ? ". If the others are lost for good: cairn master recover" : ""));
-  } else if (all > 1 && there <= needed) {
-    out.push_back(fmt::format("ONE MORE FAILURE OF A MASTER STOPS THE CLUSTER: {} of {} work, {} are needed", there,
-                              all, needed));
+    out.push_back(make_warning(
+        WarningCode::kNoLeader, fmt::format("no master leads; {} of {} answer, {} are needed", there, all, needed),
+        there < needed ? "start the others. If they are lost for good: cairn master recover" : ""));
+  } else if (has_no_spare_voter(there, all)) {
+    out.push_back(
+        make_warning(WarningCode::kNoSpareMaster,
+                     fmt::format("ONE MORE FAILURE OF A MASTER STOPS THE CLUSTER: {} of {} work, {} are needed", there,
+                                 all, needed)));
   }
   return out;
 }

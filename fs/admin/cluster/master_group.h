@@ -46,7 +46,7 @@ struct SeenGroup {
   std::string obstacle_of(const SeenMaster& master) const;
   size_t voters_there() const;  // for which votes() is true
   // Messages for users: which masters do not answer, and whether one more failure would stop the cluster.
-  std::vector<std::string> warnings() const;
+  std::vector<Warning> warnings() const;
   // Why the masters would lack a majority without `leaving`; empty if they would have one. `removed`: those leave the
   // group, so fewer are needed.
   std::vector<std::string> reasons_against(const std::vector<SeenMaster>& leaving, bool removed) const;

@@ -33,10 +33,7 @@ void add_certificates(ClusterStatus& status, World& world) {
   const WallTime now = world.clock().wall();
   if (const std::optional<CertificateTerm> own = world.transport().certificate(); own && !status.group.no_access)
     add_if_expiring(status.certificates, use_of("this command", *own), now);
-  for (const CertificateWarning& warning : certificate_warnings(status.certificates, now)) {
-    status.certificate_warnings.push_back(warning.sentence());
-    status.warnings.push_back(warning.sentence());
-  }
+  std::ranges::move(certificate_warnings(status.certificates, now), std::back_inserter(status.warnings));
 }
 
 }  // namespace
@@ -46,8 +43,8 @@ Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> master
   SeenGroup group = co_await look_at_masters(world, masters);
   if (leader) group.no_access.reset();
   if (group.no_access) leader = *group.no_access;
-  std::vector<std::string> warnings = group.warnings();
-  if (leader) warnings.insert(warnings.end(), leader->warnings.begin(), leader->warnings.end());
+  std::vector<Warning> warnings = group.warnings();
+  if (leader) std::ranges::move(warnings_of(*leader), std::back_inserter(warnings));
   ClusterStatus status{.leader = std::move(leader), .group = std::move(group), .warnings = std::move(warnings)};
   add_certificates(status, world);
   co_return status;

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "common/proto/warnings.h"
 #include "fs/admin/cluster/master_group.h"
 
 namespace cairn {
@@ -15,9 +16,8 @@ struct ClusterStatus {
   Result<StatusReply> leader;  // an error if no master leads
   SeenGroup group;
   // About the masters, then those of the leader, then about certificates. Empty: healthy.
-  std::vector<std::string> warnings;
-  ExpiringCertificates certificates;              // those that the leader reports, and this command's
-  std::vector<std::string> certificate_warnings;  // these are also in `warnings`
+  std::vector<Warning> warnings;
+  ExpiringCertificates certificates;  // those that the leader reports, and this command's
 };
 // With all sessions, or only the first kSessionsShown.
 Task<ClusterStatus> cluster_status(RealWorld& world, std::vector<Address> masters, bool all_sessions);

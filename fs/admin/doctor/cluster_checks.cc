@@ -47,8 +47,8 @@ void report_expiry(ExpiringCertificates expiring, const std::vector<StoredCertif
     if (!cluster || file.term.identity.cluster == cluster) add_if_expiring(files, use_of(file.path, file.term), now);
   }
   expiring.uses.insert(expiring.uses.begin(), files.uses.begin(), files.uses.end());
-  for (const CertificateWarning& warning : certificate_warnings(expiring, now))
-    diagnosis.findings.push_back({"certificates", "expiry", true, warning.text, warning.remedy});
+  for (const Warning& warning : certificate_warnings(expiring, now))
+    diagnosis.findings.push_back({"certificates", "expiry", true, warning.text, warning.remedy, warning.code});
 }
 
 class ClusterChecks {
@@ -99,9 +99,9 @@ class ClusterChecks {
     const ClusterStatus& status = seen_.status;
     const Health health = health_of(status);
     if (!status.leader) add("no_leader", true, {in_words(status.leader.error())}, health.advice);
-    for (const std::string& warning : status.warnings) {
-      if (std::ranges::count(status.certificate_warnings, warning) == 0)
-        add("status", true, {warning}, "'cairn status' shows the servers and chunks");
+    for (const Warning& warning : status.warnings) {
+      if (has_code(warning, WarningCode::kCertificateExpiring)) continue;  // check_certificates() adds local files
+      diagnosis_.findings.push_back({area_, "status", true, warning.text, warning.remedy, warning.code});
     }
     if (!status.leader) return;
     Cases silent;

@@ -19,6 +19,7 @@ struct DoctorFinding {
   bool problem = false;  // false: only a note
   std::string text;
   std::string remedy;
+  std::string code;  // if it is a warning of `cairn status`
 };
 
 struct Diagnosis {

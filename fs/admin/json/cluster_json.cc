@@ -126,8 +126,7 @@ boost::json::object repair_json(const RepairStatus& repair) {
           {"balance_off", repair.balance_off}};
 }
 
-boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group,
-                                     const std::vector<std::string>& warnings) {
+boost::json::object json_with_leader(const StatusReply& status, const SeenGroup& group) {
   return {{"cluster", to_string(status.cluster)},
           {"program", status.program},
           {"term", status.term},
@@ -143,19 +142,15 @@ boost::json::object json_with_leader(const StatusReply& status, const SeenGroup&
           {"masters", json_of_masters(group)},
           {"servers", chunkservers_json(status)},
           {"sessions", sessions_json(status)},
-          {"mirrors", mirrors_json(status.mirrors)},
-          {"warnings", boost::json::value_from(warnings)}};
+          {"mirrors", mirrors_json(status.mirrors)}};
 }
 
-boost::json::object json_without_leader(const SeenGroup& group, const Error& error,
-                                        const std::vector<std::string>& warnings) {
+boost::json::object json_without_leader(const SeenGroup& group, const Error& error) {
   ClusterId cluster;
   for (const SeenMaster& master : group.masters)
     if (master.says && master.says->cluster) cluster = master.says->cluster;
-  return {{"cluster", cluster ? to_string(cluster) : ""},
-          {"error", error.message()},
-          {"masters", json_of_masters(group)},
-          {"warnings", boost::json::value_from(warnings)}};
+  return {
+      {"cluster", cluster ? to_string(cluster) : ""}, {"error", error.message()}, {"masters", json_of_masters(group)}};
 }
 
 }  // namespace
@@ -197,9 +192,19 @@ boost::json::array json_of_masters(const SeenGroup& group) {
   return out;
 }
 
+void add_warnings_json(boost::json::object& out, const std::vector<Warning>& warnings) {
+  boost::json::array coded;
+  for (const Warning& warning : warnings)
+    coded.push_back(
+        {{"code", warning.code}, {"level", warning.level}, {"text", warning.text}, {"remedy", warning.remedy}});
+  out["warnings"] = boost::json::value_from(sentences_of(warnings));
+  out["coded_warnings"] = std::move(coded);
+}
+
 boost::json::object status_json(const ClusterStatus& status) {
-  boost::json::object out = status.leader ? json_with_leader(*status.leader, status.group, status.warnings)
-                                          : json_without_leader(status.group, status.leader.error(), status.warnings);
+  boost::json::object out = status.leader ? json_with_leader(*status.leader, status.group)
+                                          : json_without_leader(status.group, status.leader.error());
+  add_warnings_json(out, status.warnings);
   out["survives"] = survival_json(status);
   if (status.leader) out["certificates"] = certificates_json(status.certificates);
   const Health health = health_of(status);

@@ -11,6 +11,8 @@
 namespace cairn {
 
 boost::json::array json_of_masters(const SeenGroup& group);
+// Adds `coded_warnings`, and the same as sentences in `warnings`.
+void add_warnings_json(boost::json::object& out, const std::vector<Warning>& warnings);
 boost::json::object status_json(const ClusterStatus& status);
 boost::json::array disks_json(ClusterId cluster, const std::vector<ServerStatus>& servers);
 boost::json::object stop_json(const StoppingServers& chosen, const StopVerdict& verdict);

@@ -11,6 +11,7 @@ boost::json::object diagnosis_json(const Diagnosis& diagnosis) {
   for (const DoctorFinding& finding : diagnosis.findings) {
     findings.push_back({{"area", finding.area},
                         {"check", finding.check},
+                        {"code", finding.code.empty() ? nullptr : boost::json::value(finding.code)},
                         {"level", finding.problem ? "problem" : "note"},
                         {"text", finding.text},
                         {"remedy", finding.remedy}});

@@ -4,13 +4,13 @@
 
 #include "common/base/log.h"
 #include "common/base/part_id.h"
+#include "common/proto/warnings.h"
 
 namespace cairn {
 
 namespace {
-constexpr const char* kRemedy =
-    "has files or changes that the masters do not know, because they began empty or with old metadata: stop the "
-    "masters, and restore the metadata (recovery.md, \"When masters are lost\")";
+constexpr const char* kKnowsMore =
+    "has files or changes that the masters do not know, because they began empty or with old metadata";
 }  // namespace
 
 bool is_newer_than_record(const Machine& machine, const ReplicaStatus& status, const ChunkRecord& chunk) {
@@ -19,7 +19,7 @@ bool is_newer_than_record(const Machine& machine, const ReplicaStatus& status, c
 }
 
 std::string outdated_metadata_text(const std::string& server) {
-  return "chunkserver " + server + " " + kRemedy;
+  return sentence_of(make_warning(WarningCode::kChunkserverRefused, "chunkserver " + server + " " + kKnowsMore));
 }
 
 // The comparison refuses the server. It also takes its proof away, so that a restart of the masters hides nothing.
@@ -62,9 +62,10 @@ Result<void> RefusedServers::refuse(ServerId server, ChunkId unknown) {
   return check(server, incarnation);
 }
 
-void RefusedServers::add_warnings(std::vector<std::string>& warnings) const {
+void RefusedServers::add_warnings(std::vector<Warning>& warnings) const {
   for (const auto& [server, refused] : servers_)
-    warnings.push_back("chunkserver " + refused.address + " is refused: it " + kRemedy);
+    warnings.push_back(make_warning(WarningCode::kChunkserverRefused,
+                                    "chunkserver " + refused.address + " is refused: it " + kKnowsMore));
 }
 
 }  // namespace cairn

@@ -36,7 +36,7 @@ class RefusedServers {
   // The server has a chunk, part or version that the masters have never made. After a recovery of the metadata this
   // does nothing, because RestoredChunks decides.
   Result<void> refuse(ServerId server, ChunkId unknown);
-  void add_warnings(std::vector<std::string>& warnings) const;
+  void add_warnings(std::vector<Warning>& warnings) const;
 
  private:
   struct Refused {

@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "common/base/part_id.h"
 #include "common/coding/part_layout.h"
+#include "common/proto/warnings.h"
 #include "master/chunks/backup/backups.h"
 
 namespace cairn {
@@ -130,7 +131,7 @@ RestoredChunks::UnknownTotals RestoredChunks::unknown_totals() const {
   return sum;
 }
 
-void RestoredChunks::add_warnings(std::vector<std::string>& warnings) const {
+void RestoredChunks::add_warnings(std::vector<Warning>& warnings) const {
   std::optional<RestoreRecord> restore = room_.core.machine().restore();
   if (!restore) return;
   std::string from = "imported from a metadata dump of ";
@@ -146,10 +147,10 @@ void RestoredChunks::add_warnings(std::vector<std::string>& warnings) const {
   } else {
     UnknownTotals sum = unknown_totals();
     text += "; " + std::to_string(sum.chunks) + " chunks (" + std::to_string(sum.bytes) +
-            " bytes) on the chunkservers belong to no file, and are kept: 'cairn metadata check' lists them, 'cairn "
-            "metadata accept' deletes them";
+            " bytes) on the chunkservers belong to no file, and are kept";
   }
-  warnings.push_back(std::move(text));
+  warnings.push_back(
+      make_warning(restore->finished ? WarningCode::kMetadataRestored : WarningCode::kRestoreWaiting, std::move(text)));
 }
 
 Task<Result<RestoreStatusReply>> RestoredChunks::status(RestoreStatusRequest request) {

@@ -37,7 +37,7 @@ class RestoredChunks {
   };
   void note_unknown(ServerId server, Unknown found);
 
-  void add_warnings(std::vector<std::string>& warnings) const;
+  void add_warnings(std::vector<Warning>& warnings) const;
   Task<Result<RestoreStatusReply>> status(RestoreStatusRequest request);
   Task<Result<EmptyReply>> accept();
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/proto/disk_state.h"
 #include "common/proto/disk_work.h"
 #include "common/proto/messages.h"
 #include "master/placement/fallen_together.h"
@@ -32,7 +33,7 @@ uint32_t copies_tolerated(const LiveServer& server) {
 bool uses_several_disks(const SpaceReport& space) {
   uint64_t first = 0;
   for (const DiskReport& disk : space.disks) {
-    if (disk.device == 0 || (disk.state != "ok" && disk.state != "slow")) continue;
+    if (disk.device == 0 || disk_state(disk) != DiskState::kOk) continue;
     if (first != 0 && disk.device != first) return true;
     first = disk.device;
   }
@@ -184,8 +185,9 @@ bool ServerTable::knows_label(const std::string& label) const {
 ClusterView ServerTable::view() const {
   // During an upgrade, the first server that tells its disks must not attract the doubled parts of all chunks.
   const bool all_tell_disks = std::ranges::all_of(servers_, [](const auto& entry) {
-    return std::ranges::none_of(entry.second.space.disks,
-                                [](const DiskReport& disk) { return disk.filesystem == 0 && disk.state == "ok"; });
+    return std::ranges::none_of(entry.second.space.disks, [](const DiskReport& disk) {
+      return disk.filesystem == 0 && disk_state(disk) == DiskState::kOk;
+    });
   });
   std::vector<ServerView> views;
   const TimePoint now = world_.clock().now();

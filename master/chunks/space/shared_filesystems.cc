@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/proto/disk_state.h"
+
 namespace cairn {
 
 SpaceReport SharedFilesystems::share_of(ServerId server, SpaceReport report,
@@ -9,7 +11,7 @@ SpaceReport SharedFilesystems::share_of(ServerId server, SpaceReport report,
   forget(server);
   const uint64_t divided_by = std::max<uint64_t>(report.shared_by, 1);
   for (const DiskReport& disk : report.disks) {
-    if (disk.filesystem == 0 || disk.state == "failed") continue;
+    if (disk.filesystem == 0 || disk_state(disk) == DiskState::kFailed) continue;
     filesystems_[server].insert(disk.filesystem);
     std::set<ServerId>& users = users_[disk.filesystem];
     users.insert(server);
@@ -20,7 +22,8 @@ SpaceReport SharedFilesystems::share_of(ServerId server, SpaceReport report,
       sum -= std::min(sum, bytes / divided_by - bytes / shares);
     };
     reduce(report.total_bytes, disk.total_bytes);
-    if (disk.state == "ok") reduce(report.free_bytes, disk.free_bytes);  // the sum omits drained directories
+    if (disk_state(disk) == DiskState::kOk)
+      reduce(report.free_bytes, disk.free_bytes);  // the sum omits drained directories
   }
   return report;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/proto/disk_state.h"
 
 namespace cairn {
 
@@ -19,7 +20,7 @@ constexpr int kPauseInCensus = 3;  // times the duration of a step: other change
 std::set<uint64_t> disks_taking_data(const SpaceReport& space) {
   std::set<uint64_t> disks;
   for (const DiskReport& disk : space.disks) {
-    if (disk.state == "ok" || disk.state == "slow") disks.insert(disk.device);
+    if (disk_state(disk) == DiskState::kOk) disks.insert(disk.device);
   }
   return disks.contains(0) ? std::set<uint64_t>() : disks;
 }
@@ -75,7 +76,7 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
   const bool checked = live->reported && !live->ask_again;
   std::set<uint64_t> members;
   for (const DiskReport& disk : live->space.disks) {
-    if (disk.state == "failed") continue;
+    if (disk_state(disk) == DiskState::kFailed) continue;
     members.insert(disk.device);
     members.insert(disk.members.begin(), disk.members.end());
   }

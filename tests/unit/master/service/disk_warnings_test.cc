@@ -21,33 +21,40 @@ ServerStatus server(const std::string& address, uint64_t free_bytes, uint64_t to
   return status;
 }
 
+std::vector<std::string> disk_texts(const std::vector<ServerStatus>& servers, Goal goal, uint32_t min_copies) {
+  std::vector<std::string> texts;
+  for (const Warning& warning : disk_warnings(servers, goal, min_copies))
+    texts.push_back(warning.text);
+  return texts;
+}
+
 TEST(DiskWarnings, RoomOnEveryDiskIsNoNews) {
-  EXPECT_THAT(disk_warnings({server("a", 10 * kGiB), server("b", 50 * kGiB), server("c", 90 * kGiB)}, 3, 2), IsEmpty());
-  EXPECT_THAT(disk_warnings({}, 3, 2), IsEmpty());
+  EXPECT_THAT(disk_texts({server("a", 10 * kGiB), server("b", 50 * kGiB), server("c", 90 * kGiB)}, 3, 2), IsEmpty());
+  EXPECT_THAT(disk_texts({}, 3, 2), IsEmpty());
 }
 
 TEST(DiskWarnings, DirectoriesOfOneServerOnOneDiskAreNamed) {
   ServerStatus a = server("a", 50 * kGiB), b = server("b", 50 * kGiB);
   a.space.disks = {{.folder = "/1", .device = 7}, {.folder = "/2", .device = 8}, {.folder = "/3"}, {.folder = "/4"}};
   b.space.disks = {{.folder = "/1", .device = 7}, {.folder = "/2", .state = "failed", .device = 7}};
-  EXPECT_THAT(disk_warnings({a, b}, 2, 1), IsEmpty());
+  EXPECT_THAT(disk_texts({a, b}, 2, 1), IsEmpty());
   a.space.disks.push_back({.folder = "/5", .device = 7});
-  EXPECT_THAT(disk_warnings({a, b}, 2, 1), ElementsAre(HasSubstr("a has 2 data directories on one disk (/1, /5)")));
-  EXPECT_EQ(disk_warnings(std::vector(100, a), 2, 1).size(), 6U);
+  EXPECT_THAT(disk_texts({a, b}, 2, 1), ElementsAre(HasSubstr("a has 2 data directories on one disk (/1, /5)")));
+  EXPECT_EQ(disk_texts(std::vector(100, a), 2, 1).size(), 6U);
 }
 
 TEST(DiskWarnings, HardDisksMayShareFlashForTheirIndexes) {
   ServerStatus a = server("a", 50 * kGiB);
   a.space.disks = {{.folder = "/1", .device = 7, .filesystem = 1, .members = {7, 8, 9}, .kind = "hdd"},
                    {.folder = "/2", .device = 7, .filesystem = 2, .members = {7, 8, 9}, .kind = "hdd"}};
-  EXPECT_THAT(disk_warnings({a, server("b", 50 * kGiB)}, 2, 1), IsEmpty());
+  EXPECT_THAT(disk_texts({a, server("b", 50 * kGiB)}, 2, 1), IsEmpty());
 }
 
 TEST(DiskWarnings, AServerIsNamedBeforeItIsFull) {
-  EXPECT_THAT(disk_warnings({server("a", 9 * kGiB), server("b", 50 * kGiB)}, 2, 1),
+  EXPECT_THAT(disk_texts({server("a", 9 * kGiB), server("b", 50 * kGiB)}, 2, 1),
               ElementsAre("chunkserver a is nearly full: 91 %, 9.0 GiB left"));
   // If less than a chunk is free, the chunkserver gets no new chunks.
-  EXPECT_THAT(disk_warnings({server("a", 63 * kMiB), server("b", 50 * kGiB), server("c", 50 * kGiB)}, 2, 1),
+  EXPECT_THAT(disk_texts({server("a", 63 * kMiB), server("b", 50 * kGiB), server("c", 50 * kGiB)}, 2, 1),
               ElementsAre(HasSubstr("chunkserver a is full")));
 }
 
@@ -55,29 +62,28 @@ TEST(DiskWarnings, AThousandServersTakeOneLine) {
   std::vector<ServerStatus> servers;
   for (int i = 0; i < 1000; ++i)
     servers.push_back(server("s" + std::to_string(i), (i == 77 ? 2 : 5) * kGiB));
-  EXPECT_THAT(disk_warnings(servers, 3, 2),
+  EXPECT_THAT(disk_texts(servers, 3, 2),
               ElementsAre("1000 of 1000 chunkservers are nearly full; the fullest is s77: 98 %, 2.0 GiB left"));
 }
 
 TEST(DiskWarnings, FullServersThatStopWritingAreSaidLoudly) {
   std::vector<ServerStatus> servers{server("a", 0), server("b", 0), server("c", 50 * kGiB)};
-  EXPECT_THAT(disk_warnings(servers, 3, 2), ElementsAre(HasSubstr("2 of 3 chunkservers are full"),
-                                                        HasSubstr("NEW DATA CANNOT BE WRITTEN: 1 chunkservers")));
+  EXPECT_THAT(disk_texts(servers, 3, 2), ElementsAre(HasSubstr("2 of 3 chunkservers are full"),
+                                                     HasSubstr("NEW DATA CANNOT BE WRITTEN: 1 chunkservers")));
   servers[1].space.free_bytes = 50 * kGiB;
-  EXPECT_THAT(disk_warnings(servers, 3, 2),
+  EXPECT_THAT(disk_texts(servers, 3, 2),
               ElementsAre(HasSubstr("chunkserver a is full"), HasSubstr("fewer copies than their goal 3")));
   // A chunkserver that is down has a warning of its own, and does not count as full.
   servers[0].alive = false;
-  EXPECT_THAT(disk_warnings(servers, 3, 2), IsEmpty());
+  EXPECT_THAT(disk_texts(servers, 3, 2), IsEmpty());
 }
 
 TEST(DiskWarnings, AFailedDirectoryIsNamed) {
   ServerStatus broken = server("a", 50 * kGiB);
   broken.space.stores_failed = 1;
-  EXPECT_THAT(disk_warnings({broken}, 1, 1), ElementsAre(HasSubstr("a: 1 data directories have failed")));
+  EXPECT_THAT(disk_texts({broken}, 1, 1), ElementsAre(HasSubstr("a: 1 data directories have failed")));
   broken.space.failures = {"/srv/disk2: Input/output error"};
-  EXPECT_THAT(disk_warnings({broken}, 1, 1),
-              ElementsAre(HasSubstr("a has a failed data directory: /srv/disk2: Input")));
+  EXPECT_THAT(disk_texts({broken}, 1, 1), ElementsAre(HasSubstr("a has a failed data directory: /srv/disk2: Input")));
 }
 
 }  // namespace

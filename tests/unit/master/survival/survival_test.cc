@@ -8,6 +8,7 @@
 #include "common/base/random.h"
 #include "common/base/units.h"
 #include "common/coding/code.h"
+#include "common/proto/warnings.h"
 
 namespace cairn {
 namespace {
@@ -120,7 +121,8 @@ TEST(Survival, PartsInTwoRoomsGetAWarning) {
   EXPECT_THAT(warning_about_coding(site.facts(), 0), HasSubstr("will not survive the loss of 1 domain like \"a\""));
   site.store(kCoded, {0, 1, 2, 3, 4, 5});
   const Judgement judged = site.judge();
-  EXPECT_THAT(judged.warnings, ElementsAre(AllOf(HasSubstr("1.0 MiB with goal 4+2"), HasSubstr("need three"))));
+  EXPECT_THAT(sentences_of(judged.warnings),
+              ElementsAre(AllOf(HasSubstr("1.0 MiB with goal 4+2"), HasSubstr("need three"))));
   EXPECT_FALSE(judged.survival.repairing);
   EXPECT_EQ(judged.movable_chunks, 0u);
 }
@@ -128,10 +130,11 @@ TEST(Survival, PartsInTwoRoomsGetAWarning) {
 TEST(Survival, AWarningNamesWhatKeepsCopiesTogether) {
   Site site({"a", "a", "b", "c"});
   site.store(3, {0, 1, 2});
-  EXPECT_THAT(site.judge().warnings, ElementsAre(AllOf(HasSubstr("loss of 2 domains"), HasSubstr("is moving"))));
+  EXPECT_THAT(sentences_of(site.judge().warnings),
+              ElementsAre(AllOf(HasSubstr("loss of 2 domains"), HasSubstr("is moving"))));
   EXPECT_EQ(site.judge().movable_chunks, 1u);
   site.full = {3};
-  EXPECT_THAT(site.judge().warnings, ElementsAre(HasSubstr("are full")));
+  EXPECT_THAT(sentences_of(site.judge().warnings), ElementsAre(HasSubstr("are full")));
   site.servers[3].presence = Presence::kDownAndRead;
   EXPECT_THAT(site.judge().survival.notes, ElementsAre(HasSubstr("needs chunkserver s3")));
   EXPECT_THAT(site.judge().warnings, IsEmpty()) << "maintenance must not cause a warning";
@@ -146,7 +149,7 @@ TEST(Survival, TwoDisksAreClaimedOnlyWhenThePartsAreApart) {
     server.disks.insert(*server.disks.begin() + 10);
   EXPECT_EQ(losses_of_coded(site.facts(), 0).value_or(Losses()).disks, 1);
   site.servers.push_back({.address = "emptied", .place = {9, ""}, .draining = true, .disks = {9}, .parts_apart = true});
-  EXPECT_THAT(site.judge().warnings, ElementsAre(HasSubstr("loss of 2 disks")));
+  EXPECT_THAT(sentences_of(site.judge().warnings), ElementsAre(HasSubstr("loss of 2 disks")));
   for (JudgedServer& server : site.servers)
     server.parts_apart = true;
   EXPECT_EQ(losses_of_coded(site.facts(), 0).value_or(Losses()).disks, 2);

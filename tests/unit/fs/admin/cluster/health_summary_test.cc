@@ -10,7 +10,8 @@ TEST(HealthSummary, PromisesReadableDataOnlyIfTheLeaderHasJudgedSo) {
   const auto summary = [](Survival survival) {
     StatusReply leader;
     leader.survival = std::move(survival);
-    return std::string(health_of({.leader = leader, .warnings = {"a chunkserver is down"}}).summary);
+    return std::string(
+        health_of({.leader = leader, .warnings = {make_warning(WarningCode::kChunkserverDown, "a is down")}}).summary);
   };
   EXPECT_THAT(summary({.known = false}), ::testing::HasSubstr("not known"));
   EXPECT_EQ(summary({.known = true, .losses = {.readable = false}}), "Some data cannot be read.");

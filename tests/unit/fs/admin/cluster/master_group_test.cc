@@ -50,7 +50,7 @@ TEST(MasterGroup, AVoterThatDoesNotAdvanceNeverCounts) {
     SeenGroup group = sound_group();
     faults[i](group, *group.masters[2].says);
     EXPECT_EQ(survivable_masters(group).survives, 0U);
-    EXPECT_TRUE(group.warnings().at(0).contains("10.0.0.3"));
+    EXPECT_TRUE(group.warnings().at(0).text.contains("10.0.0.3"));
     for (const bool removed : {false, true}) {
       EXPECT_TRUE(group.reasons_against({group.masters[1]}, removed).at(1).contains("10.0.0.3"));
       EXPECT_TRUE(group.reasons_against({group.masters[2]}, removed).empty());

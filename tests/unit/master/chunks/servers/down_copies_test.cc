@@ -56,7 +56,8 @@ TEST_F(DownCopiesTest, TheWarningHasTheSameNumberAsTheStatus) {
   ASSERT_TRUE(status);
   EXPECT_EQ(status->health.under_goal, 1u);
   EXPECT_EQ(status->reachable.under_goal, 2u);
-  EXPECT_THAT(status->warnings, ::testing::Contains("2 chunks have fewer copies than their goal"));
+  EXPECT_THAT(status->warnings,
+              ::testing::Contains(::testing::StartsWith("2 chunks have fewer copies than their goal")));
 }
 
 TEST_F(DownCopiesTest, AreCountedByAMasterThatBeginsToLead) {

@@ -1,0 +1,144 @@
+#include "common/proto/warnings.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <utility>
+
+namespace cairn {
+
+namespace {
+
+constexpr size_t kWarningsPerCodeMax = 50;
+constexpr std::string_view kAttention = "warning";
+constexpr std::string_view kCritical = "critical";
+
+constexpr auto kWarningKinds = std::to_array<WarningKind>({
+    {WarningCode::kNoAccess, "no_access", kAttention,
+     "run the command as a user who can read a valid certificate of this cluster"},
+    {WarningCode::kNoLeader, "no_leader", kCritical,
+     "start the masters that do not answer, and check the network between them"},
+    {WarningCode::kNoSpareMaster, "no_spare_master", kAttention, "start or repair the other masters, or add one"},
+    {WarningCode::kMasterDown, "master_down", kAttention, "check its machine and log, and start it"},
+    {WarningCode::kMasterNotCounting, "master_not_counting", kAttention,
+     "if that lasts, check its disk, network and log, or replace it"},
+    {WarningCode::kMasterNotAdded, "master_not_added", kAttention, "run 'cairn master add'"},
+    {WarningCode::kMasterRemoved, "master_removed", kAttention,
+     "stop it, and empty its directory before you add it again"},
+    {WarningCode::kMasterDiskNearlyFull, "master_disk_nearly_full", kAttention,
+     "free space on that disk, or enlarge it"},
+    {WarningCode::kMasterDiskFull, "master_disk_full", kCritical, "free space on that disk, or enlarge it"},
+    {WarningCode::kMetadataDamaged, "metadata_damaged", kCritical, "see recovery.md"},
+    {WarningCode::kMetadataRestored, "metadata_restored", kAttention,
+     "'cairn metadata check' lists them, 'cairn metadata accept' deletes them"},
+    {WarningCode::kRestoreWaiting, "restore_waiting", kCritical, "start all chunkservers"},
+    {WarningCode::kChunkserverDown, "chunkserver_down", kAttention, "check its machine and log, and start it"},
+    {WarningCode::kChunkserversDownTogether, "chunkservers_down_together", kAttention,
+     "if they are lost for good: cairn server drain ID..."},
+    {WarningCode::kChunkserverRefused, "chunkserver_refused", kCritical,
+     "stop the masters, and restore the metadata (recovery.md, \"When masters are lost\")"},
+    {WarningCode::kChunkserverWithoutDomain, "chunkserver_without_domain", kAttention,
+     "set chunkserver.domain and restart"},
+    {WarningCode::kTooFewChunkservers, "too_few_chunkservers", kAttention, "start or add chunkservers"},
+    {WarningCode::kNoSpareChunkserver, "no_spare_chunkserver", kAttention, "start or add chunkservers"},
+    {WarningCode::kCannotWrite, "cannot_write", kCritical, "start or add chunkservers"},
+    {WarningCode::kDiskFailed, "disk_failed", kAttention, "check the disk, and replace it if it is broken"},
+    {WarningCode::kDiskFailing, "disk_failing", kAttention,
+     "drain the directory with 'cairn server drain', and replace the disk"},
+    {WarningCode::kDiskShared, "disk_shared", kAttention,
+     "check that all its disks are mounted, or drain and remove all but one of these directories"},
+    {WarningCode::kChunkserverNearlyFull, "chunkserver_nearly_full", kAttention,
+     "delete files, or add chunkservers or disks"},
+    {WarningCode::kChunkserverFull, "chunkserver_full", kAttention, "delete files, or add chunkservers or disks"},
+    {WarningCode::kNoSpaceForGoal, "no_space_for_goal", kAttention, "delete files, or add chunkservers or disks"},
+    {WarningCode::kFullSoon, "full_soon", kAttention, "add chunkservers or disks, or delete files"},
+    {WarningCode::kSnapshotsKeepSpace, "snapshots_keep_space", kAttention, "delete the oldest snapshots"},
+    {WarningCode::kChunksLost, "chunks_lost", kCritical, "'cairn fsck' names the files; restore them from a backup"},
+    {WarningCode::kChunksUnreadable, "chunks_unreadable", kCritical, "start the chunkservers that are down"},
+    {WarningCode::kChunksSingleCopy, "chunks_single_copy", kCritical,
+     "start the chunkservers that are down, and stop no other one until repair has finished"},
+    {WarningCode::kChunksUnderGoal, "chunks_under_goal", kAttention,
+     "wait for repair, which needs enough chunkservers with free space"},
+    {WarningCode::kDataMisplaced, "data_misplaced", kAttention, "see health.md"},
+    {WarningCode::kCodingBlocked, "coding_blocked", kAttention, "see cold-data.md"},
+    {WarningCode::kSnapshotOverdue, "snapshot_overdue", kAttention,
+     "check the leader's log, and look for silent mounts with 'cairn doctor'"},
+    {WarningCode::kQuotaSoftLimit, "quota_soft_limit", kAttention, "see 'cairn quota list'"},
+    {WarningCode::kMirrorTrouble, "mirror_trouble", kAttention, "see 'cairn mirror status'"},
+    {WarningCode::kMirrorsUnknown, "mirrors_unknown", kAttention, "check the leader's disk and log"},
+    {WarningCode::kRateLimitsIgnored, "rate_limits_ignored", kAttention, "upgrade them"},
+    {WarningCode::kCertificateExpiring, "certificate_expiring", kAttention,
+     "see 'certificates' and 'sessions' in 'cairn status --json'"},
+    {WarningCode::kUnclassified, "unclassified", kAttention,
+     "see troubleshooting.md; upgraded masters report a code and a remedy"},
+});
+
+constexpr bool has_each_code_once() {
+  for (uint8_t code = 0; code <= std::to_underlying(WarningCode::kUnclassified); ++code) {
+    if (std::ranges::count(kWarningKinds, WarningCode{code}, &WarningKind::code) != 1) return false;
+  }
+  return true;
+}
+static_assert(has_each_code_once());
+
+const WarningKind& kind_of_warning(WarningCode code) {
+  return *std::ranges::find(kWarningKinds, code, &WarningKind::code);
+}
+
+}  // namespace
+
+std::span<const WarningKind> warning_kinds() {
+  return kWarningKinds;
+}
+
+Warning make_warning(WarningCode code, std::string text, std::string remedy) {
+  const WarningKind& kind = kind_of_warning(code);
+  return {.code = std::string(kind.name),
+          .level = std::string(kind.level),
+          .text = std::move(text),
+          .remedy = remedy.empty() ? std::string(kind.remedy) : std::move(remedy)};
+}
+
+bool has_code(const Warning& warning, WarningCode code) {
+  return warning.code == kind_of_warning(code).name;
+}
+
+bool is_critical(const Warning& warning) {
+  return warning.level == kCritical;
+}
+
+std::string sentence_of(const Warning& warning) {
+  if (has_code(warning, WarningCode::kUnclassified)) return warning.text;  // it is a whole sentence already
+  const bool has_colon = warning.text.contains(": ") || warning.remedy.contains(": ");
+  return warning.text + (has_colon ? "; " : ": ") + warning.remedy;
+}
+
+std::vector<std::string> sentences_of(const std::vector<Warning>& warnings) {
+  std::vector<std::string> sentences(warnings.size());
+  std::ranges::transform(warnings, sentences.begin(), sentence_of);
+  return sentences;
+}
+
+void set_warnings(StatusReply& reply, std::vector<Warning> warnings) {
+  std::map<std::string, size_t> totals, seen;
+  for (const Warning& warning : warnings)
+    ++totals[warning.code];
+  reply.coded_warnings.clear();
+  for (Warning& warning : warnings) {
+    const size_t number = ++seen[warning.code];
+    const size_t left = totals[warning.code] - number;
+    if (number == kWarningsPerCodeMax && left > 0) warning.text += " (and " + std::to_string(left) + " more like this)";
+    if (number <= kWarningsPerCodeMax) reply.coded_warnings.push_back(std::move(warning));
+  }
+  reply.warnings = sentences_of(reply.coded_warnings);
+}
+
+std::vector<Warning> warnings_of(const StatusReply& reply) {
+  std::vector<Warning> warnings = reply.coded_warnings;
+  if (!warnings.empty()) return warnings;
+  for (const std::string& sentence : reply.warnings)
+    warnings.push_back(make_warning(WarningCode::kUnclassified, sentence));
+  return warnings;
+}
+
+}  // namespace cairn

@@ -1,0 +1,63 @@
+#include "master/service/warning_watch.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "common/proto/warnings.h"
+#include "master/rates/rate_limits.h"
+#include "master/service/disk_warnings.h"
+
+namespace cairn {
+
+namespace {
+constexpr Duration kReadTreesEvery = std::chrono::seconds(10);
+}  // namespace
+
+WarningWatch::WarningWatch(MasterCore& core, const Overview& overview, const Sessions& sessions, Trees& trees)
+    : core_(core),
+      overview_(overview),
+      sessions_(sessions),
+      trees_(trees),
+      tasks_(core.world().executor(), core.world().clock()) {}
+
+Task<void> WarningWatch::run() {
+  for (;;) {
+    (void)co_await tasks_.sleep_for(kReadTreesEvery);
+    (void)co_await read_trees();
+  }
+}
+
+Task<std::vector<MirrorStatus>> WarningWatch::read_trees() {
+  std::vector<Warning> found = co_await trees_.warnings();
+  Result<std::vector<MirrorStatus>> mirrors = co_await trees_.mirrors().statuses();
+  if (!mirrors) {
+    found.push_back(make_warning(WarningCode::kMirrorsUnknown,
+                                 "the state of the mirrors cannot be read: " + mirrors.error().message()));
+    mirrors = std::vector<MirrorStatus>();
+  }
+  for (const MirrorStatus& mirror : *mirrors) {
+    if (!mirror.trouble.empty()) found.push_back(make_warning(WarningCode::kMirrorTrouble, mirror.trouble));
+  }
+  of_trees_ = std::move(found);
+  co_return std::move(*mirrors);
+}
+
+std::vector<Warning> WarningWatch::warnings() const {
+  const ClusterRecord cluster = core_.machine().cluster();
+  std::vector<Warning> all = overview_.warnings();
+  std::ranges::copy(of_trees_, std::back_inserter(all));
+  std::ranges::move(rate_warnings(core_.machine(), sessions_), std::back_inserter(all));
+  std::ranges::move(disk_warnings(overview_.servers_with_disks(), cluster.default_goal, cluster.default_min_copies),
+                    std::back_inserter(all));
+  if (!core_.damage().empty())
+    all.push_back(make_warning(WarningCode::kMetadataDamaged, "the master's " + core_.damage()));
+  if (core_.log().status().disk_low) {
+    all.push_back(
+        make_warning(WarningCode::kMasterDiskFull,
+                     "the disk of the master's log is full: the master accepts only changes that free space"));
+  }
+  return all;
+}
+
+}  // namespace cairn
