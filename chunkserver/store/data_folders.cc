@@ -10,6 +10,7 @@
 #include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "common/kv/folder.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -58,9 +59,11 @@ struct Look {
   std::vector<KnownFolder> known;
 };
 
-Look look_at(Disk& disk, const std::string& folder) {
+// Fails only during a shortage.
+Result<Look> look_at(Disk& disk, const std::string& folder) {
   Look look;
   Result<bool> there = disk.exists(folder);
+  if (is_shortage(there)) return there.error();
   if (!there) {
     look.wrong = in_words(there.error());
     return look;
@@ -68,14 +71,17 @@ Look look_at(Disk& disk, const std::string& folder) {
   look.there = *there;
   if (!look.there) return look;
   Result<std::optional<StoreIdentity>> identity = read_identity(disk, folder);
+  if (is_shortage(identity)) return identity.error();
   look.is_store = !identity || identity->has_value();
   look.empty = !look.is_store && check_is_new(disk, folder).has_value();
   if (!identity || !identity->has_value()) return look;
   look.store_id = (*identity)->store_id;
   // An index that is elsewhere may have a new path, so only opening the store can tell whether it is missing.
   const Result<void> index = (*identity)->index.empty() ? check_index_exists(disk, folder, folder) : Result<void>();
+  if (is_shortage(index)) return index.error();
   if (!index) look.wrong = index.error().context;
   Result<std::string> bytes = read_file(disk, list_in(folder));
+  if (is_shortage(bytes)) return bytes.error();
   if (bytes.failed_with(ErrorCode::kNotFound)) return look;  // written by release 0.1.0
   Result<std::vector<KnownFolder>> known = bytes ? decode(*bytes, list_in(folder)) : bytes.error();
   if (known) {
@@ -116,7 +122,9 @@ Result<ChosenFolders> choose_data_folders(Disk& disk, const std::vector<std::str
   std::vector<Look> looks;
   std::vector<KnownFolder> known;
   for (const std::string& folder : folders) {
-    looks.push_back(look_at(disk, folder));
+    Result<Look> look = look_at(disk, folder);
+    if (!look) return look.error();
+    looks.push_back(std::move(*look));
     known.insert(known.end(), looks.back().known.begin(), looks.back().known.end());
   }
   ChosenFolders chosen;

@@ -87,6 +87,8 @@ int to_errno(ErrorCode code) {
 
 ErrorCode from_errno(int error_number) {
   if (error_number == EIO) return ErrorCode::kIo;  // several codes map to EIO; this is the general one
+  if (error_number == EMFILE || error_number == ENFILE || error_number == ENOBUFS || error_number == ENOMEM)
+    return ErrorCode::kOverload;  // a shortage passes, and must not look like damage
   for (const CodeInfo& info : kCodes) {
     if (info.error_number == error_number) return info.code;
   }

@@ -13,6 +13,7 @@
 #include "common/kv/folder.h"
 #include "common/kv/leveldb_status.h"
 #include "common/kv/merge_thread.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -68,13 +69,25 @@ class Sequential : public leveldb::SequentialFile {
 };
 
 thread_local bool cached_reads_only = false;
+thread_local uint64_t given_up_waits = 0;
+
+template <class F>
+auto patiently(F call) -> decltype(call()) {
+  for (int attempts = 0;; ++attempts) {
+    auto result = call();
+    if (!is_shortage(result)) return result;
+    if (cached_reads_only) return ErrorCode::kAgain;
+    if (!LevelDbEnv::wait_for_resources(attempts, result.error())) return result;
+  }
+}
 
 class RandomAccess : public leveldb::RandomAccessFile {
  public:
   explicit RandomAccess(std::unique_ptr<File> file) : file_(std::move(file)) {}
   Status Read(uint64_t offset, size_t n, Slice* result, char* scratch) const override {
     std::span<std::byte> out = writable(scratch, n);
-    Result<size_t> got = cached_reads_only ? file_->read_cached(offset, out) : file_->read(offset, out);
+    Result<size_t> got =
+        patiently([&] { return cached_reads_only ? file_->read_cached(offset, out) : file_->read(offset, out); });
     if (!got) return to_status(got.error());
     *result = Slice(scratch, *got);
     return Status::OK();
@@ -188,7 +201,7 @@ class LevelDbEnv::Writable : public leveldb::WritableFile {
       Result<void> named = env_.sync_folder_if_changed();
       if (!named) return to_status(named.error());
     }
-    Result<void> synced = file_->sync();
+    Result<void> synced = patiently([&] { return file_->sync(); });
     if (!synced) env_.fail(synced.error().in(name_));
     synced_ = synced.has_value();
     return status_of(synced);
@@ -203,7 +216,7 @@ class LevelDbEnv::Writable : public leveldb::WritableFile {
       Result<void> named = env_.sync_folder_if_changed();
       if (!named) return to_status(named.error());
     }
-    Result<void> written = file_->write(position_, bytes_of(data));
+    Result<void> written = patiently([&] { return file_->write(position_, bytes_of(data)); });
     if (!written) {
       // LevelDB continues the log as if the record were complete, so later records could not be read. After an error in
       // a manifest, it writes nothing until it is reopened, and then begins a new manifest.
@@ -226,7 +239,7 @@ class LevelDbEnv::Writable : public leveldb::WritableFile {
     while (filled_ < end) {
       uint64_t from = std::max(filled_, position_);
       uint64_t size = std::min<uint64_t>(zeros.size(), end - from);
-      Result<void> written = file_->write(from, zeros.span().first(size));
+      Result<void> written = patiently([&] { return file_->write(from, zeros.span().first(size)); });
       if (!written) return written;
       filled_ = from + size;
     }
@@ -258,6 +271,20 @@ void LevelDbEnv::fail(const Error& error) {
   if (failure_) return;
   failure_ = error;
   log_error("kv.failed", "directory={} error={}", quoted(folder_), quoted(error.message()));
+}
+
+bool LevelDbEnv::wait_for_resources(int attempts, const Error& error) {
+  if (attempts * kShortagePause >= kShortageWait) {
+    ++given_up_waits;
+    return false;
+  }
+  if (attempts == 0) log_warning("kv.shortage", "error={}", quoted(error.message()));
+  leveldb::Env::Default()->SleepForMicroseconds(static_cast<int>(kShortagePause / std::chrono::microseconds(1)));
+  return true;
+}
+
+uint64_t LevelDbEnv::waits_given_up() {
+  return given_up_waits;
 }
 
 LevelDbEnv::Merge::Merge(LevelDbEnv& env) : env_(env) {
@@ -304,7 +331,7 @@ Result<void> LevelDbEnv::sync_folder_if_changed() {
     // Names that are created during this sync need another one.
     folder_changed_ = false;
   }
-  Result<void> synced = disk_.sync_folder(folder_);
+  Result<void> synced = patiently([&] { return disk_.sync_folder(folder_); });
   if (!synced) fail(synced.error().in(folder_));
   return synced;
 }
@@ -363,7 +390,7 @@ Status LevelDbEnv::NewSequentialFile(const std::string& path, leveldb::Sequentia
 
 Status LevelDbEnv::NewRandomAccessFile(const std::string& path, leveldb::RandomAccessFile** result) {
   *result = nullptr;
-  Result<std::unique_ptr<File>> file = disk_.open(path, {.read_only = true});
+  Result<std::unique_ptr<File>> file = patiently([&] { return disk_.open(path, {.read_only = true}); });
   // LevelDB would pass NotFound on to a reader, as if the key did not exist.
   if (file.failed_with(ErrorCode::kNotFound)) return to_status(Error(ErrorCode::kCorrupt, path + " is missing"));
   if (!file) return to_status(file.error());
@@ -393,12 +420,14 @@ Status LevelDbEnv::NewWritableFile(const std::string& path, leveldb::WritableFil
     reserve = reserved_bytes_;
   }
   OpenFlags flags{.create = true, .exclusive = true};
-  Result<std::unique_ptr<File>> file = disk_.open(path, flags);
+  // LevelDB begins a log under a lock that readers need. It survives that failure, and the store repeats the write.
+  const auto create = [&] { return disk_.open(path, flags); };
+  Result<std::unique_ptr<File>> file = is_log(name) ? create() : patiently(create);
   if (file.failed_with(ErrorCode::kExists)) {
     // A checkpoint may have linked the existing file, so replace the name and leave the file unchanged.
     Result<void> removed = disk_.remove(path);
     if (!removed) return to_status(removed.error());
-    file = disk_.open(path, flags);
+    file = patiently(create);
   }
   if (!file) return to_status(file.error());
   {
@@ -469,7 +498,7 @@ Status LevelDbEnv::RenameFile(const std::string& from, const std::string& to) {
   if (std::optional<Error> failed = failure()) return to_status(*failed);
   Result<void> renamed = disk_.rename(from, to);
   if (!renamed) return to_status(renamed.error());
-  Result<void> synced = disk_.sync_folder(folder_);
+  Result<void> synced = patiently([&] { return disk_.sync_folder(folder_); });
   if (!synced) fail(synced.error().in(folder_));
   return status_of(synced);
 }

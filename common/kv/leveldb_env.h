@@ -8,6 +8,7 @@
 //  - After a failed write or sync of a log, every later write and sync fails (fsyncgate).
 //  - Space for a batch is allocated before LevelDB writes it: a log record that is cut short by a full disk would make
 //    all later records of that log unreadable.
+//  - Calls wait during a shortage (shortage.h), because LevelDB stops writing after an error in its background work.
 //
 // Thread-safe. One Env serves one store and must outlive its DB; the Disk must outlive the Env. Compiled without RTTI,
 // as LevelDB is.
@@ -49,6 +50,12 @@ class LevelDbEnv : public leveldb::Env {
     CachedReadsOnly(const CachedReadsOnly&) = delete;
     CachedReadsOnly& operator=(const CachedReadsOnly&) = delete;
   };
+
+  // Call it after each attempt that has met a shortage, with the number of earlier ones. Sleeps and returns true,
+  // unless the shortage has lasted too long.
+  static bool wait_for_resources(int attempts, const Error& error);
+  // How often that has returned false on this thread.
+  static uint64_t waits_given_up();
 
   // Must exist while CompactRange runs. LevelDB 1.23 dereferences a null pointer if, in the meantime, a write fails to
   // sync its log, or begins a new log and the table of the old one fails. So a write that needs a new log fails with

@@ -17,6 +17,7 @@
 #include "common/kv/leveldb_log.h"
 #include "common/kv/leveldb_status.h"
 #include "common/runtime/resource_limits.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -46,12 +47,16 @@ class LevelDbIterator : public KvIterator {
   std::string_view key() const override { return view_of(iterator_->key()); }
   std::string_view value() const override { return view_of(iterator_->value()); }
   Result<void> status() const override {
+    // The status has only the first error, so damage would hide that intact blocks were skipped, too.
+    if (skips_damage_ && LevelDbEnv::waits_given_up() != waits_given_up_)
+      return Error(ErrorCode::kOverload, "too few descriptors or too little memory to read all tables");
     leveldb::Status status = iterator_->status();
     if (!status.ok()) return to_error(status);
     return {};
   }
 
  private:
+  const uint64_t waits_given_up_ = LevelDbEnv::waits_given_up();
   const std::shared_ptr<leveldb::DB> db_;  // the store reopens LevelDB only when nothing else uses it
   const std::unique_ptr<leveldb::Iterator> iterator_;
   const bool skips_damage_;
@@ -199,8 +204,13 @@ struct LevelDbStore::Impl {
     Result<void> reserved = env.reserve_log(log_bytes_max(changes.ApproximateSize()));
     if (!reserved) return reserved;
     leveldb::Status status = db->Write(options, &changes);
-    while (!status.ok() && to_error(status).code == ErrorCode::kBusy) {
-      env.wait_for_merge();
+    for (int attempts = 0; !status.ok() && !env.failure();) {
+      const Error refusal = to_error(status);
+      if (refusal.code == ErrorCode::kBusy) {
+        env.wait_for_merge();
+      } else if (!is_shortage(refusal) || !LevelDbEnv::wait_for_resources(attempts++, refusal)) {
+        break;
+      }
       status = db->Write(options, &changes);
     }
     // The sync of the previous log may have failed while LevelDB began this one.

@@ -16,6 +16,7 @@
 
 #include "common/runtime/gather_cursor.h"
 #include "common/runtime/owned_file.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -28,6 +29,13 @@ auto retried(F call) {
   while (result < 0 && errno == EINTR)
     result = call();
   return result;
+}
+
+// Never a shortage, because callers would repeat the sync.
+Error failed_sync(const std::string& what) {
+  Error error = errno_error(what);
+  if (is_shortage(error)) error.code = ErrorCode::kIo;
+  return error;
 }
 
 class PosixFile final : public File {
@@ -92,7 +100,7 @@ class PosixFile final : public File {
 
   Result<void> sync() override {
     // Never retried, not even after EINTR: a failed fdatasync may have dropped the pages.
-    if (::fdatasync(fd_.fd()) != 0) return errno_error("syncing " + path_);
+    if (::fdatasync(fd_.fd()) != 0) return failed_sync("syncing " + path_);
     return {};
   }
   Result<void> truncate(uint64_t size) override {
@@ -252,7 +260,8 @@ class PosixDisk final : public Disk {
 
   Result<void> sync_folder(const std::string& folder) override {
     OwnedFile fd(retried([&] { return ::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC); }));
-    if (!fd || ::fsync(fd.fd()) != 0) return errno_error("syncing the directory " + folder);
+    if (!fd) return errno_error("syncing the directory " + folder);
+    if (::fsync(fd.fd()) != 0) return failed_sync("syncing the directory " + folder);
     return {};
   }
 

@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/units.h"
 #include "common/kv/make_file_durable.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -140,6 +141,7 @@ Result<void> MemoryJournal::append(const WriteBatch& batch, bool sync) {
   if (broken_) return Error(ErrorCode::kIo, "the journal failed before");
   std::string record = encode_record(batch);
   Result<void> written = file_->write(size_bytes_, bytes_of(record));
+  if (is_shortage(written)) return written;  // MemoryDisk has written nothing
   if (!written) {
     Result<void> cut = file_->truncate(size_bytes_);
     broken_ = !cut || written.code() != ErrorCode::kNoSpace;

@@ -4,6 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/kv/folder.h"
+#include "common/runtime/shortage.h"
 #include "common/sim/memory_journal.h"
 
 namespace cairn {
@@ -108,7 +109,7 @@ void MemoryStore::rewrite_journal_if_mostly_dead() {
   if (compact) {
     journal_ = std::move(*compact);
     rewrite_at_bytes_ = std::max(options_.journal_bytes_min, 2 * journal_->size_bytes());
-  } else if (compact.code() == ErrorCode::kNoSpace) {
+  } else if (compact.code() == ErrorCode::kNoSpace || is_shortage(compact)) {
     // The long journal is still valid. Try again when its size has doubled.
     rewrite_at_bytes_ = 2 * journal_->size_bytes();
   } else {

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -46,6 +47,10 @@ Task<void> LogSpace::run() {
     Result<DiskSpace> space = co_await files_.run([this] { return prepare_and_measure(); });
     if (space.failed_with(ErrorCode::kCancelled)) co_return;
     spare_failed_ = store_.needs_spare();
+    if (is_shortage(space)) {
+      (void)co_await tasks_.sleep_for(kShortagePause);
+      continue;
+    }
     if (!space && !space.failed_with(ErrorCode::kNoSpace)) {
       callbacks_.failed(space.error());
       co_return;

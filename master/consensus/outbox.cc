@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/base/units.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -124,8 +125,8 @@ Task<void> Outbox::send_stored_entries(CairnRaftMessage core, MasterId to, std::
   // After a change of leader, these may be entries of a later term, which the old message must not contain.
   if (steps_.stopped() || !steps_.leading() || steps_.term() != sent_in) co_return;
   if (!stored) {
-    // Purged in the meantime: the follower will report what it lacks.
-    if (!stored.failed_with(ErrorCode::kNotFound) && !stored.failed_with(ErrorCode::kCancelled))
+    // After a purge or a shortage, the follower will report what it lacks.
+    if (!is_shortage(stored) && !stored.failed_with(ErrorCode::kNotFound) && !stored.failed_with(ErrorCode::kCancelled))
       failed_(stored.error());
     co_return;
   }

@@ -7,6 +7,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/kv/watched_store.h"
+#include "common/runtime/shortage.h"
 #include "master/consensus/raft_core.h"
 #include "master/consensus/raft_steps.h"
 #include "master/proto/log_entry.h"
@@ -180,6 +181,7 @@ Result<bool> Recovery::open_state_in_place() {
   if (is_marked_damaged(disk_, out_.folder.state_folder()) && can_rebuild_state()) return false;
   out_.checkpoints->pass_on_sums(out_.folder.state_folder());
   Result<LogIndex> index = machine_.open(out_.folder.state_folder());
+  if (is_shortage(index)) return index.error();
   if (!index) {
     log_warning("state.unusable", "directory={} error={}", out_.folder.state_folder(), quoted(index.error().message()));
     return false;

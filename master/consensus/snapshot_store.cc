@@ -11,6 +11,7 @@
 #include "common/base/units.h"
 #include "common/kv/folder.h"
 #include "common/kv/make_file_durable.h"
+#include "common/runtime/shortage.h"
 #include "master/consensus/master_folder.h"
 
 namespace cairn {
@@ -76,6 +77,7 @@ Result<std::unique_ptr<SnapshotStore>> SnapshotStore::open(Disk& disk, std::stri
       continue;
     }
     Result<Checkpoint> checkpoint = store->read_manifest(name);
+    if (is_shortage(checkpoint)) return checkpoint.error();
     if (!checkpoint) {
       log_warning("checkpoint.unreadable", "directory={}/{} error={}", store->folder_, name,
                   quoted(checkpoint.error().message()));

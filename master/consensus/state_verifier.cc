@@ -4,6 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/kv/table_sums.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -30,7 +31,11 @@ Task<Result<void>> StateVerifier::verify(Checkpoint checkpoint) {
 Task<void> StateVerifier::run(Checkpoint checkpoint) {
   const Semaphore::Permit no_checkpoints = co_await checkpoints_.pause();
   const TimePoint began = world_.clock().now();
-  const Result<void> verified = co_await verify(checkpoint);
+  Result<void> verified = co_await verify(checkpoint);
+  while (is_shortage(verified)) {
+    verified = co_await tasks_.sleep_for(kShortagePause);
+    if (verified) verified = co_await verify(checkpoint);
+  }
   if (verified)
     log_info("checkpoint.verified", "bytes={} ms={}", checkpoint.bytes(), (world_.clock().now() - began) / 1ms);
   if (verified || tasks_.stop_requested()) co_return;

@@ -7,6 +7,7 @@
 #include "chunkserver/store/disk_meter.h"
 #include "common/base/error_words.h"
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -62,6 +63,7 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
     if (!stores[i]) co_await open_into(&world_, std::move(one), identity, &stores[i]);
     OpenedStore& opened = *stores[i];
     if (!opened && is_the_configurations(opened.code())) co_return opened.error();
+    if (is_shortage(opened)) co_return opened.error();  // without the directory, its copies would count as missing
     if (!opened) {
       log_error("store_set.unusable", "directory={} error={}", folder, quoted(opened.error().message()));
       last = opened.error();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -120,6 +121,12 @@ Task<bool> Scrubber::scrub_chunk(ReplicaStatus status) {
     if (verified.failed_with(ErrorCode::kCorrupt) || verified.failed_with(ErrorCode::kIo)) {
       ++progress_.bad;
       break;
+    }
+    if (is_shortage(verified)) {
+      const Result<void> slept = co_await tasks_.sleep_for(kShortagePause);
+      if (!slept) co_return false;
+      part = 0;  // the same range again
+      continue;
     }
     if (!verified) break;  // removed, or its version bumped, since it was listed
     progress_.bytes += part - skipped;

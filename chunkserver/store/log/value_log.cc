@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "common/base/check.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -12,6 +13,14 @@ namespace {
 constexpr std::string_view kSuffix = ".log";
 constexpr size_t kWritesAtOnce = 3;
 constexpr Duration kGiveWay = std::chrono::milliseconds(200);
+
+// For jobs that cannot be taken back. Each attempt shares the job with the pool.
+template <class F>
+Task<Result<void>> run_patiently(World& world, BlockingPool& pool, F job) {
+  return despite_shortage(world.executor(), world.clock(), [&pool, shared = std::make_shared<F>(std::move(job))] {
+    return pool.run([shared] { return (*shared)(); });
+  });
+}
 
 }  // namespace
 
@@ -127,7 +136,8 @@ Task<Result<void>> ValueLog::write(LogPlace place, std::vector<BlockBytes> block
   uint64_t number = ++segment->writes_started;
   segment->writes_running.insert(number);
   Semaphore::Permit permit = co_await write_slots_.acquire(gives_way() ? kWritesAtOnce : 1);
-  Result<void> written = co_await pool_.run(
+  Result<void> written = co_await run_patiently(
+      world_, pool_,
       [file = segment->file, place, blocks = std::move(blocks)] { return file->write(place.block, blocks); });
   permit = {};
   segment->writes_running.erase(number);
@@ -147,7 +157,8 @@ Task<Result<void>> ValueLog::sync(std::vector<uint32_t> segments) {
       }
       segment->syncing = true;
       uint64_t up_to = segment->writes_done;
-      Result<void> synced = co_await pool_.run(
+      Result<void> synced = co_await run_patiently(
+          world_, pool_,
           [file = segment->file, &disk = world_.disk(), folder = folder_, named = segment->name_durable]() {
             Result<void> done = file->sync();
             if (done && !named) done = disk.sync_folder(folder);
@@ -462,7 +473,8 @@ Task<Result<std::vector<uint32_t>>> ValueLog::reclaim(uint64_t bytes_max) {
   std::vector<Round> rounds = choose(bytes_max / kBlockSizeBytes);
   std::vector<uint32_t> removed;
   if (!rounds.empty()) {
-    Result<void> done = co_await pool_.run([&disk = world_.disk(), rounds] { return run_round(disk, rounds); });
+    Result<void> done =
+        co_await run_patiently(world_, pool_, [&disk = world_.disk(), rounds] { return run_round(disk, rounds); });
     if (!done) co_return done.error();
   }
   for (const Round& round : rounds) {

@@ -6,6 +6,7 @@
 
 #include "chunkserver/store/key_layout.h"
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -113,7 +114,9 @@ Task<size_t> BatchQueue::place_together() {
 Task<Result<void>> BatchQueue::write(std::shared_ptr<BatchWriter> writer) {
   Result<void> written;
   for (int tries = 0; tries < kFullDiskTries; ++tries) {
-    written = co_await pool_.run([&kv = kv_, writer] { return kv.write(writer->fill(), /*sync=*/true); });
+    written = co_await despite_shortage(io_.executor(), io_.clock(), [this, writer] {
+      return pool_.run([&kv = kv_, writer] { return kv.write(writer->fill(), /*sync=*/true); });
+    });
     if (!written.failed_with(ErrorCode::kNoSpace)) break;
     log_warning("store.no_space", "directory={} try={}", health_.folder(), tries);
     Result<void> reclaimed = co_await segments_.reclaim();

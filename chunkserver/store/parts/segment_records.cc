@@ -6,6 +6,7 @@
 
 #include "chunkserver/store/key_layout.h"
 #include "chunkserver/store/log/segment_content.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -33,7 +34,7 @@ Task<Result<void>> SegmentRecords::load_shared(std::vector<LogPlace> places) {
     Result<SharedRanges> loaded =
         co_await reader_.run([segment](const KvStore& kv) { return read_shared(kv, segment); });
     if (!loaded) {
-      health_.fail(loaded.error());
+      if (!is_shortage(loaded)) health_.fail(loaded.error());
       co_return loaded.error();
     }
     log_.load_shared(segment, std::move(*loaded));

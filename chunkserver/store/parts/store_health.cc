@@ -1,6 +1,7 @@
 #include "chunkserver/store/parts/store_health.h"
 
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -48,6 +49,7 @@ void StoreHealth::wake_all() {
 }
 
 void StoreHealth::report_bad(ChunkId chunk, const Error& error) {
+  if (is_shortage(error)) return;
   log_error("store.bad_chunk", "chunk={} directory={} error={}", to_string(chunk), folder_, quoted(error.message()));
   if (on_bad_chunk_) on_bad_chunk_(chunk, error);
 }

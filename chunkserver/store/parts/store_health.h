@@ -33,7 +33,7 @@ class StoreHealth {
   // requests, to check usable() again.
   void on_end(std::function<void()> wake) { on_end_.push_back(std::move(wake)); }
 
-  // Logs and reports a chunk that is damaged or unreadable.
+  // Logs and reports a chunk that is damaged or unreadable. Ignores a shortage.
   void report_bad(ChunkId chunk, const Error& error);
   // For errors of reading a chunk's records: reports the chunk for kCorrupt; otherwise as fail_if_disk().
   void records_unreadable(ChunkId chunk, const Error& error);

@@ -13,6 +13,7 @@
 #include "common/base/log.h"
 #include "common/base/part_id.h"
 #include "common/kv/folder.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -177,6 +178,7 @@ Result<void> Salvage::rebuild_segment(uint32_t segment, bool has_file) {
     ++record.shared_ranges;
   }
   const Result<std::string> value = damaged_.get(store_keys::segment(segment));
+  if (is_shortage(value)) return value.error();
   const Result<SegmentRecord> before = value ? SegmentRecord::decode(*value) : value.error();
   if (before && before->live_blocks == record.live_blocks) {
     record.closed = before->closed;
@@ -209,6 +211,7 @@ Result<void> Salvage::set_aside(uint32_t segment, const std::vector<uint32_t>& r
 // If the old record is lost, the missing boot id makes all open chunks unverified.
 Result<void> Salvage::write_store_record() {
   const Result<std::string> value = damaged_.get(store_keys::store());
+  if (is_shortage(value)) return value.error();
   const Result<StoreRecord> before = value ? StoreRecord::decode(*value) : value.error();
   StoreRecord record = before.value_or(numbers_);
   record.chunks = numbers_.chunks;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "chunkserver/store/space/orphaned_data.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -106,6 +107,10 @@ Task<void> StorePurger::run() {
     for (size_t i = 0; i < count; ++i)
       bodies.push_back(doomed_[i].body);
     Result<size_t> done = co_await purge_some(std::move(bodies));
+    if (is_shortage(done)) {
+      (void)co_await tasks_.sleep_for(kShortagePause);
+      continue;
+    }
     if (!done) health_.fail_if_disk(done.error());  // the next start finds the others again
     for (size_t left = done ? *done : count; left > 0; --left) {
       queued_blocks_ -= doomed_.front().blocks;

@@ -28,8 +28,14 @@ TEST(Error, ErrorsBetweenServersReachApplicationsAsEio) {
 TEST(Error, EveryFileErrorSurvivesTheWayThroughErrno) {
   for (uint16_t number = 1; number <= 30; number++) {
     auto code = static_cast<ErrorCode>(number);
+    if (code == ErrorCode::kNoMemory) continue;
     EXPECT_EQ(from_errno(to_errno(code)), code) << number;
   }
+}
+
+TEST(Error, AShortageIsAnOverload) {
+  for (const int number : {EMFILE, ENFILE, ENOBUFS, ENOMEM})
+    EXPECT_EQ(from_errno(number), ErrorCode::kOverload) << number;
 }
 
 TEST(Error, NamesAreDistinct) {

@@ -1,4 +1,5 @@
 // Merges of a LevelDbStore with concurrent writers, on disks that fail or become full during the merge.
+#include <atomic>
 #include <condition_variable>
 #include <fmt/format.h>
 #include <future>
@@ -19,6 +20,7 @@ using namespace std::chrono_literals;
 class PausingDisk final : public Disk {
  public:
   MemoryDisk memory;
+  std::atomic<bool> lacks_descriptors = false;  // every second call of open() fails, on each thread
 
   void pause_at_next_table() {
     std::scoped_lock lock(mutex_);
@@ -37,6 +39,9 @@ class PausingDisk final : public Disk {
   }
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenFlags flags) override {
+    thread_local bool refused = false;
+    refused = lacks_descriptors && !refused;
+    if (refused) return Error(from_errno(EMFILE), path);
     if (flags.create && is_table(path)) {
       std::unique_lock lock(mutex_);
       if (state_ == State::kArmed) {
@@ -188,6 +193,21 @@ TEST_F(Merge, WhatItLeftBehindOnAFullDiskIsNotMissing) {
   EXPECT_TRUE(put(0, 'c', /*sync=*/true)) << "the unfinished tables of the merge must be removed first";
   EXPECT_GT(disk_.memory.space("db")->free_bytes, kDataBytes / 4);
   expect_all_there();
+}
+
+TEST(LevelDbShortage, NewLogsAndTablesWaitForDescriptors) {
+  PausingDisk disk;
+  LevelDbOptions options;
+  options.write_buffer_bytes = 64 << 10;
+  const auto store = LevelDbStore::open(disk, "/kv", options).value();
+  disk.lacks_descriptors = true;
+  const std::string value(100'000, 'v');
+  for (const char* key : {"a", "b", "c", "d"}) {
+    WriteBatch batch;
+    batch.put(key, value);
+    ASSERT_TRUE(store->write(batch, /*sync=*/true));
+  }
+  EXPECT_EQ(store->get("a").value_or(""), value);
 }
 
 }  // namespace

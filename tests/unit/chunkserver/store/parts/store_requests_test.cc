@@ -34,6 +34,23 @@ TEST_F(StoreReaderTest, ReportsAChunkThatDoesNotMatchItsChecksums) {
   EXPECT_TRUE(write(kA, 2, 1, "x").failed_with(ErrorCode::kCorrupt)) << "the block would get a valid checksum";
 }
 
+TEST_F(StoreReaderTest, AcceptedWritesSurviveAShortage) {
+  using Shortage = MemoryDisk::Shortage;
+  uint64_t sequence = 0;
+  for (const Shortage shortage : {Shortage::kDescriptors, Shortage::kMemory}) {
+    for (const size_t bytes : {100'000U, 10U}) {
+      const std::string data(bytes, static_cast<char>('a' + sequence));
+      ASSERT_TRUE(write(kA, ++sequence, 0, data));
+      disk.set_shortage(shortage);
+      world->call_at(world->now() + 6s, [this] { disk.set_shortage(Shortage::kNone); });
+      ASSERT_TRUE(world->wait(parts->committer.commit(parts->chunks.cached(kA))));
+      disk.set_shortage(Shortage::kNone);
+      cut_power();
+      EXPECT_EQ(read(kA, 0, static_cast<uint32_t>(bytes)).value(), data);
+    }
+  }
+}
+
 TEST_F(StoreReaderTest, FindsDamageOnTheDiskWhileTheBlockIsCached) {
   write_and_sync(kA, "right");
   ASSERT_EQ(read(kA, 0, 5).value(), "right");
