@@ -25,6 +25,7 @@ cairn_library(master_chunks
     repair/balancer.cc
     repair/families.cc
     repair/garbage_reuse.cc
+    repair/marked_copies.cc
     repair/repair.cc
     repair/repair_steps.cc
     repair/repair_survey.cc

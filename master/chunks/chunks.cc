@@ -15,6 +15,7 @@
 #include "master/chunks/overview.h"
 #include "master/chunks/repair/balancer.h"
 #include "master/chunks/repair/garbage_reuse.h"
+#include "master/chunks/repair/marked_copies.h"
 #include "master/chunks/repair/repair.h"
 #include "master/chunks/servers/capability_keys.h"
 #include "master/chunks/servers/check_server.h"
@@ -59,6 +60,7 @@ struct Chunks::Parts {
         recovery(room, raises),
         garbage(room),
         reuse(room, garbage),
+        marked(room),
         steps(room, raises, garbage),
         repair(room, raises, steps),
         balancer(room, steps, repair, garbage),
@@ -91,6 +93,7 @@ struct Chunks::Parts {
   Recovery recovery;
   Garbage garbage;
   GarbageReuse reuse;
+  MarkedCopies marked;
   RepairSteps steps;
   Repair repair;
   Balancer balancer;
@@ -144,6 +147,7 @@ void Chunks::start() {
   parts.cold.start();
   parts.garbage.start();
   parts.reuse.start();
+  parts.marked.start();
   parts.idle.start();
   parts.down.start();
   parts.survival.start();
@@ -369,9 +373,13 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
     set_lineage(location, chunk.chunk, parts.room.core.machine().cluster());
   location.capability = parts.room.sign(chunk.id, chunk.chunk.version, session, CapabilityRights::kRead);
   if (chunk.chunk.is_coded()) location.parts = locate_parts(parts.room, chunk.chunk.parts.value());
+  // Most blocks of a damaged copy are intact. It is the last resort, unless it could be outdated without the reader
+  // noticing.
+  const bool uses_bad = !chunk.chunk.redundancy().is_readable() &&
+                        ((!location.open && location.sequence != 0) || chunk.chunk.replicas.size() == 1);
   std::vector<ReplicaAddress> doubtful;
   for (const ReplicaRecord& replica : chunk.chunk.replicas) {
-    if (replica.state != ReplicaState::kCurrent) continue;
+    if (replica.state != (uses_bad ? ReplicaState::kBad : ReplicaState::kCurrent)) continue;
     Result<ServerRecord> server = parts.room.core.machine().server(replica.server);
     if (!server) continue;  // it was just removed
     bool good = replica_verified(chunk.chunk, replica, *server) && parts.room.servers.alive(replica.server);

@@ -77,6 +77,7 @@ cairn_test(sim_test
     returned_server_test.cc
     shared_files_test.cc
     sharing_test.cc
+    shortage_test.cc
     sim_coherence_test.cc
     sleep_test.cc
     slow_link_test.cc

@@ -25,7 +25,7 @@ ServerId back_from(const ChunkRecord& chunk, const ReplicaStatus& status, Server
   if (joins || (chunk.pending && is_part(status.chunk))) return {};
   if (status.sequence < chunk.sequence) return {};
   if (const ReplicaRecord* named = chunk.replica_on(here))
-    return named->state == ReplicaState::kMissing || named->state == ReplicaState::kBad ? here : ServerId();
+    return named->state == ReplicaState::kMissing ? here : ServerId();
   const auto named = std::ranges::find_if(
       chunk.replicas, [&](const ReplicaRecord& replica) { return contains(formerly, replica.server); });
   return named == chunk.replicas.end() ? ServerId() : named->server;
@@ -69,6 +69,7 @@ struct PageComparer::Differences {
   std::vector<AddGarbage::Item> garbage;
   std::vector<AddGarbage::Item> old_parts;  // of earlier conversions: garbage, whatever happens to their chunks now
   std::map<ServerId, std::vector<MoveReplicas::Item>> moved;  // by the server that the record names
+  std::vector<MarkReplicas::Item> moved_bad;                  // the move removes the mark of a last copy
   ChunkId newer;                                              // is newer than its record: the masters are behind
   // After a recovery of the metadata these are used instead of garbage and of outdated replicas:
   std::vector<AdoptReplicas::Item> adopted;
@@ -120,11 +121,11 @@ void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRe
     if (chunk && !granted_before && !as_recorded) adopt(status);
     if (!restore->finished || !replica) return;
   }
-  if (routine && replica && replica->state == ReplicaState::kBad) return;
   const ServerId former = chunk && knows_moves ? back_from(*chunk, status, page.server, formerly) : ServerId();
   const bool is_old_part = is_part(status.chunk) && (chunk == nullptr || status.version < chunk->version);
   if (former) {
     moved[former].push_back({status.chunk, chunk->version, static_cast<uint8_t>(status.verified)});
+    if (chunk->replica_on(former)->state == ReplicaState::kBad) moved_bad.push_back({status.chunk, chunk->version});
     if (may_be_outdated(status, *chunk, true)) unsure.push_back({status.chunk, as_moved(*chunk, former, page.server)});
   } else if (!replica && (is_old_part || !pending)) {
     if (whole_of(status.chunk) < page.next_chunk)
@@ -271,6 +272,7 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   Result<std::vector<MarkReplicas::Item>> missing = co_await lacking(server, std::move(found->doubtful));
   if (!missing) co_return missing.error();
   Result<void> done = co_await follow_moves(pass, found);
+  if (done && !found->moved_bad.empty()) done = co_await room_.mark(server, ReplicaState::kBad, found->moved_bad);
   if (done && !found->adopted.empty())
     done = co_await restored_.adopt(server, pass->incarnation, std::move(found->adopted));
   if (done && !found->adopted_parts.empty())

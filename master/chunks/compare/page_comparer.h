@@ -19,7 +19,7 @@ namespace cairn {
 struct ChunkPass {
   ServerId server;
   uint64_t incarnation = 0;
-  // The server has not lost a disk, and has been running: replicas that are being written or damaged are left alone.
+  // The server has not lost a disk, and has been running: replicas that are being written are left alone.
   bool routine = false;
   ChunkId after;  // the chunks up to this one are done
   bool ended = false;

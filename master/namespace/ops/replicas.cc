@@ -146,7 +146,7 @@ Reply apply_command(Transaction& tx, const MoveReplicas& move) {
     const auto moved = std::ranges::find(after.replicas, move.from, &ReplicaRecord::server);
     if (moved == after.replicas.end()) continue;
     // A replica that was missing together with its disk is as after a restart: anything written since has another
-    // version. A bad one may have been on a disk that failed only for a moment. It is better than none.
+    // version. The leader has verified a bad one, or marks it again.
     const bool is_last = moved->state == ReplicaState::kBad && !before->redundancy().is_readable();
     if (moved->state != ReplicaState::kCurrent && moved->state != ReplicaState::kMissing && !is_last) continue;
     *moved = make_replica({move.to, ReplicaState::kCurrent, move.incarnation}, *server);
