@@ -44,7 +44,27 @@ class CodedRepair : public CodedTest {
       chunks += user().ask(CheckStopRequest{.servers = servers, .server = server}).value().unreadable;
     return chunks;
   }
+  bool may_stop(size_t server) {
+    const ServerId id = cluster().chunk_server(server)->server();
+    const CheckStopReply reply = user().ask(CheckStopRequest{.servers = {id}, .server = id}).value();
+    return reply.unreadable + reply.unwritable == 0 && reply.takers_left >= reply.takers_needed;
+  }
 };
+
+TEST_F(CodedRepair, OneMachineMayStopButNotASecond) {
+  for (const size_t machines : {3, 6}) {
+    SCOPED_TRACE(machines);
+    start(quickly(machines));
+    make("f");
+    ASSERT_NO_FATAL_FAILURE(code_all());
+    for (size_t server = 0; server < machines; ++server)
+      EXPECT_TRUE(may_stop(server));
+    kill(0);
+    EXPECT_FALSE(may_stop(1));
+    revive(0);
+    EXPECT_TRUE(soon([&] { return may_stop(1); }));
+  }
+}
 
 TEST_F(CodedRepair, AnyTwoPartsMayBeLost) {
   for (size_t one = 0; one < kPartsMax; ++one) {

@@ -128,7 +128,8 @@ void add_reasons(const CheckStopReply& loss, const std::vector<ServerStatus>& se
                  std::vector<std::string>& reasons) {
   if (loss.unreadable > 0) reasons.push_back(fmt::format("{} chunks would be unreadable", loss.unreadable));
   if (loss.unwritable > 0)
-    reasons.push_back(fmt::format("{} chunks would have too few replicas for writes (min_copies)", loss.unwritable));
+    reasons.push_back(fmt::format("{} chunks would have too few replicas for writes (min_copies), or no spare part",
+                                  loss.unwritable));
   for (ServerId id : loss.missing) {
     const auto server = std::ranges::find(servers, id, &ServerStatus::server);
     if (server == servers.end() || std::ranges::count(loss.unconfirmed, id) > 0) continue;

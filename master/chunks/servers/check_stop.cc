@@ -108,9 +108,13 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
   const Redundancy after = chunk.redundancy([&](ServerId id) { return stays(id) && !contains(dropped, id); });
   const auto others = std::ranges::count_if(
       servers.takers, [&](ServerId id) { return !chunk.replica_on(id) || contains(dropped, id); });
-  if (after.is_writable(static_cast<uint64_t>(others))) return;
+  const Redundancy now = chunk.redundancy(is_up);
   // In a full cluster a coded chunk cannot be written now, so the stop changes nothing for writers.
-  if (chunk.is_coded() && after.is_readable() && !chunk.redundancy(is_up).is_writable(servers.takers_now)) return;
+  const bool suits_writers = after.is_writable(static_cast<uint64_t>(others)) ||
+                             (chunk.is_coded() && after.is_readable() && !now.is_writable(servers.takers_now));
+  // A complete chunk may lose all its spare parts: on three machines, each has two.
+  const bool loses_last_spare = chunk.is_coded() && now.is_under_goal() && after.survivable_losses() == 0;
+  if (suits_writers && !loses_last_spare) return;
   ++(after.is_readable() ? reply.unwritable : reply.unreadable);
   if (has_left_its_owner(machine, entry)) {
     ++reply.unnamed;

@@ -1,4 +1,5 @@
 // Whether chunkservers may stop now (`cairn ok-to-stop`): every chunk must stay readable and writable without them.
+// A coded chunk that already lacks a part must keep a spare one. If not, it counts as unwritable.
 #pragma once
 
 #include "common/proto/messages.h"
