@@ -49,7 +49,8 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.address = request.address;
   server.host = request.host;
   server.domain = request.domain;
-  server.place = Domain(request.domain, request.boot_id);
+  const Domain before = std::exchange(server.place, Domain(request.domain, request.boot_id));
+  if (server.place.machine() != before.machine()) server.booted = world_.clock().now();
   server.labels = request.labels;
   server.formerly = request.formerly;
   server.program = request.program;

@@ -45,6 +45,7 @@ struct LiveServer {
   TimePoint back_by{};     // its maintenance ends then
   TimePoint slow_until{};  // it has delayed clients
   TimePoint since{};       // when it registered with this leader
+  TimePoint booted{};      // when it did so with a new boot id
   bool ask_again = false;  // its chunks are compared again from its next heartbeat on
   bool proven = false;     // its chunks were compared with the records, perhaps by an earlier leader
   bool reported = false;   // likewise, and this leader has checked its newest chunks

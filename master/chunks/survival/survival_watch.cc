@@ -14,6 +14,14 @@ namespace {
 constexpr Duration kWatchEvery = std::chrono::seconds(1);
 constexpr Duration kJudgeEvery = std::chrono::seconds(10);
 constexpr int kPauseInCensus = 3;  // times the duration of a step: other changes keep three quarters of the log's time
+
+// All servers that count as up have been heard since this time.
+TimePoint all_heard_since(const ServerTable& servers) {
+  TimePoint since = kNever;
+  for (const ServerId id : servers.alive_ids())
+    since = std::min(since, servers.find(id)->heard);
+  return since;
+}
 }  // namespace
 
 // One unknown disk may be any disk.
@@ -98,12 +106,15 @@ Result<SurvivalFacts> SurvivalWatch::facts(std::span<const ServerId> without) co
   DownCopies::Read read = down_.read_since(census.weakened_at);
   std::map<ServerId, JudgedServer> servers;
   std::map<uint64_t, const LiveServer*> first_up;  // by machine
+  const TimePoint all_heard = all_heard_since(room_.servers);
   for (const auto& [id, place] : census.places) {
     JudgedServer& server = servers[id] = judged_server(id, place);
     // The numbers of disks can be compared only within one boot of their machine.
     if (const LiveServer* live = room_.servers.alive(id) ? room_.servers.find(id) : nullptr) {
       const LiveServer* other = first_up.try_emplace(place.machine, live).first->second;
       if (live->place.machine() != other->place.machine()) server.disks.clear();
+      // A server that was not heard since this one's reboot may have run on the same machine before it.
+      if (live->space.chunks > 0 && all_heard < live->booted) server.presence = JudgedServer::Presence::kUnchecked;
     }
     if (contains(without, id)) server.presence = JudgedServer::Presence::kDown;
     if (contains(read.servers, id)) server.presence = JudgedServer::Presence::kDownAndRead;

@@ -55,6 +55,7 @@ class SimServer {
   std::optional<ErrorCode> refuses{};  // refuses all orders
   Duration stat_delay{};               // before it looks which chunks it has
   bool doubtful = false;               // as in StatChunksReply
+  std::string boot;                    // part of its boot id
   size_t page_chunks = 4096;
   size_t listed = 0;  // chunks in all its lists
 
@@ -95,7 +96,7 @@ class SimServer {
                                         .address = program->host() + ":9500",
                                         .domain = self.domain_.empty() ? program->host() : self.domain_,
                                         .incarnation = 1,
-                                        .boot_id = program->host(),
+                                        .boot_id = program->host() + self.boot,
                                         .space = self.space,
                                         .proof = program->proof};
           auto known = co_await typed_call(program->client, std::move(request), soon);

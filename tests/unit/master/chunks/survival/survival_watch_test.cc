@@ -61,6 +61,22 @@ TEST_F(SurvivalWatchTest, ADiskThatAHeartbeatReportsAsFailedCountsAtOnce) {
   EXPECT_EQ(survival().losses.machines, 1);
 }
 
+// Servers 1 and 2 could share a machine. Found by `cairn_sim --survival`, seed 732516418.
+TEST_F(SurvivalWatchTest, ARebootedServerCountsWhenTheOthersWereHeardAgain) {
+  servers_.write("f");
+  servers_[1].kill();
+  servers_.run_for(5s);
+  servers_[2].kill();
+  servers_[1].boot = "second";
+  servers_[1].space.chunks = 1;
+  servers_[1].start(servers_.master);
+  servers_.run_for(500ms);
+  EXPECT_EQ(survival().losses.machines, 1);
+  servers_[2].start(servers_.master);
+  servers_.run_for(1s);
+  EXPECT_EQ(survival().losses.machines, 2);
+}
+
 TEST_F(SurvivalWatchTest, ANewLeaderSaysThatItDoesNotKnow) {
   servers_.write("f");
   servers_[1].kill();
