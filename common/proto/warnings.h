@@ -28,6 +28,8 @@ enum class WarningCode : uint8_t {
   kRestoreWaiting,
   kChunkserverDown,
   kChunkserversDownTogether,
+  kChunkserverUnreachable,
+  kLeaderCutOff,
   kChunkserverRefused,
   kChunkserverWithoutDomain,
   kTooFewChunkservers,

@@ -34,6 +34,7 @@ cairn_library(master_chunks
     servers/check_stop.cc
     servers/down_copies.cc
     servers/held_page.cc
+    servers/reach_watch.cc
     servers/refused_servers.cc
     servers/remove_server.cc
     servers/restored_chunks.cc

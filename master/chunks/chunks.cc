@@ -21,6 +21,7 @@
 #include "master/chunks/servers/check_server.h"
 #include "master/chunks/servers/check_stop.h"
 #include "master/chunks/servers/down_copies.h"
+#include "master/chunks/servers/reach_watch.h"
 #include "master/chunks/servers/remove_server.h"
 #include "master/chunks/servers/server_care.h"
 #include "master/chunks/space/cold_room.h"
@@ -75,6 +76,7 @@ struct Chunks::Parts {
         comparisons(room, pages, restored),
         audit(room, pages),
         reports(room, comparisons, refused, [this] { server_came(); }),
+        reach(room, connections),
         keys(room),
         backups(room),
         down(room),
@@ -108,6 +110,7 @@ struct Chunks::Parts {
   Comparisons comparisons;
   Audit audit;
   Reports reports;
+  ReachWatch reach;
   CapabilityKeys keys;
   Backups backups;
   DownCopies down;
@@ -140,6 +143,7 @@ void Chunks::start() {
   room.servers.set_labels(room.core.machine().cluster().labels);
   parts.restored.start();
   if (room.options.audit_period_ms > 0) parts.audit.start();
+  parts.reach.start();
   parts.keys.start();
   parts.recovery.start();
   parts.repair.start();

@@ -122,8 +122,21 @@ std::vector<Warning> Overview::warnings() const {
   refused_.add_warnings(out);
   ClusterRecord cluster = room_.core.machine().cluster();
   size_t alive = room_.servers.alive_count();
+  if (room_.cut_off) {
+    out.push_back(make_warning(WarningCode::kLeaderCutOff, "the leading master " +
+                                                               room_.core.log().status().leader_address +
+                                                               " cannot call most chunkservers, and starts no repair"));
+  }
   for (const ServerStatus& server : servers()) {
     if (server.alive || server.maintenance_ms > 0) continue;
+    const LiveServer& live = *room_.servers.find(server.server);
+    if (live.unreachable && room_.servers.sends_heartbeats(live)) {
+      out.push_back(
+          make_warning(WarningCode::kChunkserverUnreachable, "chunkserver " + server.address +
+                                                                 " sends heartbeats, but the leader cannot call it (" +
+                                                                 live.unreachable->message() + ")"));
+      continue;
+    }
     out.push_back(make_warning(
         WarningCode::kChunkserverDown,
         "chunkserver " + server.address + " has been silent for " + std::to_string(server.silent_ms / 1000) + " s",

@@ -88,6 +88,7 @@ cairn_test(sim_test
     trim_test.cc
     truncation_test.cc
     uneven_overload_test.cc
+    unreachable_test.cc
     unsaid_test.cc
     unsent_test.cc
     upkeep_test.cc

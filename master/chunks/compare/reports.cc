@@ -14,15 +14,15 @@ namespace cairn {
 Task<std::optional<std::string>> Reports::lives_elsewhere(ServerId server, std::string address) {
   const auto elsewhere = [&]() -> const LiveServer* {
     const LiveServer* known = room_.servers.find(server);
-    return known && known->address != address && room_.servers.alive(server) ? known : nullptr;
+    return known && known->address != address && room_.servers.sends_heartbeats(*known) ? known : nullptr;
   };
   const LiveServer* known = elsewhere();
   if (!known) co_return std::nullopt;
-  const TimePoint heard = known->heard;
+  const TimePoint heard = known->beat;
   const Duration beat = std::chrono::milliseconds(room_.options.heartbeat_ms);
   (void)co_await tasks_.sleep_for(beat + beat / 2);
   known = elsewhere();
-  if (!known || known->heard <= heard) co_return std::nullopt;
+  if (!known || known->beat <= heard) co_return std::nullopt;
   co_return known->address;
 }
 
@@ -129,8 +129,8 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
   if (server->ask_again || has_lost_a_disk) comparisons_.begin(request.server, false);
   if (server->proven) reply.proof = proof_of(request.server);
   bool was_silent = !room_.servers.alive(request.server);
-  server->heard = room_.now();
-  if (was_silent) came_();
+  room_.servers.note_heartbeat(*server);
+  if (was_silent && !server->unreachable) came_();
   server->space = room_.servers.share_of(request.server, request.space);
   if (server->freed.reported(request.space)) {
     room_.need.freed(room_.now());

@@ -37,12 +37,18 @@ bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId
       (!chunk.is_coded() || std::ranges::count_if(chunk.pieces(), counts) >= chunk.parts.value().layout().code().data);
   return needed && !chunk.redundancy([&](ServerId id) { return id != server && servers.alive(id); }).is_readable();
 }
+
+// An unreachable server that still runs would join again, and delete its copies.
+bool has_ended(const ServerTable& servers, ServerId id) {
+  const LiveServer* server = servers.find(id);
+  return servers.gone(id) && (server == nullptr || !servers.sends_heartbeats(*server));
+}
 }  // namespace
 
 Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerRequest request) {
   Result<ServerRecord> known = room.core.machine().server(request.server);
   if (!known) co_return Error(ErrorCode::kNotFound, "no such chunkserver: " + to_string(request.server));
-  if (!room.servers.gone(request.server)) {
+  if (!has_ended(room.servers, request.server)) {
     co_return Error(ErrorCode::kBusy, "chunkserver " + known->address + " was active within the last " +
                                           std::to_string(room.options.server_gone_ms / 1000) +
                                           " s: drain it, stop it, then remove it");
@@ -75,7 +81,7 @@ Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerReque
   }
   if (found.lost > 0 && !request.force) co_return Error(ErrorCode::kNotEmpty, loss_of(found));
   // The server may have returned during the search.
-  if (!room.servers.gone(request.server))
+  if (!has_ended(room.servers, request.server))
     co_return Error(ErrorCode::kBusy, "chunkserver " + known->address + " is back");
   Result<ReplyBody> dropped = co_await room.core.propose(DropServer{request.server}, true);
   if (!dropped) co_return dropped.error();

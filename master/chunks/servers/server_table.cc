@@ -58,11 +58,16 @@ void ServerTable::registered(const RegisterServerRequest& request) {
   server.incarnation = request.incarnation;
   server.space = share_of(request.server, request.space);
   server.freed.reported(request.space);
-  server.heard = world_.clock().now();
+  note_heartbeat(server);
   server.slow_until = {};
-  server.since = server.heard;
+  server.since = server.beat;
   server.promised_bytes = 0;
   server.client = &connections_.to(request.server, request.address);
+}
+
+void ServerTable::note_heartbeat(LiveServer& server) {
+  server.beat = world_.clock().now();
+  if (!server.unreachable) server.heard = server.beat;
 }
 
 // A server that restarts keeps its share, so that the sums do not change meanwhile.

@@ -35,7 +35,9 @@ struct LiveServer {
   SpaceReport space;
   FreedSpace freed;
   std::optional<DiskWork> disk_work;
-  TimePoint heard{};                   // when its last heartbeat arrived
+  TimePoint beat = TimePoint::min();   // when its last heartbeat arrived
+  TimePoint heard{};                   // likewise, but not while it is unreachable: its silence counts from here
+  std::optional<Error> unreachable;    // why calls to its address fail (ReachWatch)
   uint64_t promised_bytes = 0;         // granted since it last reported its free space
   uint32_t copies_running = 0;         // repairs that it is the source or target of
   uint64_t copying_bytes = 0;          // their size
@@ -64,8 +66,13 @@ class ServerTable {
  public:
   ServerTable(World& world, ServerConnections& connections, Patience patience);
 
-  // The server has registered. It is known from now on, and alive.
+  // The server has registered. It is known from now on, and alive unless it is unreachable.
   void registered(const RegisterServerRequest& request);
+  void note_heartbeat(LiveServer& server);
+  // Its process runs. It may still be unreachable, and so count as down.
+  bool sends_heartbeats(const LiveServer& server) const {
+    return world_.clock().now() < server.beat + patience_.silent_after;
+  }
   // The server's report, with only its share of filesystems that other servers use too.
   SpaceReport share_of(ServerId server, const SpaceReport& report);
   // Adds a server from the records when the term begins. It counts as down until it registers, and gets

@@ -15,6 +15,7 @@ cairn_test(master_chunks_test
     old_metadata_test.cc
     space/placement_test.cc
     writing/raises_test.cc
+    servers/reach_watch_test.cc
     writing/recovery_list_test.cc
     writing/recovery_test.cc
     servers/remove_server_test.cc

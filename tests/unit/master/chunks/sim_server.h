@@ -55,6 +55,7 @@ class SimServer {
   std::optional<ErrorCode> refuses{};  // refuses all orders
   Duration stat_delay{};               // before it looks which chunks it has
   bool doubtful = false;               // as in StatChunksReply
+  uint64_t stat_incarnation = 1;       // likewise
   std::string boot;                    // part of its boot id
   size_t page_chunks = 4096;
   size_t listed = 0;  // chunks in all its lists
@@ -162,7 +163,7 @@ class SimServer {
     }
     Task<Result<StatChunksReply>> stat(StatChunksRequest request, RpcRequest) {
       if (self.stat_delay > Duration::zero()) (void)co_await tasks.sleep_for(self.stat_delay);
-      StatChunksReply reply{.chunks = {}, .incarnation = 1, .doubtful = self.doubtful};
+      StatChunksReply reply{.chunks = {}, .incarnation = self.stat_incarnation, .doubtful = self.doubtful};
       for (ChunkId chunk : request.chunks) {
         if (self.chunks.contains(chunk)) reply.chunks.push_back(self.chunks[chunk]);
       }

@@ -1,0 +1,119 @@
+// Chunkservers that send heartbeats, but cannot be called.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "tests/sim/coded_fixture.h"
+
+namespace cairn {
+namespace {
+
+using namespace std::chrono_literals;
+using ::testing::HasSubstr;
+
+class Unreachable : public CodedTest {
+ protected:
+  void start_with(size_t masters, size_t chunkservers) {
+    SimClusterOptions options = quickly(chunkservers);
+    options.masters = masters;
+    options.master.chunks.repair_delay_ms = 40'000;
+    start(options);
+    make("f", 100);
+    pass(2s);
+  }
+  ServerId id(size_t server) { return cluster().chunk_server(server)->server(); }
+  bool has_copy(size_t server) { return chunk_of("f").chunk.replica_on(id(server)) != nullptr; }
+  int survived() { return status().survival.value().losses.machines; }
+  size_t leader() { return cluster().leading_master().value(); }
+  uint64_t term() { return user().ask(MasterStatusRequest{}).value().term; }
+  void shut_out(const SimNode* caller, Firewall rule = Firewall::kRejects) {
+    for (size_t server = 0; server < cluster().servers(); ++server)
+      cluster().server(server).set_firewall(rule, caller);
+  }
+};
+
+TEST_F(Unreachable, AServerBehindAFirewallIsDownUntilItOpens) {
+  for (const Firewall rule : {Firewall::kDrops, Firewall::kRejects}) {
+    start_with(1, 3);
+    cluster().server(0).set_firewall(rule);
+    pass(30s);
+    for (int look = 0; look < 30; ++look, pass(700ms))
+      ASSERT_EQ(survived(), 1);
+    EXPECT_THAT(warnings(), HasSubstr(cluster().server(0).name() + ":9410 sends heartbeats, but"));
+    EXPECT_TRUE(user().ask(RemoveServerRequest{.server = id(0)}).failed_with(ErrorCode::kBusy));
+    EXPECT_EQ(user().ask(CheckStopRequest{.servers = {id(1)}, .server = id(1)}).value().unwritable, 1U);
+    EXPECT_TRUE(has_copy(0));
+    cluster().server(0).set_firewall(Firewall::kOpen);
+    pass(6s);
+    EXPECT_EQ(survived(), 2);
+    EXPECT_EQ(warnings(), "");
+  }
+}
+
+TEST_F(Unreachable, RepairWaitsForItsDelayAndARestartDoesNotExtendIt) {
+  start_with(1, 4);
+  const size_t hidden = holder("f", 0);
+  const size_t spare = 6 - hidden - holder("f", 1) - holder("f", 2);
+  cluster().server(hidden).set_firewall(Firewall::kRejects);
+  pass(35s);
+  EXPECT_FALSE(has_copy(spare));
+  kill(hidden);
+  revive(hidden);
+  pass(25s);
+  EXPECT_TRUE(has_copy(spare));
+  EXPECT_EQ(stored_on(hidden).size(), 1U);
+}
+
+TEST_F(Unreachable, MaintenanceCoversIt) {
+  start_with(1, 4);
+  const size_t hidden = holder("f", 0);
+  const size_t spare = 6 - hidden - holder("f", 1) - holder("f", 2);
+  ASSERT_TRUE(soon([&] { return chunk_of("f").chunk.state == ChunkState::kSealed; }));
+  ASSERT_TRUE(
+      user().ask(CareForServerRequest{.server = id(hidden), .care = ServerCare::kMaintenance, .for_ms = 600'000}));
+  cluster().server(hidden).set_firewall(Firewall::kRejects);
+  pass(70s);
+  EXPECT_EQ(survived(), 1);
+  EXPECT_EQ(warnings(), "");
+  EXPECT_FALSE(has_copy(spare));
+}
+
+TEST_F(Unreachable, ASingleMasterThatReachesFewServersRepairsNothing) {
+  start_with(1, 5);
+  size_t spare = 0;
+  while (has_copy(spare))
+    ++spare;
+  shut_out(&cluster().master());
+  for (const size_t server : {holder("f", 0), spare})
+    cluster().server(server).set_firewall(Firewall::kOpen, &cluster().master());
+  pass(70s);
+  EXPECT_THAT(warnings(), HasSubstr("cannot call most chunkservers"));
+  expect_intact();
+  shut_out(&cluster().master(), Firewall::kOpen);
+  pass(10s);
+  EXPECT_EQ(warnings(), "");
+  EXPECT_TRUE(stored_on(spare).empty());
+}
+
+TEST_F(Unreachable, TheMasterThatReachesTheServersGetsToLead) {
+  for (const size_t offset : {1, 2}) {
+    start_with(3, 3);
+    const size_t able = (leader() + offset) % 3;
+    shut_out(&cluster().master((able + 1) % 3));
+    shut_out(&cluster().master((able + 2) % 3));
+    pass(35s);
+    EXPECT_EQ(leader(), able);
+    EXPECT_EQ(warnings(), "");
+  }
+}
+
+TEST_F(Unreachable, ElectionsEndWhenEachMasterHasTried) {
+  start_with(3, 3);
+  const uint64_t first = term();
+  shut_out(nullptr);
+  pass(2min);
+  EXPECT_EQ(term(), first + 3);
+  EXPECT_THAT(warnings(), HasSubstr("cannot call most chunkservers"));
+}
+
+}  // namespace
+}  // namespace cairn
