@@ -236,7 +236,7 @@ Task<Result<void>> ChunkServer::open_store() {
   const std::vector<std::string>& usable = found->folders.usable;
   std::vector<StoreOptions> options = std::move(found->stores);
   const auto hard_disks = static_cast<uint32_t>(std::ranges::count(options, true, &StoreOptions::hard_disk));
-  const std::vector<DiskIdentity> disks = identify_disks(found->disks, world_.boot_id());
+  const std::vector<DiskIdentity> disks = identify_disks(found->disks, world_.machine_id());
   for (size_t i = 0; i < options.size(); ++i) {
     options[i].disk = disks[i];
     options[i].indexes_beside = std::max(hard_disks, 1U);

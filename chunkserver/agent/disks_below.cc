@@ -23,6 +23,11 @@ namespace {
 
 constexpr int kDeviceLayersMax = 16;  // ends a cycle of links
 
+// nvme0n1 and nvme0n2 are namespaces of one device. It gets the name of the first, as in earlier releases.
+std::string name_of_device(const std::string& disk) {
+  return disk.starts_with("nvme") ? disk.substr(0, disk.find('n', 1)) + "n1" : disk;
+}
+
 bool add_disks_of(const std::filesystem::path& block_device, int layers_left, std::set<std::string>& disks);
 
 // The same for each block device that has a link in this directory.
@@ -45,7 +50,7 @@ bool add_disks_of(const std::filesystem::path& block_device, int layers_left, st
   const bool is_stacked = std::filesystem::exists(below, failed) && !std::filesystem::is_empty(below, failed);
   if (failed) return false;
   if (is_stacked) return add_disks_in(below, layers_left - 1, disks);
-  disks.insert(whole.filename().string());
+  disks.insert(name_of_device(whole.filename().string()));
   return true;
 }
 
@@ -89,6 +94,7 @@ bool is_hard_disk(const std::filesystem::path& disk) {
   // The path names the bus. A controller that is passed through to a virtual machine has none of these names.
   const std::string traits = std::filesystem::canonical(disk, failed).string() + " " +
                              text_in_sysfs(disk / "device/vendor") + " " + text_in_sysfs(disk / "device/model");
+  if (traits.contains("/session") || traits.contains("/rport-")) return false;  // iSCSI, Fibre Channel
   constexpr std::array kVirtual = {"/virtio", "/vbd-",   "/VMBUS",      "QEMU",  "VMware", "VBOX",
                                    "Virtual", "VIRTUAL", "BlockVolume", "/drbd", "/nbd",   "/rbd"};
   return std::ranges::none_of(kVirtual, [&traits](const char* name) { return traits.contains(name); });

@@ -14,10 +14,12 @@ namespace cairn {
 DisksBelow find_disks_below(const std::string& folder);
 
 // The kernel's names of the whole disks below a block device, sorted, given its directory in sysfs. Looks through
-// partitions, logical volumes, encryption and software RAID. A loop device is a disk. None if sysfs cannot be read.
+// partitions, logical volumes, encryption, software RAID and NVMe namespaces. A loop device is a disk. None if
+// sysfs cannot be read.
 std::vector<std::string> physical_disks(const std::filesystem::path& block_device);
 
-// Whether a whole disk rotates, given its directory in sysfs. Virtual disks claim that even on flash, so they never do.
+// Whether a whole disk rotates, given its directory in sysfs. Virtual and network disks claim that even on flash,
+// so they never do.
 bool is_hard_disk(const std::filesystem::path& disk);
 
 }  // namespace cairn

@@ -214,7 +214,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   request.program = options_.program;
   request.incarnation = kept_.incarnation;
   request.host = world_.host_name();
-  request.boot_id = world_.boot_id();
+  request.boot_id = world_.machine_id();
   request.labels = options_.labels;
   request.formerly = store_.identity().formerly;
   request.space = space();

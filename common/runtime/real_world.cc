@@ -130,6 +130,7 @@ class RealWorldImpl final : public RealWorld {
     return std::make_unique<ThreadPool>(loop_, name, threads);
   }
   std::string boot_id() override { return boot_id_; }
+  std::string machine_id() override { return machine_id_; }
   std::string host_name() override {
     std::array<char, HOST_NAME_MAX + 1> name{};
     return ::gethostname(name.data(), HOST_NAME_MAX) == 0 ? name.data() : "";
@@ -170,6 +171,7 @@ class RealWorldImpl final : public RealWorld {
   Metrics metrics_;
   std::unique_ptr<Random> random_;
   const std::string boot_id_;
+  const std::string machine_id_ = read_machine_id(boot_id_);
   std::unique_ptr<Disk> disk_;
   std::shared_ptr<UnixUsers> unix_users_ = std::make_shared<UnixUsers>();  // shared with the listeners
   std::unique_ptr<Transport> plain_;

@@ -29,6 +29,8 @@ class World {
   virtual std::unique_ptr<BlockingPool> make_pool(std::string name, size_t threads) = 0;
   // A text that changes when the machine restarts, but not when the process does (/proc/sys/kernel/random/boot_id).
   virtual std::string boot_id() = 0;
+  // Like boot_id(), but also the same in all containers of a machine.
+  virtual std::string machine_id() { return boot_id(); }
   // The machine's name, for people. Empty if it has none.
   virtual std::string host_name() { return {}; }
 };

@@ -100,7 +100,7 @@ MasterStatusReply GroupService::status() const {
   reply.disk_total_bytes = log.disk_total_bytes;
   reply.stalled = log.stalled;
   reply.stopping = stopping_;
-  reply.machine = core_.world().boot_id();
+  reply.machine = core_.world().machine_id();
   const uint64_t sessions = std::min(core_.machine().counters().sessions, 100 * kProbingSessions);
   reply.probe_ms = static_cast<uint32_t>(1000 * sessions * sessions / (kProbingSessions * kProbingSessions));
   for (const GroupMember& member : core_.log().members()) {

@@ -56,7 +56,18 @@ TEST_F(DisksBelowTest, OnlyRealDisksThatRotateAreHardDisks) {
   EXPECT_FALSE(is_hard("pci0000:00/ata2/block/sdb", 0, "ATA     "));
   EXPECT_FALSE(is_hard("pci0000:00/virtio1/block/vda", 1, "0x1af4"));
   EXPECT_FALSE(is_hard("pci0000:00/host2/block/sdc", 1, "VMware  "));
+  EXPECT_FALSE(is_hard("platform/host4/session2/target4:0:0/block/sdd", 1, "NETAPP  "));
+  EXPECT_FALSE(is_hard("pci0000:00/host5/rport-5:0-1/target5:0:0/block/sde", 1, "HITACHI "));
+  EXPECT_TRUE(is_hard("pci0000:00/host6/port-6:0/end_device-6:0/block/sdf", 1, "SEAGATE "));
   EXPECT_FALSE(is_hard_disk(top / "none"));
+}
+
+TEST_F(DisksBelowTest, TheNamespacesOfAnNvmeDeviceAreOneDisk) {
+  for (const char* disk : {"nvme1n1", "nvme1n12", "nvme11n1"})
+    add_device(disk);
+  add_partition("nvme1n12/nvme1n12p1");
+  EXPECT_EQ(physical_disks(top / "nvme1n12/nvme1n12p1"), physical_disks(top / "nvme1n1"));
+  EXPECT_NE(physical_disks(top / "nvme11n1"), physical_disks(top / "nvme1n1"));
 }
 
 TEST_F(DisksBelowTest, OneUnreadableDeviceMakesAllUnknown) {

@@ -1,6 +1,7 @@
 // The event loop on the operating system: posts from many threads, timers, pools, signals, file descriptors.
 #include <atomic>
 #include <fcntl.h>
+#include <fstream>
 #include <gtest/gtest.h>
 #include <latch>
 #include <memory>
@@ -340,6 +341,16 @@ TEST(BootId, ThatCannotBeReadIsAnotherOneForEachProcess) {
   EXPECT_EQ(read_boot_id(*random), read_boot_id(*random));
   EXPECT_NE(read_boot_id(*random, "/proc/none"), read_boot_id(*random, "/proc/none"));
   EXPECT_NE(read_boot_id(*random, "/dev/null"), "");  // as with ProcSubset=pid, or if the file is empty
+}
+
+TEST(MachineId, IsTheSameInAllLxcContainersOfAKernel) {
+  EXPECT_EQ(read_machine_id("first", "/dev/null"), "first");
+  int linux_version = 0;
+  std::ifstream("/proc/sys/kernel/osrelease") >> linux_version;
+  const std::string mounts = testing::TempDir() + "cairn-mounts-" + std::to_string(::getpid());
+  std::ofstream(mounts) << "91 80 0:52 /.lxc-boot-id /proc/sys/kernel/random/boot_id ro - tmpfs none rw\n";
+  EXPECT_EQ(read_machine_id("first", mounts.c_str()) == read_machine_id("second", mounts.c_str()), linux_version >= 6);
+  ::unlink(mounts.c_str());
 }
 
 TEST_F(RealLoop, MetricsShowHowOftenItSleeps) {
