@@ -124,6 +124,8 @@ Result<Found> find_server(Disk& disk, const ChunkServerSettings& settings) {
   Result<StoreIdentity> identity = find_identity(disk, chosen->usable, others_here);
   if (!identity) return identity.error();
   Result<ServerState> state = load_server_state(disk, chosen->usable);
+  // The server obeys no master before a leader has confirmed its registration, so it can do without the old term.
+  if (state.failed_with(ErrorCode::kCorrupt)) state = ServerState();
   if (!state) return state.error();
   std::vector<DisksBelow> disks;
   std::vector<StoreOptions> stores;
@@ -260,6 +262,9 @@ Task<Result<void>> ChunkServer::open_store() {
 
   // Save the new incarnation before acknowledging anything under it.
   p.state = found->state;
+  // If the count is lost, the time in seconds is higher than all earlier incarnations.
+  if (p.state.incarnation == 0 && identity.cluster)
+    p.state.incarnation = static_cast<uint64_t>(Duration(world_.clock().wall().ns) / 1s);
   ++p.state.incarnation;
   Result<void> counted = co_await p.pool->run(
       [&disk, folders = p.folders, state = p.state, in_use, known = found->folders.known]() -> Result<void> {

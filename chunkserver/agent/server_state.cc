@@ -30,21 +30,20 @@ std::string encode_server_state(const ServerState& state) {
 }
 
 Result<ServerState> decode_server_state(std::string_view bytes) {
-  ByteReader in(bytes);
-  uint8_t format = in.u8();
-  if (in.ok() && format != kFormat) {
+  constexpr size_t kChecksumBytes = 4;
+  // The checksum comes first: a damaged format byte is not a newer format.
+  const std::string_view content = bytes.substr(0, bytes.size() - std::min(bytes.size(), kChecksumBytes));
+  if (content.empty() || ByteReader(bytes.substr(content.size())).u32() != crc32c(content))
+    return Error(ErrorCode::kCorrupt, "the STATE file is damaged: its checksum does not match");
+  ByteReader in(content);
+  if (const uint8_t format = in.u8(); format != kFormat)
     return Error(ErrorCode::kNotSupported, "unsupported format of the STATE file: " + std::to_string(format));
-  }
   ServerState state;
   state.incarnation = in.u64();
   state.masters.term = in.u64();
   state.masters.log_time_ms = in.u64();
-  uint32_t checksum = in.u32();
   Result<void> whole = in.finish("STATE");
   if (!whole) return whole.error();
-  if (checksum != crc32c(bytes.substr(0, bytes.size() - sizeof checksum))) {
-    return Error(ErrorCode::kCorrupt, "the STATE file is damaged: its checksum does not match");
-  }
   return state;
 }
 

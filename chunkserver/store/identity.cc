@@ -1,9 +1,11 @@
 #include "chunkserver/store/identity.h"
 
 #include <charconv>
+#include <climits>
 #include <fmt/format.h>
 
 #include "common/base/crc32c.h"
+#include "common/base/log.h"
 
 namespace cairn {
 namespace {
@@ -42,6 +44,27 @@ std::optional<uint64_t> take_number(std::string_view& text, std::string_view key
   return number;
 }
 
+bool has_right_checksum(std::string_view text) {
+  const size_t last = text.rfind("crc32c ");
+  if (last == std::string_view::npos) return false;
+  std::string_view line = text.substr(last);
+  return take_number(line, "crc32c", 16) == crc32c(text.substr(0, last));
+}
+
+// In so short a text, the checksum identifies a single changed bit. Returns false for other damage.
+bool correct_one_bit(std::string& text) {
+  if (text.size() > kBlockSizeBytes) return false;
+  for (char& byte : text) {
+    const char found = byte;
+    for (int bit = 0; bit < CHAR_BIT; ++bit) {
+      byte = static_cast<char>(found ^ (1 << bit));
+      if (has_right_checksum(text)) return true;
+    }
+    byte = found;
+  }
+  return false;
+}
+
 }  // namespace
 
 Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string& folder) {
@@ -51,12 +74,9 @@ Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string
   if (!*there) return std::optional<StoreIdentity>();
   Result<std::string> content = read_file(disk, path);
   if (!content) return content.error();
-  Error damaged(ErrorCode::kCorrupt, path + " is damaged");
-  size_t last = content->rfind("crc32c ");
-  if (last == std::string::npos) return damaged;
-  std::string_view sum_line = std::string_view(*content).substr(last);
-  std::optional<uint64_t> sum = take_number(sum_line, "crc32c", 16);
-  if (!sum || *sum != crc32c(std::string_view(*content).substr(0, last))) return damaged;
+  Error damaged(ErrorCode::kCorrupt, path + " is damaged. To keep the chunks, write it again: see 'A chunkserver's IDENTITY is damaged' in recovery.md");
+  const bool is_by_hand = content->contains("\ncrc32c none");
+  if (!is_by_hand && !has_right_checksum(*content) && !correct_one_bit(*content)) return damaged;
   std::string_view text = *content;
   if (take_line(text) != kMagic) return damaged;
   std::optional<uint64_t> format = take_number(text, "format", 10);
@@ -83,6 +103,13 @@ Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string
 
 Result<void> write_identity(Disk& disk, const std::string& folder, const StoreIdentity& identity) {
   return write_file(disk, folder + std::string(kFile), text_of(identity));
+}
+
+void repair_identity(Disk& disk, const std::string& folder, const StoreIdentity& identity) {
+  const Result<std::string> content = read_file(disk, folder + std::string(kFile));
+  if (!content || has_right_checksum(*content)) return;
+  const Result<void> written = write_identity(disk, folder, identity);
+  log_warning("store.identity_repaired", "directory={} saved={}", folder, written.has_value());
 }
 
 Result<StoreIdentity> reconcile_identity(const std::string& folder, const StoreIdentity& found,

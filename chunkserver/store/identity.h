@@ -19,10 +19,13 @@ inline std::string index_home(const std::string& folder, const StoreIdentity& id
   return identity.index.empty() ? folder : identity.index;
 }
 
-// Returns nothing if the file or the directory does not exist. kCorrupt; kNotSupported for a newer format.
+// Returns nothing if the file or the directory does not exist. kCorrupt; kNotSupported for a newer format. Corrects
+// one changed bit, and accepts "crc32c none" from an administrator.
 Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string& folder);
 // Replaces the file atomically and durably.
 Result<void> write_identity(Disk& disk, const std::string& folder, const StoreIdentity& identity);
+// Writes the result of read_identity() back if the file lacks the right checksum.
+void repair_identity(Disk& disk, const std::string& folder, const StoreIdentity& identity);
 // Checks the directory's identity against the expected one (zero: any) and completes it. kWrongCluster names both
 // clusters. A directory that belongs to another server of the cluster is on a disk that was moved, and is assigned to
 // this server.

@@ -38,6 +38,7 @@ Result<StoreIdentity> agree_on_identity(Disk& disk, const std::string& folder, S
   if (!found) return found.error();
   StoreIdentity identity;
   if (*found) {
+    repair_identity(disk, folder, **found);
     Result<StoreIdentity> agreed = reconcile_identity(folder, **found, expected);
     if (!agreed) return agreed.error();
     if (agreed->cluster == (*found)->cluster && agreed->server == (*found)->server) return agreed;

@@ -57,7 +57,7 @@ TEST(StoreIdentity, ANewerFormatAForeignFolderAndADamagedIdentityAreRefused) {
   std::string path = t.options.folder + "/IDENTITY";
   std::string text = read_file(t.disk(), path).value();
   std::string damaged = text;
-  damaged[30] ^= 1;
+  damaged[30] ^= 3;  // one bit would be corrected
   ASSERT_TRUE(write_file(t.disk(), path, damaged));
   EXPECT_TRUE(t.try_open().failed_with(ErrorCode::kCorrupt));
   std::string newer = text.substr(0, text.rfind("crc32c"));
