@@ -15,6 +15,8 @@ constexpr uint64_t kBytesPerJob = 64 * kKiB;
 constexpr size_t kSlotsPerSecond = 10;
 // Reads from caches finish although the disk hangs, so each queue must move as well.
 constexpr Duration kQueueStands = std::chrono::seconds(5);
+// On a hard disk with a queue, each access takes longer. A read from a cache does not, even on a busy machine.
+constexpr Duration kLongJob = std::chrono::milliseconds(20);
 
 size_t slot_number(TimePoint time) {
   return static_cast<size_t>(time.time_since_epoch() / kMeterSlot);
@@ -43,14 +45,19 @@ void DiskMeter::submitted(size_t queue, TimePoint now) {
   if (queues_[queue].pending++ == 0) queues_[queue].moved = now;
 }
 
-void DiskMeter::finished(size_t queue, TimePoint now) {
+void DiskMeter::finished(size_t queue, TimePoint now, Duration ran) {
   advance(now);
   --queues_[queue].pending;
   queues_[queue].moved = moved_ = now;
   ++slots_[slot_number(now) % kSlots].jobs;
+  if (ran >= kLongJob) ++slots_[slot_number(now) % kSlots].long_jobs;
 }
 
-void DiskMeter::moves(uint64_t bytes, TimePoint now) {
+void DiskMeter::reads(uint64_t bytes, TimePoint now) {
+  if (!hard_disk_) writes(bytes, now);
+}
+
+void DiskMeter::writes(uint64_t bytes, TimePoint now) {
   advance(now);
   slots_[slot_number(now) % kSlots].bytes += bytes;
 }
@@ -61,6 +68,7 @@ DiskMeter::Slot DiskMeter::sum_of_last(size_t slots) const {
     const Slot& slot = slots_[(slot_number(counted_to_) + kSlots - back) % kSlots];
     sum.busy += slot.busy;
     sum.jobs += slot.jobs;
+    sum.long_jobs += slot.long_jobs;
     sum.bytes += slot.bytes;
   }
   return sum;
@@ -72,7 +80,7 @@ DiskWork DiskMeter::report(TimePoint now) {
   const Slot second = sum_of_last(kSlotsPerSecond + 1);  // the last slot has only begun
   const bool crawls = second.busy >= (kSlotsPerSecond - 1) * kMeterSlot && second.jobs < kJobsPerSecondMin;
   const auto stands = [now](const Queue& queue) { return queue.pending > 0 && now >= queue.moved + kQueueStands; };
-  return {.jobs = all.jobs + static_cast<uint32_t>(all.bytes / kBytesPerJob),
+  return {.jobs = (hard_disk_ ? all.long_jobs : all.jobs) + static_cast<uint32_t>(all.bytes / kBytesPerJob),
           .busy_us = to_microseconds(all.busy),
           .silent_us = has_jobs() ? to_microseconds(now - moved_) : 0,
           .busy = all.busy >= kBusyTimeMin || (hard_disk_ && has_jobs()),

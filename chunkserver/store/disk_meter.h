@@ -20,9 +20,11 @@ class DiskMeter {
   explicit DiskMeter(bool hard_disk) : hard_disk_(hard_disk) {}
 
   void submitted(size_t queue, TimePoint now);
-  void finished(size_t queue, TimePoint now);
+  void finished(size_t queue, TimePoint now, Duration ran = {});
   // A request moves so many bytes. Large ones count as several jobs, so that disks with different work compare.
-  void moves(uint64_t bytes, TimePoint now);
+  void writes(uint64_t bytes, TimePoint now);
+  void reads(uint64_t bytes, TimePoint now);
+  // The `jobs` of a hard disk omit reads that the page cache may have served.
   DiskWork report(TimePoint now);
 
  private:
@@ -30,6 +32,7 @@ class DiskMeter {
   struct Slot {
     Duration busy{};
     uint32_t jobs = 0;
+    uint32_t long_jobs = 0;  // those that have waited for the disk
     uint64_t bytes = 0;
   };
   struct Queue {

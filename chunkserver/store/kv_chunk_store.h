@@ -35,14 +35,15 @@ class KvChunkStore final : public ChunkStore {
   void leave_note(uint64_t note) override { next_note_ = note; }
   uint64_t note() const override { return note_; }
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override {
-    count(moved_.written_bytes, write.data.size());
+    count_written(write.data.size());
     return parts_.writer.write(std::move(write), deadline);
   }
   Task<std::vector<Result<WriteResult>>> sync(std::vector<SyncItem> items) override {
     return parts_.committer.sync(std::move(items));
   }
   Task<Result<ReadResult>> read(ChunkId chunk, uint64_t version, uint32_t offset, uint32_t length) override {
-    count(moved_.read_bytes, length);
+    moved_.read_bytes += length;
+    parts_.meter->reads(length, world_.clock().now());
     return parts_.reader.read(chunk, version, offset, length);
   }
   Task<Result<ChunkMap>> map(ChunkId chunk, uint64_t version) override { return parts_.reader.map(chunk, version); }
@@ -82,7 +83,7 @@ class KvChunkStore final : public ChunkStore {
                                    ChunkId) override;
   Task<Result<void>> fill(ChunkId chunk, uint64_t version, uint32_t offset, Payload data,
                           std::vector<uint32_t> checksums) override {
-    count(moved_.written_bytes, payload_size(data));
+    count_written(payload_size(data));
     return parts_.installer.fill(chunk, version, offset, std::move(data), std::move(checksums));
   }
   Task<Result<ReplicaStatus>> finish_install(ChunkId chunk, uint64_t version, uint32_t length_bytes,
@@ -106,9 +107,9 @@ class KvChunkStore final : public ChunkStore {
  private:
   friend class ChunkStore;  // for open()
   KvChunkStore(World& world, const StoreOptions& options, RecoveredStore recovered);
-  void count(uint64_t& total, uint64_t bytes) {
-    total += bytes;
-    parts_.meter->moves(bytes, world_.clock().now());
+  void count_written(uint64_t bytes) {
+    moved_.written_bytes += bytes;
+    parts_.meter->writes(bytes, world_.clock().now());
   }
   // True unless it is certain that the store has no other part of this part's chunk.
   Task<bool> may_have_sibling(ChunkId part);

@@ -21,10 +21,10 @@ Future<void> BlockingPool::start(const std::shared_ptr<Work>& work) {
     work->run();
   };
   const TimePoint queued = disk_->clock.now();
-  if (disk_->watcher) disk_->watcher(false, queued);
+  if (disk_->watcher) disk_->watcher(false, queued, Duration::zero());
   auto done = [work, disk = disk_, before = disk_->causes.current(), queued] {
     const TimePoint now = disk->clock.now();
-    if (disk->watcher) disk->watcher(true, now);
+    if (disk->watcher) disk->watcher(true, now, now - work->began);
     ++disk->totals.jobs;
     disk->totals.time += now - queued;
     Causes::Id cause = disk->causes.add(

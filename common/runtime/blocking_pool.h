@@ -34,7 +34,8 @@ class BlockingPool {
   };
   // From now on, the jobs of run() count as waits for this disk (causes.h). The clock must outlive the executor's work.
   // `watcher` runs on the loop when a job is submitted, and when it has ended. It may outlive the pool.
-  using JobWatcher = std::function<void(bool ended, TimePoint now)>;
+  // `ran`: the time since an ended job got its thread.
+  using JobWatcher = std::function<void(bool ended, TimePoint now, Duration ran)>;
   void wait_for_disk(const Clock& clock, const std::string& disk, JobWatcher watcher = nullptr);
   Totals totals() const { return disk_ ? disk_->totals : Totals(); }
 

@@ -44,8 +44,9 @@ Task<void> DiskWatch::probe(std::shared_ptr<Probe> probe) {
 // A disk that counts as flash may be a hard disk in a virtual machine, but must not be slower than one.
 bool DiskWatch::is_busy() const {
   constexpr uint32_t kHardDiskJobsMin = 100;
+  constexpr uint32_t kQueuedJobsMin = 15;  // in two seconds; a hard disk that is a hundred times slower finishes 5
   const DiskWork work = work_();
-  return diagnose(work, {}) == Diagnosis::kBusy && (work.hard_disk || work.jobs >= kHardDiskJobsMin);
+  return diagnose(work, {}) == Diagnosis::kBusy && work.jobs >= (work.hard_disk ? kQueuedJobsMin : kHardDiskJobsMin);
 }
 
 Task<void> DiskWatch::run() {
@@ -80,7 +81,8 @@ Task<void> DiskWatch::run() {
     const Duration took = *current->took;
     const bool slow = usual_ != Duration() && took > std::max(kSlow, usual_ * kTimesSlower);
     slow_ones_ = slow ? slow_ones_ + 1 : 0;
-    if (!slow) usual_ = usual_ == Duration() ? took : (usual_ * 7 + took) / 8;
+    // One lucky probe of a dying disk must not make its speed the usual one.
+    if (!slow) usual_ = usual_ == Duration() ? took : (usual_ * 7 + std::min(took, usual_ * 2)) / 8;
     if (slow_ones_ < kSlowOnes) continue;
     const Error error(ErrorCode::kTimeout, fmt::format("the disk is {} times slower than usual", took / usual_));
     if (given_up_(error)) co_return;

@@ -31,7 +31,7 @@ class DiskWatch {
 
   static constexpr Duration kPeriod = std::chrono::seconds(10);
   static constexpr Duration kHangs = std::chrono::seconds(20);
-  static constexpr int kTimesSlower = 100;
+  static constexpr int kTimesSlower = 30;  // not 100, because usual probes also wait for the CPU and other jobs
   static constexpr Duration kSlow = std::chrono::seconds(1);  // shorter delays are harmless
   static constexpr int kSlowOnes = 6;                         // in a row
 

@@ -52,8 +52,8 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       cleaner(options.clean_bytes_per_second, chunks, log, kv_reader, runs, segments, batches, space, health, *tasks),
       reclaimer(log, segments, cleaner, merger, space, health, *tasks) {
   for (size_t queue = 0; queue < DiskMeter::kQueues; ++queue) {
-    auto count = [meter = meter, queue](bool ended, TimePoint now) {
-      ended ? meter->finished(queue, now) : meter->submitted(queue, now);
+    auto count = [meter = meter, queue](bool ended, TimePoint now, Duration ran) {
+      ended ? meter->finished(queue, now, ran) : meter->submitted(queue, now);
     };
     serving_pools()[queue]->wait_for_disk(world.clock(), options.folder, std::move(count));
   }

@@ -15,7 +15,7 @@ DiskWork work_with(Duration job, Duration period, bool hard_disk = false) {
   TimePoint now(1000s);
   for (const TimePoint end = now + 2s; now < end; now += period) {
     meter.submitted(0, now);
-    meter.finished(0, now + job);
+    meter.finished(0, now + job, job);
   }
   return meter.report(now);
 }
@@ -55,6 +55,11 @@ TEST(DiskMeter, ReadsFromCachesDoNotHideAHang) {
     meter.finished(1, now);
   }
   EXPECT_TRUE(meter.report(now).stuck);
+}
+
+TEST(DiskMeter, ReadsFromCachesAreNotTheWorkOfAHardDisk) {
+  EXPECT_EQ(work_with(1ms, 10ms, true).jobs, 0u);
+  EXPECT_GT(work_with(25ms, 25ms, true).jobs, 70u);
 }
 
 TEST(DiskMeter, AServerIsStuckIfOneOfItsDisksIs) {

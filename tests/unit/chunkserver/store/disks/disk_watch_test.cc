@@ -47,7 +47,7 @@ TEST_F(DiskWatchTest, LeavesADiskAloneThatWorks) {
 TEST_F(DiskWatchTest, WaitsForABusyDiskUntilItIsStuck) {
   each_sync_takes(1ms);
   simulator_.run_for(1min);
-  work_ = {.busy = true, .hard_disk = true};
+  work_ = {.jobs = 80, .busy = true, .hard_disk = true};
   for (const Duration time : {2s, 30s}) {
     each_sync_takes(time);
     simulator_.run_for(10min);
@@ -55,6 +55,17 @@ TEST_F(DiskWatchTest, WaitsForABusyDiskUntilItIsStuck) {
   EXPECT_TRUE(reasons_.empty()) << reasons_.front();
   work_.stuck = true;
   simulator_.run_for(1min);
+  EXPECT_EQ(reasons_.size(), 1u);
+}
+
+TEST_F(DiskWatchTest, AHardDiskThatFinishesFewJobsIsNotBusy) {
+  each_sync_takes(25ms);  // 15 ms of it for the disk
+  simulator_.run_for(1min);
+  work_ = {.jobs = 5, .busy = true, .hard_disk = true};
+  each_sync_takes(900ms);
+  simulator_.run_for(DiskWatch::kPeriod);
+  each_sync_takes(1510ms);
+  simulator_.run_for(90s);
   EXPECT_EQ(reasons_.size(), 1u);
 }
 
