@@ -7,6 +7,7 @@ add_subdirectory(agent)
 # A complete chunkserver, for the program and the simulator.
 cairn_library(chunkserver
   SOURCES
+    disk_probation.cc
     server.cc
     servers_by_label.cc
   DEPS cairn::examine cairn::base cairn::chunk_agent cairn::chunk_replication cairn::chunk_service cairn::chunk_store cairn::http

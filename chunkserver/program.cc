@@ -144,14 +144,6 @@ Result<void> load_settings(const std::string& config, const std::vector<std::str
   return {};
 }
 
-// A server whose only disk hangs cannot stop cleanly. It has to end quickly, because its masters send clients here
-// until then.
-[[noreturn]] void end_at_once(const Error& error) {
-  std::fprintf(stderr, "%s: %s\n", kProgram, error.message().c_str());
-  std::fflush(stderr);
-  std::_Exit(1);
-}
-
 int complain(const Error& error) {
   std::fprintf(stderr, "%s: %s\n", kProgram, error.message().c_str());
   return 1;
@@ -191,7 +183,6 @@ Task<int> live(RealWorld& world, Settings all, std::shared_ptr<Credentials> cred
   settings.store.watched = true;
   settings.disk_facts = facts_of_disk;
   settings.disks_below = find_disks_below;
-  settings.on_hang = end_at_once;
   if (credentials)
     settings.on_revoked = [credentials](std::vector<RevokedName> revoked) {
       credentials->set_revoked(std::move(revoked));

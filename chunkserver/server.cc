@@ -265,7 +265,7 @@ Task<Result<void>> ChunkServer::open_store() {
   // If the count is lost, the time in seconds is higher than all earlier incarnations.
   if (p.state.incarnation == 0 && identity.cluster)
     p.state.incarnation = static_cast<uint64_t>(Duration(world_.clock().wall().ns) / 1s);
-  ++p.state.incarnation;
+  p.state.incarnation = std::max(p.state.incarnation, settings_.last_incarnation) + 1;
   Result<void> counted = co_await p.pool->run(
       [&disk, folders = p.folders, state = p.state, in_use, known = found->folders.known]() -> Result<void> {
         remember_data_folders(disk, in_use, known);
@@ -368,10 +368,12 @@ void ChunkServer::start_agent() {
 void ChunkServer::start_disk_checks() {
   Parts& p = *parts_;
   if (settings_.store.watched && settings_.folders.size() == 1 && !settings_.others_here) {
-    auto given_up = [this](const Error& error) {
-      log_error("server.disk_given_up", "directory={} error={}", parts_->folders.front(), quoted(error.context));
-      if (settings_.on_hang) settings_.on_hang(error.in(parts_->folders.front()));
-      return false;
+    auto given_up = [this](const GivenUpDisk& disk) {
+      log_error("server.disk_given_up", "directory={} error={}", disk.folder, quoted(disk.why));
+      parts_->store->fail(Error(ErrorCode::kIo, disk.why));
+      parts_->agent->report_now();
+      if (settings_.store.on_given_up) settings_.store.on_given_up(disk);
+      return true;
     };
     p.watch.emplace(
         world_, p.folders.front(), given_up, [&p](const Error& error) { p.store->fail(error); },
@@ -385,10 +387,10 @@ void ChunkServer::start_disk_checks() {
 Task<void> ChunkServer::stop() {
   Parts& p = *parts_;
   p.stopping = true;
+  if (p.agent) co_await p.agent->stop();  // first, because each step may wait for a disk that hangs
   if (p.watch) co_await p.watch->stop();
   for (const auto& scrubber : p.scrubbers)
     co_await scrubber->stop();
-  if (p.agent) co_await p.agent->stop();
   // The order matters: fail waiting requests, then accept no new ones, then stop what they used.
   if (p.access) p.access->stop();
   if (p.chunks) p.chunks->stop();

@@ -39,7 +39,7 @@ struct ChunkServerSettings {
   uint32_t connections_max = 4096;
   std::string program;  // "cairn-chunkserver 0.1.0"
   // Set if the process runs further chunkservers, for disks with other labels: the ids of those that have started. This
-  // chunkserver then keeps running even without a usable disk.
+  // chunkserver then gives up even its last disk.
   std::optional<std::vector<ServerId>> others_here;
   // As in ServerAgentOptions.
   std::function<DiskFacts(const std::string& folder)> disk_facts;
@@ -50,8 +50,8 @@ struct ChunkServerSettings {
   // Called once, on the event loop, if the server cannot continue: it belongs to another cluster than its masters, or
   // (kExists) its disk was moved here from a server that is still running.
   std::function<void(const Error&)> on_fatal;
-  // Called on the event loop if its only disk hangs (StoreOptions::watched). A clean stop is impossible then.
-  std::function<void(const Error&)> on_hang;
+  // Of an earlier start in this process. The disks that have it in STATE may all be left out now.
+  uint64_t last_incarnation = 0;
 };
 
 // kInvalid if an address is malformed, or if no master, no data directory or no reachable address is configured.

@@ -38,18 +38,21 @@ std::string joined(const std::vector<std::string>& labels) {
   return text;
 }
 
-// The directories that the store runs without. Returns none while one of its disks hangs, because probing would block.
-std::set<std::string> left_out(ChunkStore& store) {
-  std::set<std::string> folders;
-  for (const DiskReport& report : store.disk_reports()) {
-    if (report.state == "failed") folders.insert(report.folder);
-  }
-  for (ChunkStore* disk : store.disks()) {
-    for (const DiskReport& report : disk->disk_reports()) {
-      if (!disk->failed() && folders.contains(report.folder)) return {};
-    }
-  }
-  return folders;
+// Whether a stop might wait for a call that hangs.
+bool has_hanging_calls(ChunkStore& store) {
+  return std::ranges::any_of(store.disks(), [](ChunkStore* disk) {
+    const DiskWork work = disk->disk_work();
+    return work.stuck || (disk->failed() && work.silent_us > 0);
+  });
+}
+
+// Writes nothing to the mount point of a disk that is not mounted.
+Result<void> probe_data_folder(Disk& disk, const std::string& folder) {
+  const Result<std::optional<StoreIdentity>> identity = read_identity(disk, folder);
+  if (!identity || !*identity) return ErrorCode::kNotFound;
+  Result<void> written = write_probe(disk, folder);
+  if (written && !(*identity)->index.empty()) written = write_probe(disk, (*identity)->index);
+  return written.failed_with(ErrorCode::kNoSpace) ? Result<void>() : written;
 }
 
 // Returns one of the directories in `left_out` that is writable again, has its index, and still belongs to this server.
@@ -127,9 +130,15 @@ Task<Result<void>> ServersByLabel::start(Part& part) {
     }
   }
   settings.on_fatal = [this, &part](const Error& error) { failed(part, error); };
+  settings.store.on_given_up = [this, &part](const GivenUpDisk& disk) {
+    part.probation.begin(disk, world_.clock().now());
+    if (part.settings.store.on_given_up) part.settings.store.on_given_up(disk);
+  };
+  settings.folder_rules.kept_out = part.probation.release_passed();
   auto server = std::make_unique<ChunkServer>(world_, std::move(settings));
   Result<void> started = co_await server->start();
   if (started) {
+    part.settings.last_incarnation = server->incarnation();
     part.server = std::move(server);
     co_return started;
   }
@@ -150,7 +159,8 @@ Task<Result<void>> ServersByLabel::start() {
   }
   if (std::ranges::none_of(parts_, [](const auto& part) { return part->server != nullptr; })) co_return last;
   tasks_.spawn(watch_disks());
-  tasks_.spawn(take_disks_back());
+  for (const auto& part : parts_)
+    tasks_.spawn(take_disks_back(*part));
   co_return serve_pages();
 }
 
@@ -204,28 +214,56 @@ Task<void> ServersByLabel::watch_disks() {
   }
 }
 
-Task<void> ServersByLabel::take_disks_back() {
+Task<void> ServersByLabel::probe(Part& part, BlockingPool& pool, bool all) {
+  for (const std::string& folder : part.settings.folders) {
+    if (!all && !part.probation.contains(folder)) continue;
+    const TimePoint began = world_.clock().now();
+    const Result<void> written =
+        co_await pool.run([&disk = world_.disk(), folder] { return probe_data_folder(disk, folder); });
+    const TimePoint now = world_.clock().now();
+    part.probation.probed(folder, written ? std::optional(now - began) : std::nullopt, now);
+  }
+}
+
+Task<Result<std::string>> ServersByLabel::find_usable(Part& part, BlockingPool& pool) {
+  if (!part.server) co_return Error(ErrorCode::kNotFound);
+  ChunkStore& store = part.server->store();
+  std::set<std::string> away;
+  for (const DiskReport& report : store.disk_reports()) {
+    if (part.probation.has_passed(report.folder)) co_return report.folder;
+    const bool waits = part.probation.contains(report.folder) || world_.clock().now() < part.not_before[report.folder];
+    if (report.state == "failed" && !waits) away.insert(report.folder);
+  }
+  if (away.empty()) co_return Error(ErrorCode::kNotFound);
+  std::set<uint64_t> in_use;
+  for (ChunkStore* disk : store.disks()) {
+    if (!disk->failed()) in_use.insert(disk->identity().store_id);
+  }
+  Result<std::string> back = co_await pool.run(
+      [&disk = world_.disk(), away, in_use, own = store.identity()] { return returned(disk, away, own, in_use); });
+  co_return back;
+}
+
+Task<void> ServersByLabel::take_disks_back(Part& part) {
   auto pool = world_.make_pool("returned-disks", 1);
-  std::map<std::string, TimePoint> not_before;
   for (;;) {
     Result<void> slept = co_await tasks_.sleep_for(kReturnPeriod);
     if (!slept) co_return;
-    for (const auto& part : parts_) {
-      if (!part->server || part->starting) continue;
-      std::set<std::string> away = left_out(part->server->store());
-      std::erase_if(away, [&](const std::string& folder) { return world_.clock().now() < not_before[folder]; });
-      if (away.empty()) continue;
-      std::set<uint64_t> in_use;
-      for (ChunkStore* disk : part->server->store().disks()) {
-        if (!disk->failed()) in_use.insert(disk->identity().store_id);
-      }
-      Result<std::string> back =
-          co_await pool->run([&disk = world_.disk(), away = std::move(away), in_use,
-                              own = part->server->store().identity()] { return returned(disk, away, own, in_use); });
-      if (!back) continue;
-      not_before[*back] = world_.clock().now() + kReturnsAgain;
-      tasks_.spawn(start_again(*part, Error(ErrorCode::kIo, *back + " is usable again")));
+    const TimePoint began = world_.clock().now();
+    co_await probe(part, *pool, /*all=*/false);
+    const Result<std::string> back = co_await find_usable(part, *pool);
+    if (!back) continue;
+    // A restart would wait for a disk that hangs, and keep the healthy ones out of use meanwhile.
+    co_await probe(part, *pool, /*all=*/true);
+    const TimePoint now = world_.clock().now();
+    if (now > began + 2 * DiskWatch::kHangs || tasks_.stop_requested()) continue;  // the first probes are outdated
+    if (!part.server || part.starting || has_hanging_calls(part.server->store())) continue;
+    if (!part.probation.contains(*back)) {
+      part.not_before[*back] = now + kReturnsAgain;
+    } else if (!part.probation.has_passed(*back)) {
+      continue;
     }
+    tasks_.spawn(start_again(part, Error(ErrorCode::kIo, *back + " is usable again")));
   }
 }
 
@@ -244,7 +282,14 @@ Task<void> ServersByLabel::start_again(Part& part, Error why) {
     done = co_await pool->run(std::move(leave));
   }
   Backoff pauses = kStartPauses;
+  const auto is_kept_out = [&part](const std::string& folder) {
+    return part.probation.contains(folder) && !part.probation.has_passed(folder);
+  };
   while (done && !part.server) {
+    if (std::ranges::all_of(part.settings.folders, is_kept_out)) {
+      done = co_await tasks_.sleep_for(kLookPeriod);
+      continue;
+    }
     Result<void> started = co_await start(part);
     if (started) break;
     log_warning("server.does_not_start", "directory={} error={}", part.settings.folders.front(),

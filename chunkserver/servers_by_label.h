@@ -5,18 +5,21 @@
 // A ChunkServer whose only disk has failed is restarted until the disk works: it may only have been full or
 // disconnected. One that runs without some of its disks is restarted when such a disk becomes usable. One whose disks
 // were moved here from a server that is still running is restarted as a new server, and keeps their chunks
-// (docs/administration.md, "Move a disk to another machine").
+// (docs/administration.md, "Move a disk to another machine"). A disk that hung or was slow must pass DiskProbation
+// first.
 //
 // Event-loop thread only. Call start() once, and await stop() before destroying it, even if start() failed. The World
 // must outlive it.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "chunkserver/disk_probation.h"
 #include "chunkserver/server.h"
 #include "common/http/http_server.h"
 #include "common/runtime/task_group.h"
@@ -48,11 +51,17 @@ class ServersByLabel {
     std::unique_ptr<ChunkServer> server;  // null while the server does not run
     bool starting = false;
     Error why_not{ErrorCode::kOverload, "it is starting"};
+    DiskProbation probation = {};
+    std::map<std::string, TimePoint> not_before = {};  // for failed directories that have returned before
   };
   Task<Result<void>> start(Part& part);
   Task<void> watch_disks();
-  // Restarts servers when a directory that they run without becomes usable again.
-  Task<void> take_disks_back();
+  // Restarts the server when a directory that it runs without becomes usable again.
+  Task<void> take_disks_back(Part& part);
+  // Returns such a directory. kNotFound.
+  Task<Result<std::string>> find_usable(Part& part, BlockingPool& pool);
+  // Probes the directories that are on probation, or all. Waits for as long as one hangs.
+  Task<void> probe(Part& part, BlockingPool& pool, bool all);
   // If `why` is kExists, starts it as a new server.
   Task<void> start_again(Part& part, Error why);
   void failed(Part& part, const Error& error);

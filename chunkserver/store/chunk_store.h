@@ -55,6 +55,14 @@ struct StoreIdentity {
   std::string index = {};          // the directory that contains kv/; empty: the data directory
 };
 
+// A data directory whose disk hangs or is too slow, and the conditions for its return.
+struct GivenUpDisk {
+  std::string folder;
+  std::string why;
+  Duration normal_probe{};  // the longest time for a probe
+  Duration probation{};     // all probes must be normal for so long
+};
+
 struct StoreOptions {
   std::string folder;
   OpenKv open_kv = nullptr;  // null: LevelDB
@@ -74,6 +82,7 @@ struct StoreOptions {
   // The index moves to a directory in this one. Empty: to `folder`. Nothing: it stays where it is.
   std::optional<std::string> indexes = {};
   uint32_t indexes_beside = 1;  // the number of stores that share the space there
+  std::function<void(const GivenUpDisk&)> on_given_up = {};  // for `watched`; may be empty
 };
 
 // The file that a chunk belongs to: a hint for rebuilding a lost namespace.

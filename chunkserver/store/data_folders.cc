@@ -96,6 +96,7 @@ Result<Look> look_at(Disk& disk, const std::string& folder) {
 constexpr const char* kThenStart = ", and restart this server if it has no other directory";
 
 std::string why_not(const std::string& folder, const Look& look, bool held_chunks, const FolderRules& rules) {
+  if (rules.kept_out.contains(folder)) return rules.kept_out.at(folder);
   if (look.wrong) return *look.wrong;
   if (look.is_store) return {};
   if (std::optional<std::string> place = rules.unmounted ? rules.unmounted(folder) : std::nullopt) {

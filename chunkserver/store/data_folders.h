@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -32,6 +33,7 @@ struct FolderRules {
   bool make_missing = true;  // for disks that cannot be unmounted, such as simulated ones
   // Returns the mount point above the directory if a disk should be mounted there but is not. May be empty.
   std::function<std::optional<std::string>(const std::string& folder)> unmounted;
+  std::map<std::string, std::string> kept_out = {};  // directories that must not be used, each with the reason
 };
 
 struct ChosenFolders {

@@ -74,7 +74,10 @@ Result<std::optional<StoreIdentity>> read_identity(Disk& disk, const std::string
   if (!*there) return std::optional<StoreIdentity>();
   Result<std::string> content = read_file(disk, path);
   if (!content) return content.error();
-  Error damaged(ErrorCode::kCorrupt, path + " is damaged. To keep the chunks, write it again: see 'A chunkserver's IDENTITY is damaged' in recovery.md");
+  Error damaged(
+      ErrorCode::kCorrupt,
+      path +
+          " is damaged. To keep the chunks, write it again: see 'A chunkserver's IDENTITY is damaged' in recovery.md");
   const bool is_by_hand = content->contains("\ncrc32c none");
   if (!is_by_hand && !has_right_checksum(*content) && !correct_one_bit(*content)) return damaged;
   std::string_view text = *content;

@@ -56,6 +56,7 @@ cairn_test(sim_test
     full_cluster_test.cc
     given_up_test.cc
     host_names_test.cc
+    hung_disk_test.cc
     judges_test.cc
     kernel_names_test.cc
     kernel_rules_test.cc

@@ -69,7 +69,7 @@ class LoadedCluster {
     options.server.store.watched = true;
     options.server.store.cache_limit_bytes = kMiB;
     options.server.scrubber.bytes_per_second = 0;
-    options.server.on_hang = [](const Error& error) { ADD_FAILURE() << error.message(); };
+    options.server.store.on_given_up = [](const GivenUpDisk& disk) { ADD_FAILURE() << disk.why; };
     return options;
   }
   bool count(const Result<void>& done) {

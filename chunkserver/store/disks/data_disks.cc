@@ -59,6 +59,7 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
     StoreOptions& one = options[i];
     std::string folder = one.folder;
     const bool watched = one.watched;
+    const auto on_given_up = one.on_given_up;
     const DiskIdentity disk = one.disk;
     if (!stores[i]) co_await open_into(&world_, std::move(one), identity, &stores[i]);
     OpenedStore& opened = *stores[i];
@@ -84,7 +85,12 @@ Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, S
     const uint32_t number = size();
     members_.push_back(std::make_unique<Member>(Member{folder, std::move(*opened), disk}));
     if (!watched) continue;
-    auto given_up = [this, number](const Error& error) { return give_up(number, error); };
+    auto given_up = [this, number, on_given_up](const GivenUpDisk& slow) {
+      if (store(number).failed()) return true;
+      const bool is_out = give_up(number, slow.why);
+      if (is_out && on_given_up) on_given_up(slow);
+      return is_out;
+    };
     auto failed = [this, number](const Error& error) {
       store(number).fail(error);
       check(number);
@@ -204,11 +210,12 @@ void DataDisks::take_out(uint32_t number, std::string why) {
   lost_(number, /*hangs=*/!member.why_out.empty());
 }
 
-bool DataDisks::give_up(uint32_t number, const Error& error) {
+bool DataDisks::give_up(uint32_t number, const std::string& why) {
   const bool others = std::ranges::any_of(all_in_use(), [number](const InUse& one) { return one.number != number; });
-  const bool goes_on = others || goes_on_empty_;
-  if (goes_on && in_use(number)) take_out(number, error.context);
-  return goes_on;
+  if (!others && !goes_on_empty_) return false;
+  take_out(number, why);
+  store(number).fail(Error(ErrorCode::kIo, why));  // ends its background work
+  return true;
 }
 
 std::vector<DataDisks::InUse> DataDisks::all_in_use() const {
@@ -292,8 +299,8 @@ std::vector<std::string> DataDisks::failures() const {
   std::vector<std::string> failures = unusable_;
   for (const auto& member : members_) {
     std::vector<std::string> its = member->store->failures();
+    if (!member->why_out.empty()) its = {member->folder + ": " + member->why_out};
     failures.insert(failures.end(), its.begin(), its.end());
-    if (its.empty() && member->out) failures.push_back(member->folder + ": " + member->why_out);
   }
   return failures;
 }
@@ -315,7 +322,7 @@ std::vector<DiskReport> DataDisks::reports() {
     for (DiskReport& report : member->store->disk_reports()) {
       if (member->out) {
         report.state = "failed";
-        if (!member->store->failed()) report.reason = member->why_out;
+        if (!member->why_out.empty()) report.reason = member->why_out;
       } else if (member->draining) {
         report.state = report.chunks == 0 ? "empty" : "draining";
       }

@@ -89,7 +89,7 @@ class DataDisks {
     DiskIdentity disk;
     bool out = false;
     bool draining = false;
-    std::string why_out;  // if the store itself has not failed
+    std::string why_out;  // if DiskWatch gave up on it
     std::unique_ptr<DiskWatch> watch;
     Waiters waiters;  // one for each running request
   };
@@ -100,7 +100,7 @@ class DataDisks {
   void check(uint32_t number);
   void take_out(uint32_t number, std::string why);
   // Stops using a directory whose disk hangs or is much too slow. Returns false if it stays in use as the last one.
-  bool give_up(uint32_t number, const Error& error);
+  bool give_up(uint32_t number, const std::string& why);
 
   World& world_;
   const std::function<void(uint32_t, bool)> lost_;

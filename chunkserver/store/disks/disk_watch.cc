@@ -8,7 +8,15 @@
 
 namespace cairn {
 
-DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const Error&)> given_up,
+Result<void> write_probe(Disk& disk, const std::string& folder) {
+  constexpr std::string_view kText = "is the disk there?\n";
+  Result<std::unique_ptr<File>> file = disk.open(folder + "/PROBE", {.create = true});
+  if (!file) return file.error();
+  const Result<void> written = (*file)->write(0, std::as_bytes(std::span(kText)));
+  return written ? (*file)->sync() : written;
+}
+
+DiskWatch::DiskWatch(World& world, std::string folder, std::function<bool(const GivenUpDisk&)> given_up,
                      std::function<void(const Error&)> failed, std::function<DiskWork()> work)
     : world_(world),
       folders_{std::move(folder)},
@@ -26,19 +34,19 @@ void DiskWatch::start(std::string index) {
 Task<void> DiskWatch::probe(std::shared_ptr<Probe> probe) {
   const TimePoint began = world_.clock().now();
   Result<void> written = co_await pool_->run([&disk = world_.disk(), folders = folders_]() -> Result<void> {
-    static constexpr std::string_view kText = "is the disk there?\n";
     for (const std::string& folder : folders) {
-      Result<std::unique_ptr<File>> file = disk.open(folder + "/PROBE", {.create = true});
-      if (!file) return file.error();
-      Result<void> done = (*file)->write(0, std::as_bytes(std::span(kText)));
-      if (done) done = (*file)->sync();
-      if (!done) return done;
+      if (Result<void> done = write_probe(disk, folder); !done) return done;
     }
     return {};
   });
   probe->written = std::move(written);
   probe->took = world_.clock().now() - began;
   probe->ended.notify_all();
+}
+
+// Stricter than the limit for giving up, because a disk that is out of use has no other work.
+Duration DiskWatch::normal_probe() const {
+  return std::max(kSlow / 4, usual_ * kTimesSlower / 3);
 }
 
 // A disk that counts as flash may be a hard disk in a virtual machine, but must not be slower than one.
@@ -65,9 +73,8 @@ Task<void> DiskWatch::run() {
     }
     if (tasks_.stop_requested()) co_return;
     if (!current->took) {
-      const Error hangs(ErrorCode::kTimeout, fmt::format("the disk hangs: a write has not finished for {} s",
-                                                         kHangs / std::chrono::seconds(1)));
-      if (given_up_(hangs)) co_return;
+      const std::string why = fmt::format("the disk hangs: a write has not finished for {} s", kHangs / 1s);
+      if (given_up_({folders_.front(), why, std::max(kSlow, normal_probe()), Duration::zero()})) co_return;
       while (!current->took && !tasks_.stop_requested())
         (void)co_await current->ended.wait_until(world_.clock(), world_.clock().now() + kHangs);
       continue;
@@ -84,8 +91,8 @@ Task<void> DiskWatch::run() {
     // One lucky probe of a dying disk must not make its speed the usual one.
     if (!slow) usual_ = usual_ == Duration() ? took : (usual_ * 7 + std::min(took, usual_ * 2)) / 8;
     if (slow_ones_ < kSlowOnes) continue;
-    const Error error(ErrorCode::kTimeout, fmt::format("the disk is {} times slower than usual", took / usual_));
-    if (given_up_(error)) co_return;
+    const std::string why = fmt::format("the disk is {} times slower than usual", took / usual_);
+    if (given_up_({folders_.front(), why, normal_probe(), kProbationOfSlow})) co_return;
     slow_ones_ = 0;
   }
 }

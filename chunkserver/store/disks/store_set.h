@@ -43,7 +43,7 @@ class StoreSet final : public ChunkStore {
   const StoreIdentity& identity() const override { return identity_; }
   Task<Result<void>> join_cluster(ClusterId cluster) override;
   void fail(const Error& error) override;
-  bool failed() const override;  // true if all directories have failed; one that hangs does not count as failed
+  bool failed() const override;  // true if all directories have failed or were given up
   void leave_note(uint64_t note) override;
   uint64_t note() const override;
   Task<Result<WriteResult>> write(ChunkWrite write, TimePoint deadline) override;

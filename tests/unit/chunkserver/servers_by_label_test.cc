@@ -41,6 +41,23 @@ TEST(SplitByLabels, DirectoriesWithTheSameLabelsAreAServer) {
   EXPECT_THAT(all[2].others_here, testing::Optional(IsEmpty()));
 }
 
+TEST(DiskProbation, PausesGrowUntilTheDiskHasWorkedForLong) {
+  DiskProbation probation;
+  TimePoint now(1s);
+  const auto time_out_of_use = [&] {
+    const TimePoint began = now;
+    probation.begin({.folder = "/a", .why = "hangs", .normal_probe = 1s}, now);
+    while (!probation.release_passed().empty())
+      probation.probed("/a", 1ms, now += 10s);
+    return now - began;
+  };
+  for (const Duration expected : {10s, 30s, 60s, 120s})
+    EXPECT_EQ(time_out_of_use(), expected);
+  now += DiskProbation::kForgivenAfter;
+  EXPECT_EQ(time_out_of_use(), 10s);
+  EXPECT_EQ(time_out_of_use(), 30s);
+}
+
 TEST(CheckKinds, NamesWhatIsWrong) {
   ChunkServerSettings server = settings();
   server.kinds = {"/disk1=hdd", "//old/=flash"};

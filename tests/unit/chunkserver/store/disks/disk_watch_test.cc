@@ -16,8 +16,8 @@ class DiskWatchTest : public ::testing::Test {
   DiskWatchTest() {
     node_.start([this](World& world) {
       EXPECT_TRUE(world.disk().make_folder("/data"));
-      const auto given_up = [this](const Error& error) {
-        reasons_.push_back(error.message());
+      const auto given_up = [this](const GivenUpDisk& disk) {
+        reasons_.push_back(disk.why);
         return takes_it_;
       };
       auto watch = std::make_shared<DiskWatch>(

@@ -1,0 +1,143 @@
+// Disks that hang or become slow are given up, and are used again when they have recovered.
+#include <gtest/gtest.h>
+
+#include "tests/sim/end_to_end.h"
+
+namespace cairn {
+namespace {
+
+class ReturningDisk : public EndToEnd {
+ protected:
+  static SimClusterOptions watched() {
+    SimClusterOptions options{.mounts = 2};
+    options.server.store.watched = true;
+    options.server.store.hard_disk = true;
+    return options;
+  }
+  void start_with(size_t disks) {
+    for (size_t i = 0; i < cluster.servers(); ++i) {
+      while (cluster.disks(i) < disks)
+        cluster.add_disk(i);
+    }
+    ASSERT_TRUE(cluster.start());
+    for (uint8_t i = 0; i < kFiles; ++i)
+      write(cluster, std::to_string(i), pattern(20'000, i));
+    cluster.simulator().run_for(15s);
+  }
+  void expect_all_files() {
+    for (uint8_t i = 0; i < kFiles; ++i)
+      expect_content(cluster, 1, std::to_string(i), pattern(20'000, i));
+  }
+  // Whether the chunkserver uses exactly so many disks within this time.
+  bool comes_to(size_t disks, Duration limit, size_t i = 0) {
+    for (; limit > 0s; limit -= 1s) {
+      cluster.simulator().run_for(1s);
+      ChunkServer* server = cluster.chunk_server(i);
+      if ((server ? server->store().space().stores : 0) == disks) return true;
+    }
+    return false;
+  }
+  void set_sync_time(Duration time) { cluster.server(0).memory_disk().set_speed({.sync = time}); }
+  void pause_a_disk_of_each_server(size_t disks) {
+    start_with(disks);
+    for (size_t i = 0; i < cluster.servers(); ++i)
+      cluster.hang_disk(i, 0, 50s);
+    ASSERT_TRUE(comes_to(disks - 1, 35s));
+    for (size_t i = 0; i < cluster.servers(); ++i)
+      ASSERT_TRUE(comes_to(disks, 60s, i));
+    cluster.simulator().run_for(5s);
+    expect_all_files();
+    write(cluster, "new", pattern(1000, 1));
+  }
+  Task<void> read_from_the_page_cache() {
+    TaskGroup pauses(cluster.server(0).executor(), cluster.server(0).clock());
+    ChunkStore& store = cluster.chunk_server(0)->store();
+    const Result<ChunkPage> page = co_await store.list({}, 100);
+    const ChunkId chunk = page->chunks.back().chunk;
+    while (cluster.chunk_server(0) && !store.failed()) {
+      (void)co_await store.read(chunk, kAnyVersion, 0, 256 * kKiB);
+      (void)co_await pauses.sleep_for(50ms);
+    }
+  }
+
+  static constexpr uint8_t kFiles = 24;
+  SimCluster cluster{3, watched()};
+};
+
+TEST_F(ReturningDisk, FilesAreReadableAfterAPauseBelowAllServers) {
+  pause_a_disk_of_each_server(2);
+}
+
+TEST_F(ReturningDisk, TheOnlyDiskReturnsToo) {
+  pause_a_disk_of_each_server(1);
+}
+
+TEST_F(ReturningDisk, NoRestartBeginsWhileAnotherDiskHangs) {
+  start_with(3);
+  cluster.hang_disk(0, 0, 40s);
+  cluster.hang_disk(0, 1, 100s);
+  ASSERT_TRUE(comes_to(1, 35s));
+  EXPECT_FALSE(comes_to(0, 60s));
+  EXPECT_TRUE(comes_to(3, 50s));
+}
+
+TEST_F(ReturningDisk, ASlowOneStaysOutUntilItHasBeenNormalForMinutes) {
+  start_with(3);
+  set_sync_time(1500ms);
+  ASSERT_TRUE(comes_to(2, 100s));
+  set_sync_time(400ms);
+  cluster.hang_disk(0, 1, 40s);
+  ASSERT_TRUE(comes_to(1, 35s));
+  ASSERT_TRUE(comes_to(2, 60s)) << "only the disk that hung returns";
+  set_sync_time(1ms);
+  EXPECT_FALSE(comes_to(3, 170s));
+  EXPECT_TRUE(comes_to(3, 40s));
+}
+
+TEST_F(ReturningDisk, CachedReadsDoNotHideASlowHardDisk) {
+  start_with(1);
+  write(cluster, "popular", pattern(256 * kKiB, 1));
+  cluster.server(0).spawn(read_from_the_page_cache());
+  set_sync_time(1500ms);
+  for (int i = 0; i < 100 && cluster.chunk_server(0); ++i)
+    write(cluster, "log" + std::to_string(i), pattern(1000, 1));
+  EXPECT_TRUE(comes_to(0, 1s));
+}
+
+TEST_F(ReturningDisk, ServersStartWithADamagedStateAndAChangedBitInTheirIdentity) {
+  start_with(1);
+  const ServerId id = cluster.chunk_server(0)->server();
+  for (size_t i = 0; i < cluster.servers(); ++i) {
+    cluster.server(i).crash(Crash::kProcess);
+    MemoryDisk& disk = cluster.server(i).memory_disk();
+    const std::string identity = read_file(disk, "/data/IDENTITY").value();
+    std::string damaged = identity;
+    damaged[60] ^= 1;
+    ASSERT_TRUE(write_file(disk, "/data/IDENTITY", damaged));
+    ASSERT_TRUE(disk.flip_byte("/data/STATE", i));
+    cluster.start_server(i);
+    ASSERT_TRUE(comes_to(1, 5s, i));
+    EXPECT_EQ(read_file(disk, "/data/IDENTITY").value(), identity);
+  }
+  EXPECT_EQ(cluster.chunk_server(0)->server(), id);
+  EXPECT_GT(cluster.chunk_server(0)->incarnation(), 1u);
+  expect_all_files();
+}
+
+TEST_F(ReturningDisk, AnIdentityThatIsWrittenByHandKeepsTheChunks) {
+  start_with(1);
+  for (size_t i = 0; i < cluster.servers(); ++i) {
+    const StoreIdentity ids = cluster.chunk_server(i)->store().identity();
+    cluster.server(i).crash(Crash::kProcess);
+    const std::string text = "cairn chunk store\nformat 1\ncluster " + to_string(ids.cluster) + "\nserver " +
+                             to_string(ids.server) + "\nstore 5eed" + std::to_string(i) + "\ncrc32c none\n";
+    ASSERT_TRUE(write_file(cluster.server(i).memory_disk(), "/data/IDENTITY", text));
+    cluster.start_server(i);
+    ASSERT_TRUE(comes_to(1, 5s, i));
+    EXPECT_EQ(cluster.chunk_server(i)->server(), ids.server);
+  }
+  expect_all_files();
+}
+
+}  // namespace
+}  // namespace cairn
