@@ -21,6 +21,7 @@
 #include "common/base/log.h"
 #include "common/examine/examiner.h"
 #include "common/rpc/rpc.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -36,7 +37,7 @@ Result<StoreIdentity> find_identity(Disk& disk, const std::vector<std::string>& 
     if (!identity) {
       // With several disks, one may be unreadable: the store decides whether to start without it.
       log_warning("server.identity_unreadable", "directory={} error={}", folder, quoted(identity.error().message()));
-      if (folders.size() == 1) return identity.error();
+      if (folders.size() == 1 || is_shortage(identity)) return identity.error();
       continue;
     }
     if (!*identity) continue;

@@ -6,6 +6,7 @@
 #include "common/base/bytes.h"
 #include "common/base/crc32c.h"
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -54,6 +55,7 @@ Result<ServerState> load_server_state(Disk& disk, const std::vector<std::string>
   for (const std::string& folder : folders) {
     Result<std::string> bytes = read_file(disk, path_in(folder));
     if (bytes.failed_with(ErrorCode::kNotFound)) continue;
+    if (is_shortage(bytes)) return bytes.error();
     Result<ServerState> state = bytes ? decode_server_state(*bytes) : Result<ServerState>(bytes.error());
     if (!state) {
       log_warning("server.state_unreadable", "directory={} error={}", folder, quoted(state.error().message()));

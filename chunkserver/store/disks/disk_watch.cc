@@ -84,7 +84,7 @@ Task<void> DiskWatch::run() {
       failed_(current->written.error());
       co_return;
     }
-    if (was_busy) continue;
+    if (was_busy || !current->written) continue;
     const Duration took = *current->took;
     const bool slow = usual_ != Duration() && took > std::max(kSlow, usual_ * kTimesSlower);
     slow_ones_ = slow ? slow_ones_ + 1 : 0;
