@@ -89,8 +89,12 @@ std::string Inodes::confirmed(const Attributes& attributes) {
     known.atime = atime;
     return difference;
   }
-  if (!file) return {};
+  if (!file || attributes.data_change < known.data_change) return {};
   // Changes that the journal still contains have not affected the content: only commits do, and those are answered.
+  // Without a commit, the masters' mtime may lack a time that a program has set. With one, the writer still shows such
+  // a time (FileWriter::time_is()).
+  if (attributes.data_change > known.data_change) known.mtime = attributes.mtime;
+  known.ctime = std::max(known.ctime, attributes.ctime);
   known.size = attributes.size;
   known.allocated_bytes = attributes.allocated_bytes;
   known.data_change = attributes.data_change;

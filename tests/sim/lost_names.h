@@ -18,6 +18,7 @@
 #include "common/base/result.h"
 #include "fs/client/file_system.h"
 #include "tests/sim/file_model.h"
+#include "tests/sim/time_model.h"
 
 namespace cairn {
 
@@ -27,6 +28,7 @@ struct ModelObject {
   bool directory = false;
   InodeId inode;  // none: its creation got no reply
   FileModel model;
+  TimeModel times;
   bool busy = false;
   bool frozen = false;  // see LostNames::lose()
   bool unsure = false;  // after a crash or an error: its contents must be checked

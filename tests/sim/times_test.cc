@@ -84,5 +84,38 @@ TEST_F(Times, FollowEachOtherWhenTheNextLeadersClockIsBehind) {
   use_by_turns();
 }
 
+// Looks at the file every millisecond during its write-back. `set`: the mtime that a program sets after the write.
+void expect_steady_times(std::optional<FileTime> set, bool changes_mode) {
+  SimClusterOptions options{.simulator = {.latency_min = 2ms, .latency_max = 3ms}};
+  options.client.names_local = true;
+  SimCluster cluster(4, options);
+  ASSERT_TRUE(cluster.start());
+  cluster.simulator().run_for(1s);
+  const OpenFile file = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "f"); })->value();
+  const auto change = [&](FS::Changes changes) {
+    const auto call = [&](FS& fs) { return fs.set_attributes(file.inode, changes); };
+    return cluster.run<Result<AttributesView>>(0, call)->value().attributes;
+  };
+  ASSERT_TRUE(*cluster.run<Result<FileTime>>(0, [&](FS& fs) { return write_after(fs, file, {}); }));
+  Attributes before = change({.mtime = set});
+  cluster.mount_node(0).spawn(cluster.file_system(0)->release(file.handle));
+  for (int step = 0; step < 300; ++step) {
+    cluster.simulator().run_for(1ms);
+    const Attributes now = change(changes_mode ? FS::Changes{.mode = 0600} : FS::Changes{});
+    ASSERT_EQ(now.mtime, before.mtime) << step;
+    ASSERT_GE(now.ctime, before.ctime) << step;
+    before = now;
+  }
+}
+
+TEST(TimesDuringWriteBack, StayWhileTheModeChanges) {
+  expect_steady_times(std::nullopt, true);
+  expect_steady_times(1000, true);
+}
+
+TEST(TimesDuringWriteBack, DoNotGoBackWithAFutureMtime) {
+  expect_steady_times(INT64_MAX / 2, false);
+}
+
 }  // namespace
 }  // namespace cairn

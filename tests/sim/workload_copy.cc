@@ -37,6 +37,7 @@ Task<void> WorkloadRun::copy_file(FileSystem& fs, size_t mount, ObjectPtr source
   const FileContent content = source->model.current();
   FileModel before = target->model;
   std::optional<size_t> owner = std::exchange(target->owner, mount);
+  target->times.may_change();
   target->model.begin_copy(content);
   Result<uint64_t> copied = co_await fs.copy_range(*from, 0, *to, 0, content.size(), [] { return true; });
   target->changed = cluster_.simulator().now();

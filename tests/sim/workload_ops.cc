@@ -10,6 +10,7 @@ namespace cairn {
 namespace {
 // Time within which an operation without a reply may still take effect.
 constexpr Duration kUnsureTime = 2s;
+constexpr int kChangesAfterClose = 30;  // of the mode, so that some meet the write-back
 
 template <class T>
 std::optional<Error> error_of(const Result<T>& result) {
@@ -232,6 +233,7 @@ Task<void> WorkloadRun::do_lookup(FileSystem& fs, Worker& worker, Slot& slot) {
   bool known = !object->directory && !object->unsure && may_use(*object, worker.mount);
   if (known && !may_be_lost(*object) && entry->attributes.size != object->model.current().size())
     fail(what + ": size " + std::to_string(entry->attributes.size) + ", " + object->model.describe(0));
+  if (!object->directory) check_times(what, *object, entry->attributes);
 }
 
 // ---- files
@@ -245,6 +247,7 @@ bool WorkloadRun::may_use(const Object& object, size_t mount) {
 Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object) {
   co_await look_up_again(fs, worker.mount, object);
   if (object->unsure) {
+    object->times.forget();
     if (cluster_.simulator().now() < object->changed + kUnsureTime) co_return;
     co_await drop_handle(fs, worker.mount, object);
     std::string what = "mount" + std::to_string(worker.mount) + " resolve file" + std::to_string(object->number);
@@ -266,7 +269,28 @@ Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object
     co_await do_truncate(fs, worker, object);
   } else {
     co_await do_close(fs, worker, object);
+    for (int i = 0; i < kChangesAfterClose && options_.names && !object->model.clean(); ++i) {
+      co_await sleep_on(cluster_.mount_node(worker.mount), some_time(*random_, 4ms));
+      co_await do_stat(fs, worker.mount, object, true);
+    }
   }
+}
+
+// Even after an fsync, the time of a write may be lost with the session. Full disks lose it with the data.
+void WorkloadRun::check_times(const std::string& what, Object& object, const Attributes& attributes) {
+  if (rough_ || object.unsure || object.frozen || may_be_full()) return object.times.forget();
+  const std::string wrong = object.times.see(attributes, !faults_.group().has_shifted_a_clock());
+  if (!wrong.empty()) fail(what + ": " + wrong);
+}
+
+Task<void> WorkloadRun::do_stat(FileSystem& fs, size_t mount, ObjectPtr object, bool changes_mode) {
+  if (rough_) co_return;
+  const std::string what = fmt::format("mount{} {} file{}", mount, changes_mode ? "chmod" : "stat", object->number);
+  Running running(*this, what);
+  const FileSystem::Changes mode{.mode = 0644};
+  auto call = changes_mode ? fs.set_attributes(object->inode, mode) : fs.get_attributes(object->inode);
+  const Result<AttributesView> seen = co_await std::move(call);
+  if (answered(what, error_of(seen))) check_times(what, *object, seen->attributes);
 }
 
 // A program opens a file by its name, which also tells its mount of local changes by others.
@@ -304,11 +328,14 @@ Task<void> WorkloadRun::do_write(FileSystem& fs, Worker& worker, ObjectPtr objec
   for (uint64_t i = 0; i < length; ++i)
     data.mutable_span()[i] = model_byte(write, offset + i);
   object->owner = worker.mount;
+  object->times.may_change();
   object->model.begin_write(offset, offset + length, write);
   Result<void> written = co_await fs.write(*handle, offset, std::move(data));
   object->changed = cluster_.simulator().now();
   if (answered(what, error_of(written))) {
     object->model.end_write();
+    object->times.written();
+    co_await do_stat(fs, worker.mount, object);
   } else {
     object->unsure = true;
   }
@@ -320,6 +347,7 @@ Task<void> WorkloadRun::do_truncate(FileSystem& fs, Worker& worker, ObjectPtr ob
   std::string what = fmt::format("mount{} truncate file{} {}", worker.mount, object->number, size);
   Running running(*this, what);
   object->owner = worker.mount;
+  object->times.may_change();
   // Only a truncation is durable when it returns. Extending a file is like writing zeros.
   const uint64_t before = object->model.current().size();
   const bool cuts = size < before;
@@ -339,6 +367,7 @@ Task<void> WorkloadRun::do_truncate(FileSystem& fs, Worker& worker, ObjectPtr ob
       object->model.end_write();
     }
     if (cut->attributes.size != size) fail(what + ": size " + std::to_string(cut->attributes.size));
+    check_times(what, *object, cut->attributes);
   } else {
     object->unsure = true;
   }

@@ -178,6 +178,7 @@ void WorkloadRun::abandon(size_t mount) {
     std::ranges::move(unanswered, std::back_inserter(unsure_names_));
   }
   for (const ObjectPtr& object : objects_) {
+    object->times.forget();
     if (object->owner != mount) continue;
     object->owner.reset();
     object->changed = cluster_.simulator().now();

@@ -93,6 +93,8 @@ class WorkloadRun final : private FaultedRun {
   Task<void> do_read(FileSystem& fs, Worker& worker, ObjectPtr object);
   Task<void> do_sync(FileSystem& fs, Worker& worker, ObjectPtr object);
   Task<void> do_close(FileSystem& fs, Worker& worker, ObjectPtr object);
+  Task<void> do_stat(FileSystem& fs, size_t mount, ObjectPtr object, bool changes_mode = false);
+  void check_times(const std::string& what, Object& object, const Attributes& attributes);
   Task<void> on_file(FileSystem& fs, Worker& worker, ObjectPtr object);
   Task<void> look_up_again(FileSystem& fs, size_t mount, ObjectPtr object);
   Task<Result<FileSystem::HandleId>> handle_of(FileSystem& fs, size_t mount, ObjectPtr object);

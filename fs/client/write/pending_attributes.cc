@@ -18,7 +18,8 @@ void PendingAttributes::overlay(Attributes& attributes, FileTime now) const {
   attributes.allocated_bytes = std::min(attributes.allocated_bytes + more, at_most);
   if (!mtime_) return;
   attributes.mtime = *mtime_;
-  attributes.ctime = std::max(attributes.ctime, std::min(*mtime_, now));  // mtime may have been set
+  // A program may have set a future mtime. If ctime followed the clock then, it would go back with the commit's answer.
+  if (*mtime_ <= now) attributes.ctime = std::max(attributes.ctime, *mtime_);
 }
 
 // ---------------------------------------------------------------- changes by this mount

@@ -53,6 +53,23 @@ TEST_F(InodesTest, AnUnansweredRemovalOfAnUnknownNameExplainsAMissingLink) {
   EXPECT_EQ(inodes_.confirmed(linked), "links 1 here, 2 there");
 }
 
+TEST_F(InodesTest, OnlyANewCommitChangesTheTimeOfAFileWithUnreportedChanges) {
+  Attributes here = at(3), there = at(2);
+  here.mtime = 10;
+  inodes_.changed_locally(here);
+  file_.in_journal = true;
+  inodes_.confirmed(there);
+  EXPECT_EQ(file_.attributes.mtime, 10);
+  ++there.data_change;
+  there.mtime = there.ctime = 20;
+  there.size = 7;
+  inodes_.confirmed(there);
+  inodes_.confirmed(at(2));  // a late answer
+  EXPECT_EQ(file_.attributes.mtime, 20);
+  EXPECT_EQ(file_.attributes.ctime, 20);
+  EXPECT_EQ(file_.attributes.size, 7u);
+}
+
 TEST_F(InodesTest, AFileWithoutNamesIsNotKnown) {
   inodes_.heard(file_, at(1));
   Attributes gone = at(2);
