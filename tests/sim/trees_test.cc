@@ -309,5 +309,76 @@ TEST_F(Trees, ADeadMountsPartOfAQuotaIsFreed) {
   EXPECT_TRUE(write(2, "b", std::string(999, 'x')));
 }
 
+// Mount 0 has unsynced data in the open file "/new", but has not cached this name.
+class UncachedName : public Trees {
+ protected:
+  static constexpr uint32_t kExchange = 2;
+  void write_new(const std::string& content) {
+    simulator().run_for(2s);
+    handle_ = *on<HandleId>(0, [&](FS& fs) { return start_file(fs, kRootInode, "new", content); });
+    // A failed change removes its names from the cache.
+    ASSERT_FALSE(on<void>(0, [](FS& fs) { return fs.remove_directory(kRootInode, "new"); }));
+  }
+  Result<void> move_in() {
+    return on<void>(0, [&](FS& fs) { return fs.rename(kRootInode, "new", top_, "f", 0); });
+  }
+  Result<void> exchange() {
+    return on<void>(0, [&](FS& fs) { return fs.rename(top_, "f", kRootInode, "new", kExchange); });
+  }
+  void start_with_quota() {
+    start();
+    change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 10}}});
+  }
+
+  HandleId handle_ = 0;
+};
+
+TEST_F(UncachedName, DoesNotLetAFileIntoAQuotaThatIsTooSmall) {
+  start_with_quota();
+  write_new("more than ten bytes");
+  EXPECT_TRUE(move_in().failed_with(ErrorCode::kQuota));
+}
+
+TEST_F(UncachedName, DoesNotLetAMovedFileOutgrowItsNewQuota) {
+  start_with_quota();
+  write_new("fits");
+  ASSERT_TRUE(move_in());
+  const auto grow = [&](FS& fs) { return write_and_close(fs, handle_, "more than ten bytes"); };
+  EXPECT_TRUE(on<void>(0, grow).failed_with(ErrorCode::kQuota));
+}
+
+TEST_F(UncachedName, IsNotMovedIntoAQuotaWhileItsDataCannotBeWritten) {
+  start_with_quota();
+  write_new("more than ten bytes");
+  for (size_t i = 0; i < cluster_->servers(); ++i)
+    cluster_->server(i).pause();
+  EXPECT_FALSE(move_in());
+}
+
+TEST_F(UncachedName, ReplacesAFileOnlyWhenItsDataIsDurable) {
+  for (const bool exchanges : {false, true}) {
+    cluster_.reset();
+    start();
+    ASSERT_TRUE(write(1, "f", "old"));
+    write_new("new");
+    ASSERT_TRUE(exchanges ? exchange() : move_in());
+    cut_power(*cluster_);
+    ASSERT_TRUE(cluster_->start());
+    EXPECT_EQ(read("t"), (TreeState{{"f", "new"}})) << exchanges;
+  }
+}
+
+TEST_F(UncachedName, OfAClosedFileGoesToTheTrashWithItsData) {
+  start();
+  ASSERT_TRUE(on<MutationReply>(0, [](FS& fs) { return change_trees(fs, kRootInode, SetTreeOp{.trash_ms = 60'000}); }));
+  write_new("new");
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return write_and_close(fs, handle_, "newer"); }));
+  ASSERT_TRUE(on<void>(0, [](FS& fs) { return fs.unlink(kRootInode, "new"); }));
+  simulator().run_for(5s);
+  auto trash = on<ListTrashReply>(0, [](FS& fs) { return ask_about_trees(fs, kRootInode, ListTrashRequest{}); });
+  ASSERT_TRUE(trash && trash->entries.size() == 1);
+  EXPECT_EQ(trash->entries[0].size, 5u);
+}
+
 }  // namespace
 }  // namespace cairn

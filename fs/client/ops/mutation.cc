@@ -106,6 +106,24 @@ Task<bool> take_files(Client& client, const std::vector<NameChange>& names, Inod
   co_return taken;
 }
 
+// The masters check quotas with the sizes that they know, so commit the files that get a name in another directory.
+// `linked`: a file that gets a further name.
+Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked) {
+  std::vector<Result<InodeId>> files{linked};
+  if (const auto* move = std::get_if<RenameOp>(&op); move && move->parent != move->new_parent) {
+    files[0] = co_await inode_named(client, move->parent, move->name);
+    // Escrow covers the unreported data of a file that is only replaced.
+    files.emplace_back(client.names.find(move->new_parent, move->new_name).value_or(InodeId()));
+    if (move->exchange && files[0]) files[1] = co_await inode_named(client, move->new_parent, move->new_name);
+  }
+  for (const Result<InodeId>& file : files) {
+    if (!file) co_return file.error();
+    Result<void> reported = co_await client.charges.report_size(*file);
+    if (!reported) co_return reported;
+  }
+  co_return Result<void>();
+}
+
 // An inode that no longer exists gets attributes without links.
 Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType type, bool opens) {
   if (!inode) co_return Attributes{};
@@ -121,6 +139,13 @@ Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType 
   co_return Attributes{.inode = inode, .type = type};
 }
 }  // namespace
+
+Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string name) {
+  if (const std::optional<InodeId> cached = client.names.find(directory, name)) co_return *cached;
+  const Result<Entry> entry = co_await lookup(client, directory, std::move(name));
+  if (!entry) co_return entry.error();
+  co_return entry->attributes.inode;
+}
 
 Task<Result<MutationReply>> earlier_reply(Client& client, KeptEffect effect, bool opens) {
   if (effect.lost != 0) co_return session_ended(ErrorCode::kIo);
@@ -152,11 +177,9 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
     }
   }
   if (local) co_return std::move(*local);
-  if (names.size() > 1 && names[0].directory != names[1].directory) {
-    for (const NameChange& change : names)
-      co_await client.charges.report_size(client.names.find(change.directory, change.name).value_or(InodeId()));
-  }
-  if (inode) co_await client.charges.report_size(inode);
+  Result<void> reported;
+  if (client.escrow.any_limits()) reported = co_await report_sizes(client, op, inode);
+  if (!reported) co_return reported.error();
   Changing changing(client, names, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
   if (reply) client.effects.changed(request, *reply);
@@ -175,6 +198,9 @@ Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<
       if (kept && touched->counted == Counted::kNo) client.files.not_opened(*touched);
     }
     co_return reply;
+  }
+  for (const Attributes* file : {&reply->attributes, &reply->replaced}) {  // their names may not have been cached
+    if (file->inode && file->type != FileType::kDirectory) client.escrow.forget_terms(file->inode);
   }
   for (const NameChange& change : names)
     take_name(client, change, *reply);

@@ -16,6 +16,8 @@ struct NameChange {
   InodeId inode;       // that it then refers to; 0: the one in the reply
 };
 
+// The inode that has this name; 0: none. Asks the masters if the name is not cached.
+Task<Result<InodeId>> inode_named(Client& client, InodeId directory, std::string name);
 // Makes a change of names. `inode`: another inode that it affects, if known. Until the reply arrives, the cache does
 // not answer for anything that is affected.
 Task<Result<MutationReply>> change_names(Client& client, MetaOp op, std::vector<NameChange> names, RequestId request,

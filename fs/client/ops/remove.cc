@@ -8,13 +8,8 @@ namespace {
 constexpr std::chrono::nanoseconds kLockFileAgeMax = std::chrono::minutes(1);
 
 // Such as git's HEAD.lock. If this guess is wrong, a restore leaves out only an empty file.
-bool may_be_lock_file(Client& client, InodeId parent, const std::string& name) {
-  std::optional<InodeId> id = client.names.find(parent, name);
-  if (!id) id = client.names.placed(parent, name);
-  const Attributes* known = id ? client.view.known(*id) : nullptr;
-  if (!known) return false;
-  const Attributes file = client.view.seen(*known);
-  return file.type == FileType::kRegular && file.size == 0 &&
+bool may_be_lock_file(Client& client, const Attributes& file) {
+  return file.inode && file.type == FileType::kRegular && file.size == 0 &&
          file.mtime > client.master.now() - kLockFileAgeMax.count();
 }
 }  // namespace
@@ -23,7 +18,11 @@ Task<Result<void>> unlink(Client& client, InodeId parent, std::string name, Remo
   if (client.options.read_only) co_return Error(ErrorCode::kReadOnly);
   bool trash = client.escrow.rules().trash;
   if (trash) trash = co_await client.charges.complete_for_trash(parent, name);
-  if (by.writes_files && may_be_lock_file(client, parent, name)) by.under_lock = true;
+  if (trash && by.writes_files && !by.under_lock) {
+    const Result<Entry> entry = co_await lookup(client, parent, name);
+    if (!entry) co_return entry.error();
+    by.under_lock = may_be_lock_file(client, entry->attributes);
+  }
   std::vector<NameChange> names{{parent, name, false, {}}};
   UnlinkOp op{parent, std::move(name), keepers(client), by.user, by.removal, by.under_lock};
   Result<MutationReply> reply = co_await change_names(client, std::move(op), std::move(names), request);

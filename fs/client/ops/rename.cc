@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <utility>
 
 #include "common/namespace/attribute_changes.h"
@@ -13,15 +14,25 @@ constexpr uint32_t kRenameNoReplace = 1;
 constexpr uint32_t kRenameExchange = 2;
 constexpr uint32_t kRenameWhiteout = 4;
 
+bool has_dirty_data(const Inode* inode) {
+  return inode && inode->writer() && inode->writer()->dirty();
+}
+
 // A file that replaces another one must be on disk first, or a crash could leave neither the old content nor the new.
 Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::string name, InodeId new_parent,
                                        std::string new_name) {
-  std::optional<InodeId> replaced = client.names.find(new_parent, new_name);
-  std::optional<InodeId> moved = client.names.find(parent, name);
-  Inode* inode = replaced && *replaced && moved ? client.inodes.find(*moved) : nullptr;
-  if (!inode || !inode->writer() || !inode->writer()->dirty() || !client.leases.may_change(*inode))
+  // These two checks only save lookups.
+  if (client.names.find(new_parent, new_name) == InodeId()) co_return Result<void>();
+  if (!client.names.find(parent, name) && std::ranges::none_of(client.files.written(), has_dirty_data))
     co_return Result<void>();
+  const Result<InodeId> moved = co_await inode_named(client, parent, std::move(name));
+  if (!moved) co_return moved.error();
+  Inode* inode = client.inodes.find(*moved);
+  if (!has_dirty_data(inode)) co_return Result<void>();
   Using use(*inode);
+  const Result<InodeId> replaced = co_await inode_named(client, new_parent, std::move(new_name));
+  if (!replaced) co_return replaced.error();
+  if (!*replaced) co_return Result<void>();
   Result<void> synced = co_await inode->writer()->sync();
   co_return synced;
 }
@@ -38,11 +49,14 @@ Task<Result<void>> rename(Client& client, InodeId parent, std::string name, Inod
     Result<void> shown = directory ? check_hides_no_snapshots(directory->attributes, new_name) : directory.error();
     if (!shown) co_return shown;
   }
-  Result<void> written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
+  const bool exchange = (flags & kRenameExchange) != 0;
+  Result<void> written;
+  if ((flags & kRenameNoReplace) == 0)
+    written = co_await write_what_replaces(client, parent, name, new_parent, new_name);
+  if (written && exchange) written = co_await write_what_replaces(client, new_parent, new_name, parent, name);
   if (!written) co_return written;
   bool trash = client.escrow.rules().trash;
   if (trash) trash = co_await client.charges.complete_for_trash(new_parent, new_name);
-  const bool exchange = (flags & kRenameExchange) != 0;
   RenameOp op{.parent = parent,
               .name = std::move(name),
               .new_parent = new_parent,

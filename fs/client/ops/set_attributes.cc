@@ -61,7 +61,10 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
                          changes.gid.value_or(inode.attributes.gid) != inode.attributes.gid;
   const bool local = client.journal.usable() && client.leases.may_change(inode) && !changes.mtime && !changes.mtime_now;
-  if (new_owner && client.escrow.rules().owner_limits && !local) co_await client.charges.report_size(id);
+  if (new_owner && client.escrow.rules().owner_limits && !local) {
+    const Result<void> reported = co_await client.charges.report_size(id);
+    if (!reported) co_return reported.error();
+  }
   if (changes.atime || changes.atime_now) co_await client.access_times.forget(id);
   Semaphore::Permit no_commits;
   std::optional<FileTime> written;

@@ -138,8 +138,12 @@ Task<Result<uint64_t>> Charges::change_content(Inode& inode, std::function<uint6
   }
 }
 
-Task<void> Charges::report_size(InodeId inode) {
-  if (escrow_.any_limits()) co_await sync_if_uncommitted(inodes_.find(inode));
+Task<Result<void>> Charges::report_size(InodeId inode) {
+  Inode* file = escrow_.any_limits() ? inodes_.find(inode) : nullptr;
+  if (!file || !file->writer() || !file->writer()->uncommitted()) co_return Result<void>();
+  Using use(*file);
+  const Result<void> synced = co_await file->writer()->sync();
+  co_return file->writer()->uncommitted() ? synced : Result<void>();  // the file's handles report lost data
 }
 
 Task<void> Charges::report_reservation(Inode& inode) {

@@ -46,7 +46,8 @@ class Charges {
                                         const FileSystem::StillWanted& wanted, ContentChange change);
 
   // Call this before the masters give a file another owner or directory. They must know its size to check the limits.
-  Task<void> report_size(InodeId inode);
+  // Fails if data is left that a later commit would add.
+  Task<Result<void>> report_size(InodeId inode);
   // Call this after fallocate has reserved or freed space past the end of a file. The price of later writes depends on
   // it.
   Task<void> report_reservation(Inode& inode);
