@@ -94,7 +94,8 @@ class StateMachine {
 //   11: MarkSeals, NoteSequences, and the sequence numbers in CommitOp and FinishRaise; KeepRemovedLinks and
 //       RestoreTrashOp::file; NoteEvents, RegisterServer::host, FileLock::program; ReuseGarbage; DropKeptFile;
 //       TakeCensus
-inline constexpr uint8_t kApplyLevel = 11;
+//   12: KeepRemovedSettings
+inline constexpr uint8_t kApplyLevel = 12;
 
 class Peers;
 

@@ -184,6 +184,7 @@ static void visit(auto& io, FillDirectory& v) {
 }
 static void visit(auto&, UpgradeTrees&) {}
 static void visit(auto&, KeepRemovedLinks&) {}
+static void visit(auto&, KeepRemovedSettings&) {}
 static void visit(auto&, MarkSeals&) {}
 static void visit(auto& io, TakeCensus& v) {
   io(v.again);

@@ -40,7 +40,7 @@ Error MasterCore::not_leader() const {
 }
 
 Error missing_ability(Ability ability) {
-  constexpr const char* kVersions[] = {"0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0"};  // by apply level
+  constexpr const char* kVersions[] = {"0.1.1", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"};  // by apply level
   const std::string version = kVersions[std::to_underlying(ability) - std::to_underlying(Ability::kJournals)];
   return {ErrorCode::kNotSupported,
           "a master is down or runs an older version than " + version + ": see 'cairn master status'"};

@@ -37,6 +37,7 @@ enum class Ability : uint8_t {
   kSequences = 11,     // NoteSequences, and the fields that need it
   kRateLimits = 11,    // RateLimit in exports and trees
   kMirrors = 11,       // MirrorOp
+  kKeptSettings = 12,  // KeepRemovedSettings
 };
 
 // kNotSupported. Names the first version with the ability.

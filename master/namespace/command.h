@@ -403,6 +403,8 @@ struct FillDirectory {
 struct UpgradeTrees {};
 // From now on, the trash also keeps removed names of files that have other names (TreeCounters::keeps_links).
 struct KeepRemovedLinks {};
+// From now on, the trash also keeps TrashRecord::settings (CounterRecord::needs_level_12).
+struct KeepRemovedSettings {};
 
 // ---------------------------------------------------------------- cold data (ops/parts.cc, ops/adopt_parts.cc)
 
@@ -478,7 +480,7 @@ using CommandVariant =
                  RevokeName, SetExport, KnowParents, MoveReplicas, TendTrees, MakeSnapshots, DeleteSnapshots,
                  FillDirectory, UpgradeTrees, FinishKeptLog, MarkCold, BeginParts, FinishParts, AbandonParts, SetPart,
                  AdoptParts, MarkSeals, ReuseGarbage, KeepRemovedLinks, NoteSequences, NoteEvents, DropKeptFile,
-                 TakeCensus>;
+                 TakeCensus, KeepRemovedSettings>;
 
 // The special members of so large a variant take seconds to compile, so only command.cc defines them.
 struct Command : CommandVariant {

@@ -41,6 +41,7 @@ constexpr uint8_t kColdFormat = 3;
 constexpr uint8_t kHostFormat = 3;
 // Counters with the fields of version 5 and needs_level_10, in a state with needs_level_11.
 constexpr uint8_t kLevel11Format = 6;
+constexpr uint8_t kLevel12Format = 7;  // the same fields, in a state with needs_level_12
 // Chunk records with the fields of version 3, `seal_mark` and `sequence`.
 constexpr uint8_t kSequenceFormat = 4;
 
@@ -322,11 +323,13 @@ static void visit(auto& io, CounterRecord& v, uint8_t format) {
     io(v.cold.chunks.at(form), v.cold.bytes.at(form));
   io(v.cold.parts_bytes, v.cold.saved_bytes, v.cold.begun);
   io.implied(v.needs_level_11, format >= kLevel11Format);
+  io.implied(v.needs_level_12, format >= kLevel12Format);
   if (format < kLevel11Format) return;
   io.fixed(v.trees.needs_level_10);
   if (io.has_more(v.census_next != 0)) io(v.census_next);
 }
 static uint8_t format_of(const CounterRecord& r) {
+  if (r.needs_level_12) return kLevel12Format;
   if (r.needs_level_11) return kLevel11Format;
   if (r.cold != ColdCounters()) return kColdCountersFormat;
   if (r.trees.needs_level_10) return kLevel10Format;
@@ -337,7 +340,7 @@ std::string encode(const CounterRecord& r) {
   return encode_record(r, format_of(r), 96);
 }
 Result<void> decode(std::string_view bytes, CounterRecord& r) {
-  return decode_record(bytes, r, "counter record", kLevel11Format);
+  return decode_record(bytes, r, "counter record", kLevel12Format);
 }
 
 }  // namespace cairn

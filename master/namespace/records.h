@@ -265,6 +265,7 @@ struct CounterRecord {
   TreeCounters trees;
   ColdCounters cold;
   bool needs_level_11 = false;  // masters up to 0.4.0 cannot use this state; stored as the counters' format
+  bool needs_level_12 = false;  // likewise for 0.5.0
   uint64_t census_next = 0;     // the census has counted the chunks below this id (census/census_records.h)
   bool operator==(const CounterRecord&) const = default;
 };

@@ -79,12 +79,15 @@ Task<Result<void>> Trees::upgrade() {
   co_return done ? Result<void>() : done.error();
 }
 
-// Does nothing while a master may still run 0.4.0.
-Task<Result<void>> Trees::keep_removed_links() {
+// Lets the trash keep as much as all masters can: 0.4.0 lacks removed links, and 0.5.0 the settings of directories.
+Task<Result<void>> Trees::upgrade_trash() {
   const CounterRecord counters = core_.machine().counters();
-  const bool possible = counters.needs_level_11 || core_.all_have(Ability::kRemovedLinks);
-  if (counters.trees.keeps_links || !counters.trees.upgraded || !possible) co_return Result<void>();
-  Result<ReplyBody> done = co_await core_.propose(KeepRemovedLinks{});
+  if (!counters.trees.upgraded) co_return Result<void>();
+  Result<ReplyBody> done = ReplyBody{EmptyReply{}};
+  if (!counters.trees.keeps_links && (counters.needs_level_11 || core_.all_have(Ability::kRemovedLinks)))
+    done = co_await core_.propose(KeepRemovedLinks{});
+  if (done && !counters.needs_level_12 && core_.all_have(Ability::kKeptSettings))
+    done = co_await core_.propose(KeepRemovedSettings{});
   co_return done ? Result<void>() : done.error();
 }
 
@@ -115,7 +118,7 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   const auto* settings = std::get_if<SetTreeOp>(&op);
   const auto* create = std::get_if<CreateTreeOp>(&op);
   const bool sets_trash = (settings && settings->trash_ms > 0u) || (create && create->trash_ms > 0u);
-  if (done && sets_trash) done = co_await keep_removed_links();
+  if (done && sets_trash) done = co_await upgrade_trash();
   if (!done) co_return done;
   auto* mirror = std::get_if<MirrorOp>(&op);
   const bool needs_upgrade = (settings && settings->trash_limit_ms) || std::holds_alternative<ClaimOp>(op) || mirror;
@@ -252,7 +255,7 @@ Task<void> Trees::tend() {
       return !records.accounts.empty() || trees.trash_trees > 0 || trees.trash_entries > 0;
     };
     if (*core_.machine().read(ReadMode::kMemoryOnly, needs_upgrade)) (void)co_await upgrade();  // or in the next round
-    if (core_.machine().counters().trees.trash_trees > 0) (void)co_await keep_removed_links();
+    if (core_.machine().counters().trees.trash_trees > 0) (void)co_await upgrade_trash();
     busy = co_await tending_.step();
   }
 }

@@ -48,7 +48,7 @@ class Trees {
  private:
   Task<Result<void>> begin_using();
   Task<Result<void>> upgrade();
-  Task<Result<void>> keep_removed_links();
+  Task<Result<void>> upgrade_trash();
   Task<Result<void>> check_user(const MetaOp& op);
   Task<Result<void>> prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline);
   Task<void> tend();

@@ -108,6 +108,7 @@ Reply apply_command(Transaction& tx, const DeleteSnapshots& remove);
 Reply apply_command(Transaction& tx, const FillDirectory& fill);
 Reply apply_command(Transaction& tx, const UpgradeTrees& upgrade);
 Reply apply_command(Transaction& tx, const KeepRemovedLinks& keep);
+Reply apply_command(Transaction& tx, const KeepRemovedSettings& keep);
 Reply apply_command(Transaction& tx, const MarkCold& mark);
 Reply apply_command(Transaction& tx, const BeginParts& begin);
 Reply apply_command(Transaction& tx, const FinishParts& finish);

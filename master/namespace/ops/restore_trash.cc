@@ -33,6 +33,10 @@ InodeRecord recreate_directory(Transaction& tx, const Trashed& old) {
   TreeRecord tree;
   tree.trash_ms = old.entry.trash_ms;
   tree.trash_limit_ms = old.entry.trash_limit_ms;
+  tree.rate = old.entry.settings.rate;
+  tree.owner_snapshots = old.entry.settings.owner_snapshots;
+  tree.schedule = old.entry.settings.schedule;
+  if (tree.schedule.every_ms != 0) tree.scheduled = tx.context().wall_ns;
   if (tree.trash_ms) ++tx.counters().trees.rules_version;
   put_tree(tx, directory.attributes.inode, std::move(tree));
   return directory;

@@ -74,4 +74,9 @@ Reply apply_command(Transaction& tx, const KeepRemovedLinks&) {
   return ReplyBody{EmptyReply{}};
 }
 
+Reply apply_command(Transaction& tx, const KeepRemovedSettings&) {
+  tx.counters().needs_level_11 = tx.counters().needs_level_12 = true;
+  return ReplyBody{EmptyReply{}};
+}
+
 }  // namespace cairn

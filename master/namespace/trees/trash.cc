@@ -102,6 +102,7 @@ void add_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal, T
   const bool directory = a.type == FileType::kDirectory;
   const auto [bytes, stored_bytes] = trash_sizes(inode);
   const TreeRecord settings = tree_of(tx, a.inode);
+  const RemovedSettings kept{settings.rate, settings.owner_snapshots, settings.schedule};
   const TrashRecord entry{.name = std::string(removal.name),
                           .root = time.root,
                           .removed_by = removal.by.value_or(kUnknownUser),
@@ -114,7 +115,8 @@ void add_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal, T
                           .removal = removal.number,
                           .under_lock = removal.under_lock,
                           .trash_limit_ms = settings.trash_limit_ms,
-                          .file = file};
+                          .file = file,
+                          .settings = tx.counters().needs_level_12 ? kept : RemovedSettings()};
   // A directory must outlast the files that were in it, also if they were removed in the same millisecond.
   inode.trash_due_ms = tx.counters().log_time_ms + time.ms + (directory ? 1 : 0);
   put_trash_entry(tx, inode, entry);

@@ -83,12 +83,19 @@ static void visit(auto& io, AccountRecord& v) {
      v.trash_bytes);
   if (io.has_more(v.held_below.has_value())) io(v.held_bytes, v.held_below);
 }
+static void visit(auto& io, RemovedSettings& v) {
+  io(v.rate.bytes_per_second, v.rate.changes_per_second, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep,
+     v.schedule.by_admin);
+}
 static void visit(auto& io, TrashRecord& v) {
   io(v.name, v.root, v.removed_by, v.removed, v.removed_index, v.bytes, v.stored_bytes, v.trees, v.trash_ms,
      v.restored);
-  if (io.has_more(v.knows_removal() || v.trash_limit_ms || v.file)) io(v.removal, v.under_lock);
-  if (io.has_more(v.trash_limit_ms || v.file)) io(v.trash_limit_ms);
-  if (io.has_more(v.file != InodeId())) io(v.file);
+  const bool has_settings = v.settings != RemovedSettings();
+  const bool since_links = v.file || has_settings;
+  if (io.has_more(v.knows_removal() || v.trash_limit_ms || since_links)) io(v.removal, v.under_lock);
+  if (io.has_more(v.trash_limit_ms || since_links)) io(v.trash_limit_ms);
+  if (io.has_more(since_links)) io(v.file);
+  if (io.has_more(has_settings)) io(v.settings);
 }
 static void visit(auto& io, TrashPlace& v) {
   io(v.removed, v.children);

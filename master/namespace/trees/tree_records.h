@@ -173,6 +173,14 @@ struct Nameless {
   bool operator==(const Nameless&) const = default;
 };
 
+// The fields of a removed directory's TreeRecord that return with it, besides its trash times.
+struct RemovedSettings {
+  RateLimit rate;
+  std::optional<bool> owner_snapshots;
+  Schedule schedule;
+  bool operator==(const RemovedSettings&) const = default;
+};
+
 // Key: (InodeRecord::trash_due_ms, inode). The directory is InodeRecord::parent.
 struct TrashRecord {
   std::string name;
@@ -188,6 +196,7 @@ struct TrashRecord {
   bool under_lock = false;
   std::optional<uint64_t> trash_limit_ms;  // like `trash_ms`
   InodeId file = {};                       // not 0: the inode only stands for a removed hard link to this file
+  RemovedSettings settings = {};           // only after KeepRemovedSettings
 
   bool knows_removal() const { return removal != 0 || under_lock; }
 };

@@ -48,6 +48,7 @@ TEST(CommandCodec, CommandsOfTreesHaveTheirDocumentedBytes) {
       {FillDirectory{InodeId{3}, InodeId{4}}, {1, 43, 3, 4}},
       {UpgradeTrees{}, {1, 44}},
       {KeepRemovedLinks{}, {1, 54}},
+      {KeepRemovedSettings{}, {1, 59}},
       {TakeCensus{.again = true}, {1, 58, 1}},
       {FinishKeptLog{InodeId{3}, 4, 5}, {1, 45, 3, 4, 5}}};
   for (const auto& [command, bytes] : cases) {

@@ -221,6 +221,12 @@ TEST(Records, GetANewFormatOnlyWithSequenceNumbers) {
   }
 }
 
+TEST(Records, OfLevel12HaveCountersThatOlderMastersRefuse) {
+  const CounterRecord counters{.needs_level_11 = true, .needs_level_12 = true};
+  EXPECT_EQ(encode(counters).front(), 7);
+  EXPECT_EQ(round_trip(counters), counters);
+}
+
 TEST(Records, GetANewFormatOnlyWithStampsOrTrees) {
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4}, {1, 3, 1, 4});
   expect_bytes(DentryRecord{InodeId{3}, FileType::kRegular, 4, 5}, {2, 3, 1, 4, 5});

@@ -2,6 +2,7 @@
 #include <random>
 
 #include "master/namespace/trees/trash_walk.h"
+#include "master/namespace/trees/tree_settings.h"
 #include "tests/unit/master/namespace/trees_fixture.h"
 
 namespace cairn {
@@ -187,6 +188,26 @@ TEST_F(Trash, RestoresADirectoryAsANewOneWithItsSetting) {
   ASSERT_TRUE(mutate(RestoreTrashOp{kRootInode, f, again.inode, "f", kOwner}));
   ASSERT_TRUE(unlink(again.inode, "f"));
   EXPECT_THAT(paths(again.inode), ElementsAre("f"));
+}
+
+TEST_F(Trash, KeepsTheOtherSettingsOfADirectoryOnceAllMastersCan) {
+  upgrade();
+  const Schedule hourly{.every_ms = 3'600'000, .by_admin = true};
+  const auto remove_and_restore = [&](const char* name) {
+    const InodeId old = directory(d, name);
+    EXPECT_TRUE(mutate(SetTreeOp{
+        .directory = old, .owner_snapshots = false, .schedule = hourly, .user = kAdmin, .changes_per_second = 7}));
+    EXPECT_TRUE(rmdir(d, name));
+    const InodeId again = mutate(RestoreTrashOp{d, old, d, name, kAdmin}).value().attributes.inode;
+    return read([&](auto& records) { return Result<TreeRecord>(tree_of(records, again)); }).value();
+  };
+  EXPECT_EQ(remove_and_restore("as in 0.5.0"), TreeRecord());
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  const TreeRecord tree = remove_and_restore("kept");
+  EXPECT_EQ(tree.rate, RateLimit{.changes_per_second = 7});
+  EXPECT_EQ(tree.owner_snapshots, false);
+  EXPECT_EQ(tree.schedule, hourly);
+  EXPECT_EQ(errors(), "");
 }
 
 TEST_F(Trash, OfADirectoryReturnsWithItToItsPath) {
