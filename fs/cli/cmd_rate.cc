@@ -1,4 +1,4 @@
-// cairn rate set|get (docs/rate-limits.md).
+// cairn rate set|get|list (docs/rate-limits.md).
 #include <memory>
 #include <string>
 #include <utility>
@@ -48,6 +48,14 @@ int run_rate(const std::string& command, const RateArguments& arguments) {
   return kExitOk;
 }
 
+int run_rate_list(const RateArguments& arguments) {
+  const Result<MountedDirectory> directory = MountedDirectory::open(arguments.directory, show_progress);
+  const auto rates = directory ? rates_below(*directory, arguments.directory) : directory.error();
+  if (!rates) return complain_about("rate list", arguments.directory, rates.error());
+  print_rates(*rates, arguments.json);
+  return kExitOk;
+}
+
 }  // namespace
 
 void add_rate_commands(CLI::App& app, Action& action) {
@@ -71,6 +79,11 @@ void add_rate_commands(CLI::App& app, Action& action) {
   get->add_flag("--json", arguments->json, "Print JSON");
   get->footer("Example:\n  cairn rate get /mnt/cairn/builds");
   set_action(*get, action, [arguments] { return run_rate("rate get", *arguments); });
+  CLI::App* list = rate->add_subcommand("list", "List the limits of a directory and below it");
+  list->add_option("directory", arguments->directory, "A directory on a mount (default: the working directory)");
+  list->add_flag("--json", arguments->json, "Print JSON");
+  list->footer("Example:\n  cairn rate list /mnt/cairn");
+  set_action(*list, action, [arguments] { return run_rate_list(*arguments); });
 }
 
 }  // namespace cairn

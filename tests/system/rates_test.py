@@ -57,6 +57,13 @@ def commands_set_and_show_limits(cluster):
                         ("not a valid count", ["--changes-per-second", "fast"]), ("a limit is missing", [])):
         refused(text, "rate", "set", inner, *words, status=2)
     refused("only root", "rate", "set", inner, "--changes-per-second", "none", uid=ALICE)
+    refused("only root", "rate", "list", mount, uid=ALICE)
+    cairn("trash", "set", f"{mount}/a", "1h")
+    os.rmdir(inner)
+    cairn("trash", "restore", inner)
+    for top in (mount, f"{mount}/a/"):
+        listed = [(one["path"], one["bytes_per_second"], one["changes_per_second"]) for one in cairn_json("rate", "list", top)]
+        assert listed == [(f"{mount}/a", None, 2000), (inner, 1 << 30, 7)], listed
     assert_consistent(cluster)
     cairn("purge", f"{mount}/a")
     assert_consistent(cluster)

@@ -1,5 +1,6 @@
 #include "fs/admin/rates/rates.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <utility>
 
@@ -59,6 +60,23 @@ Result<std::vector<AppliedRate>> applied_rates(const MountedDirectory& directory
   Result<InodeRates> found = rates_in(directory);
   if (!found) return found.error();
   return std::move(found->rates);
+}
+
+Result<std::vector<AppliedRate>> rates_below(const MountedDirectory& directory, const std::string& name) {
+  const Result<RateLimit> own = own_rate(directory);
+  const Result<TreeInfoReply> below = own ? directory.subtrees() : own.error();
+  if (below.failed_with(ErrorCode::kPermission))
+    return Error(ErrorCode::kPermission, "only root may list these limits: use 'cairn rate get' for one directory");
+  if (!below) return below.error();
+  const std::filesystem::path top = without_trailing_slashes(name);
+  std::vector<AppliedRate> rates;
+  if (own->any()) rates.push_back({.limit = *own, .path = top.string()});
+  for (const Subtree& tree : below->subtrees) {
+    const RateLimit limit{tree.settings.bytes_per_second.value_or(0), tree.settings.changes_per_second.value_or(0)};
+    if (limit.any()) rates.push_back({.limit = limit, .path = (top / tree.path).string()});
+  }
+  std::ranges::sort(rates, {}, &AppliedRate::path);
+  return rates;
 }
 
 // Older mounts and masters ignore these fields of the operation, and report success. But they refuse the question.

@@ -18,6 +18,8 @@ std::string rate_text(RateLimit limit);
 
 // The limits that apply to this mount's calls in the directory, the innermost first.
 Result<std::vector<AppliedRate>> applied_rates(const MountedDirectory& directory);
+// The own limits of the directory and of those below it, sorted by path. Paths begin with `name`.
+Result<std::vector<AppliedRate>> rates_below(const MountedDirectory& directory, const std::string& name);
 // Changes the directory's own limits. No value: that one stays; 0: it is removed.
 Result<void> set_rate(const MountedDirectory& directory, std::optional<uint64_t> bytes_per_second,
                       std::optional<uint64_t> changes_per_second);
