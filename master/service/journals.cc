@@ -152,6 +152,9 @@ Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint dead
   if (!links) co_return links.error();
   Result<void> claimed = claim(session, *objects);
   if (!claimed) co_return claimed.error();
+  std::vector<bool> is_commit;
+  for (const JournalEntry& entry : journal->entries)
+    is_commit.push_back(std::holds_alternative<CommitOp>(entry.op));
   refuse(session, *objects, *journal);
   std::vector<Removals::Hold> removals = open_and_remove(session, *objects, *journal);
   NameTurns::Changes names;
@@ -173,9 +176,14 @@ Task<Result<MutationReply>> Journals::take(MutateRequest request, TimePoint dead
   entries_.add(static_cast<double>(objects->size()));
   refused_.add(static_cast<double>(reply->refusals.size()));
   if (!reply->refusals.empty()) {
-    const MutationReply::Refusal& first = reply->refusals.front();
-    log_warning("master.journal_refused", "session={} entries={} first={} error={}", session, reply->refusals.size(),
-                first.entry, quoted(Error(error_code_from_wire(first.error), first.context).message()));
+    // A writer waits for the result of its commit, and handles a removed file or a version bump. Other entries have
+    // already succeeded for a program.
+    const auto lost = std::ranges::find_if(reply->refusals, [&](const auto& one) { return !is_commit[one.entry]; });
+    const bool harmless = lost == reply->refusals.end();
+    const MutationReply::Refusal& first = harmless ? reply->refusals.front() : *lost;
+    log_at(harmless ? LogLevel::kDebug : LogLevel::kWarning, "master.journal_refused",
+           "session={} entries={} first={} error={}", session, reply->refusals.size(), first.entry,
+           quoted(Error(error_code_from_wire(first.error), first.context).message()));
   }
   co_return reply;
 }

@@ -51,10 +51,12 @@ class ReferenceTables(unittest.TestCase):
         self.assertEqual(metrics, {names(row[0])[0]: set(names(row[3])) for row in table})
 
     def test_log_events(self):
-        """Each documented event exists, and each error is documented."""
+        """Each documented event exists, and each warning and error is documented."""
         events = {name for row in rows("logs.md", "# Log events") for name in names(row[0])}
         self.assertEqual(set(), events - set(re.findall(r'"([a-z_]+\.[a-z_]+)"', code())))
-        self.assertEqual(set(), set(re.findall(r'log_error\(\s*"([a-z_.]+)"', code())) - events)
+        calls = r'log_error\(|log_warning\(|chunk_log\.failed\(|LogLevel::k(?:Warning|Error)[^;"]*,|accept_failed_event ='
+        only_simulated = {"kv.journal_cut"}
+        self.assertEqual(set(), set(re.findall(rf'(?:{calls})\s*"([a-z_.]+)"', code())) - events - only_simulated)
 
     def test_messages(self):
         """Each message that the troubleshooting table quotes is in the code."""
