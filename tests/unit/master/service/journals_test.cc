@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "common/base/log.h"
 #include "tests/unit/master/service/recalls.h"
 
 namespace cairn {
@@ -73,6 +74,20 @@ TEST_F(JournalsTest, WhoeverLooksSeesWhatWasDoneBefore) {
   EXPECT_EQ((**seen)->attributes.inode, made.inode);
   EXPECT_TRUE(given((**seen)->parent_lease));
   EXPECT_FALSE((**seen)->parent_lease.exclusive);
+}
+
+TEST_F(JournalsTest, OnlyARefusalThatAProgramCannotSeeIsAWarning) {
+  set_log_level(LogLevel::kInfo);
+  const auto warns = [&](std::vector<MetaOp> ops) {
+    ::testing::internal::CaptureStderr();
+    const Result<MutationReply> reply = anna_.mutate(journal(std::move(ops)));
+    EXPECT_TRUE(reply && !reply->refusals.empty());
+    return ::testing::internal::GetCapturedStderr().contains("master.journal_refused");
+  };
+  const CreateOp made = file(d_, "f");
+  const UnlinkOp remove{.parent = d_, .name = "f"};
+  EXPECT_FALSE(warns({made, remove, CommitOp{.inode = made.inode}}));
+  EXPECT_TRUE(warns({CommitOp{.inode = made.inode}, remove}));
 }
 
 TEST_F(JournalsTest, AttributesListingsAndExtendedAttributesWaitToo) {
