@@ -31,9 +31,12 @@ struct SpaceIsBeingFreed {};
 struct NoSpaceForCopies {};
 // kNotSupported: the server has no handler for the request's method.
 struct UnknownMethod {};
+// kStale: the inode exists, but is in none of the client's exports.
+struct NotExported {};
 
 struct ErrorDetail {
-  std::variant<OtherLeader, EscrowInTheWay, QuotaHeld, SpaceIsBeingFreed, NoSpaceForCopies, UnknownMethod> value;
+  std::variant<OtherLeader, EscrowInTheWay, QuotaHeld, SpaceIsBeingFreed, NoSpaceForCopies, UnknownMethod, NotExported>
+      value;
 };
 
 template <class Detail>

@@ -56,6 +56,8 @@ std::optional<ErrorDetail> detail_in(ErrorCode code, std::string_view text) {
     if (reason_is_no_space(text)) return ErrorDetail{SpaceIsBeingFreed{}};
   } else if (code == ErrorCode::kNotSupported) {
     if (text.starts_with("unknown method")) return ErrorDetail{UnknownMethod{}};
+  } else if (code == ErrorCode::kStale) {
+    if (text.ends_with(" is not in an export for this client")) return ErrorDetail{NotExported{}};
   }
   return std::nullopt;
 }

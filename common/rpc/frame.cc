@@ -25,6 +25,7 @@ enum class DetailKind : uint8_t {
   kQuotaHeld = 3,
   kSpaceIsBeingFreed = 4,
   kUnknownMethod = 5,
+  kNotExported = 6,
 };
 
 template <class T>
@@ -83,6 +84,8 @@ std::string encode_detail(const Error& error) {
     begin(DetailKind::kSpaceIsBeingFreed);
   } else if (detail_of<UnknownMethod>(error)) {
     begin(DetailKind::kUnknownMethod);
+  } else if (detail_of<NotExported>(error)) {
+    begin(DetailKind::kNotExported);
   }
   return out.take();
 }
@@ -109,6 +112,8 @@ std::optional<ErrorDetail> decode_detail(ByteReader& in) {
       return ErrorDetail{SpaceIsBeingFreed{}};
     case DetailKind::kUnknownMethod:
       return ErrorDetail{UnknownMethod{}};
+    case DetailKind::kNotExported:
+      return ErrorDetail{NotExported{}};
   }
   return std::nullopt;
 }

@@ -233,6 +233,8 @@ void Client::note_loss(const Error& error) {
 
 void Client::change_refused(const MetaOp& op, const std::vector<InodeId>& touched) {
   note_loss(Error(ErrorCode::kIo, "the masters have refused a change"));
+  if (const auto* create = std::get_if<CreateOp>(&op); create && view.kernel())
+    view.kernel()->creation_refused(create->inode);
   const Description what = describe(op);
   for (const NameUse& changed : what.names) {
     std::string name(changed.name);

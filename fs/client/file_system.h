@@ -112,6 +112,8 @@ class KernelCaches {
   virtual Task<void> forget_names(InodeId) { co_return; }
   // Invalidates everything. The session has ended, and other mounts may have changed any inode.
   virtual Task<void> forget_everything() = 0;
+  // The masters have refused to create an inode that the kernel has already received.
+  virtual void creation_refused(InodeId /*inode*/) {}
   // Whether the kernel refers to the inode. If so, FileSystem::forget() follows when it no longer does.
   virtual bool knows(InodeId) const { return true; }
   // Makes the kernel drop these deleted files unless a program uses them. It may still have old names for them.

@@ -312,11 +312,14 @@ Task<Result<void>> ClientRights::show(ClientRef client, InodeId directory, ReadD
   Result<MaybeInode> begins = co_await core_.read(std::move(look));
   if (!begins) co_return begins.error();
   if (!*begins) {
-    auto look_down = [client, directory](Machine& machine, ReadMode mode) {
+    auto look_down = [client, directory](Machine& machine, ReadMode mode) -> Result<std::set<InodeId>> {
+      // The directory may have been deleted or moved since it was read. It must not look empty then.
+      if (Result<InodeRecord> record = machine.inode(directory, mode); !record) return record.error();
       return ways_down(machine, mode, client->access, directory);
     };
     Result<std::set<InodeId>> ways = co_await core_.read(std::move(look_down));
     if (!ways) co_return ways.error();
+    if (ways->empty()) co_return not_exported(directory);
     std::erase_if(reply.entries, [&](const DirectoryEntry& entry) { return !ways->contains(entry.inode); });
     co_return Result<void>();
   }

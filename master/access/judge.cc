@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/error_detail.h"
 #include "common/namespace/attribute_changes.h"
 
 namespace cairn {
@@ -92,6 +93,11 @@ MaybeInode place_to_remember(const Want& want, const Found& found) {
   return several && found.inode.type != FileType::kDirectory ? found.begins : MaybeInode();
 }
 
+Error not_exported(InodeId inode) {
+  return with_detail({ErrorCode::kStale, "inode " + to_string(inode) + " is not in an export for this client"},
+                     NotExported{});
+}
+
 static Error nothing_exported() {
   return {ErrorCode::kAccess, "nothing is exported to this client"};
 }
@@ -113,7 +119,7 @@ Result<void> judge(const ClientAccess& access, const Want& want, const Found& fo
     if (!changes(want.need) && want.need != Need::kInside) return {};
     return Error(ErrorCode::kReadOnly, "this directory is not exported, it only leads to an export");
   }
-  if (!rule) return Error(ErrorCode::kStale, "inode " + to_string(want.inode) + " is not in an export for this client");
+  if (!rule) return not_exported(want.inode);
   if (changes(want.need) && rule->read_only)
     return Error(ErrorCode::kReadOnly, rule->path + " is exported read-only to " + rule->client);
   std::optional<Actor> actor = Actor::of(acts_as(*rule));

@@ -34,6 +34,8 @@ struct Found {
 
 Result<Found> find_wanted(const Machine& machine, ReadMode mode, const ClientAccess& access, SessionId session,
                           const Want& want);
+// kStale, with the detail NotExported.
+Error not_exported(InodeId inode);
 // kAccess: nothing is exported to the client. kStale: the inode is in none of its exports, as if it did not exist.
 // kReadOnly, kAccess, kPermission: the operation is not allowed.
 Result<void> judge(const ClientAccess& access, const Want& want, const Found& found);

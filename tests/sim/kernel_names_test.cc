@@ -165,5 +165,26 @@ TEST_P(KernelNames, ANameThatBothMountsHaveRenamedDoesNotKeepARemovedFile) {
   EXPECT_TRUE(cluster_->simulator().run_until([&] { return kept() == 0; }, 20s));
 }
 
+TEST_P(KernelNames, ADirectoryThatIsLostWithTheSessionDoesNotLookRemoved) {
+  start_with_submount();
+  const SimKernel::InodePtr removed = run(1, kernel(1).hold("/jobs")).value;
+  for (const char* path : {"/own", "/own/a", "/own/b"}) {
+    ASSERT_EQ(0, run(1, kernel(1).mkdir(path)));
+    cluster_->simulator().run_for(100ms);
+  }
+  cluster_->simulator().block(cluster_->mount_node(1), cluster_->master());
+  ASSERT_EQ(0, run(1, kernel(1).mkdir("/own/lost")));
+  const SimKernel::InodePtr lost = run(1, kernel(1).hold("/own/lost")).value;
+  ASSERT_TRUE(lost && removed);
+  cluster_->simulator().run_for(90s);
+  cluster_->simulator().unblock_all();
+  cluster_->simulator().run_for(15s);
+  EXPECT_EQ(ESTALE, run(1, kernel(1).stat_held(lost)).error);
+
+  EXPECT_EQ(2U, run(1, kernel(1).stat_held(removed)).value.nlink);
+  ASSERT_EQ(0, run(0, kernel(0).rmdir("/jobs")));
+  EXPECT_EQ(0, run(1, kernel(1).stat_held(removed)).error);
+}
+
 }  // namespace
 }  // namespace cairn

@@ -5,7 +5,7 @@ import ctypes
 import os
 import tempfile
 
-from local_cluster import main
+from local_cluster import CAIRN, main, run
 from support.system_calls import LIBC, outcome, same_as_locally
 
 
@@ -37,6 +37,31 @@ def directories_outlive_their_names(cluster):
     os.mkdir(f"{one}/elsewhere")
     with tempfile.TemporaryDirectory(prefix="cairn-api-") as local:
         assert removed_directories(local) == removed_directories(f"{one}/elsewhere", f"{two}/elsewhere")
+
+
+def lost_directories_do_not_look_empty(cluster):
+    cluster.up()
+    one, two = cluster.mount("one"), cluster.mount("two")
+    os.makedirs(f"{one}/tree/many")
+    os.makedirs(f"{one}/volume/data")
+    for i in range(2100):  # more than a mount reads ahead
+        os.mknod(f"{one}/tree/many/{i:0100}")
+    run([CAIRN, "snapshot", "create", f"{one}/tree", "old"])
+    snapshot, volume = cluster.mount("snapshot", "ro,subdir=tree/.snapshots/old"), cluster.mount("volume", "subdir=volume")
+    assert os.listdir(snapshot) == ["many"] and os.listdir(volume) == ["data"]
+    held = [os.open(f"{mount}/tree/.snapshots/{path}", os.O_RDONLY) for mount in (one, two) for path in ("", "old", "old/many")]
+    with os.scandir(f"{two}/tree/.snapshots/old/many") as half_read:
+        next(half_read)
+        run([CAIRN, "snapshot", "delete", f"{one}/tree", "old"])
+        assert outcome(list, half_read) == "ESTALE"
+    for fd in held:
+        assert [outcome(os.listdir, fd), outcome(os.stat, "name", dir_fd=fd)] == ["ESTALE"] * 2
+        os.close(fd)
+    assert outcome(os.stat, f"{two}/tree/.snapshots/old") == "ENOENT"
+    run(["rm", "-r", f"{one}/volume"])
+    for mount in (snapshot, volume):
+        assert outcome(os.listdir, mount) == "ESTALE"
+        cluster.umount(mount)
 
 
 class Dirent(ctypes.Structure):
@@ -145,5 +170,5 @@ def what_is_renamed_while_it_is_listed_is_seen_once(cluster):
 
 if __name__ == "__main__":
     main([directories_outlive_their_names, directory_offsets_stay_while_entries_come_and_go, a_listing_ends_while_the_directory_grows,
-          what_is_renamed_while_it_is_listed_is_seen_once],
+          what_is_renamed_while_it_is_listed_is_seen_once, lost_directories_do_not_look_empty],
          only_by_name=[those_of_a_hundred_thousand_entries_too])

@@ -122,9 +122,13 @@ def a_change_disturbs_only_what_it_takes_away(cluster):
     assert [read(f"{mnt}/{name}/f{i}") for name in ("work", "shared") for i in range(2, 50)] == [b"old"] * 96
     goes_on(shared, linked, work)
 
+    hidden = os.open(f"{mnt}/work", os.O_RDONLY)
     close(cluster)
     assert os.listdir(mnt) == ["shared"]
     goes_on(shared, linked)
+    with fails(errno.ESTALE):
+        os.listdir(hidden)
+    os.close(hidden)
     assert [read(f"{mnt}/shared/f{i}") for i in range(2, 50)] == [b"old"] * 48
     with fails(errno.ENOENT, errno.ESTALE):
         read(f"{mnt}/work/f2")

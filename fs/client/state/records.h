@@ -206,6 +206,7 @@ struct KeptKernelInode {
     kPages = 1,
     kDropping = 2,  // its pages are outdated, and are being dropped
     kOwnerKnown = 4,
+    kMayBeLost = 8,  // KernelInode::may_be_lost()
   };
   uint64_t inode = 0;
   uint64_t lookups = 0;

@@ -28,7 +28,7 @@ void Answers::tells(KernelInode& directory, KernelInode& inode, std::string_view
 
 void Answers::entry(Reply& reply, KernelInode& directory, std::string_view name, const Result<Entry>& entry) {
   if (!entry) {
-    reply.error(error_in_directory(entry.error()));
+    reply.error(error_in_directory(directory, entry.error()));
     return;
   }
   if (!entry->attributes.inode) {
@@ -51,7 +51,7 @@ void Answers::looked_up(Reply& reply, KernelInode& directory, std::string_view n
   // After an error, the kernel drops the name that it has, and unmounts all filesystems below it. So if the masters do
   // not answer, the kernel gets the directory that it knows, without timeouts. It then asks for the attributes before
   // it uses the directory, and that request fails.
-  const bool unknown = !entry && error_in_directory(entry.error()).code != ErrorCode::kNotFound;
+  const bool unknown = !entry && entry.code() != ErrorCode::kStale && entry.code() != ErrorCode::kNotFound;
   KernelInode* known = unknown ? inodes_.find(directory.names().inode_of(name)) : nullptr;
   if (known && known->told_directory()) {
     known->lookup_failed(entry.code());

@@ -14,9 +14,10 @@
 namespace cairn {
 
 // The error for a call that names an entry of a directory. A removed directory may still be open, or be a working
-// directory. As on a local disk, it then has no entries and accepts no new ones.
-inline Error error_in_directory(const Error& error) {
-  return error.code == ErrorCode::kStale ? Error(ErrorCode::kNotFound) : error;
+// directory. As on a local disk, it then has no entries and accepts no new ones. A directory that is gone for another
+// reason may have had content, and must not look empty.
+inline Error error_in_directory(const KernelInode& directory, const Error& error) {
+  return directory.was_removed(error) ? Error(ErrorCode::kNotFound) : error;
 }
 
 class Answers {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <tuple>
 
+#include "common/base/error_detail.h"
 #include "common/namespace/snapshot_inodes.h"
 
 namespace cairn {
@@ -29,6 +30,7 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
   size_min_ = std::min(size_min_, attributes.size);
   owner_told({.uid = attributes.uid, .gid = attributes.gid});
   if (attributes.type == FileType::kDirectory) directory().told = attributes;
+  if (directory_ && attributes.nlink > 0 && !lookup_error()) directory_->may_be_lost = false;
   if (time > Duration::zero()) {
     attributes_until_ = std::max(attributes_until_, all_.clock_.now() + time + kTakenWithin);
     all_.used(*this);
@@ -38,6 +40,17 @@ void KernelInode::told(const Attributes& attributes, Duration time) {
 
 void KernelInode::attributes_change() {
   all_.attributes_changed_[KernelInodes::place_of(id_)] = ++all_.moment_;
+}
+
+void KernelInode::may_be_lost() {
+  if (!directory_) return;
+  directory_->may_be_lost = true;
+  keep();
+}
+
+bool KernelInode::was_removed(const Error& error) const {
+  const bool is_gone = error.code == ErrorCode::kStale && detail_of<NotExported>(error) == nullptr;
+  return is_gone && !in_snapshot(id_) && told_directory() != nullptr && !directory_->may_be_lost;
 }
 
 std::optional<Attributes> KernelInode::removed_directory() const {
@@ -300,6 +313,7 @@ void KernelInode::keep() {
   if (may_have_pages()) kept.flags |= KeptKernelInode::kPages;
   if (dropping()) kept.flags |= KeptKernelInode::kDropping;
   if (owners_.known()) kept.flags |= KeptKernelInode::kOwnerKnown;
+  if (directory_ && directory_->may_be_lost) kept.flags |= KeptKernelInode::kMayBeLost;
   if (is_directory()) return all_.memory_->put(record_, kept, std::string(bytes_of_record(parent_.value)) + name_);
   all_.memory_->put(record_, kept, may_have_pages() && size_ ? bytes_of_record(*size_) : std::string_view());
 }
@@ -319,6 +333,7 @@ void KernelInode::restore(const KeptKernelInode& kept, std::string_view tail) {
   if (!is_directory()) return;
   parent_ = InodeId(take_from_record<uint64_t>(tail));
   name_ = tail;
+  directory().may_be_lost = (kept.flags & KeptKernelInode::kMayBeLost) != 0;
   directory().told = {.inode = id_, .type = type_, .mode = kept.mode, .uid = kept.uid, .gid = kept.gid, .nlink = 1};
   const TimePoint applied = all_.clock_.now() + kTakenWithin;
   const NameTimeout timeout{.until = TimePoint(Tenths(kept.names_until)), .applied = applied, .renewed = applied};

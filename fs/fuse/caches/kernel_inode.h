@@ -68,6 +68,11 @@ class KernelInode {
   TimePoint attributes_until() const { return attributes_until_; }
   // An attribute has changed, or is about to: answers that were requested before are outdated.
   void attributes_change();
+  // The masters may lack this directory although no program has removed it, until they report it again.
+  void may_be_lost();
+  // Whether the error of a request about this directory proves that it was removed with rmdir or replaced by a rename.
+  // Only then was it empty (docs/decisions/049-outdated-names.md).
+  bool was_removed(const Error& error) const;
   // For a directory that was removed, but may still be open or be a working directory: the last attributes that the
   // kernel received. None if the kernel does not know it, or if it is not a directory.
   std::optional<Attributes> removed_directory() const;
@@ -221,6 +226,7 @@ class KernelInode {
   struct Directory {
     Attributes told;  // the latest ones; inode 0: none
     DirectoryNames names;
+    bool may_be_lost = false;
     ErrorCode lookup_error{};
     TimePoint lookup_error_until{};
     uint64_t looked_up = 0;

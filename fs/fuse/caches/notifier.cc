@@ -114,11 +114,17 @@ Task<void> Notifier::forget_everything() {
   UnderWay counted(*this);
   KernelInodes::RecallOfAll recall(inodes_);
   auto inodes = std::make_shared<std::vector<InodeId>>(inodes_.all());  // shared by the workers
+  for (const InodeId id : *inodes)
+    inodes_.find(id)->may_be_lost();
   TaskGroup workers(world_.executor(), world_.clock());
   for (size_t i = 0; i < kForgetAtOnce; ++i)
     workers.spawn(drop_known(inodes));
   co_await workers.stop();
   co_await names_.expire_everything();
+}
+
+void Notifier::creation_refused(InodeId id) {
+  if (KernelInode* inode = inodes_.find(id)) inode->may_be_lost();
 }
 
 Task<void> Notifier::drop_known(std::shared_ptr<std::vector<InodeId>> inodes) {

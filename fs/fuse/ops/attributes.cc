@@ -26,9 +26,11 @@ constexpr int kOwnersMax = 10;
 
 // For a removed directory: the last attributes that the kernel received. Otherwise returns `error`.
 // A removed directory still needs attributes for fstat(2), and for each path walk that starts in it ("cd ..").
+// The mount's root keeps them however it was lost: programs look at a mountpoint before they unmount it.
 Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error) {
   const KernelInode* known = error.code == ErrorCode::kStale ? mount.inodes.find(inode) : nullptr;
-  std::optional<Attributes> removed = known ? known->removed_directory() : std::nullopt;
+  if (!known || (!known->was_removed(error) && known != &mount.inodes.root())) return error;
+  std::optional<Attributes> removed = known->removed_directory();
   if (!removed) return error;
   return AttributesView{.attributes = *removed};
 }

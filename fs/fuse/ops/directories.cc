@@ -173,7 +173,10 @@ Task<void> read_directory(Mount& mount, Reply reply, InodeId directory, uint64_t
   }
   Result<DirectoryPage> page = co_await fetch(mount, directory, file_system_cookie(offset), plus);
   if (!page) {
-    reply.error(error_in_directory(page.error()));  // readdir(3) treats ENOENT as the end of the directory
+    // readdir(3) treats ENOENT as the end of the directory. A mount's root keeps its path after a removal, so programs
+    // would take it for an empty filesystem.
+    const bool is_root = directory == mount.inodes.root().id();
+    reply.error(is_root ? page.error() : error_in_directory(open->inode(), page.error()));
     co_return;
   }
   const DirectoryPage& stored = open->store(std::move(*page), offset == 0);

@@ -171,7 +171,7 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
   if (!made) {
     // With ESTALE, the kernel looks the name up again, and checks permissions itself.
     bool again = made.failed_with(ErrorCode::kExists) && (how.flags & O_EXCL) == 0;
-    reply.error(again ? Error(ErrorCode::kStale) : error_in_directory(made.error()));
+    reply.error(again ? Error(ErrorCode::kStale) : error_in_directory(*directory, made.error()));
     co_return;
   }
   InodeRef inode = mount.inodes.get(made->entry.attributes.inode);

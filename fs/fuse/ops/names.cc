@@ -18,8 +18,8 @@ Result<FileType> node_type(uint32_t mode) {
   return Error(ErrorCode::kInvalid, "mknod of that type");
 }
 
-void answer_in_directory(Reply& reply, const Result<void>& result) {
-  reply.result(result ? result : Result<void>(error_in_directory(result.error())));
+void answer_in_directory(Reply& reply, const KernelInode& directory, const Result<void>& result) {
+  reply.result(result ? result : Result<void>(error_in_directory(directory, result.error())));
 }
 
 Task<void> lookup_self(Mount& mount, Reply reply, InodeId directory) {
@@ -170,7 +170,7 @@ Task<void> unlink(Mount& mount, Reply reply, InodeId parent, std::string name, C
   Result<void> removed =
       co_await mount.file_system.unlink(parent, std::move(name), remover(mount, caller, parent), reply.number());
   directory->names_change();
-  answer_in_directory(reply, removed);
+  answer_in_directory(reply, *directory, removed);
 }
 
 Task<void> remove_directory(Mount& mount, Reply reply, InodeId parent, std::string name, Caller caller) {
@@ -179,7 +179,7 @@ Task<void> remove_directory(Mount& mount, Reply reply, InodeId parent, std::stri
   Result<void> removed = co_await mount.file_system.remove_directory(parent, std::move(name),
                                                                      remover(mount, caller, parent), reply.number());
   directory->names_change();
-  answer_in_directory(reply, removed);
+  answer_in_directory(reply, *directory, removed);
 }
 
 Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, InodeId new_parent, std::string new_name,
@@ -210,7 +210,7 @@ Task<void> rename(Mount& mount, Reply reply, InodeId parent, std::string name, I
   mount.inodes.rename_ended(source, target);
   from->names_change();
   to->names_change();  // the previous entry was replaced
-  answer_in_directory(reply, renamed);
+  answer_in_directory(reply, *to, renamed);
 }
 
 }  // namespace cairn::fuse_ops

@@ -5,6 +5,7 @@
 #include <optional>
 #include <unistd.h>
 
+#include "common/base/error_from_text.h"
 #include "common/namespace/snapshot_inodes.h"
 
 namespace cairn {
@@ -175,6 +176,13 @@ TEST_F(KernelInodeTest, KnowsWhatWasAskedBeforeAChange) {
   KernelInodes::RecallOfAll all(inodes_);
   EXPECT_TRUE(inodes_.attributes_changed_since(kOther, before));
   EXPECT_TRUE(inodes_.get(kOther)->names_changed_since(before));
+}
+
+TEST_F(KernelInodeTest, ADirectoryThatAnOlderMasterHidesWasNotRemoved) {
+  const InodeRef directory = tell({.inode = kOther, .type = FileType::kDirectory, .nlink = 2});
+  const auto stale = static_cast<uint16_t>(ErrorCode::kStale);
+  EXPECT_TRUE(directory->was_removed(error_from_text(stale, "")));
+  EXPECT_FALSE(directory->was_removed(error_from_text(stale, "inode 3 is not in an export for this client")));
 }
 
 TEST_F(KernelInodeTest, ARemovedDirectoryIsAsItWasLessItsLinks) {
