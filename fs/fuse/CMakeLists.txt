@@ -42,6 +42,7 @@ cairn_library(fuse
     rates/throttle.cc
     read_answers.cc
     callers/removers.cc
+    caches/rename_races.cc
     reply.cc
     requests.cc
     caches/size_notices.cc

@@ -14,6 +14,7 @@
 #include "common/base/check.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "fs/fuse/caches/directory_moves.h"
+#include "fs/fuse/caches/rename_races.h"
 #include "fs/fuse/callers/own_users.h"
 
 namespace cairn {
@@ -223,6 +224,12 @@ bool Reply::entry(const Attributes& attributes, EntryTimes times, bool is_root) 
   fuse_entry_param param = to_entry_param(attributes, times);
   if (is_root) param.ino = FUSE_ROOT_ID;
   return wanted() && fuse_reply_entry(take(attributes.inode ? 0 : ENOENT), &param) == 0;
+}
+
+bool Reply::stand_in(const Attributes& attributes) {
+  fuse_entry_param param = to_entry_param(attributes, {});
+  param.ino = kFirstStandIn | number();
+  return wanted() && fuse_reply_entry(take(), &param) == 0;
 }
 
 bool Reply::created(const Attributes& attributes, EntryTimes times, const fuse_file_info& file) {

@@ -98,6 +98,8 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool result(const Result<void>& result);  // success without content, or the error
   // The inode of a name. `is_root`: it is the kernel's root.
   bool entry(const Attributes& attributes, EntryTimes times, bool is_root = false);
+  // The same without timeouts, and with a node id that is never used again (RenameRaces).
+  bool stand_in(const Attributes& attributes);
   bool created(const Attributes& attributes, EntryTimes times, const fuse_file_info& file);
   bool opened(const fuse_file_info& file);
   bool attributes(const AttributesView& view);

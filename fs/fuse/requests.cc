@@ -203,6 +203,7 @@ Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
   const InodeId directory(head.nodeid);
   if (mount_.file_system.has_trash()) tell_removers(head);
   moves_.request_comes(caller);
+  if (head.opcode != FUSE_LOOKUP) mount_.races.other_request(caller);
   if (changes_names)
     moves_.change_begins(caller, directory, renames ? InodeId(channel_.argument<fuse_rename_in>().newdir) : directory);
   return Reply({.request = request,

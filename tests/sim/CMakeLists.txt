@@ -59,6 +59,7 @@ cairn_test(sim_test
     hung_disk_test.cc
     judges_test.cc
     kernel_names_test.cc
+    kernel_renames_test.cc
     kernel_rules_test.cc
     kernel_test.cc
     locks_test.cc

@@ -168,7 +168,7 @@ Task<SimKernel::Answer> SimKernel::ask(uint32_t opcode, uint64_t inode, std::str
                       .opcode = opcode,
                       .unique = next_unique_,
                       .nodeid = inode,
-                      .pid = caller};
+                      .pid = caller != 0 ? caller : settings_.thread};
   next_unique_ += 2;
   queue({.unique = head.unique,
          .opcode = opcode,

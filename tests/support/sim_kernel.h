@@ -56,6 +56,7 @@ struct SimKernelSettings {
   bool checks_setattr =
       true;  // 6.15: ignores the attributes in a reply to SETATTR if they were invalidated in the meantime
   uint64_t read_ahead_pages = 8;
+  uint32_t thread = 0;  // of all calls; any other than 0 must make one call at a time
   // Maximum delay before a reply takes effect, once in `late_one_in` replies; the others are processed almost
   // immediately.
   Duration late_max = std::chrono::milliseconds(150);

@@ -3,6 +3,7 @@
 import itertools
 import os
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from local_cluster import CAIRN, main, run, wait_for
@@ -71,6 +72,29 @@ def what_comes_and_goes(cluster):
     one, two = cluster.mount("one"), cluster.mount("two")
     what_is_made_and_removed_all_the_time_can_be_opened(one, two)
     a_moved_directory_is_found_during_renames(one, two)
+    only_one_mount_wins_a_rename(one, two)
+
+
+def only_one_mount_wins_a_rename(one, two, jobs=240):
+    """Files and directories, within a directory and into another one, and over existing files."""
+    os.makedirs(f"{one}/jobs/taken")
+    moves = [(f"jobs/{i}", f"jobs/taken/{i}" if i % 2 else f"jobs/{i}.taken") for i in range(jobs)]
+    for i, (source, target) in enumerate(moves):
+        (os.mkdir if i % 3 == 0 else os.mknod)(f"{one}/{source}")
+        if i % 3 == 1:
+            os.mknod(f"{one}/{target}")
+    together = threading.Barrier(2)
+
+    def take_all(mount):
+        results = []
+        for source, target in moves:
+            together.wait()
+            results.append(outcome(os.rename, f"{mount}/{source}", f"{mount}/{target}"))
+        return results
+
+    with ThreadPoolExecutor(2) as pool:
+        wrong = [(move, both) for move, *both in zip(moves, *pool.map(take_all, (one, two))) if set(both) != {None, "ENOENT"}]
+    assert not wrong, wrong
 
 
 def what_is_made_and_removed_all_the_time_can_be_opened(one, two):

@@ -47,6 +47,15 @@ void DirectoryNames::expired(std::string_view name, const NameTimeout& seen) {
   if (found != names_.end() && found->second.timeout == seen) found->second.timeout = {};
 }
 
+void DirectoryNames::use_until(std::string_view name, TimePoint until) {
+  if (const auto found = names_.find(name); found != names_.end()) found->second.used_until = until;
+}
+
+TimePoint DirectoryNames::used_until(std::string_view name) const {
+  const auto found = names_.find(name);
+  return found == names_.end() ? TimePoint() : std::max(found->second.used_until, found->second.timeout.until);
+}
+
 std::vector<std::string> DirectoryNames::timed(TimePoint now) const {
   std::vector<std::string> running;
   if (now >= until_) return running;

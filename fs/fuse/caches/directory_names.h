@@ -41,6 +41,10 @@ class DirectoryNames {
   NameTimeout timeout_of(std::string_view name) const;
   // The kernel has ended the timeout `seen`. Does nothing if the name has got another one since.
   void expired(std::string_view name, const NameTimeout& seen);
+  // A call may use the name until then, even without a timeout. Recalls do not wait for that.
+  void use_until(std::string_view name, TimePoint until);
+  // That time, or the end of the timeout if it is later.
+  TimePoint used_until(std::string_view name) const;
   // The names whose timeouts are running.
   std::vector<std::string> timed(TimePoint now) const;
 
@@ -55,6 +59,7 @@ class DirectoryNames {
   struct Name {
     InodeId inode;
     NameTimeout timeout;
+    TimePoint used_until{};
   };
   Name& find_or_add(std::string_view name);
 

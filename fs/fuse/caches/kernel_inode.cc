@@ -197,6 +197,10 @@ void KernelInode::name_timed(std::string_view name, Duration time, bool renews) 
   if (tenths_until(names().until()) != tenths_until(before)) keep();  // a listing gets here for each entry
 }
 
+void KernelInode::name_used(std::string_view name) {
+  directory().names.use_until(name, all_.clock_.now() + kTakenWithin);
+}
+
 void KernelInode::name_may_move(std::string_view name, KernelInode& to, std::string_view new_name) const {
   const TimePoint now = all_.clock_.now();
   if (now >= names().until()) return;

@@ -157,6 +157,10 @@ class KernelInode {
   // Records the timeout of a name that is sent now. `renews`: see NameTimeout::renewed.
   void name_timed(std::string_view name, Duration time, bool renews);
   void name_expired(std::string_view name, const NameTimeout& seen) { directory().names.expired(name, seen); }
+  // An unknown thread has looked the name up, and may be about to rename it (RenameRaces).
+  void name_used(std::string_view name);
+  // The kernel drops a name that this mount has unlinked.
+  void name_unlinked(std::string_view name) { directory().names.erase(name, names().inode_of(name)); }
   const DirectoryNames& names() const;
   // The kernel is about to move a name, which keeps its timeout. Call it before a rename is sent, and when it has
   // ended.

@@ -2,6 +2,7 @@
 #include <cstdio>
 #include <sys/stat.h>
 #include <utility>
+#include <vector>
 
 #include "fs/fuse/ops/ops.h"
 
@@ -46,6 +47,19 @@ Task<void> lookup_parent(Mount& mount, Reply reply, InodeId directory) {
   co_await lookup_self(mount, std::move(reply), parent);
 }
 
+// Whether `place`, another name under which the kernel has the entry's inode, is a hard link to it. Shortens the
+// entry's timeouts by the time that this takes.
+Task<bool> is_hard_link(Mount& mount, KernelInode::Place place, Entry* entry) {
+  if (entry->attributes.type == FileType::kDirectory || entry->attributes.nlink <= 1) co_return false;
+  const TimePoint asked = mount.clock.now();
+  const Moment moment = mount.inodes.moment();
+  const Result<Entry> there = co_await mount.file_system.lookup(place.directory, std::move(place.name));
+  entry->valid_for -= mount.clock.now() - asked;
+  entry->name_valid_for -= mount.clock.now() - asked;
+  if (mount.inodes.moment() != moment) entry->valid_for = entry->name_valid_for = {};  // a recall may have passed
+  co_return there && there->attributes.inode == entry->attributes.inode;
+}
+
 // This reads /proc, so a cluster without a trash skips it.
 Remover remover(Mount& mount, const Caller& caller, InodeId directory) {
   return mount.file_system.has_trash() ? mount.removers.removes(caller, directory) : Remover();
@@ -79,6 +93,10 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   }
   InodeRef directory = mount.inodes.get(parent);
   directory->name_looked_up();
+  RenameRaces::Lookup call{.thread = reply.caller(),
+                           .place = {.directory = parent, .name = name},
+                           .started = reply.started(),
+                           .tries_again = reply.tries_again()};
   const InodeId had = directory->names().inode_of(name);
   if (mount.moves.must_wait(reply.caller(), parent)) co_await mount.moves.wait_for_move(reply.caller());
   Result<Entry> entry = Entry{};
@@ -89,6 +107,15 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   }
   const InodeId found = entry ? entry->attributes.inode : InodeId();
   if (entry && !found) mount.moves.name_is_missing(reply.caller(), parent);
+  std::vector<KernelInode::Place> sources;
+  if (found) sources = mount.races.possible_sources(call, entry->attributes);
+  for (KernelInode::Place& source : sources) {
+    const bool linked = co_await is_hard_link(mount, source, &*entry);
+    if (linked) continue;
+    reply.stand_in(entry->attributes);
+    mount.races.stand_in_sent(call, found, std::move(source));
+    co_return;
+  }
   if (found && entry->attributes.type == FileType::kDirectory) {
     if (const InodeId from = mount.moves.moves_from(found, parent)) {
       // The kernel cannot move the directory here if this lookup is part of a rename: that holds the necessary lock.
@@ -99,6 +126,7 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
     }
   }
   mount.answers.looked_up(reply, *directory, name, std::move(entry));
+  mount.races.answered(std::move(call), found);
 }
 
 Task<void> read_link(Mount& mount, Reply reply, InodeId inode) {
@@ -168,7 +196,8 @@ Task<void> unlink(Mount& mount, Reply reply, InodeId parent, std::string name, C
   OwnChange directory(mount.inodes.get(parent));
   if (mount.throttle.is_on()) co_await mount.throttle.change(&reply, parent);
   Result<void> removed =
-      co_await mount.file_system.unlink(parent, std::move(name), remover(mount, caller, parent), reply.number());
+      co_await mount.file_system.unlink(parent, name, remover(mount, caller, parent), reply.number());
+  if (removed && reply.wanted()) directory->name_unlinked(name);
   directory->names_change();
   answer_in_directory(reply, *directory, removed);
 }

@@ -16,6 +16,7 @@
 #include "fs/fuse/caches/directory_moves.h"
 #include "fs/fuse/caches/kernel_inode.h"
 #include "fs/fuse/caches/notifier.h"
+#include "fs/fuse/caches/rename_races.h"
 #include "fs/fuse/callers/busy_openers.h"
 #include "fs/fuse/callers/caller_state.h"
 #include "fs/fuse/callers/command_proofs.h"
@@ -49,6 +50,7 @@ struct Mount {
   const uint32_t listing_entries_max;  // per request to the file system
 
   Condition listed_ahead;  // a part of a listing was read ahead
+  RenameRaces races{clock, inodes};
   BusyOpeners openers;
   CommandProofs proofs;
   uint32_t lock_waits = 0;  // requests that wait for a lock
