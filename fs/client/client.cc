@@ -293,7 +293,12 @@ Task<void> Client::tell_access_times() {
 
 // ---------------------------------------------------------------- shutdown
 
+void Client::callers_are_gone() {
+  if (unsynced().empty() && !journal.untold({})) master.set_closing(true);
+}
+
 Task<Result<void>> Client::close(TimePoint deadline) {
+  master.set_closing(false);    // the last calls may have changed something
   takeover.kernel_is_served();  // or it never will be
   Result<void> synced = co_await sync_all(deadline);
   // While data is dirty, wait for masters and chunkservers to return.
@@ -303,7 +308,7 @@ Task<Result<void>> Client::close(TimePoint deadline) {
     synced = co_await sync_all(deadline);
     if (unsynced().empty()) break;
   }
-  master.stop_retrying();  // read-ahead must not delay the end
+  master.set_closing(true);  // read-ahead must not delay the end
   co_await tasks.stop();
   // Recalls are still being handled, and may change the list.
   for (Inode* inode : files.written()) {

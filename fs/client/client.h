@@ -43,6 +43,7 @@ class Client final : public FileSystem {
   Client(World& world_in, ClientOptions options_in);
   ~Client() override;
   Task<Result<void>> start();
+  void callers_are_gone() override;
   Task<Result<void>> close(TimePoint deadline) override;
 
   // ---------------------------------------------------------------- operations

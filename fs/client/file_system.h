@@ -368,6 +368,9 @@ class FileSystem {
   // Returns how many bytes of the file were requested from chunkservers: all that reads have waited for, and from those
   // that were read ahead, as many as make it `bytes_max`. Each is returned once.
   virtual uint64_t take_fetched_bytes(InodeId /*inode*/, uint64_t /*bytes_max*/) { return 0; }
+  // The mount is gone, so no program waits for the calls that are under way. Unless changes must still be written,
+  // these calls stop waiting for the masters. close() must follow.
+  virtual void callers_are_gone() {}
   // Writes back all data (until `deadline`), ends the session and stops all tasks. Afterwards only call the destructor.
   virtual Task<Result<void>> close(TimePoint deadline) = 0;
 };

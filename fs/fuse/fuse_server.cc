@@ -163,6 +163,7 @@ void FuseServer::abandon() {
 }
 
 Task<void> FuseServer::stop() {
+  file_system_.callers_are_gone();
   co_await requests_->stop();
   co_await notifier_.stop();
 }

@@ -186,5 +186,23 @@ TEST_P(KernelNames, ADirectoryThatIsLostWithTheSessionDoesNotLookRemoved) {
   EXPECT_EQ(0, run(1, kernel(1).stat_held(removed)).error);
 }
 
+Task<Result<void>> end_mount(KernelMount* mount, FileSystem* file_system) {
+  co_await mount->stop();
+  Result<void> closed = co_await file_system->close(kNever);
+  co_return closed;
+}
+
+TEST_F(Kernels, AMountWithoutChangesDoesNotWaitForTheMastersAtItsEnd) {
+  start(settings());
+  cluster_->master().pause();
+  cluster_->simulator().run_for(12s);
+  const auto listed = begin(1, kernel(1).list("/"));
+  cluster_->simulator().run_for(2s);
+  ASSERT_FALSE(listed->has_value());
+  const auto closed =
+      cluster_->run<Result<void>>(1, [this](FileSystem& fs) { return end_mount(mounts_[1], &fs); }, 10s);
+  EXPECT_TRUE(closed && *closed);
+}
+
 }  // namespace
 }  // namespace cairn

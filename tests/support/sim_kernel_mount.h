@@ -23,6 +23,8 @@ class KernelMount final : public MountUser {
               bool read_only = false);
   ~KernelMount() override;
   void abandon() override { server_.abandon(); }
+  // As after an unmount: waits for the requests under way.
+  Task<void> stop() { return server_.stop(); }
   // The notifier has closed the connection, which must never be necessary.
   bool gave_up() const { return gave_up_; }
   const std::string& failure() const { return failure_; }

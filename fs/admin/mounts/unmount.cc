@@ -79,7 +79,7 @@ Result<Unmounted> wait_until_ended(Disk& disk, const MountRecord& record, const 
     // The kernel reuses the number of a device that is gone.
     Result<MountRecord> now = find_mount(disk, record.mountpoint);
     if (!copies.empty() && now && now->process == record.process && !now->left) return leave_to_copies(record, copies);
-    report(fmt::format("writing dirty data; {} s", waited_ms / 1000));
+    report(fmt::format("unmounted, waiting for the mount's process to finish; {} s", waited_ms / 1000));
   }
   Result<std::string> left = unwritten_at_end(disk, record);
   if (left && !left->empty()) return Error(ErrorCode::kIo, what + ": some data could not be written: " + *left);

@@ -87,6 +87,7 @@ Task<Result<LeaderFinder::Master*>> LeaderFinder::wait_leader(TimePoint deadline
   while (!leader_ && !tasks_.stop_requested()) {
     std::optional<Error> refusal = refused_by_all();
     if (refusal) co_return *refusal;
+    deadline = shortened(deadline);
     const NamedWait wait(world_.executor().causes(), world_.clock());
     Result<void> waited = co_await changed_.wait_until(world_.clock(), extended(deadline));
     wait.end(WaitKind::kLeader);
@@ -101,6 +102,15 @@ Task<Result<LeaderFinder::Master*>> LeaderFinder::wait_leader(TimePoint deadline
   }
   if (tasks_.stop_requested()) co_return Error(ErrorCode::kCancelled);
   co_return leader_;
+}
+
+void LeaderFinder::limit_waits(std::optional<Duration> wait_max) {
+  wait_max_ = wait_max;
+  changed_.notify_all();
+}
+
+TimePoint LeaderFinder::shortened(TimePoint deadline) const {
+  return wait_max_ ? std::min(deadline, world_.clock().now() + *wait_max_) : deadline;
 }
 
 std::optional<Error> LeaderFinder::refused_by_all() const {

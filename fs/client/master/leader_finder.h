@@ -76,6 +76,11 @@ class LeaderFinder {
   // of this class are extended like this.
   TimePoint extended(TimePoint deadline) const;
 
+  // Limits each wait for a leader, including those under way. No value: only their deadlines count.
+  void limit_waits(std::optional<Duration> wait_max);
+  // `deadline`, or the end of that limit for a wait that begins now.
+  TimePoint shortened(TimePoint deadline) const;
+
   // The first master's error, if all of them refuse this client.
   std::optional<Error> refused_by_all() const;
 
@@ -143,6 +148,7 @@ class LeaderFinder {
   uint64_t moves_ = 0;     // number of leaders found
   TimePoint let_in_at_{};  // when a master last accepted this client
   bool seeking_ = false;
+  std::optional<Duration> wait_max_;
   TimePoint next_doubt_{};
   TimePoint next_probe_{};
   Duration probe_pause_ = kLeaderProbe;

@@ -183,6 +183,7 @@ Duration MasterLink::valid_left() const {
 Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
   while (suspended() && !tasks_.stop_requested()) {
     if (shut_out_) co_return *shut_out_;
+    deadline = masters_.shortened(deadline);
     if (world_.clock().now() >= deadline)
       co_return Error(ErrorCode::kIo, "the masters did not renew the session in time");
     std::optional<Error> refusal = masters_.refused_by_all();
@@ -226,6 +227,7 @@ Task<Result<MutationReply>> MasterLink::mutate_in(SessionId session, MetaOp op) 
 Task<Result<void>> MasterLink::wait_replaced(TimePoint deadline) {
   while (replacing_ && !tasks_.stop_requested()) {
     if (shut_out_) co_return *shut_out_;
+    deadline = masters_.shortened(deadline);
     Result<void> waited = co_await replaced_.wait_until(world_.clock(), deadline);
     if (!waited) co_return Error(ErrorCode::kUnavailable, "the masters did not open a session in time");
   }
@@ -486,6 +488,13 @@ Task<Result<ChunkGrant>> MasterLink::renew_grant(RenewGrantRequest request) {
 
 Task<Result<EmptyReply>> MasterLink::report_bad_replica(ReportBadReplicaRequest request, TimePoint deadline) {
   return ask_until(request, deadline);
+}
+
+void MasterLink::set_closing(bool closing) {
+  closing_ = closing;
+  masters_.limit_waits(closing ? std::optional(kCloseWait) : std::nullopt);
+  replaced_.notify_all();
+  valid_.notify_all();
 }
 
 Task<void> MasterLink::close(TimePoint deadline) {

@@ -187,8 +187,9 @@ class MasterLink final : public ChunkMaster {
   void release_limited_calls();
   Task<Result<RatesReply>> rates_of(std::vector<InodeId> inodes);
 
-  // From now on, a request ends with its first failure. For a mount that is about to close.
-  void stop_retrying() { closing_ = true; }
+  // While this is set, a request ends with its first failure, and waits only briefly for a leader or a session. That
+  // includes the requests under way.
+  void set_closing(bool closing);
   // Ends the session (waiting until `deadline` at most), and stops.
   Task<void> close(TimePoint deadline);
 
