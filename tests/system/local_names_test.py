@@ -188,7 +188,8 @@ def chattr_has_names_and_data_on_disk_at_once(cluster):
         os.mkdir(f"{root}/plain")
         run(["chattr", f"+{letters}", root])
         assert flags_of(root) == letters
-        assert run(["chattr", "+i", root], check=False).returncode != 0 and flags_of(root) == letters
+        refused = run(["env", "LC_ALL=C", "chattr", "+i", root], check=False)
+        assert refused.returncode != 0 and "Operation not supported" in refused.stdout and flags_of(root) == letters
         os.mkdir(f"{root}/below")
         assert flags_of(f"{root}/below") == letters and flags_of(f"{root}/plain") == ""
         for i in range(100):
