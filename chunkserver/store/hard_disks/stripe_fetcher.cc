@@ -96,7 +96,7 @@ Task<void> StripeFetcher::fetch(ChunkPtr chunk, uint32_t stripe) {
   for (const LogRange& range : ranges) {
     const std::shared_ptr<SegmentFile> file = log_.file(range.place.segment);
     if (!file || ranges.size() > kFetchedRangesMax || tasks_.stop_requested()) break;
-    (void)co_await reader_.run([file, range](const KvStore&) { return file->fetch(range.place.block, range.blocks); });
+    (void)co_await reader_.run([file, range](const KvLookup&) { return file->fetch(range.place.block, range.blocks); });
   }
   stripes_.at({chunk->body, stripe}).stage = Stripe::Stage::kFetched;
   fetched_.notify_all();

@@ -7,14 +7,26 @@
 
 namespace cairn {
 
-Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, uint32_t blocks) {
-  std::vector<bool> live(blocks, false);
-  std::string prefix = store_keys::segment_prefix(store_keys::kUserLetter, segment);
-  std::unique_ptr<KvIterator> it = kv.iterate();
-  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
-    Result<store_keys::UserKey> key = store_keys::parse_user_key(it->key());
+Result<std::vector<SegmentUser>> users_of(KvIterator& view, uint32_t segment) {
+  std::vector<SegmentUser> users;
+  const std::string prefix = store_keys::segment_prefix(store_keys::kUserLetter, segment);
+  for (view.seek(prefix); view.valid() && view.key().starts_with(prefix); view.next()) {
+    const Result<store_keys::UserKey> key = store_keys::parse_user_key(view.key());
     if (!key) return key.error();
-    Result<ExtentGroup> extents = read_extents(kv, key->body, key->group);
+    ByteReader value(view.value());
+    const ChunkId chunk(value.u64());
+    users.push_back({value.finish("a segment's user") ? chunk : ChunkId(), key->body, key->group});
+  }
+  if (Result<void> ended = view.status(); !ended) return ended.error();
+  return users;
+}
+
+Result<std::vector<bool>> live_blocks_of(KvIterator& view, uint32_t segment, uint32_t blocks) {
+  const Result<std::vector<SegmentUser>> users = users_of(view, segment);
+  if (!users) return users.error();
+  std::vector<bool> live(blocks, false);
+  for (const SegmentUser& user : *users) {
+    const Result<ExtentGroup> extents = read_extents(view, user.body, user.group);
     if (!extents) return extents.error();
     for (uint32_t i = 0; i < kBlocksPerGroup; ++i) {
       const BlockEntry& entry = extents->at(i);
@@ -23,8 +35,6 @@ Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, ui
       live[entry.place.block] = true;
     }
   }
-  Result<void> ended = it->status();
-  if (!ended) return ended.error();
   return live;
 }
 

@@ -7,14 +7,24 @@
 #include <functional>
 #include <vector>
 
+#include "chunkserver/store/key_layout.h"
 #include "chunkserver/store/log/segment_file.h"
 #include "common/base/result.h"
 #include "common/kv/kv_store.h"
 
 namespace cairn {
 
+// A group of extents with blocks in a segment.
+struct SegmentUser {
+  ChunkId chunk;  // 0: the record is damaged
+  BodyId body;
+  uint32_t group = 0;
+};
+// Sorted by body and group. Includes removed and unfinished copies.
+Result<std::vector<SegmentUser>> users_of(KvIterator& view, uint32_t segment);
+
 // For each block, whether an extent refers to it. Returns at least `blocks` entries.
-Result<std::vector<bool>> live_blocks_of(const KvStore& kv, uint32_t segment, uint32_t blocks);
+Result<std::vector<bool>> live_blocks_of(KvIterator& view, uint32_t segment, uint32_t blocks);
 
 // Cuts off the file after its last live block, and turns gaps of at least `gap_blocks_min` blocks into holes. Durable
 // when it returns. Returns the number of blocks in shorter gaps.

@@ -23,7 +23,7 @@ struct LoadedChunk {
   std::optional<ExtentGroup> first_group;
 };
 
-Result<std::vector<LoadedGroup>> read_groups(const KvStore& kv, BodyId body, const std::vector<uint32_t>& groups) {
+Result<std::vector<LoadedGroup>> read_groups(const KvLookup& kv, BodyId body, const std::vector<uint32_t>& groups) {
   std::vector<LoadedGroup> loaded;
   for (uint32_t group : groups) {
     Result<ExtentGroup> extents = read_extents(kv, body, group);
@@ -33,7 +33,7 @@ Result<std::vector<LoadedGroup>> read_groups(const KvStore& kv, BodyId body, con
   return loaded;
 }
 
-Result<std::optional<LoadedChunk>> read_chunk(const KvStore& kv, ChunkId id) {
+Result<std::optional<LoadedChunk>> read_chunk(const KvLookup& kv, ChunkId id) {
   Result<std::string> value = kv.get(store_keys::chunk(id));
   if (value.failed_with(ErrorCode::kNotFound)) return std::optional<LoadedChunk>();
   if (!value) return value.error();
@@ -72,25 +72,24 @@ struct Scan {
   ChunkId up_to{UINT64_MAX};
 };
 
-Result<Scan> scan_chunks(const KvStore& kv, ChunkId after, size_t limit, uint32_t boot) {
+Result<Scan> scan_chunks(KvIterator& it, ChunkId after, size_t limit, uint32_t boot) {
   Scan out;
-  std::unique_ptr<KvIterator> it = kv.iterate();
-  it->seek(store_keys::chunk(ChunkId(after.value + 1)));
-  for (; it->valid() && it->key()[0] == store_keys::kChunkLetter; it->next()) {
-    Result<uint64_t> id = store_keys::parse_number_key(it->key());
+  it.seek(store_keys::chunk(ChunkId(after.value + 1)));
+  for (; it.valid() && it.key()[0] == store_keys::kChunkLetter; it.next()) {
+    Result<uint64_t> id = store_keys::parse_number_key(it.key());
     if (!id) return id.error();
     if (out.chunks.size() == limit) {
       out.up_to = out.chunks.back().chunk;
       break;
     }
-    Result<StoredChunkRecord> record = StoredChunkRecord::decode(it->value());
+    Result<StoredChunkRecord> record = StoredChunkRecord::decode(it.value());
     if (!record) {
       out.bad.emplace_back(ChunkId(*id), record.error());
       continue;
     }
     out.chunks.push_back(status_of_record(ChunkId(*id), *record, boot));
   }
-  Result<void> ended = it->status();
+  Result<void> ended = it.status();
   if (!ended) return ended.error();
   return out;
 }
@@ -144,7 +143,7 @@ Task<Result<ChunkPtr>> ChunkTable::find(ChunkId id) {
 Task<Result<ChunkPtr>> ChunkTable::load(ChunkId id) {
   slots_[id].loading = true;
   Result<std::optional<LoadedChunk>> loaded =
-      co_await reader_.run([id](const KvStore& kv) { return read_chunk(kv, id); });
+      co_await reader_.run([id](const KvLookup& kv) { return read_chunk(kv, id); });
   Slot& slot = slots_[id];
   slot.loading = false;
   more_.notify_all();
@@ -185,7 +184,7 @@ ChunkPtr ChunkTable::cached(ChunkId id) const {
 }
 
 Task<Result<std::string>> ChunkTable::raw_record(ChunkId id) {
-  return reader_.run([id](const KvStore& kv) { return kv.get(store_keys::chunk(id)); });
+  return reader_.run([id](const KvLookup& kv) { return kv.get(store_keys::chunk(id)); });
 }
 
 ChunkPtr ChunkTable::incoming(ChunkId id) const {
@@ -201,7 +200,7 @@ Task<Result<void>> ChunkTable::load_groups(ChunkPtr chunk, std::vector<uint32_t>
   std::erase_if(groups, [&](uint32_t group) { return chunk->map.loaded(group); });
   if (groups.empty()) co_return Result<void>{};
   Result<std::vector<LoadedGroup>> loaded = co_await reader_.run(
-      [body = chunk->body, groups = std::move(groups)](const KvStore& kv) { return read_groups(kv, body, groups); });
+      [body = chunk->body, groups = std::move(groups)](const KvLookup& kv) { return read_groups(kv, body, groups); });
   if (!loaded) {
     if (!chunk->removed) health_.records_unreadable(chunk->id, loaded.error());
     co_return loaded.error();
@@ -363,8 +362,8 @@ Task<Result<ChunkPage>> ChunkTable::list(ChunkId after, size_t limit) {
   limit = std::max<size_t>(limit, 1);
   // A failed store still lists its chunks, as far as they can be read.
   if (health_.closing()) co_return Error(ErrorCode::kCancelled, health_.folder() + " is being closed");
-  Result<Scan> scan = co_await reader_.run(
-      [after, limit, boot = numbers_.boot()](const KvStore& kv) { return scan_chunks(kv, after, limit, boot); });
+  Result<Scan> scan = co_await reader_.scan(
+      [after, limit, boot = numbers_.boot()](KvIterator& view) { return scan_chunks(view, after, limit, boot); });
   if (!scan) {
     // No listing gets past a damaged table. The store is opened again, which replaces its index.
     if (scan.failed_with(ErrorCode::kCorrupt)) health_.fail(scan.error());

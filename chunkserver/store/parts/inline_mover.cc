@@ -17,7 +17,7 @@ constexpr Duration kMoverPeriod = std::chrono::seconds(1);
 constexpr size_t kMovedTogether = 64;  // chunks; their syncs wait meanwhile
 
 // Runs on a pool.
-Result<Buffer> read_inline_blocks(const KvStore& kv, BodyId body, const std::vector<uint32_t>& blocks) {
+Result<Buffer> read_inline_blocks(const KvLookup& kv, BodyId body, const std::vector<uint32_t>& blocks) {
   Buffer data = Buffer::zeros(blocks.size() * kBlockSizeBytes);
   for (size_t i = 0; i < blocks.size(); ++i) {
     const Result<std::string> value = kv.get(store_keys::inline_block(body, blocks[i]));
@@ -108,7 +108,7 @@ Task<Result<void>> InlineMover::move_locked(ChunkPtr chunk) {
   const Result<void> space = co_await space_.take(uint64_t{count} * kBlockSizeBytes);
   if (!space) co_return space;
   Result<Buffer> data = co_await reader_.run(
-      [body = chunk->body, blocks](const KvStore& kv) { return read_inline_blocks(kv, body, blocks); });
+      [body = chunk->body, blocks](const KvLookup& kv) { return read_inline_blocks(kv, body, blocks); });
   if (!data) co_return data.error();
   piece->data = std::move(*data);
   Task<Result<std::vector<LogPlace>>> storing = runs_.waits_for_rounds()

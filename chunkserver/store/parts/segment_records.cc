@@ -11,18 +11,17 @@
 namespace cairn {
 namespace {
 
-Result<SharedRanges> read_shared(const KvStore& kv, uint32_t segment) {
+Result<SharedRanges> read_shared(KvIterator& it, uint32_t segment) {
   SharedRanges ranges;
   std::string prefix = store_keys::segment_prefix(store_keys::kSharedLetter, segment);
-  std::unique_ptr<KvIterator> it = kv.iterate();
-  for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
-    Result<LogPlace> place = store_keys::parse_place_key(it->key());
+  for (it.seek(prefix); it.valid() && it.key().starts_with(prefix); it.next()) {
+    Result<LogPlace> place = store_keys::parse_place_key(it.key());
     if (!place) return place.error();
-    Result<SharedRecord> record = SharedRecord::decode(it->value());
+    Result<SharedRecord> record = SharedRecord::decode(it.value());
     if (!record) return record.error();
     ranges.load(place->block, *record);
   }
-  Result<void> ended = it->status();
+  Result<void> ended = it.status();
   if (!ended) return ended.error();
   return ranges;
 }
@@ -32,7 +31,7 @@ Result<SharedRanges> read_shared(const KvStore& kv, uint32_t segment) {
 Task<Result<void>> SegmentRecords::load_shared(std::vector<LogPlace> places) {
   for (uint32_t segment : log_.shared_to_load(places)) {
     Result<SharedRanges> loaded =
-        co_await reader_.run([segment](const KvStore& kv) { return read_shared(kv, segment); });
+        co_await reader_.scan([segment](KvIterator& view) { return read_shared(view, segment); });
     if (!loaded) {
       if (!is_shortage(loaded)) health_.fail(loaded.error());
       co_return loaded.error();
@@ -80,8 +79,8 @@ Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
   ValueLog::SegmentPtr segment = log_.find(number);
   if (!segment) co_return Result<void>{};
   uint32_t dead = log_.take_dead(*segment);
-  Result<std::vector<bool>> live = co_await reader_.run(
-      [number, blocks = log_.segment_blocks()](const KvStore& kv) { return live_blocks_of(kv, number, blocks); });
+  Result<std::vector<bool>> live = co_await reader_.scan(
+      [number, blocks = log_.segment_blocks()](KvIterator& view) { return live_blocks_of(view, number, blocks); });
   if (!live) {
     log_.still_dead(segment, dead);
     co_return live.error();

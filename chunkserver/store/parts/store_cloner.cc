@@ -30,24 +30,23 @@ struct StoreCloner::Content {
   }
 };
 
-Result<StoreCloner::Content> StoreCloner::read_content(const KvStore& kv, BodyId source) {
+Result<StoreCloner::Content> StoreCloner::read_content(KvIterator& it, BodyId source) {
   Content content;
-  std::unique_ptr<KvIterator> it = kv.iterate();
   std::string extents = store_keys::prefix(store_keys::kExtentsLetter, source.value);
-  for (it->seek(extents); it->valid() && it->key().starts_with(extents); it->next()) {
-    Result<store_keys::BodyKey> key = store_keys::parse_body_key(it->key());
+  for (it.seek(extents); it.valid() && it.key().starts_with(extents); it.next()) {
+    Result<store_keys::BodyKey> key = store_keys::parse_body_key(it.key());
     if (!key) return key.error();
-    Result<ExtentGroup> group = ExtentGroup::decode(it->value());
+    Result<ExtentGroup> group = ExtentGroup::decode(it.value());
     if (!group) return group.error();
     content.groups.emplace_back(key->number, *group);
   }
   std::string blocks = store_keys::prefix(store_keys::kInlineLetter, source.value);
-  for (it->seek(blocks); it->valid() && it->key().starts_with(blocks); it->next()) {
-    Result<store_keys::BodyKey> key = store_keys::parse_body_key(it->key());
+  for (it.seek(blocks); it.valid() && it.key().starts_with(blocks); it.next()) {
+    Result<store_keys::BodyKey> key = store_keys::parse_body_key(it.key());
     if (!key) return key.error();
-    content.inline_blocks.emplace_back(key->number, std::string(it->value()));
+    content.inline_blocks.emplace_back(key->number, std::string(it.value()));
   }
-  Result<void> ended = it->status();
+  Result<void> ended = it.status();
   if (!ended) return ended.error();
   return content;
 }
@@ -74,11 +73,11 @@ Task<Result<ReplicaStatus>> StoreCloner::clone(ChunkId source, uint64_t source_v
 
 // Inline blocks that cannot be moved are copied.
 Task<Result<StoreCloner::Content>> StoreCloner::content_of(ChunkPtr chunk) {
-  const auto read = [body = chunk->body](const KvStore& kv) { return read_content(kv, body); };
-  Result<Content> content = co_await reader_.run(read);
+  const auto read = [body = chunk->body](KvIterator& view) { return read_content(view, body); };
+  Result<Content> content = co_await reader_.scan(read);
   if (content && runs_.wants_log(static_cast<uint32_t>(content->inline_blocks.size()))) {
     const Result<void> moved = co_await mover_.move_locked(chunk);
-    if (moved) content = co_await reader_.run(read);
+    if (moved) content = co_await reader_.scan(read);
   }
   if (!content) health_.records_unreadable(chunk->id, content.error());
   co_return content;

@@ -33,7 +33,7 @@ class StoreCloner {
 
  private:
   struct Content;
-  static Result<Content> read_content(const KvStore& kv, BodyId source);
+  static Result<Content> read_content(KvIterator& it, BodyId source);
   // The caller holds the commit_mutex.
   Task<Result<Content>> content_of(ChunkPtr chunk);
   Task<Result<ReplicaStatus>> clone_now(ChunkId source, uint64_t source_version, ChunkId target,

@@ -89,7 +89,7 @@ Result<StoreReader::Plan> StoreReader::plan_read(const ChunkPtr& chunk, uint32_t
 }
 
 // Runs on a pool. A part with inline blocks that do not exist (any more) gets no data.
-Result<StoreReader::Plan> StoreReader::run_read(const KvStore& kv, BodyId body, Plan plan, bool past_cache) {
+Result<StoreReader::Plan> StoreReader::run_read(const KvLookup& kv, BodyId body, Plan plan, bool past_cache) {
   uint32_t waiting_blocks = 0;
   for (const Part& part : plan.parts) {
     if (part.on_disk()) waiting_blocks += part.blocks;
@@ -157,7 +157,7 @@ Task<Result<StoreReader::Plan>> StoreReader::read_blocks(ChunkPtr chunk, uint32_
     if (!plan) co_return plan;
     if (read_without_waiting(*plan)) co_return plan;
     ValueLog::Pin pin = log_.pin();
-    Result<Plan> done = co_await reader_.run([body = chunk->body, plan = std::move(*plan)](const KvStore& kv) mutable {
+    Result<Plan> done = co_await reader_.run([body = chunk->body, plan = std::move(*plan)](const KvLookup& kv) mutable {
       return run_read(kv, body, std::move(plan), /*past_cache=*/false);
     });
     if (!done) co_return report(*chunk, done.error());
@@ -273,7 +273,7 @@ Task<Result<void>> StoreReader::verify(ChunkId id, uint64_t version, uint32_t of
   Result<Plan> plan = plan_read(chunk, first, blocks, /*past_cache=*/true, verified);
   if (!plan) co_return plan.error();
   ValueLog::Pin pin = log_.pin();
-  Result<Plan> read = co_await reader_.run([body = chunk->body, plan = std::move(*plan)](const KvStore& kv) mutable {
+  Result<Plan> read = co_await reader_.run([body = chunk->body, plan = std::move(*plan)](const KvLookup& kv) mutable {
     return run_read(kv, body, std::move(plan), /*past_cache=*/true);
   });
   if (chunk->removed) co_return was_removed(id);

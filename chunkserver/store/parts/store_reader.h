@@ -38,7 +38,7 @@ class StoreReader {
                          VerifiedBlocks* skipped = nullptr);
   Task<Result<void>> load_extents(ChunkPtr chunk, uint32_t first_block, uint32_t blocks);
   Task<Result<Plan>> read_blocks(ChunkPtr chunk, uint32_t first_block, uint32_t blocks);
-  static Result<Plan> run_read(const KvStore& kv, BodyId body, Plan plan, bool past_cache);
+  static Result<Plan> run_read(const KvLookup& kv, BodyId body, Plan plan, bool past_cache);
   static bool read_without_waiting(Plan& plan);
   static Payload payload_of(const Plan& plan);
   void remember_inline(Chunk& chunk, const Plan& plan);

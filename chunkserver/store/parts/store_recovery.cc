@@ -59,7 +59,7 @@ Result<StoreIdentity> agree_on_identity(Disk& disk, const std::string& folder, S
 // into holes, and counts short ones as dead. Removes the segment if nothing is left. `stored`: its record so far.
 Result<SegmentRecord> recover_segment(Disk& disk, const KvStore& kv, const std::string& path, uint32_t number,
                                       SegmentRecord stored, uint32_t segment_blocks) {
-  Result<std::vector<bool>> live = live_blocks_of(kv, number, segment_blocks);
+  Result<std::vector<bool>> live = live_blocks_of(*kv.iterate(), number, segment_blocks);
   if (live.failed_with(ErrorCode::kCorrupt)) {
     // One damaged record must not cost the whole store. Any block may be live, so keep all, and retry at the next
     // start.

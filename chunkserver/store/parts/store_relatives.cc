@@ -90,8 +90,8 @@ std::vector<Sample> samples_of(const Chunk& chunk, const BlockSet& shared) {
   return samples;
 }
 
-bool share_a_block(const KvStore& kv, const store_keys::UserKey& user, const ExtentGroup& own) {
-  Result<ExtentGroup> other = read_extents(kv, user.body, user.group);
+bool share_a_block(KvIterator& view, const store_keys::UserKey& user, const ExtentGroup& own) {
+  Result<ExtentGroup> other = read_extents(view, user.body, user.group);
   for (uint32_t i = 0; other && i < kBlocksPerGroup; ++i) {
     if (own.at(i).place && own.at(i).place == other->at(i).place) return true;
   }
@@ -99,26 +99,28 @@ bool share_a_block(const KvStore& kv, const store_keys::UserKey& user, const Ext
 }
 
 // Runs on a pool. Visits each body that uses a sampled segment, but only its sampled groups.
-Result<std::set<ChunkId>> read_sharers(const KvStore& kv, const std::vector<Sample>& samples) {
+Result<std::set<ChunkId>> read_sharers(KvIterator& it, const std::vector<Sample>& samples) {
   std::set<ChunkId> sharers;
-  std::unique_ptr<KvIterator> it = kv.iterate();
   for (const Sample& sample : samples) {
     const std::string prefix = store_keys::segment_prefix(store_keys::kUserLetter, sample.segment);
-    for (it->seek(prefix); it->valid() && it->key().starts_with(prefix);) {
-      Result<store_keys::UserKey> user = store_keys::parse_user_key(it->key());
+    for (it.seek(prefix); it.valid() && it.key().starts_with(prefix);) {
+      Result<store_keys::UserKey> user = store_keys::parse_user_key(it.key());
       if (!user) return user.error();
-      const ChunkId chunk(ByteReader(it->value()).u64());
+      const ChunkId chunk(ByteReader(it.value()).u64());
       auto own = sample.groups.find(user->group);
-      if (own != sample.groups.end() && !sharers.contains(chunk) && share_a_block(kv, *user, own->second))
-        sharers.insert(chunk);
+      if (own != sample.groups.end() && !sharers.contains(chunk)) {
+        if (share_a_block(it, *user, own->second)) sharers.insert(chunk);
+        it.seek(store_keys::user(sample.segment, user->body, user->group));  // back from the extents
+        if (!it.valid()) break;
+      }
       auto next = sharers.contains(chunk) ? sample.groups.end() : sample.groups.upper_bound(user->group);
       // Past the last group comes the next body.
       const uint32_t group = next == sample.groups.end() ? std::max(kGroupsPerChunk, user->group) : next->first;
-      it->next();
+      it.next();
       const std::string wanted = store_keys::user(sample.segment, user->body, group);
-      if (it->valid() && it->key() < wanted) it->seek(wanted);
+      if (it.valid() && it.key() < wanted) it.seek(wanted);
     }
-    Result<void> ended = it->status();
+    Result<void> ended = it.status();
     if (!ended) return ended.error();
   }
   return sharers;
@@ -178,8 +180,8 @@ Task<Result<std::vector<ChunkId>>> StoreRelatives::find(ChunkId id, uint64_t ver
   Result<BlockSet> shared = co_await shared_with_any(*chunk);
   if (!shared) co_return shared.error();
   if (shared->none()) co_return std::vector<ChunkId>();
-  Result<std::set<ChunkId>> sharers = co_await kv_reader_.run(
-      [samples = samples_of(**chunk, *shared)](const KvStore& kv) { return read_sharers(kv, samples); });
+  Result<std::set<ChunkId>> sharers = co_await kv_reader_.scan(
+      [samples = samples_of(**chunk, *shared)](KvIterator& view) { return read_sharers(view, samples); });
   if (!sharers) co_return sharers.error();
   co_return nearest_first(id, *sharers);
 }

@@ -106,7 +106,7 @@ Result<void> Salvage::copy_chunk(ChunkId id) {
 }
 
 Result<void> Salvage::read_group(ChunkId id, BodyId body, uint32_t group, Records& records) {
-  const Result<ExtentGroup> extents = read_extents(damaged_, body, group);
+  const Result<ExtentGroup> extents = read_extents(KvLookup(damaged_), body, group);
   if (!extents) return extents.error();
   if (extents->allocated_blocks() == 0) return {};
   records.emplace_back(store_keys::extents(body, group), extents->encode());
@@ -149,7 +149,7 @@ Result<std::vector<uint32_t>> Salvage::references_in(uint32_t segment) const {
   const std::unique_ptr<KvIterator> it = fresh_.iterate();
   for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
     const Result<store_keys::UserKey> user = store_keys::parse_user_key(it->key());
-    const Result<ExtentGroup> extents = user ? read_extents(fresh_, user->body, user->group) : user.error();
+    const Result<ExtentGroup> extents = user ? read_extents(KvLookup(fresh_), user->body, user->group) : user.error();
     if (!extents) return extents.error();
     for (uint32_t i = 0; i < kBlocksPerGroup; ++i) {
       const BlockEntry& entry = extents->at(i);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "chunkserver/store/key_layout.h"
+#include "chunkserver/store/log/segment_content.h"
 #include "chunkserver/store/owned_task.h"
 #include "common/base/crc32c.h"
 
@@ -113,26 +114,19 @@ Task<Result<bool>> SegmentCleaner::clean_one() {
 
 Task<Result<void>> SegmentCleaner::move_out(uint32_t segment) {
   // Several groups of a chunk are moved together.
-  auto read_users = [segment](const KvStore& kv) -> Result<std::vector<User>> {
+  auto read_users = [segment](KvIterator& view) -> Result<std::vector<User>> {
+    const Result<std::vector<SegmentUser>> groups = users_of(view, segment);
+    if (!groups) return groups.error();
     std::vector<User> users;
-    std::string prefix = store_keys::segment_prefix(store_keys::kUserLetter, segment);
-    std::unique_ptr<KvIterator> it = kv.iterate();
-    for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
-      Result<store_keys::UserKey> key = store_keys::parse_user_key(it->key());
-      if (!key) return key.error();
-      ByteReader value(it->value());
-      ChunkId chunk(value.u64());
-      Result<void> finished = value.finish("a segment's user");
-      if (!finished) return finished.error();
-      bool same = !users.empty() && users.back().body == key->body && users.back().groups.size() < kGroupsMovedMax;
-      if (!same) users.push_back({chunk, key->body, {}});
-      users.back().groups.push_back(key->group);
+    for (const SegmentUser& one : *groups) {
+      if (!one.chunk) return Error(ErrorCode::kCorrupt, "the record of a segment's user is damaged");
+      bool same = !users.empty() && users.back().body == one.body && users.back().groups.size() < kGroupsMovedMax;
+      if (!same) users.push_back({one.chunk, one.body, {}});
+      users.back().groups.push_back(one.group);
     }
-    Result<void> ended = it->status();
-    if (!ended) return ended.error();
     return users;
   };
-  Result<std::vector<User>> users = co_await reader_.run(read_users);
+  Result<std::vector<User>> users = co_await reader_.scan(read_users);
   if (!users) co_return users.error();
   uint64_t bytes = 0;
   for (size_t next = 0; next < users->size();) {
@@ -190,7 +184,7 @@ Task<Result<uint64_t>> SegmentCleaner::move_groups(User user, uint32_t segment) 
   Result<void> space = co_await space_.take(blocks * kBlockSizeBytes);
   if (!space) co_return space.error();
   ValueLog::Pin pin = log_.pin();
-  Result<Buffer> bytes = co_await reader_.run([file, moves, checksums, chunk = chunk->id](const KvStore&) {
+  Result<Buffer> bytes = co_await reader_.run([file, moves, checksums, chunk = chunk->id](const KvLookup&) {
     return read_verified(*file, moves, checksums, chunk);
   });
   if (!bytes) {

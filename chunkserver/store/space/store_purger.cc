@@ -28,22 +28,21 @@ struct DoomedBatch {
 };
 
 // Reads the first bodies, as many as fit into one batch.
-Result<DoomedBatch> read_doomed(const KvStore& kv, const std::vector<BodyId>& bodies) {
+Result<DoomedBatch> read_doomed(KvIterator& it, const std::vector<BodyId>& bodies) {
   std::vector<Doomed> found;
   std::set<std::string> damaged;
   size_t keys = 0;
-  std::unique_ptr<KvIterator> it = kv.iterate();
   for (BodyId body : bodies) {
     Doomed doomed;
     doomed.body = body;
     std::string prefix = store_keys::prefix(store_keys::kExtentsLetter, body.value);
-    for (it->seek(prefix); it->valid() && it->key().starts_with(prefix); it->next()) {
-      doomed.keys.emplace_back(it->key());
-      Result<store_keys::BodyKey> key = store_keys::parse_body_key(it->key());
-      Result<ExtentGroup> group = ExtentGroup::decode(it->value());
+    for (it.seek(prefix); it.valid() && it.key().starts_with(prefix); it.next()) {
+      doomed.keys.emplace_back(it.key());
+      Result<store_keys::BodyKey> key = store_keys::parse_body_key(it.key());
+      Result<ExtentGroup> group = ExtentGroup::decode(it.value());
       if (!key) continue;
       if (!group) {
-        damaged.emplace(it->key());
+        damaged.emplace(it.key());
         for (uint32_t i = 0; i < kBlocksPerGroup; ++i)  // any of them may exist
           doomed.keys.push_back(store_keys::inline_block(body, key->number * kBlocksPerGroup + i));
         continue;
@@ -59,14 +58,14 @@ Result<DoomedBatch> read_doomed(const KvStore& kv, const std::vector<BodyId>& bo
       for (uint32_t segment : group->segments())
         doomed.keys.push_back(store_keys::user(segment, body, key->number));
     }
-    Result<void> ended = it->status();
+    Result<void> ended = it.status();
     if (!ended) return ended.error();
     keys += doomed.keys.size();
     found.push_back(std::move(doomed));
     if (keys >= kPurgeKeysMax) break;
   }
   if (damaged.empty()) return DoomedBatch{std::move(found), {}};
-  Result<std::vector<OrphanedBlocks>> orphaned = find_orphaned_blocks(*it, damaged);
+  Result<std::vector<OrphanedBlocks>> orphaned = find_orphaned_blocks(it, damaged);
   if (!orphaned) return orphaned.error();
   return DoomedBatch{std::move(found), std::move(*orphaned)};
 }
@@ -122,7 +121,7 @@ Task<void> StorePurger::run() {
 
 Task<Result<void>> StorePurger::doom_orphans() {
   Result<std::vector<BodyId>> orphans =
-      co_await reader_.run([](const KvStore& kv) { return find_orphaned_bodies(*kv.iterate()); });
+      co_await reader_.scan(find_orphaned_bodies);
   if (!orphans) co_return orphans.error();
   Result<void> written = co_await batches_.commit([&orphans](BatchWriter& writer) {
     writer.erase(store_keys::doomed(kUnknownBody));
@@ -137,7 +136,7 @@ Task<Result<void>> StorePurger::doom_orphans() {
 
 Task<Result<size_t>> StorePurger::purge_some(std::vector<BodyId> bodies) {
   Result<DoomedBatch> found =
-      co_await reader_.run([bodies = std::move(bodies)](const KvStore& kv) { return read_doomed(kv, bodies); });
+      co_await reader_.scan([bodies = std::move(bodies)](KvIterator& view) { return read_doomed(view, bodies); });
   if (!found) co_return found.error();
   std::vector<LogPlace> places;
   for (const Doomed& doomed : found->bodies)

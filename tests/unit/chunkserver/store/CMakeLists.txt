@@ -24,7 +24,11 @@ cairn_test(chunk_store_test
     space/store_space_test.cc
     store_test.cc
     log/value_log_test.cc
+    space/views_test.cc
   DEPS cairn::chunk_store)
 
 # A program of its own, so that ThreadSanitizer needs only a small build.
-cairn_test(chunk_store_threads_test SOURCES store_threads_test.cc DEPS cairn::chunk_store LABELS threads)
+cairn_test(chunk_store_threads_test
+  SOURCES space/cleaner_threads_test.cc store_threads_test.cc
+  DEPS cairn::chunk_store
+  LABELS threads)

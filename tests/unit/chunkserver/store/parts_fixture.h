@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "chunkserver/store/parts/store_parts.h"
+#include "tests/unit/chunkserver/store/hooked_store.h"
 #include "tests/unit/chunkserver/store/store_fixture.h"
 
 namespace cairn {
@@ -26,7 +27,9 @@ class StorePartsTest : public testing::Test {
 
   void open() {
     world.emplace(disk, 1);
-    parts.emplace(*world, options, recover_store(disk, options, kTestIdentity, "boot-1", 7).value());
+    RecoveredStore recovered = recover_store(disk, options, kTestIdentity, "boot-1", 7).value();
+    hooked = &HookedStore::wrap(recovered.kv);
+    parts.emplace(*world, options, std::move(recovered));
     ASSERT_TRUE(world->wait(parts->space.sample()));
   }
   // Kills the process. The disk keeps all data that was written.
@@ -69,6 +72,7 @@ class StorePartsTest : public testing::Test {
   StoreOptions options;
   std::optional<LocalWorld> world;
   std::optional<StoreParts> parts;
+  HookedStore* hooked = nullptr;  // the index of `parts`
 };
 
 // A call that runs while the test does other things. It has started, and goes on with the world's next steps.
