@@ -5,6 +5,7 @@
 
 #include "common/base/error_detail.h"
 #include "common/namespace/attribute_changes.h"
+#include "master/namespace/tree.h"
 
 namespace cairn {
 
@@ -13,38 +14,36 @@ namespace {
 constexpr int kDepthMax = 100'000;  // damaged records may contain a cycle
 constexpr uint32_t kSticky = 01000;
 
-// Finds the inode that loses its name, if the directory is sticky.
-Result<void> find_leaving(const Machine& machine, ReadMode mode, const Want& want, Found& found) {
-  found.goes.reset();
-  if (want.name.empty() || (found.inode.mode & kSticky) == 0) return {};
-  Result<EntryReply> entry = machine.lookup(want.inode, want.name, mode);
-  if (entry.failed_with(ErrorCode::kNotCached)) return entry.error();
-  if (entry && entry->attributes.inode) found.goes = entry->attributes;
-  return {};
+// These functions read one state. Otherwise a file that moves within an export could seem to be outside of it, and a
+// mode could be judged with the ACL of another moment.
+
+// The inode that loses its name, if the directory is sticky.
+std::optional<Attributes> find_leaving(const RecordReader& records, const Want& want, const Attributes& directory) {
+  if (want.name.empty() || want.name.size() > kMaxNameBytes || (directory.mode & kSticky) == 0) return std::nullopt;
+  const Result<InodeRecord> parent = find_directory(records, want.inode);
+  const std::optional<DentryRecord> entry = parent ? find_entry(records, *parent, want.name) : std::nullopt;
+  if (!entry) return std::nullopt;
+  const Result<InodeRecord> named = find_inode(records, entry->inode);
+  return named ? std::optional(named->attributes) : std::nullopt;
 }
 
-}  // namespace
-
-Result<MaybeInode> export_above(const Machine& machine, ReadMode mode, const ClientAccess& access, InodeId directory) {
+MaybeInode read_export_above(const RecordReader& records, const ClientAccess& access, InodeId directory) {
   for (int depth = 0; directory && depth < kDepthMax; ++depth) {
     if (access.rule_of(directory)) return MaybeInode(directory);
     if (directory == kRootInode) break;
-    Result<InodeRecord> record = machine.inode(directory, mode);
-    if (!record && !record.failed_with(ErrorCode::kStale)) return record.error();
+    const Result<InodeRecord> record = find_inode(records, directory);
     if (!record) break;
     directory = record->parent;
   }
   return MaybeInode();
 }
 
-Result<std::set<InodeId>> ways_down(const Machine& machine, ReadMode mode, const ClientAccess& access,
-                                    InodeId directory) {
+std::set<InodeId> read_ways_down(const RecordReader& records, const ClientAccess& access, InodeId directory) {
   std::set<InodeId> found;
   for (const auto& [begin, rule] : access.rules()) {
     InodeId at = begin;
     for (int depth = 0; at && at != kRootInode && depth < kDepthMax; ++depth) {
-      Result<InodeRecord> record = machine.inode(at, mode);
-      if (!record && !record.failed_with(ErrorCode::kStale)) return record.error();
+      const Result<InodeRecord> record = find_inode(records, at);
       if (!record) break;
       if (record->parent == directory) found.insert(at);
       at = record->parent;
@@ -53,35 +52,44 @@ Result<std::set<InodeId>> ways_down(const Machine& machine, ReadMode mode, const
   return found;
 }
 
-Result<Found> find_wanted(const Machine& machine, ReadMode mode, const ClientAccess& access, SessionId session,
+Result<Found> read_wanted(const RecordReader& records, const ClientAccess& access, SessionId session,
                           const Want& want) {
-  Result<InodeRecord> record = machine.inode(want.inode, mode);
+  const Result<InodeRecord> record = find_inode(records, want.inode);
   if (!record) return record.error();
   Found found{.inode = record->attributes};
   const bool directory = record->attributes.type == FileType::kDirectory;
-  Result<MaybeInode> begins = export_above(machine, mode, access, directory ? want.inode : record->parent);
-  if (!begins) return begins.error();
-  found.begins = *begins;
-  if (!found.begins && directory) {
-    Result<std::set<InodeId>> ways = ways_down(machine, mode, access, want.inode);
-    if (!ways) return ways.error();
-    found.leads = !ways->empty();
-  }
+  found.begins = read_export_above(records, access, directory ? want.inode : record->parent);
+  found.leads = !found.begins && directory && !read_ways_down(records, access, want.inode).empty();
   found.placed = directory || (record->parent && record->attributes.nlink == 1);
   if (!found.begins && record->attributes.nlink == 0) {
-    Result<std::vector<SessionId>> holders = machine.orphan_holders(want.inode, mode);
-    if (!holders) return holders.error();
-    found.held = std::ranges::find(*holders, session) != holders->end();
+    const std::optional<OrphanRecord> orphan = records.orphan(want.inode);
+    found.held = orphan && std::ranges::count(orphan->holders, session) > 0;
   }
-  if (record->xattr_count > 0) {
-    Result<std::string> acl = machine.get_xattr(want.inode, kAclAccessName, mode);
-    if (acl.failed_with(ErrorCode::kNotCached)) return acl.error();
-    if (Result<PosixAcl> decoded = acl ? PosixAcl::decode(*acl) : Result<PosixAcl>(acl.error()); decoded)
-      found.acl = std::move(*decoded);
+  if (const auto acl = record->xattr_count > 0 ? records.xattr(want.inode, kAclAccessName) : std::nullopt) {
+    if (Result<PosixAcl> decoded = PosixAcl::decode(*acl)) found.acl = std::move(*decoded);
   }
-  Result<void> looked = find_leaving(machine, mode, want, found);
-  if (!looked) return looked.error();
+  found.goes = find_leaving(records, want, found.inode);
   return found;
+}
+
+}  // namespace
+
+Result<MaybeInode> export_above(const Machine& machine, ReadMode mode, const ClientAccess& access, InodeId directory) {
+  return machine.read(mode, [&](const RecordReader& records) -> Result<MaybeInode> {
+    return read_export_above(records, access, directory);
+  });
+}
+
+Result<std::set<InodeId>> ways_down(const Machine& machine, ReadMode mode, const ClientAccess& access,
+                                    InodeId directory) {
+  return machine.read(mode, [&](const RecordReader& records) -> Result<std::set<InodeId>> {
+    return read_ways_down(records, access, directory);
+  });
+}
+
+Result<Found> find_wanted(const Machine& machine, ReadMode mode, const ClientAccess& access, SessionId session,
+                          const Want& want) {
+  return machine.read(mode, [&](const RecordReader& records) { return read_wanted(records, access, session, want); });
 }
 
 bool may_be_elsewhere(const Found& found) {
@@ -173,7 +181,10 @@ class JournalJudge {
       if (!found->begins && !found->placed && admitted != admitted_.end()) found->begins = admitted->second;
       known = known_.emplace(want.inode, std::move(*found)).first;
     }
-    Result<void> looked = find_leaving(machine_, mode_, want, known->second);
+    Result<void> looked = machine_.read(mode_, [&](const RecordReader& records) {
+      known->second.goes = find_leaving(records, want, known->second.inode);
+      return Result<void>();
+    });
     if (!looked) return looked.error();
     return &known->second;
   }

@@ -7,7 +7,7 @@
 #include "common/base/part_id.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
-#include "master/namespace/keys.h"
+#include "master/namespace/cold/part_records.h"
 
 namespace cairn {
 
@@ -39,16 +39,19 @@ UnknownChunk told(const ChunkEntry& entry) {
           .replicas = 1};
 }
 
+// Reads both records in one state, because a single entry turns a replica into garbage. Blocks.
+Result<bool> is_stray(const Machine& machine, ServerId server, ChunkId id) {
+  return machine.read(ReadMode::kMayBlock, [&](const RecordReader& records) -> Result<bool> {
+    if (records.garbage(server, id)) return false;
+    const std::optional<ChunkRecord> chunk = stored_as(id, records.chunk(whole_of(id)));
+    return !chunk || (!chunk->pending && chunk->replica_on(server) == nullptr);
+  });
+}
+
 // Adds the chunks whose replicas may lack writes to `unsure`. Blocks: call it on a pool thread.
 Result<CheckServerReply> compare_page(const Machine& machine, const Page& page, std::vector<ChunkEntry>& unsure) {
   CheckServerReply reply;
   reply.held = page.held.size();
-  const std::unique_ptr<KvIterator> records = machine.records();
-  auto to_be_deleted = [&](ChunkId chunk) {
-    const std::string key = keys::garbage(page.server, chunk);
-    records->seek(key);
-    return records->valid() && records->key() == key;
-  };
   for (const ReplicaStatus& status : page.held) {
     Result<ChunkRecord> chunk = machine.stored(status.chunk);
     if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
@@ -60,12 +63,12 @@ Result<CheckServerReply> compare_page(const Machine& machine, const Page& page, 
       if (old && !chunk->pending) reply.old.push_back(told(status));
       if (replica->state == ReplicaState::kCurrent && may_be_outdated(status, *chunk, /*with_open=*/false))
         unsure.push_back({status.chunk, *chunk});
-    } else if (!(chunk && chunk->pending) && whole_of(status.chunk) < page.next_chunk && !page.copying &&
-               !to_be_deleted(status.chunk)) {
-      reply.unknown.push_back(told(status));
+    } else if (whole_of(status.chunk) < page.next_chunk && !page.copying) {
+      const Result<bool> stray = is_stray(machine, page.server, status.chunk);
+      if (!stray) return stray.error();
+      if (*stray) reply.unknown.push_back(told(status));
     }
   }
-  if (Result<void> intact = records->status(); !intact) return intact.error();
   const Result<std::vector<ChunkEntry>> missing = not_held(machine, page);
   if (!missing) return missing.error();
   for (const ChunkEntry& entry : *missing)
