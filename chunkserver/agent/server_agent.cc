@@ -232,7 +232,7 @@ Task<Result<void>> ServerAgent::register_with(Master& master) {
   learn_revoked(reply.revocations, std::move(reply.revoked));
   Duration interval = reply.heartbeat_ms == 0 ? kHeartbeatDefault : std::chrono::milliseconds(reply.heartbeat_ms);
   master.heartbeat = std::clamp(interval, kHeartbeatMin, kHeartbeatMax);
-  const bool outdated = parts_were_apart && !store_.space().parts_apart;
+  const bool outdated = !bad_.empty() || (parts_were_apart && !store_.space().parts_apart);
   master.next_heartbeat = world_.clock().now() + (outdated ? Duration::zero() : master.heartbeat);
   heard_leader(master);
   log_info("agent.registered", "master={} cluster={} term={} incarnation={}", to_string(master.client.address()),

@@ -36,6 +36,7 @@ cairn_library(chunk_store
     parts/inline_mover.cc
     parts/log_runs.cc
     parts/segment_records.cc
+    parts/segment_watch.cc
     parts/store_cloner.cc
     parts/store_committer.cc
     parts/store_flusher.cc

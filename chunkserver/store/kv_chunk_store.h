@@ -101,6 +101,7 @@ class KvChunkStore final : public ChunkStore {
   std::vector<ChunkStore*> disks() override { return {this}; }
   void on_bad_chunk(std::function<void(ChunkId, const Error&)> callback) override {
     parts_.health.on_bad_chunk(std::move(callback));
+    parts_.segment_watch.start();
   }
   void watch_parts(std::function<void()> on_together) override { part_watch_.start(std::move(on_together)); }
 

@@ -64,6 +64,7 @@ cairn_test(sim_test
     kernel_test.cc
     locks_test.cc
     longest_lists_test.cc
+    lost_segments_test.cc
     lost_replicas_test.cc
     lost_session_test.cc
     many_chunks_test.cc

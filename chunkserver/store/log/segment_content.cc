@@ -41,12 +41,7 @@ Result<std::vector<bool>> live_blocks_of(KvIterator& view, uint32_t segment, uin
 Result<uint32_t> make_holes(SegmentFile& file, std::vector<bool> live, uint32_t gap_blocks_min) {
   while (!live.empty() && !live.back())
     live.pop_back();
-  Result<uint64_t> size = file.size_bytes();
-  if (!size) return size.error();
-  if (*size > live.size() * kBlockSizeBytes) {
-    Result<void> cut = file.truncate(static_cast<uint32_t>(live.size()));
-    if (!cut) return cut.error();
-  }
+  if (Result<void> cut = file.truncate(static_cast<uint32_t>(live.size())); !cut) return cut.error();
   uint32_t left = 0;
   uint32_t gap = 0;  // blocks before this one
   for (uint32_t block = 0; block < live.size(); ++block) {

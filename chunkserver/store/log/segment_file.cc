@@ -79,6 +79,7 @@ Result<void> SegmentFile::write(uint32_t block, const std::vector<BlockBytes>& b
 
 Result<void> SegmentFile::read(uint32_t block, std::span<std::byte> out, bool past_cache) {
   Result<File*> file = past_cache ? writer() : reader();
+  if (file.failed_with(ErrorCode::kNotFound)) return Error(ErrorCode::kIo, path_ + " is missing");
   if (!file) return file.error();
   Result<size_t> got = (*file)->read(block * kBlockSizeBytes, out);
   if (!got) return got.error();
@@ -137,13 +138,10 @@ Result<void> SegmentFile::rewrite(uint32_t block, uint32_t blocks) {
 Result<void> SegmentFile::truncate(uint32_t blocks) {
   Result<File*> file = reader();
   if (!file) return file.error();
+  const Result<uint64_t> size = (*file)->size();
+  if (!size) return size.error();
+  if (*size <= blocks * kBlockSizeBytes) return {};
   return (*file)->truncate(blocks * kBlockSizeBytes);
-}
-
-Result<uint64_t> SegmentFile::size_bytes() {
-  Result<File*> file = reader();
-  if (!file) return file.error();
-  return (*file)->size();
 }
 
 }  // namespace cairn

@@ -24,7 +24,7 @@ class SegmentFile {
   Result<void> create();
   // Writes consecutive whole blocks from `block` on.
   Result<void> write(uint32_t block, const std::vector<BlockBytes>& blocks);
-  // Reads exactly out.size() bytes from the start of `block`; kIo if the file is too short.
+  // Reads exactly out.size() bytes from the start of `block`; kIo if the file is missing or too short.
   // `past_cache`: not from the page cache, if the disk supports that. `out` must then be page-aligned.
   Result<void> read(uint32_t block, std::span<std::byte> out, bool past_cache = false);
   // The same, but returns false instead of waiting for the disk. For the event loop.
@@ -37,8 +37,8 @@ class SegmentFile {
   Result<void> punch(uint32_t block, uint32_t blocks);
   // Writes the blocks again with the same content. Does nothing if they cannot be read: scrubbing reports that.
   Result<void> rewrite(uint32_t block, uint32_t blocks);
+  // Never extends the file: that would hide a loss.
   Result<void> truncate(uint32_t blocks);
-  Result<uint64_t> size_bytes();
 
  private:
   Result<File*> writer();

@@ -94,6 +94,12 @@ void ValueLog::retire_active() {
   active_.reset();
 }
 
+void ValueLog::distrust(Segment& segment) {
+  if (segment.active) retire_active();
+  if (segment.uncommitted_blocks == 0 && segment.writes_running.empty())
+    segment.file = std::make_shared<SegmentFile>(world_.disk(), segment.file->path());
+}
+
 Task<Result<void>> ValueLog::make_room(uint32_t blocks, uint64_t budget_bytes) {
   Semaphore::Permit permit = co_await room_mutex_.lock();
   if (active_ && active_->end_block + blocks <= active_->reserved_block) co_return Result<void>{};
@@ -431,26 +437,18 @@ uint32_t ValueLog::most_dead() const {
   return worst;
 }
 
-Result<void> ValueLog::run_round(Disk& disk, const std::vector<Round>& rounds) {
-  for (const Round& round : rounds) {
-    if (round.remove) {
-      Result<void> removed = disk.remove(round.file->path());
-      if (!removed && !removed.failed_with(ErrorCode::kNotFound)) return removed;
-      continue;
-    }
-    for (const LogRange& hole : round.holes) {
-      Result<void> punched = round.file->punch(hole.place.block, hole.blocks);
-      if (!punched) return punched;
-    }
-    if (round.cut) {
-      Result<void> cut = round.file->truncate(round.end_block);
-      if (!cut) return cut;
-    }
-    // The blocks count as dead until the holes are durable.
-    Result<void> synced = round.file->sync();
-    if (!synced) return synced;
+Result<void> ValueLog::run_round(Disk& disk, const Round& round) {
+  if (round.remove) return disk.remove(round.file->path());
+  for (const LogRange& hole : round.holes) {
+    Result<void> punched = round.file->punch(hole.place.block, hole.blocks);
+    if (!punched) return punched;
   }
-  return {};
+  if (round.cut) {
+    Result<void> cut = round.file->truncate(round.end_block);
+    if (!cut) return cut;
+  }
+  // The blocks count as dead until the holes are durable.
+  return round.file->sync();
 }
 
 // Closes retired segments in which nothing is pending, and removes segments without further work from waiting_.
@@ -473,8 +471,13 @@ Task<Result<std::vector<uint32_t>>> ValueLog::reclaim(uint64_t bytes_max) {
   std::vector<Round> rounds = choose(bytes_max / kBlockSizeBytes);
   std::vector<uint32_t> removed;
   if (!rounds.empty()) {
-    Result<void> done =
-        co_await run_patiently(world_, pool_, [&disk = world_.disk(), rounds] { return run_round(disk, rounds); });
+    Result<void> done = co_await run_patiently(world_, pool_, [&disk = world_.disk(), rounds]() -> Result<void> {
+      for (const Round& round : rounds) {
+        // A missing file has nothing to free.
+        if (Result<void> one = run_round(disk, round); !one && !one.failed_with(ErrorCode::kNotFound)) return one;
+      }
+      return {};
+    });
     if (!done) co_return done.error();
   }
   for (const Round& round : rounds) {

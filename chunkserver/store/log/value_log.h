@@ -86,6 +86,7 @@ class ValueLog {
   ValueLog(World& world, std::string folder, uint64_t segment_size_bytes, BlockingPool& write_pool,
            bool keeps_extents = false, bool hard_disk = false);
 
+  const std::string& folder() const { return folder_; }
   std::string path_of(uint32_t segment) const { return segment_path(folder_, segment); }
   uint32_t segment_blocks() const { return segment_blocks_; }
   bool keeps_extents() const { return keeps_extents_; }
@@ -180,6 +181,9 @@ class ValueLog {
 
   // Stops allocating from the active segment, so that the next reclaim() cuts off its rest and closes it.
   void retire_active();
+  // For a segment whose file was removed or shortened by others: allocates no more from it. Also closes the file, which
+  // would still look intact, unless writes are pending.
+  void distrust(Segment& segment);
 
  private:
   struct Hole {
@@ -207,7 +211,7 @@ class ValueLog {
   std::vector<LogRange> take_holes(const Segment& segment, uint64_t& blocks_left);
   // Returns the work for a pass. Ranges that are freed during the pass belong to the next one.
   std::vector<Round> choose(uint64_t blocks_left);
-  static Result<void> run_round(Disk& disk, const std::vector<Round>& rounds);
+  static Result<void> run_round(Disk& disk, const Round& round);
   void close_finished();
   void used(Segment& segment);
 

@@ -93,7 +93,7 @@ Task<Result<void>> SegmentRecords::punch_dead(uint32_t number) {
     return rewrites ? rewrite_live_blocks(*file, live, kReserveStepBytes / kBlockSizeBytes, show) : Result<void>();
   };
   Result<void> punched = co_await log_pool_.run(std::move(free_gaps));
-  if (!punched && log_.find(number) == segment) {
+  if (!punched && !punched.failed_with(ErrorCode::kNotFound) && log_.find(number) == segment) {
     log_.still_dead(segment, dead);
     health_.fail_if_disk(punched.error());
     co_return punched.error();

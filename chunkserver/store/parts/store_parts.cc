@@ -50,7 +50,9 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       cloner(chunks, log, kv_reader, runs, mover, segments, batches, space, numbers, health, *tasks),
       relatives(chunks, log, kv_reader, segments, reader, committer, space, *tasks),
       cleaner(options.clean_bytes_per_second, chunks, log, kv_reader, runs, segments, batches, space, health, *tasks),
-      reclaimer(log, segments, cleaner, merger, space, health, *tasks) {
+      reclaimer(log, segments, cleaner, merger, space, health, *tasks),
+      segment_watch(std::move(recovered.missing_segments), world.disk(), *kv, *merge_pool, log, chunks, health,
+                    *tasks) {
   for (size_t queue = 0; queue < DiskMeter::kQueues; ++queue) {
     auto count = [meter = meter, queue](bool ended, TimePoint now, Duration ran) {
       ended ? meter->finished(queue, now, ran) : meter->submitted(queue, now);

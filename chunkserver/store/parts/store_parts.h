@@ -15,6 +15,7 @@
 #include "chunkserver/store/parts/inline_mover.h"
 #include "chunkserver/store/parts/log_runs.h"
 #include "chunkserver/store/parts/segment_records.h"
+#include "chunkserver/store/parts/segment_watch.h"
 #include "chunkserver/store/parts/store_cloner.h"
 #include "chunkserver/store/parts/store_committer.h"
 #include "chunkserver/store/parts/store_flusher.h"
@@ -85,6 +86,7 @@ struct StoreParts {
   StoreRelatives relatives;
   SegmentCleaner cleaner;
   StoreReclaimer reclaimer;
+  SegmentWatch segment_watch;
 };
 
 }  // namespace cairn

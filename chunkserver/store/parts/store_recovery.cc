@@ -160,6 +160,7 @@ struct SegmentsFound {
   std::string folder;
   std::map<uint32_t, SegmentRecord> records;
   std::set<uint32_t> files;
+  std::vector<uint32_t> missing;
   std::set<uint32_t> recovered;  // recovered by this start, which has counted their freed ranges
   uint32_t next = 1;             // above all numbers that were found
 };
@@ -202,7 +203,7 @@ Result<void> recover_segments(Disk& disk, const KvStore& kv, uint32_t segment_bl
     bool there = found.files.contains(number);
     bool holds_something = there;
     if (!there) {
-      if (segment.live_blocks > 0) log_error("store.segment_missing", "path={}", path);
+      if (segment.live_blocks > 0) found.missing.push_back(number);
       if (segment.live_blocks == 0) batch.erase(store_keys::segment(number));
       found.recovered.insert(number);
     } else if (!segment.closed || segment.live_blocks == 0) {
@@ -267,6 +268,7 @@ Result<void> recover_records(Disk& disk, const StoreOptions& options, const std:
   if (!usable) return usable.error();
   Result<void> counted = count_freed(kv, *segments, batch);
   if (!counted) return counted.error();
+  out.missing_segments = std::move(segments->missing);
   out.segments.assign(segments->records.begin(), segments->records.end());
   Result<void> written = kv.write(batch, /*sync=*/true);
   return written ? save_starts(disk, options.folder, *starts) : written;

@@ -24,6 +24,7 @@ struct RecoveredStore {
   StoreRecord record;
   uint64_t note = 0;                                         // ChunkStore::note(); no longer on the disk
   std::vector<std::pair<uint32_t, SegmentRecord>> segments;  // of the value log, by number
+  std::vector<uint32_t> missing_segments;                    // ascending: they have live blocks, but no file
   uint32_t next_segment = 1;
   bool keeps_extents = false;  // as in DiskSpace
   std::vector<BodyId> doomed;  // to be deleted

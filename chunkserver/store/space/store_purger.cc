@@ -120,8 +120,7 @@ Task<void> StorePurger::run() {
 }
 
 Task<Result<void>> StorePurger::doom_orphans() {
-  Result<std::vector<BodyId>> orphans =
-      co_await reader_.scan(find_orphaned_bodies);
+  Result<std::vector<BodyId>> orphans = co_await reader_.scan(find_orphaned_bodies);
   if (!orphans) co_return orphans.error();
   Result<void> written = co_await batches_.commit([&orphans](BatchWriter& writer) {
     writer.erase(store_keys::doomed(kUnknownBody));

@@ -11,6 +11,7 @@ cairn_test(chunk_store_test
     hard_disks/index_place_test.cc
     space/orphaned_data_test.cc
     disks/physical_disks_test.cc
+    parts/segment_watch_test.cc
     store_crash_test.cc
     parts/store_durability_test.cc
     store_fault_test.cc
