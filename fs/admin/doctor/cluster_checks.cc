@@ -21,7 +21,8 @@ namespace {
 constexpr size_t kCasesNamedMax = 3;
 constexpr Duration kRoundTripSlow = 5ms;
 constexpr int kPingsResentMin = 3;  // a single pause of a virtual machine is not a loss
-constexpr Duration kClockOffsetMax = 2s;
+// NTP stays well within this. Build tools refuse files from the future, and file times come from the leader's clock.
+constexpr Duration kClockOffsetMax = 100ms;
 constexpr uint64_t kHardDiskReadUs = 3'000;           // flash takes a tenth of that
 constexpr uint64_t kMasterSyncSlowUs = 20'000;        // a hard disk
 constexpr uint64_t kChunkserverSyncSlowUs = 100'000;  // an overloaded or failing one
@@ -158,26 +159,25 @@ class ClusterChecks {
   // Compares with the median, so that the finding names the clock that is wrong.
   void check_clocks() {
     begin("clocks");
-    std::vector<Duration> offsets{Duration::zero()};
+    std::vector<std::pair<Duration, Duration>> offsets(1);  // each with its error; the first is this machine's
     for (const ProbedServer& server : seen_.servers) {
-      if (server.examined) offsets.push_back(server.clock_ahead);
+      if (server.examined) offsets.emplace_back(server.clock_ahead, server.clock_error);
     }
     std::ranges::sort(offsets);
-    const Duration usual = offsets[offsets.size() / 2];
+    const Duration usual = offsets[offsets.size() / 2].first;
+    const Duration usual_error = offsets[offsets.size() / 2].second;
     Cases wrong;
     const auto compare = [&](const std::string& whose, Duration ahead, Duration error) {
       const Duration offset = std::chrono::abs(ahead - usual);
-      if (offset <= kClockOffsetMax + error) return;
+      if (offset <= kClockOffsetMax + usual_error + error) return;
+      const Duration rounded = offset < 60s ? offset : std::chrono::round<std::chrono::seconds>(offset);
       wrong.push_back(fmt::format("the clock of {} is {} {} the others", whose,
-                                  human_duration_ms(to_microseconds(offset + 500ms) / 1000),
+                                  human_duration_ms(to_microseconds(rounded) / 1000),
                                   ahead > usual ? "ahead of" : "behind"));
     };
-    Duration error_max{};
-    for (const ProbedServer& server : seen_.servers)
-      error_max = std::max(error_max, server.clock_error);
-    compare("this machine", Duration::zero(), error_max);
+    compare("this machine", Duration::zero(), Duration::zero());
     for (const ProbedServer& server : seen_.servers) {
-      if (server.examined) compare(server.name(), server.clock_ahead, error_max + server.clock_error);
+      if (server.examined) compare(server.name(), server.clock_ahead, server.clock_error);
     }
     add("clock", true, wrong,
         "synchronize it ('timedatectl set-ntp true'): certificates, file times and schedules depend on it");

@@ -58,6 +58,16 @@ TEST_F(Doctor, TheClockOfThisMachineIsNamedIfAllServersAgree) {
   EXPECT_TRUE(diagnosis_.findings[0].text.ends_with("behind the others"));
 }
 
+TEST_F(Doctor, ASmallClockOffsetCountsAlthoughOneServerAnswersSlowly) {
+  seen_.servers[5].clock_ahead = seen_.servers[5].clock_error = 2s;
+  seen_.servers[0].clock_ahead = 20ms;
+  EXPECT_EQ(findings(), Checks{});
+  for (size_t i = 0; i < 5; ++i)
+    seen_.servers[i].clock_ahead = 300ms;
+  ASSERT_EQ(findings(), Checks{"clock!"});
+  EXPECT_EQ(diagnosis_.findings[0].text, "the clock of this machine is 300 ms behind the others");
+}
+
 TEST_F(Doctor, DomainsCountInsteadOfMachines) {
   seen_.servers[1].domain = seen_.servers[3].domain = "rack1";
   seen_.servers[5].domain = "rack2";
