@@ -35,6 +35,7 @@ enum class WarningCode : uint8_t {
   kTooFewChunkservers,
   kNoSpareChunkserver,
   kCannotWrite,
+  kInodesExhausted,
   kDiskFailed,
   kDiskFailing,
   kDiskShared,

@@ -116,6 +116,11 @@ void Overview::add_unnamed_places(std::vector<Warning>& warnings) const {
                                       " no domain, although others have one: new copies are placed there last"));
 }
 
+uint8_t Overview::needed_for_writing() const {
+  const ClusterRecord cluster = room_.core.machine().cluster();
+  return room_.least_copies(std::min(cluster.default_goal.copies(), cluster.default_min_copies));
+}
+
 std::vector<Warning> Overview::warnings() const {
   std::vector<Warning> out;
   restored_.add_warnings(out);
@@ -163,11 +168,11 @@ std::vector<Warning> Overview::warnings() const {
                                "goal " + std::to_string(cluster.default_goal.copies()) + " but only " +
                                    std::to_string(alive) + " chunkservers are alive"));
   }
-  if (alive < cluster.default_min_copies) {
-    out.push_back(make_warning(
-        WarningCode::kCannotWrite,
-        "new data cannot be written: " + std::to_string(cluster.default_min_copies) + " chunkservers are needed"));
-  } else if (alive == cluster.default_min_copies) {
+  const uint8_t min_copies = needed_for_writing();
+  if (alive < min_copies) {
+    out.push_back(make_warning(WarningCode::kCannotWrite, "new data cannot be written: " + std::to_string(min_copies) +
+                                                              " chunkservers are needed"));
+  } else if (alive == min_copies) {
     out.push_back(
         make_warning(WarningCode::kNoSpareChunkserver, "if one more chunkserver fails, new data cannot be written"));
   }

@@ -47,6 +47,8 @@ class Overview {
   // As if the servers `without` were down.
   Survival survival(std::span<const ServerId> without = {}) const { return survival_.judge(without).survival; }
   std::vector<Warning> warnings() const;
+  // The number of chunkservers that a new chunk with the default goal needs.
+  uint8_t needed_for_writing() const;
   // The capacity for files of this goal (total), and how much of it can still be written (free). With a label: on the
   // servers that have it, and once they are full on all. The total grows by what cold goals save.
   std::pair<uint64_t, uint64_t> space(Goal goal, uint8_t min_copies) const;

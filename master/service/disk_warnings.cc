@@ -105,6 +105,8 @@ std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goa
   std::vector<Warning> out;
   std::vector<const ServerStatus*> full, nearly;
   size_t alive = 0;
+  size_t with_room = 0;
+  size_t takers = 0;  // with room, and neither drained nor in maintenance
   for (const ServerStatus& server : servers) {
     const SpaceReport& space = server.space;
     for (const std::string& failure : space.failures)
@@ -116,23 +118,30 @@ std::vector<Warning> disk_warnings(const std::vector<ServerStatus>& servers, Goa
                                              server.address, space.stores_failed)));
     }
     add_failing(out, server);
-    if (!server.alive || space.total_bytes == 0) continue;
+    const bool has_disks = space.total_bytes > 0;
+    if (!server.alive || (!has_disks && space.stores_failed == 0 && space.disks.empty())) continue;  // no report yet
     ++alive;
     if (space.free_bytes < kChunkSizeBytes) {
-      full.push_back(&server);
-    } else if (space.free_bytes < space.total_bytes / 10) {
-      nearly.push_back(&server);
+      if (has_disks) full.push_back(&server);
+      continue;
     }
+    if (space.free_bytes < space.total_bytes / 10) nearly.push_back(&server);
+    ++with_room;
+    if (!server.draining && server.maintenance_ms == 0) ++takers;
   }
   add_shared(out, servers);
   add_full(out, full, alive);
   add_nearly_full(out, nearly, alive);
-  size_t with_room = alive - full.size();
   if (alive >= min_copies && with_room < min_copies) {
     out.push_back(make_warning(WarningCode::kCannotWrite,
                                fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers have free space, {} are needed",
                                            with_room, min_copies),
                                "delete files, or add chunkservers or disks"));
+  } else if (alive >= min_copies && takers < min_copies) {
+    out.push_back(make_warning(
+        WarningCode::kCannotWrite,
+        fmt::format("NEW DATA CANNOT BE WRITTEN: {} chunkservers accept new chunks, {} are needed", takers, min_copies),
+        "end a drain or a maintenance, or add chunkservers"));
   } else if (alive >= goal.servers_needed() && with_room < goal.servers_needed()) {
     out.push_back(
         make_warning(WarningCode::kNoSpaceForGoal,

@@ -23,7 +23,7 @@ struct Leadership::Leader {
         events(core, [this] { return chunks.overview().servers(); }),
         meta(core, kept, sessions, chunks, trees, rights, events, settings.inodes_max),
         certificates(core, sessions, *owner.server_, settings.certificate_warning),
-        warnings(core, chunks.overview(), sessions, trees),
+        warnings(core, chunks.overview(), sessions, trees, settings.inodes_max),
         control(core, chunks, kept, sessions, trees, rights, certificates, warnings, settings.program),
         exports(core, settings.program),
         requests(core.world().executor()) {

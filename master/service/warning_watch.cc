@@ -14,11 +14,13 @@ namespace {
 constexpr Duration kReadTreesEvery = std::chrono::seconds(10);
 }  // namespace
 
-WarningWatch::WarningWatch(MasterCore& core, const Overview& overview, const Sessions& sessions, Trees& trees)
+WarningWatch::WarningWatch(MasterCore& core, const Overview& overview, const Sessions& sessions, Trees& trees,
+                           uint64_t inodes_max)
     : core_(core),
       overview_(overview),
       sessions_(sessions),
       trees_(trees),
+      inodes_max_(inodes_max),
       tasks_(core.world().executor(), core.world().clock()) {}
 
 Task<void> WarningWatch::run() {
@@ -48,8 +50,13 @@ std::vector<Warning> WarningWatch::warnings() const {
   std::vector<Warning> all = overview_.warnings();
   std::ranges::copy(of_trees_, std::back_inserter(all));
   std::ranges::move(rate_warnings(core_.machine(), sessions_), std::back_inserter(all));
-  std::ranges::move(disk_warnings(overview_.servers_with_disks(), cluster.default_goal, cluster.default_min_copies),
+  std::ranges::move(disk_warnings(overview_.servers_with_disks(), cluster.default_goal, overview_.needed_for_writing()),
                     std::back_inserter(all));
+  if (core_.machine().counters().inodes + core_.machine().promised_inodes() >= inodes_max_) {
+    all.push_back(make_warning(
+        WarningCode::kInodesExhausted,
+        "new files cannot be created: the cluster has its maximum of " + std::to_string(inodes_max_) + " inodes"));
+  }
   if (!core_.damage().empty())
     all.push_back(make_warning(WarningCode::kMetadataDamaged, "the master's " + core_.damage()));
   if (core_.log().status().disk_low) {

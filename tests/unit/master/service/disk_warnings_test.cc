@@ -9,6 +9,7 @@ namespace cairn {
 namespace {
 
 using ::testing::ElementsAre;
+using ::testing::Field;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
@@ -84,6 +85,32 @@ TEST(DiskWarnings, AFailedDirectoryIsNamed) {
   EXPECT_THAT(disk_texts({broken}, 1, 1), ElementsAre(HasSubstr("a: 1 data directories have failed")));
   broken.space.failures = {"/srv/disk2: Input/output error"};
   EXPECT_THAT(disk_texts({broken}, 1, 1), ElementsAre(HasSubstr("a has a failed data directory: /srv/disk2: Input")));
+}
+
+TEST(DiskWarnings, WritingAlsoStopsWithoutAFullDisk) {
+  std::vector servers(3, server("b", 50 * kGiB));
+  servers[0].draining = true;
+  servers[1].maintenance_ms = 1000;
+  servers[2].space = {.stores_failed = 1};
+  const ServerStatus sound = server("a", 50 * kGiB);
+  const auto cannot_write = ::testing::Contains(Field(&Warning::code, "cannot_write"));
+  for (const ServerStatus& other : servers) {
+    EXPECT_THAT(disk_warnings({sound, other}, 2, 2), cannot_write);
+    EXPECT_THAT(disk_warnings({sound, sound, other}, 2, 2), ::testing::Not(cannot_write));
+  }
+}
+
+TEST(DiskWarnings, ABadSmartVerdictIsAWarningUntilTheDiskIsEmpty) {
+  const auto warnings = [](const char* state, const char* smart) {
+    ServerStatus a = server("a", 50 * kGiB);
+    a.space.disks = {{.folder = "/1", .state = state, .smart = smart}};
+    return disk_warnings({a}, 1, 1);
+  };
+  for (const char* smart : {"", "passed", "unknown!"})
+    EXPECT_THAT(warnings("ok", smart), IsEmpty());
+  EXPECT_THAT(warnings("ok", "failed!"), ElementsAre(Field(&Warning::code, "disk_failing")));
+  EXPECT_THAT(warnings("draining", "hardware impending failure"), ElementsAre(Field(&Warning::text, HasSubstr("/1"))));
+  EXPECT_THAT(warnings("empty", "failed!"), IsEmpty());
 }
 
 }  // namespace
