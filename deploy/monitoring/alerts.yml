@@ -12,11 +12,12 @@ groups:
       - alert: CairnNoLeader
         # The clusters that have masters, except those with a leader. Masters that do not answer count too: targets
         # that were masters within a day, masters whose target has disappeared (deleted pods), and jobs named for them.
+        # The Helm chart sets the label "cairn", because its jobs are named after the release.
         expr: >-
           count by (cluster, namespace, job) (
             (up and on (job, instance) last_over_time(cairn_master_leading[1d]))
             or (last_over_time(cairn_master_leading[1d]) unless on (instance) up)
-            or up{job=~"cairn.*master.*"} == 0
+            or up{job=~"cairn.*master.*"} == 0 or up{cairn="master"} == 0
           ) unless on (cluster, namespace, job) cairn_master_leading == 1
           or absent_over_time(cairn_master_leading[1d])
         for: 1m
@@ -124,8 +125,28 @@ groups:
         annotations:
           summary: Processes of mounts keep crashing or hanging
       - alert: CairnServerDown
-        expr: up{job=~"cairn.*"} == 0
+        expr: >-
+          (up{job=~"cairn.*"} or up{cairn!=""} or up and on (job, instance) last_over_time(cairn_build_info[1d])) == 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer monitoring"
+      # These two cover all warnings of 'cairn status' (docs/warnings.md) that have no rule of their own above.
+      - alert: CairnCritical
+        expr: >-
+          max by (cluster, namespace, job, code) (last_over_time(cairn_master_warnings{level="critical",
+            code!~"chunks_lost|chunks_unreadable|chunks_single_copy"}
+          [2m])) > 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has the warning {{ $labels.code }}; 'cairn status' gives the details and the remedy"
+      - alert: CairnWarning
+        expr: >-
+          max by (cluster, namespace, job, code) (last_over_time(cairn_master_warnings{level="warning",
+            code!~"chunks_under_goal|data_misplaced|coding_blocked|chunkserver_down|disk_failed|mirror_trouble|certificate_expiring"}
+          [2m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has the warning {{ $labels.code }}; 'cairn status' gives the details and the remedy"

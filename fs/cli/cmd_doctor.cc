@@ -41,7 +41,8 @@ void print_diagnosis(const Diagnosis& diagnosis) {
     for (const DoctorFinding& finding : diagnosis.findings) {
       if (finding.area != area) continue;
       const Text level = finding.problem ? in_colour("problem", Colour::kBad) : in_colour("note   ", Colour::kWarning);
-      print_line("{:<13} {}  {}", std::exchange(heading, ""), level, finding.text);
+      print_line("{:<13} {}  {}{}", std::exchange(heading, ""), level, finding.text,
+                 finding.code.empty() ? "" : " [" + finding.code + "]");
       print_line("{:<13} {:<7}  -> {}", "", "", finding.remedy);
     }
     const bool checked = std::ranges::count(diagnosis.checked, area) > 0;

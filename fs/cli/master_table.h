@@ -1,4 +1,4 @@
-// The output about the group of masters.
+// The output about the group of masters, and the warnings that follow it.
 #pragma once
 
 #include "fs/admin/cluster/master_group.h"

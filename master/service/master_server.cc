@@ -396,7 +396,7 @@ void MasterServer::Impl::update_metrics() {
   std::vector<Warning> warnings = services ? services->leadership.warnings() : std::vector<Warning>();
   if (expiring) std::ranges::move(certificate_warnings(*expiring, world.clock().wall()), std::back_inserter(warnings));
   const MasterStatusReply own = services ? services->group.status() : MasterStatusReply{.joining = true};
-  update_warning_metrics(world.metrics(), warnings, group_warning_codes(own, log && log->status().removed));
+  update_warning_metrics(world.metrics(), warnings, own, log && log->status().removed);
 }
 
 // A follower cannot tell how far behind it is, so it asks the leader.

@@ -1,6 +1,7 @@
 #include "master/service/warning_metrics.h"
 
 #include <algorithm>
+#include <limits>
 #include <string>
 
 #include "common/proto/voter_state.h"
@@ -43,15 +44,16 @@ std::vector<WarningCode> group_warning_codes(const MasterStatusReply& own, bool 
   return codes;
 }
 
-void update_warning_metrics(Metrics& metrics, const std::vector<Warning>& of_cluster,
-                            const std::vector<WarningCode>& of_group) {
+void update_warning_metrics(Metrics& metrics, const std::vector<Warning>& of_cluster, const MasterStatusReply& own,
+                            bool removed) {
+  const std::vector<WarningCode> of_group = group_warning_codes(own, removed);
   for (const WarningKind& kind : warning_kinds()) {
     const std::string name(kind.name);
     const auto count = std::ranges::count(of_cluster, name, &Warning::code) + std::ranges::count(of_group, kind.code);
     metrics
         .gauge("cairn_master_warnings", "Warnings of 'cairn status' that this master knows of",
                {{"code", name}, {"level", std::string(kind.level)}})
-        .set(static_cast<double>(count));
+        .set(count > 0 || own.leading ? static_cast<double>(count) : std::numeric_limits<double>::quiet_NaN());
   }
 }
 

@@ -11,8 +11,8 @@ namespace cairn {
 
 // The warnings about the group of masters that follow from one master's own status. Pure.
 std::vector<WarningCode> group_warning_codes(const MasterStatusReply& own, bool removed);
-// Exports every code, also with a count of 0.
-void update_warning_metrics(Metrics& metrics, const std::vector<Warning>& of_cluster,
-                            const std::vector<WarningCode>& of_group);
+// Only the leader exports counts of 0. A former leader's zeros would end the alerts during an election.
+void update_warning_metrics(Metrics& metrics, const std::vector<Warning>& of_cluster, const MasterStatusReply& own,
+                            bool removed);
 
 }  // namespace cairn

@@ -144,6 +144,11 @@ class Metrics(unittest.TestCase):
         self.assertEqual([], chart.of_kind("ServiceMonitor"))
         self.assertNotIn("CAIRN_MOUNT_HTTP", json.dumps(chart.objects))
 
+    def test_the_alert_rules_and_their_label_are_included(self):
+        chart = Rendered(values={"metrics": {"serviceMonitor": True, "alerts": True}})
+        self.assertEqual(yaml.safe_load((CHART / "files/alerts.yml").read_text()), chart.of_kind("PrometheusRule")[0]["spec"])
+        self.assertIn("cairn", [rule["targetLabel"] for rule in chart.of_kind("ServiceMonitor")[0]["spec"]["endpoints"][0]["relabelings"]])
+
     def test_the_monitor_selects_the_services_of_servers_and_mounts(self):
         chart = Rendered(values={"metrics": {"mounts": True, "mountPort": 9500, "serviceMonitor": True, "serviceMonitorLabels": {"release": "p"}}})
         monitor, = chart.of_kind("ServiceMonitor")

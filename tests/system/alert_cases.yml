@@ -70,6 +70,36 @@ tests:
                 gives the remedy
       - {alertname: CairnCertificateNeedsRenewal, eval_time: 10m, exp_alerts: []}
 
+  - name: each warning raises one alert, also across an election and on a follower
+    interval: 1m
+    input_series:
+      - {series: 'cairn_master_warnings{job="a", pod="0", code="cannot_write", level="critical"}', values: 1x13 stale}
+      - {series: 'cairn_master_warnings{job="a", pod="1", code="cannot_write", level="critical"}', values: _x15 1x5}
+      - {series: 'cairn_master_warnings{job="a", pod="2", code="master_disk_nearly_full", level="warning"}', values: 1x20}
+      - {series: 'cairn_master_warnings{job="b", code="chunks_under_goal", level="warning"}', values: 1x20}
+      - {series: 'cairn_master_warnings{job="b", code="cannot_write", level="critical"}', values: 1x15 0x5}
+    promql_expr_test:
+      - expr: count by (alertname, job, code) (ALERTS{job!="", alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - {labels: '{alertname="CairnCritical", job="a", code="cannot_write"}', value: 1}
+          - {labels: '{alertname="CairnWarning", job="a", code="master_disk_nearly_full"}', value: 1}
+
+  - name: servers are recognized in jobs of any name, and other programs are not
+    interval: 1m
+    input_series:
+      - {series: 'up{job="storage-master", instance="1", cairn="master"}', values: 0x10}
+      - {series: 'up{job="pods", instance="2"}', values: 1 0x9}
+      - {series: 'cairn_build_info{job="pods", instance="2"}', values: 1 stale}
+      - {series: 'up{job="pods", instance="3"}', values: 1 0x9}
+    promql_expr_test:
+      - expr: count by (alertname, job, instance) (ALERTS{job!="", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="CairnNoLeader", job="storage-master"}', value: 1}
+          - {labels: '{alertname="CairnServerDown", job="storage-master", instance="1"}', value: 1}
+          - {labels: '{alertname="CairnServerDown", job="pods", instance="2"}', value: 1}
+
   - name: no master at all
     interval: 1m
     promql_expr_test:

@@ -24,6 +24,7 @@ from support.tree_tools import read, write
 from support.upkeep import use_directories
 
 MONITORING = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "monitoring")
+CAUSED_BY_THE_TEST_MACHINE = {"disk_shared", "master_disk_nearly_full", "chunkserver_nearly_full"}
 
 
 def prometheus():
@@ -74,7 +75,9 @@ class Prometheus:
         return self.ask("query", query=query)["result"]
 
     def alerts(self):
-        return {alert["labels"]["alertname"] for alert in self.ask("alerts")["alerts"] if alert["state"] == "firing"}
+        """The names of the firing alerts, or their codes if they have one."""
+        firing = [alert["labels"] for alert in self.ask("alerts")["alerts"] if alert["state"] == "firing"]
+        return {labels.get("code", labels["alertname"]) for labels in firing} - CAUSED_BY_THE_TEST_MACHINE
 
     def ready(self):
         with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{self.address}/-/ready", timeout=PATIENCE) as answer:
@@ -128,7 +131,7 @@ def what_the_cluster_says_is_understood(cluster):
             mount.kill()
         wait_for("the alert about restarts", lambda: prom.alerts() == {"CairnMountRestarts"})
         cluster.kill("chunkserver-2")
-        wait_for("its alerts", lambda: {"CairnChunkserverSilent", "CairnServerDown"} <= prom.alerts())
+        wait_for("its alerts", lambda: {"CairnChunkserverSilent", "CairnServerDown", "too_few_chunkservers"} <= prom.alerts())
         cluster.signal("master", signal.SIGKILL)
         wait_for("that there is no leader", lambda: "CairnNoLeader" in prom.alerts())
     finally:
@@ -288,7 +291,7 @@ def each_alert_ends_when_what_the_manual_says_is_done(cluster):
         shutil.rmtree(f"{mnt}/single")
         lost = [lose(name) for name in ("chunkserver-2", "chunkserver-3")]
         wait_for("them to be removed", lambda: all(known not in servers().values() or removed(known) for known in lost))
-        comes("CairnSingleCopies")
+        comes("CairnSingleCopies", "cannot_write")
         cluster.start("chunkserver-2")
         comes("CairnUnderGoal")
         cluster.start("chunkserver-3")

@@ -28,7 +28,9 @@ def a_full_disk_is_no_healthy_one(cluster):
         os.fsync(f.fileno())
     wait_for("a warning", lambda: "is full and gets no new chunks" in status(cluster)[1])
     wait_for("its consequence", lambda: "NEW DATA CANNOT BE WRITTEN" in status(cluster)[1])
-    assert status(cluster)[0] == 3
+    assert status(cluster)[0] == 3 and "[cannot_write, critical]" in status(cluster)[1]
+    found = cluster.status()
+    assert found["health"]["level"] == "critical" and "cannot_write" in [warning["code"] for warning in found["coded_warnings"]], found
     os.unlink(path)
     wait_for("room, and no warning", lambda: " full" not in status(cluster)[1])
 

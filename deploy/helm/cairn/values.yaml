@@ -78,4 +78,5 @@ metrics:
   mounts: false  # true: each node's mount serves its metrics, as the servers always do
   mountPort: 9421
   serviceMonitor: false     # true: create one for the Prometheus Operator
+  alerts: false             # true: create a PrometheusRule, with the same labels; one serves all releases
   serviceMonitorLabels: {}  # those that your Prometheus selects, such as {release: prometheus}

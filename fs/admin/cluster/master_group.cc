@@ -294,6 +294,8 @@ std::vector<Warning> SeenGroup::warnings() const {
     out.push_back(make_warning(
         WarningCode::kNoLeader, fmt::format("no master leads; {} of {} answer, {} are needed", there, all, needed),
         there < needed ? "start the others. If they are lost for good: cairn master recover" : ""));
+  } else if (!leader) {
+    out.push_back(make_warning(WarningCode::kNoLeader, "no master leads"));
   } else if (has_no_spare_voter(there, all)) {
     out.push_back(
         make_warning(WarningCode::kNoSpareMaster,

@@ -92,6 +92,7 @@ class ClusterChecks {
     begin("certificates");
     add("no_access", true, {"this command has no access to the cluster, so only this machine was checked"},
         error.context);
+    diagnosis_.findings.back().code = make_warning(WarningCode::kNoAccess, {}).code;
     report_expiry(seen_.status.certificates, seen_.stored_certificates, {}, seen_.now, diagnosis_);
   }
 

@@ -2,16 +2,20 @@
 import { isOld } from "./api.js";
 import { chart } from "./chart.js";
 import { doctorCard } from "./doctor.js";
-import { bar, card, choice, h, loaded, table } from "./dom.js";
+import { badge, bar, card, choice, h, loaded, table } from "./dom.js";
 import { eventsCard } from "./events.js";
 import { bytes, count, counted, duration, microseconds, rate, shortAddress } from "./format.js";
 import { survival } from "./survival.js";
 
 let range = "hour";
 
-function healthBanner({ health, warnings }) {
+function warningItem({ code, level, text, remedy }) {
+  return h("li", {}, badge(level, code), " ", shortAddress(text), h("br", {}), h("small", {}, shortAddress(remedy)));
+}
+
+function healthBanner({ health, coded_warnings: warnings }) {
   return h("section", { class: `banner ${health.level}` }, h("h1", {}, health.summary), health.advice && h("p", {}, health.advice),
-    warnings.length > 0 && h("ul", {}, warnings.map((warning) => h("li", {}, shortAddress(warning)))));
+    warnings.length > 0 && h("ul", {}, warnings.map(warningItem)));
 }
 
 function figure(label, value, ...details) {

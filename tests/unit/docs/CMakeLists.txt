@@ -1,5 +1,5 @@
 cairn_script_test(NAME reference_tables_test SCRIPT reference_tables_test.py LABELS source
-  READS chunkserver common deploy/monitoring docs fs master tests/system/CMakeLists.txt)
+  READS chunkserver common deploy/helm deploy/monitoring docs fs master tests/system/CMakeLists.txt)
 cairn_script_test(NAME phrases_test SCRIPT phrases_test.py READS tests/style)
 cairn_script_test(NAME links_test SCRIPT links_test.py LABELS source
   READS CHANGELOG.md CONTRIBUTING.md README.md SECURITY.md bench chunkserver common deploy docs fs master)

@@ -1,4 +1,4 @@
-"""The manual's tables of metrics, alerts, log events, RPC methods, log commands, records and system tests match the code."""
+"""The manual's tables of metrics, alerts, warnings, log events, RPC methods, log commands, records and system tests match the code."""
 
 import os
 import re
@@ -49,6 +49,20 @@ class ReferenceTables(unittest.TestCase):
         metrics = {re.match(r"\w+", rule)[0]: set(re.findall(r"\b(?:cairn_\w+|up)\b(?:{.*?})?", rule.split("labels:")[0]))
                    for rule in rules.split("- alert: ")[1:]}
         self.assertEqual(metrics, {names(row[0])[0]: set(names(row[3])) for row in table})
+
+    def test_warnings(self):
+        """Each code is documented and used. The general alerts omit only codes that have their own."""
+        kinds = re.findall(r'{(WarningCode::\w+),\s+"(\w+)",\s+(\w+)', (SOURCE / "common/proto/warnings.cc").read_text())
+        table = rows("warnings.md", "# Warnings")[1:]
+        self.assertCountEqual([(name, "critical" if level == "kCritical" else "warning") for _, name, level in kinds],
+                              [(*names(row[0]), row[1]) for row in table])
+        uses = re.findall(r"WarningCode::\w+", code())
+        self.assertEqual([], [name for enumerator, name, _ in kinds if uses.count(enumerator) < 2])
+        rules = (SOURCE / "deploy/monitoring/alerts.yml").read_text()
+        own = {names(row[0])[0]: alert for row in table for alert in names(row[3])}
+        self.assertCountEqual(set(own) - {"no_leader"}, "|".join(re.findall(r'code!~"(.*?)"', rules)).split("|"))
+        self.assertLessEqual(set(own.values()), set(re.findall(r"alert: (\w+)", rules)))
+        self.assertEqual(rules, (SOURCE / "deploy/helm/cairn/files/alerts.yml").read_text(), "copy the rules into the chart")
 
     def test_log_events(self):
         """Each documented event exists, and each warning and error is documented."""

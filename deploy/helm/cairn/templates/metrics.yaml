@@ -11,6 +11,10 @@ spec:
   selector: {{- include "cairn.labels" (list $ "mount") | nindent 4 }}
   ports: [{name: metrics, port: {{ . }}}]
 {{- end }}
+{{- $labels := include "cairn.labels" (list $ "metrics") | fromYaml }}
+{{- range $key, $value := (.Values.metrics).serviceMonitorLabels }}
+{{- $_ := set $labels $key (include "cairn.text" $value) }}
+{{- end }}
 {{- if (.Values.metrics).serviceMonitor }}
 {{- if not $parts }}
 {{- fail "metrics.serviceMonitor has nothing to scrape: set metrics.mounts=true" }}
@@ -21,10 +25,6 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ .Release.Name }}
-  {{- $labels := include "cairn.labels" (list $ "metrics") | fromYaml }}
-  {{- range $key, $value := .Values.metrics.serviceMonitorLabels }}
-  {{- $_ := set $labels $key (include "cairn.text" $value) }}
-  {{- end }}
   labels: {{ toJson $labels }}
 spec:
   selector:
@@ -32,5 +32,16 @@ spec:
     matchExpressions: [{key: app.kubernetes.io/component, operator: In, values: {{ toJson $parts }}}]
   endpoints:
   - port: metrics
-    relabelings: [{action: replace, sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: node}]
+    relabelings:
+    - {action: replace, sourceLabels: [__meta_kubernetes_pod_node_name], targetLabel: node}
+    - {action: replace, sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_component], targetLabel: cairn}
+{{- end }}
+{{- if (.Values.metrics).alerts }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ .Release.Name }}
+  labels: {{ toJson $labels }}
+spec: {{- .Files.Get "files/alerts.yml" | nindent 2 }}
 {{- end }}

@@ -13,6 +13,7 @@ cairn_test(master_service_test
     recalls_test.cc
     status_pages_test.cc
     waiting_master_test.cc
+    warning_codes_test.cc
   DEPS cairn::master_service)
 
 cairn_script_test(NAME master_program_test SCRIPT program_test.py LABELS asan NEEDS cairn-master READS deploy/config)

@@ -68,6 +68,13 @@ TEST_F(Doctor, ASmallClockOffsetCountsAlthoughOneServerAnswersSlowly) {
   EXPECT_EQ(diagnosis_.findings[0].text, "the clock of this machine is 300 ms behind the others");
 }
 
+TEST_F(Doctor, AWarningKeepsItsCodeAndRemedy) {
+  seen_.status.warnings = {make_warning(WarningCode::kCannotWrite, "full", "add disks")};
+  ASSERT_EQ(findings(), Checks{"status!"});
+  EXPECT_EQ(diagnosis_.findings[0].code, "cannot_write");
+  EXPECT_EQ(diagnosis_.findings[0].remedy, "add disks");
+}
+
 TEST_F(Doctor, DomainsCountInsteadOfMachines) {
   seen_.servers[1].domain = seen_.servers[3].domain = "rack1";
   seen_.servers[5].domain = "rack2";
