@@ -7,10 +7,12 @@ cairn_library(random_workload
     damaged_block.cc
     faults/cluster_faults.cc
     faults/group_faults.cc
+    faults/healing.cc
     faults/late_return.cc
     faults/master_states.cc
     faults/old_server_disk.cc
     faults/outages.cc
+    faults/passing_trouble.cc
     faults/table_damage.cc
     file_model.cc
     kernel_history.cc

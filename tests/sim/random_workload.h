@@ -53,10 +53,15 @@ enum Fault : uint32_t {
   kTables = 1 << 21,  // a bit changes in the tables of a chunkserver or follower
   // A chunkserver's disk returns to an earlier state. No other fault begins until its chunks are repaired.
   kOldServerDisk = 1 << 22,
+  // In a third of the seeds. No other fault begins until the programs work again.
+  kShortage = 1 << 23,  // the disk calls of a master or chunkserver fail with EMFILE or ENOMEM
+  kHang = 1 << 24,      // a chunkserver's disk hangs, and then goes on
+  kFirewall = 1 << 25,  // a chunkserver can call, but cannot be called
 };
+inline constexpr uint32_t kPassingTrouble = kShortage | kHang | kFirewall;
 inline constexpr uint32_t kKindsOfFaults = 11;  // all except for kRough and those that need several masters
 inline constexpr uint32_t kKindsOfGroup = 7;
-inline constexpr uint32_t kAllFaults = (1u << 23) - 1;
+inline constexpr uint32_t kAllFaults = (1U << 26) - 1;
 uint32_t default_faults();
 // For example "kill-server,pause". Returns false if a name is unknown.
 bool parse_faults(std::string_view text, uint32_t& faults);

@@ -6,6 +6,8 @@
 #include <iterator>
 #include <utility>
 
+#include "tests/sim/faults/healing.h"
+
 namespace cairn {
 
 namespace {
@@ -15,9 +17,12 @@ constexpr size_t kNames = 5;
 constexpr uint32_t kAddedOperations = 15;              // of each worker
 constexpr Duration kBound = std::chrono::seconds(75);  // request_timeout, plus the possible cost of a stall
 constexpr std::string_view kNameOfFault[] = {
-    "kill-server", "kill-master", "kill-mount",  "power-server", "power-master", "power-all", "partition",      "reset",
-    "pause",       "full",        "rot",         "rough",        "transfer",     "members",   "isolate",        "wall",
-    "kill-most",   "stop-master", "master-disk", "lookups",      "late-return",  "tables",    "old-server-disk"};
+    "kill-server", "kill-master", "kill-mount",      "power-server", "power-master",
+    "power-all",   "partition",   "reset",           "pause",        "full",
+    "rot",         "rough",       "transfer",        "members",      "isolate",
+    "wall",        "kill-most",   "stop-master",     "master-disk",  "lookups",
+    "late-return", "tables",      "old-server-disk", "shortage",     "hang",
+    "firewall"};
 }  // namespace
 
 size_t masters_of(uint64_t seed) {
@@ -187,7 +192,7 @@ void WorkloadRun::abandon(size_t mount) {
 }
 
 void WorkloadRun::watch_bounds() {
-  faults_.tables().tend();
+  faults_.tend();
   if (!cluster_.fatal().empty()) fail(cluster_.fatal());
   const std::string wrong = group() && !failed() ? states_.compare(faults_.tables().node()) : "";
   if (!wrong.empty()) fail(wrong);
@@ -264,6 +269,8 @@ std::string WorkloadRun::at_end() {
   for (size_t mount = cluster_.mounts(); mount-- > 0;) {
     if (!do_on(mount, "resolving", [this, mount](FileSystem& fs) { return resolve_all(fs, mount); })) return failure_;
   }
+  expect_healing(faults_.outages());
+  if (failed()) return failure_;
   if (random_->chance(1, 2) && (options_.faults & kPowerAll) != 0) {
     tell("power cut of everything at the end");
     faults_.cut_all_power();

@@ -31,6 +31,7 @@ SimClusterOptions cluster_for_faults(uint64_t seed, const WorkloadOptions& optio
   cluster.master.state.open_kv = cluster.server.store.open_kv = open_damageable_store;
   cluster.client.names_local = options.names;
   cluster.server.store.hard_disk = has_hard_disks(seed);
+  cluster.server.store.watched = has_passing_trouble(seed, options.faults);
   if (seed % 3 == 0) cluster.client.disk_cache = {.folder = "/cache", .bytes = kDiskCacheBytesMin};
   if (seed % 2 == 0) cluster.master.chunks.audit_period_ms = 5000;
   if (options.copies) cluster.client.clone_min_bytes = 1;  // most files are smaller than the default
@@ -59,8 +60,9 @@ void ClusterFaults::begin_next() {
   const TimePoint now = outages_.now();
   if (now < outages_.calm_at() + (options.rough ? Duration::zero() : quiet_time_)) return;
   if (tables_.node() != nullptr || (!options.rough && outages_.dead_sessions().need_calm(now))) return;
-  if (old_disk_.is_being_repaired()) return;
+  if (old_disk_.is_being_repaired() || trouble_.lasts()) return;
   quiet_time_ = 2s + some_time(random_, 4s);
+  if (trouble_.maybe_begin()) return;
   const OldServerDisk::Step step = old_disk_.take_step();
   if (step == OldServerDisk::Step::kSaved) {
     outages_.stay_calm_until(now);
@@ -78,10 +80,15 @@ void ClusterFaults::begin_next() {
   if ((options.kinds & kind) != 0) begin(kind);
 }
 
+void ClusterFaults::tend() {
+  tables_.tend();
+  trouble_.tend();
+}
+
 bool ClusterFaults::finish() {
   const FaultOptions& options = outages_.options();
   old_disk_.wait_for_repair();
-  while (tables_.node() != nullptr) {
+  while (tables_.node() != nullptr || trouble_.lasts()) {
     if (!run_.run_for(1s)) return false;
   }
   // Repair may put two parts on one server, which is one fault too many beside rot.

@@ -1,13 +1,14 @@
 // ClusterFaults draws the faults of one simulated cluster, of all kinds in random_workload.h. Without kRough, there is
 // one at a time, with a pause to recover.
 //
-// One thread. The run must call outages().run_due() and tables().tend() regularly.
+// One thread. The run must call outages().run_due() and tend() regularly.
 #pragma once
 
 #include <cstdint>
 
 #include "tests/sim/faults/group_faults.h"
 #include "tests/sim/faults/old_server_disk.h"
+#include "tests/sim/faults/passing_trouble.h"
 #include "tests/sim/faults/table_damage.h"
 
 namespace cairn {
@@ -28,6 +29,8 @@ class ClusterFaults {
   // Ends all faults. Waits until the cluster is ready, and its group is complete.
   void recover();
 
+  // Watches the faults that last until the cluster has recovered from them.
+  void tend();
   void cut_all_power();
   // `after`: for the message of a failure.
   bool wait_until_ready(const std::string& after);
@@ -55,6 +58,7 @@ class ClusterFaults {
   GroupFaults group_{outages_};
   TableDamage tables_{outages_, group_};
   OldServerDisk old_disk_{outages_};
+  PassingTrouble trouble_{outages_, group_};
   Duration quiet_time_ = std::chrono::seconds(1);  // after a fault
   TimePoint full_until_{};
 };

@@ -94,7 +94,8 @@ bool TableDamage::tend_server(ChunkServer& server) {
 void TableDamage::tend() {
   if (node_ == nullptr) return;
   const std::optional<size_t> master = outages_.master_of(*node_);
-  if (master ? tend_master(*master) : tend_server(*cluster_.chunk_server(outages_.bad_server()))) {
+  ChunkServer* server = cluster_.chunk_server(outages_.bad_server());
+  if (master ? tend_master(*master) : server != nullptr && tend_server(*server)) {
     run_.tell("repaired: " + node_->name());
     outages_.stay_calm_until(outages_.now());
     node_ = nullptr;

@@ -28,7 +28,7 @@ SiteFaults::SiteFaults(SimSite& site, Random& random, FaultedRun& run, FaultOpti
 // In events, so that faults also heal while the test waits for one of its calls.
 void SiteFaults::tend() {
   cluster_faults_.outages().run_due();
-  cluster_faults_.tables().tend();
+  cluster_faults_.tend();
   simulator_.after(kTendEvery, [this] { tend(); });
 }
 

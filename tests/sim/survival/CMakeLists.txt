@@ -9,6 +9,7 @@ cairn_library(survival_sim
     promises.cc
     scene.cc
     survival_run.cc
+    trouble.cc
     user_files.cc
     watched_store.cc
   DEPS cairn::random_workload)

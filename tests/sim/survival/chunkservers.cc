@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <utility>
 
+#include "chunkserver/servers_by_label.h"
 #include "common/base/log.h"
 
 namespace cairn::survival {
@@ -13,7 +14,6 @@ namespace {
 constexpr uint64_t kDirectoryBytes = 8ull << 30;
 // The masters' patience, and the time that a last heartbeat may have been under way.
 constexpr Duration kDiscovery = std::chrono::milliseconds(ChunkOptions{}.server_dead_ms + 100);
-constexpr Duration kUntilGivenUp = std::chrono::milliseconds(1200);  // more than a heartbeat
 
 // A node of the simulator, on a machine that other nodes may share.
 class OnMachine final : public World {
@@ -37,35 +37,35 @@ class OnMachine final : public World {
 
 struct Process {
   Process(World& node, std::string boot_id, ChunkServerSettings settings)
-      : world(node, std::move(boot_id)), server(world, std::move(settings)), tasks(node.executor(), node.clock()) {
+      : world(node, std::move(boot_id)),
+        servers(world, {std::move(settings)}, "", nullptr),
+        tasks(node.executor(), node.clock()) {
     tasks.spawn(start());
   }
   Task<void> start() {
-    const Result<void> started = co_await server.start();
+    const Result<void> started = co_await servers.start();
     if (!started) log_warning("sim.server_failed", "error={}", quoted(started.error().message()));
     serves = started.has_value();
   }
   Task<void> stop() {
     if (std::exchange(stopping, true)) co_return;
-    co_await server.stop();
+    co_await servers.stop();
     serves = false;
   }
-  // Reads from a disk, as the scrubber would sooner or later. Like ServersByLabel, stops a server without disks.
-  Task<void> use_disks() {
-    (void)co_await server.store().list({}, 1);
-    const Result<void> slept = co_await tasks.sleep_for(kUntilGivenUp);
-    if (slept && serves && server.store().failed()) co_await stop();
+  // Reads from a disk, as the scrubber would sooner or later.
+  Task<void> use_disks() const {
+    if (ChunkServer* server = servers.server()) (void)co_await server->store().list({}, 1);
   }
 
   OnMachine world;
-  ChunkServer server;
+  ServersByLabel servers;
   bool serves = false, stopping = false;
   TaskGroup tasks;
 };
 
 Process* serving(SimNode& node) {
   Process* process = node.running() ? node.program<Process>() : nullptr;
-  return process && process->serves ? process : nullptr;
+  return process && process->serves && process->servers.server() ? process : nullptr;
 }
 
 }  // namespace
@@ -122,6 +122,7 @@ void Chunkservers::start(size_t number) {
     settings.masters.push_back(to_string(master));
   if (server.has_label) settings.labels = {kLabel};
   settings.store.open_kv = open_watched_store;
+  settings.store.watched = true;
   const std::string boot_id = fmt::format("machine{}-boot-{}", server.machine, boots_[server.machine]);
   server.node->start([=](World& node) { return std::make_shared<Process>(node, boot_id, settings); });
 }
@@ -241,7 +242,7 @@ Numbers Chunkservers::running() const {
 
 bool Chunkservers::has_registered(const Server& server) {
   const Process* process = serving(*server.node);
-  return process && process->server.reported_to() > 0;
+  return process && process->servers.server()->reported_to() > 0;
 }
 
 bool Chunkservers::have_all_registered() const {
@@ -262,6 +263,14 @@ std::vector<Place> Chunkservers::places(const Numbers& numbers) const {
     for (const Directory& directory : servers_[number].directories) {
       if (directory.configured) found.push_back(place(number, directory));
     }
+  }
+  return found;
+}
+
+std::vector<MemoryDisk*> Chunkservers::filesystems(const Place& place) const {
+  std::vector<MemoryDisk*> found;
+  for (const Directory& directory : servers_[place.server].directories) {
+    if (directory.disk == place.disk) found.push_back(&directory.memory);
   }
   return found;
 }

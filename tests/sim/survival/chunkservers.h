@@ -62,6 +62,8 @@ class Chunkservers {
   std::string address(size_t number) const;
   // All their data directories, whether they can be read or not.
   std::vector<Place> places(const Numbers& numbers) const;
+  SimNode& node(size_t number) const { return *servers_[number].node; }
+  std::vector<MemoryDisk*> filesystems(const Place& place) const;  // one for each data directory
   std::set<size_t> pulled_disks() const;
   // Grows whenever a disk gains or loses a chunk.
   uint64_t changes() const { return changes_; }

@@ -5,6 +5,7 @@
 #include <fmt/ranges.h>
 #include <map>
 
+#include "tests/sim/faults/healing.h"
 #include "tests/sim/survival/promises.h"
 
 namespace cairn::survival {
@@ -45,6 +46,12 @@ const PlacedChunk* broken_by(const Loss& stop, const std::vector<PlacedChunk>& c
   const auto found =
       std::ranges::find_if(chunks, [&](const PlacedChunk& one) { return one.is_readable() && !one.survives(stop); });
   return found == chunks.end() ? nullptr : &*found;
+}
+
+std::vector<Place> takers_of(const Scene& scene) {
+  std::vector<Place> takers = scene.servers.readable();
+  std::erase_if(takers, [&scene](const Place& place) { return scene.servers.is_draining(place.server); });
+  return takers;
 }
 
 }  // namespace
@@ -90,7 +97,7 @@ std::vector<Claims::Claim> Claims::claims_in(const Survival& survival) {
 }
 
 // Repair goes on while the question is under way, so a claim may be true of the moment before or after it.
-std::vector<Claims::Claim> Claims::check(const Numbers& without) {
+std::vector<Claims::Claim> Claims::check(const Numbers& without, const Loss& away) {
   if (!scene_.cluster.leading_master()) return {};
   const std::vector<PlacedChunk> stored = scene_.stored_chunks();
   StatusRequest request{.sessions_max = 1};
@@ -108,7 +115,7 @@ std::vector<Claims::Claim> Claims::check(const Numbers& without) {
   scene_.count(!without.empty()     ? "answers: judged, without some chunkservers"
                : survival.repairing ? "answers: judged, during repair"
                                     : "answers: judged, others");
-  std::erase_if(*places, [&](const Place& place) { return without.contains(place.server); });
+  std::erase_if(*places, [&](const Place& place) { return without.contains(place.server) || away.hits(place); });
   const std::vector<PlacedChunk> before = only_in(*places, stored);
   std::vector<Claim> claims = claims_in(survival);
   for (const Claim& claim : claims) {
@@ -125,6 +132,10 @@ std::vector<Claims::Claim> Claims::check(const Numbers& without) {
 
 void Claims::check_status(const Numbers& without) {
   check(without);
+}
+
+void Claims::check_status_during(const Loss& away) {
+  check({}, away);
 }
 
 std::optional<Loss> Claims::draw_claimed_loss() {
@@ -182,8 +193,7 @@ bool Claims::allows_stop(const Numbers& stopping) {
 
 std::string Claims::compare_exactly(const Survival& survival, const std::vector<PlacedChunk>& chunks) {
   const std::vector<Place> places = scene_.servers.readable();
-  std::vector<Place> takers = places;
-  std::erase_if(takers, [this](const Place& place) { return scene_.servers.is_draining(place.server); });
+  const std::vector<Place> takers = takers_of(scene_);
   std::vector<Unit> units = {{Unit::kDisk}, {Unit::kServer}, {Unit::kMachine}};
   for (size_t level = 1; level <= kLevelsMax; ++level) {
     if (is_listed(level, places)) units.push_back({Unit::kDomain, level});
@@ -223,7 +233,11 @@ std::string Claims::compare_calm() {
   if (!status) return "the status fails: " + status.error().message();
   const Survival survival = status->survival.value_or(Survival());
   if (!survival.known) return "the answer is not known: " + survival.unknown_because;
-  return compare_exactly(survival, scene_.chunks());
+  const std::vector<PlacedChunk> chunks = scene_.chunks();
+  const std::string difference = compare_exactly(survival, chunks);
+  if (!difference.empty()) return difference;
+  const std::vector<Place> places = scene_.servers.readable();
+  return find_unhealed(scene_.cluster, *status, places.size(), explained_warnings(chunks, places, takers_of(scene_)));
 }
 
 Loss loss_of(const Numbers& servers) {

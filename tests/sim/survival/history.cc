@@ -4,6 +4,8 @@
 #include <array>
 #include <fmt/format.h>
 
+#include "tests/sim/survival/trouble.h"
+
 namespace cairn::survival {
 
 namespace {
@@ -17,13 +19,14 @@ constexpr Duration kElectionMax = 60s;
 
 void History::step() {
   using Step = void (History::*)();
-  static constexpr std::array<std::pair<Step, uint64_t>, 14> kSteps = {{
+  static constexpr std::array<std::pair<Step, uint64_t>, 15> kSteps = {{
       {&History::try_claimed_loss, 5},
       {&History::try_stop, 3},
       {&History::stop_server, 1},
       {&History::crash_servers, 2},
       {&History::pull_disk, 2},
       {&History::lose_server, 1},
+      {&History::have_trouble, 2},
       {&History::elect, 2},
       {&History::add_disk, 1},
       {&History::add_server, 1},
@@ -224,6 +227,15 @@ void History::lose_server() {
   const size_t server = *servers.begin();
   scene_.servers.destroy(server);
   later(fmt::format("server{} may be removed", server), [this, server] { remove(server); });
+}
+
+void History::have_trouble() {
+  go_through_trouble(scene_, claims_, [this] {
+    if (scene_.random->chance(1, 2)) return write_file();
+    const Result<void> read = scene_.files.read(scene_.files_that_survive(loss_of({})));
+    // Reads may fail, but no data is damaged.
+    if (read.failed_with(ErrorCode::kCorrupt)) scene_.fail("during the trouble: " + read.error().message());
+  });
 }
 
 void History::elect() {

@@ -30,6 +30,7 @@ class History {
   void crash_servers();
   void pull_disk();
   void lose_server();
+  void have_trouble();
   void elect();
   void add_disk();
   void add_server();

@@ -95,4 +95,24 @@ int promised_losses(Goal goal, Unit unit, std::span<const Place> takers) {
   return code_of(goal) ? promised_for_parts(goal, unit, takers) : promised_for_copies(goal, unit, takers);
 }
 
+std::set<WarningCode> explained_warnings(std::span<const PlacedChunk> chunks, std::span<const Place> places,
+                                         std::span<const Place> takers) {
+  using enum WarningCode;
+  std::set<WarningCode> codes;
+  if (has_unnamed(places)) codes.insert(kChunkserverWithoutDomain);
+  if (shares_disks(places)) codes.insert(kDiskShared);
+  const int servers = count_units(takers, {Unit::kServer});
+  if (servers < 3) codes.insert({kTooFewChunkservers, kNoSpareChunkserver});
+  if (servers < 2) codes.insert({kCannotWrite, kChunksSingleCopy});
+  const bool parts_fit = needs_no_warning(kFourPlusTwo.number, takers) && !is_second_machine_drained(places, takers);
+  if (!parts_fit) codes.insert(kCodingBlocked);
+  for (const PlacedChunk& chunk : chunks) {
+    if (chunk.is_coded() && !parts_fit) codes.insert(kDataMisplaced);
+    if (allows_goal(chunk.goal, takers)) continue;
+    codes.insert({kChunksUnderGoal, kDataMisplaced});
+    if (chunk.is_coded()) codes.insert(kChunksSingleCopy);
+  }
+  return codes;
+}
+
 }  // namespace cairn::survival
