@@ -19,7 +19,7 @@ class TimeModel {
   void written() { written_ = true; }
   void forget() { *this = {}; }  // the time of a write may be lost
 
-  // Returns what is wrong with these times, or an empty string. `ordered`: no clock has been set.
+  // Returns what is wrong with these times, or an empty string. `ordered`: all come from one steady clock.
   std::string see(const Attributes& now, bool ordered) {
     const TimeModel before = std::exchange(*this, {});
     mtime_ = now.mtime;

@@ -233,7 +233,9 @@ Task<void> WorkloadRun::do_lookup(FileSystem& fs, Worker& worker, Slot& slot) {
   bool known = !object->directory && !object->unsure && may_use(*object, worker.mount);
   if (known && !may_be_lost(*object) && entry->attributes.size != object->model.current().size())
     fail(what + ": size " + std::to_string(entry->attributes.size) + ", " + object->model.describe(0));
-  if (!object->directory) check_times(what, *object, entry->attributes);
+  // A lookup does not wait for another mount's commit. The kernel may not use such attributes for stat.
+  const bool current = object->owner == worker.mount || entry->valid_for > Duration::zero();
+  if (!object->directory && current) check_times(what, *object, entry->attributes);
 }
 
 // ---- files
@@ -263,6 +265,7 @@ Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object
     co_await do_write(fs, worker, object);
   } else if (drawn < 70) {
     co_await do_read(fs, worker, object);
+    co_await do_stat(fs, worker.mount, object);
   } else if (drawn < 85) {
     co_await do_sync(fs, worker, object);
   } else if (drawn < 92) {
@@ -279,7 +282,7 @@ Task<void> WorkloadRun::on_file(FileSystem& fs, Worker& worker, ObjectPtr object
 // Even after an fsync, the time of a write may be lost with the session. Full disks lose it with the data.
 void WorkloadRun::check_times(const std::string& what, Object& object, const Attributes& attributes) {
   if (rough_ || object.unsure || object.frozen || may_be_full()) return object.times.forget();
-  const std::string wrong = object.times.see(attributes, !faults_.group().has_shifted_a_clock());
+  const std::string wrong = object.times.see(attributes, !group());  // the clocks of several masters differ
   if (!wrong.empty()) fail(what + ": " + wrong);
 }
 

@@ -86,7 +86,6 @@ void GroupFaults::shift_some_clock() {
   SimNode& node = outages_.any_node(true);
   const int64_t seconds = static_cast<int64_t>(random_.below(2 * kWallJumpMaxS)) - static_cast<int64_t>(kWallJumpMaxS);
   run_.tell(fmt::format("fault: wall {} {} s", node.name(), seconds));
-  has_shifted_a_clock_ = true;
   node.shift_wall(std::chrono::seconds(seconds));
 }
 

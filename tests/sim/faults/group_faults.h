@@ -25,7 +25,6 @@ class GroupFaults {
   bool masters_are_open() const;
   bool is_changing() const { return is_changing_; }  // its members
   TimePoint handed_over_at() const { return handed_over_at_; }
-  bool has_shifted_a_clock() const { return has_shifted_a_clock_; }
 
  private:
   void hand_over(size_t master);
@@ -41,7 +40,6 @@ class GroupFaults {
   Random& random_;
   FaultedRun& run_;
   bool is_changing_ = false;
-  bool has_shifted_a_clock_ = false;
   TimePoint handed_over_at_{};
   std::optional<SavedMaster> saved_;
 };
