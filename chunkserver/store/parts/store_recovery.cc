@@ -205,6 +205,9 @@ Result<void> recover_segments(Disk& disk, const KvStore& kv, uint32_t segment_bl
     if (!there) {
       if (segment.live_blocks > 0) found.missing.push_back(number);
       if (segment.live_blocks == 0) batch.erase(store_keys::segment(number));
+      // If the file is put back, its blocks must be counted again. Recovery cannot do that for shared ranges.
+      if (segment.live_blocks > 0 && segment.shared_ranges == 0 && std::exchange(segment.closed, false))
+        batch.put(store_keys::segment(number), segment.encode());
       found.recovered.insert(number);
     } else if (!segment.closed || segment.live_blocks == 0) {
       Result<SegmentRecord> now = recover_segment(disk, kv, path, number, segment, segment_blocks);

@@ -68,6 +68,20 @@ TEST_F(LostSegment, AFileThatIsPutBackServesItsChunksAgain) {
   EXPECT_TRUE(t_.read(kClone, 1, 0, kBytes));
 }
 
+TEST_F(LostSegment, AFileThatIsPutBackAfterTheRepairIsRemoved) {
+  t_.reopen();
+  put(kLater);
+  t_.close();
+  const std::string second = segment_path("/store/log", 2);
+  ASSERT_TRUE(t_.disk().rename(second, "/aside"));
+  t_.open();
+  put(kLater);
+  t_.world->wait_idle();
+  ASSERT_TRUE(t_.disk().rename("/aside", second));
+  t_.reopen();
+  EXPECT_FALSE(t_.disk().exists(second).value());
+}
+
 TEST_F(LostSegment, AShortenedOneWithHolesLosesOnlyTheChunksAtItsEnd) {
   ASSERT_TRUE(t_.remove(kA, 1));
   EXPECT_TRUE(reported_within(30s).empty());
