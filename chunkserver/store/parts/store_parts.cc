@@ -45,7 +45,7 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       merger(merge_space(options), numbers.next_body(), *kv, *merge_pool, world.clock(), space, health,
              [this] { reclaimer.kick(); }),
       purger(log, kv_reader, segments, batches, merger, health, *tasks),
-      remover(chunks, log, batches, flusher, purger, numbers, *tasks),
+      remover(chunks, log, batches, flusher, purger, numbers, health, *tasks),
       installer(chunks, runs, space, flusher, committer, remover, numbers, health, *tasks),
       cloner(chunks, log, kv_reader, runs, mover, segments, batches, space, numbers, health, *tasks),
       relatives(chunks, log, kv_reader, segments, reader, committer, space, *tasks),

@@ -28,6 +28,7 @@ Task<Result<void>> StoreRemover::remove_incoming(ChunkId id) {
   ChunkPtr copy = chunks_.incoming(id);
   if (!copy) co_return Result<void>{};
   Semaphore::Permit permit = co_await copy->commit_mutex.lock();
+  if (health_.failed()) co_return health_.usable();  // a failed batch may have recorded its blocks
   if (chunks_.incoming(id) != copy) co_return Result<void>{};
   // Its body is marked as doomed in the key-value store since its first batch.
   chunks_.remove(copy);
@@ -53,6 +54,7 @@ Task<Result<void>> StoreRemover::remove_now(ChunkId id, uint64_t up_to_version) 
   if (!found) co_return found.error();
   ChunkPtr chunk = std::move(*found);
   Semaphore::Permit permit = co_await chunk->commit_mutex.lock();
+  if (health_.failed()) co_return health_.usable();  // a failed batch may have recorded the chunk
   if (chunk->removed) co_return Result<void>{};
   if (chunk->lowest_version > up_to_version) co_return too_new_to_remove(*chunk, up_to_version);
   if (chunk->in_kv) {

@@ -19,13 +19,14 @@ namespace cairn {
 class StoreRemover {
  public:
   StoreRemover(ChunkTable& chunks, ValueLog& log, BatchQueue& batches, StoreFlusher& flusher, StorePurger& purger,
-               StoreNumbers& numbers, TaskGroup& tasks)
+               StoreNumbers& numbers, StoreHealth& health, TaskGroup& tasks)
       : chunks_(chunks),
         log_(log),
         batches_(batches),
         flusher_(flusher),
         purger_(purger),
         numbers_(numbers),
+        health_(health),
         tasks_(tasks) {}
 
   // As in ChunkStore.
@@ -48,6 +49,7 @@ class StoreRemover {
   StoreFlusher& flusher_;
   StorePurger& purger_;
   StoreNumbers& numbers_;
+  StoreHealth& health_;
   TaskGroup& tasks_;
 };
 

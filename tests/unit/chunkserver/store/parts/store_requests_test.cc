@@ -158,6 +158,27 @@ TEST_F(StoreInstallerTest, ACopyDoesNotReplaceAChunkWhoseVersionWasBumpedMeanwhi
   EXPECT_EQ(world->wait(parts->chunks.status(kA))->version, 3u);
 }
 
+TEST_F(StoreInstallerTest, RemovalsThatWaitForAFailingBatchFailToo) {
+  ASSERT_TRUE(world->wait(parts->installer.begin(kB, 1, 0, {})));
+  ASSERT_TRUE(write(kA, 1, 0, std::string(64 * kKiB, 'a')));
+  ASSERT_TRUE(write(kB, 1, 0, std::string(64 * kKiB, 'b')));
+  world->hold_pool("store-commit");
+  Pending chunk_commit(*world, parts->committer.commit(parts->chunks.cached(kA)));
+  Pending copy_commit(*world, parts->committer.commit(parts->chunks.incoming(kB)));
+  world->wait_idle();
+  Pending removed(*world, parts->remover.remove(kA, 1));
+  Pending abandoned(*world, parts->installer.abandon(kB, 1));
+  world->wait_idle();
+  disk.fail_after(0);
+  world->hold_pool("");
+  world->release();
+  world->wait_idle();
+  ASSERT_TRUE(removed.done() && abandoned.done());
+  EXPECT_TRUE(removed->failed_with(ErrorCode::kIo));
+  EXPECT_TRUE(abandoned->failed_with(ErrorCode::kIo));
+  EXPECT_EQ(parts->log.unpunched_bytes() + parts->log.dead_bytes(), 0U);
+}
+
 TEST_F(StoreInstallerTest, AnOutdatedCopyDoesNotStopWritesOfTheBumpedVersion) {
   write_and_sync(kA, "data");
   ASSERT_TRUE(world->wait(parts->installer.begin(kA, 1, 1, {})));
