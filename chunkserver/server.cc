@@ -20,6 +20,7 @@
 #include "common/base/check.h"
 #include "common/base/log.h"
 #include "common/examine/examiner.h"
+#include "common/proto/disk_state.h"
 #include "common/rpc/rpc.h"
 #include "common/runtime/shortage.h"
 
@@ -51,7 +52,7 @@ Result<StoreIdentity> find_identity(Disk& disk, const std::vector<std::string>& 
 std::vector<std::string> working_folders(ChunkStore& store) {
   std::vector<std::string> folders;
   for (const DiskReport& disk : store.disk_reports()) {
-    if (disk.state != "failed") folders.push_back(disk.folder);
+    if (disk_state(disk) != DiskState::kFailed) folders.push_back(disk.folder);
   }
   return folders;
 }

@@ -8,6 +8,7 @@
 #include "chunkserver/store/identity.h"
 #include "chunkserver/store/index_age.h"
 #include "common/base/log.h"
+#include "common/proto/disk_state.h"
 #include "common/runtime/backoff.h"
 
 namespace cairn {
@@ -232,7 +233,7 @@ Task<Result<std::string>> ServersByLabel::find_usable(Part& part, BlockingPool& 
   for (const DiskReport& report : store.disk_reports()) {
     if (part.probation.has_passed(report.folder)) co_return report.folder;
     const bool waits = part.probation.contains(report.folder) || world_.clock().now() < part.not_before[report.folder];
-    if (report.state == "failed" && !waits) away.insert(report.folder);
+    if (disk_state(report) == DiskState::kFailed && !waits) away.insert(report.folder);
   }
   if (away.empty()) co_return Error(ErrorCode::kNotFound);
   std::set<uint64_t> in_use;
