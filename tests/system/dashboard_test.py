@@ -254,6 +254,7 @@ def the_page_shows_and_changes_the_cluster(cluster):
         cluster.kill("chunkserver-1")
         cluster.kill(cluster.leader())
         page.shows("Start the chunkserver that is down")
+        page.shows("chunkserver_down")
         page.shows("2 of 3 masters up")
         events = cairn("events", "--master", cluster.masters())
         assert re.search(r"(?s)turned rebalancing off.* was elected in term .*complete since", events), events
