@@ -115,6 +115,8 @@ cairn_seeds_test(sim_seeds PROGRAM cairn_sim SEED 1 COUNT 100 LONG 200 ARGS --ma
 cairn_seeds_test(sim_copies PROGRAM cairn_sim SEED 3001 COUNT 20 LONG 20 ARGS --copies)
 # With one, three and five masters.
 cairn_seeds_test(sim_masters_seeds PROGRAM cairn_sim SEED 1001 COUNT 70 LONG 130)
+# Only trouble that passes.
+cairn_seeds_test(sim_trouble_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 ARGS --masters 1 --faults shortage,hang,firewall,rough)
 # Only damaged tables.
 cairn_seeds_test(sim_tables_seeds PROGRAM cairn_sim SEED 1 COUNT 20 ARGS --faults tables)
 # A copy is finished while its previous version is being deleted.

@@ -83,7 +83,7 @@ const Machine* ColdUser::machine() const {
 
 std::vector<ChunkEntry> ColdUser::chunks() const {
   if (machine() == nullptr) return {};
-  std::vector<ChunkEntry> all = *machine()->chunks(ChunkId{}, UINT32_MAX);
+  std::vector<ChunkEntry> all = machine()->chunks(ChunkId{}, UINT32_MAX).value_or(std::vector<ChunkEntry>());
   std::erase_if(all, [](const ChunkEntry& entry) { return entry.chunk.refs == 0; });
   return all;
 }

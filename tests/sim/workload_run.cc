@@ -209,7 +209,9 @@ bool WorkloadRun::run_for(Duration duration) {
   while (simulator.now() < end && !failed()) {
     TimePoint until = std::min(end, simulator.now() + 1s);
     if (const auto due = faults_.outages().next_due()) until = std::min(until, std::max(*due, simulator.now()));
-    if (until > simulator.now()) simulator.run_until([this] { return failed(); }, until - simulator.now());
+    // A real master ends with its fatal error, so this one must not answer any further request.
+    const auto must_look = [this] { return failed() || !cluster_.fatal().empty(); };
+    if (until > simulator.now()) simulator.run_until(must_look, until - simulator.now());
     faults_.outages().run_due();
     for (size_t mount = 0; mount < cluster_.mounts(); ++mount) {
       if (cluster_.file_system(mount)) start_workers(mount);

@@ -24,6 +24,7 @@ bool has_local_names(uint64_t seed) {
 
 SimClusterOptions options_of_site(uint64_t seed, const WorkloadOptions& options) {
   SimClusterOptions cluster = cluster_for_faults(seed, options);
+  cluster.server.store.watched = false;
   cluster.mounts = 2;
   cluster.client.names_local = has_local_names(seed);
   cluster.client.clone_min_bytes = 1;
@@ -32,6 +33,7 @@ SimClusterOptions options_of_site(uint64_t seed, const WorkloadOptions& options)
 }
 
 FaultOptions faults_of_site(uint64_t seed, uint32_t kinds) {
+  kinds &= ~kPassingTrouble;  // this run does not end a master immediately after a fatal error
   return {.seed = seed, .kinds = kinds, .rough = (kinds & kRough) != 0 && seed % 4 == 3, .local_names = true};
 }
 
