@@ -68,6 +68,24 @@ TEST_F(ReturningDisk, FilesAreReadableAfterAPauseBelowAllServers) {
   pause_a_disk_of_each_server(2);
 }
 
+// Repair tries to add the hung server to the open chunk again. Found by the fault `hang`.
+TEST_F(ReturningDisk, AnOpenFileDoesNotWaitForACopyToTheHungDisk) {
+  ASSERT_TRUE(cluster.start());
+  const auto opened = cluster.run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "log"); });
+  ASSERT_DONE(opened);
+  const FS::HandleId file = opened->value().handle;
+  for (uint8_t i = 0; i < 20; ++i) {
+    if (i == 1) cluster.hang_disk(0, 0, 60s);
+    const auto written = cluster.run<Result<void>>(0, [&](FS& fs) { return fs.write(file, 0, pattern(5000, i)); }, 10s);
+    ASSERT_DONE(written);
+    const auto synced = cluster.run<Result<void>>(0, [&](FS& fs) { return fs.fsync(file, false); }, 15s);
+    ASSERT_DONE(synced);
+    cluster.simulator().run_for(1s);
+    const auto read = cluster.run<Result<Payload>>(0, [&](FS& fs) { return fs.read(file, 0, 5000); }, 10s);
+    ASSERT_DONE(read);
+  }
+}
+
 TEST_F(ReturningDisk, TheOnlyDiskReturnsToo) {
   pause_a_disk_of_each_server(1);
 }

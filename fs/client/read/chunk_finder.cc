@@ -17,8 +17,9 @@ constexpr int kRoundsMax = 4;  // after the first; each over all replicas, with 
 constexpr int kRoundsWithoutSequence = 8;
 constexpr Backoff kRoundPauses(100ms, 800ms);
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
-// Wait this long for it to end.
-constexpr Duration kRaiseWait = std::chrono::seconds(20);
+// Wait this long for it to end. The masters may wait 30 s for the copy.
+constexpr Duration kRaiseWait = std::chrono::seconds(45);
+constexpr Duration kMoveWait = std::chrono::seconds(20);            // for a chunk that its servers lack
 constexpr Duration kNoticeRepairsEvery = std::chrono::seconds(30);  // limits layout requests while a part is lost
 
 ChunkPlace place_of(const ChunkLocation& location) {
@@ -118,7 +119,8 @@ void ChunkFinder::notice_repairs(const ChunkParts& parts) {
 Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, Ask ask) {
   Clock& clock = shared_.world.clock();
   Error last(ErrorCode::kIo);
-  TimePoint give_up = clock.now() + kRaiseWait;
+  const TimePoint began = clock.now();
+  TimePoint give_up = began + kMoveWait;
   bool moved = false;
   int rounds = kRoundsMax;
   ReportBadReplicaRequest too_new;  // the last replica with a higher version than the masters have named
@@ -150,6 +152,7 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     if (last.code == ErrorCode::kOldVersion && open)
       co_await open->refused_as_old(place->version, shared_.master.request_deadline());
     moved = chunk_has_moved(last.code);
+    if (last.code == ErrorCode::kOldVersion) give_up = began + kRaiseWait;
     if (last.code == ErrorCode::kMissingWrites && open) {  // sync() sends them again
       Result<void> synced = co_await open->sync(give_up);
       moved = synced.has_value();

@@ -144,6 +144,13 @@ bool ServerTable::slow(ServerId id) const {
   return server && world_.clock().now() < server->slow_until;
 }
 
+bool ServerTable::hangs(ServerId id) const {
+  constexpr uint64_t kSilentUsMin = 2'000'000;  // a disk that only crawls also counts as stuck
+  const LiveServer* server = find(id);
+  return server != nullptr && server->disk_work && server->disk_work->stuck &&
+         server->disk_work->silent_us >= kSilentUsMin;
+}
+
 bool ServerTable::busy(ServerId id) const {
   const LiveServer* server = find(id);
   if (server == nullptr || !server->disk_work || !alive(id)) return false;
@@ -203,7 +210,7 @@ ClusterView ServerTable::view() const {
                      .health = health(server),
                      .accepts_chunks = !server.draining && !in_maintenance(server),
                      .draining = server.draining,
-                     .slow = now < server.slow_until,
+                     .slow = now < server.slow_until || hangs(id),
                      .expected_back = !server.draining && now < server.heard + patience_.dead_after * kPatienceWithMany,
                      .labels = label_bits(labels_, server.labels),
                      .total_bytes = server.space.total_bytes,

@@ -97,6 +97,8 @@ class ServerTable {
   // if others suffice. Ignored if it has just started.
   void found_slow(ServerId server);
   bool slow(ServerId server) const;
+  // Whether its last heartbeat shows a disk that finishes no work.
+  bool hangs(ServerId id) const;
   // Whether its last heartbeat shows that requests wait for each other, and not for a slow disk.
   bool busy(ServerId server) const;
   // An order could not reach the server: it counts as down until its next heartbeat.

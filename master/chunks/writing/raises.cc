@@ -26,6 +26,7 @@ constexpr size_t kDoubtedMax = 10'000;
 // To record a version is one small write. A server that takes longer hangs, unless it is busy.
 constexpr Duration kRaiseHangs = std::chrono::milliseconds(1500);
 constexpr Duration kSlowRaiseHangs = std::chrono::milliseconds(200);  // for servers that were slow recently
+constexpr Duration kJoinerWaitMin = std::chrono::seconds(5);
 }  // namespace
 
 Task<void> Raises::order_raise_one(ChunkId chunk, uint64_t from, uint64_t to, ServerId server,
@@ -142,10 +143,14 @@ Task<std::vector<Raises::Answer>> Raises::order_copies(ChunkId chunk, uint64_t v
       .sequence = sequence};
   for (ServerId target : targets)
     tasks_.spawn(order_copy_one(request, target, round));
-  while (!round->waiting.empty())
-    co_await round->changed.wait();
-  std::ranges::sort(round->answers, {}, &Answer::server);
-  co_return std::move(round->answers);
+  // Readers and the writer wait for a version bump, so it must not wait for a target whose disk hangs.
+  const auto hangs = [this](ServerId server) { return !room_.servers.alive(server) || room_.servers.hangs(server); };
+  const TimePoint judged_from = patient ? kNever : room_.now() + kJoinerWaitMin;
+  while (!round->waiting.empty() && (room_.now() < judged_from || !std::ranges::all_of(round->waiting, hangs)))
+    (void)co_await round->changed.wait_until(room_.clock(), room_.now() + 1s);
+  std::vector<Answer> answers = round->answers;  // later ones are ignored
+  std::ranges::sort(answers, {}, &Answer::server);
+  co_return answers;
 }
 
 Task<Result<void>> Raises::abandon_decoding(ChunkId chunk, ChunkRecord record) {
