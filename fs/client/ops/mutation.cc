@@ -111,6 +111,8 @@ Task<bool> take_files(Client& client, const std::vector<NameChange>& names, Inod
 Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked) {
   std::vector<Result<InodeId>> files{linked};
   if (const auto* move = std::get_if<RenameOp>(&op); move && move->parent != move->new_parent) {
+    // This check only saves a lookup.
+    if (!client.names.find(move->parent, move->name) && client.files.unsynced().empty()) co_return Result<void>();
     files[0] = co_await inode_named(client, move->parent, move->name);
     // Escrow covers the unreported data of a file that is only replaced.
     files.emplace_back(client.names.find(move->new_parent, move->new_name).value_or(InodeId()));
