@@ -106,13 +106,17 @@ TEST_F(Unreachable, TheMasterThatReachesTheServersGetsToLead) {
   }
 }
 
-TEST_F(Unreachable, ElectionsEndWhenEachMasterHasTried) {
+TEST_F(Unreachable, ElectionsPauseWhenEachMasterHasTried) {
   start_with(3, 3);
   const uint64_t first = term();
   shut_out(nullptr);
   pass(2min);
   EXPECT_EQ(term(), first + 3);
   EXPECT_THAT(warnings(), HasSubstr("cannot call most chunkservers"));
+  const size_t able = (leader() + 1) % 3;
+  shut_out(&cluster().master(able), Firewall::kOpen);
+  pass(9min);
+  EXPECT_EQ(leader(), able);
 }
 
 }  // namespace

@@ -19,6 +19,7 @@ constexpr int kReachAttempts = 3;
 constexpr Duration kStepAsideWait = std::chrono::seconds(2);
 constexpr Duration kStepAsideRetry = std::chrono::minutes(1);
 constexpr Duration kAllMastersTried = std::chrono::minutes(10);  // each needs less than a minute
+constexpr Duration kStepAsidePauseMax = std::chrono::hours(24);
 }  // namespace
 
 Task<void> ReachWatch::run() {
@@ -114,14 +115,17 @@ void ReachWatch::judge_leader() {
   }
   const bool cut_off = 2 * unreachable > running;
   if (running == 0 || std::exchange(room_.cut_off, cut_off) == cut_off) return;
-  if (cut_off) {
-    log_warning("master.cut_off", "unreachable={} chunkservers={}", unreachable, running);
-  } else {
+  if (!cut_off) {
     room_.servers.excuse_silence();
+    step_aside_at_ = kNever;
+    return;
   }
-  // If the leadership has come back so soon, the other masters have the same fault.
-  const bool others_may_help = room_.now() >= connections_.stepped_aside_at() + kAllMastersTried;
-  step_aside_at_ = cut_off && others_may_help ? room_.now() : kNever;
+  log_warning("master.cut_off", "unreachable={} chunkservers={}", unreachable, running);
+  // If the leadership has come back so soon, the other masters probably have the same fault.
+  auto& [at, pause] = connections_.stepped_aside();
+  const bool came_back = room_.now() < at + kAllMastersTried;
+  pause = came_back ? std::clamp(2 * pause, kAllMastersTried, kStepAsidePauseMax) : Duration::zero();
+  step_aside_at_ = room_.now() + pause;
 }
 
 // Masters follow each other in the order of their ids, so that each gets its turn. A success destroys this object.
@@ -132,7 +136,7 @@ Task<void> ReachWatch::step_aside() {
   std::ranges::sort(members, {}, [self](const GroupMember& member) { return member.master.value - self.value; });
   for (const GroupMember& member : members) {
     if (member.master == self || member.role != GroupRole::kVoter || member.silent_ms > kVoterSilentMs) continue;
-    connections_.note_stepping_aside();
+    connections_.stepped_aside().at = room_.now();
     const Result<void> handed =
         co_await room_.core.log().transfer_leadership(member.master, room_.now() + kStepAsideWait);
     if (handed) co_return;

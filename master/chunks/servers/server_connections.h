@@ -21,16 +21,19 @@ class ServerConnections {
   // Returns the same client until the server's address changes. It stays valid as long as this object.
   RpcClient& to(ServerId server, const std::string& address);
   const Hello& hello() const { return hello_; }
-  // When this master last gave up a term because it could not connect.
-  TimePoint stepped_aside_at() const { return stepped_aside_at_; }
-  void note_stepping_aside() { stepped_aside_at_ = world_.clock().now(); }
+  // The last time that this master gave up a term because it could not connect.
+  struct SteppedAside {
+    TimePoint at = TimePoint::min();
+    Duration pause{};  // before it
+  };
+  SteppedAside& stepped_aside() { return stepped_aside_; }
   // No term may be under way.
   Task<void> stop();
 
  private:
   World& world_;
   const Hello hello_;
-  TimePoint stepped_aside_at_ = TimePoint::min();
+  SteppedAside stepped_aside_;
   std::map<ServerId, std::pair<std::string, RpcClient*>> newest_;  // with its address
   std::vector<std::unique_ptr<RpcClient>> clients_;  // also for previous addresses: calls may be under way
 };
