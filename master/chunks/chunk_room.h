@@ -135,7 +135,6 @@ struct ChunkRoom {
   Condition marked_some;
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries
   TimePoint clients_until{};  // see has_clients()
-  bool cut_off = false;       // this master cannot call most chunkservers (ReachWatch)
   RoomNeed need;
   FullReplicas full;
   WriterWaits writer_waits{clock()};

@@ -68,7 +68,7 @@ std::vector<ServerStatus> Overview::servers() const {
                         .address = server->address,
                         .domain = server->domain,
                         .program = server->program,
-                        .alive = servers.alive(id),
+                        .alive = servers.answers(id),
                         .silent_ms = static_cast<uint64_t>(std::max<int64_t>(0, silent / 1ms)),
                         .space = server->space,
                         .draining = server->draining,
@@ -127,7 +127,7 @@ std::vector<Warning> Overview::warnings() const {
   refused_.add_warnings(out);
   ClusterRecord cluster = room_.core.machine().cluster();
   size_t alive = room_.servers.alive_count();
-  if (room_.cut_off) {
+  if (room_.servers.cut_off()) {
     out.push_back(make_warning(WarningCode::kLeaderCutOff, "the leading master " +
                                                                room_.core.log().status().leader_address +
                                                                " cannot call most chunkservers, and starts no repair"));
@@ -244,7 +244,7 @@ std::vector<ReplicaInfo> Overview::replicas(const ChunkRecord& chunk) const {
   for (const ReplicaRecord& replica : chunk.pieces()) {
     ReplicaInfo info{.server = replica.server,
                      .address = room_.address_of(replica.server).address,
-                     .alive = room_.servers.alive(replica.server)};
+                     .alive = room_.servers.answers(replica.server)};
     Result<ServerRecord> server = room_.core.machine().server(replica.server);
     switch (replica.state) {
       case ReplicaState::kCurrent:

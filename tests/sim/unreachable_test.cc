@@ -78,20 +78,37 @@ TEST_F(Unreachable, MaintenanceCoversIt) {
 }
 
 TEST_F(Unreachable, ASingleMasterThatReachesFewServersRepairsNothing) {
-  start_with(1, 5);
+  start_with(1, 6);
   size_t spare = 0;
   while (has_copy(spare))
     ++spare;
   shut_out(&cluster().master());
   for (const size_t server : {holder("f", 0), spare})
     cluster().server(server).set_firewall(Firewall::kOpen, &cluster().master());
+  const size_t lost = holder("f", 1);
+  kill(lost);
   pass(70s);
   EXPECT_THAT(warnings(), HasSubstr("cannot call most chunkservers"));
   expect_intact();
+  revive(lost);
   shut_out(&cluster().master(), Firewall::kOpen);
   pass(10s);
   EXPECT_EQ(warnings(), "");
+  EXPECT_TRUE(has_copy(lost));
   EXPECT_TRUE(stored_on(spare).empty());
+}
+
+TEST_F(Unreachable, ALeaderThatIsCutOffPromisesNothingButPlacesNewChunks) {
+  start_with(1, 3);
+  shut_out(&cluster().master());
+  pass(30s);
+  EXPECT_FALSE(status().survival.value().known);
+  EXPECT_EQ(user().ask(CheckStopRequest{.servers = {id(1)}, .server = id(1)}).value().unreadable, 1U);
+  cluster().mount_node(0).crash(Crash::kProcess);  // drops its unused grants
+  cluster().start_mount(0);
+  ASSERT_TRUE(cluster().wait_for_mount(0));
+  make("g", 100);
+  expect_intact();
 }
 
 TEST_F(Unreachable, TheMasterThatReachesTheServersGetsToLead) {

@@ -160,7 +160,7 @@ uint64_t Balancer::storable_when_level(const std::vector<ServerId>& servers, Goa
 
 Task<void> Balancer::run() {
   for (;;) {
-    const bool wanted = !room_.core.machine().cluster().balance_off && !room_.restoring();
+    const bool wanted = !room_.core.machine().cluster().balance_off && !room_.restoring() && !room_.servers.cut_off();
     bool begun = false;
     if (wanted && (!repair_.is_short() || somebody_waits())) {
       const TimePoint looked = room_.now();

@@ -59,7 +59,7 @@ size_t Repair::free_steps() const {
 Task<void> Repair::run() {
   for (;;) {
     found_ = false;
-    const size_t steps = room_.restoring() || room_.cut_off ? 0 : free_steps();
+    const size_t steps = room_.restoring() || room_.servers.cut_off() ? 0 : free_steps();
     bool begun = false;
     if (steps > 0 && queue_.waiting() > 0) begun = co_await begin_some(steps);
     if (!begun && !found_) (void)co_await room_.repaired.wait_until(room_.clock(), room_.now() + kLookAgain);

@@ -72,7 +72,7 @@ Servers servers_without(const ServerTable& table, const std::vector<ServerId>& s
     }
     const bool confirmed = answered && !answer->second->doubtful && answer->second->incarnation == server.incarnation;
     if (table.alive(id) && !confirmed) name(servers.unconfirmed, id);
-    const bool counts = confirmed && table.alive(id) && server.reported;
+    const bool counts = confirmed && table.answers(id) && server.reported;
     (counts ? servers.up : servers.missing).push_back(id);
     if (counts && takes) servers.takers.push_back(id);
   }

@@ -114,7 +114,8 @@ void ReachWatch::judge_leader() {
     if (server.unreachable && !room_.servers.in_maintenance(server)) ++unreachable;
   }
   const bool cut_off = 2 * unreachable > running;
-  if (running == 0 || std::exchange(room_.cut_off, cut_off) == cut_off) return;
+  if (running == 0 || room_.servers.cut_off() == cut_off) return;
+  room_.servers.set_cut_off(cut_off);
   if (!cut_off) {
     room_.servers.excuse_silence();
     step_aside_at_ = kNever;

@@ -35,7 +35,7 @@ bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId
       std::ranges::any_of(chunk.pieces(),
                           [&](const ReplicaRecord& piece) { return piece.server == server && counts(piece); }) &&
       (!chunk.is_coded() || std::ranges::count_if(chunk.pieces(), counts) >= chunk.parts.value().layout().code().data);
-  return needed && !chunk.redundancy([&](ServerId id) { return id != server && servers.alive(id); }).is_readable();
+  return needed && !chunk.redundancy([&](ServerId id) { return id != server && servers.answers(id); }).is_readable();
 }
 
 // An unreachable server that still runs would join again, and delete its copies.

@@ -116,7 +116,7 @@ const LiveServer* ServerTable::find(ServerId server) const {
 }
 
 ServerHealth ServerTable::health(const LiveServer& server) const {
-  const Duration silence = world_.clock().now() - server.heard;
+  const Duration silence = world_.clock().now() - (cut_off_ && server.unreachable ? server.beat : server.heard);
   if (silence < patience_.silent_after) return ServerHealth::kAlive;
   if (silence < patience_.gone_after) return ServerHealth::kSilent;
   if (server.draining) return ServerHealth::kDead;  // do not wait for it

@@ -89,6 +89,11 @@ class ServerTable {
   LiveServer* find(ServerId server);
   const LiveServer* find(ServerId server) const;
   bool alive(ServerId server) const;
+  // Alive, and not unreachable. These differ only while this master is cut off.
+  bool answers(ServerId server) const { return alive(server) && !find(server)->unreachable; }
+  // This master cannot call most servers. Mounts may still reach them, so heartbeats keep them alive meanwhile.
+  bool cut_off() const { return cut_off_; }
+  void set_cut_off(bool cut_off) { cut_off_ = cut_off; }
   // True if the server has been down for longer than a restart takes, or is unknown.
   bool gone(ServerId server) const;
   ServerHealth health(const LiveServer& server) const;
@@ -122,6 +127,7 @@ class ServerTable {
   World& world_;
   ServerConnections& connections_;
   Patience patience_;
+  bool cut_off_ = false;
   std::vector<std::string> labels_;
   std::map<ServerId, LiveServer> servers_;
   SharedFilesystems filesystems_;

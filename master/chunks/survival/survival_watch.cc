@@ -63,6 +63,7 @@ SurvivalWatch::Fit SurvivalWatch::fit_of(const Census& census) const {
 Result<void> SurvivalWatch::check_usable(const Census& census) const {
   const auto unknown = [](std::string because) { return Error(ErrorCode::kBusy, std::move(because)); };
   if (room_.restoring()) return unknown("the restored metadata is being compared with the chunkservers");
+  if (room_.servers.cut_off()) return unknown("the leader cannot call most chunkservers");
   if (census.next == kNoCensus && !room_.core.all_have(Ability::kCensus))
     return unknown("not all masters have shown that they run 0.5.0 or later");
   const bool fits = fit_of(census) != Fit::kWrong;
