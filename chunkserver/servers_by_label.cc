@@ -235,6 +235,9 @@ Task<Result<std::string>> ServersByLabel::find_usable(Part& part, BlockingPool& 
     const bool waits = part.probation.contains(report.folder) || world_.clock().now() < part.not_before[report.folder];
     if (disk_state(report) == DiskState::kFailed && !waits) away.insert(report.folder);
   }
+  for (ChunkStore* disk : store.disks()) {
+    if (disk->failed_in_shortage()) away.insert(disk->disk_reports().front().folder);  // needs no pause
+  }
   if (away.empty()) co_return Error(ErrorCode::kNotFound);
   std::set<uint64_t> in_use;
   for (ChunkStore* disk : store.disks()) {

@@ -173,6 +173,8 @@ class ChunkStore {
   // Durable when it returns. kWrongCluster if the directory already belongs to another cluster.
   virtual Task<Result<void>> join_cluster(ClusterId cluster) = 0;
   virtual bool failed() const = 0;
+  // For the stores of disks(): it has failed only because a shortage has lasted too long (shortage.h).
+  virtual bool failed_in_shortage() const { return false; }
   // Fails the store, because its disk has refused a write of another file.
   virtual void fail(const Error& error) = 0;
   // A number that the next start gets back only if it finds the same disks, exactly as close() has left them. Call

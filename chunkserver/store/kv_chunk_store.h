@@ -22,6 +22,7 @@
 #include "chunkserver/store/chunk_store.h"
 #include "chunkserver/store/disks/part_watch.h"
 #include "chunkserver/store/parts/store_parts.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 
@@ -31,6 +32,7 @@ class KvChunkStore final : public ChunkStore {
   const StoreIdentity& identity() const override { return identity_; }
   Task<Result<void>> join_cluster(ClusterId cluster) override;
   bool failed() const override { return parts_.health.failed(); }
+  bool failed_in_shortage() const override { return failed() && is_shortage(parts_.health.failure().value()); }
   void fail(const Error& error) override { parts_.health.fail(error); }
   void leave_note(uint64_t note) override { next_note_ = note; }
   uint64_t note() const override { return note_; }
