@@ -379,11 +379,12 @@ ChunkLocation Chunks::location_now(const FileChunk& chunk, SessionId session) {
   if (chunk.chunk.is_coded()) location.parts = locate_parts(parts.room, chunk.chunk.parts.value());
   // Most blocks of a damaged copy are intact. It is the last resort, unless it could be outdated without the reader
   // noticing.
-  const bool uses_bad = !chunk.chunk.redundancy().is_readable() &&
+  const auto is_up = [&parts](ServerId server) { return parts.room.servers.alive(server); };
+  const bool uses_bad = !chunk.chunk.redundancy(is_up).is_readable() &&
                         ((!location.open && location.sequence != 0) || chunk.chunk.replicas.size() == 1);
   std::vector<ReplicaAddress> doubtful;
   for (const ReplicaRecord& replica : chunk.chunk.replicas) {
-    if (replica.state != (uses_bad ? ReplicaState::kBad : ReplicaState::kCurrent)) continue;
+    if (replica.state != ReplicaState::kCurrent && (!uses_bad || replica.state != ReplicaState::kBad)) continue;
     Result<ServerRecord> server = parts.room.core.machine().server(replica.server);
     if (!server) continue;  // it was just removed
     bool good = replica_verified(chunk.chunk, replica, *server) && parts.room.servers.alive(replica.server);

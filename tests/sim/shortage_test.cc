@@ -13,6 +13,8 @@ class Shortages : public CodedTest {
   void start_without_scrubs(size_t servers) {
     SimClusterOptions options = quickly(servers);
     options.server.scrubber.bytes_per_second = 0;
+    options.server.store.clean_bytes_per_second = 0;  // the cleaner would open the segments, too
+    options.server.store.segment_size_bytes = 2 * kMiB;
     options.master.chunks.audit_period_ms = 0;
     start(options);
   }
@@ -49,13 +51,13 @@ TEST_F(Shortages, FailedReadsMarkNoCopy) {
 }
 
 TEST_F(Shortages, AnIdleMasterKeepsRunning) {
-  start_without_scrubs(3);
-  pass(5s);
+  start({.mounts = 0});
+  pass(10s);
   cluster().master().memory_disk().set_shortage(Kind::kMemory);
-  pass(1500ms);
+  pass(3s);
   cluster().master().memory_disk().set_shortage(Kind::kNone);
   ASSERT_EQ(cluster().fatal(), "");
-  make("f", 10);
+  EXPECT_TRUE(user().ask(StatusRequest{}));
 }
 
 class MarkedCopy : public Shortages {
@@ -90,6 +92,20 @@ TEST_F(MarkedCopy, CountsAgainWhenItIsIntact) {
   flip_all();
   EXPECT_TRUE(soon([&] { return is_tidy(); }));
   expect_intact();
+}
+
+TEST_F(MarkedCopy, CountsAgainWhileTheOtherCopiesAreDown) {
+  start_without_scrubs(3);
+  make_sealed(256 * kKiB);
+  kill(1);
+  kill(2);
+  flip_all();
+  ASSERT_FALSE(on_server(0, store(0).verify(chunk_of("f").id, kAnyVersion, 0, kChunkSizeBytes)));
+  pass(10s);
+  ASSERT_EQ(marked(), 1);
+  EXPECT_TRUE(on_mount<Payload>([&](FS& fs) { return read_range(fs, files_.at("f").inode, 0, 100); }));
+  flip_all();
+  EXPECT_TRUE(soon([&] { return chunk_of("f").chunk.redundancy().is_in_order(); }));
 }
 
 TEST_F(MarkedCopy, APartCountsAgainWhenItIsIntact) {

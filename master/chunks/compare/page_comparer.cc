@@ -272,7 +272,7 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   Result<std::vector<MarkReplicas::Item>> missing = co_await lacking(server, std::move(found->doubtful));
   if (!missing) co_return missing.error();
   Result<void> done = co_await follow_moves(pass, found);
-  if (done && !found->moved_bad.empty()) done = co_await room_.mark(server, ReplicaState::kBad, found->moved_bad);
+  if (!found->moved_bad.empty()) co_await room_.mark_bad(server, found->moved_bad);  // even if only some have moved
   if (done && !found->adopted.empty())
     done = co_await restored_.adopt(server, pass->incarnation, std::move(found->adopted));
   if (done && !found->adopted_parts.empty())

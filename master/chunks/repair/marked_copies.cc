@@ -5,6 +5,7 @@
 
 #include "common/base/crc32c.h"
 #include "common/base/part_id.h"
+#include "common/rpc/retry.h"
 #include "common/runtime/backoff.h"
 #include "master/namespace/chunk_table.h"
 
@@ -74,13 +75,14 @@ Task<Result<void>> MarkedCopies::try_copy(Copy copy) {
       is_part(copy.id) ? &chunk->pieces().at(part_number(copy.id)) : chunk->replica_on(copy.server);
   if (piece == nullptr || piece->server != copy.server || piece->state != ReplicaState::kBad) co_return Result<void>();
 
-  const uint64_t sequence = co_await last_write(copy, *chunk);
+  const Result<uint64_t> sequence = co_await last_write(copy, *chunk);
+  if (!sequence) co_return sequence.error();
   const Result<ReplicaStatus> status = co_await status_on(copy.server, copy.id);
   if (!status) co_return status.error();
   const uint64_t newest = chunk->pending && !chunk->is_coded() ? chunk->pending->version : chunk->version;
   if (status->version < chunk->version || status->version > newest)
     co_return Error(ErrorCode::kConflict, "it has another version");
-  if (status->sequence < sequence) co_return Error(ErrorCode::kMissingWrites, "it is outdated");
+  if (status->sequence < *sequence) co_return Error(ErrorCode::kMissingWrites, "it is outdated");
   Result<void> done = co_await read_all(copy.server, *status);
   if (done) done = co_await unmark(copy, *chunk, status->verified);
   co_return done;
@@ -95,12 +97,13 @@ Task<Result<ReplicaStatus>> MarkedCopies::status_on(ServerId server, ChunkId id)
 }
 
 // The record lacks the latest writes of an open chunk, and all writes of a chunk from 0.4.0. Other copies know them.
-Task<uint64_t> MarkedCopies::last_write(Copy copy, ChunkRecord chunk) {
+Task<Result<uint64_t>> MarkedCopies::last_write(Copy copy, ChunkRecord chunk) {
   uint64_t sequence = stored_sequence(chunk);
   if (chunk.is_coded() || (chunk.state == ChunkState::kSealed && sequence != 0)) co_return sequence;
   for (const ReplicaRecord& other : chunk.replicas) {
     if (other.server == copy.server || !room_.servers.alive(other.server)) continue;
     const Result<ReplicaStatus> status = co_await status_on(other.server, copy.id);
+    if (!status && worth_retrying(status.code())) co_return status.error();
     if (status && status->version >= chunk.version) sequence = std::max(sequence, status->synced_sequence);
   }
   co_return sequence;
@@ -133,17 +136,16 @@ Task<Result<void>> MarkedCopies::unmark(Copy copy, ChunkRecord chunk, bool verif
   const Result<ChunkRecord> now = co_await room_.record(whole);
   const LiveServer* live = room_.servers.find(copy.server);
   if (!now || *now != chunk || live == nullptr || live->incarnation != copy.incarnation) co_return Result<void>();
-  Result<ReplyBody> done = Error(ErrorCode::kMissingWrites, "it was being written when its machine restarted");
+  Result<ReplyBody> done = ReplyBody{EmptyReply{}};
   if (is_part(copy.id)) {
     done = co_await room_.core.propose(SetPart{whole, chunk.version, part_number(copy.id), copy.server}, true);
-  } else if (!chunk.redundancy().is_readable()) {  // only this command also works during a version bump
-    MoveReplicas command{.from = copy.server, .to = copy.server, .incarnation = copy.incarnation};
-    command.chunks.push_back({whole, chunk.version, static_cast<uint8_t>(verified)});
-    done = co_await room_.core.propose(std::move(command), true);
-  } else if (verified || chunk.state == ChunkState::kSealed) {
-    done = co_await room_.core.propose(
-        MarkReplica{whole, chunk.version, copy.server, ReplicaState::kBad, ReplicaState::kCurrent, copy.incarnation},
-        true);
+  } else {
+    // Only MoveReplicas works during a version bump. It takes back missing copies, but a bad one only as the last copy.
+    MarkReplicas missing{.server = copy.server, .state = ReplicaState::kMissing, .chunks = {{whole, chunk.version}}};
+    if (chunk.redundancy().is_readable()) done = co_await room_.core.propose(std::move(missing), true);
+    MoveReplicas back{.from = copy.server, .to = copy.server, .incarnation = copy.incarnation};
+    back.chunks.push_back({whole, chunk.version, static_cast<uint8_t>(verified)});
+    if (done) done = co_await room_.core.propose(std::move(back), true);
   }
   if (!done) co_return done.error();
   room_.chunk_log.seen("master.copy_is_intact", "chunk={} server={}", copy.id, copy.server);

@@ -38,7 +38,7 @@ class MarkedCopies {
   bool take_turn(const Copy& copy);
   Task<Result<void>> try_copy(Copy copy);
   Task<Result<ReplicaStatus>> status_on(ServerId server, ChunkId id);
-  Task<uint64_t> last_write(Copy copy, ChunkRecord chunk);
+  Task<Result<uint64_t>> last_write(Copy copy, ChunkRecord chunk);
   Task<Result<void>> read_all(ServerId server, ReplicaStatus status);
   Task<Result<void>> unmark(Copy copy, ChunkRecord chunk, bool verified);
 
