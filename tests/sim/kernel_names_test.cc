@@ -166,7 +166,7 @@ TEST_P(KernelNames, ANameThatBothMountsHaveRenamedDoesNotKeepARemovedFile) {
 }
 
 TEST_P(KernelNames, ADirectoryThatIsLostWithTheSessionDoesNotLookRemoved) {
-  start_with_submount();
+  start_with_submount({.names_local = true});
   const SimKernel::InodePtr removed = run(1, kernel(1).hold("/jobs")).value;
   for (const char* path : {"/own", "/own/a", "/own/b"}) {
     ASSERT_EQ(0, run(1, kernel(1).mkdir(path)));
