@@ -110,6 +110,8 @@ class KernelChannel final : public KernelNotifications {
 
   // See KernelDevice::about().
   std::string about(int thread, const char* file) const { return device_->about(thread, file); }
+  // See KernelDevice::system_call().
+  Task<Result<std::string>> system_call(int thread) const { return device_->system_call(thread); }
   // See KernelDevice::has_writable().
   Task<Result<bool>> has_writable(int thread, uint64_t inode) const { return device_->has_writable(thread, inode); }
 

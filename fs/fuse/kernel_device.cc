@@ -83,6 +83,11 @@ std::string DeviceFile::about(int thread, const char* file) {
   return read_proc(thread, file);
 }
 
+Task<Result<std::string>> DeviceFile::system_call(int thread) {
+  if (!proc_pool_) proc_pool_ = world_.make_pool("fuse-proc", 1);
+  return proc_pool_->run([thread]() -> Result<std::string> { return read_proc(thread, "syscall"); });
+}
+
 Task<Result<bool>> DeviceFile::has_writable(int thread, uint64_t inode) {
   if (!proc_pool_) proc_pool_ = world_.make_pool("fuse-proc", 1);
   return proc_pool_->run([thread, device = minor_, inode] { return is_open_on_writable_mount(thread, device, inode); });

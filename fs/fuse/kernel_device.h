@@ -50,6 +50,9 @@ class KernelDevice {
   // (Linux 6.1 to 7.0 with the stable releases of July 2026, until those of September), and "cmdline", "environ" and
   // "maps" wait for a page fault.
   virtual std::string about(int thread, const char* file) = 0;
+  // Reads /proc/THREAD/syscall; empty if that is not allowed. On old kernels, this waits until an execve() of the
+  // thread has ended, so the thread's answer must not wait for it without a limit.
+  virtual Task<Result<std::string>> system_call(int /*thread*/) { co_return std::string(); }
   // See is_open_on_writable_mount().
   virtual Task<Result<bool>> has_writable(int thread, uint64_t inode);
 };
@@ -72,6 +75,7 @@ class DeviceFile final : public KernelDevice {
   Task<int> notify(std::string message, std::shared_ptr<std::atomic<bool>> begun) override;
   std::string about(int thread, const char* file) override;
   Task<Result<bool>> has_writable(int thread, uint64_t inode) override;
+  Task<Result<std::string>> system_call(int thread) override;
 
  private:
   World& world_;
@@ -80,7 +84,7 @@ class DeviceFile final : public KernelDevice {
   uint32_t minor_ = 0;
   LoopWatch& watch_;
   std::unique_ptr<BlockingPool> pool_;
-  std::unique_ptr<BlockingPool> proc_pool_;  // for has_writable(); created on first use
+  std::unique_ptr<BlockingPool> proc_pool_;  // for files in /proc that may block; created on first use
 };
 
 }  // namespace cairn

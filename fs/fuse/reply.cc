@@ -188,6 +188,11 @@ bool Reply::tries_again() const {
   return gate_->stale_.tries_again(caller(), clock_->now());
 }
 
+bool Reply::tries_name_again(int tag) const {
+  if (caller() != 0 || tag == 0) return gate_->stale_.tries_again(caller(), started_);
+  return gate_->stale_tags_.tries_again(0, started_) || gate_->stale_tags_.tries_again(tag, started_);
+}
+
 void Reply::give_up() {
   given_up_ = true;
   fuse_reply_err(take(EINTR), EINTR);
@@ -208,7 +213,12 @@ fuse_req* Reply::take(int error_number, size_t bytes) {
 
 // libfuse returns 0 or -errno. -ENOENT: the request no longer exists in the kernel.
 bool Reply::error(int error_number) {
-  if (wanted() && error_number == ESTALE) gate_->stale_.told(caller(), clock_->now());
+  if (wanted() && error_number == ESTALE) {
+    gate_->stale_.told(caller(), clock_->now());
+    const uint64_t node = what_.call.inode.value;
+    const int tag = node >= kFirstStandIn ? static_cast<int>(node % kStandInTags) : 0;
+    if (caller() == 0) gate_->stale_tags_.told(tag, clock_->now());
+  }
   return wanted() && fuse_reply_err(take(error_number), error_number) == 0;
 }
 
@@ -226,9 +236,9 @@ bool Reply::entry(const Attributes& attributes, EntryTimes times, bool is_root) 
   return wanted() && fuse_reply_entry(take(attributes.inode ? 0 : ENOENT), &param) == 0;
 }
 
-bool Reply::stand_in(const Attributes& attributes) {
+bool Reply::stand_in(const Attributes& attributes, int tag) {
   fuse_entry_param param = to_entry_param(attributes, {});
-  param.ino = kFirstStandIn | number();
+  param.ino = kFirstStandIn | (number() * kStandInTags + static_cast<uint64_t>(tag));
   return wanted() && fuse_reply_entry(take(), &param) == 0;
 }
 

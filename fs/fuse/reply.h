@@ -69,6 +69,9 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   int caller() const { return what_.caller; }
   // The caller got ESTALE a moment ago, and repeats its call (stale_callers.h).
   bool tries_again() const;
+  // The same for a call that had begun at started(), and that may end at the name with this stand_in_tag(). Thread 0
+  // stands for many callers, so the ESTALE of a stand-in counts only for its own name.
+  bool tries_name_again(int tag) const;
   // Any signal ends a caller's wait for a lock. The callback is called for the first signal, perhaps immediately. It
   // must not answer the request itself.
   void when_interrupted(std::function<void()> callback);
@@ -99,7 +102,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   // The inode of a name. `is_root`: it is the kernel's root.
   bool entry(const Attributes& attributes, EntryTimes times, bool is_root = false);
   // The same without timeouts, and with a node id that is never used again (RenameRaces).
-  bool stand_in(const Attributes& attributes);
+  bool stand_in(const Attributes& attributes, int tag);
   bool created(const Attributes& attributes, EntryTimes times, const fuse_file_info& file);
   bool opened(const fuse_file_info& file);
   bool attributes(const AttributesView& view);
@@ -145,7 +148,12 @@ class RequestGate {
     return requests() >= kRequestsMax || bytes_ >= kBytesMax + std::min(limited_bytes_, kLimitedBytesMax);
   }
   uint64_t requests() const { return replies_.size(); }
-  void taken_over(TimePoint now) { stale_.taken_over(now); }
+  void taken_over(TimePoint now) {
+    stale_.taken_over(now);
+    stale_tags_.taken_over(now);
+  }
+  // The request that was received last. It must be under way.
+  Reply& newest() { return replies_.back(); }
   // Calls `callback` once, when the gate is no longer full.
   void when_open(std::function<void()> callback) { when_open_ = std::move(callback); }
 
@@ -177,6 +185,7 @@ class RequestGate {
   std::function<void()> when_doubtful_;
   std::function<void(RequestId)> when_ended_late_;
   StaleCallers stale_;
+  StaleCallers stale_tags_;  // of thread 0, by stand_in_tag() instead of by thread
 };
 
 // These convert attributes to the kernel's structs.

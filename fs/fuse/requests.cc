@@ -217,6 +217,17 @@ Reply Requests::reply_to(fuse_req* request, const char* name, uint64_t bytes) {
                gate_, world_.clock());
 }
 
+void Requests::start(Task<void> operation) {
+  const fuse_in_header& head = channel_.header();
+  const uint64_t linked = head.opcode == FUSE_LINK ? channel_.argument<fuse_link_in>().oldnodeid : 0;
+  if (std::max(head.nodeid, linked) >= kFirstStandIn) {
+    gate_.newest().error(ESTALE);
+    return;
+  }
+  tasks_.spawn(std::move(operation));
+  gate_.keep_name();
+}
+
 // ---------------------------------------------------------------- the callbacks for libfuse
 
 void Requests::handle_names(fuse_lowlevel_ops& ops) {

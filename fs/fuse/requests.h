@@ -62,10 +62,7 @@ class Requests {
   Reply reply_to(fuse_req* request, const char* name = nullptr, uint64_t bytes = 0);
   // Reports the last request to the Removers.
   void tell_removers(const fuse_in_header& head);
-  void start(Task<void> operation) {
-    tasks_.spawn(std::move(operation));
-    gate_.keep_name();
-  }
+  void start(Task<void> operation);
 
   World& world_;
   KernelChannel& channel_;

@@ -53,6 +53,16 @@ TEST_P(RacingRenames, OnlyOneSucceeds) {
   expect_one_winner([this] { create(from_); });
 }
 
+TEST_P(RacingRenames, OnlyOneSucceedsWhileOtherNamesGetStandIns) {
+  expect_one_winner([this] {
+    create(from_);
+    create(from_ + "-other");
+    EXPECT_EQ(0, run(1, kernel(1).stat(from_ + "-other")).error);
+    EXPECT_EQ(0, run(0, kernel(0).rename(from_ + "-other", to_ + "-other")));
+    EXPECT_EQ(0, run(1, kernel(1).stat(to_ + "-other")).error);
+  });
+}
+
 TEST_P(RacingRenames, OnlyOneReplacesATarget) {
   expect_one_winner([this] {
     create(from_);

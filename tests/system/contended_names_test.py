@@ -73,6 +73,24 @@ def what_comes_and_goes(cluster):
     what_is_made_and_removed_all_the_time_can_be_opened(one, two)
     a_moved_directory_is_found_during_renames(one, two)
     only_one_mount_wins_a_rename(one, two)
+    a_new_name_is_usable_right_after_the_old_one(one, two)
+
+
+def a_new_name_is_usable_right_after_the_old_one(one, two):
+    """For the mount, the two lookups of this thread look like those of a rename."""
+    os.mkdir(f"{two}/published")
+    directory = os.open(f"{one}/published", os.O_RDONLY)
+    with ThreadPoolExecutor(1) as other:
+        for i in range(10):
+            (os.mkdir if i % 2 else os.mknod)(f"{two}/published/{i}.new")
+            old = os.open(f"{i}.new", os.O_PATH, dir_fd=directory)
+            os.rename(f"{two}/published/{i}.new", f"{two}/published/{i}")
+            other.submit(os.access, ".", os.X_OK, dir_fd=directory).result()
+            new = os.open(str(i), os.O_PATH, dir_fd=directory)
+            assert os.path.sameopenfile(old, new)
+            os.close(old)
+            os.close(new)
+    os.close(directory)
 
 
 def only_one_mount_wins_a_rename(one, two, jobs=240):

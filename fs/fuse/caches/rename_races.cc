@@ -12,6 +12,11 @@ constexpr Duration kBetweenLookups = std::chrono::seconds(2);
 constexpr size_t kSourcesMax = 4096;  // threads that have exited stay until there are so many
 }  // namespace
 
+int stand_in_tag(const KernelInode::Place& place, FileType type) {
+  if (type != FileType::kRegular) return 0;
+  return static_cast<int>(1 + (std::hash<std::string>()(place.name) + place.directory.value) % (kStandInTags - 1));
+}
+
 const RenameRaces::Source* RenameRaces::source_of(const Lookup& lookup, InodeId found) const {
   const auto last = sources_.find(lookup.thread);
   if (last == sources_.end() || (lookup.thread == 0 && lookup.tries_again)) return nullptr;

@@ -2,8 +2,8 @@
 //
 // Linux looks up the source of a rename, and then its target. If both have the same inode, it returns 0 without a
 // request. So such a LOOKUP gets a stand-in: the right attributes, with a node id that no inode has. The kernel then
-// sends the RENAME, and the masters decide. Other calls get ESTALE when they use the stand-in, and the kernel repeats
-// them (docs/decisions/049-outdated-names.md).
+// sends the RENAME, and the masters decide. If /proc does not tell them from renames, other calls get ESTALE when they
+// use the stand-in, and the kernel repeats them (docs/decisions/049-outdated-names.md).
 //
 // Event-loop thread only. Its size is bounded. Thread 0 stands for all threads in other PID namespaces.
 #pragma once
@@ -20,6 +20,10 @@ namespace cairn {
 
 // Far above the numbers of all inodes, including those of metadata backups.
 inline constexpr uint64_t kFirstStandIn = uint64_t{3} << 62;
+// The lowest bits of a stand-in are a tag, which tells which name the kernel looks up again after ESTALE.
+inline constexpr uint64_t kStandInTags = 65'536;
+// 0 stands for any name: a path may continue after a directory or a symbolic link.
+int stand_in_tag(const KernelInode::Place& place, FileType type);
 
 class RenameRaces {
  public:

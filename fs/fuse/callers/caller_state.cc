@@ -1,6 +1,7 @@
 #include "fs/fuse/callers/caller_state.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <charconv>
 #include <csignal>
@@ -8,6 +9,7 @@
 #include <linux/capability.h>
 #include <sstream>
 #include <string>
+#include <sys/syscall.h>
 
 #include "fs/fuse/leading_number.h"
 
@@ -124,6 +126,22 @@ bool CallerInfo::has_capability_for(int thread, int capability, uint32_t uid, ui
   bool group_counts = capability != CAP_FOWNER;  // as in the kernel's inode_owner_or_capable()
   return has_our_users(thread) ||
          (is_mapped(thread, "uid_map", uid) && (!group_counts || is_mapped(thread, "gid_map", gid)));
+}
+
+bool may_rename_by(std::string_view call) {
+  // The numbers are those of 32-bit programs. In 64-bit programs, they belong to calls without a path.
+#if defined(__x86_64__)
+  constexpr std::array kRenames{SYS_rename, SYS_renameat, SYS_renameat2, 38, 302, 353};
+#elif defined(__aarch64__)
+  constexpr std::array kRenames{SYS_renameat, SYS_renameat2, 329, 382};
+#else
+  constexpr std::array<int, 0> kRenames{};
+#endif
+  int number = -1;
+  std::from_chars(call.data(), call.data() + call.size(), number);
+  // Threads of the kernel, as for io_uring or an NFS server, have no program counter.
+  if (kRenames.empty() || number < 0 || call.ends_with(" 0x0\n")) return true;
+  return std::ranges::count(kRenames, number) > 0;
 }
 
 }  // namespace cairn

@@ -56,5 +56,7 @@ class CallerInfo {
 CallerState caller_state_of(std::string_view status);
 bool is_ending_by(std::string_view status);
 std::optional<CallerInfo::Identity> identity_in(std::string_view status);
+// Parses /proc/THREAD/syscall. False only if the thread certainly makes another call than a rename.
+bool may_rename_by(std::string_view call);
 
 }  // namespace cairn

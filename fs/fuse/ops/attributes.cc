@@ -40,10 +40,6 @@ Result<AttributesView> last_ones(Mount& mount, InodeId inode, const Error& error
 // ---------------------------------------------------------------- attributes
 
 Task<void> get_attributes(Mount& mount, Reply reply, InodeId inode, bool needs_end) {
-  if (inode.value >= kFirstStandIn) {
-    reply.error(ESTALE);
-    co_return;
-  }
   const KernelInode* asked = mount.inodes.find(inode);
   if (const std::optional<ErrorCode> error = asked ? asked->lookup_error() : std::nullopt) {
     reply.error(Error(*error));

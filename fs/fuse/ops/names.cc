@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <cstdio>
+#include <memory>
 #include <sys/stat.h>
 #include <utility>
 #include <vector>
@@ -47,17 +48,45 @@ Task<void> lookup_parent(Mount& mount, Reply reply, InodeId directory) {
   co_await lookup_self(mount, std::move(reply), parent);
 }
 
-// Whether `place`, another name under which the kernel has the entry's inode, is a hard link to it. Shortens the
-// entry's timeouts by the time that this takes.
-Task<bool> is_hard_link(Mount& mount, KernelInode::Place place, Entry* entry) {
-  if (entry->attributes.type == FileType::kDirectory || entry->attributes.nlink <= 1) co_return false;
+// `call` is shared with may_rename(), which may stop waiting.
+Task<void> read_system_call(Mount& mount, int thread, std::shared_ptr<std::optional<std::string>> call) {
+  const Result<std::string> text = co_await mount.channel.system_call(thread);
+  *call = text.value_or(std::string());
+}
+
+// False if /proc shows that the thread makes another call.
+Task<bool> may_rename(Mount& mount, int thread) {
+  constexpr Duration kWait = std::chrono::seconds(1);
+  constexpr Duration kPoll = std::chrono::microseconds(200);
+  const std::string running = "running\n";  // the thread has sent its request, but does not sleep yet
+  const auto call = std::make_shared<std::optional<std::string>>(running);
+  for (const TimePoint end = mount.clock.now() + kWait; thread != 0 && mount.clock.now() < end;) {
+    if (*call == running) {
+      call->reset();
+      mount.tasks.spawn(read_system_call(mount, thread, call));
+    }
+    if (const std::string text = call->value_or(running); text != running) co_return may_rename_by(text);
+    const Result<void> slept = co_await mount.tasks.sleep_for(kPoll);
+    if (!slept) break;
+  }
+  co_return true;
+}
+
+// Whether the thread may be renaming `source`, another name under which the kernel has the entry's inode, although that
+// name is outdated. Shortens the entry's timeouts by the time that this takes.
+Task<bool> renames_outdated(Mount& mount, int thread, KernelInode::Place source, Entry* entry) {
   const TimePoint asked = mount.clock.now();
   const Moment moment = mount.inodes.moment();
-  const Result<Entry> there = co_await mount.file_system.lookup(place.directory, std::move(place.name));
+  bool races = true;
+  if (entry->attributes.type != FileType::kDirectory && entry->attributes.nlink > 1) {
+    const Result<Entry> there = co_await mount.file_system.lookup(source.directory, std::move(source.name));
+    races = !there || there->attributes.inode != entry->attributes.inode;
+  }
+  if (races) races = co_await may_rename(mount, thread);
   entry->valid_for -= mount.clock.now() - asked;
   entry->name_valid_for -= mount.clock.now() - asked;
   if (mount.inodes.moment() != moment) entry->valid_for = entry->name_valid_for = {};  // a recall may have passed
-  co_return there && there->attributes.inode == entry->attributes.inode;
+  co_return races;
 }
 
 // This reads /proc, so a cluster without a trash skips it.
@@ -93,10 +122,6 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   }
   InodeRef directory = mount.inodes.get(parent);
   directory->name_looked_up();
-  RenameRaces::Lookup call{.thread = reply.caller(),
-                           .place = {.directory = parent, .name = name},
-                           .started = reply.started(),
-                           .tries_again = reply.tries_again()};
   const InodeId had = directory->names().inode_of(name);
   if (mount.moves.must_wait(reply.caller(), parent)) co_await mount.moves.wait_for_move(reply.caller());
   Result<Entry> entry = Entry{};
@@ -107,12 +132,16 @@ Task<void> lookup(Mount& mount, Reply reply, InodeId parent, std::string name) {
   }
   const InodeId found = entry ? entry->attributes.inode : InodeId();
   if (entry && !found) mount.moves.name_is_missing(reply.caller(), parent);
+  RenameRaces::Lookup call{
+      .thread = reply.caller(), .place = {.directory = parent, .name = name}, .started = reply.started()};
+  const int tag = found ? stand_in_tag(call.place, entry->attributes.type) : 0;
+  call.tries_again = reply.tries_name_again(tag);
   std::vector<KernelInode::Place> sources;
   if (found) sources = mount.races.possible_sources(call, entry->attributes);
   for (KernelInode::Place& source : sources) {
-    const bool linked = co_await is_hard_link(mount, source, &*entry);
-    if (linked) continue;
-    reply.stand_in(entry->attributes);
+    const bool races = co_await renames_outdated(mount, call.thread, source, &*entry);
+    if (!races) continue;
+    reply.stand_in(entry->attributes, tag);
     mount.races.stand_in_sent(call, found, std::move(source));
     co_return;
   }

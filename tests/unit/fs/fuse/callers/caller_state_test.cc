@@ -122,5 +122,14 @@ TEST(CallerState, AThreadThatIsThereWaitsAndOneThatIsNotHasEnded) {
   EXPECT_EQ(kCallers.state(0), CallerState::kAskedToStop);
 }
 
+TEST(CallerState, OnlyAnotherSystemCallOfAProgramRulesOutARename) {
+  const std::string arguments = " 0x3 0x55d0 0x0 0x0 0x0 0x0";
+  EXPECT_FALSE(may_rename_by(std::to_string(SYS_openat) + arguments + " 0x7ffc 0x7f12\n"));
+  EXPECT_TRUE(may_rename_by(std::to_string(SYS_renameat2) + arguments + " 0x7ffc 0x7f12\n"));
+  EXPECT_TRUE(may_rename_by("426" + arguments + " 0x0 0x0\n"));
+  for (const char* unknown : {"", "running\n", "-1 0x7ffc 0x7f12\n"})
+    EXPECT_TRUE(may_rename_by(unknown)) << unknown;
+}
+
 }  // namespace
 }  // namespace cairn
