@@ -247,13 +247,12 @@ Task<Result<void>> ChunkServer::open_store() {
   }
   Result<std::unique_ptr<ChunkStore>> store(nullptr);
   std::vector<KnownFolder> in_use;
-  const bool alone = !settings_.others_here;
-  if (settings_.folders.size() == 1 && alone) {
+  if (settings_.folders.size() == 1 && !settings_.others_here) {
     store = co_await ChunkStore::open(world_, options.front(), identity);
     if (!store) co_return store.error();
     in_use = {{(*store)->identity().store_id, usable.front()}};
   } else {
-    store = co_await StoreSet::open_set(world_, std::move(options), identity, found->folders.left_out, !alone);
+    store = co_await StoreSet::open_set(world_, std::move(options), identity, found->folders.left_out);
     if (!store) co_return store.error();
     in_use = static_cast<const StoreSet&>(**store).folders();
   }

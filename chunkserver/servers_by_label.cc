@@ -19,6 +19,8 @@ constexpr Duration kLookPeriod = std::chrono::seconds(1);
 constexpr Backoff kStartPauses(5s, 60s);
 constexpr Duration kReturnPeriod = std::chrono::seconds(10);
 constexpr Duration kReturnsAgain = std::chrono::hours(24);  // per directory: each return moves chunks
+// The storage below all servers may be slow, and a slow cluster is better than none.
+constexpr Duration kWithoutDisksMax = std::chrono::minutes(5);
 
 // Increases the port, or extends the path of a socket. An empty address and port 0 (any free port) stay unchanged.
 std::string moved_on(const std::string& text, size_t steps) {
@@ -135,7 +137,7 @@ Task<Result<void>> ServersByLabel::start(Part& part) {
     part.probation.begin(disk, world_.clock().now());
     if (part.settings.store.on_given_up) part.settings.store.on_given_up(disk);
   };
-  settings.folder_rules.kept_out = part.probation.release_passed();
+  settings.folder_rules.kept_out = part.probation.release_passed(world_.clock().now());
   auto server = std::make_unique<ChunkServer>(world_, std::move(settings));
   Result<void> started = co_await server->start();
   if (started) {
@@ -289,7 +291,9 @@ Task<void> ServersByLabel::start_again(Part& part, Error why) {
   const auto is_kept_out = [&part](const std::string& folder) {
     return part.probation.contains(folder) && !part.probation.has_passed(folder);
   };
+  const TimePoint any_disk_at = world_.clock().now() + kWithoutDisksMax;
   while (done && !part.server) {
+    if (world_.clock().now() >= any_disk_at) part.probation.pass_all_that_respond();
     if (std::ranges::all_of(part.settings.folders, is_kept_out)) {
       done = co_await tasks_.sleep_for(kLookPeriod);
       continue;

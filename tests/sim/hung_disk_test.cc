@@ -112,6 +112,24 @@ TEST_F(ReturningDisk, ASlowOneStaysOutUntilItHasBeenNormalForMinutes) {
   EXPECT_TRUE(comes_to(3, 40s));
 }
 
+TEST_F(ReturningDisk, AServerWithoutOtherDisksTakesASlowOneBack) {
+  start_with(1);
+  set_sync_time(1500ms);
+  ASSERT_TRUE(comes_to(0, 100s));
+  EXPECT_FALSE(comes_to(1, 280s));
+  EXPECT_TRUE(comes_to(1, 80s));
+}
+
+TEST_F(ReturningDisk, TheLastOneIsGivenUpUnlessAnotherStillHangs) {
+  start_with(2);
+  cluster.hang_disk(0, 0, 80s);
+  ASSERT_TRUE(comes_to(1, 35s));
+  cluster.hang_disk(0, 1, 80s);
+  EXPECT_FALSE(comes_to(0, 40s));
+  EXPECT_TRUE(comes_to(0, 25s));
+  EXPECT_TRUE(comes_to(2, 70s));
+}
+
 TEST_F(ReturningDisk, CachedReadsDoNotHideASlowHardDisk) {
   start_with(1);
   write(cluster, "popular", pattern(256 * kKiB, 1));

@@ -48,10 +48,9 @@ DataDisks::DataDisks(World& world, std::function<void(uint32_t, bool)> lost)
       requests_(world.executor(), world.clock()) {}
 
 Task<Result<StoreIdentity>> DataDisks::open(std::vector<StoreOptions> options, StoreIdentity identity,
-                                            std::vector<std::string> left_out, bool goes_on_empty) {
+                                            std::vector<std::string> left_out) {
   if (options.empty()) co_return Error(ErrorCode::kInvalid, "no data directory is configured (store.directories)");
   unusable_ = std::move(left_out);
-  goes_on_empty_ = goes_on_empty;
   Error last(ErrorCode::kIo);
   std::vector<ServerId> formerly;
   std::vector<std::optional<OpenedStore>> stores = co_await open_hard_disks_together(&world_, options, identity);
@@ -212,7 +211,9 @@ void DataDisks::take_out(uint32_t number, std::string why) {
 
 bool DataDisks::give_up(uint32_t number, const std::string& why) {
   const bool others = std::ranges::any_of(all_in_use(), [number](const InUse& one) { return one.number != number; });
-  if (!others && !goes_on_empty_) return false;
+  const auto still_hangs = [](const auto& member) { return member->out && member->watch && member->watch->is_probing(); };
+  // If all disks hang, the server falls silent, because it cannot save its state.
+  if (!others && std::ranges::any_of(members_, still_hangs)) return false;
   take_out(number, why);
   store(number).fail(Error(ErrorCode::kIo, why));  // ends its background work
   return true;

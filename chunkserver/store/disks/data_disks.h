@@ -1,6 +1,6 @@
 // DataDisks has the data directories of a chunkserver, each with its store. It chooses a directory for each new
 // chunk, and stops using those that fail, hang, or are much too slow. They stay out of use until the next open().
-// The last directory stays in use if it only hangs or is slow, unless `goes_on_empty` is set.
+// The last directory stays in use while another one hangs, because close() would wait for that one.
 //
 // A directory is identified by its number, in the order of the configuration. Event-loop thread only. Await close()
 // before destroying it.
@@ -41,7 +41,7 @@ class DataDisks {
 
   // As StoreSet::open_set(). Returns the identity that all directories agree on.
   Task<Result<StoreIdentity>> open(std::vector<StoreOptions> options, StoreIdentity identity,
-                                   std::vector<std::string> left_out, bool goes_on_empty);
+                                   std::vector<std::string> left_out);
   Task<void> close();
 
   uint32_t size() const { return static_cast<uint32_t>(members_.size()); }
@@ -104,7 +104,6 @@ class DataDisks {
 
   World& world_;
   const std::function<void(uint32_t, bool)> lost_;
-  bool goes_on_empty_ = false;
   std::vector<std::unique_ptr<Member>> members_;
   std::vector<std::string> unusable_;   // "DIRECTORY: reason" for directories that could not be opened
   std::unique_ptr<BlockingPool> pool_;  // for the DRAINING files

@@ -74,9 +74,10 @@ Task<void> DiskWatch::run() {
     if (tasks_.stop_requested()) co_return;
     if (!current->took) {
       const std::string why = fmt::format("the disk hangs: a write has not finished for {} s", kHangs / 1s);
-      if (given_up_({folders_.front(), why, std::max(kSlow, normal_probe()), Duration::zero()})) co_return;
-      while (!current->took && !tasks_.stop_requested())
-        (void)co_await current->ended.wait_until(world_.clock(), world_.clock().now() + kHangs);
+      while (!current->took && !tasks_.stop_requested()) {
+        if (given_up_({folders_.front(), why, std::max(kSlow, normal_probe()), Duration::zero()})) co_return;
+        (void)co_await current->ended.wait_until(world_.clock(), world_.clock().now() + kSlow);
+      }
       continue;
     }
     // A full disk has not failed.

@@ -32,6 +32,7 @@ class DiskWatch {
   // `index`: as in StoreIdentity. Its disk is probed, too.
   void start(std::string index = {});
   Task<void> stop() { return tasks_.stop(); }
+  bool is_probing() const { return pool_->pending() > 0; }
 
   static constexpr Duration kPeriod = std::chrono::seconds(10);
   static constexpr Duration kHangs = std::chrono::seconds(20);

@@ -32,12 +32,10 @@ namespace cairn {
 class StoreSet final : public ChunkStore {
  public:
   // `options`: one per directory. Their identities must agree; new directories get that of the others. `left_out`:
-  // unusable directories, in the format of failures(). `goes_on_empty`: stop using even the last directory if its disk
-  // hangs or is too slow.
+  // unusable directories, in the format of failures().
   static Task<Result<std::unique_ptr<ChunkStore>>> open_set(World& world, std::vector<StoreOptions> options,
                                                             StoreIdentity identity,
-                                                            std::vector<std::string> left_out = {},
-                                                            bool goes_on_empty = false);
+                                                            std::vector<std::string> left_out = {});
 
   Task<void> close() override;
   const StoreIdentity& identity() const override { return identity_; }

@@ -47,13 +47,13 @@ TEST(DiskProbation, PausesGrowUntilTheDiskHasWorkedForLong) {
   const auto time_out_of_use = [&] {
     const TimePoint began = now;
     probation.begin({.folder = "/a", .why = "hangs", .normal_probe = 1s}, now);
-    while (!probation.release_passed().empty())
+    while (!probation.release_passed(now).empty())
       probation.probed("/a", 1ms, now += 10s);
     return now - began;
   };
   for (const Duration expected : {10s, 30s, 60s, 120s})
     EXPECT_EQ(time_out_of_use(), expected);
-  now += DiskProbation::kForgivenAfter;
+  now += std::chrono::minutes(59);  // as with hourly backups
   EXPECT_EQ(time_out_of_use(), 10s);
   EXPECT_EQ(time_out_of_use(), 30s);
 }

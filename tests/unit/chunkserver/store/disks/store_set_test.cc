@@ -523,7 +523,7 @@ TEST(DataDisks, ARequestThatHangsFailsWhenItsDirectoryGoesOutOfUse) {
   OneFolderFails disk{memory};
   LocalWorld world{disk, 5};
   DataDisks disks(world, [](uint32_t, bool) {});
-  ASSERT_TRUE(world.wait(disks.open({{.folder = "/d1", .open_kv = open_memory_store}}, kTestIdentity, {}, true)));
+  ASSERT_TRUE(world.wait(disks.open({{.folder = "/d1", .open_kv = open_memory_store}}, kTestIdentity, {})));
   Promise<void> end(world);
   std::optional<Result<void>> answer;
   TaskGroup callers(world, world);
@@ -550,7 +550,7 @@ TEST(DataDisks, ANewChunkGoesToADirectoryWithSpaceThatIsNotDrained) {
                        .segment_size_bytes = kMiB,
                        .reserve_bytes = reserve_bytes});
   }
-  ASSERT_TRUE(world.wait(disks.open(std::move(options), kTestIdentity, {}, false)));
+  ASSERT_TRUE(world.wait(disks.open(std::move(options), kTestIdentity, {})));
   ASSERT_TRUE(world.wait(disks.drain("/d2", true)));
   for (int i = 0; i < 20; ++i)
     EXPECT_EQ(disks.choose(), 1u);
