@@ -17,6 +17,9 @@ constexpr size_t kSlotsPerSecond = 10;
 constexpr Duration kQueueStands = std::chrono::seconds(5);
 // On a hard disk with a queue, each access takes longer. A read from a cache does not, even on a busy machine.
 constexpr Duration kLongJob = std::chrono::milliseconds(20);
+// A hard disk that streams finishes only a few jobs per second: one sync may write hundreds of MiB.
+constexpr int64_t kStreamedBytesPerSecondMin = 20 * kMiB;
+constexpr Duration kTransferTimeMax = std::chrono::seconds(3);
 
 size_t slot_number(TimePoint time) {
   return static_cast<size_t>(time.time_since_epoch() / kMeterSlot);
@@ -53,13 +56,15 @@ void DiskMeter::finished(size_t queue, TimePoint now, Duration ran) {
   if (ran >= kLongJob) ++slots_[slot_number(now) % kSlots].long_jobs;
 }
 
-void DiskMeter::reads(uint64_t bytes, TimePoint now) {
-  if (!hard_disk_) writes(bytes, now);
+void DiskMeter::reads(uint64_t bytes, TimePoint now, Duration took) {
+  if (!hard_disk_ || took >= kLongJob) writes(bytes, now);
 }
 
 void DiskMeter::writes(uint64_t bytes, TimePoint now) {
   advance(now);
   slots_[slot_number(now) % kSlots].bytes += bytes;
+  const Duration needed = Duration(1s) * static_cast<int64_t>(bytes) / kStreamedBytesPerSecondMin;
+  if (hard_disk_) transfers_until_ = std::min(std::max(transfers_until_, now) + needed, now + kTransferTimeMax);
 }
 
 DiskMeter::Slot DiskMeter::sum_of_last(size_t slots) const {
@@ -84,7 +89,7 @@ DiskWork DiskMeter::report(TimePoint now) {
           .busy_us = to_microseconds(all.busy),
           .silent_us = has_jobs() ? to_microseconds(now - moved_) : 0,
           .busy = all.busy >= kBusyTimeMin || (hard_disk_ && has_jobs()),
-          .stuck = crawls || std::ranges::any_of(queues_, stands),
+          .stuck = (crawls && now >= transfers_until_) || std::ranges::any_of(queues_, stands),
           .hard_disk = hard_disk_};
 }
 

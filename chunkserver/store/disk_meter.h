@@ -23,7 +23,8 @@ class DiskMeter {
   void finished(size_t queue, TimePoint now, Duration ran = {});
   // A request moves so many bytes. Large ones count as several jobs, so that disks with different work compare.
   void writes(uint64_t bytes, TimePoint now);
-  void reads(uint64_t bytes, TimePoint now);
+  // On a hard disk, it counts only if `took` shows that it has waited for the disk.
+  void reads(uint64_t bytes, TimePoint now, Duration took = {});
   // The `jobs` of a hard disk omit reads that the page cache may have served.
   DiskWork report(TimePoint now);
 
@@ -48,6 +49,7 @@ class DiskMeter {
   std::array<Queue, kQueues> queues_;
   std::array<Slot, kSlots> slots_;  // a ring
   TimePoint counted_to_{};
+  TimePoint transfers_until_{};  // a healthy hard disk may need so long for the recent bytes
   TimePoint moved_{};  // as in Queue, for the whole disk
 };
 

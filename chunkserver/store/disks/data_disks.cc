@@ -211,7 +211,9 @@ void DataDisks::take_out(uint32_t number, std::string why) {
 
 bool DataDisks::give_up(uint32_t number, const std::string& why) {
   const bool others = std::ranges::any_of(all_in_use(), [number](const InUse& one) { return one.number != number; });
-  const auto still_hangs = [](const auto& member) { return member->out && member->watch && member->watch->is_probing(); };
+  const auto still_hangs = [](const auto& member) {
+    return member->out && member->watch && member->watch->is_probing();
+  };
   // If all disks hang, the server falls silent, because it cannot save its state.
   if (!others && std::ranges::any_of(members_, still_hangs)) return false;
   take_out(number, why);

@@ -34,10 +34,10 @@ StoreSet::StoreSet(World& world)
       tasks_(world.executor(), world.clock()) {}
 
 Task<Result<std::unique_ptr<ChunkStore>>> StoreSet::open_set(World& world, std::vector<StoreOptions> options,
-                                                             StoreIdentity identity, std::vector<std::string> left_out) {
+                                                             StoreIdentity identity,
+                                                             std::vector<std::string> left_out) {
   std::unique_ptr<StoreSet> set(new StoreSet(world));
-  Result<StoreIdentity> common =
-      co_await set->disks_.open(std::move(options), identity, std::move(left_out));
+  Result<StoreIdentity> common = co_await set->disks_.open(std::move(options), identity, std::move(left_out));
   if (!common) co_return common.error();
   set->identity_ = *common;
   set->leveller_.start();

@@ -33,11 +33,13 @@ std::vector<LogRange> ranges_to_fetch(std::vector<LogPlace> places) {
   return ranges;
 }
 
-StripeFetcher::StripeFetcher(bool hard_disk, ChunkTable& chunks, ValueLog& log, KvReader& reader, TaskGroup& tasks)
+StripeFetcher::StripeFetcher(bool hard_disk, ChunkTable& chunks, ValueLog& log, KvReader& reader, DiskMeter& meter,
+                             TaskGroup& tasks)
     : hard_disk_(hard_disk),
       chunks_(chunks),
       log_(log),
       reader_(reader),
+      meter_(meter),
       tasks_(tasks),
       turn_(tasks.executor()),
       fetched_(tasks.executor()) {}
@@ -96,7 +98,10 @@ Task<void> StripeFetcher::fetch(ChunkPtr chunk, uint32_t stripe) {
   for (const LogRange& range : ranges) {
     const std::shared_ptr<SegmentFile> file = log_.file(range.place.segment);
     if (!file || ranges.size() > kFetchedRangesMax || tasks_.stop_requested()) break;
+    const TimePoint began = tasks_.clock().now();
     (void)co_await reader_.run([file, range](const KvLookup&) { return file->fetch(range.place.block, range.blocks); });
+    const TimePoint now = tasks_.clock().now();
+    meter_.reads(uint64_t{range.blocks} * kBlockSizeBytes, now, now - began);
   }
   stripes_.at({chunk->body, stripe}).stage = Stripe::Stage::kFetched;
   fetched_.notify_all();

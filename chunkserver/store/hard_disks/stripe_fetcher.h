@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "chunkserver/store/disk_meter.h"
 #include "chunkserver/store/kv_reader.h"
 #include "chunkserver/store/log/value_log.h"
 #include "chunkserver/store/parts/chunk_table.h"
@@ -23,7 +24,8 @@ namespace cairn {
 class StripeFetcher {
  public:
   // Does nothing unless `hard_disk` is set.
-  StripeFetcher(bool hard_disk, ChunkTable& chunks, ValueLog& log, KvReader& reader, TaskGroup& tasks);
+  StripeFetcher(bool hard_disk, ChunkTable& chunks, ValueLog& log, KvReader& reader, DiskMeter& meter,
+                TaskGroup& tasks);
 
   // Notes a read. Returns whether it must await wait_for() first.
   bool begins_or_runs(const ChunkPtr& chunk, uint32_t offset, uint32_t length);
@@ -45,6 +47,7 @@ class StripeFetcher {
   ChunkTable& chunks_;
   ValueLog& log_;
   KvReader& reader_;
+  DiskMeter& meter_;
   TaskGroup& tasks_;
   std::map<Key, Stripe> stripes_;
   std::deque<std::pair<TimePoint, Key>> by_age_;

@@ -39,7 +39,7 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       rounds(runs, *io),
       mover(chunks, kv_reader, runs, rounds, segments, batches, space, *tasks),
       committer(chunks, log, runs, rounds, mover, segments, batches, flusher, numbers, health, *tasks),
-      fetcher(options.hard_disk, chunks, log, kv_reader, *tasks),
+      fetcher(options.hard_disk, chunks, log, kv_reader, *meter, *tasks),
       reader(chunks, log, kv_reader, fetcher, health),
       writer(world.clock(), chunks, reader, log, runs, space, flusher, health),
       merger(merge_space(options), numbers.next_body(), *kv, *merge_pool, world.clock(), space, health,

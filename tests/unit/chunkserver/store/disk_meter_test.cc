@@ -62,6 +62,24 @@ TEST(DiskMeter, ReadsFromCachesAreNotTheWorkOfAHardDisk) {
   EXPECT_GT(work_with(25ms, 25ms, true).jobs, 70u);
 }
 
+TEST(DiskMeter, AHardDiskGetsTimeForALargeSync) {
+  DiskMeter meter(true);
+  const TimePoint began(1000s);
+  meter.writes(200'000'000, began);
+  meter.submitted(0, began);
+  EXPECT_EQ(diagnose(meter.report(began + 2s), {}), Diagnosis::kBusy);
+  EXPECT_EQ(diagnose(meter.report(began + 3s), {}), Diagnosis::kSlow);
+}
+
+TEST(DiskMeter, LargeReadsCountOnAHardDiskIfTheyHaveWaitedForIt) {
+  DiskMeter meter(true);
+  const TimePoint now(1000s);
+  meter.reads(16'000'000, now, 2ms);
+  EXPECT_EQ(meter.report(now).jobs, 0u);
+  meter.reads(16'000'000, now, 300ms);
+  EXPECT_GT(meter.report(now).jobs, 100u);
+}
+
 TEST(DiskMeter, AServerIsStuckIfOneOfItsDisksIs) {
   const std::vector<DiskWork> disks = {work_with(1ms, 100ms), work_with(20ms, 20ms), {.stuck = true}};
   EXPECT_EQ(diagnose(work_of_server(std::span(disks).first(2)), {}), Diagnosis::kBusy);
