@@ -342,6 +342,9 @@ TEST_F(UncachedName, DoesNotLetAFileIntoAQuotaThatIsTooSmall) {
 TEST_F(UncachedName, DoesNotLetAMovedFileOutgrowItsNewQuota) {
   start_with_quota();
   write_new("fits");
+  // With this write, the mount learns again that no quota applies.
+  ASSERT_TRUE(on<void>(0, [&](FS& fs) { return fs.write(handle_, 4, Buffer::copy_of("!")); }));
+  simulator().run_for(100ms);
   ASSERT_TRUE(move_in());
   const auto grow = [&](FS& fs) { return write_and_close(fs, handle_, "more than ten bytes"); };
   EXPECT_TRUE(on<void>(0, grow).failed_with(ErrorCode::kQuota));
