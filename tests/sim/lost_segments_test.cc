@@ -24,6 +24,7 @@ class LostSegments : public CodedTest {
     ASSERT_FALSE(names.empty());
     for (const std::string& name : names)
       ASSERT_TRUE(disk.remove("/data/log/" + name));
+    ASSERT_TRUE(disk.sync_folder("/data/log"));
   }
   void expect_restored() {
     pass(std::chrono::seconds(30));
