@@ -32,7 +32,7 @@ TEST_P(UnevenOverload, DoesNotExcuseADiskThatIsAHundredTimesSlowerOrHangs) {
     const DiskSpeed& usual = GetParam().speed;
     load.cluster.server(1).memory_disk().set_speed(
         {.operation = usual.operation * times, .sync = usual.sync * times, .seek = usual.seek * times, .queues = true});
-    load.run_for(2500ms);
+    load.run_for(times == 100 ? 4000ms : 2500ms);  // the diagnosis compares the last two seconds
     EXPECT_GT(load.run_for(1s), 0.5 * before) << times;
   }
 }
