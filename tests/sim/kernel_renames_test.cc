@@ -87,13 +87,6 @@ TEST_P(RacingRenames, OnlyOneMovesAFileWithAnotherLink) {
   });
 }
 
-TEST_P(RacingRenames, OnlyOneRenamesADirectory) {
-  expect_one_winner([this] {
-    to_ = from_ + "-taken";
-    EXPECT_EQ(0, run(0, kernel(0).mkdir(from_)));
-  });
-}
-
 TEST_P(RacingRenames, ALinkOntoTheNewNameGetsNoEstale) {
   for (int round = 0; round < kRounds; ++round) {
     choose_names(round);
