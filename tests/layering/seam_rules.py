@@ -8,7 +8,8 @@ from source_text import CODE_ENDINGS, Finding, blanked, files, line_of, read
 
 RUNTIME = ["common/runtime/*", "common/sim/*", "tests/unit/common/runtime/*", "tests/unit/common/sim/*"]
 # Tests of thread-safe code need threads. Logging uses one, so that no code waits for the log file.
-THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/unit/common/*", "bench/*"]
+THREADS = ["common/runtime/*", "common/sim/*", "common/base/log_file.*", "tests/unit/common/*", "bench/*",
+           "tests/unit/master/access/judge_threads_test.cc"]
 RANDOMNESS = ["common/runtime/*", "common/sim/*", "common/base/random.cc"]
 # These programs only make blocking calls on a mount, like any other program. They have no event loop, and never run in
 # the simulator.
