@@ -6,6 +6,7 @@ from source_text import CODE_ENDINGS, Finding, files, includes, read
 
 # Plain structs, shared by both sides of a connection. They do not include Cap'n Proto; the check of PURE ensures that.
 PLAIN_TYPES = "common/proto/messages.h"
+WARNINGS = "common/proto/warnings.h"
 
 # Directory -> what its files may include, besides files in the same directory: directories, or patterns of headers.
 MAY_INCLUDE = {
@@ -23,7 +24,7 @@ MAY_INCLUDE = {
     "common/locks": ["common/base", PLAIN_TYPES],
     "common/namespace": ["common/base", PLAIN_TYPES],
     "common/activity": ["common/base", PLAIN_TYPES],
-    "common/examine": ["common/base", "common/runtime", "common/rpc", "common/tls", PLAIN_TYPES],
+    "common/examine": ["common/base", "common/runtime", "common/rpc", "common/tls", PLAIN_TYPES, WARNINGS],
     "master/activity": ["common/*"],
     "master/proto": ["common/base", "common/proto"],
     "master/redundancy": ["common/base", "common/coding", PLAIN_TYPES],
@@ -33,7 +34,7 @@ MAY_INCLUDE = {
                      "master/placement"],
     "master/leases": ["common/base", PLAIN_TYPES],
     "master/placement": ["common/base", "common/coding", PLAIN_TYPES, "master/redundancy"],
-    "master/survival": ["common/base", "common/coding", PLAIN_TYPES, "master/redundancy", "master/placement"],
+    "master/survival": ["common/base", "common/coding", PLAIN_TYPES, WARNINGS, "master/redundancy", "master/placement"],
     "master/consensus": ["common/base", "common/runtime", "common/kv", "common/proto", "common/rpc", "master/proto"],
     "master/core": ["common/*", "master/proto", "master/namespace", "master/consensus"],
     "master/chunks": ["common/*", "master/namespace", "master/leases", "master/placement", "master/consensus",
@@ -72,7 +73,7 @@ MAY_INCLUDE = {
     "fs/dashboard": ["common/base", "common/http", "common/runtime", "common/tls", "fs/admin"],
     # The command line talks to no server. `cairn mount` belongs to it.
     "fs/cli": ["common/base", "common/coding", "common/dump", PLAIN_TYPES, "common/runtime", "common/tls", "fs/admin",
-               "fs/mount", "fs/dashboard/dashboard.h", "fs/fuse/kernel_mount.h"],
+               "fs/mount", "fs/dashboard/dashboard.h", "fs/fuse/kernel_mount.h", WARNINGS, "common/proto/disk_state.h"],
     "fs/csi": ["common/base", "common/runtime", PLAIN_TYPES, "fs/admin", "fs/fuse/kernel_mount.h",
                "fs/mount/mount_registry.h"],
     "fs": ["common/*", "fs/*"],
