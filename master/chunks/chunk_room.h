@@ -131,6 +131,7 @@ struct ChunkRoom {
   Condition recovered;
   Condition repaired;           // a repair step or version bump has ended, or new work was found
   std::set<ChunkId> running;    // chunks with a repair step or a recovery under way
+  std::set<ChunkId> cloning;    // chunks that servers are making for Unsharing, and that no record names yet
   std::vector<ChunkId> marked;  // recently found bad or missing, or moved: repair checks them first
   Condition marked_some;
   RetryTimes<ChunkId> retry;  // of failed repairs and recoveries

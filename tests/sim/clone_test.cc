@@ -116,6 +116,19 @@ TEST_F(Clone, EachFileGoesItsOwnWayOnAllMounts) {
   }
 }
 
+// The audit took the finished copies for garbage. Found by `cairn_sim --copies --seed 3002`.
+TEST_F(Clone, ItsCopiesAreKeptWhileTheLeaderWaitsForADiskThatHangs) {
+  SimClusterOptions options{.mounts = 2};
+  options.master.chunks.audit_period_ms = 1000;
+  options.master.delete_grace = 2s;
+  SimCluster cluster(42, options);
+  ASSERT_TRUE(cluster.start());
+  make_both(cluster);
+  cluster.hang_disk(0, 0, 15s);
+  write(cluster, 0, "b", 7, "y");
+  expect_runs(cluster, 1, "b", "aya");
+}
+
 TEST_F(Clone, WhoWasLetGoChangesNothingAnyMore) {
   SimCluster cluster(43, {});
   ASSERT_TRUE(cluster.start());

@@ -280,9 +280,10 @@ Task<Result<void>> PageComparer::resolve(ChunkPass* pass, Differences* found) {
   if (done && !missing->empty()) done = co_await room_.mark(server, ReplicaState::kMissing, *missing);
   if (done && !room_.restoring()) done = co_await find_outdated(pass, std::move(found->unsure));
   if (!done) co_return done;
-  // A repair logs its copy when that is complete.
-  std::erase_if(found->garbage,
-                [&](const AddGarbage::Item& item) { return room_.running.contains(whole_of(item.chunk)); });
+  // A repair's copy and a clone are logged only when they are complete.
+  std::erase_if(found->garbage, [this](const AddGarbage::Item& item) {
+    return room_.running.contains(whole_of(item.chunk)) || room_.cloning.contains(item.chunk);
+  });
   found->garbage.insert(found->garbage.end(), found->old_parts.begin(), found->old_parts.end());
   for (std::vector<AddGarbage::Item>& batch : in_batches(found->garbage)) {
     const Result<ReplyBody> added =

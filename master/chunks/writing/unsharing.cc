@@ -159,6 +159,7 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
   command.copy = begun->grants.front().chunk;
   auto unsharing = std::make_shared<Copy>(room_.core.world().executor(), part, inode, command.copy);
   const size_t wanted = std::max<size_t>(part.chunk.min_copies, 1);
+  room_.cloning.insert(command.copy);
   Result<void> done = co_await clone_copies(wanted, unsharing);
   if (done && unsharing->made.size() < wanted)
     done = Error(unsharing->lack, "chunk " + to_string(part.id) + " cannot be copied for its writer");
@@ -171,6 +172,7 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
     Result<ReplyBody> said = co_await room_.core.propose(command);
     if (!said) done = said.error();
   }
+  room_.cloning.erase(command.copy);
   // Each server that was asked may have a copy, whatever it answered.
   for (ServerId server : unsharing->asked) {
     bool made = std::ranges::find(unsharing->made, server, &Raises::Answer::server) != unsharing->made.end();
