@@ -111,6 +111,19 @@ TEST_F(Unreachable, ALeaderThatIsCutOffPromisesNothingButPlacesNewChunks) {
   expect_intact();
 }
 
+TEST_F(Unreachable, ALeaderThatIsCutOffPrefersTheServersThatItReaches) {
+  start_with(1, 7);
+  for (size_t server = 3; server < 7; ++server)
+    cluster().server(server).set_firewall(Firewall::kRejects, &cluster().master());
+  pass(30s);
+  cluster().mount_node(0).crash(Crash::kProcess);  // drops its unused grants
+  cluster().start_mount(0);
+  ASSERT_TRUE(cluster().wait_for_mount(0));
+  make("g", 100);
+  for (size_t server = 0; server < 3; ++server)
+    EXPECT_NE(chunk_of("g").chunk.replica_on(id(server)), nullptr);
+}
+
 TEST_F(Unreachable, TheMasterThatReachesTheServersGetsToLead) {
   for (const size_t offset : {1, 2}) {
     start_with(3, 3);

@@ -210,7 +210,7 @@ ClusterView ServerTable::view() const {
                      .health = health(server),
                      .accepts_chunks = !server.draining && !in_maintenance(server),
                      .draining = server.draining,
-                     .slow = now < server.slow_until || hangs(id),
+                     .slow = now < server.slow_until || hangs(id) || server.unreachable,
                      .expected_back = !server.draining && now < server.heard + patience_.dead_after * kPatienceWithMany,
                      .labels = label_bits(labels_, server.labels),
                      .total_bytes = server.space.total_bytes,
