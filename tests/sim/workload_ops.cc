@@ -431,6 +431,8 @@ Task<void> WorkloadRun::do_close(FileSystem& fs, Worker& worker, ObjectPtr objec
   if (!answered(what, error_of(flushed))) object->unsure = true;
   // The close did not wait for the servers, so an error of a full disk may never be reported.
   if (options_.names && may_be_full() && !object->model.clean()) object->unsure = true;
+  // Trouble on all chunkservers can end the session. A loss after the last close appears only in the log.
+  if (rough_ && has_passing_trouble(seed_, options_.faults) && !object->model.clean()) object->unsure = true;
   object->open[worker.mount] = {};
   co_await fs.release(open.handle);
 }

@@ -245,9 +245,9 @@ void WorkloadRun::work_with_faults() {
     }
     if (cluster_.simulator().now() > deadline) fail("the workers have not ended after 600 s");
   }
-  if (!faults_.finish()) return;
+  faults_.finish();  // it may add work
   for (deadline = cluster_.simulator().now() + 600s; work_left() && run_for(1s);) {
-    if (cluster_.simulator().now() > deadline) fail("the workers have not ended 600 s after the late return");
+    if (cluster_.simulator().now() > deadline) fail("the workers have not ended 600 s after the last fault");
   }
 }
 

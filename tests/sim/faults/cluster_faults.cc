@@ -85,21 +85,20 @@ void ClusterFaults::tend() {
   trouble_.tend();
 }
 
-bool ClusterFaults::finish() {
+void ClusterFaults::finish() {
   const FaultOptions& options = outages_.options();
   old_disk_.wait_for_repair();
   while (tables_.node() != nullptr || trouble_.lasts()) {
-    if (!run_.run_for(1s)) return false;
+    if (!run_.run_for(1s)) return;
   }
   // Repair may put two parts on one server, which is one fault too many beside rot.
-  if (!has_late_return(options.seed, options.kinds) || (codes_chunks(options.seed) && has_rot())) return false;
+  if (!has_late_return(options.seed, options.kinds) || (codes_chunks(options.seed) && has_rot())) return;
   while (outages_.next_due() || outages_.now() < outages_.calm_at()) {
-    if (!run_.run_for(1s)) return false;
+    if (!run_.run_for(1s)) return;
   }
   const size_t server = random_.below(cluster_.servers());
-  if (!run_.run_for(kWellAfter) || group_.is_changing() || cluster_.chunk_server(server) == nullptr) return false;
+  if (!run_.run_for(kWellAfter) || group_.is_changing() || cluster_.chunk_server(server) == nullptr) return;
   return_late(outages_, server);
-  return true;
 }
 
 void ClusterFaults::recover() {

@@ -24,8 +24,8 @@ class ClusterFaults {
   // These three may run the simulation.
   // Begins a fault, unless the cluster still recovers from the previous one.
   void begin_next();
-  // Waits until damaged disks are repaired. Some seeds then have kLateReturn, and the result is true.
-  bool finish();
+  // Waits until damaged disks are repaired, and trouble has passed. Some seeds then have kLateReturn.
+  void finish();
   // Ends all faults. Waits until the cluster is ready, and its group is complete.
   void recover();
 
