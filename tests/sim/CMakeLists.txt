@@ -121,6 +121,8 @@ cairn_seeds_test(sim_trouble_seeds PROGRAM cairn_sim SEED 1 COUNT 30 LONG 100 AR
 cairn_seeds_test(sim_tables_seeds PROGRAM cairn_sim SEED 1 COUNT 20 ARGS --faults tables)
 # A copy is finished while its previous version is being deleted.
 cairn_seeds_test(sim_replaced_copy_seed PROGRAM cairn_sim SEED 49001684 COUNT 1)
+# A survivor is marked as missing just before its version bump is logged.
+cairn_seeds_test(sim_marked_survivor_seed PROGRAM cairn_sim SEED 74000394 COUNT 1)
 # Mounts change names locally.
 cairn_seeds_test(sim_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --names)
 cairn_seeds_test(sim_kernel_names_seeds PROGRAM cairn_sim SEED 5001 COUNT 50 LONG 100 ARGS --kernel --names)

@@ -225,6 +225,7 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   const size_t copies = begin.survivors.size();
   if (copies == 0 && full_ones.empty())
     co_return Error(ErrorCode::kTooFewReplicas, "no replica of chunk " + to_string(chunk) + " answers");
+  const std::vector<ServerId> wanted_joiners = joiners;
   if (session && joiners.empty()) {
     Result<std::vector<ServerId>> chosen = choose_joiners(chunk, record, copies, without, full_ones, full);
     if (!chosen) co_return chosen.error();
@@ -236,6 +237,14 @@ Task<Result<Raises::Raised>> Raises::raise(ChunkId chunk, SessionId session, std
   begin.joiners = joiners;
   std::vector<ServerId> survivors = begin.survivors;
   Result<RaiseBegun> begun = co_await room_.core.propose_for<RaiseBegun>(std::move(begin));
+  // A survivor may have been marked since the record was read, because that does not take the chunk's lock.
+  if (begun.failed_with(ErrorCode::kInvalid)) {
+    found = co_await room_.record(chunk);
+    if (found && found->replicas != record.replicas) {
+      Result<Raised> again = co_await raise(chunk, session, std::move(without), full, wanted_joiners, synced);
+      co_return again;
+    }
+  }
   if (!begun) co_return begun.error();
   if (session) pace_.begun(chunk, room_.now());
   // A recovery waits for all replicas, because any of them may have the most data.
