@@ -1,5 +1,6 @@
 // Servers that lack descriptors or memory for a while, and copies that were marked as bad.
 #include "tests/sim/coded_fixture.h"
+#include "tests/sim/sleep_on.h"
 
 namespace cairn {
 namespace {
@@ -21,6 +22,10 @@ class Shortages : public CodedTest {
   void set_shortage(Kind kind) {
     for (size_t i = 0; i < cluster().servers(); ++i)
       cluster().server(i).memory_disk().set_shortage(kind);
+  }
+  Task<void> end_shortage(Duration after) {
+    co_await sleep_on(cluster().mount_node(0), after);
+    set_shortage(Kind::kNone);
   }
   void restart_servers() {
     for (size_t i = 0; i < cluster().servers(); ++i) {
@@ -48,6 +53,15 @@ TEST_F(Shortages, FailedReadsMarkNoCopy) {
     set_shortage(Kind::kNone);
     expect_intact();
   }
+}
+
+TEST_F(Shortages, AReadWaitsForTheEndOfAShortOne) {
+  start_without_scrubs(3);
+  make_sealed(200'000);
+  restart_servers();
+  set_shortage(Kind::kDescriptors);
+  cluster().mount_node(0).spawn(end_shortage(10s));
+  EXPECT_TRUE(read("f"));
 }
 
 TEST_F(Shortages, AnIdleMasterKeepsRunning) {

@@ -19,7 +19,7 @@ constexpr Backoff kRoundPauses(100ms, 800ms);
 // During a version bump, for example when a replica joins, the replicas have a newer version than the master reports.
 // Wait this long for it to end. The masters may wait 30 s for the copy.
 constexpr Duration kRaiseWait = std::chrono::seconds(45);
-constexpr Duration kMoveWait = std::chrono::seconds(20);            // for a chunk that its servers lack
+constexpr Duration kMoveWait = std::chrono::seconds(20);            // for a chunk that its servers lack, or a shortage
 constexpr Duration kNoticeRepairsEvery = std::chrono::seconds(30);  // limits layout requests while a part is lost
 
 ChunkPlace place_of(const ChunkLocation& location) {
@@ -121,10 +121,10 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
   Error last(ErrorCode::kIo);
   const TimePoint began = clock.now();
   TimePoint give_up = began + kMoveWait;
-  bool moved = false;
+  bool passes = false;  // the last error is likely to end soon
   int rounds = kRoundsMax;
   ReportBadReplicaRequest too_new;  // the last replica with a higher version than the masters have named
-  for (int round = 0; round <= rounds || (moved && clock.now() < give_up); ++round) {
+  for (int round = 0; round <= rounds || (passes && clock.now() < give_up); ++round) {
     Result<ChunkPlace> place = co_await find(index);
     if (!place) co_return place.error();
     if (!place->chunk || offset >= place->limit) co_return Result<void>();
@@ -151,14 +151,14 @@ Task<Result<void>> ChunkFinder::ask_replicas(uint64_t index, uint32_t offset, As
     std::shared_ptr<ChunkWriter> open = writer ? writer->chunk(index) : nullptr;
     if (last.code == ErrorCode::kOldVersion && open)
       co_await open->refused_as_old(place->version, shared_.master.request_deadline());
-    moved = chunk_has_moved(last.code);
+    passes = chunk_has_moved(last.code) || last.code == ErrorCode::kOverload;
     if (last.code == ErrorCode::kOldVersion) give_up = began + kRaiseWait;
     if (last.code == ErrorCode::kMissingWrites && open) {  // sync() sends them again
       Result<void> synced = co_await open->sync(give_up);
-      moved = synced.has_value();
+      passes = synced.has_value();
     }
-    if (moved && round == 0) continue;  // only the layout was outdated: retry immediately
-    if (!moved && round >= rounds) break;
+    if (passes && round == 0) continue;  // usually the layout was outdated: retry immediately
+    if (!passes && round >= rounds) break;
     TimePoint until = clock.now() + kRoundPauses.after(static_cast<uint32_t>(round));
     Promise<void> pause(shared_.world.executor());
     Clock::TimerId timer = clock.call_at(until, [&pause] { pause.set({}); });
