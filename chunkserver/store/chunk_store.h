@@ -81,7 +81,7 @@ struct StoreOptions {
   bool hard_disk = false;                       // avoid seeks (docs/decisions/045-hard-disks.md)
   // The index moves to a directory in this one. Empty: to `folder`. Nothing: it stays where it is.
   std::optional<std::string> indexes = {};
-  uint32_t indexes_beside = 1;  // the number of stores that share the space there
+  uint32_t indexes_beside = 1;                               // the number of stores that share the space there
   std::function<void(const GivenUpDisk&)> on_given_up = {};  // for `watched`; may be empty
 };
 

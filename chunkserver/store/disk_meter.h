@@ -50,7 +50,7 @@ class DiskMeter {
   std::array<Slot, kSlots> slots_;  // a ring
   TimePoint counted_to_{};
   TimePoint transfers_until_{};  // a healthy hard disk may need so long for the recent bytes
-  TimePoint moved_{};  // as in Queue, for the whole disk
+  TimePoint moved_{};            // as in Queue, for the whole disk
 };
 
 // The report of a server with these disks: that of the busiest one, but stuck if any is.
