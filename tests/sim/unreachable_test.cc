@@ -136,6 +136,17 @@ TEST_F(Unreachable, TheMasterThatReachesTheServersGetsToLead) {
   }
 }
 
+TEST_F(Unreachable, AFormerLeaderPromisesNothingBecauseOfItsOldConnections) {
+  start_with(3, 3);
+  const uint64_t first = term();
+  shut_out(nullptr, Firewall::kDrops);
+  for (int look = 0; look < 300 && term() < first + 3; ++look)
+    pass(500ms);
+  ASSERT_EQ(term(), first + 3);
+  for (int look = 0; look < 20; ++look, pass(500ms))
+    ASSERT_FALSE(status().survival.value().known);
+}
+
 TEST_F(Unreachable, ElectionsPauseWhenEachMasterHasTried) {
   start_with(3, 3);
   const uint64_t first = term();

@@ -89,6 +89,7 @@ void ReachWatch::note(ServerId id, const Result<void>& reached) {
   LiveServer& server = *room_.servers.find(id);
   if (reached) {
     checks_[id].confirmed = server.incarnation;
+    server.only_old_connection = false;
     if (!server.unreachable) return;
     log_info("master.server_reachable", "server={} address={}", id, server.address);
     server.unreachable.reset();

@@ -20,6 +20,7 @@ class ServerConnections {
 
   // Returns the same client until the server's address changes. It stays valid as long as this object.
   RpcClient& to(ServerId server, const std::string& address);
+  bool knows(ServerId server) const { return newest_.contains(server); }
   const Hello& hello() const { return hello_; }
   // The last time that this master gave up a term because it could not connect.
   struct SteppedAside {

@@ -86,6 +86,7 @@ void ServerTable::expect(ServerId id, const ServerRecord& record) {
   server.place = Domain(record.domain, record.boot_id);
   // It is down from the beginning, and dead only after its full time.
   server.heard = world_.clock().now() - patience_.silent_after;
+  server.only_old_connection = connections_.knows(id);
   server.client = &connections_.to(id, record.address);
 }
 

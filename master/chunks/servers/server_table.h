@@ -51,6 +51,8 @@ struct LiveServer {
   bool ask_again = false;  // its chunks are compared again from its next heartbeat on
   bool proven = false;     // its chunks were compared with the records, perhaps by an earlier leader
   bool reported = false;   // likewise, and this leader has checked its newest chunks
+  // `client` is from an earlier term, and may pass a firewall that stops new connections. ReachWatch clears this.
+  bool only_old_connection = false;
   RpcClient* client = nullptr;  // never null in a ServerTable
 };
 

@@ -72,7 +72,10 @@ Result<void> SurvivalWatch::check_usable(const Census& census) const {
     const auto all = static_cast<double>(room_.core.machine().counters().next_chunk);
     return unknown(fmt::format("the masters are counting where the chunks are ({:.0f} %)", 100 * done / all));
   }
-  const auto has_reported = [this](ServerId id) { return room_.servers.find(id)->reported; };
+  const auto has_reported = [this](ServerId id) {
+    const LiveServer& live = *room_.servers.find(id);
+    return live.reported && !live.only_old_connection;
+  };
   if (room_.now() < servers_due_ && !std::ranges::all_of(room_.servers.ids(), has_reported))
     return unknown("the leader is new, and has not heard all chunkservers yet");
   return {};
@@ -82,7 +85,7 @@ JudgedServer SurvivalWatch::judged_server(ServerId id, const ServerPlace& place)
   using enum JudgedServer::Presence;
   const LiveServer* live = room_.servers.find(id);
   if (live == nullptr) return {.address = to_string(id), .place = place, .presence = kRemoved};
-  const bool checked = live->reported && !live->ask_again;
+  const bool checked = live->reported && !live->ask_again && !live->only_old_connection;
   std::set<uint64_t> members;
   for (const DiskReport& disk : live->space.disks) {
     if (disk_state(disk) == DiskState::kFailed) continue;
