@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/runtime/asio_loop.h"
 #include "common/runtime/boot_id.h"
+#include "common/runtime/hangup.h"
 #include "common/runtime/io_threads.h"
 #include "common/runtime/posix_disk.h"
 #include "common/runtime/sync.h"
@@ -71,9 +72,10 @@ class Signals {
  public:
   explicit Signals(AsioLoop& loop) : loop_(loop), arrived_(loop) {}
 
-  Task<int> next() {
+  Task<int> next(bool with_hangup) {
     if (!set_) {
-      set_.emplace(loop_.io(), SIGINT, SIGTERM, SIGHUP);
+      set_.emplace(loop_.io(), SIGINT, SIGTERM);
+      if (with_hangup) set_->add(SIGHUP);
       arm();
     }
     while (queue_.empty())
@@ -145,7 +147,8 @@ class RealWorldImpl final : public RealWorld {
     loop_.run([&status] { return status.has_value(); });
     return *status;
   }
-  Task<int> next_signal() override { return signals_.next(); }
+  Task<int> next_signal() override { return signals_.next(true); }
+  Task<int> next_stop_signal() override { return signals_.next(!is_hangup_ignored()); }
   LoopCounters loop_counters() const override { return loop_.counters(); }
   std::unique_ptr<Watch> watch_readable(int fd, std::function<void()> ready) override {
     auto watched = std::make_shared<Watched>(loop_.io(), fd, std::move(ready));

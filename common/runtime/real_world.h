@@ -37,6 +37,8 @@ class RealWorld : public World {
   // Returns the number of the next SIGINT, SIGTERM or SIGHUP. The first call starts to catch these signals; signals
   // that arrive between calls are queued.
   virtual Task<int> next_signal() = 0;
+  // Use this instead if SIGHUP ends the program. It does not catch SIGHUP under `nohup`.
+  virtual Task<int> next_stop_signal() = 0;
   virtual LoopCounters loop_counters() const = 0;
   // Makes transport() return this one, which may use plain_transport() (common/tls). Call it before using the network.
   virtual void use_transport(std::unique_ptr<Transport> transport) = 0;

@@ -5,6 +5,8 @@
 #include <csignal>
 #include <poll.h>
 
+#include "common/runtime/hangup.h"
+
 namespace cairn {
 
 namespace {
@@ -21,8 +23,9 @@ void catch_interrupts() {
   struct sigaction action{};
   action.sa_handler = [](int) { interrupt_seen() = true; };
   action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP})
+  for (const int signal : {SIGINT, SIGTERM})
     ::sigaction(signal, &action, nullptr);
+  if (!is_hangup_ignored()) ::sigaction(SIGHUP, &action, nullptr);
 }
 
 bool interrupted() {

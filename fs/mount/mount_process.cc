@@ -325,7 +325,8 @@ Task<void> MountProcess::note_masters() {
 
 Task<void> MountProcess::watch_signals() {
   for (;;) {
-    int signal = co_await world_.next_signal();
+    Task<int> next = options_.foreground ? world_.next_stop_signal() : world_.next_signal();
+    const int signal = co_await std::move(next);
     if (signal == SIGHUP && !options_.foreground) {  // like daemons; a foreground mount ends with its terminal
       reopen_log();
       continue;

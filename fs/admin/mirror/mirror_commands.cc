@@ -76,9 +76,9 @@ class CommandLoop {
 
  private:
   Task<void> watch_signals() {
-    (void)co_await world_->next_signal();
+    (void)co_await world_->next_stop_signal();
     stopper_.ask_to_stop();
-    const int second = co_await world_->next_signal();
+    const int second = co_await world_->next_stop_signal();
     ::_exit(kExitBySignal + second);
   }
 

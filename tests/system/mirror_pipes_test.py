@@ -1,0 +1,59 @@
+"""The processes and descriptors around `cairn mirror pull`, `send` and `receive`.
+
+    mirror_pipes_test.py [NAME...]
+"""
+
+import contextlib
+import os
+import random
+import signal
+import subprocess
+
+from local_cluster import CAIRN, PATIENCE, main, wait_for
+from support.mirrors import serving, wait_rounds
+from support.tree_tools import MIB, cairn, make_directory, read, start, write
+
+
+@contextlib.contextmanager
+def process_group(*command, stdin=subprocess.DEVNULL, **streams):
+    process = subprocess.Popen(command, stdin=stdin, start_new_session=True, **streams)
+    try:
+        yield process
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        process.wait(PATIENCE)
+
+
+def make_snapshot(mount):
+    write(f"{make_directory(f'{mount}/db')}/file", random.Random(1).randbytes(4 * MIB))
+    cairn("snapshot", "create", f"{mount}/db", "one")
+    return f"{mount}/db/.snapshots/one"
+
+
+def nohup_protects_commands_from_a_logout(cluster):
+    mount, = start(cluster)
+    with process_group("nohup", CAIRN, "send", make_snapshot(mount), stdout=subprocess.PIPE) as send:
+        send.stdout.read(1)
+        os.killpg(send.pid, signal.SIGHUP)
+        assert len(send.stdout.read()) > 4 * MIB and send.wait(PATIENCE) == 0
+
+    other = make_directory(f"{cluster.folder}/other")
+    cluster.mounts.append(other)
+    pull = ["mirror", "pull", f"{mount}/copy", *serving(f"{mount}/db"), "--every", "1s"]
+    with process_group("nohup", CAIRN, *pull, stdout=subprocess.DEVNULL) as pulling, \
+            process_group("nohup", CAIRN, "mount", "-f", cluster.masters(), other, stdout=subprocess.DEVNULL) as mounting:
+        wait_for("the mount", lambda: os.path.ismount(other))
+        wait_rounds(f"{mount}/copy")
+        for process in (pulling, mounting):
+            os.killpg(process.pid, signal.SIGHUP)
+        write(f"{mount}/db/later", b"text")
+        wait_rounds(f"{mount}/copy", 2)
+        assert read(f"{other}/copy/later") == b"text"
+        for process in (pulling, mounting):
+            process.terminate()
+            assert process.wait(PATIENCE) == 0
+
+
+if __name__ == "__main__":
+    main([nohup_protects_commands_from_a_logout])
