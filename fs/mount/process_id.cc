@@ -1,6 +1,10 @@
 #include "fs/mount/process_id.h"
 
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
 #include <fstream>
+#include <map>
 #include <sstream>
 #include <string>
 
@@ -10,6 +14,7 @@ namespace {
 
 struct ProcessStat {
   char state = 0;
+  pid_t parent = 0;
   uint64_t start_time = 0;
 };
 
@@ -22,9 +27,9 @@ std::optional<ProcessStat> read_stat(pid_t pid) {
   if (name_end == std::string::npos) return std::nullopt;
   std::istringstream fields(line.substr(name_end + 1));
   ProcessStat stat;
-  fields >> stat.state;  // field 3
+  fields >> stat.state >> stat.parent;  // fields 3 and 4
   std::string skipped;
-  for (int field = 4; field < 22; ++field)
+  for (int field = 5; field < 22; ++field)
     fields >> skipped;
   fields >> stat.start_time;
   if (!fields) return std::nullopt;
@@ -41,6 +46,26 @@ std::optional<ProcessId> find_process(pid_t pid) {
 
 bool is_alive(const ProcessId& process) {
   return process.pid > 0 && find_process(process.pid) == process;
+}
+
+std::vector<ProcessId> with_descendants(std::vector<ProcessId> roots) {
+  std::map<pid_t, std::vector<ProcessId>> children;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator entry("/proc", failed), end; !failed && entry != end;
+       entry.increment(failed)) {
+    const std::string name = entry->path().filename();
+    pid_t pid = 0;
+    if (std::from_chars(name.data(), name.data() + name.size(), pid).ec != std::errc()) continue;
+    if (const auto stat = read_stat(pid))
+      children[stat->parent].push_back({.pid = pid, .start_time = stat->start_time});
+  }
+  std::erase_if(roots, [](const ProcessId& root) { return !is_alive(root); });
+  for (size_t next = 0; next < roots.size(); ++next) {
+    for (const ProcessId& child : children[roots[next].pid]) {
+      if (std::ranges::count(roots, child) == 0) roots.push_back(child);
+    }
+  }
+  return roots;
 }
 
 bool is_zombie(pid_t pid) {

@@ -55,5 +55,15 @@ def nohup_protects_commands_from_a_logout(cluster):
             assert process.wait(PATIENCE) == 0
 
 
+def a_source_command_that_hangs_is_ended_with_its_children(cluster):
+    mount, = start(cluster)
+    ours, theirs = os.pipe2(os.O_NONBLOCK)  # it ends when all processes have ended
+    hanging = "(trap '' TERM; echo this is not a stream at all; sleep 1000; true) | cat"
+    with process_group(CAIRN, "mirror", "pull", f"{mount}/copy", "--once", "--from", hanging, pass_fds=[theirs]) as pull:
+        os.close(theirs)
+        assert pull.wait(PATIENCE) == 1
+        assert os.read(ours, 1) == b""
+
+
 if __name__ == "__main__":
-    main([nohup_protects_commands_from_a_logout])
+    main([nohup_protects_commands_from_a_logout, a_source_command_that_hangs_is_ended_with_its_children])

@@ -1,5 +1,6 @@
 #include "fs/admin/mirror/source_command.h"
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <fcntl.h>
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "fs/mount/exec_arguments.h"
+#include "fs/mount/process_id.h"
 
 namespace cairn {
 namespace {
@@ -87,14 +89,23 @@ SourceCommand::SourceCommand(World& world, Process process, TaskGroup& stopper)
             kSourceSilenceMax, stopper),
       waits_(world.executor(), world.clock()) {}
 
+// The shell does not pass signals on, so its descendants get them, too. A process group of their own would keep ssh
+// from asking for a password on the terminal.
 Task<std::string> SourceCommand::close() {
+  std::vector<ProcessId> processes = with_descendants({find_process(process_.pid).value_or(ProcessId())});
   process_.to_input = {};
   process_.from_output = {};
   int status = 0;
   int polls = 0;
-  for (; ::waitpid(process_.pid, &status, WNOHANG) == 0 && polls < 2 * kPollsBeforeKill; ++polls) {
-    if (polls == kPollsBeforeTerm || polls == kPollsBeforeKill)
-      ::kill(process_.pid, polls == kPollsBeforeTerm ? SIGTERM : SIGKILL);
+  for (bool shell_runs = true; polls < 2 * kPollsBeforeKill; ++polls) {
+    shell_runs = shell_runs && ::waitpid(process_.pid, &status, WNOHANG) == 0;
+    if (!shell_runs && std::ranges::none_of(processes, is_alive)) break;
+    if (polls == kPollsBeforeTerm || polls == kPollsBeforeKill) {
+      processes = with_descendants(std::move(processes));
+      if (processes.empty() && shell_runs) processes.push_back({.pid = process_.pid});  // /proc is not mounted
+      for (const ProcessId& process : processes)
+        ::kill(process.pid, polls == kPollsBeforeTerm ? SIGTERM : SIGKILL);
+    }
     (void)co_await waits_.sleep_for(kEndPoll);
   }
   co_await waits_.stop();
