@@ -7,6 +7,7 @@ import contextlib
 import os
 import random
 import signal
+import socket
 import subprocess
 
 from local_cluster import CAIRN, PATIENCE, main, wait_for
@@ -65,5 +66,19 @@ def a_source_command_that_hangs_is_ended_with_its_children(cluster):
         assert os.read(ours, 1) == b""
 
 
+def receive_reads_whole_blocks_as_a_tape_demands(cluster):
+    mount, = start(cluster)
+    stream = subprocess.run([CAIRN, "send", make_snapshot(mount)], stdout=subprocess.PIPE, timeout=PATIENCE, check=True).stdout
+    ours, tape = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with process_group(CAIRN, "receive", f"{mount}/copy", stdin=tape) as receive:
+        tape.close()
+        with ours:
+            for offset in range(0, len(stream), 65536):
+                ours.send(stream[offset:offset + 65536])
+        assert receive.wait(PATIENCE) == 0
+    assert read(f"{mount}/copy/file") == read(f"{mount}/db/file")
+
+
 if __name__ == "__main__":
-    main([nohup_protects_commands_from_a_logout, a_source_command_that_hangs_is_ended_with_its_children])
+    main([nohup_protects_commands_from_a_logout, a_source_command_that_hangs_is_ended_with_its_children,
+          receive_reads_whole_blocks_as_a_tape_demands])

@@ -1,9 +1,11 @@
 #include "fs/admin/mirror/descriptor_pipe.h"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <fcntl.h>
 #include <poll.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <utility>
 
@@ -16,6 +18,14 @@ namespace cairn {
 namespace {
 constexpr std::chrono::milliseconds kPollTime(200);
 constexpr size_t kErrorBytesKept = 500;
+constexpr size_t kBlockBytesMax = 4 * kMiB;  // above all frames that `send` writes
+constexpr size_t kBlockBytesMin = 64 * kKiB;
+
+// A tape refuses a read that is shorter than its next block, and a socket of packets drops the rest.
+bool may_have_blocks(int descriptor) {
+  struct stat found{};
+  return ::fstat(descriptor, &found) == 0 && (S_ISCHR(found.st_mode) || S_ISSOCK(found.st_mode));
+}
 
 bool is_retried(int error) {
   return error == EINTR || error == EAGAIN;
@@ -31,6 +41,7 @@ DescriptorPipe::DescriptorPipe(World& world, Descriptors descriptors, Duration p
   // With room for a whole frame, both ends work at the same time. Other descriptors than pipes refuse this.
   for (const int descriptor : {descriptors.input, descriptors.output})
     (void)::fcntl(descriptor, F_SETPIPE_SZ, static_cast<int>(kMiB));
+  if (may_have_blocks(descriptors.input)) block_ = Buffer::allocate(kBlockBytesMax);
 }
 
 // Counts the waits instead of the time, which also passes while this process is stopped.
@@ -67,17 +78,39 @@ Task<Result<void>> DescriptorPipe::write(Buffer bytes) {
 
 Result<size_t> DescriptorPipe::read_some(Buffer bytes, size_t done) {
   while (done < bytes.size() && !input_ended_) {
-    std::array ready{pollfd{.fd = descriptors_.input, .events = POLLIN},
-                     pollfd{.fd = descriptors_.errors, .events = POLLIN}};
-    if (::poll(ready.data(), ready.size(), kPollTime.count()) <= 0) break;
-    if (ready[1].revents != 0) read_errors();
-    if (ready[0].revents == 0) break;
-    const ssize_t size = ::read(descriptors_.input, bytes.mutable_span().data() + done, bytes.size() - done);
+    if (unread_.empty()) {
+      std::array ready{pollfd{.fd = descriptors_.input, .events = POLLIN},
+                       pollfd{.fd = descriptors_.errors, .events = POLLIN}};
+      if (::poll(ready.data(), ready.size(), kPollTime.count()) <= 0) break;
+      if (ready[1].revents != 0) read_errors();
+      if (ready[0].revents == 0) break;
+    }
+    const ssize_t size = read_input(bytes.mutable_span().subspan(done));
     if (size < 0 && !is_retried(errno)) return errno_error("reading the stream");
     input_ended_ = size == 0;
     done += static_cast<size_t>(std::max<ssize_t>(size, 0));
   }
   return done;
+}
+
+// Returns like read(2). Some controllers of tapes refuse long reads, so a refused read is repeated at half its length.
+ssize_t DescriptorPipe::read_input(std::span<std::byte> into) {
+  if (block_.empty()) return ::read(descriptors_.input, into.data(), into.size());
+  while (unread_.empty()) {
+    const ssize_t size = ::read(descriptors_.input, block_.mutable_span().data(), block_.size());
+    if (size > 0) {
+      unread_ = block_.slice(0, static_cast<size_t>(size));
+    } else if (size < 0 && (errno == EINVAL || errno == EBUSY || errno == EOVERFLOW) &&
+               block_.size() > kBlockBytesMin) {
+      block_ = block_.slice(0, block_.size() / 2);
+    } else {
+      return size;
+    }
+  }
+  const size_t size = std::min(into.size(), unread_.size());
+  std::ranges::copy(unread_.span().first(size), into.begin());
+  unread_ = unread_.slice(size, unread_.size() - size);
+  return static_cast<ssize_t>(size);
 }
 
 Result<size_t> DescriptorPipe::write_some(const Buffer& bytes, size_t done) const {

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
+#include <sys/types.h>
 
 #include "common/runtime/blocking_pool.h"
 #include "common/runtime/task_group.h"
@@ -33,6 +35,7 @@ class DescriptorPipe final : public mirror::Pipe {
   template <class Step>
   Task<Result<size_t>> repeat(BlockingPool& pool, size_t size, Step step);
   Result<size_t> read_some(Buffer bytes, size_t done);
+  ssize_t read_input(std::span<std::byte> into);
   Result<size_t> write_some(const Buffer& bytes, size_t done) const;
   void read_errors();
 
@@ -40,6 +43,8 @@ class DescriptorPipe final : public mirror::Pipe {
   const Duration patience_;
   TaskGroup& stopper_;
   std::string errors_;
+  Buffer block_;   // empty unless the input may deliver only whole blocks
+  Buffer unread_;  // the rest of the last block
   bool input_ended_ = false;
   std::unique_ptr<BlockingPool> reader_;
   std::unique_ptr<BlockingPool> writer_;
