@@ -1,4 +1,4 @@
-// cairn send, cairn receive (docs/mirror.md).
+// cairn send, cairn receive (docs/streams.md).
 #include <memory>
 #include <string>
 #include <unistd.h>
