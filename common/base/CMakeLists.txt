@@ -54,6 +54,7 @@ cairn_library(base
     quantity.cc
     random.cc
     sha256.cc
+    shell_word.cc
     wait.cc
   DEPS cairn::fmt cairn::string
   PRIVATE_DEPS Boost::headers OpenSSL::Crypto PkgConfig::ISAL prometheus-cpp::core Threads::Threads)

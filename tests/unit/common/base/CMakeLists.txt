@@ -11,6 +11,7 @@ cairn_test(base_test
     log_test.cc
     metrics_test.cc
     printable_test.cc
+    shell_word_test.cc
     quantity_test.cc
     random_test.cc
   DEPS cairn::base Threads::Threads)
