@@ -81,6 +81,8 @@ struct MirrorRound {
 }
 
 struct MirrorRecord {
+  # mirror_phase.h derives the phase from it.
+
   base @0 :UInt64;                # the epoch of the snapshot with the newest state; 0: none
   source @1 :Data;                # MirrorInfoReply.name of the directory that it came from; empty: a stored stream
   isFinal @2 :Bool;               # the source was demoted, and has no later state
@@ -102,6 +104,8 @@ struct MirrorPin {
   since @3 :Int64;                # when the mirror first asked
   repairedAt @4 :Int64;           # when the source's metadata was last repaired or recovered; 0: not since then
   report @5 :MirrorReport;
+  session @6 :UInt64 $as("SessionId");  # of the `serve` that has last answered the mirror; 0: unknown
+  damage @7 :Data;                # in words: how the directory differed from `mirror` at its promotion; empty: it did not
 }
 
 # ---------------------------------------------------------------- changes
@@ -122,7 +126,8 @@ enum MirrorChange {
   promote @10;                    # makes the directory writable: `force`
   pin @11;                        # the mirror `peer` has `base`, if given, and needs `round.target`, if given: `report`
   takeState @12;                  # takes the snapshot `name`, and keeps it for the mirror `peer`
-  forget @13;                     # drops the pin of the mirror `peer`
+  forget @13;                     # drops the pin of the mirror `peer`: `force`
+  accept @14;                     # clears MirrorPin.damage. This and all later ones need apply level 12
 }
 
 struct MirrorOp {
@@ -133,7 +138,7 @@ struct MirrorOp {
   user @2 :Trees.User;
   sessionsBelow @3 :UInt64;       # as in SnapshotOp
   create @4 :Bool;                # an empty directory without snapshots may become a mirror
-  force @5 :Bool;                 # although another receiver is connected; without a final state
+  force @5 :Bool;                 # although another receiver is connected; without a final state; although it pulls
   peer @6 :Data;
   name @7 :Data;                  # gets a number if a snapshot has it already
   base @8 :StateId;
@@ -178,6 +183,7 @@ struct MirrorInfoReply {
   states @5 :List(MirrorState);   # all snapshots, oldest first
   more @6 :Bool;
   blocks @7 :List(UInt64);        # BlockRecord::high_bits from number 1 on, to get live inodes from those in snapshots
+  upgraded @8 :Bool;              # the masters apply the changes and store the fields that 0.6.0 has added
 }
 
 struct MirrorStatus {
@@ -196,4 +202,5 @@ struct MirrorStatus {
   verifiedAt @10 :Int64;          # 0: never, or not since the metadata was repaired
   trouble @11 :Data;              # its warning in `cairn status`; empty: none
   name @12 :Data;                 # of this end, as in the other end's `peer`
+  phase @13 :Text;                # of the directory (mirror_phase.h); empty from masters of 0.5.0
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/quantity.h"
+#include "common/base/shell_word.h"
 #include "common/namespace/mirror_fields.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "common/proto/codec.h"
@@ -52,6 +53,12 @@ Result<MirrorState> SiteInfo::with_name(const std::string& snapshot) const {
   if (found != states.end()) return *found;
   return Error(ErrorCode::kNotFound,
                fmt::format("it has no snapshot '{}'; 'cairn snapshot list' shows the names", snapshot));
+}
+
+Result<void> SiteInfo::check_upgraded(const std::string& feature) const {
+  if (upgraded) return {};
+  return Error(ErrorCode::kNotSupported,
+               feature + " needs version 0.6.0 on all masters, but one is older or down: see 'cairn master status'");
 }
 
 uint64_t SiteInfo::age_ms(const MirrorState& state) const {
@@ -120,8 +127,19 @@ Task<Result<void>> Site::find_directory() {
   co_return Result<void>();
 }
 
+std::string Site::command(const std::string& verb, const std::string& rest) const {
+  const std::string place = options_.as_argument.empty() ? shell_word(options_.path) : options_.as_argument;
+  return fmt::format("'cairn mirror {} {}{}{}'", verb, place, rest.empty() ? "" : " ", rest);
+}
+
 std::string Site::revert_command(const MirrorState* state) const {
-  return fmt::format("'cairn mirror revert {} {}'", options_.as_argument, state != nullptr ? state->name : "--empty");
+  if (state == nullptr) return command("revert", "--empty");
+  return command("revert", (state->name.starts_with('-') ? "-- " : "") + shell_word(state->name));
+}
+
+// The masters store such texts, so they never contain the command of --from.
+std::string Site::resync_advice() const {
+  return "stop the mirror's service, and run " + command("pull", "--resync --once") + " with the usual --from";
 }
 
 Result<void> Site::check_not_stopped() const {

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "common/namespace/mirror_phase.h"
 #include "common/runtime/task_group.h"
 #include "fs/client/file_system.h"
 
@@ -20,7 +21,7 @@ struct SiteOptions {
   std::string path;      // in the cluster. With `directory`: where that must still be; empty: anywhere
   uint32_t uid = 0;      // for the events
 
-  std::string as_argument = "DIRECTORY";  // how commands in messages name it
+  std::string as_argument = {};  // how commands in messages name it, quoted; empty: by `path`
 };
 
 // The masters' answer about the directory, with all its states.
@@ -32,6 +33,10 @@ struct SiteInfo : MirrorInfoReply {
   const MirrorPin* pin_of(const std::string& peer) const;
   // kNotFound, with advice.
   Result<MirrorState> with_name(const std::string& snapshot) const;
+
+  MirrorPhase phase() const { return phase_of(mirror); }
+  // kNotSupported unless all masters run 0.6.0. `feature` is the subject of the message.
+  Result<void> check_upgraded(const std::string& feature) const;
 
   uint64_t age_ms(const MirrorState& state) const;
   // The live inode of one in a snapshot.
@@ -52,8 +57,12 @@ class Site {
   InodeId directory() const { return options_.directory; }
   // With the directory and its path, so that another Site can find out if it was replaced.
   const SiteOptions& options() const { return options_; }
-  // The command for a message, in quotes. Without a state, it empties the mirror.
+  // `cairn mirror VERB` for this directory, in quotes, for a message. `rest` must be quoted for a shell.
+  std::string command(const std::string& verb, const std::string& rest = {}) const;
+  // Likewise. Without a state, it empties the mirror.
   std::string revert_command(const MirrorState* state) const;
+  // Begins with a verb in lower case.
+  std::string resync_advice() const;
   Result<void> check_not_stopped() const;
   Task<Result<void>> sleep_for(Duration time) { return stopper_.sleep_for(time); }
 

@@ -38,6 +38,7 @@ enum class Ability : uint8_t {
   kRateLimits = 11,    // RateLimit in exports and trees
   kMirrors = 11,       // MirrorOp
   kKeptSettings = 12,  // KeepRemovedSettings
+  kMirrorFields = 12,  // the changes and fields of mirrors that need CounterRecord::needs_level_12
 };
 
 // kNotSupported. Names the first version with the ability.

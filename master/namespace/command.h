@@ -403,7 +403,8 @@ struct FillDirectory {
 struct UpgradeTrees {};
 // From now on, the trash also keeps removed names of files that have other names (TreeCounters::keeps_links).
 struct KeepRemovedLinks {};
-// From now on, the trash also keeps TrashRecord::settings (CounterRecord::needs_level_12).
+// From now on, the trash also keeps TrashRecord::settings (CounterRecord::needs_level_12). Mirrors then follow the
+// rules of level 12, too.
 struct KeepRemovedSettings {};
 
 // ---------------------------------------------------------------- cold data (ops/parts.cc, ops/adopt_parts.cc)

@@ -19,9 +19,13 @@ Task<Result<MirrorInfoReply>> answer_mirror_info(MasterCore& core, ClientRights&
                                                  RpcConnection& connection) {
   if (const ClientRights::ClientRef client = rights.restricted(connection)) ClientRights::limit(*client, request.user);
   const int64_t now = core.world().clock().wall().ns;
-  return core.read([request = std::move(request), cluster = core.cluster(), now](Machine& machine, ReadMode mode) {
-    return machine.read(mode,
-                        [&](const RecordReader& records) { return read_mirror_info(records, request, cluster, now); });
+  const bool can_upgrade = core.all_have(Ability::kMirrorFields);  // the next MirrorOp then does
+  return core.read([=, request = std::move(request), cluster = core.cluster()](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) {
+      Result<MirrorInfoReply> reply = read_mirror_info(records, request, cluster, now);
+      if (reply) reply->upgraded = can_upgrade || records.counters().needs_level_12;
+      return reply;
+    });
   });
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/quantity.h"
+#include "common/namespace/mirror_phase.h"
 #include "master/namespace/mirror/mirror_reads.h"
 #include "master/namespace/mirror/mirror_states.h"
 
@@ -58,6 +59,7 @@ std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& re
 
 MirrorStatus status_at(const RecordReader& records, InodeId directory, uint64_t epoch, int64_t since, int64_t now) {
   MirrorStatus status{.directory = directory, .path = path_for_mirrors(records, directory)};
+  status.phase = name_of(phase_of(records.trees.find(directory)->mirror));
   if (const SnapshotRecord* snapshot = snapshot_with_epoch(records, *records.trees.find(directory), epoch)) {
     status.state = snapshot->name;
     since = state_of(records, {}, *snapshot).current_at;

@@ -86,8 +86,15 @@ Task<Result<void>> Trees::upgrade_trash() {
   Result<ReplyBody> done = ReplyBody{EmptyReply{}};
   if (!counters.trees.keeps_links && (counters.needs_level_11 || core_.all_have(Ability::kRemovedLinks)))
     done = co_await core_.propose(KeepRemovedLinks{});
-  if (done && !counters.needs_level_12 && core_.all_have(Ability::kKeptSettings))
-    done = co_await core_.propose(KeepRemovedSettings{});
+  if (!done) co_return done.error();
+  Result<void> upgraded = co_await upgrade_to_level_12();
+  co_return upgraded;
+}
+
+// Does nothing while a master may still run 0.5.0.
+Task<Result<void>> Trees::upgrade_to_level_12() {
+  if (core_.machine().counters().needs_level_12 || !core_.all_have(Ability::kKeptSettings)) co_return Result<void>();
+  const Result<ReplyBody> done = co_await core_.propose(KeepRemovedSettings{});
   co_return done ? Result<void>() : done.error();
 }
 
@@ -160,8 +167,12 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
 // A recovery may still change the chunks of a dead writer. Other snapshots do not wait for chunkservers that are down,
 // but a mirror takes a chunk with the same id for unchanged.
 Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
-  if (!op.user.admin || !changes_snapshots(op.change)) co_return Result<void>();
+  const Result<void> upgraded = co_await upgrade_to_level_12();
+  if (!upgraded) co_return upgraded;
   const CounterRecord counters = core_.machine().counters();
+  // Masters of 0.5.0 cannot decode such an entry.
+  if (op.change > MirrorChange::kForget && !counters.needs_level_12) co_return missing_ability(Ability::kMirrorFields);
+  if (!op.user.admin || !changes_snapshots(op.change)) co_return Result<void>();
   if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
   Result<void> done = mirrors_.find_expired(op);
   std::vector<InodeId> directories{op.directory};

@@ -49,6 +49,7 @@ class Trees {
   Task<Result<void>> begin_using();
   Task<Result<void>> upgrade();
   Task<Result<void>> upgrade_trash();
+  Task<Result<void>> upgrade_to_level_12();
   Task<Result<void>> check_user(const MetaOp& op);
   Task<Result<void>> prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline);
   Task<void> tend();

@@ -11,6 +11,7 @@ boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors) {
     all.push_back(
         boost::json::object{{"path", mirror.path},
                             {"role", mirror.receives ? "mirror" : "source"},
+                            {"phase", or_null(mirror.phase)},
                             {"name", mirror.name},
                             {"peer", or_null(mirror.peer)},
                             {"state", or_null(mirror.state)},

@@ -1,16 +1,14 @@
 #include "fs/admin/mirror/mirror_commands.h"
 
-#include <algorithm>
-#include <cctype>
 #include <csignal>
 #include <fcntl.h>
 #include <filesystem>
-#include <optional>
 #include <sys/stat.h>
 #include <unistd.h>
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "common/base/shell_word.h"
 #include "common/base/version.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "common/runtime/resource_limits.h"
@@ -87,22 +85,18 @@ class CommandLoop {
   TaskGroup signals_{world_->executor(), world_->clock()};
 };
 
-// The place as arguments of a suggested command. No value if it has characters that double quotes do not protect.
-std::optional<std::string> as_argument(const MirrorPlace& place) {
-  const auto is_plain = [](char c) {
-    return (c & 0x80) != 0 || std::isalnum(c) != 0 || std::string_view(" /._-+:,@").contains(c);
-  };
+// The place as arguments of a suggested command.
+std::string as_argument(const MirrorPlace& place) {
+  if (!place.masters.empty()) return "--master " + shell_word(place.masters) + " " + shell_word(place.path);
   std::error_code unknown;
-  std::string path = place.masters.empty() ? std::filesystem::absolute(place.path, unknown).string() : place.path;
-  if (path.empty() || !std::ranges::all_of(path + place.masters, is_plain)) return std::nullopt;
-  if (path.contains(' ')) path = '"' + path + '"';
-  return place.masters.empty() ? path : "--master " + place.masters + " " + path;
+  const std::string path = std::filesystem::absolute(place.path, unknown);
+  return shell_word(unknown ? place.path : path);
 }
 
 Result<SiteOptions> find_site(const MirrorPlace& place) {
   SiteOptions site{.client = {.program = "cairn mirror " + std::string(version()), .threads = default_io_threads()},
                    .uid = ::geteuid()};
-  site.as_argument = as_argument(place).value_or(site.as_argument);
+  site.as_argument = as_argument(place);
   if (!place.masters.empty()) {
     Result<std::vector<Address>> masters = parse_masters(place.masters);
     if (!masters) return masters.error();

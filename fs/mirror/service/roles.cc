@@ -76,7 +76,7 @@ Task<Result<void>> wait_for_final_state(Site& site, Duration patience, std::func
     Result<void> done = info ? check_can_be_promoted(site, *info, false) : info.error();
     if (!done) co_return done;
     const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-    const MirrorState* state = mirror.is_final && !mirror.round ? info->base() : nullptr;
+    const MirrorState* state = info->phase() == MirrorPhase::kFinal ? info->base() : nullptr;
     const bool is_confirmed = state != nullptr && state->epoch == seen.epoch && state->current_at != seen.current_at;
     if (is_confirmed && ++confirmations == 2) co_return done;
     if (state != nullptr) seen = *state;

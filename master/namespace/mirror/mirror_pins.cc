@@ -1,5 +1,6 @@
 // The changes of a MirrorOp at the source: which snapshots it keeps for each mirror.
 #include <algorithm>
+#include <utility>
 
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_states.h"
@@ -78,6 +79,14 @@ Result<void> forget_mirror(MirrorChangeContext& change) {
   const auto is_asked = [&change](const MirrorPin& pin) { return pin.mirror == change.asked.peer; };
   if (std::erase_if(change.tree.pins, is_asked) > 0) return {};
   return Error(ErrorCode::kNotFound, "it has no mirror with this name: 'cairn mirror status' shows the names");
+}
+
+Result<void> accept_damage(MirrorChangeContext& change) {
+  bool found = false;
+  for (MirrorPin& pin : change.tree.pins)
+    found = !std::exchange(pin.damage, {}).empty() || found;
+  if (!found) return Error(ErrorCode::kNotFound, "it has no warning of damage from before a promotion");
+  return {};
 }
 
 }  // namespace cairn

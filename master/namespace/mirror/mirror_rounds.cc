@@ -2,7 +2,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/check.h"
 #include "common/namespace/mirror_fields.h"
+#include "common/namespace/mirror_phase.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/tree.h"
@@ -11,14 +14,6 @@
 
 namespace cairn {
 namespace {
-
-Error not_a_mirror() {
-  return {ErrorCode::kInvalid, "it is not a mirror"};
-}
-
-Error unfinished_demotion() {
-  return {ErrorCode::kInvalid, "'cairn mirror demote' was interrupted: run it again"};
-}
 
 // A receiver must be able to rename any directory, and to change everything.
 Result<void> check_can_be_mirror(const Transaction& tx, InodeId top) {
@@ -46,7 +41,6 @@ Result<void> claim_mirror(MirrorChangeContext& change) {
 }
 
 Result<void> hand_over(MirrorChangeContext& change, MirrorRecord& mirror) {
-  if (!mirror.demoted || mirror.base != 0) return Error(ErrorCode::kInvalid, "it has its final state already");
   const Result<uint64_t> epoch = change.take_snapshot(change.asked.name, SnapshotLife::kWhileNeeded);
   if (!epoch) return epoch.error();
   mirror.base = *epoch;
@@ -58,14 +52,13 @@ Result<void> hand_over(MirrorChangeContext& change, MirrorRecord& mirror) {
 Result<void> begin_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   const MirrorOp& asked = change.asked;
   const Transaction& tx = change.op.tx;
-  if (mirror.demoted && mirror.base == 0) return unfinished_demotion();
   const SnapshotRecord* snapshot = snapshot_with_epoch(tx, change.tree, mirror.base);
   const StateId base = snapshot != nullptr ? state_of(tx, change.op.cluster.cluster, *snapshot).id : StateId();
   if (asked.base != base) return Error(ErrorCode::kConflict, "the stream does not begin at the mirror's newest state");
   if (!asked.round.target || !check_name(asked.round.name)) return Error(ErrorCode::kInvalid, "the state has no name");
   const std::optional<MirrorRound>& earlier = mirror.round;
   const std::string& position = asked.round.position;
-  const bool is_the_same = earlier && earlier->revert_from == 0 && earlier->target == asked.round.target &&
+  const bool is_the_same = earlier && earlier->target == asked.round.target &&
                            earlier->position.starts_with(position.substr(0, kRoundOrderBytes));
   if (earlier && !is_the_same)
     return Error(ErrorCode::kConflict, "another round is unfinished: complete it, or run 'cairn mirror revert'");
@@ -88,7 +81,6 @@ Result<void> begin_round(MirrorChangeContext& change, MirrorRecord& mirror) {
 
 // The directory's present content stays as a snapshot, unless it is empty, or only half of a round.
 Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
-  if (mirror.demoted && mirror.base == 0) return unfinished_demotion();
   MirrorRound round{.session = change.op.session, .revert_to = change.asked.round.revert_to};
   if (round.revert_to != 0) {
     const SnapshotRecord* snapshot = snapshot_with_epoch(change.op.tx, change.tree, round.revert_to);
@@ -169,9 +161,7 @@ void note_check(MirrorChangeContext& change, MirrorCheck& check) {
 
 // The former source needs the base to become a mirror in turn.
 Result<void> promote(MirrorChangeContext& change, MirrorRecord mirror) {
-  if (mirror.round) return Error(ErrorCode::kConflict, "a round is unfinished");
-  if (mirror.base == 0 && !mirror.demoted) return Error(ErrorCode::kInvalid, "it has no complete state");
-  if (!mirror.is_final && !change.asked.force)
+  if (phase_of(mirror) != MirrorPhase::kFinal && !change.asked.force)
     return Error(ErrorCode::kConflict, "it does not have its source's final state");
   if (!mirror.check.damaged.empty() && !change.asked.force)
     return Error(ErrorCode::kConflict, "it differs from its source at " + mirror.check.damaged +
@@ -195,7 +185,7 @@ Result<void> take_mirror(MirrorChangeContext& change) {
   TreeRecord& tree = change.tree;
   const Transaction& tx = change.op.tx;
   if (!tree.mirror) {
-    if (!change.asked.create) return not_a_mirror();
+    if (!change.asked.create) return Error(ErrorCode::kInvalid, "it is not a mirror");
     const Result<InodeRecord> directory = find_directory(tx, change.asked.directory);
     if (!directory || directory->attributes.size != 0 || tree.named != 0)
       return Error(ErrorCode::kNotEmpty,
@@ -212,7 +202,6 @@ Result<void> take_mirror(MirrorChangeContext& change) {
 
 Result<void> demote_source(MirrorChangeContext& change) {
   std::optional<MirrorRecord>& mirror = change.tree.mirror;
-  if (mirror && (!mirror->demoted || mirror->base != 0)) return Error(ErrorCode::kExists, "it is a mirror already");
   if (!mirror && change.tree.claim)
     return Error(ErrorCode::kBusy,
                  "a mount on " + change.tree.claim->host + " has claimed it: run 'cairn claim release'");
@@ -224,9 +213,7 @@ Result<void> demote_source(MirrorChangeContext& change) {
 }
 
 Result<void> change_as_receiver(MirrorChangeContext& change) {
-  if (!change.tree.mirror) return not_a_mirror();
-  if (!change.tree.claim || !belongs_to(*change.tree.claim, change.op.record))
-    return Error(ErrorCode::kConflict, "another command has taken over the mirror");
+  CHECK(change.tree.mirror);
   MirrorRecord& mirror = *change.tree.mirror;
   switch (change.asked.change) {
     case MirrorChange::kHandOver:

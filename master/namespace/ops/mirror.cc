@@ -24,6 +24,7 @@ bool fits_into_record(const MirrorOp& asked) {
 }
 
 Result<void> make_mirror_change(MirrorChangeContext& change) {
+  if (Result<void> allowed = check_allowed(change); !allowed) return allowed;
   switch (change.asked.change) {
     case MirrorChange::kTake:
       return take_mirror(change);
@@ -35,6 +36,8 @@ Result<void> make_mirror_change(MirrorChangeContext& change) {
       return take_state(change);
     case MirrorChange::kForget:
       return forget_mirror(change);
+    case MirrorChange::kAccept:
+      return accept_damage(change);
     default:
       return change_as_receiver(change);
   }
@@ -67,6 +70,7 @@ Result<MutationReply> apply_op(OpContext& op, const MirrorOp& asked) {
   tree.mirror = std::move(change.tree.mirror);
   tree.pins = std::move(change.tree.pins);
   tree.claim = std::move(change.tree.claim);
+  if (!change.upgraded()) drop_level_12_fields(tree);
   put_tree(op.tx, asked.directory, std::move(tree));
   if (changes_snapshots(asked.change)) delete_unneeded(op.tx, asked);
   return MutationReply{};

@@ -1,5 +1,7 @@
 #include "master/namespace/trees/tree_records.h"
 
+#include <tuple>
+
 #include "common/namespace/field_codec.h"
 #include "common/namespace/mirror_fields.h"
 #include "master/namespace/record_codec.h"
@@ -49,6 +51,35 @@ static void visit(auto& io, MirrorPin& v) {
   io(v.mirror, v.epochs, v.confirmed, v.since, v.repaired_at, v.report);
 }
 
+// The fields that 0.6.0 has added, in the order of their numbers. Their defaults must be zero or empty.
+static auto level_12_fields([[maybe_unused]] MirrorRecord& v) {
+  return std::tie();
+}
+static auto level_12_fields([[maybe_unused]] MirrorRound& v) {
+  return std::tie();
+}
+static auto level_12_fields(MirrorPin& v) {
+  return std::tie(v.session, v.damage);
+}
+
+static void each_level_12_field(TreeRecord& tree, auto&& use) {
+  const auto use_all = [&](auto&... fields) { (use(fields), ...); };
+  if (tree.mirror) std::apply(use_all, level_12_fields(*tree.mirror));
+  if (tree.mirror && tree.mirror->round) std::apply(use_all, level_12_fields(*tree.mirror->round));
+  for (MirrorPin& pin : tree.pins)
+    std::apply(use_all, level_12_fields(pin));
+}
+
+static bool has_level_12_fields(TreeRecord& tree) {
+  bool found = false;
+  each_level_12_field(tree, [&found]<class T>(const T& field) { found = found || field != T(); });
+  return found;
+}
+
+void drop_level_12_fields(TreeRecord& tree) {
+  each_level_12_field(tree, []<class T>(T& field) { field = T(); });
+}
+
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
   const bool mirrors = v.mirror || !v.pins.empty();
@@ -58,6 +89,7 @@ static void visit(auto& io, TreeRecord& v) {
   if (io.has_more(v.claim || since_rates)) io(v.claim);
   if (io.has_more(since_rates)) io(v.rate.bytes_per_second, v.rate.changes_per_second);
   if (io.has_more(mirrors)) io(v.mirror, v.pins);
+  if (io.has_more(has_level_12_fields(v))) each_level_12_field(v, io);
 }
 static void visit(auto& io, SnapshotRecord& v) {
   io(v.epoch, v.root, v.name, v.created, v.scheduled, v.kept_bytes, v.unfilled, v.deleting, v.deleted_to);

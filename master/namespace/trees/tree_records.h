@@ -103,6 +103,9 @@ struct TreeRecord {
   bool operator==(const TreeRecord&) const = default;
 };
 
+// Resets the fields of its mirror and its pins that masters of 0.5.0 do not store.
+void drop_level_12_fields(TreeRecord& tree);
+
 // When a MirrorOp deletes a snapshot.
 enum class SnapshotLife : uint8_t {
   kLasting = 0,      // never

@@ -166,7 +166,7 @@ TEST_F(Pull, PromoteNamesTheLastSnapshotOfAnEmptiedMirror) {
   must(pull_once());
   must(revert_site(b_, ""));
   const std::string kept = must(b_.info()).states.back().name;
-  EXPECT_THAT(message_of(promote_site(b_, true)), HasSubstr("revert DIRECTORY " + kept));
+  EXPECT_THAT(message_of(promote_site(b_, true)), HasSubstr("revert /top " + kept));
   must(revert_site(b_, kept));
   must(promote_site(b_, true));
   EXPECT_EQ(difference(a_, b_), "");

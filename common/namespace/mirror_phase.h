@@ -1,0 +1,34 @@
+// The phase of a mirror, and the changes that each phase allows (docs/internals/protocol.md). Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "common/proto/messages.h"
+
+namespace cairn {
+
+// It follows from the record, and is never stored.
+enum class MirrorPhase : uint8_t {
+  kWritable,   // the directory is not a mirror
+  kDemoting,   // it is read-only, but `demote` has not taken its final state yet
+  kDemoted,    // its newest state is its own final one
+  kEmpty,      // it is new, or was emptied
+  kFollowing,  // it equals its newest state
+  kFinal,      // likewise, and the source has no later state
+  kReceiving,  // a round is unfinished
+  kReverting,  // a revert is unfinished
+};
+
+MirrorPhase phase_of(const MirrorRecord& mirror);
+MirrorPhase phase_of(const std::optional<MirrorRecord>& mirror);
+// As in `cairn mirror status --json`.
+std::string_view name_of(MirrorPhase phase);
+// The masters may still refuse an allowed change because of its arguments.
+bool allows(MirrorPhase phase, MirrorChange change);
+
+// Whether `promote` has made this pin, and the former source has not pulled since.
+bool is_of_former_source(const MirrorPin& pin);
+
+}  // namespace cairn
