@@ -24,6 +24,7 @@ cairn_library(mirror
     send/file_sender.cc
     send/round_output.cc
     send/tree_sender.cc
+    service/files_to_resend.cc
     service/pull.cc
     service/roles.cc
     service/serve.cc

@@ -28,11 +28,6 @@ uint64_t verification_rate(const MirrorCheck& check, int64_t now, uint64_t usual
   return is_recent && check.cursor.empty() && check.difference.empty() ? 0 : usual;
 }
 
-std::string with_path(const std::string& paths, const std::string& path) {
-  if (('\0' + paths + '\0').contains('\0' + path + '\0')) return paths;
-  return paths.empty() ? path : paths + '\0' + path;
-}
-
 // The masters warn of a comparison that never reaches the end, so one that is switched off must lose its place.
 // At a finding it must stay, because the next step decides whether that finding is gone.
 Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
@@ -59,181 +54,166 @@ Error diverged(const Site& site, const MirrorState* common) {
 
 Task<Result<void>> Puller::run() {
   for (;;) {
-    const Result<void> done = co_await attempt();
+    const Outcome outcome = co_await attempt();
+    last_ = outcome.next;
     if (stopper_.stop_requested())
       co_return options_.once ? Error(ErrorCode::kCancelled, "it was interrupted") : Result<void>();
-    if (done || is_over_) co_return done;
-    if (std::exchange(has_remedy_, false)) continue;
+    if (outcome.next == Next::kAgainNow) continue;
+    if (outcome.next != Next::kAgainLater) co_return outcome.result;
     ++failures_;
     ++next_source_;
-    if (options_.once && failures_ >= options_.sources.size()) co_return done;
+    if (options_.once && failures_ >= options_.sources.size()) co_return outcome.result;
     const auto rounds_of_sources = static_cast<uint32_t>(failures_ / options_.sources.size());
     (void)co_await stopper_.sleep_for(kAttemptPauses.after(rounds_of_sources));
   }
 }
 
-Task<Result<void>> Puller::attempt() {
+// Only the masters' record shows a promotion. Each error has other causes, too.
+Task<Puller::Outcome> Puller::attempt() {
   Result<std::unique_ptr<Site>> site = co_await Site::open(world_, site_options_, Site::Role::kReceiver, stopper_);
   if (!site) {
-    is_over_ = site.failed_with(ErrorCode::kStale) || site.failed_with(ErrorCode::kNotFound) ||
-               site.failed_with(ErrorCode::kNotDirectory) || site.failed_with(ErrorCode::kInvalid);
-    co_await note_failure(nullptr, site.error());
-    co_return site.error();
+    const bool is_gone = site.failed_with(ErrorCode::kStale) || site.failed_with(ErrorCode::kNotFound) ||
+                         site.failed_with(ErrorCode::kNotDirectory) || site.failed_with(ErrorCode::kInvalid);
+    const Outcome outcome = is_gone ? give_up(site.error()) : again_later(site.error());
+    co_await note_failure(nullptr, outcome);
+    co_return outcome;
   }
   site_options_ = (*site)->options();
-  Result<void> done = co_await follow(**site);
-  if (done.failed_with(ErrorCode::kInvalid) && has_taken_) {
+  Outcome outcome = co_await follow(**site);
+  if (outcome.result.failed_with(ErrorCode::kInvalid) && taken_at_) {
     const Result<SiteInfo> info = co_await (*site)->info();
-    was_promoted_ = info && !info->mirror;
-    if (was_promoted_) done = Result<void>();
+    if (info && info->phase() == MirrorPhase::kWritable) outcome = {.next = Next::kPromoted};
   }
-  if (!done) co_await note_failure(site->get(), done.error());
+  if (!outcome.result) co_await note_failure(site->get(), outcome);
   co_await (*site)->close();
-  co_return done;
+  co_return outcome;
 }
 
-Task<Result<void>> Puller::follow(Site& site) {
-  const Result<SiteInfo> info = co_await take(site, !has_taken_, kOtherReceiverWait);
+Task<Puller::Outcome> Puller::follow(Site& site) {
+  const Result<SiteInfo> info = co_await take(site, !taken_at_, kOtherReceiverWait);
   if (!info) {
-    is_over_ = info.failed_with(ErrorCode::kInvalid) || info.failed_with(ErrorCode::kNotEmpty) ||
-               info.failed_with(ErrorCode::kReadOnly);
-    was_promoted_ = is_over_ && has_taken_;
-    co_return was_promoted_ ? Result<void>() : info.error();
+    const bool is_refused = info.failed_with(ErrorCode::kInvalid) || info.failed_with(ErrorCode::kNotEmpty) ||
+                            info.failed_with(ErrorCode::kReadOnly);
+    co_return is_refused && !taken_at_ ? give_up(info.error()) : again_later(info.error());
   }
-  if (!std::exchange(has_taken_, true)) {
-    started_at_ = info->now;
+  if (!taken_at_) {
+    taken_at_ = info->now;
     error_ = info->mirror.value_or(MirrorRecord()).report.error;
   }
   Result<void> done = co_await site.apply({.change = MirrorChange::kReport, .report = report()});
   if (done && options_.verified_bytes_per_second == 0)
     done = co_await abandon_comparison(site, info->mirror.value_or(MirrorRecord()).check);
-  if (!done) co_return done;
+  if (!done) co_return again_later(done.error());
   Result<std::unique_ptr<SourceLink>> link = options_.sources[next_source_ % options_.sources.size()]();
-  if (!link) co_return link.error();
-  link_failed_ = false;
-  done = co_await pull_rounds(site, **link);
+  if (!link) co_return again_later(link.error());
+  Outcome outcome = co_await pull_rounds(site, **link);
   const std::string trouble = co_await (*link)->close();
-  if (!done && link_failed_ && !trouble.empty()) co_return Error(done.code(), reason_of(done.error()) + ": " + trouble);
-  co_return done;
+  if (outcome.link_failed && !trouble.empty())
+    outcome.result = Error(outcome.result.code(), reason_of(outcome.result.error()) + ": " + trouble);
+  co_return outcome;
 }
 
 // The next request confirms a round, so that the source can delete the previous state.
-Task<Result<void>> Puller::pull_rounds(Site& site, Pipe& pipe) {
-  for (bool has_received = false;;) {
+Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
+  for (Answer answer;;) {
     const Result<SiteInfo> info = co_await site.info();
-    if (!info) co_return info.error();
-    was_promoted_ = !info->mirror;
-    if (was_promoted_) co_return Result<void>();
-    if (const std::optional<MirrorRound>& round = info->mirror->round; round && round->revert_from != 0) {
-      const Result<std::string> reverted = co_await revert_taken(site, round->revert_to);
-      if (!reverted) co_return reverted.error();
+    if (!info) co_return again_later(info.error());
+    if (info->phase() == MirrorPhase::kWritable) co_return Outcome{.next = Next::kPromoted};
+    if (info->phase() == MirrorPhase::kReverting) {
+      const Result<std::string> reverted = co_await revert_taken(site, info->mirror->round->revert_to);
+      if (!reverted) co_return again_later(reverted.error());
       continue;
     }
-    if (has_received && info->base() != nullptr) {
-      co_await options_.received(info->base()->name, read_bytes_);
-      is_up_to_date_ = options_.once && info->base()->current_at >= started_at_;
-    }
+    const MirrorState* received = answer.had_round ? info->base() : nullptr;
+    if (received != nullptr) co_await options_.received(received->name, read_bytes_);
+    const bool is_enough = options_.once && received != nullptr && received->current_at >= taken_at_;
     const TimePoint asked_at = world_.clock().now();
     StreamWriter writer(world_, pipe);
-    (void)co_await writer.put(request_for(*info));  // a source that has ended may have left its reason
+    (void)co_await writer.put(request_for(*info, !is_enough));  // a source that has ended may have left its reason
     co_await writer.stop();
-    const Result<bool> had_round = co_await read_answer(site, pipe, &*info);
-    if (!had_round) co_return had_round.error();
-    has_received = *had_round;
-    if (is_up_to_date_) co_return Result<void>();
+    answer = co_await read_answer(site, pipe, &*info);
+    if (answer.end) co_return *answer.end;
+    if (is_enough || (options_.once && answer.is_idle)) co_return Outcome{.next = Next::kUpToDate};
     if (options_.once) continue;
     const Result<void> slept = co_await stopper_.sleep_until(asked_at + kRoundTimeMin);
-    if (!slept) co_return slept;
+    if (!slept) co_return again_later(slept.error());
   }
 }
 
-Task<Result<bool>> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* info) {
+Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* info) {
   StreamReader reader(pipe);
   const Result<bool> opened = co_await reader.open();
-  link_failed_ = !opened || !*opened;
-  if (link_failed_) co_return opened ? Error(ErrorCode::kUnavailable, "the source has not answered") : opened.error();
+  if (!opened) co_return Answer{.end = link_failure(opened.error())};
+  if (!*opened) co_return Answer{.end = link_failure({ErrorCode::kUnavailable, "the source has not answered"})};
   const MirrorState* base = info->base();
   CheckReceiver checks(site, base != nullptr ? base->top : InodeId(), info->mirror.value_or(MirrorRecord()).check);
   Receiver receiver(site, *info, {.report = report(), .expires = true, .keep = options_.keep});
   Result<void> done;
-  bool in_round = false;
+  Answer answer;
   for (bool is_last = false; done && !is_last;) {
     Result<Record> record = co_await reader.next();
-    link_failed_ = !record;
     if (!record) {
-      done = record.error();
+      answer.end = link_failure(record.error());
       break;
     }
     is_last = ends_stream(*record);
-    in_round = in_round || std::holds_alternative<Begin>(*record);
+    answer.had_round = answer.had_round || std::holds_alternative<Begin>(*record);
     if (auto* refusal = std::get_if<Refusal>(&*record)) {
-      if (in_round) refusal->reason = Refusal::Reason::kFailure;
-      done = co_await obey(site, info, std::move(*refusal));
+      if (answer.had_round) refusal->reason = Refusal::Reason::kFailure;
+      answer.end = co_await obey(site, info, std::move(*refusal));
     } else if (const auto* idle = std::get_if<Idle>(&*record)) {
-      if (base != nullptr && (idle->is_final || info->mirror->is_final)) {
+      if (base != nullptr && (idle->is_final || info->phase() == MirrorPhase::kFinal)) {
         done = co_await site.apply({.change = MirrorChange::kReport,
                                     .base = base->id,
                                     .round = {.is_final = idle->is_final},
                                     .report = report()});
       }
-      is_up_to_date_ = options_.once;
-    } else if (in_round || base == nullptr) {
-      done = in_round ? Result<void>() : Error(ErrorCode::kCorrupt, "the source compares a mirror that has no state");
+      answer.is_idle = true;
+    } else if (answer.had_round || base == nullptr) {
+      done = answer.had_round ? Result<void>()
+                              : Error(ErrorCode::kCorrupt, "the source compares a mirror that has no state");
       if (done) done = co_await receiver.put(std::move(*record));
     } else {
       const bool is_checked = std::holds_alternative<Checked>(*record);
       done = co_await checks.put(std::move(*record));
-      if (is_checked) also_damaged_ = checks.lost_paths();
+      if (is_checked) to_resend_.set_lost_in_comparison(checks.lost_paths());
     }
   }
   co_await receiver.stop();
-  if (!done && !receiver.lost_path().empty()) co_return note_lost_file(site, receiver.lost_path(), done.error());
-  if (!done) co_return done.error();
-  if (in_round) lost_paths_.clear();
+  if (!done) answer.end = again_later(done.error());
+  if (answer.end && !receiver.lost_path().empty())
+    answer.end = note_lost_file(site, receiver.lost_path(), answer.end->result.error());
+  if (answer.end) co_return answer;
+  if (answer.had_round) to_resend_.round_finished();
   failures_ = 0;
   read_bytes_ = reader.read_bytes();
-  if (!std::exchange(error_, {}).empty() && !in_round)
+  if (!std::exchange(error_, {}).empty() && !answer.had_round)
     done = co_await site.apply({.change = MirrorChange::kReport, .report = report()});
-  if (!done) co_return done.error();
-  co_return in_round;
+  if (!done) answer.end = again_later(done.error());
+  co_return answer;
 }
 
 // Only the administrator may give up a complete state. Half of a round has no value.
-Task<Result<void>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusal) {
+Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusal) {
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  if (refusal.reason == Refusal::Reason::kNoBase) {
-    is_over_ = true;
-    co_return diverged(site, info->with_id(refusal.common));
-  }
+  if (refusal.reason == Refusal::Reason::kNoBase) co_return give_up(diverged(site, info->with_id(refusal.common)));
   if (refusal.reason != Refusal::Reason::kNoTarget || !mirror.round)
-    co_return Error(ErrorCode::kIo, "at the source: " + refusal.message);
+    co_return again_later({ErrorCode::kIo, "at the source: " + refusal.message});
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
-  co_return reverted ? Result<void>() : reverted.error();
+  if (!reverted) co_return again_later(reverted.error());
+  co_return std::nullopt;
 }
 
 // The next attempt asks for other steps, so the source refuses to resume the round, and obey() undoes it.
-Error Puller::note_lost_file(const Site& site, const std::string& path, const Error& error) {
-  const std::string paths = with_path(lost_paths_, path);
-  if (paths == lost_paths_ || paths.size() > kMirrorTextBytesMax / 2)
-    return {error.code, reason_of(error) + ". To copy everything again, run " + site.revert_command(nullptr)};
-  lost_paths_ = paths;
-  has_remedy_ = true;
-  return {error.code, reason_of(error) + ", so the round begins again, and sends it in full"};
+Puller::Outcome Puller::note_lost_file(const Site& site, const std::string& path, const Error& error) {
+  if (!to_resend_.add_lost_in_round(path))
+    return again_later(
+        {error.code, reason_of(error) + ". To copy everything again, run " + site.revert_command(nullptr)});
+  return {.next = Next::kAgainNow,
+          .result = Error(error.code, reason_of(error) + ", so the round begins again, and sends it in full")};
 }
 
-std::string Puller::paths_to_resend(const MirrorRecord& mirror) const {
-  if (lost_paths_.empty() && mirror.round) return mirror.round->resent;
-  std::string paths = lost_paths_;
-  if (!mirror.check.resend) return paths;
-  const auto add_if_it_fits = [&paths](const std::string& path) {
-    if (std::string more = with_path(paths, path); more.size() <= kMirrorTextBytesMax) paths = std::move(more);
-  };
-  add_if_it_fits(mirror.check.damaged);
-  std::ranges::for_each(also_damaged_, add_if_it_fits);
-  return paths;
-}
-
-Request Puller::request_for(const SiteInfo& info) const {
+Request Puller::request_for(const SiteInfo& info, bool wants_round) const {
   const MirrorRecord mirror = info.mirror.value_or(MirrorRecord());
   const MirrorRound round = mirror.round.value_or(MirrorRound());
   const MirrorCheck& check = mirror.check;
@@ -241,8 +221,8 @@ Request Puller::request_for(const SiteInfo& info) const {
                   .base = info.base() != nullptr ? info.base()->id : StateId(),
                   .target = round.target,
                   .position = round.position,
-                  .resend = paths_to_resend(mirror),
-                  .wants_round = !is_up_to_date_,
+                  .resend = to_resend_.paths(mirror),
+                  .wants_round = wants_round,
                   .wants_new_state = mirror.reverted,
                   .every_ms = options_.once ? 0 : options_.every_ms,
                   .pace_ms = options_.pace_ms,
@@ -250,7 +230,7 @@ Request Puller::request_for(const SiteInfo& info) const {
                   .verified_bytes_per_second = verification_rate(check, info.now, options_.verified_bytes_per_second),
                   .cursor = check.cursor,
                   .report = report()};
-  if (mirror.is_final) {  // a source that has undone its demotion must say so soon
+  if (info.phase() == MirrorPhase::kFinal) {  // a source that has undone its demotion must say so soon
     request.every_ms = std::min<uint64_t>(request.every_ms, kRoundTimeMin / 1ms);
     request.pace_ms = 0;
   }
@@ -270,10 +250,11 @@ MirrorReport Puller::report() const {
 }
 
 // The masters refuse the report if another command has taken the mirror.
-Task<void> Puller::note_failure(Site* site, Error error) {
+Task<void> Puller::note_failure(Site* site, Outcome outcome) {
   if (stopper_.stop_requested()) co_return;
-  const std::string reason = shortened(reason_of(error));
-  if (std::exchange(error_, reason) != reason && !is_over_ && !options_.once) options_.failed(reason);
+  const std::string reason = shortened(reason_of(outcome.result.error()));
+  if (std::exchange(error_, reason) != reason && outcome.next != Next::kGiveUp && !options_.once)
+    options_.failed(reason);
   if (site != nullptr) (void)co_await site->apply({.change = MirrorChange::kReport, .report = report()});
 }
 

@@ -7,9 +7,11 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "fs/mirror/service/files_to_resend.h"
 #include "fs/mirror/service/roles.h"
 #include "fs/mirror/site.h"
 #include "fs/mirror/stream/pipe.h"
@@ -47,22 +49,36 @@ class Puller {
 
   // Succeeds when the mirror was promoted, or `stopper` is asked to stop. Fails only if trying again cannot help.
   Task<Result<void>> run();
-  bool was_promoted() const { return was_promoted_; }
+  bool was_promoted() const { return last_ == Next::kPromoted; }
 
  private:
-  // These set `is_over_` if no further attempt may follow.
-  Task<Result<void>> attempt();
-  Task<Result<void>> follow(Site& site);
-  Task<Result<void>> pull_rounds(Site& site, Pipe& pipe);
-  // False: there was no round.
-  Task<Result<bool>> read_answer(Site& site, Pipe& pipe, const SiteInfo* info);
-  Task<Result<void>> obey(Site& site, const SiteInfo* info, Refusal refusal);
+  enum class Next : uint8_t { kPromoted, kUpToDate, kAgainNow, kAgainLater, kGiveUp };
+  // How an attempt has ended.
+  struct Outcome {
+    Next next = Next::kAgainLater;
+    Result<void> result = {};
+    bool link_failed = false;  // the error is from the connection
+  };
+  struct Answer {
+    bool had_round = false;
+    bool is_idle = false;             // the source has nothing to send
+    std::optional<Outcome> end = {};  // the attempt cannot continue
+  };
+  static Outcome again_later(Error error) { return {.next = Next::kAgainLater, .result = std::move(error)}; }
+  static Outcome give_up(Error error) { return {.next = Next::kGiveUp, .result = std::move(error)}; }
+  static Outcome link_failure(Error error) { return {.result = std::move(error), .link_failed = true}; }
 
-  Error note_lost_file(const Site& site, const std::string& path, const Error& error);
-  std::string paths_to_resend(const MirrorRecord& mirror) const;
-  Request request_for(const SiteInfo& info) const;
+  Task<Outcome> attempt();
+  Task<Outcome> follow(Site& site);
+  Task<Outcome> pull_rounds(Site& site, Pipe& pipe);
+  Task<Answer> read_answer(Site& site, Pipe& pipe, const SiteInfo* info);
+  // No value: the attempt continues.
+  Task<std::optional<Outcome>> obey(Site& site, const SiteInfo* info, Refusal refusal);
+
+  Outcome note_lost_file(const Site& site, const std::string& path, const Error& error);
+  Request request_for(const SiteInfo& info, bool wants_round) const;
   MirrorReport report() const;
-  Task<void> note_failure(Site* site, Error error);
+  Task<void> note_failure(Site* site, Outcome outcome);
 
   World& world_;
   SiteOptions site_options_;
@@ -71,17 +87,10 @@ class Puller {
   size_t failures_ = 0;  // since the last answer
   size_t next_source_ = 0;
   std::string error_;
-  std::string lost_paths_;  // as MirrorRound::resent: of files that have stopped the present round
-  // Lost files that the comparison has seen after MirrorCheck::damaged.
-  std::vector<std::string> also_damaged_;
-  bool has_taken_ = false;  // in any attempt
-  bool is_over_ = false;
-  bool has_remedy_ = false;  // for the last error, so the next attempt follows immediately
-  bool was_promoted_ = false;
-  bool link_failed_ = false;    // the last error is from the connection
-  bool is_up_to_date_ = false;  // with `once`
-  int64_t started_at_ = 0;      // by the masters' clock
-  uint64_t read_bytes_ = 0;     // of the last answer
+  FilesToResend to_resend_;
+  Next last_ = Next::kAgainNow;
+  std::optional<int64_t> taken_at_;  // when an attempt first took the mirror, by the masters' clock
+  uint64_t read_bytes_ = 0;          // of the last answer
 };
 
 }  // namespace cairn::mirror
