@@ -43,6 +43,9 @@ class File {
   // FALLOC_FL_PUNCH_HOLE: frees the space of the range, which then reads as zeros. kNotSupported if impossible.
   virtual Result<void> punch_hole(uint64_t offset, uint64_t size) = 0;
   virtual Result<uint64_t> size() = 0;
+  // Whether the path by which it was opened is gone, or names another file of the same filesystem. False if that is not
+  // known. Thread-safe.
+  virtual bool has_lost_name() { return false; }
 };
 
 struct OpenFlags {

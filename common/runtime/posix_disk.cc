@@ -131,6 +131,11 @@ class PosixFile final : public File {
     if (::fstat(fd_.fd(), &status) != 0) return errno_error("the size of " + path_);
     return static_cast<uint64_t>(status.st_size);
   }
+  bool has_lost_name() override {
+    struct stat named{}, own{};
+    if (::stat(path_.c_str(), &named) != 0) return errno == ENOENT;
+    return ::fstat(fd_.fd(), &own) == 0 && own.st_dev == named.st_dev && own.st_ino != named.st_ino;
+  }
 
  private:
   // Some disks accept multiples of 512. But what works on one disk must work on all.

@@ -127,6 +127,13 @@ class MemoryDisk::OpenFile final : public File {
     return node_->content.size();
   }
 
+  bool has_lost_name() override {
+    const std::lock_guard lock(disk_.mutex_);
+    if (life_ != disk_.crashes_) return false;
+    const Result<NodePtr> named = disk_.find(path_);
+    return !named || *named != node_;
+  }
+
  private:
   bool is_fetched(uint64_t begin, uint64_t end) const {
     while (begin < end) {

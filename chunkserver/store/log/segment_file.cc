@@ -3,10 +3,13 @@
 #include <cstring>
 #include <utility>
 
+#include "common/base/log.h"
+
 namespace cairn {
 namespace {
 
 constexpr size_t kGatherMax = 64;  // pieces per write; if there are more, they are copied into one buffer
+constexpr size_t kCopyPieceBytes = 16 * kBlockSizeBytes;
 
 bool aligned(const void* memory) {
   return reinterpret_cast<uintptr_t>(memory) % kBlockSizeBytes == 0;
@@ -26,29 +29,58 @@ std::vector<std::span<const std::byte>> spans_of(const std::vector<BlockBytes>& 
   return spans;
 }
 
+// Pieces that contain only zeros become holes.
+Result<void> copy_segment(Disk& disk, File& from, uint64_t size, const std::string& path) {
+  const Result<std::unique_ptr<File>> to = disk.open(path, {.create = true, .truncate = true});
+  if (!to) return to.error();
+  Buffer piece = Buffer::allocate(kCopyPieceBytes);
+  for (uint64_t offset = 0; offset < size; offset += kCopyPieceBytes) {
+    const Result<size_t> got = from.read(offset, piece.mutable_span());
+    if (!got) return got.error();
+    const std::span<const std::byte> bytes = piece.span().first(*got);
+    if (bytes.empty() || (bytes[0] == std::byte{0} && std::memcmp(bytes.data(), bytes.data() + 1, *got - 1) == 0))
+      continue;
+    if (Result<void> written = (*to)->write(offset, bytes); !written) return written;
+  }
+  if (Result<void> sized = (*to)->truncate(size); !sized) return sized;
+  return (*to)->sync();
+}
+
+Result<void> replace_segment(Disk& disk, File& from, uint64_t size, const std::string& path) {
+  const std::string copy = path + ".new";
+  Result<void> done = copy_segment(disk, from, size, copy);
+  if (done) {
+    (void)disk.link(path, path + ".replaced");  // it may be an administrator's only backup
+    done = disk.rename(copy, path);
+  }
+  if (!done) (void)disk.remove(copy);
+  return done;
+}
+
 }  // namespace
 
-Result<File*> SegmentFile::writer() {
+Result<SegmentFile::FilePtr> SegmentFile::writer() {
   std::unique_lock lock(mutex_);
   if (!no_direct_ && !direct_) {
     Result<std::unique_ptr<File>> opened = disk_.open(path_, {.direct = true});
+    if (buffered_ && buffered_->has_lost_name()) return buffered_;  // never use two different files
     no_direct_ = opened.failed_with(ErrorCode::kInvalid) || opened.failed_with(ErrorCode::kNotSupported);
     if (!opened && !no_direct_) return opened.error();
     if (opened) direct_ = std::move(*opened);
   }
-  if (direct_) return direct_.get();
+  if (direct_) return direct_;
   lock.unlock();
   return reader();
 }
 
-Result<File*> SegmentFile::reader() {
+Result<SegmentFile::FilePtr> SegmentFile::reader() {
   std::scoped_lock lock(mutex_);
   if (!buffered_) {
     Result<std::unique_ptr<File>> opened = disk_.open(path_, {});
     if (!opened) return opened.error();
     buffered_ = std::move(*opened);
   }
-  return buffered_.get();
+  return buffered_;
 }
 
 Result<void> SegmentFile::create() {
@@ -56,11 +88,13 @@ Result<void> SegmentFile::create() {
   if (!opened) return opened.error();
   std::scoped_lock lock(mutex_);
   buffered_ = std::move(*opened);
+  created_ = true;
   return {};
 }
 
 Result<void> SegmentFile::write(uint32_t block, const std::vector<BlockBytes>& blocks) {
-  Result<File*> file = writer();
+  const std::shared_lock changing(content_mutex_);
+  Result<FilePtr> file = writer();
   if (!file) return file.error();
   uint64_t offset = block * kBlockSizeBytes;
   std::vector<std::span<const std::byte>> spans = spans_of(blocks);
@@ -78,7 +112,7 @@ Result<void> SegmentFile::write(uint32_t block, const std::vector<BlockBytes>& b
 }
 
 Result<void> SegmentFile::read(uint32_t block, std::span<std::byte> out, bool past_cache) {
-  Result<File*> file = past_cache ? writer() : reader();
+  Result<FilePtr> file = past_cache ? writer() : reader();
   if (file.failed_with(ErrorCode::kNotFound)) return Error(ErrorCode::kIo, path_ + " is missing");
   if (!file) return file.error();
   Result<size_t> got = (*file)->read(block * kBlockSizeBytes, out);
@@ -88,10 +122,10 @@ Result<void> SegmentFile::read(uint32_t block, std::span<std::byte> out, bool pa
 }
 
 bool SegmentFile::try_read(uint32_t block, std::span<std::byte> out) {
-  File* file = nullptr;
+  FilePtr file;
   {
     std::scoped_lock lock(mutex_);
-    file = buffered_.get();
+    file = buffered_;
   }
   if (!file) return false;
   Result<size_t> got = file->read_cached(block * kBlockSizeBytes, out);
@@ -99,20 +133,21 @@ bool SegmentFile::try_read(uint32_t block, std::span<std::byte> out) {
 }
 
 Result<void> SegmentFile::fetch(uint32_t block, uint32_t blocks) {
-  const Result<File*> file = reader();
+  const Result<FilePtr> file = reader();
   if (!file) return file.error();
   (*file)->fetch(block * kBlockSizeBytes, blocks * kBlockSizeBytes);
   return {};
 }
 
 Result<void> SegmentFile::sync() {
-  Result<File*> file = writer();
+  Result<FilePtr> file = writer();
   if (!file) return file.error();
   return (*file)->sync();
 }
 
 Result<void> SegmentFile::reserve(uint32_t from_block, uint32_t to_block) {
-  Result<File*> file = reader();
+  const std::shared_lock changing(content_mutex_);
+  Result<FilePtr> file = reader();
   if (!file) return file.error();
   Result<void> done = (*file)->allocate(from_block * kBlockSizeBytes, (to_block - from_block) * kBlockSizeBytes);
   if (done.failed_with(ErrorCode::kNotSupported)) return {};
@@ -120,7 +155,8 @@ Result<void> SegmentFile::reserve(uint32_t from_block, uint32_t to_block) {
 }
 
 Result<void> SegmentFile::punch(uint32_t block, uint32_t blocks) {
-  Result<File*> file = reader();
+  const std::shared_lock changing(content_mutex_);
+  Result<FilePtr> file = reader();
   if (!file) return file.error();
   Result<void> done = (*file)->punch_hole(block * kBlockSizeBytes, blocks * kBlockSizeBytes);
   if (done.failed_with(ErrorCode::kNotSupported)) return {};  // the cleaner frees the space later
@@ -128,7 +164,7 @@ Result<void> SegmentFile::punch(uint32_t block, uint32_t blocks) {
 }
 
 Result<void> SegmentFile::rewrite(uint32_t block, uint32_t blocks) {
-  Result<File*> file = writer();
+  Result<FilePtr> file = writer();
   if (!file) return file.error();
   Buffer data = Buffer::allocate(blocks * kBlockSizeBytes);
   if (!read(block, data.mutable_span(), true)) return {};
@@ -136,12 +172,42 @@ Result<void> SegmentFile::rewrite(uint32_t block, uint32_t blocks) {
 }
 
 Result<void> SegmentFile::truncate(uint32_t blocks) {
-  Result<File*> file = reader();
+  Result<FilePtr> file = reader();
   if (!file) return file.error();
   const Result<uint64_t> size = (*file)->size();
   if (!size) return size.error();
   if (*size <= blocks * kBlockSizeBytes) return {};
   return (*file)->truncate(blocks * kBlockSizeBytes);
+}
+
+SegmentFile::FilePtr SegmentFile::held() {
+  const std::scoped_lock lock(mutex_);
+  return direct_ ? direct_ : buffered_;
+}
+
+bool SegmentFile::has_lost_name() {
+  const FilePtr file = held();
+  return file && file->has_lost_name();
+}
+
+Result<void> SegmentFile::put_back() {
+  if (!has_lost_name()) return {};
+  const std::scoped_lock unchanged(content_mutex_);
+  if (!has_lost_name()) return {};  // another thread was faster
+  const FilePtr file = held();
+  const Result<uint64_t> size = file->size();
+  if (!size) return size.error();
+  const Result<uint64_t> other_size = disk_.file_size(path_);
+  const bool copies = created_ || !other_size || *other_size < *size;
+  Result<void> done = copies ? replace_segment(disk_, *file, *size, path_) : Result<void>();
+  if (done) done = disk_.sync_folder(parent_folder(path_));
+  Result<std::unique_ptr<File>> opened = done ? disk_.open(path_, {}) : done.error();
+  if (!opened) return opened.error().in(path_ + " was removed or replaced, and cannot be put back");
+  if (copies) log_warning("store.segment_put_back", "path={}", path_);
+  const std::scoped_lock lock(mutex_);
+  buffered_ = std::move(*opened);
+  direct_.reset();
+  return {};
 }
 
 }  // namespace cairn

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <shared_mutex>
 #include <span>
 #include <string>
 #include <vector>
@@ -40,16 +41,27 @@ class SegmentFile {
   // Never extends the file: that would hide a loss.
   Result<void> truncate(uint32_t blocks);
 
+  // Whether the file is open, and was removed or replaced since.
+  bool has_lost_name();
+  // If so, copies the open file back to its path, durably. Writes wait meanwhile. The caller must keep the store from
+  // removing the segment.
+  Result<void> put_back();
+
  private:
-  Result<File*> writer();
-  Result<File*> reader();
+  using FilePtr = std::shared_ptr<File>;  // a read may still use a file that put_back() has replaced
+  Result<FilePtr> writer();
+  Result<FilePtr> reader();
+  // The file that has all writes. Null if none is open.
+  FilePtr held();
 
   Disk& disk_;
   const std::string path_;
-  std::mutex mutex_;  // protects the two pointers; the files live as long as this object
-  std::unique_ptr<File> direct_;
-  std::unique_ptr<File> buffered_;
+  std::shared_mutex content_mutex_;  // shared by changes, exclusive in put_back()
+  std::mutex mutex_;                 // protects the next three fields
+  FilePtr direct_;
+  FilePtr buffered_;
   bool no_direct_ = false;
+  bool created_ = false;  // by this object, so a copy may lack writes
 };
 
 }  // namespace cairn

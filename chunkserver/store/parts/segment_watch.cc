@@ -1,11 +1,13 @@
 #include "chunkserver/store/parts/segment_watch.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 
 #include "chunkserver/store/log/segment_content.h"
 #include "common/base/log.h"
+#include "common/runtime/shortage.h"
 
 namespace cairn {
 namespace {
@@ -28,9 +30,16 @@ Result<uint64_t> blocks_in_file(Disk& disk, const std::string& path) {
   return uint64_t{0};
 }
 
+// The pointer is weak, so that a waiting job does not keep a removed file's space. Blocks.
+bool is_nameless(const std::weak_ptr<SegmentFile>& file) {
+  const std::shared_ptr<SegmentFile> held = file.lock();
+  return held && held->has_lost_name();
+}
+
 struct SegmentLoss {
   uint64_t file_blocks = 0;
   std::map<BodyId, ChunkId> copies;  // with blocks past these
+  bool nameless = false;             // as SegmentFile::has_lost_name()
 };
 
 // Leaves damaged records to the scrubber. Blocks.
@@ -93,10 +102,15 @@ Task<void> SegmentWatch::run() {
 
 Task<void> SegmentWatch::check(std::vector<uint32_t> segments, Duration spare) {
   using Sizes = std::vector<std::pair<uint32_t, uint64_t>>;
-  auto measure = [&disk = disk_, folder = log_.folder(), segments = std::move(segments)]() -> Result<Sizes> {
+  std::vector<std::pair<uint32_t, std::weak_ptr<SegmentFile>>> files;
+  for (const uint32_t number : segments) {
+    if (const ValueLog::SegmentPtr segment = log_.find(number)) files.emplace_back(number, segment->file);
+  }
+  auto measure = [&disk = disk_, folder = log_.folder(), files = std::move(files)]() -> Result<Sizes> {
     Sizes sizes;
-    for (const uint32_t number : segments)  // after an error, search() tries again
-      sizes.emplace_back(number, blocks_in_file(disk, segment_path(folder, number)).value_or(0));
+    for (const auto& [number, file] : files)  // after an error, search() tries again
+      sizes.emplace_back(number,
+                         is_nameless(file) ? 0 : blocks_in_file(disk, segment_path(folder, number)).value_or(0));
     return sizes;
   };
   const Result<Sizes> sizes = co_await pool_.run(std::move(measure));
@@ -124,13 +138,22 @@ Task<void> SegmentWatch::search(uint32_t number) {
   const std::string path = log_.path_of(number);
   // The order is pin, view, size: all blocks of the view were written before, and none is freed meanwhile.
   ValueLog::Pin pin = log_.pin();
-  auto find = [&disk = disk_, path, number, in_use = segment != nullptr](KvIterator& view) -> Result<SegmentLoss> {
+  const std::weak_ptr<SegmentFile> file = segment ? segment->file : nullptr;
+  auto find = [&disk = disk_, path, number, file,
+               in_use = segment != nullptr](KvIterator& view) -> Result<SegmentLoss> {
     const Result<uint64_t> blocks = in_use ? blocks_in_file(disk, path) : uint64_t{0};
-    return blocks ? find_loss(view, number, *blocks) : blocks.error();
+    Result<SegmentLoss> found = blocks ? find_loss(view, number, *blocks) : blocks.error();
+    if (found) found->nameless = is_nameless(file);
+    return found;
   };
   Result<SegmentLoss> loss = co_await reader_.scan(std::move(find));
   pin.reset();
-  if (loss && segment && (loss->file_blocks == 0 || !loss->copies.empty())) log_.distrust(*segment);
+  if (loss && loss->nameless && segment->live_blocks > 0) {
+    const Result<void> back = co_await put_back(segment);
+    if (back || is_shortage(back)) co_return;
+    log_error("store.segment_not_put_back", "error={}", quoted(back.error().message()));
+  }
+  if (loss && segment && (loss->nameless || loss->file_blocks == 0 || !loss->copies.empty())) log_.distrust(*segment);
   if (loss && loss->copies.empty()) {
     if (is_final) watched.enough_blocks = loss->file_blocks;
     std::erase(missing_, number);
@@ -146,6 +169,13 @@ Task<void> SegmentWatch::search(uint32_t number) {
             loss->copies.size());
   Error error(ErrorCode::kIo, path + (loss->file_blocks == 0 ? " is missing or empty" : " is truncated"));
   co_await report(std::move(loss->copies), std::move(error));
+}
+
+// The segment must have live blocks: the pin then keeps the store from removing it.
+Task<Result<void>> SegmentWatch::put_back(ValueLog::SegmentPtr segment) {
+  const ValueLog::Pin pin = log_.pin();
+  Result<void> done = co_await pool_.run([file = log_.file(segment->number)] { return file->put_back(); });
+  co_return done;
 }
 
 // The masters would take a report about a replaced copy for one about its replacement.

@@ -1,6 +1,7 @@
 // SegmentWatch reports the chunks that have blocks in a missing segment, or past the end of a shortened one
 // (docs/decisions/051-lost-segments.md). It reads the sizes of the files and the index, but no data. It repeats its
-// reports until the chunks are replaced, because a leader may fail before it has logged them.
+// reports until the chunks are replaced, because a leader may fail before it has logged them. A file that was
+// removed or replaced while it is open is put back instead.
 //
 // Event-loop thread only. Its task belongs to the given group.
 #pragma once
@@ -38,6 +39,7 @@ class SegmentWatch {
   // `spare`: the time for searches without a sign of a loss.
   Task<void> check(std::vector<uint32_t> segments, Duration spare);
   Task<void> search(uint32_t number);
+  Task<Result<void>> put_back(ValueLog::SegmentPtr segment);
   Task<void> report(std::map<BodyId, ChunkId> copies, Error error);
 
   std::vector<uint32_t> missing_;  // until nothing refers to them

@@ -98,7 +98,38 @@ TEST_F(LostSegment, TheActiveOneIsNotExtendedAfterItWasShortened) {
   EXPECT_EQ(reported_within(30s), (std::set{kB, kClone}));
 }
 
-TEST_F(LostSegment, OneThatVanishesWhileItIsOpenIsNeitherReadNorWritten) {
+TEST_F(LostSegment, OneThatVanishesWhileItIsOpenIsPutBack) {
+  for (int life = 0; life < 2; ++life) {  // the active one, and then one that was only read
+    ASSERT_TRUE(t_.disk().remove(path_) && t_.disk().sync_folder("/store/log"));
+    EXPECT_TRUE(reported_within(11s).empty());
+    t_.power_cut();
+    t_.open();
+    for (const ChunkId chunk : {kA, kB, kClone})
+      ASSERT_TRUE(t_.read(chunk, 1, 0, kBytes));
+  }
+}
+
+TEST_F(LostSegment, WritesAreDurableAfterTheActiveOneWasReplaced) {
+  ASSERT_TRUE(write_file(t_.disk(), path_, read_file(t_.disk(), path_).value()));
+  put(kLater);
+  t_.power_cut();
+  t_.open();
+  EXPECT_TRUE(t_.read(kA, 1, 0, kBytes));
+  EXPECT_TRUE(t_.read(kLater, 1, 0, kBytes));
+}
+
+TEST_F(LostSegment, AnOutdatedCopyOfTheSameSizeIsSetAside) {
+  const std::string outdated = read_file(t_.disk(), path_).value();
+  put(kLater);
+  ASSERT_TRUE(write_file(t_.disk(), path_, outdated));
+  EXPECT_TRUE(reported_within(11s).empty());
+  t_.reopen();
+  EXPECT_TRUE(t_.read(kLater, 1, 0, kBytes));
+  EXPECT_TRUE(t_.disk().exists(path_ + ".replaced").value());
+}
+
+TEST_F(LostSegment, OneThatCannotBePutBackIsNeitherReadNorWritten) {
+  ASSERT_TRUE(t_.disk().make_folder(path_ + ".new/obstacle"));
   ASSERT_TRUE(t_.disk().remove(path_));
   EXPECT_EQ(reported_within(11s), (std::set{kA, kB, kClone, part_}));
   EXPECT_TRUE(t_.world->wait(t_.store->verify(kB, 1, 0, kBytes)).failed_with(ErrorCode::kIo));
