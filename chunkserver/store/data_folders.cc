@@ -49,11 +49,22 @@ Result<std::vector<KnownFolder>> decode(std::string_view bytes, const std::strin
   return all;
 }
 
+constexpr const char* kLostIdentity =
+    "has a chunkserver's data, but no IDENTITY file. To keep its chunks, write that file again: see \"A chunkserver's "
+    "IDENTITY is damaged\" in recovery.md";
+
+// Other programs have a log/, too.
+bool has_store_files(Disk& disk, const std::string& folder) {
+  const auto has = [&](const char* name) { return disk.exists(folder + name).value_or(false); };
+  return has("/log") && (has("/DIRECTORIES") || has("/STATE"));
+}
+
 // What look_at() found in one directory.
 struct Look {
   std::optional<std::string> wrong;  // why it cannot be used at all
   bool there = false;
   bool empty = false;
+  bool lost_identity = false;
   bool is_store = false;  // it has an IDENTITY file, perhaps damaged: opening the store reports what is wrong
   uint64_t store_id = 0;
   std::vector<KnownFolder> known;
@@ -74,6 +85,7 @@ Result<Look> look_at(Disk& disk, const std::string& folder) {
   if (is_shortage(identity)) return identity.error();
   look.is_store = !identity || identity->has_value();
   look.empty = !look.is_store && check_is_new(disk, folder).has_value();
+  look.lost_identity = !look.is_store && !look.empty && has_store_files(disk, folder);
   if (!identity || !identity->has_value()) return look;
   look.store_id = (*identity)->store_id;
   // An index that is elsewhere may have a new path, so only opening the store can tell whether it is missing.
@@ -102,6 +114,7 @@ std::string why_not(const std::string& folder, const Look& look, bool held_chunk
   if (std::optional<std::string> place = rules.unmounted ? rules.unmounted(folder) : std::nullopt) {
     return "nothing is mounted at " + *place + ", but /etc/fstab has a disk for it. Mount it" + kThenStart;
   }
+  if (held_chunks && look.lost_identity) return kLostIdentity;
   if (held_chunks) {
     return std::string(!look.there  ? "does not exist"
                        : look.empty ? "is empty"
@@ -189,6 +202,7 @@ Result<void> check_is_new(Disk& disk, const std::string& folder) {
   for (const std::string& name : *names) {
     // A first start that crashed may leave these.
     if (name == "lost+found" || name == "IDENTITY.new" || name.starts_with("STATE")) continue;
+    if (has_store_files(disk, folder)) return Error(ErrorCode::kNotEmpty, folder + " " + kLostIdentity);
     return Error(ErrorCode::kNotEmpty,
                  folder + " contains '" + name + "' but no IDENTITY file: it is not a data directory of a chunkserver");
   }

@@ -152,5 +152,17 @@ TEST_F(DataFolders, StoresWithoutAListAreUsedAndOthersMayBeNew) {
   EXPECT_EQ(start()->usable, folders);
 }
 
+TEST_F(DataFolders, AMissingIdentityIsNotTakenForAMissingDisk) {
+  make("/disk1/cairn");
+  make("/disk2/cairn");
+  ASSERT_TRUE(start());
+  make("/disk2/cairn/log");
+  ASSERT_TRUE(disk.remove("/disk2/cairn/IDENTITY"));
+  EXPECT_THAT(start().value().left_out, ElementsAre(HasSubstr("write that file again")));
+  EXPECT_THAT(check_is_new(disk, "/disk2/cairn").error().message(), HasSubstr("write that file again"));
+  make("/var/log");
+  EXPECT_THAT(check_is_new(disk, "/var").error().message(), HasSubstr("not a data directory"));
+}
+
 }  // namespace
 }  // namespace cairn
