@@ -37,11 +37,11 @@ Task<Result<size_t>> drop_lost_backups(ChunkRoom* room) {
   const Result<Lost> lost =
       co_await room->look([find_lost](Machine& machine) { return machine.read(ReadMode::kMayBlock, find_lost); });
   if (!lost) co_return lost.error();
-  // The last backups may return with a disk, so they stay until they are replaced.
+  // The last backups may return with a disk, so they stay until they are replaced. An unfinished one is of no use.
   const bool needless =
       lost->has_readable_dump || room->core.machine().restore() || room->options.dump_interval_ms == 0;
-  if (!needless) co_return lost->files.size();
   for (const KeptFile& file : lost->files) {
+    if (file.whole && !needless) continue;
     const Result<ReplyBody> dropped = co_await room->core.propose(DropKeptFile{file.inode()}, true);
     if (!dropped) co_return dropped.error();
     log_warning("master.backup_dropped", "inode={}", file.inode());

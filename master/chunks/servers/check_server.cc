@@ -91,6 +91,13 @@ Task<void> wait_for_first_contact(ChunkRoom& room, ServerId id) {
     (void)co_await room.work.wait_until(room.clock(), room.now() + kReturnPause);
 }
 
+// A failed attempt leaves chunks that may never have reached a server. Blocks.
+bool is_unfinished_backup(const Machine& machine, InodeId inode) {
+  if (!is_kept_dump(inode)) return false;
+  const Result<InodeRecord> backup = machine.inode(inode, ReadMode::kMayBlock);
+  return backup && backup->attributes.size == 0;
+}
+
 // Reads the records again, because files may have been removed, or their chunks moved, since the comparison. Blocks.
 Result<std::vector<UnknownChunk>> still_expected(const Machine& machine, ServerId server,
                                                  const std::vector<UnknownChunk>& absent) {
@@ -98,7 +105,7 @@ Result<std::vector<UnknownChunk>> still_expected(const Machine& machine, ServerI
   for (const UnknownChunk& one : absent) {
     Result<ChunkRecord> chunk = machine.stored(one.chunk);
     if (!chunk && !chunk.failed_with(ErrorCode::kNotFound)) return chunk.error();
-    if (chunk && must_hold(server, *chunk)) missing.push_back(one);
+    if (chunk && must_hold(server, *chunk) && !is_unfinished_backup(machine, chunk->owner)) missing.push_back(one);
   }
   return missing;
 }

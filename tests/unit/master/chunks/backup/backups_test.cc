@@ -47,6 +47,20 @@ TEST(BackupsTest, ALostBackupIsReplacedAndIsNotLostData) {
   EXPECT_NE(backups_of(servers).front().inode(), lost);
 }
 
+TEST(BackupsTest, AFailedAttemptIsNotLostData) {
+  SimServers servers(3, {.chunks = {.dump_interval_ms = 600'000, .audit_period_ms = 0}});
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers[id].refuses = ErrorCode::kNotFound;
+  servers.run_for(75s);
+  ASSERT_FALSE(backups_of(servers).at(0).whole);
+  EXPECT_TRUE(servers.client.ask(CheckServerRequest{.server = ServerId{1}}).value().missing.empty());
+  for (uint64_t id = 1; id <= 3; ++id)
+    ASSERT_TRUE(servers.client.ask(CheckServerRequest{.server = ServerId{id}, .report_again = true}));
+  servers.run_for(10s);
+  EXPECT_EQ(servers.master.server()->machine().counters().lost, 0U);
+  EXPECT_TRUE(backups_of(servers).empty());
+}
+
 TEST(BackupsTest, ANewLeaderContinuesTheSchedule) {
   SimServers servers(3, {.chunks = {.dump_interval_ms = 600'000}});
   servers.run_for(100s);
