@@ -298,7 +298,8 @@ void Client::callers_are_gone() {
 }
 
 Task<Result<void>> Client::close(TimePoint deadline) {
-  master.set_closing(false);    // the last calls may have changed something
+  // The last calls may have changed something. Access times alone are not worth a long wait.
+  if (!unsynced().empty() || journal.untold({})) master.set_closing(false);
   takeover.kernel_is_served();  // or it never will be
   Result<void> synced = co_await sync_all(deadline);
   // While data is dirty, wait for masters and chunkservers to return.

@@ -77,5 +77,24 @@ TEST_F(OldAccessTime, TheReaderDoesNotWaitForAStoppedMount) {
   EXPECT_EQ(read_at_, atime(1));
 }
 
+Task<Result<void>> unmount_after_read(FS& fs) {
+  fs.callers_are_gone();
+  return fs.close(kNever);
+}
+
+TEST_F(OldAccessTime, AnUnmountReportsIt) {
+  ASSERT_TRUE(*cluster_.run<Result<void>>(0, unmount_after_read));
+  cluster_.simulator().run_for(1s);
+  EXPECT_EQ(read_at_, atime(1));
+}
+
+TEST_F(OldAccessTime, AnUnmountWithoutMastersDoesNotWaitToReportIt) {
+  cluster_.master().pause();
+  cluster_.simulator().run_for(14s);
+  const TimePoint before = cluster_.simulator().now();
+  ASSERT_TRUE(*cluster_.run<Result<void>>(0, unmount_after_read));
+  EXPECT_LT(cluster_.simulator().now() - before, 8s);
+}
+
 }  // namespace
 }  // namespace cairn
