@@ -114,6 +114,7 @@ struct ReadDirectoryReply {
   directory @3 :Types.Attributes;
   lease @4 :Types.Lease;          # on the directory
   lastCookie @5 :UInt64;          # entries created later have higher cookies; 0: unknown (masters of 0.1.0)
+  filtered @6 :Bool;              # not exported: only entries that lead to exports. Never set by masters up to 0.5.0
 }
 
 struct ReadLinkRequest {

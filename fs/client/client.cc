@@ -255,6 +255,12 @@ Task<Result<void>> Client::set_acl(InodeId inode, AclKind kind, std::string valu
   return ops::set_xattr(*this, std::move(op), request);
 }
 
+Task<void> Client::set_subdir(InodeId directory) {
+  if (directory == kRootInode) co_return;
+  subdir = directory;
+  (void)co_await ops::ask_listing(*this, directory, 0, 1, false);  // finds out whether it is exported
+}
+
 // ---------------------------------------------------------------- background tasks
 
 Task<void> Client::tidy_up() {

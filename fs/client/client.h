@@ -43,6 +43,7 @@ class Client final : public FileSystem {
   Client(World& world_in, ClientOptions options_in);
   ~Client() override;
   Task<Result<void>> start();
+  Task<void> set_subdir(InodeId directory) override;
   void callers_are_gone() override;
   Task<Result<void>> close(TimePoint deadline) override;
 
@@ -236,6 +237,8 @@ class Client final : public FileSystem {
   SmallFilePrefetcher small_files;
   TreeAhead tree_ahead;
   size_t looked_up_again = 0;  // files held open after lookup_again() (LocalFile::openable_until)
+  InodeId subdir;              // see set_subdir()
+  bool subdir_was_exported = false;
   OrderTaker orders;
   Takeover takeover;
   SessionLoss session_loss;

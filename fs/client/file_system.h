@@ -368,6 +368,8 @@ class FileSystem {
   // Returns how many bytes of the file were requested from chunkservers: all that reads have waited for, and from those
   // that were read ahead, as many as make it `bytes_max`. Each is returned once.
   virtual uint64_t take_fetched_bytes(InodeId /*inode*/, uint64_t /*bytes_max*/) { return 0; }
+  // Names the mount's `subdir`. Once that was inside an export, its listings are complete or fail with kStale.
+  virtual Task<void> set_subdir(InodeId /*directory*/) { co_return; }
   // The mount is gone, so no program waits for the calls that are under way. Unless changes must still be written,
   // these calls stop waiting for the masters. close() must follow.
   virtual void callers_are_gone() {}

@@ -51,6 +51,7 @@ Task<Result<InodeId>> find_root(FileSystem* file_system, std::string path) {
       co_return Error(ErrorCode::kNotDirectory, "subdir " + upto + " is not a directory");
     found = entry->attributes.inode;
   }
+  co_await file_system->set_subdir(found);
   co_return found;
 }
 
@@ -246,6 +247,7 @@ Result<void> MountProcess::take_over() {
   session_ = std::make_unique<FuseSession>(world_, *file_system_, options_, InodeId(kept_.root), guardian_.loop());
   Result<void> taken = session_->take_over(*options_.succession, std::move(inherited_device_));
   if (!taken) return taken;
+  if (InodeId(kept_.root) != kUnknownRoot) tasks_.spawn(file_system_->set_subdir(InodeId(kept_.root)));
   tell_session();
   tasks_.spawn(watch_session());
   return {};

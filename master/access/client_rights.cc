@@ -321,6 +321,7 @@ Task<Result<void>> ClientRights::show(ClientRef client, InodeId directory, ReadD
     if (!ways) co_return ways.error();
     if (ways->empty()) co_return not_exported(directory);
     std::erase_if(reply.entries, [&](const DirectoryEntry& entry) { return !ways->contains(entry.inode); });
+    reply.filtered = true;
     co_return Result<void>();
   }
   std::vector<NamedFile> files;

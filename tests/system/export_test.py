@@ -95,6 +95,15 @@ def a_client_sees_what_is_exported_to_it(cluster):
         os.unlink(f"{theirs}/linked")
     assert read(f"{mnt}/projects/b/secret") == b"text"
 
+    # A mounted directory that leaves the exports must not look as if its files were deleted.
+    exports(cluster, "add", "/projects/a/deep", "--client", "guest")
+    exports(cluster, "remove", "/projects/a", "--client", "guest")
+    with fails(errno.ESTALE):
+        os.listdir(own)
+    assert os.listdir(f"{own}/deep") == []
+    exports(cluster, "add", "/projects/a", "--client", "guest")
+    wait_for_data("the files to return", lambda: sorted(os.listdir(own)) == ["deep", "file", "moved"])
+
 
 def a_change_disturbs_only_what_it_takes_away(cluster):
     """Files from before the first export stay readable and writable on existing mounts, also through open

@@ -1,5 +1,6 @@
 #include <utility>
 
+#include "common/base/error_detail.h"
 #include "fs/client/client.h"
 
 namespace cairn::ops {
@@ -53,6 +54,12 @@ Task<Result<FileSystem::Listing>> ask_listing(Client& client, InodeId directory,
   auto reply = co_await client.master.ask(request);
   if (!reply) co_return reply.error();
   bool leased = client.leases.granted(directory, reply->lease);
+  if (directory == client.subdir) {
+    // A backup would take the hidden files for deleted ones.
+    if (reply->filtered && client.subdir_was_exported)
+      co_return with_detail({ErrorCode::kStale, "the mounted directory is no longer exported"}, NotExported{});
+    client.subdir_was_exported = !reply->filtered;
+  }
   if (leased) client.names.listed(cookie, *reply);
   client.view.hear(reply->directory, reply->lease);
   Lease of_entries = reply->lease;
