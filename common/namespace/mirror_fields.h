@@ -10,6 +10,8 @@ namespace cairn {
 
 // The mountpoint of a session that writes a mirror begins with this.
 inline constexpr std::string_view kReceiverPrefix = "mirror:";
+// Marks the error of a pin as a whole warning, which is not about the lag. It is stored, so it never changes.
+inline constexpr std::string_view kBothWritable = "both sites are writable";
 inline constexpr size_t kMirrorTextBytesMax = 4096;  // of an error or a path in a MirrorOp
 // A position in a round begins with so many bytes that identify its sender's steps. Only these: it is the round's
 // start.

@@ -84,6 +84,7 @@ cairn_library(tree_listings SOURCES trees/snapshot_diff.cc trees/trash_selection
   DEPS cairn::admin cairn::trash_removals cairn::proto cairn::runtime)
 
 # The commands of the mirror, with their pipes and processes.
-cairn_library(mirror_commands SOURCES mirror/descriptor_pipe.cc mirror/mirror_commands.cc mirror/source_command.cc
+cairn_library(mirror_commands
+  SOURCES mirror/descriptor_pipe.cc mirror/mirror_commands.cc mirror/source_command.cc mirror/unit_options.cc
   DEPS cairn::admin cairn::mirror)
 cairn_cold_library(mirror_commands)

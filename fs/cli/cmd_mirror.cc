@@ -1,4 +1,4 @@
-// cairn mirror pull|serve|status|promote|demote|revert|forget (docs/mirror.md).
+// cairn mirror pull|serve|status|promote|failback|demote|revert|forget (docs/mirror.md).
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "fs/admin/json/mirror_json.h"
 #include "fs/admin/mirror/mirror_commands.h"
+#include "fs/admin/mirror/unit_options.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/cli/commands.h"
 #include "fs/cli/mirror_table.h"
@@ -24,6 +25,8 @@ constexpr uint64_t kKeptSnapshotsMax = 20'000;  // a cluster without free snapsh
 struct MirrorArguments {
   MirrorPlace place;
   PullCommand pull{.options = {.keep = *parse_keep_rules(kDefaultKeep)}};
+  mirror::FailbackOptions failback;
+  bool standby = false;
   std::string name;  // of a snapshot or a mirror
   uint64_t wait_ms = mirror::kDefaultMaxLagMs;
   bool force = false, empty = false, json = false, verbose = false;
@@ -60,6 +63,13 @@ Result<int> run_pull(const MirrorArguments& arguments) {
     is_news = has_failed = true;
     complain("mirror pull " + path + ": " + reason + (command.options.once ? "" : "; trying again"));
   };
+  if (arguments.standby) {
+    const Result<void> done = stand_by_mirror(arguments.place, command, [&](const std::string& reason) {
+      is_news = true;
+      complain("mirror pull " + path + ": " + reason);
+    });
+    return done ? Result<int>(kExitOk) : done.error();
+  }
   const Result<bool> promoted = pull_mirror(arguments.place, command);
   if (promoted.failed_with(ErrorCode::kNotEmpty))  // systemd must not start it again
     return complain("mirror pull " + path, promoted.error(), kExitUsage);
@@ -183,11 +193,96 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
   command.add_option("--link", arguments.pull.link, "Keep a symbolic link to the newest snapshot at this path")
       ->check(not_empty);
   command.add_flag("--once", options.once, "End when the mirror has the newest state of the source");
+  command
+      .add_flag("--standby", arguments.standby,
+                "Wait while the directory is writable, and create no mirror; for a service at both sites")
+      ->excludes("--once");
   command.add_flag("-v,--verbose", arguments.verbose, "Print each round");
   command.footer(
       "Examples:\n"
       "  cairn mirror pull /mnt/cairn/db --from 'ssh a1 cairn mirror serve /mnt/cairn/db'\n"
       "  cairn mirror pull /mnt/cairn/db --from 'ssh a1' --from 'ssh a2'    # with a command in authorized_keys");
+}
+
+Result<PullCommand> pull_of_service(const MirrorPlace& place) {
+  std::vector<PullCommand> found;
+  for (UnitOptions& unit : units_of_mirror(place.path)) {
+    MirrorArguments service;
+    CLI::App parser;
+    add_pull_options(parser, service);
+    add_masters_of_place(parser, service.place.masters);
+    std::ranges::reverse(unit.words);  // CLI11 takes them from the end
+    try {
+      parser.parse(unit.words);
+    } catch (const CLI::Error& error) {
+      return Error(ErrorCode::kInvalid, fmt::format("{}: {}. Correct that, or add --from", unit.file, error.what()));
+    }
+    if (service.place.masters == place.masters) found.push_back(std::move(service.pull));
+  }
+  if (found.size() == 1) return std::move(found.front());
+  return Error(ErrorCode::kInvalid,
+               fmt::format("{} file /etc/cairn/mirror-*.conf on this machine names this directory: add --from, with a "
+                           "command that runs 'cairn mirror serve' at the other site",
+                           found.empty() ? "no" : "more than one"));
+}
+
+void print_failback_plan(const std::string& path, const mirror::FailbackPlan& plan) {
+  if (plan.only_pulls) {
+    print_line("{} is a mirror already, and can follow {}", path, plan.source);
+    return;
+  }
+  print_line("{} will become a mirror of {}. A snapshot will keep its present content", path, plan.source);
+  if (!plan.common) {
+    print_line("to set aside: everything that differs, because the sites have no common state");
+    return;
+  }
+  print_line("to set aside: {} since the common state of {} ({})",
+             plan.changes ? counted(plan.changes->count, "change", "changes") : "all changes",
+             local_time_text(plan.common->current_at), plan.common->name);
+  const mirror::OwnChanges changes = plan.changes.value_or(mirror::OwnChanges());
+  for (const std::string& changed : changes.paths)
+    print_line("  {}", changed);
+  if (changes.count > changes.paths.size()) print_line("  and {} more", changes.count - changes.paths.size());
+}
+
+Result<int> run_failback(const MirrorArguments& arguments) {
+  const std::string& path = arguments.place.path;
+  Result<PullCommand> command = arguments.pull;
+  if (arguments.pull.from.empty()) command = pull_of_service(arguments.place);
+  if (!command) return complain("mirror failback " + path, command.error(), kExitUsage);
+  command->received = [&path](const std::string& snapshot, uint64_t bytes) {
+    print_line("received {} in {} bytes", path_of_snapshot(path, snapshot), bytes);
+  };
+  command->options.failed = [&path](const std::string& reason) { complain("mirror failback " + path + ": " + reason); };
+  mirror::FailbackOptions options = arguments.failback;
+  options.planned = [&path](const mirror::FailbackPlan& plan) {
+    print_failback_plan(path, plan);
+    (void)std::fflush(stdout);
+  };
+  const Result<std::string> kept = fail_back_mirror(arguments.place, std::move(*command), options);
+  if (!kept) return kept.error();
+  if (options.dry_run) {
+    print_line("nothing was changed (--dry-run)");
+    return kExitOk;
+  }
+  print_line("{} is a mirror, and up to date. It stays so while its service or 'cairn mirror pull' runs", path);
+  if (!kept->empty()) print_line("its previous content is in {}", path_of_snapshot(path, *kept));
+  return kExitOk;
+}
+
+void add_failback_options(CLI::App& command, MirrorArguments& arguments) {
+  command
+      .add_option("--from", arguments.pull.from,
+                  "As for 'pull' (default: the options of this directory's service, in /etc/cairn)")
+      ->allow_extra_args(false)
+      ->check(not_empty);
+  add_typed_option(command, "--rate", arguments.pull.options.bytes_per_second, parse_mirror_rate, "SIZE",
+                   "As for 'pull'")
+      ->needs("--from");
+  command.add_flag("--dry-run", arguments.failback.dry_run, "Only print what would be set aside");
+  command.add_flag("--resync", arguments.failback.resync, "If the sites have no common state, compare the trees");
+  command.add_flag("--force", arguments.failback.force,
+                   "Set this site's changes aside, even if it may be the one that took over");
 }
 
 }  // namespace
@@ -224,6 +319,11 @@ void add_mirror_commands(CLI::App& app, Action& action) {
   add_typed_option(*promote, "--wait", arguments->wait_ms, parse_typed_duration_ms, "DURATION",
                    "Longest wait for the final state (default: 15min)")
       ->excludes(force);
+
+  add_failback_options(
+      *add("failback", "After a failover, make the former source a mirror; its content stays as a snapshot",
+           run_failback),
+      *arguments);
 
   add("demote", "Make a source read-only, so that its mirror can take over", run_demote)
       ->add_option("--to", arguments->name, "The mirror that takes over, if there are several");

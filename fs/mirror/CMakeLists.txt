@@ -24,10 +24,14 @@ cairn_library(mirror
     send/file_sender.cc
     send/round_output.cc
     send/tree_sender.cc
+    service/failback.cc
     service/files_to_resend.cc
+    service/own_changes.cc
     service/pull.cc
     service/roles.cc
     service/serve.cc
+    service/standby.cc
+    service/standing.cc
     service/stored_streams.cc
     site.cc
     verify/check_receiver.cc

@@ -127,9 +127,12 @@ Task<Result<void>> Site::find_directory() {
   co_return Result<void>();
 }
 
+std::string Site::as_argument() const {
+  return options_.as_argument.empty() ? shell_word(options_.path) : options_.as_argument;
+}
+
 std::string Site::command(const std::string& verb, const std::string& rest) const {
-  const std::string place = options_.as_argument.empty() ? shell_word(options_.path) : options_.as_argument;
-  return fmt::format("'cairn mirror {} {}{}{}'", verb, place, rest.empty() ? "" : " ", rest);
+  return fmt::format("'cairn mirror {} {}{}{}'", verb, as_argument(), rest.empty() ? "" : " ", rest);
 }
 
 std::string Site::revert_command(const MirrorState* state) const {
@@ -187,6 +190,11 @@ Task<Result<void>> Site::apply(MirrorOp op) {
 
 Task<Result<SnapshotChangesReply>> Site::changes(SnapshotChangesRequest request) {
   return ask<SnapshotChangesReply>(Method<SnapshotChangesRequest>::kId, cairn::encode(request));
+}
+
+bool is_directory_gone(const Error& error) {
+  return error.code == ErrorCode::kStale || error.code == ErrorCode::kNotFound ||
+         error.code == ErrorCode::kNotDirectory || error.code == ErrorCode::kInvalid;
 }
 
 std::string timed_name(const std::string& stem, int64_t now) {

@@ -57,6 +57,7 @@ class Site {
   InodeId directory() const { return options_.directory; }
   // With the directory and its path, so that another Site can find out if it was replaced.
   const SiteOptions& options() const { return options_; }
+  std::string as_argument() const;
   // `cairn mirror VERB` for this directory, in quotes, for a message. `rest` must be quoted for a shell.
   std::string command(const std::string& verb, const std::string& rest = {}) const;
   // Likewise. Without a state, it empties the mirror.
@@ -83,6 +84,8 @@ class Site {
   std::unique_ptr<FileSystem> fs_;
 };
 
+// Whether Site::open() has failed because the directory is gone, so that trying again cannot help.
+bool is_directory_gone(const Error& error);
 // The name for a snapshot that is taken now, such as "mirror-2026-12-25T18-00-00Z".
 std::string timed_name(const std::string& stem, int64_t now);
 // Only the end of a text that is too long for the masters.

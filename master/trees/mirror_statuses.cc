@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/quantity.h"
+#include "common/namespace/mirror_fields.h"
 #include "common/namespace/mirror_phase.h"
 #include "master/namespace/mirror/mirror_reads.h"
 #include "master/namespace/mirror/mirror_states.h"
@@ -90,6 +91,10 @@ MirrorStatus status_of_source(const RecordReader& records, InodeId directory, co
   MirrorStatus status = status_at(records, directory, pin.confirmed, pin.since, now);
   status.peer = pin.mirror;
   status.report = pin.report;
+  if (pin.report.error.starts_with(kBothWritable)) {
+    if (!records.trees.find(directory)->mirror) status.trouble = status.path + ": " + pin.report.error;
+    return status;
+  }
   const std::string late = lag_words(status,
                                      "check 'cairn mirror pull' at the other site, or end the mirror with "
                                      "'cairn mirror forget'");

@@ -112,16 +112,17 @@ def a_mirror_runs_as_a_service_through_ssh(c):
     desk.run(f"""cd /root/.ssh; ssh-keygen -q -t ed25519 -N '' -f mirror
       echo '{permission.strip()}' $(cat mirror.pub) >>authorized_keys
       printf 'Host a1\\nPort 9\\nHost a1 a2\\nHostName desk\\nIdentityFile ~/.ssh/mirror\\n' >>config
-      mkdir /mnt/cairn/db; seq 100000 >/mnt/cairn/db/numbers
+      mkdir /mnt/cairn/db
       ssh a2 </dev/null
+      cairn mirror pull /mnt/cairn/copy --from 'ssh -T a2' --once
+      seq 100000 >/mnt/cairn/db/numbers
       systemctl enable --now cairn-mirror@db""")
     wait_for("the first round", lambda: desk.attempt("cmp /mnt/cairn/db/numbers /mnt/cairn/copy/numbers")[0] == 0)
     assert "Connection refused" in desk.run("journalctl -u cairn-mirror@db")
     desk.run("echo last >/mnt/cairn/db/last; cairn mirror demote /mnt/cairn/db; cairn mirror promote /mnt/cairn/copy")
     assert desk.run("cat /mnt/cairn/copy/last") == "last\n"
-    show = "systemctl show -p ActiveState,Result cairn-mirror@db"
-    wait_for("the service to end", lambda: sorted(desk.run(show).split()) == ["ActiveState=inactive", "Result=success"])
-    desk.run("""systemctl disable cairn-mirror@db; cairn mirror promote --force /mnt/cairn/db
+    wait_for("the service to wait", lambda: "it is writable" in desk.run("journalctl -u cairn-mirror@db"))
+    desk.run("""systemctl disable --now cairn-mirror@db; cairn mirror promote --force /mnt/cairn/db
       for one in db copy; do cairn mirror forget /mnt/cairn/$one $(cairn mirror status /mnt/cairn/$one | awk 'NR == 2 { print $4 }'); done""")
 
 

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import re
+import shlex
 import shutil
 import signal
 import subprocess
@@ -20,8 +21,8 @@ from support.tree_tools import (ALICE, MIB, assert_consistent, assert_tree, atte
                                 make_varied_tree, read, refused, start, write)
 
 
-def manual_block(words):
-    blocks = re.findall(r"^```sh\n(.*?)^```$", read(f"{SOURCE}/docs/mirror.md").decode(), re.S | re.M)
+def manual_block(words, page="mirror"):
+    blocks = re.findall(r"^```sh\n(.*?)^```$", read(f"{SOURCE}/docs/{page}.md").decode(), re.S | re.M)
     return next(block for block in blocks if words in block)
 
 
@@ -40,27 +41,75 @@ def code(path):
 
 
 def the_manual_leads_to_a_failover_and_back(cluster):
-    def do(words, state="", check=True):
-        script = manual_block(words).replace("/var/lib/", f"{cluster.folder}/").replace("/mnt/", f"{cluster.folder}/")
-        return shell(script.replace("STATE", state), check=check)
+    def do(words):
+        return shell(manual_block(words).replace("/var/lib/", f"{cluster.folder}/").replace("/mnt/", f"{cluster.folder}/")).stdout
 
     cluster.mounts += [f"{cluster.folder}/a", f"{cluster.folder}/b"]
     try:
-        assert do("echo one").stdout.endswith("one\n")
-        assert "is writable" in do("echo two").stdout
-        refusal = do("names the common state", check=False)
-        assert refusal.returncode == 1, refusal.stdout
-        state = re.search(r"last common state is (\S+)\.", refusal.stdout)[1]
-        assert f"'cairn mirror revert {cluster.folder}/a/db {state}'" in refusal.stdout, refusal.stdout
-        assert do("before-revert", state).stdout.endswith("one\nthree\none\ntwo\n")
-        assert "has everything that its source had" in do("demote /mnt/b/db").stdout
-        write(f"{cluster.folder}/a/db/log", b"four")
-        pull_once(f"{cluster.folder}/b/db", f"{cluster.folder}/a/db")
-        assert read(f"{cluster.folder}/b/db/log") == b"four"
+        assert do("echo one").endswith("one\n")
+        assert do("echo two").endswith("one\nthree\none\ntwo\n")
         do("down --dir /var/lib/cairn-b")
     finally:
         for site in "ab":
             attempt("local", "down", "--dir", f"{cluster.folder}/cairn-{site}")
+
+
+def two_services_follow_the_commands_for_an_emergency(cluster):
+    mount, = start(cluster)
+    a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+
+    def commands(words):
+        lines = manual_block(words).splitlines()
+        return "\n".join(line.replace("/mnt/cairn/db", a if line.endswith("# at A") else b) for line in lines)
+
+    def with_unit(script):
+        """Only the script sees this /etc."""
+        write(f"{make_directory(f'{cluster.folder}/etc/cairn')}/mirror-db.conf",
+              f"CAIRN_MIRROR_DIRECTORY={a}/\nCAIRN_MIRROR_OPTIONS=\"--standby --from false \\\n --from 'cairn mirror serve {b}'\"\n".encode())
+        return shell(shlex.join(["unshare", "--mount", "sh", "-ec", f"mount --bind {cluster.folder}/etc /etc; {script}"])).stdout
+
+    refused("without --standby", "mirror", "pull", b, *serving(a), "--standby")
+    pull_once(b, a)
+    with pulling(a, b, "--standby") as at_a, pulling(b, a, "--standby") as at_b:
+        shell(commands("promote --force /mnt/cairn/db"))
+        write(f"{a}/late")
+        write(f"{b}/new")
+        wait_for("both warnings", lambda: all("both have changed" in (status_of(one)["warning"] or "") for one in (a, b)))
+        refused(f"'cairn mirror failback {a}'", "mirror", "failback", b, *serving(a))
+        refused("add --from", "mirror", "failback", a, status=2)
+        said = with_unit(commands("failback /mnt/cairn/db"))
+        assert "1 change since" in said and "\n  late\n" in said, said
+        assert os.listdir(said.split()[-1]) == ["late"] and os.listdir(a) == ["new"]
+        shell(commands("demote /mnt/cairn/db"))
+        write(f"{a}/back")
+        wait_for_data("B to follow", lambda: os.path.exists(f"{b}/back"))
+        wait_for("no warning", lambda: attempt("mirror", "status", "--master", cluster.masters()).returncode == 0)
+        for service in (at_a, at_b):
+            assert service.poll() is None
+            service.terminate()
+            assert service.wait(PATIENCE) == 0
+
+
+def the_single_steps_of_a_failback_work(cluster):
+    mount, = start(cluster)
+    a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+    pull_once(b, a)
+    write(f"{a}/late")
+    cairn("mirror", "promote", "--force", b)
+    write(f"{b}/new")
+    cairn("mirror", "demote", a)
+    refusal = run([CAIRN, "mirror", "pull", a, *serving(b), "--once"], check=False)
+    assert refusal.returncode == 1, refusal.stdout
+    kept = cairn("mirror", "revert", a, re.search(r"last common state is (\S+)\.", refusal.stdout)[1]).split()[-1]
+    pull_once(a, b)
+    assert os.listdir(kept) == ["late"] and os.listdir(a) == ["new"]
+    cairn("mirror", "demote", b)
+    with pulling(a, b) as pull:
+        assert "has everything that its source had" in cairn("mirror", "promote", a)
+        assert pull.wait(PATIENCE) == 0
+    write(f"{a}/back")
+    pull_once(b, a)
+    assert_tree(b, describe(a))
 
 
 def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
@@ -72,7 +121,7 @@ def streams_keep_everything_and_damaged_ones_change_no_snapshot(cluster):
     os.unlink(f"{db}/link")
     write(f"{db}/new", random.Random(1).randbytes(3 * MIB))
     cairn("snapshot", "create", db, "tuesday")
-    shell(manual_block("cairn send").replace("/mnt/cairn", mount), cwd=cluster.folder)
+    shell(manual_block("cairn send", "streams").replace("/mnt/cairn", mount), cwd=cluster.folder)
     assert_tree(restored, describe(db))
     for name in ("monday", "tuesday"):
         assert checksum(f"{restored}/.snapshots/{name}") == checksum(f"{db}/.snapshots/{name}")
@@ -197,6 +246,7 @@ def diff_finds_data_with_a_restored_time(cluster):
 
 
 if __name__ == "__main__":
-    main([the_manual_leads_to_a_failover_and_back, streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
+    main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
+          streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
           coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
           a_mirror_inside_its_source_is_refused, diff_finds_data_with_a_restored_time])

@@ -19,6 +19,7 @@
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
 #include "fs/mirror/service/serve.h"
+#include "fs/mirror/service/standby.h"
 #include "fs/mirror/site.h"
 #include "fs/mirror/verify/hashes.h"
 
@@ -167,6 +168,26 @@ Task<void> announce_round(const PullCommand* command, BlockingPool* pool, std::s
   command->received(snapshot, bytes);
 }
 
+// Completes `command.options`, which are valid only while body(loop, site) runs.
+template <class Body>
+std::invoke_result_t<Body&, CommandLoop&, SiteOptions> with_sources(const MirrorPlace& place,
+                                                                    Result<SiteOptions> options, PullCommand& command,
+                                                                    Body body) {
+  std::error_code unknown;
+  const std::string directory = std::filesystem::absolute(place.path, unknown);
+  CommandLoop loop;
+  options = loop.secured(std::move(options));
+  if (!options) return options.error();
+  const std::unique_ptr<BlockingPool> pool = loop.world().make_pool("link", 1);
+  for (const std::string& from : command.from)
+    command.options.sources.emplace_back(
+        [&loop, from] { return SourceCommand::start(loop.world(), from, loop.stopper()); });
+  command.options.received = [&](std::string snapshot, uint64_t bytes) {
+    return announce_round(&command, pool.get(), directory, std::move(snapshot), bytes);
+  };
+  return body(loop, std::move(*options));
+}
+
 Task<Result<void>> serve_or_refuse(CommandLoop* loop, Result<SiteOptions> options, std::string path,
                                    mirror::Pipe* pipe) {
   bool has_begun = false;
@@ -225,23 +246,36 @@ Result<void> check_stream(const std::function<void(const mirror::Begin&, uint64_
 }
 
 Result<bool> pull_mirror(const MirrorPlace& place, PullCommand command) {
-  Result<SiteOptions> options = find_or_create_site(place);
-  std::error_code unknown;
-  const std::string directory = std::filesystem::absolute(place.path, unknown);
-  CommandLoop loop;
-  options = loop.secured(std::move(options));
-  if (!options) return options.error();
-  const std::unique_ptr<BlockingPool> pool = loop.world().make_pool("link", 1);
-  for (const std::string& from : command.from)
-    command.options.sources.emplace_back(
-        [&loop, from] { return SourceCommand::start(loop.world(), from, loop.stopper()); });
-  command.options.received = [&](std::string snapshot, uint64_t bytes) {
-    return announce_round(&command, pool.get(), directory, std::move(snapshot), bytes);
+  const auto pull = [&command](CommandLoop& loop, SiteOptions site) -> Result<bool> {
+    mirror::Puller puller(loop.world(), std::move(site), command.options, loop.stopper());
+    const Result<void> done = run_task(loop.world(), puller.run());
+    if (!done) return done.error();
+    return puller.was_promoted();
   };
-  mirror::Puller puller(loop.world(), std::move(*options), command.options, loop.stopper());
-  const Result<void> done = run_task(loop.world(), puller.run());
-  if (!done) return done.error();
-  return puller.was_promoted();
+  return with_sources(place, find_or_create_site(place), command, pull);
+}
+
+Result<void> stand_by_mirror(const MirrorPlace& place, PullCommand command,
+                             const std::function<void(const std::string&)>& waiting) {
+  if (is_missing_on_mount(place))
+    return Error(ErrorCode::kNotFound,
+                 "it does not exist: check the mount. To create a mirror, pull once without --standby");
+  return with_sources(place, find_site(place), command, [&](CommandLoop& loop, SiteOptions site) {
+    return run_task(loop.world(),
+                    mirror::stand_by(loop.world(), std::move(site), command.options, loop.stopper(), waiting));
+  });
+}
+
+Result<std::string> fail_back_mirror(const MirrorPlace& place, PullCommand command,
+                                     const mirror::FailbackOptions& options) {
+  if (is_missing_on_mount(place))
+    return Error(ErrorCode::kNotFound,
+                 "it does not exist: check the mount. A site that has lost it needs a new mirror, which 'cairn mirror "
+                 "pull' creates");
+  return with_sources(place, find_site(place), command, [&](CommandLoop& loop, SiteOptions site) {
+    return run_task(loop.world(),
+                    mirror::fail_back(loop.world(), std::move(site), command.options, options, loop.stopper()));
+  });
 }
 
 // Its output must not block, or a mirror that has stopped reading would keep this process forever.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/result.h"
+#include "fs/mirror/service/failback.h"
 #include "fs/mirror/service/pull.h"
 #include "fs/mirror/service/roles.h"
 #include "fs/mirror/service/stored_streams.h"
@@ -33,6 +34,12 @@ struct PullCommand {
 };
 // Returns whether the mirror was promoted.
 Result<bool> pull_mirror(const MirrorPlace& place, PullCommand command);
+
+// These two are described in fs/mirror/service/standby.h and failback.h.
+Result<void> stand_by_mirror(const MirrorPlace& place, PullCommand command,
+                             const std::function<void(const std::string& reason)>& waiting);
+Result<std::string> fail_back_mirror(const MirrorPlace& place, PullCommand command,
+                                     const mirror::FailbackOptions& options);
 
 Result<void> check_stream(const std::function<void(const mirror::Begin&, uint64_t bytes)>& checked);
 Result<void> serve_mirror(const MirrorPlace& place);

@@ -8,6 +8,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
+#include "fs/mirror/service/standing.h"
 #include "fs/mirror/stream/stream_reader.h"
 #include "fs/mirror/stream/stream_writer.h"
 #include "fs/mirror/verify/check_receiver.h"
@@ -26,6 +27,21 @@ uint64_t verification_rate(const MirrorCheck& check, int64_t now, uint64_t usual
   if (check.doubted_at > check.verified_at) return (usual != 0 ? usual : kDefaultVerifiedRate) * kFasterInDoubt;
   const bool is_recent = now >= check.verified_at && now < check.verified_at + kBetweenComparisonsNs;
   return is_recent && check.cursor.empty() && check.difference.empty() ? 0 : usual;
+}
+
+// A service without --standby ends at a writable directory, so this is its only chance to warn both sites.
+Task<Result<SiteInfo>> take_for_pull(Site& site, const PullOptions* options, bool is_first) {
+  if (options->taking == Taking::kByForce) {
+    const Result<void> forced = co_await site.apply({.change = MirrorChange::kTake, .force = true});
+    if (!forced) co_return forced.error();
+  }
+  Result<SiteInfo> taken = co_await take(site, is_first && options->taking == Taking::kCreate, kOtherReceiverWait);
+  if (!taken.failed_with(ErrorCode::kNotEmpty)) co_return taken;
+  const Result<SiteInfo> info = co_await site.info();
+  if (!info || info->pins.empty()) co_return taken;
+  const Result<Standings> sites = co_await watch_other_site(site, &*info, options);
+  const std::string warning = sites ? both_writable_warning(*sites) : "";
+  co_return warning.empty() ? taken.error() : Error(ErrorCode::kNotEmpty, "it is not a mirror: " + warning);
 }
 
 // The masters warn of a comparison that never reaches the end, so one that is switched off must lose its place.
@@ -72,9 +88,7 @@ Task<Result<void>> Puller::run() {
 Task<Puller::Outcome> Puller::attempt() {
   Result<std::unique_ptr<Site>> site = co_await Site::open(world_, site_options_, Site::Role::kReceiver, stopper_);
   if (!site) {
-    const bool is_gone = site.failed_with(ErrorCode::kStale) || site.failed_with(ErrorCode::kNotFound) ||
-                         site.failed_with(ErrorCode::kNotDirectory) || site.failed_with(ErrorCode::kInvalid);
-    const Outcome outcome = is_gone ? give_up(site.error()) : again_later(site.error());
+    const Outcome outcome = is_directory_gone(site.error()) ? give_up(site.error()) : again_later(site.error());
     co_await note_failure(nullptr, outcome);
     co_return outcome;
   }
@@ -90,7 +104,7 @@ Task<Puller::Outcome> Puller::attempt() {
 }
 
 Task<Puller::Outcome> Puller::follow(Site& site) {
-  const Result<SiteInfo> info = co_await take(site, !taken_at_, kOtherReceiverWait);
+  const Result<SiteInfo> info = co_await take_for_pull(site, &options_, !taken_at_);
   if (!info) {
     const bool is_refused = info.failed_with(ErrorCode::kInvalid) || info.failed_with(ErrorCode::kNotEmpty) ||
                             info.failed_with(ErrorCode::kReadOnly);

@@ -28,6 +28,10 @@ class SourceLink : public Pipe {
   virtual Task<std::string> close() = 0;
 };
 
+// How `pull` gets the mirror. Only the first may make an empty directory one, and only the last waits for no other
+// command.
+enum class Taking : uint8_t { kCreate, kExisting, kByForce };
+
 struct PullOptions {
   std::vector<std::function<Result<std::unique_ptr<SourceLink>>()>> sources;  // of the same directory
   uint64_t every_ms = 10'000;
@@ -37,6 +41,7 @@ struct PullOptions {
   uint64_t verified_bytes_per_second = kDefaultVerifiedRate;
   std::vector<KeepRule> keep;
   bool once = false;  // end at a state from after the start, or when each source has failed
+  Taking taking = Taking::kCreate;
   // After each round, with the name of the new snapshot and the size of the stream.
   std::function<Task<void>(std::string, uint64_t)> received;
   std::function<void(const std::string&)> failed;  // with the reason, unless it repeats the last one

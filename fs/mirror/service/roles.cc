@@ -219,11 +219,18 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   co_return promotion;
 }
 
-// No mirror can get a final state before the inspection has passed. So a refusal can safely undo the demotion.
 Task<Result<Demotion>> demote(Site& site, std::string to) {
   Result<SiteInfo> info = co_await site.info();
   const Result<std::string> successor = info ? choose_successor(*info, to) : info.error();
   if (!successor) co_return successor.error();
+  Result<Demotion> done = co_await demote_for(site, *successor);
+  co_return done;
+}
+
+// No mirror can get a final state before the inspection has passed. So a refusal can safely undo the demotion.
+Task<Result<Demotion>> demote_for(Site& site, std::string successor) {
+  Result<SiteInfo> info = co_await site.info();
+  if (!info) co_return info.error();
   Result<void> done =
       co_await site.apply({.change = MirrorChange::kDemote, .report = {.max_lag_ms = kDefaultMaxLagMs}});
   if (!done) co_return done.error();
@@ -233,12 +240,12 @@ Task<Result<Demotion>> demote(Site& site, std::string to) {
     const char* const state = done ? ". The directory is writable again" : ". The directory stays read-only";
     co_return Error(with_snapshots.code(), reason_of(with_snapshots.error()) + state);
   }
-  MirrorOp op{.change = MirrorChange::kHandOver, .peer = *successor, .name = timed_name("final", info->now)};
+  MirrorOp op{.change = MirrorChange::kHandOver, .peer = successor, .name = timed_name("final", info->now)};
   done = co_await site.apply(std::move(op));
   if (done) info = co_await site.info();
   if (!done || !info) co_return done ? info.error() : done.error();
   co_return Demotion{.state = info->base() != nullptr ? info->base()->name : "",
-                     .mirror = *successor,
+                     .mirror = successor,
                      .with_snapshots = std::move(*with_snapshots)};
 }
 

@@ -37,5 +37,7 @@ struct Demotion {
 };
 // `to`: the mirror that may be promoted; needed only if there are several.
 Task<Result<Demotion>> demote(Site& site, std::string to);
+// The same for any `successor`; empty: no mirror gets the state as final.
+Task<Result<Demotion>> demote_for(Site& site, std::string successor);
 
 }  // namespace cairn::mirror

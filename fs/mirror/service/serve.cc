@@ -5,6 +5,7 @@
 
 #include "common/base/error_words.h"
 #include "fs/mirror/send/tree_sender.h"
+#include "fs/mirror/service/standing.h"
 #include "fs/mirror/stream/stream_reader.h"
 #include "fs/mirror/stream/stream_writer.h"
 #include "fs/mirror/verify/check_sender.h"
@@ -188,6 +189,10 @@ Task<Result<void>> serve(Site& site, Pipe& pipe) {
     if (!opened || !*opened) co_return opened ? Result<void>() : opened.error();
     Result<Record> record = co_await reader.next();
     if (!record) co_return record.error();
+    if (auto* other = std::get_if<Standing>(&*record)) {
+      Result<void> answered = co_await answer_other_site(site, pipe, std::move(*other));
+      co_return answered;
+    }
     auto* request = std::get_if<Request>(&*record);
     if (request == nullptr) co_return Error(ErrorCode::kCorrupt, "the input is not from 'cairn mirror pull'");
     StreamWriter writer(site.world(), pipe, request->bytes_per_second);

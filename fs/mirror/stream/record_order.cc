@@ -122,6 +122,13 @@ bool RecordOrder::allows(const Request& request) const {
          longest_text <= kMirrorTextBytesMax && std::max(request.every_ms, request.pace_ms) <= kTreeTimeMaxMs;
 }
 
+bool RecordOrder::allows(const Standing& standing) const {
+  const auto has_few_states = [](const auto& one) { return one.states.size() <= kOfferedStatesMax; };
+  return stage_ == Stage::kBeforeRound && is_name(standing.name) && standing.host.size() <= kMaxNameBytes &&
+         standing.place.size() <= kMirrorTextBytesMax && standing.changed <= Standing::Changed::kYes &&
+         has_few_states(standing) && std::ranges::all_of(standing.pins, has_few_states);
+}
+
 bool RecordOrder::allows(const Check& check) const {
   return stage_ == Stage::kBeforeRound && check.offset <= check.end && check.end <= kMaxFileSizeBytes;
 }

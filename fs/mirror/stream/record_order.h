@@ -29,6 +29,7 @@ class RecordOrder {
   bool allows(const Checkpoint& checkpoint) const;
   bool allows(const End& end) const;
   bool allows(const Request& request) const;
+  bool allows(const Standing& standing) const;
   bool allows(const Check& check) const;
   bool allows(const Checked& checked) const;
   bool allows(const Idle& /*idle*/) const { return stage_ == Stage::kBeforeRound; }

@@ -68,6 +68,12 @@ static void visit(auto& io, Check& v) {
 static void visit(auto& io, Checked& v) {
   io(v.cursor, v.obstacle, v.again);
 }
+static void visit(auto& io, Standing::Pin& v) {
+  io(v.mirror, v.is_of_former_source, v.was_recovered, v.states);
+}
+static void visit(auto& io, Standing& v) {
+  io(v.name, v.place, v.host, v.is_writable, v.source, v.pins, v.states, v.common, v.warns, v.changed);
+}
 static void visit(auto& io, Idle& v) {
   io(v.is_final);
 }
@@ -120,7 +126,8 @@ Result<Record> decode_record(uint8_t type, const Buffer& body) {
 
 bool ends_stream(const Record& record) {
   return std::holds_alternative<End>(record) || std::holds_alternative<Request>(record) ||
-         std::holds_alternative<Idle>(record) || std::holds_alternative<Refusal>(record);
+         std::holds_alternative<Idle>(record) || std::holds_alternative<Refusal>(record) ||
+         std::holds_alternative<Standing>(record);
 }
 
 void append_record(std::string& frame, const Record& record) {

@@ -139,9 +139,29 @@ struct Refusal {
   StateId common;  // kNoBase: the newest of Request::states that the source has
 };
 
+// A site's role. It is the only record of a question to `serve`, and of the answer. Since 0.6.0.
+struct Standing {
+  enum class Changed : uint8_t { kUnknown = 0, kNo = 1, kYes = 2 };
+  struct Pin {
+    std::string mirror;
+    bool is_of_former_source = false;
+    bool was_recovered = false;  // or repaired, since the pin was made
+    std::vector<StateId> states;
+  };
+  std::string name;         // MirrorInfoReply::name
+  std::string place, host;  // for messages: the directory as an argument of commands on that host
+  bool is_writable = false;
+  std::string source;  // MirrorRecord::source
+  std::vector<Pin> pins;
+  std::vector<StateId> states;          // in a question: its newest ones, oldest first
+  StateId common;                       // in an answer: the newest state of the question that this site has
+  bool warns = false;                   // in a question: store a warning if both are writable
+  Changed changed = Changed::kUnknown;  // since `common`; only with `warns`, and in its answer
+};
+
 // A record's type in a stream is its position here, so only append.
 using Record = std::variant<Begin, Path, Leave, Select, Attach, Create, Link, Data, Hole, Close, Checkpoint, End,
-                            Request, Check, Checked, Idle, Refusal>;
+                            Request, Check, Checked, Idle, Refusal, Standing>;
 
 // Whether it is the last record of its stream.
 bool ends_stream(const Record& record);

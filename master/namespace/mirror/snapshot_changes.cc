@@ -5,6 +5,7 @@
 #include <set>
 #include <string>
 
+#include "common/namespace/changed_inodes.h"
 #include "master/namespace/trees/history.h"
 #include "master/namespace/trees/name_places.h"
 #include "master/namespace/trees/snapshot_view.h"
@@ -81,12 +82,13 @@ class ChangePage {
   }
 
   InodeId in_snapshot_of(InodeId live, uint64_t epoch) const {
-    return inode_in_slot(records_, epoch % kSnapshotSlots, live);
+    return epoch == kLiveEpoch ? live : inode_in_slot(records_, epoch % kSnapshotSlots, live);
   }
 
   // No value unless the snapshot contains the inode. Its number alone would also find an inode of another tree.
   std::optional<InodeRecord> shown(InodeId live, uint64_t epoch) const {
     const std::optional<InodeRecord> now = records_.inode(live);
+    if (epoch == kLiveEpoch) return now;  // if it has left the tree, that is a change, too
     Spans spans;
     if (now && now->stamps.since < epoch) {
       spans = snapshots_with(records_, *now);
@@ -131,8 +133,9 @@ class ChangePage {
   }
 
   // In a snapshot, `parent` has the snapshot's number, and `names` have live ones.
+  // Live directories are left out, because they may lie outside the tree.
   void add_parents(InodeId live, const InodeRecord& inode) {
-    if (live == top_) return;
+    if (live == top_ || !in_snapshot(inode.attributes.inode)) return;
     const Parents parents = parents_of(inode);
     if (!parents.complete || parents.directories.size() > kParentsListedMax) {
       reply_.parents_unknown = true;
@@ -159,6 +162,7 @@ Result<SnapshotChangesReply> read_snapshot_changes(const RecordReader& records, 
                           std::max(request.one_epoch, request.other_epoch)};
   const TreeRecord* tree = records.trees.find(request.directory);
   for (const uint64_t epoch : epochs) {
+    if (epoch == kLiveEpoch && epochs[0] != kLiveEpoch) continue;
     if (tree == nullptr || !std::ranges::binary_search(tree->epochs, epoch))
       return Error(ErrorCode::kStale, "the snapshot was deleted");
   }

@@ -1,6 +1,7 @@
 #include "tests/sim/mirror/sim_site.h"
 
 #include "fs/mirror/service/serve.h"
+#include "fs/mirror/service/standby.h"
 #include "tests/sim/tree_model.h"
 
 namespace cairn::mirror {
@@ -96,6 +97,37 @@ SimSite::Outcome SimSite::begin_pull(SimSite& source, PullOptions options) {
   kill(pull_node_);
   pull_node_.start();
   pull_node_.spawn(keep_result(run_pull(std::move(options)), outcome));
+  return outcome;
+}
+
+Task<Result<void>> SimSite::run_standby(PullOptions options) {
+  TaskGroup stopper(pull_node_.executor(), pull_node_.clock());
+  Result<void> done = co_await stand_by(pull_node_, site_options(pull_node_), std::move(options), stopper);
+  co_return done;
+}
+
+SimSite::Outcome SimSite::begin_standby(SimSite& source, PullOptions options) {
+  auto outcome = std::make_shared<Outcome::element_type>();
+  options.sources.emplace_back([this, &source] { return source.connect(pull_node_); });
+  kill(pull_node_);
+  pull_node_.start();
+  pull_node_.spawn(keep_result(run_standby(std::move(options)), outcome));
+  return outcome;
+}
+
+Task<Result<void>> SimSite::run_failback(PullOptions pull, FailbackOptions options) {
+  TaskGroup stopper(command_node_.executor(), command_node_.clock());
+  Result<void> done = co_await outcome_of(
+      fail_back(command_node_, site_options(command_node_), std::move(pull), std::move(options), stopper));
+  co_return done;
+}
+
+SimSite::Outcome SimSite::begin_failback(SimSite& source, PullOptions pull, FailbackOptions options) {
+  auto outcome = std::make_shared<Outcome::element_type>();
+  pull.sources.emplace_back([this, &source] { return source.connect(command_node_); });
+  kill(command_node_);
+  command_node_.start();
+  command_node_.spawn(keep_result(run_failback(std::move(pull), std::move(options)), outcome));
   return outcome;
 }
 

@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "fs/mirror/service/failback.h"
 #include "tests/sim/keep_result.h"
 #include "tests/sim/mirror/sim_link.h"
 #include "tests/sim/mirror/tree_picture.h"
@@ -59,6 +60,8 @@ class SimSite {
   // These kill the previous process of their kind.
   Outcome begin_command(Site::Role role, Command command);
   Outcome begin_pull(SimSite& source, PullOptions options);
+  Outcome begin_standby(SimSite& source, PullOptions options);
+  Outcome begin_failback(SimSite& source, PullOptions pull, FailbackOptions options);
   static void kill(SimNode& node);
   Result<void> wait_for(const Outcome& outcome);
 
@@ -70,6 +73,8 @@ class SimSite {
   SiteOptions site_options(const SimNode& node);
   Task<Result<void>> run_command(SimNode* node, Site::Role role, Command command);
   Task<Result<void>> run_pull(PullOptions options);
+  Task<Result<void>> run_standby(PullOptions options);
+  Task<Result<void>> run_failback(PullOptions pull, FailbackOptions options);
   Task<void> run_serve(std::unique_ptr<WireEnd> pipe);
   Result<std::unique_ptr<SourceLink>> connect(World& world);
 

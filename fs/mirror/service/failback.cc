@@ -1,0 +1,147 @@
+#include "fs/mirror/service/failback.h"
+
+#include <algorithm>
+#include <fmt/core.h>
+#include <utility>
+
+#include "common/base/error_words.h"
+#include "fs/mirror/service/standing.h"
+
+namespace cairn::mirror {
+namespace {
+
+Result<void> check_other_is_source(const Standings& sites) {
+  const std::string other = place_of(sites.other);
+  if (sites.own.name == sites.other.name)
+    return Error(ErrorCode::kInvalid, "--from leads to this directory itself, and must lead to the other site");
+  if (sites.other.is_writable) return {};
+  if (!sites.own.is_writable) {
+    return Error(ErrorCode::kInvalid, fmt::format("{} is read-only, too. First promote the site with the newer data; "
+                                                  "'cairn mirror status' shows the state of each",
+                                                  other));
+  }
+  if (!sites.are_related())
+    return Error(ErrorCode::kInvalid, other + " is a mirror of another directory: check --from");
+  return Error(ErrorCode::kInvalid,
+               fmt::format("{} is a mirror, so this is the only writable site, and needs no failback. To change roles "
+                           "without loss, run {}, and then {}. Only if this site has lost data that the mirror has, "
+                           "run {} instead, and repeat the failback",
+                           other, command_at(sites.own, "demote"), command_at(sites.other, "promote"),
+                           command_at(sites.other, "promote --force")));
+}
+
+// A demoted directory needs no proof: its administrator, or an interrupted failback, has already given up its role.
+Result<void> check_is_former_source(const SiteInfo& info, const Standings& sites) {
+  const std::string other = place_of(sites.other);
+  std::string problem;
+  if (!sites.are_related()) {
+    problem = fmt::format("nothing shows that {} was ever its mirror or its source: check --from", other);
+  } else if (sites.successor() == Standings::Successor::kOwn) {
+    problem = fmt::format("this site has taken over from {}, so the failback belongs there: run {}", other,
+                          command_at(sites.other, "failback"));
+  } else if (info.mirror && !info.mirror->demoted) {
+    problem =
+        fmt::format("it is a mirror with a state that {} lacks, so it may have the only copy of newer data", other);
+  } else if (!info.mirror && sites.successor() == Standings::Successor::kUnknown) {
+    problem = fmt::format("nothing shows whether this site or {} was the last to take over", other);
+  }
+  if (problem.empty()) return {};
+  return Error(ErrorCode::kPermission,
+               problem + ". Only if the other site's data is to replace the data here, add --force");
+}
+
+bool needs_demotion(const SiteInfo& info) {
+  return info.phase() == MirrorPhase::kWritable || info.phase() == MirrorPhase::kDemoting;
+}
+
+bool can_follow(const SiteInfo& info, const StateId& common) {
+  if (needs_demotion(info)) return false;
+  return info.base() == nullptr || info.base()->id == common;
+}
+
+Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const PullOptions* pull,
+                                         const FailbackOptions* options) {
+  const Result<Standings> sites = co_await ask_other_site(site, info, pull);
+  Result<void> allowed = sites ? check_other_is_source(*sites) : sites.error();
+  if (!allowed) co_return allowed.error();
+  FailbackPlan plan{.source = place_of(sites->other), .only_pulls = can_follow(*info, sites->other.common)};
+  if (plan.only_pulls) co_return plan;
+  if (!options->force) allowed = check_is_former_source(*info, *sites);
+  if (!allowed) co_return allowed.error();
+  if (const MirrorState* common = info->with_id(sites->other.common)) {
+    plan.common = *common;
+    Result<OwnChanges> changes = co_await changes_since(site, info, *common);
+    if (changes) plan.changes = std::move(*changes);
+  } else if (options->resync) {
+    allowed = info->check_upgraded("--resync");
+  } else {
+    allowed = Error(ErrorCode::kNotFound,
+                    fmt::format("it has no state in common with {}. Add --resync: that keeps the content here as a "
+                                "snapshot, reads both trees, and fetches what differs",
+                                plan.source));
+  }
+  if (allowed) allowed = site.check_not_stopped();
+  if (!allowed) co_return allowed.error();
+  co_return plan;
+}
+
+// Only a revert that begins at a whole state keeps it for good. If that one was interrupted, its snapshot follows the
+// base.
+Task<Result<std::string>> go_back_to(Site& site, const SiteInfo* info, MirrorState common) {
+  const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
+  const bool resumes = mirror.round && mirror.round->revert_to == common.epoch;
+  Result<std::string> kept = std::string();
+  if (mirror.round && !resumes) kept = co_await revert(site, info->base()->name);
+  if (kept) kept = co_await revert(site, common.name);
+  const auto next = std::ranges::upper_bound(info->states, mirror.base, {}, &MirrorState::epoch);
+  if (kept && resumes && next != info->states.end()) kept = next->name;
+  co_return kept;
+}
+
+Task<Result<std::string>> set_changes_aside(Site& site, const PullOptions* pull, const FailbackOptions* options) {
+  const Result<SiteInfo> info = co_await site.info();
+  if (!info) co_return info.error();
+  const Result<FailbackPlan> plan = co_await plan_failback(site, &*info, pull, options);
+  if (!plan) co_return Error(plan.code(), reason_of(plan.error()) + ". Nothing was changed");
+  if (options->planned) options->planned(*plan);
+  if (options->dry_run || plan->only_pulls) co_return std::string();
+  if (needs_demotion(*info)) {
+    // Without a successor: a mirror that got these changes as a final state could become a second source.
+    const Result<Demotion> demoted = co_await demote_for(site, "");
+    if (!demoted) co_return demoted.error();
+  }
+  Result<std::string> kept = std::string();
+  if (plan->common) {
+    kept = co_await go_back_to(site, &*info, *plan->common);
+  } else {
+    kept = co_await revert(site, "");
+  }
+  if (kept) co_return kept;
+  co_return Error(kept.code(),
+                  reason_of(kept.error()) + ". The directory is read-only: repeat the failback to continue");
+}
+
+}  // namespace
+
+Task<Result<std::string>> fail_back(World& world, SiteOptions site, PullOptions pull, FailbackOptions options,
+                                    TaskGroup& stopper) {
+  const Result<std::unique_ptr<Site>> opened = co_await Site::open(world, site, Site::Role::kReceiver, stopper);
+  if (!opened) co_return opened.error();
+  site = (*opened)->options();
+  Result<std::string> kept = co_await set_changes_aside(**opened, &pull, &options);
+  co_await (*opened)->close();
+  if (!kept || options.dry_run) co_return kept;
+  pull.once = true;
+  pull.taking = Taking::kByForce;  // a service may have been faster; it continues afterwards
+  Puller puller(world, std::move(site), std::move(pull), stopper);
+  const Result<void> pulled = co_await puller.run();
+  if (puller.was_promoted()) co_return Error(ErrorCode::kConflict, "another command has promoted it meanwhile");
+  if (pulled) co_return kept;
+  co_return Error(
+      pulled.code(),
+      fmt::format("it is a mirror now{}, but is not up to date: {}. Its service continues, or repeat the failback",
+                  kept->empty() ? "" : ", with its previous content in the snapshot " + *kept,
+                  reason_of(pulled.error())));
+}
+
+}  // namespace cairn::mirror
