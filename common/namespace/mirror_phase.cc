@@ -47,6 +47,8 @@ bool allows(MirrorPhase phase, MirrorChange change) {
       return in(kReceiving, kReverting);
     case MirrorChange::kPromote:
       return in(kDemoting, kDemoted, kFollowing, kFinal);
+    case MirrorChange::kSettings:
+      return in(kDemoted, kEmpty, kFollowing, kFinal);
     case MirrorChange::kReport:
     case MirrorChange::kVerify:
       return !in(kWritable);

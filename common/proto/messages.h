@@ -69,6 +69,7 @@ inline constexpr size_t kKeepRulesMax = 16;
 inline constexpr uint64_t kTreeTimeMaxMs = 100ULL * 366 * 24 * 3600 * 1000;  // of all durations in that schema
 inline constexpr size_t kPurgedAtOnceMax = 1024;                             // per PurgeTrashOp
 inline constexpr size_t kRatesAskedMax = 256;                                // per RatesRequest
+inline constexpr size_t kCarriedAtOnceMax = 256;                             // per MirrorOp
 inline constexpr size_t kParentsAskedMax = 256;                              // per SnapshotChangesRequest
 inline constexpr uint32_t kUnknownUser = UINT32_MAX;
 inline constexpr Amount kNoLimit{.bytes = UINT64_MAX / 2, .files = UINT64_MAX / 2};

@@ -93,6 +93,7 @@ struct MirrorRecord {
   round @7 :MirrorRound $optional;
   report @8 :MirrorReport;
   check @9 :MirrorCheck;
+  usedBefore @10 :Trees.Amount $optional;  # by the top's account, when the round began; null: unknown, or a revert
 }
 
 struct MirrorPin {
@@ -109,6 +110,17 @@ struct MirrorPin {
 }
 
 # ---------------------------------------------------------------- changes
+
+struct DirectorySettings {
+  # The settings that `pull --with-settings` carries, without inherited ones.
+
+  directory @0 :UInt64 $as("InodeId");  # only in a MirrorOp
+  path @1 :Data;                  # everywhere else: below the top; empty for the top
+  limits @2 :Trees.Limits;        # ignored for the top
+  hasTrashMs @3 :Bool;
+  trashMs @4 :UInt64;
+  schedule @5 :Trees.Schedule;
+}
 
 enum MirrorChange {
   # Those from `handOver` to `promote` need the claim that `take` and `demote` give.
@@ -128,6 +140,7 @@ enum MirrorChange {
   takeState @12;                  # takes the snapshot `name`, and keeps it for the mirror `peer`
   forget @13;                     # drops the pin of the mirror `peer`: `force`
   accept @14;                     # clears MirrorPin.damage. This and all later ones need apply level 12
+  settings @15;                   # stores `settings`; needs the claim
 }
 
 struct MirrorOp {
@@ -151,6 +164,7 @@ struct MirrorOp {
   expires @15 :Bool;              # `keep` applies to the new snapshot
   keep @16 :List(Trees.KeepRule);
   expired @17 :List(UInt64);      # set by the leader: the epochs that `keep` does not keep
+  settings @18 :List(DirectorySettings) $itemsMax("kCarriedAtOnceMax");  # replace those that the directories have
 }
 
 # ---------------------------------------------------------------- reads
@@ -172,6 +186,7 @@ struct MirrorInfoRequest {
   directory @1 :UInt64 $as("InodeId");
   user @2 :Trees.User;
   after @3 :UInt64;               # list states with higher epochs
+  settingsOf @4 :UInt64;          # not 0: only list settings, with their paths in the snapshot of this epoch
 }
 
 struct MirrorInfoReply {
@@ -184,6 +199,8 @@ struct MirrorInfoReply {
   more @6 :Bool;
   blocks @7 :List(UInt64);        # BlockRecord::high_bits from number 1 on, to get live inodes from those in snapshots
   upgraded @8 :Bool;              # the masters apply the changes and store the fields that 0.6.0 has added
+  settings @9 :List(DirectorySettings);  # the first page begins with the top, even if that has none
+  nextSettings @10 :UInt64;       # `after` for their next page; 0: this is the last one
 }
 
 struct MirrorStatus {

@@ -135,6 +135,7 @@ struct TreeInfoReply {
   claim @12 :ClaimInfo $optional;  # of the nearest directory that has one, from this one up
   claims @13 :List(ClaimInfo);    # if the request has `claims`; `next` leads to the next page
   listsClaims @14 :Bool;          # false: the master or the mount is older than 0.5.0, and has ignored `claims`
+  rests @15 :Bool;                # the directory is in a mirror, so its trash time and its schedule do not act
 }
 
 # ---------------------------------------------------------------- trash
@@ -276,6 +277,7 @@ struct AccountInfo {
   trashBytes @12 :UInt64;
   heldBytes @13 :UInt64;          # count against the limits beside `usage`: reservations, and growth of removed files
   countingCold @14 :Bool;         # `usage.storedBytes` may not show recent changes of cold data yet
+  rests @15 :Bool;                # the tree is below a mirror's top, so its limits do not act
 }
 
 enum AccountChoice {

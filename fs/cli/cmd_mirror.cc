@@ -186,6 +186,8 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
                    "Both sites warn of a longer lag (default: 15min)");
   add_typed_option(command, "--rate", options.bytes_per_second, parse_mirror_rate, "SIZE",
                    "Most bytes per second on the link, such as 50MiB (default: no limit)");
+  command.add_flag("--with-settings", options.with_settings,
+                   "Also take over the source's quotas of directories, trash times and schedules");
   add_typed_option(command, "--verify-rate", options.verified_bytes_per_second, parse_mirror_rate, "SIZE",
                    "Bytes per second that both sites read to compare the trees; 0: none (default: 16MiB)");
   add_typed_option(command, "--pace", options.pace_ms, parse_typed_duration_ms, "DURATION",

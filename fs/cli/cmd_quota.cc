@@ -34,6 +34,7 @@ struct QuotaArguments {
 
 Text account_state(const AccountInfo& info) {
   const std::string_view state = quota_state(info);
+  if (state == "resting") return "rests until promote";
   if (state == "counting") return fmt::format("counting: {} %", info.counted_percent);
   if (state == "full") return in_colour("full", Colour::kBad);
   if (state == "ok") return "ok";

@@ -45,10 +45,10 @@ Result<void> take_snapshot(const SnapshotArguments& arguments) {
   return {};
 }
 
-void print_schedule(const std::string& directory, const Schedule& schedule) {
+void print_schedule(const std::string& directory, const Schedule& schedule, bool rests) {
   if (schedule.every_ms == 0) return print_line("{}: no schedule", directory);
-  print_line("{}: a snapshot every {}, keep {}", directory, duration_text(schedule.every_ms),
-             keep_rules_text(schedule.keep));
+  print_line("{}: a snapshot every {}, keep {}{}", directory, duration_text(schedule.every_ms),
+             keep_rules_text(schedule.keep), resting_note(rests));
 }
 
 void print_owner_right(const std::string& directory, bool allowed) {
@@ -69,7 +69,7 @@ Result<void> list_snapshots(const SnapshotArguments& arguments) {
     table.add({local_time_text(snapshot.created), human_bytes(snapshot.kept_bytes), snapshot.name});
   if (info->snapshots.empty()) print_line("{}: no snapshots", arguments.path);
   if (!info->snapshots.empty()) table.print();
-  if (info->schedule.every_ms != 0) print_schedule(arguments.path, info->schedule);
+  if (info->schedule.every_ms != 0) print_schedule(arguments.path, info->schedule, info->rests);
   if (info->owner_snapshots) print_owner_right(arguments.path, true);
   return {};
 }
@@ -159,8 +159,10 @@ Result<void> schedule_snapshots(const SnapshotArguments& arguments) {
   if (!directory) return directory.error();
   Result<Schedule> schedule = change_schedule(*directory, arguments.schedule);
   if (!schedule) return schedule.error();
-  if (arguments.json) print_json({{"path", arguments.path}, {"schedule", schedule_json(*schedule)}});
-  if (!arguments.json) print_schedule(arguments.path, *schedule);
+  const bool rests = directory->settings().value_or(TreeInfoReply()).rests;
+  if (arguments.json)
+    print_json({{"path", arguments.path}, {"schedule", schedule_json(*schedule)}, {"resting", rests}});
+  if (!arguments.json) print_schedule(arguments.path, *schedule, rests);
   return {};
 }
 

@@ -36,9 +36,9 @@ struct TrashArguments {
   bool json = false;
 };
 
-void print_trash_time(const std::string& directory, uint64_t time_ms) {
+void print_trash_time(const std::string& directory, uint64_t time_ms, bool rests) {
   if (time_ms == 0) return print_line("{}: removed files are not kept", directory);
-  print_line("{}: removed files are kept for {}", directory, duration_text(time_ms));
+  print_line("{}: removed files are kept for {}{}", directory, duration_text(time_ms), resting_note(rests));
 }
 
 void print_trash_limit(const std::string& directory, uint64_t limit_ms) {
@@ -59,7 +59,9 @@ Result<void> trash_set(const TrashArguments& arguments) {
   Result<MountedDirectory> directory = MountedDirectory::open(arguments.filter.directory, show_progress);
   if (!directory) return directory.error();
   Result<void> done = set_trash_time(*directory, arguments.time_ms);
-  if (done) print_trash_time(arguments.filter.directory, arguments.time_ms);
+  if (!done) return done;
+  print_trash_time(arguments.filter.directory, arguments.time_ms,
+                   directory->settings().value_or(TreeInfoReply()).rests);
   return done;
 }
 
@@ -71,9 +73,10 @@ Result<void> trash_get(const TrashArguments& arguments) {
   const std::string& path = arguments.filter.directory;
   const uint64_t limit_ms = settings->trash_limit_ms.value_or(0);
   if (arguments.json) {
-    print_json({{"path", path}, {"trash_ms", settings->trash_ms}, {"trash_limit_ms", limit_ms}});
+    print_json(
+        {{"path", path}, {"trash_ms", settings->trash_ms}, {"trash_limit_ms", limit_ms}, {"resting", settings->rests}});
   } else {
-    print_trash_time(path, settings->trash_ms);
+    print_trash_time(path, settings->trash_ms, settings->rests);
     if (limit_ms != 0) print_trash_limit(path, limit_ms);
   }
   return {};

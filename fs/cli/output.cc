@@ -72,6 +72,10 @@ void TextTable::print() const {
     std::puts(line.c_str());
 }
 
+const char* resting_note(bool rests) {
+  return rests ? " (this rests until the mirror is promoted)" : "";
+}
+
 std::string counted(uint64_t count, std::string_view one, std::string_view many) {
   return fmt::format("{} {}", count, count == 1 ? one : many);
 }

@@ -80,6 +80,8 @@ class TextTable {
 
 // "1 file", "2 files".
 std::string counted(uint64_t count, std::string_view one, std::string_view many);
+// Follows a setting of a directory. Empty unless that is in a mirror.
+const char* resting_note(bool rests);
 
 // A ShowProgress (fs/admin/progress.h) for standard error. Shows nothing unless that is a terminal.
 void show_progress(std::string_view line);

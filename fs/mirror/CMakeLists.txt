@@ -30,6 +30,7 @@ cairn_library(mirror
     service/pull.cc
     service/roles.cc
     service/serve.cc
+    service/settings.cc
     service/standby.cc
     service/standing.cc
     service/stored_streams.cc

@@ -182,6 +182,22 @@ Task<Result<SiteInfo>> Site::info() {
   }
 }
 
+// A leader of 0.5.0 ignores the question, and answers with the directory's name.
+Task<Result<SettingsByPath>> Site::settings(uint64_t epoch) {
+  SettingsByPath all;
+  for (MirrorInfoRequest request{.settings_of = epoch};;) {
+    const Result<MirrorInfoReply> page =
+        co_await ask<MirrorInfoReply>(Method<MirrorInfoRequest>::kId, cairn::encode(request));
+    if (!page) co_return page.error();
+    if (!page->name.empty())
+      co_return Error(ErrorCode::kNotSupported, "--with-settings needs masters of 0.6.0 or later: upgrade them");
+    for (const DirectorySettings& settings : page->settings)
+      all.emplace(settings.path, settings);
+    if (page->next_settings == 0) co_return all;
+    request.after = page->next_settings;
+  }
+}
+
 Task<Result<void>> Site::apply(MirrorOp op) {
   std::string message = cairn::encode(MetaOp(std::move(op)));
   const Result<MutationReply> reply = co_await ask<MutationReply>(Method<MutateRequest>::kId, std::move(message));

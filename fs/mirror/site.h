@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -43,6 +44,8 @@ struct SiteInfo : MirrorInfoReply {
   InodeId live(InodeId in_snapshot) const;
 };
 
+using SettingsByPath = std::map<std::string, DirectorySettings>;
+
 class Site {
  public:
   enum class Role : uint8_t { kReader, kReceiver };  // a receiver can change only the mirror that it has taken
@@ -69,6 +72,8 @@ class Site {
 
   // kStale if the directory has been moved or removed.
   Task<Result<SiteInfo>> info();
+  // The present settings of the directory and below it, by the paths in its snapshot of this epoch.
+  Task<Result<SettingsByPath>> settings(uint64_t epoch);
   Task<Result<void>> apply(MirrorOp op);
   Task<Result<SnapshotChangesReply>> changes(SnapshotChangesRequest request);
 

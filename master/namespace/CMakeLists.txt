@@ -15,8 +15,10 @@ cairn_library(master_namespace
     kept_files.cc
     keys.cc
     machine.cc
+    mirror/carried_settings.cc
     mirror/mirror_change.cc
     mirror/mirror_pins.cc
+    mirror/mirror_quotas.cc
     mirror/mirror_reads.cc
     mirror/mirror_rounds.cc
     mirror/mirror_states.cc

@@ -54,6 +54,7 @@ std::optional<DentryRecord> RecordReader::dentry(InodeId parent, std::string_vie
   return find<DentryRecord>(keys::dentry(parent, name));
 }
 std::optional<CookieRecord> RecordReader::cookie(InodeId parent, uint64_t cookie) const {
+  if (in_snapshot(parent)) return snapshot_view::cookie(*this, parent, cookie);
   return find<CookieRecord>(keys::cookie(parent, cookie));
 }
 std::optional<ChunkRef> RecordReader::ref(InodeId inode, uint64_t index) const {

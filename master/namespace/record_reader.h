@@ -2,8 +2,8 @@
 //
 // If a record cannot be read (an error of the store, a record that cannot be decoded, kNotCached), the error is stored,
 // and from then on no record seems to exist. The caller checks failed() once, at the end. So operations only handle
-// errors of the namespace itself. The functions that take an inode also read snapshots, except for cookie(). Not
-// thread-safe; short-lived.
+// errors of the namespace itself. The functions that take an inode also read snapshots.
+// Not thread-safe; short-lived.
 #pragma once
 
 #include <cstdint>

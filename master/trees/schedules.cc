@@ -18,6 +18,11 @@ constexpr Duration kScheduleAttempt = std::chrono::seconds(5);
 constexpr Duration kSharedAttempt = std::chrono::seconds(2);  // then the group is split
 constexpr size_t kScheduleGroupsMax = 16;                     // each has its own freeze
 constexpr Duration kScheduleRetry = std::chrono::seconds(3);
+
+std::optional<int64_t> mirror_since(const RecordReader& records, InodeId top) {
+  const TreeRecord* tree = records.trees.find(top);
+  return tree != nullptr && tree->mirror ? std::optional(tree->mirror->since) : std::nullopt;
+}
 }  // namespace
 
 std::vector<Schedules::Due> Schedules::find_due(const RecordReader& records) const {
@@ -25,7 +30,8 @@ std::vector<Schedules::Due> Schedules::find_due(const RecordReader& records) con
   size_t snapshots = 0, expired = 0;
   const int64_t now = core_.world().clock().wall().ns;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
-    if (tree.schedule.every_ms == 0 || tree.mirror || running_.contains(directory)) return;
+    if (tree.schedule.every_ms == 0 || tree.mirror || running_.contains(directory) || resting_.contains(directory))
+      return;
     auto failure = failures_.find(directory);
     const bool pauses = failure != failures_.end() && core_.world().clock().now() < failure->second.retry_at;
     Due due{.directory = directory};
@@ -96,29 +102,28 @@ void Schedules::note_outcome(const std::vector<InodeId>& directories, const Resu
   }
 }
 
-Task<bool> Schedules::lies_in_mirror(InodeId directory) {
-  if (!core_.machine().counters().trees.had_claims) co_return false;
+Task<void> Schedules::note_if_resting(InodeId directory) {
+  if (!core_.machine().counters().trees.had_claims) co_return;
   auto ask = [directory](Machine& machine, ReadMode mode) {
-    return machine.read(mode, [directory](const RecordReader& records) -> Result<bool> {
-      return check_outside_mirrors(records, directory, "").has_value();
+    return machine.read(mode, [directory](const RecordReader& records) -> Result<Mirror> {
+      const InodeId top = mirror_above(records, directory);
+      return Mirror{.top = top, .since = mirror_since(records, top)};
     });
   };
-  const Result<bool> is_outside = co_await core_.read(std::move(ask));
-  co_return !is_outside.value_or(true);
+  const Result<Mirror> mirror = co_await core_.read(std::move(ask));
+  if (!mirror || !mirror->top) co_return;
+  resting_[directory] = *mirror;
+  failures_.erase(directory);
 }
 
 Task<void> Schedules::work_on(std::vector<Due> group) {
   const bool may_split = group.size() > 1;
   const Duration limit = may_split ? kSharedAttempt : kScheduleAttempt;
   std::vector<InodeId> directories;
-  for (const Due& due : group) {
-    if (!due.snapshot) continue;
-    const bool pauses = co_await lies_in_mirror(due.directory);
-    if (!pauses) {
-      directories.push_back(due.directory);
-    } else {
-      failures_[due.directory] = {"it was in a mirror", core_.world().clock().now() + kScheduleRetry};
-    }
+  for (Due& due : group) {
+    co_await note_if_resting(due.directory);
+    if (resting_.contains(due.directory)) due = {.directory = due.directory};
+    if (due.snapshot) directories.push_back(due.directory);
   }
   Result<MutationReply> made = MutationReply();
   if (!directories.empty()) made = co_await make(directories, limit);
@@ -151,6 +156,9 @@ void Schedules::start(std::vector<Due> group) {
 void Schedules::start_due() {
   auto find = [this](const RecordReader& records) -> Result<std::vector<Due>> {
     std::erase_if(failures_, [&](const auto& failure) { return !records.trees.find(failure.first); });
+    std::erase_if(resting_, [&](const auto& one) {
+      return !records.trees.find(one.first) || mirror_since(records, one.second.top) != one.second.since;
+    });
     return find_due(records);
   };
   std::vector<Due> all = *core_.machine().read(ReadMode::kMemoryOnly, find), fresh, repeated;

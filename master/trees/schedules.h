@@ -6,6 +6,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -30,6 +31,10 @@ class Schedules {
   const std::map<InodeId, Failure>& failures() const { return failures_; }
 
  private:
+  struct Mirror {
+    InodeId top;
+    std::optional<int64_t> since;  // as in MirrorRecord
+  };
   struct Due {
     InodeId directory;
     bool snapshot = false;
@@ -37,7 +42,7 @@ class Schedules {
   };
   std::vector<Due> find_due(const RecordReader& records) const;
   void start(std::vector<Due> group);
-  Task<bool> lies_in_mirror(InodeId directory);
+  Task<void> note_if_resting(InodeId directory);
   Task<void> work_on(std::vector<Due> group);
   Task<Result<MutationReply>> make(std::vector<InodeId> directories, Duration limit);
   Task<Result<void>> thin(std::vector<Due> group, Duration limit);
@@ -48,6 +53,8 @@ class Schedules {
   SnapshotGate& gate_;
   std::map<InodeId, Failure> failures_;
   std::set<InodeId> running_;  // the directories of all groups
+  // Directories in mirrors. They are always due, and would otherwise take the turns of all others.
+  std::map<InodeId, Mirror> resting_;
   TaskGroup tasks_;
 };
 

@@ -7,6 +7,7 @@
 #include "common/namespace/quota_errors.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "common/proto/warnings.h"
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/trees/tree_settings.h"
 #include "master/trees/retention.h"
@@ -25,7 +26,7 @@ void warn_of_schedules(const RecordReader& records, const TreeSituation& situati
     const int64_t late = situation.now - next_due(tree.schedule, tree.scheduled);
     auto failure = situation.failures.find(directory);
     const bool failed = failure != situation.failures.end();
-    if (late < (failed ? 0 : kOverdueNs) || !check_outside_mirrors(records, directory, "")) return;
+    if (late < (failed ? 0 : kOverdueNs) || mirror_above(records, directory)) return;
     if (++count > kWarningsMax) return;
     warnings.push_back(
         make_warning(WarningCode::kSnapshotOverdue,
@@ -40,7 +41,7 @@ void warn_of_schedules(const RecordReader& records, const TreeSituation& situati
 void warn_of_quotas(const RecordReader& records, std::vector<Warning>& warnings) {
   size_t count = 0;
   records.accounts.each([&](AccountId id, const AccountRecord& account) {
-    if (account.over_soft_ms == Amount{} || ++count > kWarningsMax) return;
+    if (account.over_soft_ms == Amount{} || quota_rests(records, id) || ++count > kWarningsMax) return;
     const std::string name = id.kind == AccountKind::kTree ? path_of(records, InodeId{id.number}) : to_string(id);
     warnings.push_back(make_warning(WarningCode::kQuotaSoftLimit, name + " exceeds the soft limit of its quota"));
   });

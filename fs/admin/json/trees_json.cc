@@ -59,11 +59,8 @@ boost::json::object snapshots_json(const std::string& directory, const TreeInfoR
                                             {"kept_bytes", snapshot.kept_bytes},
                                             {"scheduled", snapshot.scheduled}});
   }
-  return {{"path", directory},
-          {"snapshots", std::move(snapshots)},
-          {"schedule", schedule_json(info.schedule)},
-          {"owners_allowed", info.owner_snapshots},
-          {"unfilled_directories", info.unfilled}};
+  return {{"path", directory},     {"snapshots", std::move(snapshots)},      {"schedule", schedule_json(info.schedule)},
+          {"resting", info.rests}, {"owners_allowed", info.owner_snapshots}, {"unfilled_directories", info.unfilled}};
 }
 
 boost::json::object trash_json(const TrashSelection& selection) {

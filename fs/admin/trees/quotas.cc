@@ -117,6 +117,7 @@ Result<void> stop_tracking(const MountedDirectory& directory) {
 }
 
 std::string_view quota_state(const AccountInfo& info) {
+  if (info.rests) return "resting";
   if (!info.counted) return "counting";
   const Amount& hard = info.limits.hard;
   if ((hard.bytes != 0 && info.usage.bytes + info.held_bytes >= hard.bytes) ||

@@ -30,7 +30,7 @@ Result<AccountInfo> start_tracking(const MountedDirectory& directory);
 // kBusy if the tree has a quota.
 Result<void> stop_tracking(const MountedDirectory& directory);
 
-// "ok", "counting", "over_soft_limit" or "full".
+// "ok", "resting", "counting", "over_soft_limit" or "full".
 std::string_view quota_state(const AccountInfo& info);
 // "tree", "user" or "group".
 const char* account_kind_name(AccountKind kind);

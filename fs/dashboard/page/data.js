@@ -4,7 +4,7 @@ import { closeButton, confirmAction, showDialog } from "./dialog.js";
 import { badge, bar, card, h, loaded, note, renderLoaded, table } from "./dom.js";
 import { bytes, count, counted, dateAndTime, duration } from "./format.js";
 
-const QUOTA_LEVELS = { ok: "healthy", full: "critical" };
+const QUOTA_LEVELS = { resting: "healthy", ok: "healthy", full: "critical" };
 const ROWS_MAX = 200;
 const SNAPSHOTS_SHOWN = 5;
 const unfolded = new Set(); // trees whose older snapshots are shown too

@@ -26,6 +26,7 @@ Task<Result<void>> FileReceiver::copy(InodeId source) {
   const Result<FileSystem::Opened> from = co_await fs_->open(source, {.read = true, .no_atime = true});
   if (!from) co_return from.error();
   const uint64_t size = from->attributes.size;
+  copied_bytes_ = size;
   if (size > kCopiedBytesMax) done = Error(ErrorCode::kCorrupt, "its previous version is too large to be copied");
   for (uint64_t offset = 0; done && offset < size;) {
     const Result<uint64_t> copied = co_await fs_->copy_range(from->handle, offset, handle_, offset, size - offset, {});
@@ -36,6 +37,12 @@ Task<Result<void>> FileReceiver::copy(InodeId source) {
   co_await fs_->release(from->handle);
   fs_->forget(source);
   co_return done;
+}
+
+Task<Result<void>> FileReceiver::cut_copy(uint64_t size) {
+  if (size >= copied_bytes_) co_return Result<void>();
+  const Result<AttributesView> cut = co_await fs_->set_attributes(inode_, {.size = size});
+  co_return cut ? Result<void>() : cut.error();
 }
 
 Task<Result<void>> FileReceiver::write(Data data) {

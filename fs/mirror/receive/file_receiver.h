@@ -19,6 +19,8 @@ class FileReceiver {
   Task<Result<void>> empty();
   // Replaces its content by that of a file in a snapshot, whose chunks it then shares.
   Task<Result<void>> copy(InodeId source);
+  // Shortens the result of copy(), if there is one. The mirror's quota has room for only one that is too long.
+  Task<Result<void>> cut_copy(uint64_t size);
   Task<Result<void>> write(Data data);
   Task<Result<void>> punch(Hole hole);
   Task<Result<void>> close(FileAttributes attributes);
@@ -30,6 +32,7 @@ class FileReceiver {
   FileSystem* fs_;
   InodeId inode_;
   FileSystem::HandleId handle_;
+  uint64_t copied_bytes_ = 0;
 };
 
 }  // namespace cairn::mirror

@@ -226,6 +226,8 @@ Task<Result<void>> Receiver::apply(Close close) {
     done = co_await close_directory(std::move(close.attributes));
     co_return done;
   }
+  done = co_await file_->cut_copy(close.attributes.size);
+  if (!done) co_return named(done, file_name_);
   Semaphore::Permit turn = co_await closing_.acquire(1);
   const FileReceiver file = *file_;
   file_.reset();

@@ -8,6 +8,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
+#include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
 #include "fs/mirror/stream/stream_reader.h"
 #include "fs/mirror/stream/stream_writer.h"
@@ -141,6 +142,11 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     const MirrorState* received = answer.had_round ? info->base() : nullptr;
     if (received != nullptr) co_await options_.received(received->name, read_bytes_);
     const bool is_enough = options_.once && received != nullptr && received->current_at >= taken_at_;
+    if (options_.with_settings && allows(info->phase(), MirrorChange::kSettings)) {
+      Outcome outcome;
+      outcome.result = co_await pull_settings(site, pipe, &*info, &outcome.link_failed);
+      if (!outcome.result) co_return outcome;
+    }
     const TimePoint asked_at = world_.clock().now();
     StreamWriter writer(world_, pipe);
     (void)co_await writer.put(request_for(*info, !is_enough));  // a source that has ended may have left its reason

@@ -40,6 +40,7 @@ struct PullOptions {
   uint64_t bytes_per_second = 0;  // 0: no limit
   uint64_t verified_bytes_per_second = kDefaultVerifiedRate;
   std::vector<KeepRule> keep;
+  bool with_settings = false;  // see settings.h
   bool once = false;  // end at a state from after the start, or when each source has failed
   Taking taking = Taking::kCreate;
   // After each round, with the name of the new snapshot and the size of the stream.

@@ -5,6 +5,7 @@
 
 #include "common/base/error_words.h"
 #include "fs/mirror/send/tree_sender.h"
+#include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
 #include "fs/mirror/stream/stream_reader.h"
 #include "fs/mirror/stream/stream_writer.h"
@@ -192,6 +193,11 @@ Task<Result<void>> serve(Site& site, Pipe& pipe) {
     if (auto* other = std::get_if<Standing>(&*record)) {
       Result<void> answered = co_await answer_other_site(site, pipe, std::move(*other));
       co_return answered;
+    }
+    if (auto* question = std::get_if<SettingsRequest>(&*record)) {
+      const Result<void> answered = co_await answer_settings(site, pipe, std::move(*question));
+      if (!answered) co_return answered;
+      continue;
     }
     auto* request = std::get_if<Request>(&*record);
     if (request == nullptr) co_return Error(ErrorCode::kCorrupt, "the input is not from 'cairn mirror pull'");

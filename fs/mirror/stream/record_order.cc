@@ -1,6 +1,7 @@
 #include "fs/mirror/stream/record_order.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include "common/namespace/mirror_fields.h"
 
@@ -127,6 +128,13 @@ bool RecordOrder::allows(const Standing& standing) const {
   return stage_ == Stage::kBeforeRound && is_name(standing.name) && standing.host.size() <= kMaxNameBytes &&
          standing.place.size() <= kMirrorTextBytesMax && standing.changed <= Standing::Changed::kYes &&
          has_few_states(standing) && std::ranges::all_of(standing.pins, has_few_states);
+}
+
+bool RecordOrder::allows(const Settings& settings) const {
+  const auto is_one_name = [](auto part) { return is_name({part.begin(), part.end()}); };
+  return stage_ == Stage::kBeforeRound && settings.own.schedule.keep.size() <= kKeepRulesMax &&
+         settings.own.path.size() <= kMirrorTextBytesMax &&
+         std::ranges::all_of(std::views::split(settings.own.path, '/'), is_one_name);
 }
 
 bool RecordOrder::allows(const Check& check) const {

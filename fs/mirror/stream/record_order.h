@@ -32,6 +32,8 @@ class RecordOrder {
   bool allows(const Standing& standing) const;
   bool allows(const Check& check) const;
   bool allows(const Checked& checked) const;
+  bool allows(const SettingsRequest& /*request*/) const { return stage_ == Stage::kBeforeRound; }
+  bool allows(const Settings& settings) const;
   bool allows(const Idle& /*idle*/) const { return stage_ == Stage::kBeforeRound; }
   static bool allows(const Refusal& /*refusal*/) { return true; }
 

@@ -80,6 +80,16 @@ static void visit(auto& io, Idle& v) {
 static void visit(auto& io, Refusal& v) {
   io(v.reason, v.message, v.common);
 }
+static void visit(auto& io, SettingsRequest& v) {
+  io(v.state, v.hash);
+}
+static void visit(auto& io, Settings& v) {
+  Limits& limits = v.own.limits;
+  Schedule& schedule = v.own.schedule;
+  io(v.own.path, limits.hard.bytes, limits.hard.files, limits.soft.bytes, limits.soft.files, limits.grace_ms,
+     v.own.trash_ms, schedule.every_ms, schedule.by_admin);
+  io.list(schedule.keep, [&io](KeepRule& rule) { io(rule.for_ms, rule.every_ms); });
+}
 
 namespace {
 
@@ -127,7 +137,7 @@ Result<Record> decode_record(uint8_t type, const Buffer& body) {
 bool ends_stream(const Record& record) {
   return std::holds_alternative<End>(record) || std::holds_alternative<Request>(record) ||
          std::holds_alternative<Idle>(record) || std::holds_alternative<Refusal>(record) ||
-         std::holds_alternative<Standing>(record);
+         std::holds_alternative<Standing>(record) || std::holds_alternative<SettingsRequest>(record);
 }
 
 void append_record(std::string& frame, const Record& record) {

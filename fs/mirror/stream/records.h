@@ -138,6 +138,15 @@ struct Refusal {
   std::string message;
   StateId common;  // kNoBase: the newest of Request::states that the source has
 };
+// Like Request, the only record of its stream. The answer is all Settings and Idle; only Idle, if the source has the
+// same ones or lacks the state; or a Refusal.
+struct SettingsRequest {
+  StateId state;     // for the paths
+  std::string hash;  // of the mirror's settings
+};
+struct Settings {
+  DirectorySettings own;
+};
 
 // A site's role. It is the only record of a question to `serve`, and of the answer. Since 0.6.0.
 struct Standing {
@@ -161,7 +170,7 @@ struct Standing {
 
 // A record's type in a stream is its position here, so only append.
 using Record = std::variant<Begin, Path, Leave, Select, Attach, Create, Link, Data, Hole, Close, Checkpoint, End,
-                            Request, Check, Checked, Idle, Refusal, Standing>;
+                            Request, Check, Checked, Idle, Refusal, Standing, SettingsRequest, Settings>;
 
 // Whether it is the last record of its stream.
 bool ends_stream(const Record& record);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/namespace/mirror_fields.h"
+#include "master/namespace/mirror/carried_settings.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/tree_settings.h"
@@ -26,6 +27,7 @@ Result<MirrorInfoReply> read_mirror_info(const RecordReader& records, const Mirr
   if (!request.user.admin)
     return Error(ErrorCode::kPermission,
                  "this needs a certificate whose exports map no users: see 'cairn export list'");
+  if (request.settings_of != 0) return read_carried_settings(records, request);
   MirrorInfoReply reply{.path = path_for_mirrors(records, request.directory),
                         .name = mirror_name(cluster, request.directory),
                         .now = now};

@@ -6,6 +6,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "common/namespace/mirror_phase.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/mirror/carried_settings.h"
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/tree.h"
@@ -22,6 +23,7 @@ Result<void> check_can_be_mirror(const Transaction& tx, InodeId top) {
     if (possible && tree.mirror && lies_within(tx, directory, top))
       possible = Error(ErrorCode::kInvalid, "it contains the mirror " + path_of(tx, directory));
   });
+  if (tx.counters().needs_level_12) return possible;  // quotas below the top rest
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
     const InodeId directory{id.number};
     if (!possible || id.kind != AccountKind::kTree || !account.limits.any() || directory == top) return;
@@ -224,6 +226,8 @@ Result<void> change_as_receiver(MirrorChangeContext& change) {
       return begin_revert(change, mirror);
     case MirrorChange::kPromote:
       return promote(change, mirror);
+    case MirrorChange::kSettings:
+      return store_carried_settings(change);
     case MirrorChange::kReport:
       note_report(change, mirror);
       return {};

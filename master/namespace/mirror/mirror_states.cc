@@ -53,7 +53,7 @@ Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch) {
   return {};
 }
 
-Result<void> check_outside_mirrors(const RecordReader& records, InodeId directory, const std::string& what) {
+InodeId mirror_above(const RecordReader& records, InodeId directory) {
   if (!records.counters().trees.had_claims) return {};
   InodeId top;
   records.each_above(directory, [&](InodeId above) {
@@ -61,6 +61,11 @@ Result<void> check_outside_mirrors(const RecordReader& records, InodeId director
     if (tree != nullptr && tree->mirror) top = above;
     return !top;
   });
+  return top;
+}
+
+Result<void> check_outside_mirrors(const RecordReader& records, InodeId directory, const std::string& what) {
+  const InodeId top = mirror_above(records, directory);
   if (!top) return {};
   return Error(ErrorCode::kReadOnly, path_of(records, top) + " is a mirror, so " + what);
 }

@@ -19,6 +19,8 @@ std::string mirror_name(ClusterId cluster, InodeId directory);
 
 // kBusy, with the remedy, if a mirror needs this snapshot of the directory.
 Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch);
+// The top of the mirror that contains the directory, or is the directory; 0: none.
+InodeId mirror_above(const RecordReader& records, InodeId directory);
 // kReadOnly if the directory is a mirror, or lies in one. `what` is what cannot be done there.
 Result<void> check_outside_mirrors(const RecordReader& records, InodeId directory, const std::string& what);
 // Whether the session is reverting a mirror. No quota may stop that: the directory needs more on the way back, and a

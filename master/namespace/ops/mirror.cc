@@ -6,6 +6,7 @@
 #include "common/namespace/operations.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/mirror/mirror_change.h"
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/tree_settings.h"
@@ -66,6 +67,7 @@ Result<MutationReply> apply_op(OpContext& op, const MirrorOp& asked) {
     return Error(ErrorCode::kNoSpace, "100,000 directories have settings, claims or snapshots, the maximum");
   MirrorChangeContext change{.op = op, .asked = asked, .tree = tree_of(op.tx, asked.directory)};
   if (const Result<void> done = make_mirror_change(change); !done) return done.error();
+  if (const Result<void> fits = settle_quotas(change); !fits) return fits.error();
   TreeRecord tree = tree_of(op.tx, asked.directory);
   tree.mirror = std::move(change.tree.mirror);
   tree.pins = std::move(change.tree.pins);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/namespace/operations.h"
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/reply_codec.h"
@@ -79,6 +80,8 @@ Result<MutationReply> apply_checked(OpContext& op, const MetaOp& what) {
   }
   Result<MutationReply> reply = std::visit([&op](const auto& one) { return apply_op(op, one); }, what);
   if (!reply || op.tx.growth.empty()) return reply;
+  if (ignores_owner_quotas(op.tx, op.record))
+    std::erase_if(op.tx.growth, [](const auto& one) { return one.first.kind != AccountKind::kTree; });
   Payment payment = op.in_journal ? Payment::kEscrow : Payment::kFree;
   if (const auto* commit = std::get_if<CommitOp>(&what))
     payment = commit->without_escrow && !op.in_journal ? Payment::kOldMount : Payment::kEscrow;

@@ -173,6 +173,11 @@ Result<InodeRecord> directory_for_name(const RecordReader& records, const User& 
                                        std::string_view name);
 
 // ---------------------------------------------------------------- set_tree.cc, quota.cc
+bool is_valid(const Schedule& schedule);
+Result<void> check_valid(const Limits& limits);
+// Creates the account, and begins its count. `directory` matters only for a tree.
+void open_account(Transaction& tx, AccountId id, const InodeRecord& directory);
+void put_limits(Transaction& tx, AccountId id, const Limits& limits);  // the account must exist
 // Checks and stores the settings. The caller must change TreeCounters::rules_version if mounts need to know.
 Result<void> store_settings(OpContext& op, const SetTreeOp& set);
 // Whether the account has limits before and after the operation, and none of them gets stricter.

@@ -3,6 +3,7 @@
 #include <vector>
 
 #include "common/namespace/quota_errors.h"
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/ops/ops.h"
 #include "master/namespace/tree.h"
@@ -22,18 +23,35 @@ AccountId account_named_by(const SetQuotaOp& set) {
 
 Result<void> check_quota(const Transaction& tx, const SetQuotaOp& set, AccountId id) {
   if (!set.user.admin) return Error(ErrorCode::kPermission, "only root may do this");
-  const Limits limits = set.limits.value_or(Limits());
+  if (Result<void> valid = check_valid(set.limits.value_or(Limits())); !valid) return valid;
+  if (set.remove && !tx.accounts.find(id)) return Error(ErrorCode::kNotFound, "it has no quota and no accounting");
+  if (!tx.accounts.find(id) && tx.accounts.size() >= kTreesMax)
+    return Error(ErrorCode::kNoSpace, "the cluster has 100,000 accounts, the maximum");
+  if (Result<void> ready = check_name_index(tx); !ready) return ready;
+  return check_frozen(tx, set.sessions_below);
+}
+
+// Session 0: that of all sessions.
+void drop_escrow(Transaction& tx, SessionId session) {
+  auto is_dropped = [session](const AccountRecord::Escrow& escrow) { return !session || escrow.session == session; };
+  std::vector<AccountId> accounts;
+  tx.accounts.each([&](AccountId id, const AccountRecord& account) {
+    if (std::ranges::any_of(account.escrow, is_dropped)) accounts.push_back(id);
+  });
+  for (AccountId id : accounts)
+    std::erase_if(tx.accounts.edit(id).escrow, is_dropped);
+}
+
+}  // namespace
+
+Result<void> check_valid(const Limits& limits) {
   for (uint64_t Amount::* part : kAmountParts) {
     if (limits.hard.*part != 0 && limits.soft.*part > limits.hard.*part)
       return Error(ErrorCode::kInvalid, "a soft limit must not be above the hard limit");
     if (std::max(limits.hard.*part, limits.soft.*part) >= kNoLimit.*part / 2 || limits.grace_ms > kTreeTimeMaxMs)
       return Error(ErrorCode::kInvalid, "the limit or the grace time is too large");
   }
-  if (set.remove && !tx.accounts.find(id)) return Error(ErrorCode::kNotFound, "it has no quota and no accounting");
-  if (!tx.accounts.find(id) && tx.accounts.size() >= kTreesMax)
-    return Error(ErrorCode::kNoSpace, "the cluster has 100,000 accounts, the maximum");
-  if (Result<void> ready = check_name_index(tx); !ready) return ready;
-  return check_frozen(tx, set.sessions_below);
+  return {};
 }
 
 void open_account(Transaction& tx, AccountId id, const InodeRecord& directory) {
@@ -49,7 +67,6 @@ void open_account(Transaction& tx, AccountId id, const InodeRecord& directory) {
   tx.known_trees.clear();
 }
 
-// The account must exist.
 void put_limits(Transaction& tx, AccountId id, const Limits& limits) {
   TreeCounters& counters = tx.counters().trees;
   AccountRecord& account = tx.accounts.edit(id);
@@ -59,19 +76,6 @@ void put_limits(Transaction& tx, AccountId id, const Limits& limits) {
   limited += account.limits.any() ? 1 : 0;
   watch_soft_limits(tx, account);
 }
-
-// Session 0: that of all sessions.
-void drop_escrow(Transaction& tx, SessionId session) {
-  auto is_dropped = [session](const AccountRecord::Escrow& escrow) { return !session || escrow.session == session; };
-  std::vector<AccountId> accounts;
-  tx.accounts.each([&](AccountId id, const AccountRecord& account) {
-    if (std::ranges::any_of(account.escrow, is_dropped)) accounts.push_back(id);
-  });
-  for (AccountId id : accounts)
-    std::erase_if(tx.accounts.edit(id).escrow, is_dropped);
-}
-
-}  // namespace
 
 // A limit where there was none is stricter: mounts have unlimited escrow for such a part.
 bool relaxes_limits(const RecordReader& records, const SetQuotaOp& set) {
@@ -95,7 +99,8 @@ Result<MutationReply> apply_op(OpContext& op, const SetQuotaOp& set) {
   if (!directory) return directory.error();
   const AccountId id = account_named_by(set);
   if (Result<void> allowed = check_quota(tx, set, id); !allowed) return allowed.error();
-  if (id.kind == AccountKind::kTree && set.limits && set.limits->any() && set.directory != kRootInode) {
+  const bool limits_tree = id.kind == AccountKind::kTree && set.limits && set.limits->any();
+  if (limits_tree && set.directory != kRootInode && !tx.counters().needs_level_12) {
     const Result<void> outside = check_outside_mirrors(tx, directory->parent, "it can have a quota only at its top");
     if (!outside) return outside.error();
   }
@@ -152,7 +157,8 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
     return reply;
   }
   reply.escrow = kNoLimit;
-  if (const AccountRecord* found = tx.accounts.find(escrow.account); !found || !found->limits.any()) return reply;
+  if (!has_acting_limits(tx, escrow.account)) return reply;
+  if (escrow.account.kind != AccountKind::kTree && ignores_owner_quotas(tx, op.record)) return reply;
   if (escrow.amount.bytes > kNoLimit.bytes || escrow.amount.files > kNoLimit.files) return ErrorCode::kInvalid;
   const Result<void> fits = check_limits(tx, escrow.account, escrow.amount, true);
   if (!fits && !is_reverting(tx, op.session, op.record)) return fits.error();
@@ -164,7 +170,8 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
   for (uint64_t Amount::* part : kAmountParts) {
     const uint64_t limit = account.limits.soft.*part != 0 ? account.limits.soft.*part : account.limits.hard.*part;
     if (limit == 0) continue;
-    const uint64_t left = limit - std::min(limit, used.*part + promised.*part);
+    const uint64_t most = limit + overdraft_of(tx, escrow.account).*part;
+    const uint64_t left = most - std::min(most, used.*part + promised.*part);
     const uint64_t share =
         escrow.exact || escrow.amount.*part == 0 ? 0 : std::min(left / kEscrowShare, kEscrowMax.*part);
     reply.escrow.*part = std::max(escrow.amount.*part, share);

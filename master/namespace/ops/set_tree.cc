@@ -8,12 +8,6 @@
 namespace cairn {
 namespace {
 
-bool is_valid(const Schedule& schedule) {
-  auto fits = [](uint64_t ms) { return ms >= kScheduleEveryMinMs && ms <= kTreeTimeMaxMs; };
-  return (schedule.every_ms == 0 || fits(schedule.every_ms)) && schedule.keep.size() <= kKeepRulesMax &&
-         std::ranges::all_of(schedule.keep, [&](KeepRule rule) { return fits(rule.for_ms) && fits(rule.every_ms); });
-}
-
 Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const InodeRecord& directory) {
   if (std::max(set.trash_ms, set.trash_limit_ms).value_or(0) > kTreeTimeMaxMs ||
       (set.schedule && !is_valid(*set.schedule)))
@@ -32,6 +26,12 @@ Result<void> check_settings(const Transaction& tx, const SetTreeOp& set, const I
 }
 
 }  // namespace
+
+bool is_valid(const Schedule& schedule) {
+  auto fits = [](uint64_t ms) { return ms >= kScheduleEveryMinMs && ms <= kTreeTimeMaxMs; };
+  return (schedule.every_ms == 0 || fits(schedule.every_ms)) && schedule.keep.size() <= kKeepRulesMax &&
+         std::ranges::all_of(schedule.keep, [&](KeepRule rule) { return fits(rule.for_ms) && fits(rule.every_ms); });
+}
 
 Result<void> store_settings(OpContext& op, const SetTreeOp& set) {
   Result<InodeRecord> directory = find_directory(op.tx, set.directory);

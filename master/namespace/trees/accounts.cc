@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/namespace/quota_errors.h"
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/tree.h"
 #include "master/namespace/trees/name_places.h"
 #include "master/namespace/trees/tree_walk.h"
@@ -44,7 +45,8 @@ AccountRecord& change_account(Transaction& tx, AccountId id, const AccountChange
 void change_accounts(Transaction& tx, const AccountChanges& changes) {
   for (const auto& [id, change] : changes) {
     if (change.usage == Usage{} && change.held_bytes == 0) continue;
-    if (!change_account(tx, id, change).limits.any()) continue;
+    change_account(tx, id, change);
+    if (!has_acting_limits(tx, id)) continue;
     add_usage(tx.growth[id].usage, change.usage, 1);
     tx.growth[id].held_bytes += change.held_bytes;
   }
@@ -53,13 +55,6 @@ void change_accounts(Transaction& tx, const AccountChanges& changes) {
 // A difference modulo 2^64, or 0 if it is negative.
 uint64_t increase(uint64_t difference) {
   return static_cast<int64_t>(difference) > 0 ? difference : 0;
-}
-
-// The hard limit, or the soft one after its grace time. 0: none.
-uint64_t present_limit(const RecordReader& records, const AccountRecord& account, uint64_t Amount::* part) {
-  const uint64_t over_ms = account.over_soft_ms.*part;
-  const bool expired = over_ms != 0 && over_ms + account.limits.grace_ms <= records.counters().log_time_ms;
-  return expired ? account.limits.soft.*part : account.limits.hard.*part;
 }
 
 Amount sum_escrow(const AccountRecord& account, const std::function<bool(SessionId)>& is_alive) {
@@ -75,14 +70,16 @@ Amount sum_escrow(const AccountRecord& account, const std::function<bool(Session
 // `used` includes `more`.
 Result<void> check_used(const RecordReader& records, AccountId id, Amount used, Amount more, Amount escrow) {
   const AccountRecord& account = *records.accounts.find(id);
+  const Amount overdraft = overdraft_of(records, id);
   Result<void> result;
   for (uint64_t Amount::* part : kAmountParts) {
     const uint64_t limit = present_limit(records, account, part);
     if (limit == 0 || more.*part == 0) continue;
     const bool of_bytes = part == &Amount::bytes;
-    if (of_bytes && used.bytes > limit && used.bytes - limit <= account.held_bytes) return quota_held(id, limit);
-    if (used.*part > limit) return quota_reached(id, of_bytes, limit);
-    if (escrow.*part > limit - used.*part) result = escrow_in_the_way(id);
+    const uint64_t most = limit + overdraft.*part;
+    if (of_bytes && used.bytes > most && used.bytes - most <= account.held_bytes) return quota_held(id, limit);
+    if (used.*part > most) return quota_reached(id, of_bytes, limit);
+    if (escrow.*part > most - used.*part) result = escrow_in_the_way(id);
   }
   return result;
 }
@@ -187,6 +184,17 @@ Amount taken_of(const AccountRecord& account) {
   return taken;
 }
 
+uint64_t present_limit(const RecordReader& records, const AccountRecord& account, uint64_t Amount::* part) {
+  const uint64_t over_ms = account.over_soft_ms.*part;
+  const bool expired = over_ms != 0 && over_ms + account.limits.grace_ms <= records.counters().log_time_ms;
+  return expired ? account.limits.soft.*part : account.limits.hard.*part;
+}
+
+bool has_acting_limits(const RecordReader& records, AccountId id) {
+  const AccountRecord* account = records.accounts.find(id);
+  return account != nullptr && account->limits.any() && !quota_rests(records, id);
+}
+
 void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after) {
   if (tx.accounts.empty() || (before && after && counts_alike(*before, *after))) return;
   AccountChanges changes;
@@ -197,7 +205,7 @@ void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord*
 
 bool may_move_directory(const Transaction& tx, InodeId from, InodeId to) {
   return std::ranges::all_of(trees_between(tx, from, to), [&](InodeId tree) {
-    return tx.counters().trees.upgraded && !tx.accounts.find({AccountKind::kTree, tree.value})->limits.any();
+    return tx.counters().trees.upgraded && !has_acting_limits(tx, {AccountKind::kTree, tree.value});
   });
 }
 
@@ -243,15 +251,16 @@ void begin_counting_held(Transaction& tx) {
   }
 }
 
-// Goes through all inodes by number, for several accounts together. Those with limits come first, then the most
-// advanced of the others: renames can restart their counts again and again.
+// Goes through all inodes by number, for several accounts together. Those whose limits act come first, then the
+// most advanced of the others: renames can restart their counts again and again.
 void count_accounts(Transaction& tx, uint32_t budget) {
   AccountChanges found;
   uint64_t counting = 0, best_rank = 0;
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
     if (!account.is_counting()) return;
     ++counting;
-    const uint64_t rank = account.limits.any() || !tx.counters().trees.upgraded ? kAllCounted : account.count_from();
+    const uint64_t rank =
+        has_acting_limits(tx, id) || !tx.counters().trees.upgraded ? kAllCounted : account.count_from();
     if (rank > best_rank) found.clear();
     best_rank = std::max(best_rank, rank);
     if (rank == best_rank) found[id] = {};
@@ -284,6 +293,22 @@ void count_accounts(Transaction& tx, uint32_t budget) {
     if (account.held_below) account.held_below = std::max(*account.held_below, next);
   }
   if (next == kAllCounted) tx.counters().trees.counting = counting - found.size();
+}
+
+void count_small_tree(Transaction& tx, const InodeRecord& directory, uint64_t budget) {
+  const AccountId id{AccountKind::kTree, directory.attributes.inode.value};
+  if (!tx.accounts.find(id)->is_counting()) return;
+  AccountChange sums{.usage = usage_of(directory)};
+  TreeWalk walk(directory.attributes.inode);
+  walk.run(tx, budget, [&](const InodeRecord& inode) {
+    if (std::ranges::count(accounts_of(tx, inode), id) == 0) return;  // it has more names than it knows
+    add_usage(sums.usage, usage_of(inode), 1);
+    sums.held_bytes += held_bytes_of(inode);
+  });
+  if (!walk.done()) return;
+  AccountRecord& account = change_account(tx, id, sums);
+  account.held_below = account.counted_below = kAllCounted;
+  --tx.counters().trees.counting;
 }
 
 void watch_soft_limits(const Transaction& tx, AccountRecord& account) {

@@ -27,6 +27,10 @@ uint64_t reserved_to(const InodeRecord& inode);
 Amount amount_of(const Usage& usage);
 // The amount that counts against the limits: usage and held bytes.
 Amount taken_of(const AccountRecord& account);
+// The hard limit, or the soft one after its grace time. 0: none.
+uint64_t present_limit(const RecordReader& records, const AccountRecord& account, uint64_t Amount::* part);
+// Whether the account exists, and has limits that do not rest in a mirror (mirror_quotas.h).
+bool has_acting_limits(const RecordReader& records, AccountId id);
 // `sign`: 1 or -1. Sums are modulo 2^64.
 void add_usage(Usage& sum, const Usage& usage, int sign);
 // Whether AccountRecord::trash_files of one of TrashRecord::trees includes the entry.
@@ -34,7 +38,7 @@ bool has_counted(const AccountRecord& account, const TrashRecord& entry);
 
 // Call this when an inode is created (no `before`), changed, or erased (no `after`).
 void count_change(Transaction& tx, const InodeRecord* before, const InodeRecord* after);
-// Whether a directory may move from one directory to the other: it must not enter or leave a tree with limits.
+// Whether a directory may move from one directory to the other: it must not enter or leave a tree with acting limits.
 bool may_move_directory(const Transaction& tx, InodeId from, InodeId to);
 // Like Transaction::put_inode(), for an inode that has moved out of `from`. Also moves the usage below a directory.
 void put_moved_inode(Transaction& tx, const InodeRecord& inode, InodeId from);
@@ -44,6 +48,8 @@ void limit_nameless(const Transaction& tx, InodeRecord& inode);
 void begin_counting_held(Transaction& tx);
 // Continues to count new accounts, with up to `budget` inodes.
 void count_accounts(Transaction& tx, uint32_t budget);
+// Counts an account that was just opened, if its tree has at most about `budget` entries. Only after UpgradeTrees.
+void count_small_tree(Transaction& tx, const InodeRecord& directory, uint64_t budget);
 // Starts or ends the grace times, according to usage and limits.
 void watch_soft_limits(const Transaction& tx, AccountRecord& account);
 void erase_account(Transaction& tx, AccountId id);

@@ -226,6 +226,14 @@ std::optional<DentryRecord> dentry(const RecordReader& records, InodeId parent, 
   return entry;
 }
 
+std::optional<CookieRecord> cookie(const RecordReader& records, InodeId parent, uint64_t cookie) {
+  const Shown shown = shown_as(records, parent);
+  if (!shown.snapshot) return std::nullopt;
+  auto entry = record_at<CookieRecord>(records, keys::cookie(shown.live, cookie), shown.snapshot->epoch);
+  if (entry) entry->inode = inode_in_slot(records, shown.slot, entry->inode);
+  return entry;
+}
+
 std::optional<ChunkRef> ref(const RecordReader& records, InodeId inode, uint64_t index) {
   const Shown shown = shown_as(records, inode);
   if (!shown.snapshot) return std::nullopt;

@@ -34,6 +34,8 @@ namespace snapshot_view {
 
 std::optional<InodeRecord> inode(const RecordReader& records, InodeId id);
 std::optional<DentryRecord> dentry(const RecordReader& records, InodeId parent, std::string_view name);
+// No value in a `.snapshots`.
+std::optional<CookieRecord> cookie(const RecordReader& records, InodeId parent, uint64_t cookie);
 std::optional<ChunkRef> ref(const RecordReader& records, InodeId inode, uint64_t index);
 Xattrs xattrs(const RecordReader& records, InodeId inode);
 void each_entry(const RecordReader& records, InodeId directory, uint64_t first, const RecordReader::VisitEntry& visit);

@@ -15,20 +15,6 @@ constexpr size_t kSubtreeItemBytes = 512;     // in a message, with the longest 
 constexpr size_t kSubtreePathBytesMax = 4096;
 constexpr size_t kSubtreesLookedAtMax = 1024;  // for one page
 
-// The next directories of the whole cluster that have a record.
-std::set<InodeId> trees_after(const RecordReader& records, uint64_t after) {
-  std::set<InodeId> found;
-  const auto add = [&](InodeId directory) {
-    if (directory.value > after) found.insert(directory);
-    if (found.size() > kSubtreesLookedAtMax) found.erase(std::prev(found.end()));
-  };
-  records.trees.each([&](InodeId directory, const TreeRecord&) { add(directory); });
-  records.accounts.each([&](AccountId id, const AccountRecord&) {
-    if (id.kind == AccountKind::kTree) add(InodeId{id.number});
-  });
-  return found;
-}
-
 Subtree subtree_of(const RecordReader& records, InodeId directory, std::string path) {
   const TreeRecord tree = tree_of(records, directory);
   Subtree subtree{.path = std::move(path),
@@ -47,6 +33,20 @@ Subtree subtree_of(const RecordReader& records, InodeId directory, std::string p
 }
 
 }  // namespace
+
+std::set<InodeId> trees_after(const RecordReader& records, uint64_t after) {
+  std::set<InodeId> found;
+  const auto add = [&](InodeId directory) {
+    if (found.size() == kSubtreesLookedAtMax && directory > *found.rbegin()) return;
+    if (directory.value > after) found.insert(directory);
+    if (found.size() > kSubtreesLookedAtMax) found.erase(std::prev(found.end()));
+  };
+  records.trees.each([&](InodeId directory, const TreeRecord&) { add(directory); });
+  records.accounts.each([&](AccountId id, const AccountRecord&) {
+    if (id.kind == AccountKind::kTree) add(InodeId{id.number});
+  });
+  return found;
+}
 
 Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoRequest& request) {
   Result<InodeRecord> top = find_directory(records, request.directory);

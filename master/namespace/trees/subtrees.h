@@ -2,11 +2,15 @@
 // replaces these directories by clones. Call this through Machine::read().
 #pragma once
 
+#include <set>
+
 #include "common/proto/messages.h"
 #include "master/namespace/record_reader.h"
 
 namespace cairn {
 
+// The next directories of the whole cluster that have a TreeRecord or an account: enough for one page.
+std::set<InodeId> trees_after(const RecordReader& records, uint64_t after);
 // Answers a request with `subtrees`. A page fits into the ioctl of a command (fs/fuse/tree_ioctl.h).
 Result<TreeInfoReply> read_subtrees(const RecordReader& records, const TreeInfoRequest& request);
 

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/trees/accounts.h"
 #include "master/namespace/trees/trash_index.h"
 #include "master/namespace/trees/tree_settings.h"
@@ -144,13 +145,13 @@ InodeRecord new_removed_link(Transaction& tx, InodeId id, const Attributes& file
 void move_to_trash(Transaction& tx, InodeRecord& inode, const Removal& removal) {
   const Attributes& a = inode.attributes;
   const TrashTime time = trash_time(tx, a.type == FileType::kDirectory ? a.inode : removal.place.directory);
-  if (time.ms != 0) add_to_trash(tx, inode, removal, time, {});
+  if (time.ms != 0 && !settings_rest(tx, removal.place.directory)) add_to_trash(tx, inode, removal, time, {});
 }
 
 void keep_removed_link(Transaction& tx, const InodeRecord& file, const Removal& removal) {
   if (!tx.counters().trees.keeps_links) return;
   const TrashTime time = trash_time(tx, removal.place.directory);
-  if (time.ms == 0) return;
+  if (time.ms == 0 || settings_rest(tx, removal.place.directory)) return;
   const InodeId id{tx.counters().next_inode++};
   InodeRecord link = new_removed_link(tx, id, file.attributes, removal.place.directory);
   add_to_trash(tx, link, removal, time, file.attributes.inode);

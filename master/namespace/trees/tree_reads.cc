@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/trees/accounts.h"
 #include "master/namespace/trees/claims.h"
 #include "master/namespace/trees/snapshot_view.h"
@@ -37,7 +38,7 @@ TrashEntry place_in_trash(const InodeRecord& inode, const TrashRecord& entry) {
 std::vector<InodeId> limited_trees(const RecordReader& records, const InodeRecord& inode) {
   std::vector<InodeId> trees;
   for (AccountId id : accounts_of(records, inode)) {
-    if (id.kind == AccountKind::kTree && records.accounts.find(id)->limits.any()) trees.emplace_back(id.number);
+    if (id.kind == AccountKind::kTree && has_acting_limits(records, id)) trees.emplace_back(id.number);
   }
   return trees;
 }
@@ -72,7 +73,8 @@ AccountInfo info_of(const RecordReader& records, AccountId id, uint64_t log_time
           .files_grace_ms = grace_left(account.over_soft_ms.files),
           .trash_files = account.trash_files,
           .trash_bytes = account.trash_bytes,
-          .held_bytes = account.held_bytes};
+          .held_bytes = account.held_bytes,
+          .rests = account.limits.any() && quota_rests(records, id)};
 }
 
 // Some of them may not exist.
@@ -120,6 +122,7 @@ Result<TreeInfoReply> read_tree_info(const RecordReader& records, const TreeInfo
   reply.trash_ms = trash_time(records, request.directory).ms;
   reply.trash_limit_ms = trash_limit_ms(records, request.directory);
   reply.owner_snapshots = owners_may_snapshot(records, request.directory);
+  reply.rests = settings_rest(records, request.directory);
   reply.unfilled = records.counters().trees.unfilled;
   reply.claim = nearest_claim(records, asker, request.directory);
   if (reply.claim) reply.claim->path = shortened(std::move(reply.claim->path));

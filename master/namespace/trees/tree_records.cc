@@ -35,6 +35,9 @@ static void visit(auto& io, TreeCounters& v) {
 static void visit(auto& io, KeepRule& v) {
   io(v.for_ms, v.every_ms);
 }
+static void visit(auto& io, Amount& v) {
+  io(v.bytes, v.files);
+}
 static void visit(auto& io, Claim& v) {
   io(v.host, v.mountpoint, v.offered);
 }
@@ -52,8 +55,8 @@ static void visit(auto& io, MirrorPin& v) {
 }
 
 // The fields that 0.6.0 has added, in the order of their numbers. Their defaults must be zero or empty.
-static auto level_12_fields([[maybe_unused]] MirrorRecord& v) {
-  return std::tie();
+static auto level_12_fields(MirrorRecord& v) {
+  return std::tie(v.used_before);
 }
 static auto level_12_fields([[maybe_unused]] MirrorRound& v) {
   return std::tie();
@@ -102,9 +105,6 @@ static void visit(auto& io, VersionRecord& v) {
 }
 static void visit(auto& io, Xattr& v) {
   io(v.name, v.value);
-}
-static void visit(auto& io, Amount& v) {
-  io(v.bytes, v.files);
 }
 static void visit(auto& io, AccountRecord::Escrow& v) {
   io(v.session, v.amount);

@@ -221,7 +221,6 @@ TEST_F(Pull, OnlyTheReceiverChangesAMirror) {
   const InodeId copy = must(b_.observe(find_path(b_.observer(), b_.top(), "below")));
   EXPECT_TRUE(b_.observe(write_at(b_.observer(), copy, "file", 0, "x")).failed_with(ErrorCode::kReadOnly));
   EXPECT_TRUE(change(b_, SnapshotOp{.name = "own"}, copy).failed_with(ErrorCode::kReadOnly));
-  EXPECT_TRUE(change(b_, SetQuotaOp{.limits = Limits{.hard = {.bytes = 1}}}, copy).failed_with(ErrorCode::kReadOnly));
   EXPECT_FALSE(change(b_, SnapshotOp{.name = must(b_.info()).states.at(0).name, .remove = true}));
 }
 

@@ -10,6 +10,7 @@ cairn_test(master_namespace_test
     ops/local_changes_test.cc
     ops/locks_test.cc
     machine_test.cc
+    mirror/mirror_quotas_test.cc
     mirror/mirror_rounds_test.cc
     parents_test.cc
     ops/parts_test.cc

@@ -91,6 +91,7 @@ TEST_F(MirrorPhases, EachAllowsTheChangesOfItsColumn) {
       {kFinish,     "-         -         -         -         -         -         following empty"},
       {kReport,     "-         =         =         =         =         =         =         ="},
       {kVerify,     "-         =         =         =         =         =         =         ="},
+      {kSettings,   "-         -         =         =         =         =         -         -"},
       {kPromote,    "-         writable  writable  -         writable  writable  -         -"},
       {kPin,        "=         =         =         =         =         =         =         ="},
       {kTakeState,  "=         -         -         -         -         -         -         -"},

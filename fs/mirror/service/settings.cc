@@ -1,0 +1,128 @@
+#include "fs/mirror/service/settings.h"
+
+#include <sstream>
+#include <string>
+#include <utility>
+
+#include "common/base/error_words.h"
+#include "common/base/sha256.h"
+#include "fs/mirror/receive/base_cursor.h"
+#include "fs/mirror/stream/stream_reader.h"
+#include "fs/mirror/stream/stream_writer.h"
+
+namespace cairn::mirror {
+namespace {
+
+constexpr size_t kSettingsBytesMax = 64 * kMiB;  // of one answer, in memory
+
+std::string hash_settings(const SettingsByPath& all) {
+  std::string bytes;
+  for (const auto& [path, settings] : all)
+    append_record(bytes, Settings{settings});
+  const Sha256 hash = sha256({bytes});
+  return {hash.begin(), hash.end()};
+}
+
+// `serve` of 0.5.0 ends at a record that it does not know.
+Task<Result<SettingsByPath>> read_settings(Pipe& pipe, bool* link_failed) {
+  StreamReader reader(pipe);
+  const Result<bool> opened = co_await reader.open();
+  *link_failed = !opened || !*opened;
+  if (!opened) co_return opened.error();
+  if (!*opened)
+    co_return Error(ErrorCode::kUnavailable,
+                    "the source has not answered (--with-settings needs 0.6.0 or later there)");
+  SettingsByPath all;
+  for (size_t bytes = 0; bytes <= kSettingsBytesMax;) {
+    const Result<Record> record = co_await reader.next();
+    *link_failed = !record;
+    if (!record) co_return record.error();
+    if (std::holds_alternative<Idle>(*record)) co_return all;
+    if (const auto* refusal = std::get_if<Refusal>(&*record))
+      co_return Error(ErrorCode::kIo, "at the source: " + refusal->message);
+    const auto* settings = std::get_if<Settings>(&*record);
+    if (settings == nullptr) co_return Error(ErrorCode::kCorrupt, "the source has not answered with its settings");
+    bytes += sizeof(Settings) + settings->own.path.size();
+    all.emplace(settings->own.path, settings->own);
+  }
+  co_return Error(ErrorCode::kNoSpace, "the source has too many settings: leave out --with-settings");
+}
+
+// 0: the mirror's newest state has no directory there. The source may have created it since.
+Task<Result<InodeId>> find_live_directory(Site& site, const SiteInfo* info, std::string path) {
+  Path record;
+  std::istringstream names(path);
+  for (std::string name; std::getline(names, name, '/');)
+    record.names.push_back(name);
+  BaseCursor cursor(site.fs(), info->base()->top);
+  const Result<void> found = co_await cursor.move(std::move(record));
+  if (!found && !found.failed_with(ErrorCode::kNotFound)) co_return found.error();
+  co_return found&& cursor.last().type == FileType::kDirectory ? info->live(cursor.last().inode) : InodeId();
+}
+
+Task<Result<void>> store_differences(Site& site, const SiteInfo* info, SettingsByPath have, SettingsByPath wanted) {
+  for (const auto& [path, settings] : have) {
+    if (wanted[path] == settings) wanted.erase(path);  // a new, empty entry removes the settings
+  }
+  while (!wanted.empty()) {
+    MirrorOp op{.change = MirrorChange::kSettings};
+    while (!wanted.empty() && op.settings.size() < kCarriedAtOnceMax) {
+      auto one = wanted.extract(wanted.begin());
+      const Result<InodeId> directory = co_await find_live_directory(site, info, one.key());
+      if (!directory) co_return directory.error();
+      one.mapped().path.clear();
+      one.mapped().directory = *directory;
+      if (*directory) op.settings.push_back(std::move(one.mapped()));
+    }
+    Result<void> done = site.check_not_stopped();
+    if (done && !op.settings.empty()) done = co_await site.apply(std::move(op));
+    if (!done) co_return done;
+  }
+  co_return Result<void>();
+}
+
+// If the source lacks the state, the next Request gets the Refusal.
+Task<Result<void>> send_settings(Site& site, RecordSink& sink, SettingsRequest request) {
+  const Result<SiteInfo> info = co_await site.info();
+  if (!info) co_return info.error();
+  Result<SettingsByPath> all = SettingsByPath();
+  if (const MirrorState* state = info->with_id(request.state)) all = co_await site.settings(state->epoch);
+  if (!all) co_return all.error();
+  if (hash_settings(*all) == request.hash) all->clear();
+  Result<void> done;
+  for (auto one = all->begin(); done && one != all->end(); ++one)
+    done = co_await sink.put(Settings{one->second});
+  if (done) done = co_await sink.put(Idle{});
+  co_return done;
+}
+
+}  // namespace
+
+// An empty mirror asks, too. So a source that is too old is found before the first copy.
+Task<Result<void>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed) {
+  if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able;
+  const MirrorState* base = info->base();
+  Result<SettingsByPath> have = SettingsByPath();
+  if (base != nullptr) have = co_await site.settings(base->epoch);
+  if (!have) co_return have.error();
+  StreamWriter writer(site.world(), pipe);
+  SettingsRequest request{.state = base != nullptr ? base->id : StateId(), .hash = hash_settings(*have)};
+  (void)co_await writer.put(std::move(request));  // a source that has ended may have left its reason
+  co_await writer.stop();
+  Result<SettingsByPath> wanted = co_await read_settings(pipe, link_failed);
+  if (!wanted) co_return wanted.error();
+  if (wanted->empty() || base == nullptr) co_return Result<void>();
+  Result<void> stored = co_await store_differences(site, info, std::move(*have), std::move(*wanted));
+  co_return stored;
+}
+
+Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request) {
+  StreamWriter writer(site.world(), pipe);
+  writer.keep_alive();
+  const Result<void> sent = co_await send_settings(site, writer, std::move(request));
+  if (!sent) (void)co_await writer.put(Refusal{.message = reason_of(sent.error())});
+  co_await writer.stop();
+  co_return sent;
+}
+
+}  // namespace cairn::mirror

@@ -1,0 +1,18 @@
+// Both ends of `pull --with-settings` (docs/decisions/058-settings-in-mirrors.md). Between rounds, the mirror sends a
+// hash of its settings. If the source has others, it answers with all of them. Directories are named by their paths in
+// the mirror's newest state.
+//
+// Event-loop thread only.
+#pragma once
+
+#include "fs/mirror/site.h"
+#include "fs/mirror/stream/pipe.h"
+#include "fs/mirror/stream/records.h"
+
+namespace cairn::mirror {
+
+// The mirror must be taken, and have no unfinished round. Sets `link_failed` if the error is from the connection.
+Task<Result<void>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed);
+Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request);
+
+}  // namespace cairn::mirror

@@ -1,0 +1,183 @@
+// Quotas, trash times and schedules in mirrors, and `pull --with-settings`.
+#include "fs/mirror/stream/record_order.h"
+#include "tests/sim/faults/master_states.h"
+#include "tests/sim/mirror/two_sites.h"
+
+namespace cairn::mirror {
+namespace {
+
+class MirrorSettings : public TwoSites {
+ protected:
+  static InodeId at(SimSite& site, const std::string& path) {
+    return path.empty() ? site.top() : must(site.observe(find_path(site.observer(), site.top(), path)));
+  }
+  static InodeId make(SimSite& site, const std::string& name, const std::string& parent = "") {
+    return must(site.observe(site.observer().make_directory(at(site, parent), name, 0755, {}))).attributes.inode;
+  }
+  static Result<InodeId> fill(SimSite& site, const std::string& path, size_t bytes, const std::string& name = "f") {
+    return site.observe(write_at(site.observer(), at(site, path), name, 0, std::string(bytes, 'x')));
+  }
+  static void remove(SimSite& site, const std::string& name) {
+    must(site.observe(site.observer().unlink(at(site, name), "f")));
+    must(site.observe(site.observer().remove_directory(site.top(), name)));
+  }
+  void limit(SimSite& site, const std::string& path, uint64_t bytes, uint64_t files = 0) {
+    must(change(site, SetQuotaOp{.limits = Limits{.hard = {.bytes = bytes, .files = files}}}, at(site, path)));
+    simulator_.run_for(100ms);  // for the count
+  }
+  static AccountInfo quota(SimSite& site, const std::string& path) {
+    const AccountsReply reply = must(site.observe(ask_about_trees(site.observer(), at(site, path), AccountsRequest{})));
+    return reply.accounts.empty() ? AccountInfo() : reply.accounts.front();
+  }
+  static TreeInfoReply tree(SimSite& site, const std::string& path) {
+    return must(site.observe(ask_about_trees(site.observer(), at(site, path), TreeInfoRequest{})));
+  }
+  void follow(SimSite& mirror, SimSite& source, bool with_settings = true) {
+    must(mirror.wait_for(begin_pull(mirror, source, {.with_settings = with_settings, .once = true})));
+    EXPECT_EQ(difference(source, mirror), "");
+  }
+  void switch_over(bool with_settings) {
+    follow(b_, a_, with_settings);
+    must(demote_site(a_));
+    follow(b_, a_, with_settings);
+    must(promote_site(b_, true));
+  }
+};
+
+TEST_F(MirrorSettings, QuotasOfHomesRestUntilPromotion) {
+  for (const char* home : {"ann", "bob", "gone"}) {
+    make(a_, home);
+    limit(a_, home, 1000);
+    must(fill(a_, home, 100));
+  }
+  make(a_, "work", "ann");
+  must(fill(a_, "ann/work", 700));
+  switch_over(false);
+  EXPECT_TRUE(quota(a_, "ann").rests);
+  must(b_.observe(b_.observer().rename(at(b_, "ann"), "work", at(b_, "bob"), "work", 0)));
+  must(b_.observe(b_.observer().link(at(b_, "ann/f"), at(b_, "bob"), "link")));
+  must(fill(b_, "bob", 2000));
+  must(b_.observe(b_.observer().rename(b_.top(), "bob", b_.top(), "robert", 0)));
+  remove(b_, "gone");
+  follow(a_, b_, false);
+  must(promote_site(a_, true));
+  EXPECT_FALSE(quota(a_, "ann").rests);
+  EXPECT_EQ(quota(a_, "ann").usage.bytes, 100U);
+  EXPECT_EQ(quota(a_, "robert").usage.bytes, 2800U);
+  EXPECT_TRUE(fill(a_, "robert/work", 1, "new").failed_with(ErrorCode::kQuota));
+  EXPECT_TRUE(fill(a_, "ann", 1000));
+  EXPECT_EQ(MasterStates(a_.cluster()).compare_when_caught_up(), "");
+}
+
+TEST_F(MirrorSettings, ARoundWhoseResultFitsPasses) {
+  make(a_, "old");
+  must(fill(a_, "old", 9000));
+  write(a_, "grows", "");
+  const InodeId shrinks = write(a_, "shrinks", std::string(500, 'x'));
+  must(pull_once());
+  limit(b_, "", 1000, 5);
+  must(change(b_, SetQuotaOp{.account = {AccountKind::kUser, 0}, .limits = Limits{.hard = {.bytes = 1000}}}));
+  remove(a_, "old");
+  make(a_, "new");
+  must(fill(a_, "new", 500));
+  follow(b_, a_, false);
+  must(a_.observe(a_.observer().set_attributes(shrinks, {.size = 0})));
+  write(a_, "grows", std::string(500, 'x'));
+  follow(b_, a_, false);
+  write(a_, "shrinks", "x");
+  EXPECT_THAT(message_of(pull_once()), testing::HasSubstr("has 1001 bytes"));
+  limit(b_, "", 1001, 5);
+  follow(b_, a_, false);
+}
+
+// Each new file begins as a copy of the large one.
+TEST_F(MirrorSettings, SmallFilesMayReplaceTheNamesOfALargeOne) {
+  const std::vector<std::string> names{"1", "2", "3", "4", "5", "6"};
+  limit(b_, "", 6 * kMiB);
+  const InodeId large = write(a_, "1", "x", 6 * kMiB - 1);
+  for (size_t i = 1; i < names.size(); ++i)
+    must(a_.observe(a_.observer().link(large, a_.top(), names[i])));
+  must(pull_once());
+  for (const std::string& name : names) {
+    must(a_.observe(a_.observer().unlink(a_.top(), name)));
+    write(a_, name, "y", kMiB - 1);
+  }
+  must(pull_once());
+}
+
+TEST_F(MirrorSettings, ChangesPassThroughAChain) {
+  SimSite c(simulator_, "c", {});
+  must(c.start());
+  const InodeId home = make(a_, "home");
+  make(a_, "freed");
+  must(fill(a_, "home", 100));
+  for (const char* path : {"", "home", "freed"})
+    limit(a_, path, 1000);
+  limit(c, "", 5000);
+  must(change(a_, SetTreeOp{.trash_ms = 3'600'000}));
+  must(change(a_, SetTreeOp{.schedule = Schedule{.every_ms = 3'600'000}}, home));
+  follow(b_, a_);
+  follow(c, b_);
+  EXPECT_TRUE(quota(c, "freed").rests);
+  EXPECT_TRUE(tree(c, "home").rests);
+  EXPECT_EQ(tree(c, "home").schedule, tree(a_, "home").schedule);
+
+  limit(a_, "home", 200);
+  limit(a_, "freed", 0);
+  must(change(a_, SetTreeOp{.schedule = Schedule()}, home));
+  follow(b_, a_);
+  follow(c, b_);
+  must(promote_site(c, true));
+  EXPECT_EQ(tree(c, "home").schedule.every_ms, 0U);
+  EXPECT_EQ(tree(c, "home").trash_ms, 3'600'000U);
+  EXPECT_EQ(quota(c, "").limits.hard.bytes, 5000U);
+  EXPECT_TRUE(fill(c, "home", 201).failed_with(ErrorCode::kQuota));
+  EXPECT_TRUE(fill(c, "freed", 2000));
+}
+
+TEST_F(MirrorSettings, TheTrashRests) {
+  const auto entries = [this] {
+    return must(b_.observe(ask_about_trees(b_.observer(), b_.top(), ListTrashRequest{}))).entries.size();
+  };
+  must(change(a_, SetTreeOp{.trash_ms = 3'600'000}));
+  write(a_, "before", "x");
+  write(a_, "after", "x");
+  follow(b_, a_);
+  must(a_.observe(a_.observer().unlink(a_.top(), "before")));
+  switch_over(true);
+  EXPECT_EQ(entries(), 0U);
+  must(b_.observe(b_.observer().unlink(b_.top(), "after")));
+  EXPECT_EQ(entries(), 1U);
+}
+
+TEST_F(MirrorSettings, NoScheduleOfTheSourceDeletesHistory) {
+  const auto keeping = [](uint64_t ms) {
+    return SetTreeOp{.schedule = Schedule{.every_ms = 1000, .keep = {{.for_ms = ms, .every_ms = 1000}}}};
+  };
+  must(change(a_, keeping(5000), make(a_, "home")));
+  simulator_.run_for(4s);
+  switch_over(true);
+  const std::string own = tree(a_, "home").snapshots.at(0).name;
+  simulator_.run_for(6s);
+  for (const char* path : {"", "home"})
+    must(change(b_, keeping(1000), at(b_, path)));
+  follow(a_, b_);
+  const std::string received = tree(a_, "").snapshots.back().name;
+  follow(a_, b_);
+  must(promote_site(a_, true));
+  simulator_.run_for(5s);
+  EXPECT_EQ(tree(a_, "home").schedule, tree(b_, "home").schedule);
+  EXPECT_TRUE(tree(a_, "home").snapshots.back().scheduled);
+  EXPECT_EQ(tree(a_, "home").snapshots.at(0).name, own);
+  EXPECT_TRUE(must(a_.info()).with_name(received));
+}
+
+TEST(SettingsRecord, HasOnlyPlainNames) {
+  for (const char* path : {"..", "a/../..", "/a", "a//b", "."})
+    EXPECT_FALSE(RecordOrder().accept(Settings{{.path = path}})) << path;
+  for (const char* path : {"", "a/b"})
+    EXPECT_TRUE(RecordOrder().accept(Settings{{.path = path}})) << path;
+}
+
+}  // namespace
+}  // namespace cairn::mirror
