@@ -61,4 +61,9 @@ bool is_of_former_source(const MirrorPin& pin) {
   return pin.confirmed != 0 && pin.report.host.empty();
 }
 
+std::string known_damage(const MirrorCheck& check) {
+  if (!check.damaged.empty()) return "it differed from its source at " + check.damaged;
+  return check.difference.empty() ? "" : "it could not be compared with its source (" + check.difference + ")";
+}
+
 }  // namespace cairn

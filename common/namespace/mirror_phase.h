@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "common/proto/messages.h"
@@ -30,5 +31,7 @@ bool allows(MirrorPhase phase, MirrorChange change);
 
 // Whether `promote` has made this pin, and the former source has not pulled since.
 bool is_of_former_source(const MirrorPin& pin);
+// The finding of the comparison as MirrorPin::damage; empty: it has none.
+std::string known_damage(const MirrorCheck& check);
 
 }  // namespace cairn

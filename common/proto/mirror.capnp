@@ -105,7 +105,7 @@ struct MirrorPin {
   since @3 :Int64;                # when the mirror first asked
   repairedAt @4 :Int64;           # when the source's metadata was last repaired or recovered; 0: not since then
   report @5 :MirrorReport;
-  session @6 :UInt64 $as("SessionId");  # of the `serve` that has last answered the mirror; 0: unknown
+  session @6 :UInt64 $as("SessionId");  # of the `serve` that has last answered; in replies 0 if it has ended
   damage @7 :Data;                # in words: how the directory differed from `mirror` at its promotion; empty: it did not
 }
 
@@ -138,7 +138,7 @@ enum MirrorChange {
   promote @10;                    # makes the directory writable: `force`
   pin @11;                        # the mirror `peer` has `base`, if given, and needs `round.target`, if given: `report`
   takeState @12;                  # takes the snapshot `name`, and keeps it for the mirror `peer`
-  forget @13;                     # drops the pin of the mirror `peer`: `force`
+  forget @13;                     # drops the pin of the mirror `peer`
   accept @14;                     # clears MirrorPin.damage. This and all later ones need apply level 12
   settings @15;                   # stores `settings`; needs the claim
 }
@@ -151,7 +151,7 @@ struct MirrorOp {
   user @2 :Trees.User;
   sessionsBelow @3 :UInt64;       # as in SnapshotOp
   create @4 :Bool;                # an empty directory without snapshots may become a mirror
-  force @5 :Bool;                 # although another receiver is connected; without a final state; although it pulls
+  force @5 :Bool;                 # although another receiver is connected; without a final state
   peer @6 :Data;
   name @7 :Data;                  # gets a number if a snapshot has it already
   base @8 :StateId;

@@ -120,6 +120,7 @@ Result<int> run_promote(const MirrorArguments& arguments) {
     print_line("{} is writable. It has the state of {}, which is {} old ({})", path,
                local_time_text(done->state.current_at), human_duration_ms(done->age_ms), done->state.name);
   }
+  if (!done->warning.empty()) complain("mirror promote " + path + ": warning: " + done->warning);
   return kExitOk;
 }
 
@@ -150,7 +151,17 @@ Result<int> run_revert(const MirrorArguments& arguments) {
 }
 
 Result<int> run_forget(const MirrorArguments& arguments) {
-  const Result<void> done = forget_mirror(arguments.place, arguments.name);
+  const Result<MirrorPin> pin = forget_mirror(arguments.place, arguments.name, arguments.force);
+  if (!pin) return pin.error();
+  print_line("{} no longer keeps a snapshot for {}", arguments.place.path, pin->mirror);
+  print_line("  if that was a mistake, run 'cairn mirror {}' on the directory at the other site",
+             is_of_former_source(*pin) ? "failback" : "resync");
+  if (!pin->damage.empty()) print_line("  this also ends the warning that {}", pin->damage);
+  return kExitOk;
+}
+
+Result<int> run_accept_damage(const MirrorArguments& arguments) {
+  const Result<void> done = accept_mirror_damage(arguments.place);
   return done ? Result<int>(kExitOk) : done.error();
 }
 
@@ -316,8 +327,9 @@ void add_mirror_commands(CLI::App& app, Action& action) {
   status->footer("The exit status is 3 if there is a warning.");
 
   CLI::App* promote = add("promote", "Make a mirror writable, when it has the final state of its source", run_promote);
-  CLI::Option* force =
-      promote->add_flag("--force", arguments->force, "Do not wait; later changes of the source are missing");
+  CLI::Option* force = promote->add_flag("--force", arguments->force,
+                                         "Fail over now, even with known damage, or undo demote. It does not stop the "
+                                         "source, whose later changes are missing");
   add_typed_option(*promote, "--wait", arguments->wait_ms, parse_typed_duration_ms, "DURATION",
                    "Longest wait for the final state (default: 15min)")
       ->excludes(force);
@@ -335,9 +347,11 @@ void add_mirror_commands(CLI::App& app, Action& action) {
   revert->add_option("snapshot", arguments->name, "Name of the snapshot");
   revert->add_flag("--empty", arguments->empty, "Empty it instead; the next round copies everything");
 
-  add("forget", "At the source: stop keeping snapshots for a mirror that has ended", run_forget)
-      ->add_option("mirror", arguments->name, "Its name, from the column PEER of 'cairn mirror status'")
-      ->required();
+  CLI::App* forget = add("forget", "At the source: stop keeping snapshots for a mirror that has ended", run_forget);
+  forget->add_option("mirror", arguments->name, "Its name, from the column PEER of 'cairn mirror status'")->required();
+  forget->add_flag("--force", arguments->force, "Even if it is still connected");
+
+  add("accept", "End the warning that a mirror was promoted with damage", run_accept_damage);
 }
 
 }  // namespace cairn

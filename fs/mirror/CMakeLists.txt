@@ -24,8 +24,10 @@ cairn_library(mirror
     send/file_sender.cc
     send/round_output.cc
     send/tree_sender.cc
+    service/divergence.cc
     service/failback.cc
     service/files_to_resend.cc
+    service/forget.cc
     service/own_changes.cc
     service/pull.cc
     service/roles.cc

@@ -140,11 +140,6 @@ std::string Site::revert_command(const MirrorState* state) const {
   return command("revert", (state->name.starts_with('-') ? "-- " : "") + shell_word(state->name));
 }
 
-// The masters store such texts, so they never contain the command of --from.
-std::string Site::resync_advice() const {
-  return "stop the mirror's service, and run " + command("pull", "--resync --once") + " with the usual --from";
-}
-
 Result<void> Site::check_not_stopped() const {
   if (!stopper_.stop_requested()) return {};
   return Error(ErrorCode::kCancelled, "it was interrupted");

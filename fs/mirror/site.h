@@ -65,8 +65,6 @@ class Site {
   std::string command(const std::string& verb, const std::string& rest = {}) const;
   // Likewise. Without a state, it empties the mirror.
   std::string revert_command(const MirrorState* state) const;
-  // Begins with a verb in lower case.
-  std::string resync_advice() const;
   Result<void> check_not_stopped() const;
   Task<Result<void>> sleep_for(Duration time) { return stopper_.sleep_for(time); }
 

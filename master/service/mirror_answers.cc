@@ -21,11 +21,16 @@ Task<Result<MirrorInfoReply>> answer_mirror_info(MasterCore& core, ClientRights&
   const int64_t now = core.world().clock().wall().ns;
   const bool can_upgrade = core.all_have(Ability::kMirrorFields);  // the next MirrorOp then does
   return core.read([=, request = std::move(request), cluster = core.cluster()](Machine& machine, ReadMode mode) {
-    return machine.read(mode, [&](const RecordReader& records) {
+    Result<MirrorInfoReply> info = machine.read(mode, [&](const RecordReader& records) {
       Result<MirrorInfoReply> reply = read_mirror_info(records, request, cluster, now);
       if (reply) reply->upgraded = can_upgrade || records.counters().needs_level_12;
       return reply;
     });
+    if (!info) return info;
+    for (MirrorPin& pin : info->pins) {
+      if (!machine.session(pin.session)) pin.session = {};
+    }
+    return info;
   });
 }
 

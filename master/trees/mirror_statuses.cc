@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/base/quantity.h"
+#include "common/base/shell_word.h"
 #include "common/namespace/mirror_fields.h"
 #include "common/namespace/mirror_phase.h"
 #include "master/namespace/mirror/mirror_reads.h"
@@ -21,6 +22,27 @@ constexpr uint64_t kComparisonMsMax = 30ULL * 24 * 3600 * 1000;
 
 bool is_late(const MirrorStatus& status) {
   return status.report.max_lag_ms != 0 && status.lag_ms > status.report.max_lag_ms;
+}
+
+// The masters do not know where the directory is mounted, so the command uses no mount.
+std::string command_for(const MirrorStatus& status, const std::string& leader, const std::string& verb) {
+  return fmt::format("'cairn mirror {} --master {} {}'", verb, shell_word(leader), shell_word(status.path));
+}
+
+std::string remedy_at_mirror(const MirrorStatus& status, MirrorPhase phase, const std::string& leader) {
+  switch (phase) {
+    case MirrorPhase::kDemoting:
+      return "the command that made it read-only has not finished. If it was interrupted, run it again";
+    case MirrorPhase::kDemoted:
+      return "it was demoted, and has received nothing since. Check that the other site was promoted, and that 'cairn "
+             "mirror pull' runs here";
+    case MirrorPhase::kFinal:
+      return "its source was demoted. To take over, keep 'cairn mirror pull' running, and run " +
+             command_for(status, leader, "promote");
+    default:
+      return status.in_round ? "a round is under way, or 'cairn mirror pull' has stopped"
+                             : "check that 'cairn mirror pull' runs";
+  }
 }
 
 // What follows the mirror's name in a warning; empty if it is neither late nor failing.
@@ -42,15 +64,13 @@ std::string slow_comparison_warning(const std::string& name, const MirrorRecord&
   return name + " was not fully compared with its source for " + human_duration_ms(ms) + ": raise --verify-rate";
 }
 
-std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& record, int64_t now) {
+std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& record, int64_t now,
+                              const std::string& leader) {
   const MirrorCheck& check = record.check;
   const std::string mirror = "the mirror " + status.path;
   if (!check.damaged.empty())
     return fmt::format("{} differs from its source: {}: {}", mirror, check.damaged, check.difference);
-  std::string remedy = "check that 'cairn mirror pull' runs";
-  if (status.in_round) remedy = "a round is under way, or 'cairn mirror pull' has stopped";
-  if (status.is_final) remedy = "its source was demoted, so start 'cairn mirror pull', and run 'cairn mirror promote'";
-  if (status.demoted) remedy = "it was demoted, so run 'cairn mirror pull' from the new source";
+  const std::string remedy = remedy_at_mirror(status, phase_of(record), leader);
   if (const std::string late = lag_words(status, remedy); !late.empty()) return mirror + late;
   if (!check.difference.empty()) return mirror + " cannot be compared with its source: " + check.difference;
   if (status.report.max_lag_ms == 0) return {};
@@ -73,7 +93,8 @@ MirrorStatus status_at(const RecordReader& records, InodeId directory, uint64_t 
   return status;
 }
 
-MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, const MirrorRecord& mirror, int64_t now) {
+MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, const MirrorRecord& mirror, int64_t now,
+                              const std::string& leader) {
   MirrorStatus status = status_at(records, directory, mirror.base, mirror.since, now);
   status.receives = true;
   status.peer = mirror.source.empty() && mirror.round ? mirror.round->source : mirror.source;
@@ -82,37 +103,57 @@ MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, co
   status.is_final = mirror.is_final;
   status.demoted = mirror.demoted;
   if (mirror.check.doubted_at <= mirror.check.verified_at) status.verified_at = mirror.check.verified_at;
-  if (std::string trouble = trouble_of_mirror(status, mirror, now); !trouble.empty())
+  if (std::string trouble = trouble_of_mirror(status, mirror, now, leader); !trouble.empty())
     status.trouble = std::move(trouble);
   return status;
 }
 
-MirrorStatus status_of_source(const RecordReader& records, InodeId directory, const MirrorPin& pin, int64_t now) {
+// A silent mirror may have been promoted. So this never suggests `forget`, which deletes the base of the failback.
+MirrorStatus status_of_source(const RecordReader& records, InodeId directory, const MirrorPin& pin, int64_t now,
+                              const std::string& leader) {
   MirrorStatus status = status_at(records, directory, pin.confirmed, pin.since, now);
   status.peer = pin.mirror;
   status.report = pin.report;
+  const bool is_writable = !records.trees.find(directory)->mirror;
   if (pin.report.error.starts_with(kBothWritable)) {
-    if (!records.trees.find(directory)->mirror) status.trouble = status.path + ": " + pin.report.error;
+    if (is_writable) status.trouble = status.path + ": " + pin.report.error;
     return status;
   }
-  const std::string late = lag_words(status,
-                                     "check 'cairn mirror pull' at the other site, or end the mirror with "
-                                     "'cairn mirror forget'");
+  const bool took_over = is_writable && is_of_former_source(pin);
+  std::string remedy = "check that 'cairn mirror pull' runs at the other site";
+  if (took_over)
+    remedy =
+        "this directory has taken over. When that site is back, run 'cairn mirror failback' on the directory there";
+  const std::string late = lag_words(status, remedy);
   if (late.empty()) return status;
   status.trouble = fmt::format("the mirror {} of {}{}", pin.mirror, status.path, late);
   if (is_late(status) && !status.state.empty())
     status.trouble += fmt::format(". The snapshot {} keeps old data for it", status.state);
+  if (is_late(status) && is_writable && !took_over) {
+    status.trouble += ". If that site was promoted, stop the programs here, and run " +
+                      command_for(status, leader, "failback") + " with --from, as for 'pull'";
+  }
+  return status;
+}
+
+MirrorStatus with_damage(MirrorStatus status, const MirrorPin& pin, const std::string& leader) {
+  if (pin.damage.empty()) return status;
+  status.trouble += fmt::format(
+      "{}{} was promoted although {}. Check its files, restore damaged ones from the former source or a backup, and "
+      "then run {}",
+      status.trouble.empty() ? "" : ". Also, ", status.path, pin.damage, command_for(status, leader, "accept"));
   return status;
 }
 
 }  // namespace
 
-std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, ClusterId cluster, int64_t now) {
+std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, ClusterId cluster, int64_t now,
+                                               const std::string& leader) {
   std::vector<MirrorStatus> all;
   records.trees.each([&](InodeId directory, const TreeRecord& tree) {
-    if (tree.mirror) all.push_back(status_of_mirror(records, directory, *tree.mirror, now));
+    if (tree.mirror) all.push_back(status_of_mirror(records, directory, *tree.mirror, now, leader));
     for (const MirrorPin& pin : tree.pins)
-      all.push_back(status_of_source(records, directory, pin, now));
+      all.push_back(with_damage(status_of_source(records, directory, pin, now, leader), pin, leader));
   });
   for (MirrorStatus& status : all)
     status.name = mirror_name(cluster, status.directory);

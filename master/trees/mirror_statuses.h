@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "common/proto/messages.h"
@@ -10,7 +11,8 @@
 namespace cairn {
 
 // Both ends of all mirrors. Those with trouble come first, because a long list is cut. `now` is the leader's wall
-// clock.
-std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, ClusterId cluster, int64_t now);
+// clock, and `leader` its address, for the commands in warnings.
+std::vector<MirrorStatus> read_mirror_statuses(const RecordReader& records, ClusterId cluster, int64_t now,
+                                               const std::string& leader);
 
 }  // namespace cairn

@@ -50,9 +50,10 @@ Task<Result<std::vector<MirrorStatus>>> MirrorWatch::statuses() {
     return found;
   };
   if (!core_.machine().read(ReadMode::kMemoryOnly, any).value_or(true)) co_return std::vector<MirrorStatus>();
-  auto ask = [cluster = core_.cluster(), now = core_.world().clock().wall().ns](Machine& machine, ReadMode mode) {
-    return machine.read(mode, [cluster, now](const RecordReader& records) -> Result<std::vector<MirrorStatus>> {
-      return read_mirror_statuses(records, cluster, now);
+  auto ask = [cluster = core_.cluster(), now = core_.world().clock().wall().ns,
+              leader = core_.log().status().leader_address](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<std::vector<MirrorStatus>> {
+      return read_mirror_statuses(records, cluster, now, leader);
     });
   };
   Result<std::vector<MirrorStatus>> all = co_await core_.read(std::move(ask));

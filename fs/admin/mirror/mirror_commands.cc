@@ -18,6 +18,7 @@
 #include "fs/admin/run_on_loop.h"
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
+#include "fs/mirror/service/forget.h"
 #include "fs/mirror/service/serve.h"
 #include "fs/mirror/service/standby.h"
 #include "fs/mirror/site.h"
@@ -136,11 +137,12 @@ Result<std::string> split_snapshot_path(MirrorPlace& place) {
   if (place.masters.empty()) {
     snapshot = find_snapshot_path(place.path);
   } else if (path.parent_path().filename() != kSnapshotsName) {
-    return Error(ErrorCode::kInvalid, "it is not a snapshot: use DIRECTORY/.snapshots/NAME");
+    return Error(ErrorCode::kInvalid, "it is not a snapshot: name one in " + (path / kSnapshotsName).string());
   }
   if (!snapshot) return snapshot.error();
   if (!snapshot->below.empty())
-    return Error(ErrorCode::kInvalid, "it is only a part of a snapshot: use DIRECTORY/.snapshots/NAME");
+    return Error(ErrorCode::kInvalid,
+                 "it is only a part of a snapshot: use " + path_of_snapshot(snapshot->directory, snapshot->name));
   place.path = snapshot->directory;
   return snapshot->name;
 }
@@ -306,10 +308,15 @@ Result<mirror::Demotion> demote_source(const MirrorPlace& place, const std::stri
   return CommandLoop().on_site(options, Site::Role::kReceiver, [&](Site& site) { return mirror::demote(site, to); });
 }
 
-Result<void> forget_mirror(const MirrorPlace& place, const std::string& name) {
+Result<MirrorPin> forget_mirror(const MirrorPlace& place, const std::string& name, bool force) {
   const Result<SiteOptions> options = find_site(place);
   return CommandLoop().on_site(options, Site::Role::kReader,
-                               [&](Site& site) { return site.apply({.change = MirrorChange::kForget, .peer = name}); });
+                               [&](Site& site) { return mirror::forget(site, name, force); });
+}
+
+Result<void> accept_mirror_damage(const MirrorPlace& place) {
+  const Result<SiteOptions> options = find_site(place);
+  return CommandLoop().on_site(options, Site::Role::kReader, [](Site& site) { return mirror::accept_damage(site); });
 }
 
 Result<std::vector<MirrorStatus>> mirror_statuses(const MirrorPlace& place) {

@@ -47,7 +47,8 @@ Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& s
 Result<mirror::Promotion> promote_mirror(const MirrorPlace& place, bool force, uint64_t wait_ms,
                                          const std::function<void()>& waiting);
 Result<mirror::Demotion> demote_source(const MirrorPlace& place, const std::string& to);
-Result<void> forget_mirror(const MirrorPlace& place, const std::string& name);
+Result<MirrorPin> forget_mirror(const MirrorPlace& place, const std::string& name, bool force);
+Result<void> accept_mirror_damage(const MirrorPlace& place);
 // Without a path, all of the cluster's. Otherwise kNotFound if the directory is neither a mirror nor a source.
 Result<std::vector<MirrorStatus>> mirror_statuses(const MirrorPlace& place);
 

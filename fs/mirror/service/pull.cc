@@ -8,6 +8,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
+#include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
 #include "fs/mirror/stream/stream_reader.h"
@@ -53,18 +54,6 @@ Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
   check.cursor.clear();
   Result<void> done = co_await site.apply({.change = MirrorChange::kVerify, .check = std::move(check)});
   co_return done;
-}
-
-Error diverged(const Site& site, const MirrorState* common) {
-  const std::string problem = "the source does not have this mirror's newest state";
-  if (common == nullptr) {
-    return {ErrorCode::kConflict, fmt::format("{}, nor any other of its states. Check that it serves the right "
-                                              "directory. To copy everything again, run {}",
-                                              problem, site.revert_command(nullptr))};
-  }
-  return {ErrorCode::kConflict, fmt::format("{}. Their last common state is {}. To go back there, run {}. That keeps "
-                                            "the present content as a snapshot",
-                                            problem, common->name, site.revert_command(common))};
 }
 
 }  // namespace
@@ -216,7 +205,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
 // Only the administrator may give up a complete state. Half of a round has no value.
 Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusal) {
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  if (refusal.reason == Refusal::Reason::kNoBase) co_return give_up(diverged(site, info->with_id(refusal.common)));
+  if (refusal.reason == Refusal::Reason::kNoBase) co_return give_up(diverged(site, *info, refusal));
   if (refusal.reason != Refusal::Reason::kNoTarget || !mirror.round)
     co_return again_later({ErrorCode::kIo, "at the source: " + refusal.message});
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
@@ -228,7 +217,7 @@ Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* in
 Puller::Outcome Puller::note_lost_file(const Site& site, const std::string& path, const Error& error) {
   if (!to_resend_.add_lost_in_round(path))
     return again_later(
-        {error.code, reason_of(error) + ". To copy everything again, run " + site.revert_command(nullptr)});
+        {error.code, reason_of(error) + ". To fetch all lost data again, run " + site.command("resync")});
   return {.next = Next::kAgainNow,
           .result = Error(error.code, reason_of(error) + ", so the round begins again, and sends it in full")};
 }

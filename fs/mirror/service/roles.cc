@@ -1,5 +1,6 @@
 #include "fs/mirror/service/roles.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <map>
 #include <ranges>
@@ -23,6 +24,21 @@ Task<Result<SiteInfo>> take_by_force(Site& site) {
   if (!taken) co_return taken.error();
   Result<SiteInfo> info = co_await site.info();
   co_return info;
+}
+
+// After a failover, a writable directory is in use at one site, and outdated at the other.
+Task<Error> explain_writable(Site& site, Error error) {
+  const Result<SiteInfo> info = co_await site.info();
+  if (!info || info->pins.empty()) co_return error;
+  if (std::ranges::any_of(info->pins, is_of_former_source)) {
+    co_return Error(error.code,
+                    "it is not a mirror, because it was promoted. Leave it as it is. When the former source is back, "
+                    "run 'cairn mirror failback' on the directory there");
+  }
+  co_return Error(
+      error.code,
+      "it is not a mirror, but the source of one. If the other site has taken over, stop the programs here, and run " +
+          site.command("failback") + " with --from, as for 'pull'");
 }
 
 Task<Result<void>> remove_everything(Site& site) {
@@ -49,8 +65,9 @@ Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool 
             site.revert_command(&state));
   }
   return Error(ErrorCode::kInvalid,
-               fmt::format("it has no complete state, because its first round is unfinished. Nothing was changed. To "
-                           "give it up, run {}, and remove the directory",
+               fmt::format("it has no complete state, because its first round is unfinished. Nothing was changed. If "
+                           "the source is lost, copy the files that have arrived; some may be incomplete. To "
+                           "delete them all, run {}, and remove the directory",
                            site.revert_command(nullptr)));
 }
 
@@ -64,6 +81,17 @@ Error unconfirmed_final_state(const MirrorRecord& mirror) {
   return {ErrorCode::kTimeout,
           fmt::format("the source has not confirmed its final state{}. {}. If the source is lost, add --force", cause,
                       remedy)};
+}
+
+std::string damage_warning(const Site& site, const SiteInfo& info, const MirrorCheck& check) {
+  const std::string damage = known_damage(check);
+  if (damage.empty() && check.doubted_at <= check.verified_at) return {};
+  if (damage.empty())
+    return "it was not fully compared with its source since the metadata of one of them was repaired or recovered";
+  const std::string warning = damage +
+                              ", and the comparison stopped there. Check its files, and restore damaged ones from the "
+                              "former source or a backup";
+  return info.upgraded ? warning + ". Then end this warning with " + site.command("accept") : warning;
 }
 
 // A source can undo its demotion. So a final state counts only when the source confirms it during this call. Each
@@ -142,6 +170,10 @@ Task<Result<SiteInfo>> take(Site& site, bool create, Duration patience) {
   for (;;) {
     const Result<void> taken = co_await site.apply({.change = MirrorChange::kTake, .create = create});
     if (taken) break;
+    if (taken.failed_with(ErrorCode::kNotEmpty)) {
+      Error explained = co_await explain_writable(site, taken.error());
+      co_return explained;
+    }
     if (!taken.failed_with(ErrorCode::kBusy) || site.world().clock().now() >= deadline) co_return taken.error();
     const Result<void> slept = co_await site.sleep_for(1s);
     if (!slept) co_return slept.error();
@@ -182,8 +214,7 @@ Task<Result<std::string>> revert(Site& site, std::string snapshot) {
   if (!info) co_return info.error();
   if (!info->mirror)
     co_return Error(ErrorCode::kInvalid,
-                    "it is not a mirror: 'cairn mirror demote' makes it one, and 'cairn snapshot "
-                    "restore' rolls other directories back");
+                    "it is not a mirror. For a writable directory, see 'cairn snapshot restore --help'");
   const Result<MirrorState> state = snapshot.empty() ? MirrorState() : info->with_name(snapshot);
   if (state) info = co_await take_by_force(site);
   if (!state || !info) co_return state ? info.error() : state.error();
@@ -201,7 +232,7 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
   if (done) done = info ? check_can_be_promoted(site, *info, force) : info.error();
   if (!done) co_return done.error();
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  Promotion promotion{.handed_to = mirror.handed_to};
+  Promotion promotion{.handed_to = mirror.handed_to, .warning = damage_warning(site, *info, mirror.check)};
   if (const MirrorState* base = info->base()) {
     promotion.state = *base;
     promotion.age_ms = info->age_ms(*base);

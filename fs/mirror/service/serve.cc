@@ -5,6 +5,7 @@
 
 #include "common/base/error_words.h"
 #include "fs/mirror/send/tree_sender.h"
+#include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
 #include "fs/mirror/stream/stream_reader.h"
@@ -75,9 +76,13 @@ class RoundOffer {
     for (const StateId& state : request_.states) {
       if (lacks_base && info_.with_id(state) != nullptr) refusal.common = state;
     }
-    if (lacks_base) request_.report.error = "it has changes that the source lacks: see 'cairn mirror status' there";
+    if (lacks_base)
+      request_.report.error =
+          "this directory lacks its newest state, so it may have newer data: see 'cairn mirror status' there";
     Result<void> done;
-    if (refusal.common || info_.pin_of(request_.mirror) != nullptr) done = co_await pin({}, refusal.common);
+    const StateId common = refusal.common;
+    if (lacks_base) explain_divergence(info_, request_.mirror, refusal);
+    if (common || info_.pin_of(request_.mirror) != nullptr) done = co_await pin({}, common);
     if (done) done = co_await writer_.put(std::move(refusal));
     co_return done;
   }

@@ -63,7 +63,10 @@ Result<void> check_fits(const Site& site, const SiteInfo& info, const Begin& beg
                              older->name, site.revert_command(older)));
   }
   if (info.with_id(begin.base) != nullptr)
-    return Error(ErrorCode::kConflict, "it is not a mirror: 'cairn mirror demote' makes it one");
+    return Error(ErrorCode::kConflict,
+                 "it is not a mirror, and may be in use. To make it read-only so that streams can replace its content, "
+                 "stop its programs, and run " +
+                     site.command("demote"));
   return Error(ErrorCode::kConflict,
                fmt::format("the stream begins at {} from the cluster {}, which this directory does not have",
                            base_in_words(begin), begin.base.cluster));
@@ -79,6 +82,9 @@ Task<Result<std::string>> receive_round(Site& site, StreamReader& reader, Begin 
   const bool has_begun = done.has_value();
   if (done) done = co_await pass_round(reader, &receiver);
   co_await receiver.stop();
+  if (done.failed_with(ErrorCode::kConflict) && !has_begun && info->mirror && info->mirror->round)
+    co_return Error(done.code(), "another round is unfinished: complete it, or discard it with " +
+                                     site.revert_command(info->base()));
   if (!done && has_begun) {
     co_return Error(done.code(),
                     fmt::format("{}. The snapshots are unchanged, but the directory is between two states: "

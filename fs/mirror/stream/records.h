@@ -136,7 +136,7 @@ struct Refusal {
   enum class Reason : uint8_t { kFailure = 0, kNoBase = 1, kNoTarget = 2 };  // the source lacks that state
   Reason reason = Reason::kFailure;
   std::string message;
-  StateId common;  // kNoBase: the newest of Request::states that the source has
+  StateId common;  // kNoBase: the newest of Request::states that the source has; else see explain_divergence()
 };
 // Like Request, the only record of its stream. The answer is all Settings and Idle; only Idle, if the source has the
 // same ones or lacks the state; or a Refusal.

@@ -99,7 +99,7 @@ Task<Result<void>> CheckReceiver::store(Checked checked) {
   } else if (finding_) {
     check.damaged = shortened(finding_->path);
     check.resend = finding_->can_be_resent && check.damaged == finding_->path && check_.damaged != finding_->path;
-    const std::string remedy = check.resend ? "the next round sends it again" : "run " + site_.revert_command(nullptr);
+    const std::string remedy = check.resend ? "the next round sends it again" : "run " + site_.command("resync");
     check.difference = shortened(finding_->words + "; " + remedy);
   } else {
     check.cursor = std::move(checked.cursor);

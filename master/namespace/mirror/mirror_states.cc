@@ -40,9 +40,10 @@ std::string mirror_name(ClusterId cluster, InodeId directory) {
 Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch) {
   for (const MirrorPin& pin : tree.pins) {
     if (std::ranges::count(pin.epochs, epoch) == 0) continue;
-    return Error(ErrorCode::kBusy, fmt::format("the mirror {0} needs this snapshot. If that mirror has ended, run "
-                                               "'cairn mirror forget DIRECTORY {0}'",
-                                               pin.mirror));
+    return Error(
+        ErrorCode::kBusy,
+        "the mirror " + pin.mirror +
+            " needs this snapshot, for its next round or for a failback. To end a mirror for good, see mirror.md");
   }
   if (!tree.mirror) return {};
   if (tree.mirror->base == epoch)

@@ -72,7 +72,7 @@ TEST_F(MirrorLimits, ADirectoryWithSnapshotsStopsTheRoundThatRemovesIt) {
   const auto pull_back = [this] { return a_.wait_for(begin_pull(a_, b_, {.once = true})); };
   EXPECT_FALSE(pull_back());
   const std::string error = record_of(a_).report.error;
-  EXPECT_THAT(error, HasSubstr("has snapshots"));
+  EXPECT_THAT(error, testing::ContainsRegex("^below: .*has snapshots"));
   const InodeId named = must(a_.observe(find_path(a_.observer(), a_.top(), error.substr(0, error.find(':')))));
   must(change(a_, SnapshotOp{.name = "own", .remove = true}, named));
   must(pull_back());

@@ -210,7 +210,7 @@ TEST_F(Pull, KeepsOneSnapshotAtTheSourceUntilItIsForgotten) {
     must(pull_once());
   const SiteInfo info = must(a_.info());
   ASSERT_EQ(info.states.size(), 1U);
-  EXPECT_THAT(message_of(change(a_, SnapshotOp{.name = info.states[0].name, .remove = true})), HasSubstr("forget"));
+  EXPECT_THAT(message_of(change(a_, SnapshotOp{.name = info.states[0].name, .remove = true})), HasSubstr("needs this"));
   must(change(a_, MirrorOp{.change = MirrorChange::kForget, .peer = info.pins.at(0).mirror}));
   EXPECT_TRUE(must(a_.info()).states.empty());
 }

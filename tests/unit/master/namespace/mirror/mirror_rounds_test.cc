@@ -116,6 +116,15 @@ TEST_F(MirrorPhases, EachAllowsTheChangesOfItsColumn) {
   }
 }
 
+TEST_F(MirrorPhases, NewFieldsAreStoredOnlyWhenAllMastersKnowThem) {
+  enter(MirrorPhase::kWritable);
+  EXPECT_FALSE(info().pins.at(0).session);
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  ASSERT_TRUE(apply(op_for(kPin)));
+  leader.restart();
+  EXPECT_EQ(info().pins.at(0).session, receiver_);
+}
+
 TEST(MirrorRecords, Of050OpenAndKeepTheirBytes) {
   // clang-format off
   const std::string bytes = {

@@ -1,0 +1,58 @@
+#include "fs/mirror/service/divergence.h"
+
+#include <fmt/core.h>
+
+#include "common/base/quantity.h"
+
+namespace cairn::mirror {
+namespace {
+
+constexpr size_t kCauseBytesMax = 200;
+
+// Neither number is enough alone: a clock can go back, and a recovery can repeat epochs.
+bool is_later_state(const StateId& one, const StateId& other) {
+  return one.cluster == other.cluster && one.epoch > other.epoch && one.created > other.created;
+}
+
+}  // namespace
+
+void explain_divergence(const SiteInfo& source, const std::string& mirror, Refusal& refusal) {
+  const MirrorPin* pin = source.pin_of(mirror);
+  if (pin == nullptr) {
+    refusal.message = "The source does not know this mirror, or has forgotten it";
+    return;
+  }
+  const MirrorState* confirmed = source.with_epoch(pin->confirmed);
+  if (confirmed != nullptr && !refusal.common) refusal.common = confirmed->id;
+  if (pin->repaired_at != 0)
+    refusal.message = "The source's metadata was recovered or repaired at " + utc_text(pin->repaired_at);
+}
+
+// Unless the mirror is known to be the older side, the first advice keeps its data.
+Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal) {
+  const MirrorState* common = info.with_id(refusal.common);
+  const MirrorState base = info.base() != nullptr ? *info.base() : MirrorState();
+  std::string text = fmt::format("the source does not have this mirror's newest state ({})", base.name);
+  text += common != nullptr ? ". Their last common state is " + common->name : ", nor any other of its states";
+  const std::string follow = fmt::format("run {}, and pull again. That keeps the present content as a snapshot",
+                                         common != nullptr ? site.revert_command(common) : site.command("resync"));
+  if (common == nullptr && is_later_state(refusal.common, base.id))
+    return {
+        ErrorCode::kConflict,
+        text + ". The mirror has lost later states, as in a recovery of its metadata. To fetch only the differences, " +
+            follow};
+  if (!refusal.message.empty()) text += ". " + refusal.message.substr(0, kCauseBytesMax);
+  if (common == nullptr) text += ". Check that the source serves the right directory";
+  if (info.phase() == MirrorPhase::kDemoted) {
+    return {ErrorCode::kConflict,
+            fmt::format("{}. If the other site has taken over, {}. {} does both steps, with the same --from", text,
+                        follow, site.command("failback", common != nullptr ? "" : "--resync"))};
+  }
+  return {ErrorCode::kConflict,
+          fmt::format("{}. If the source has lost changes, as in a recovery from an old dump, this mirror has newer "
+                      "data. To keep it, stop the programs at the source, run {} here, and then run 'cairn mirror "
+                      "failback' on the directory there. If instead the source has all the data that you need, {}",
+                      text, site.command("promote", "--force"), follow)};
+}
+
+}  // namespace cairn::mirror

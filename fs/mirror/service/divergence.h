@@ -1,0 +1,17 @@
+// What both sites report when the source lacks the mirror's newest state. Either one may then have the only good copy.
+#pragma once
+
+#include <string>
+
+#include "fs/mirror/site.h"
+#include "fs/mirror/stream/records.h"
+
+namespace cairn::mirror {
+
+// At the source: adds what it knows about the cause. Without a common state, `common` becomes the state that the mirror
+// has last confirmed. A mirror of 0.5.0 does not find that state, and ignores the message.
+void explain_divergence(const SiteInfo& source, const std::string& mirror, Refusal& refusal);
+// At the mirror: kConflict, with advice.
+Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal);
+
+}  // namespace cairn::mirror
