@@ -29,6 +29,7 @@ bool allows(MirrorPhase phase, MirrorChange change) {
   switch (change) {
     case MirrorChange::kTake:
     case MirrorChange::kPin:
+    case MirrorChange::kKeepState:
     case MirrorChange::kForget:
     case MirrorChange::kAccept:
       return true;

@@ -234,7 +234,8 @@ Description describe(const MetaOp& op) {
 
 bool changes_snapshots(MirrorChange change) {
   using enum MirrorChange;
-  return change == kPromote || change == kPin || change == kForget || describe_one(MirrorOp{.change = change}).freezes;
+  return change == kPromote || change == kPin || change == kForget || change == kKeepState ||
+         describe_one(MirrorOp{.change = change}).freezes;
 }
 
 User* user_in(MetaOp& op) {

@@ -75,7 +75,7 @@ struct Description {
 Description describe(const MetaOp& op);
 // The member `user` of an operation that a command asks for; null for other operations.
 User* user_in(MetaOp& op);
-// Whether such a MirrorOp may take or delete snapshots.
+// Whether such a MirrorOp may take or delete snapshots, or must not overlap with their expiry.
 bool changes_snapshots(MirrorChange change);
 
 // All inodes that an operation changes.

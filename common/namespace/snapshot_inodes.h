@@ -17,6 +17,7 @@ inline constexpr std::string_view kSnapshotsName = ".snapshots";
 inline constexpr int kSnapshotFileBits = 46;
 inline constexpr int kLiveInodeBits = 36;  // the lowest of these are those of the live inode's number
 inline constexpr uint64_t kSnapshotSlots = 65'536;
+inline constexpr uint64_t kSnapshotReadMs = 600'000;  // a snapshot counts as being read for so long after its last use
 
 constexpr bool in_snapshot(InodeId inode) {
   return inode.value >> 62 == 1;

@@ -80,6 +80,12 @@ struct MirrorRound {
   revertTo @9 :UInt64;            # the epoch of `target`
 }
 
+struct MirrorKeep {
+  # The stored `--keep` of a directory. It outlasts changes of the role, but acts only in a mirror.
+
+  rules @0 :List(Trees.KeepRule);  # empty: keep all
+}
+
 struct MirrorRecord {
   # mirror_phase.h derives the phase from it.
 
@@ -141,6 +147,7 @@ enum MirrorChange {
   forget @13;                     # drops the pin of the mirror `peer`
   accept @14;                     # clears MirrorPin.damage. This and all later ones need apply level 12
   settings @15;                   # stores `settings`; needs the claim
+  keepState @16;                  # exempts the snapshot `name` from `--keep`; with `expires`: ends that
 }
 
 struct MirrorOp {
@@ -162,9 +169,10 @@ struct MirrorOp {
   check @13 :MirrorCheck;
   completes @14 :Bool;            # the comparison has reached the end
   expires @15 :Bool;              # `keep` applies to the new snapshot
-  keep @16 :List(Trees.KeepRule);
+  keep @16 :List(Trees.KeepRule);  # `finish` uses it only while the directory has no MirrorKeep
   expired @17 :List(UInt64);      # set by the leader: the epochs that `keep` does not keep
   settings @18 :List(DirectorySettings) $itemsMax("kCarriedAtOnceMax");  # replace those that the directories have
+  storesKeep @19 :Bool;           # with the change `report`: `keep` becomes the MirrorKeep
 }
 
 # ---------------------------------------------------------------- reads
@@ -177,6 +185,7 @@ struct MirrorState {
   epoch @2 :UInt64;
   top @3 :UInt64 $as("InodeId");  # the directory in the snapshot
   currentAt @4 :Int64;            # when the original was last known to be in this state, by this cluster's clock
+  arrivedAt @5 :Int64;            # 0: `--keep` does not apply to it
 }
 
 struct MirrorInfoRequest {
@@ -201,6 +210,7 @@ struct MirrorInfoReply {
   upgraded @8 :Bool;              # the masters apply the changes and store the fields that 0.6.0 has added
   settings @9 :List(DirectorySettings);  # the first page begins with the top, even if that has none
   nextSettings @10 :UInt64;       # `after` for their next page; 0: this is the last one
+  keep @11 :MirrorKeep $optional;  # null: none is stored
 }
 
 struct MirrorStatus {
@@ -220,4 +230,5 @@ struct MirrorStatus {
   trouble @11 :Data;              # its warning in `cairn status`; empty: none
   name @12 :Data;                 # of this end, as in the other end's `peer`
   phase @13 :Text;                # of the directory (mirror_phase.h); empty from masters of 0.5.0
+  keep @14 :MirrorKeep $optional;  # only if it `receives`; null: none is stored
 }

@@ -125,6 +125,13 @@ struct MountRestarts {
   program @4 :Text;               # that runs now, with its version
 }
 
+struct SnapshotRead {
+  # A snapshot that a client has recently read. It should not expire.
+
+  slot @0 :UInt16;                # snapshot_slot() of its inodes
+  idleMs @1 :UInt32;              # since the last use; 0 while one of its files is open
+}
+
 struct RenewSessionRequest {
   session @0 :UInt64 $as("SessionId");
   knownTerm @1 :UInt64;           # of the last answer
@@ -140,6 +147,7 @@ struct RenewSessionRequest {
   readsParts @11 :Bool;           # as in OpenSessionRequest
   writesBack @12 :Bool;           # a recall waits for data, which the chunkservers are taking: allow more time
   limitsRates @13 :Bool;          # as in OpenSessionRequest
+  snapshotReads @14 :List(SnapshotRead);  # the most recent ones first
 }
 
 struct RenewSessionReply {

@@ -1,4 +1,4 @@
-// cairn mirror pull|serve|status|promote|failback|demote|revert|forget (docs/mirror.md).
+// cairn mirror pull|serve|status|promote|failback|demote|keep|revert|forget (docs/mirror.md).
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -19,26 +19,24 @@
 namespace cairn {
 namespace {
 
-constexpr const char* kDefaultKeep = "5min,48h:1h,30d:1d";
-constexpr uint64_t kKeptSnapshotsMax = 20'000;  // a cluster without free snapshots cannot even promote a mirror
-
 struct MirrorArguments {
   MirrorPlace place;
-  PullCommand pull{.options = {.keep = *parse_keep_rules(kDefaultKeep)}};
+  PullCommand pull;
   mirror::FailbackOptions failback;
-  bool standby = false;
+  bool standby = false, release = false;
   std::string name;  // of a snapshot or a mirror
   uint64_t wait_ms = mirror::kDefaultMaxLagMs;
   bool force = false, empty = false, json = false, verbose = false;
 };
 
-// An estimate. `--keep all` has no rules, and counts as one year of rounds.
-uint64_t kept_snapshots(const mirror::PullOptions& options) {
-  constexpr uint64_t kYearMs = 365ULL * 24 * 3600 * 1000;
-  uint64_t count = options.keep.empty() ? kYearMs / options.every_ms : 0;
-  for (const KeepRule& rule : options.keep)
-    count += rule.for_ms / std::max(rule.every_ms, options.every_ms);
-  return count;
+void print_keep_change(const MirrorArguments& arguments, const mirror::KeepChange& change) {
+  const std::string start = "mirror pull " + arguments.place.path + ": --keep ";
+  if (!change.is_stored && arguments.pull.options.keep) complain(start + "is not stored until all masters run 0.6.0");
+  if (!change.before && change.expiring == 0) return;
+  complain(fmt::format("{}is now {}{}, which deletes {} of the received snapshots", start,
+                       keep_rules_text(change.rules),
+                       change.before ? " instead of " + keep_rules_text(change.before->rules) : "",
+                       change.expiring == 0 ? "none" : std::to_string(change.expiring)));
 }
 
 Result<int> run_pull(const MirrorArguments& arguments) {
@@ -46,12 +44,11 @@ Result<int> run_pull(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
   if (!command.link.empty() && !arguments.place.masters.empty())
     return complain("mirror pull: --link needs a directory on a mount, so leave out --master", kExitUsage);
-  if (!command.options.once && kept_snapshots(command.options) > kKeptSnapshotsMax) {
-    return complain(fmt::format("mirror pull: --keep would keep more than {} snapshots: give old ones a longer "
-                                "interval, as in {}",
-                                kKeptSnapshotsMax, kDefaultKeep),
-                    kExitUsage);
+  if (!command.options.once && command.options.keep) {
+    const Result<void> fits = mirror::check_kept_count(*command.options.keep, command.options.every_ms);
+    if (!fits) return complain("mirror pull: " + fits.error().context, kExitUsage);
   }
+  command.options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;
   command.received = [&](const std::string& snapshot, uint64_t bytes) {
@@ -138,6 +135,14 @@ Result<int> run_demote(const MirrorArguments& arguments) {
   return kExitOk;
 }
 
+Result<int> run_keep(const MirrorArguments& arguments) {
+  const std::string name = without_trailing_slashes(arguments.name).filename();
+  const Result<std::string> state = keep_mirror_state(arguments.place, name, arguments.release);
+  if (!state) return state.error();
+  if (!arguments.release) print_line("{}", path_of_snapshot(arguments.place.path, *state));
+  return kExitOk;
+}
+
 Result<int> run_revert(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
   if (arguments.empty != arguments.name.empty())
@@ -190,9 +195,9 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
       ->check(not_empty);
   add_typed_option(command, "--every", options.every_ms, parse_round_interval_ms, "DURATION",
                    "Time between states (default: 10s)");
-  add_typed_option(
-      command, "--keep", options.keep, parse_keep_rules, "RULES",
-      std::string("Received snapshots to keep, as in 'snapshot schedule' (default: ") + kDefaultKeep + ")");
+  add_typed_option(command, "--keep", options.keep, parse_keep_rules, "RULES",
+                   std::string("Received snapshots to keep, as in 'snapshot schedule'; is stored (at first: ") +
+                       mirror::kDefaultKeep + "; with --once: all)");
   add_typed_option(command, "--max-lag", options.max_lag_ms, parse_round_interval_ms, "DURATION",
                    "Both sites warn of a longer lag (default: 15min)");
   add_typed_option(command, "--rate", options.bytes_per_second, parse_mirror_rate, "SIZE",
@@ -341,6 +346,10 @@ void add_mirror_commands(CLI::App& app, Action& action) {
 
   add("demote", "Make a source read-only, so that its mirror can take over", run_demote)
       ->add_option("--to", arguments->name, "The mirror that takes over, if there are several");
+
+  CLI::App* keep = add("keep", "Keep a state despite --keep, as for a backup, and print its path", run_keep);
+  CLI::Option* state = keep->add_option("snapshot", arguments->name, "Its name or path (default: the newest state)");
+  keep->add_flag("--release", arguments->release, "Let it expire again")->needs(state->check(not_empty));
 
   CLI::App* revert =
       add("revert", "Bring a mirror back to one of its snapshots; its content stays as a snapshot", run_revert);

@@ -17,12 +17,13 @@ std::string role_words(const MirrorStatus& mirror) {
 
 void print_mirrors(const std::vector<MirrorStatus>& mirrors) {
   const auto or_dash = [](const std::string& text) { return text.empty() ? "-" : text; };
-  TextTable table({"DIRECTORY", "ROLE", "NAME", "PEER", "PULLED BY", "LAG", "STATE", "VERIFIED", "PHASE"});
+  TextTable table({"DIRECTORY", "ROLE", "NAME", "PEER", "PULLED BY", "LAG", "STATE", "VERIFIED", "PHASE", "KEEP"});
   for (const MirrorStatus& mirror : mirrors) {
     const std::string verified = mirror.verified_at == 0 ? "not yet" : local_time_text(mirror.verified_at);
     table.add({mirror.path, role_words(mirror), mirror.name, or_dash(mirror.peer), or_dash(mirror.report.host),
                in_colour(human_duration_ms(mirror.lag_ms), mirror.trouble.empty() ? Colour::kPlain : Colour::kWarning),
-               or_dash(mirror.state), mirror.receives ? verified : "-", or_dash(mirror.phase)});
+               or_dash(mirror.state), mirror.receives ? verified : "-", or_dash(mirror.phase),
+               mirror.keep ? keep_rules_text(mirror.keep->rules) : "-"});
   }
   table.print();
 }

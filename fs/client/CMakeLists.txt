@@ -13,6 +13,7 @@ cairn_library(client
     names.cc
     recall.cc
     session_loss.cc
+    snapshot_reads.cc
     takeover.cc
     view.cc
     ahead/fetched_pieces.cc

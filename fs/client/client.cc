@@ -50,6 +50,7 @@ Client::Client(World& world_in, ClientOptions options_in)
       names(inodes, options.cache_entries),
       view(inodes, names, leases, access_times, tasks),
       handles(memory),
+      snapshot_reads(world.clock(), options, master, handles),
       files(world, master, leases, inodes, view, for_writers, for_readers, tasks),
       charges(world, master, leases, gate, escrow, inodes, names, view, files),
       small_files(
@@ -172,6 +173,7 @@ void Client::connect_parts() {
   });
   master.set_writes_back(
       [this] { return recalls.writes_back(servers.writes().arrived_bytes(), servers.waits_for_busy_server()); });
+  master.set_snapshot_reads([this] { return snapshot_reads.report(); });
   master.set_own_changes(&journal);
   journal.on_refused([this](const MetaOp& op, const std::vector<InodeId>& touched) { change_refused(op, touched); });
   leases.set_busy([this](const Inode& inode) { return idle_leases.is_busy(inode); });

@@ -29,6 +29,7 @@
 #include "fs/client/ops/ops.h"
 #include "fs/client/recall.h"
 #include "fs/client/session_loss.h"
+#include "fs/client/snapshot_reads.h"
 #include "fs/client/state/effects.h"
 #include "fs/client/takeover.h"
 #include "fs/client/trees/charges.h"
@@ -232,6 +233,7 @@ class Client final : public FileSystem {
   Names names;
   View view;
   Handles handles;
+  SnapshotReads snapshot_reads;
   LocalFiles files;
   Charges charges;
   SmallFilePrefetcher small_files;

@@ -56,6 +56,7 @@ struct ClientOptions {
   uint64_t cache_entries = 500'000;                     // maximum each of names, attributes, leases and kernel inodes
   uint32_t threads = 4;  // that move file data; as many lanes go to each chunkserver, up to 8
   uint64_t clone_min_bytes = kMiB;                      // copy_range() copies less than this by reading and writing
+  bool reports_snapshot_reads = true;                   // the snapshots that it reads do not expire meanwhile
   uint32_t reclaim_page = 32'768;                       // open files or leases in one message to a new leader
   DiskCacheOptions disk_cache;
   // Keeps the mount's state for its next process; null: nothing is kept. If it has the state of a previous process,

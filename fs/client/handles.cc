@@ -4,6 +4,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/client/write/file_writer.h"
 
 namespace cairn {
@@ -27,7 +28,13 @@ Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags) {
   Handle handle{.inode = inode, .flags = flags, .id = id};
   if (flags.write) handle.errors_seen = inode.writer()->error_count();
   keep(handles_.emplace(id, std::move(handle)).first->second);
+  if (in_snapshot(inode.id())) in_snapshots_.emplace(id, inode.id());
   return id;
+}
+
+void Handles::remove(Id id) {
+  handles_.erase(id);
+  in_snapshots_.erase(id);
 }
 
 Handles::Handle* Handles::find(Id id) {
@@ -137,6 +144,7 @@ void Handles::restore(Inode& inode, const KeptHandle& kept, Record record) {
                 .record = std::move(record)};
   if (kept.error != 0) handle.earlier_error = error_code_from_wire(static_cast<uint16_t>(kept.error));
   handles_.emplace(kept.handle, std::move(handle));
+  if (in_snapshot(inode.id())) in_snapshots_.emplace(kept.handle, inode.id());
   next_ = std::max(next_, kept.handle + 1);
 }
 

@@ -33,7 +33,8 @@ class Handles {
 
   Id add(Inode& inode, OpenFlagsFs flags);
   Handle* find(Id id);  // null if it does not exist; may be removed during any co_await
-  void remove(Id id) { handles_.erase(id); }
+  void remove(Id id);
+  const std::unordered_map<Id, InodeId>& in_snapshots() const { return in_snapshots_; }
 
   // The error that this handle must still return, which then counts as returned.
   Result<void> unseen_error(Handle& handle);
@@ -65,6 +66,7 @@ class Handles {
 
   StateMemory& memory_;
   std::unordered_map<Id, Handle> handles_;
+  std::unordered_map<Id, InodeId> in_snapshots_;  // the handles of files in snapshots
   Id next_ = 1;
 };
 

@@ -28,6 +28,7 @@ cairn_library(mirror
     service/failback.cc
     service/files_to_resend.cc
     service/forget.cc
+    service/history.cc
     service/own_changes.cc
     service/pull.cc
     service/roles.cc

@@ -79,6 +79,7 @@ Task<Result<std::unique_ptr<Site>>> Site::open(World& world, SiteOptions options
   client.mountpoint =
       role == Role::kReader ? "send" : fmt::format("{}{:012x}", kReceiverPrefix, world.random().next_u64() >> 16);
   client.names_local = role == Role::kReceiver;
+  if (role == Role::kReceiver) client.reports_snapshot_reads = false;  // the masters keep the states that it needs
   client.cache_entries = kCachedEntries;
   client.write_buffer_bytes = client.read_ahead_bytes = kBufferBytes;
   client.clone_min_bytes = 1;

@@ -75,6 +75,7 @@ std::string settings_words(const SetTreeOp& op) {
 
 // Empty for the changes of each round.
 std::string mirror_words(const MirrorOp& op) {
+  if (op.stores_keep) return "set --keep of the mirror";
   if (op.change == MirrorChange::kHandOver) return "demoted";
   if (op.change == MirrorChange::kRevert) return "began to revert the mirror";
   if (op.change == MirrorChange::kPromote) return op.force ? "forced the promotion of" : "promoted the mirror";

@@ -145,6 +145,7 @@ Task<Result<RenewSessionReply>> MetaService::renew_session(RenewSessionRequest r
   if (client) able = co_await keep_visible(client, request);
   if (!able) co_return able.error();
   const SessionId session = request.session;
+  trees_.readers().hear(request.snapshot_reads, core_.world().clock().now());
   Result<RenewSessionReply> reply = co_await sessions_.renew(std::move(request));
   if (reply && client) tell_who(*client, *reply);
   if (reply) reply->has_rate_limits = has_rate_limits(core_.machine(), *rpc.connection);

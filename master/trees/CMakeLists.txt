@@ -5,6 +5,7 @@ cairn_library(master_trees
     clone_limits.cc
     cold_savings.cc
     freezer.cc
+    mirror_expiry.cc
     mirror_statuses.cc
     mirror_watch.cc
     orders.cc
@@ -12,6 +13,7 @@ cairn_library(master_trees
     retention.cc
     schedules.cc
     snapshot_gate.cc
+    snapshot_readers.cc
     tending.cc
     tree_warnings.cc
     trees.cc

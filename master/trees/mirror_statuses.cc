@@ -97,6 +97,7 @@ MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, co
                               const std::string& leader) {
   MirrorStatus status = status_at(records, directory, mirror.base, mirror.since, now);
   status.receives = true;
+  status.keep = records.trees.find(directory)->keep;
   status.peer = mirror.source.empty() && mirror.round ? mirror.round->source : mirror.source;
   status.report = mirror.report;
   status.in_round = mirror.round.has_value();

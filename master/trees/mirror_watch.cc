@@ -1,46 +1,12 @@
 #include "master/trees/mirror_watch.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "common/base/printable.h"
 #include "master/namespace/mirror/mirror_states.h"
-#include "master/namespace/trees/tree_settings.h"
 #include "master/trees/mirror_statuses.h"
-#include "master/trees/retention.h"
 
 namespace cairn {
-
-namespace {
-constexpr size_t kExpiredAtOnce = 1000;
-}  // namespace
-
-// By the times of arrival, so the source cannot make old states expire.
-Result<void> MirrorWatch::find_expired(MirrorOp& op) const {
-  const auto is_sound = [](const KeepRule& rule) {
-    return rule.every_ms > 0 && std::max(rule.every_ms, rule.for_ms) <= kTreeTimeMaxMs;
-  };
-  if (op.keep.size() > kKeepRulesMax || !std::ranges::all_of(op.keep, is_sound))
-    return Error(ErrorCode::kInvalid, "the rules of --keep are too many, or have an invalid time");
-  op.expired.clear();
-  return core_.machine().read(ReadMode::kMemoryOnly, [&](const RecordReader& records) -> Result<void> {
-    const TreeRecord tree = tree_of(records, op.directory);
-    std::vector<uint64_t> epochs;
-    std::vector<int64_t> created;
-    for (const uint64_t epoch : tree.epochs) {
-      const SnapshotRecord* snapshot = snapshot_with_epoch(records, tree, epoch);
-      if (snapshot == nullptr || snapshot->life != SnapshotLife::kExpiring) continue;
-      epochs.push_back(epoch);
-      created.push_back(snapshot->created);
-    }
-    const int64_t now = core_.world().clock().wall().ns;
-    created.push_back(now);  // the snapshot that the operation takes
-    for (const size_t position : expired_snapshots(created, op.keep, now)) {
-      if (op.expired.size() < kExpiredAtOnce) op.expired.push_back(epochs[position]);
-    }
-    return {};
-  });
-}
 
 Task<Result<std::vector<MirrorStatus>>> MirrorWatch::statuses() {
   const auto any = [](const RecordReader& records) -> Result<bool> {

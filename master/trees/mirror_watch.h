@@ -1,5 +1,5 @@
-// MirrorWatch is what the leader does for mirrors: it finds expired states, and reports the lag. The leader measures
-// the lag by its own clock, so it also notices a service that has died.
+// MirrorWatch reports the lag of mirrors. The leader measures it by its own clock, so it also notices a service that
+// has died.
 //
 // Loop thread only.
 #pragma once
@@ -17,8 +17,6 @@ class MirrorWatch {
   MirrorWatch(const MirrorWatch&) = delete;
   MirrorWatch& operator=(const MirrorWatch&) = delete;
 
-  // Sets MirrorOp::expired. kInvalid if a rule of MirrorOp::keep is.
-  Result<void> find_expired(MirrorOp& op) const;
   Task<Result<std::vector<MirrorStatus>>> statuses();
   Task<void> update_metrics();
 

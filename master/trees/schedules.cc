@@ -1,13 +1,16 @@
 #include "master/trees/schedules.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "common/base/error_from_text.h"
 #include "common/base/error_words.h"
 #include "common/base/log.h"
+#include "common/namespace/keep_rules.h"
 #include "common/namespace/snapshot_inodes.h"
 #include "master/namespace/mirror/mirror_states.h"
+#include "master/namespace/trees/tree_settings.h"
 #include "master/trees/retention.h"
 
 namespace cairn {
@@ -35,23 +38,36 @@ std::vector<Schedules::Due> Schedules::find_due(const RecordReader& records) con
     auto failure = failures_.find(directory);
     const bool pauses = failure != failures_.end() && core_.world().clock().now() < failure->second.retry_at;
     Due due{.directory = directory};
-    due.snapshot = !pauses && now >= next_due(tree.schedule, tree.scheduled) && snapshots++ < kScheduledAtOnce;
-    std::vector<int64_t> created;
-    std::vector<const SnapshotRecord*> scheduled;
-    for (uint64_t epoch : tree.epochs) {
-      const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
-      if (!snapshot || !snapshot->scheduled) continue;
-      if (snapshot->by_admin && !tree.schedule.by_admin) continue;  // an owner's rules must not delete it
-      created.push_back(snapshot->created);
-      scheduled.push_back(snapshot);
-    }
-    for (size_t i : expired_snapshots(created, tree.schedule.keep, now)) {
-      const bool needed = scheduled[i]->unfilled != 0 || !check_not_pinned(tree, scheduled[i]->epoch);
-      if (!needed && expired++ < kScheduledAtOnce) due.expired.push_back(scheduled[i]->epoch);
+    due.snapshot = !pauses && is_snapshot_due(tree.schedule, tree.scheduled, now) && snapshots++ < kScheduledAtOnce;
+    for (const uint64_t epoch : expired_in(records, tree)) {
+      if (expired++ < kScheduledAtOnce) due.expired.push_back(epoch);
     }
     if (due.snapshot || !due.expired.empty()) all.push_back(std::move(due));
   });
   return all;
+}
+
+// Ascending. While no snapshot is taken, the others age by at most one period.
+std::vector<uint64_t> Schedules::expired_in(const RecordReader& records, const TreeRecord& tree) const {
+  std::vector<int64_t> created;
+  std::vector<const SnapshotRecord*> scheduled;
+  for (const uint64_t epoch : tree.epochs) {
+    const SnapshotRecord* snapshot = records.snapshots.find(epoch % kSnapshotSlots);
+    if (!snapshot || !snapshot->scheduled) continue;
+    if (snapshot->by_admin && !tree.schedule.by_admin) continue;  // an owner's rules must not delete it
+    created.push_back(snapshot->created);
+    scheduled.push_back(snapshot);
+  }
+  if (created.empty()) return {};
+  Clock& clock = core_.world().clock();
+  const auto age_ms = static_cast<uint64_t>(std::max<int64_t>(clock.wall().ns - created.back(), 0) / 1'000'000);
+  std::vector<uint64_t> expired;
+  for (const size_t i : expired_snapshots(created, tree.schedule.keep, std::min(age_ms, tree.schedule.every_ms))) {
+    const SnapshotRecord& snapshot = *scheduled[i];
+    if (snapshot.unfilled == 0 && check_not_pinned(tree, snapshot.epoch)) expired.push_back(snapshot.epoch);
+  }
+  readers_.spare(expired, tree.schedule.keep, clock.now());
+  return expired;
 }
 
 Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories, Duration limit) {
@@ -67,16 +83,25 @@ Task<Result<MutationReply>> Schedules::make(std::vector<InodeId> directories, Du
 // What is not deleted now is due again with the next call of start_due().
 Task<Result<void>> Schedules::thin(std::vector<Due> group, Duration limit) {
   std::vector<InodeId> directories;
-  DeleteSnapshots command;
   for (const Due& due : group) {
     if (!due.expired.empty()) directories.push_back(due.directory);
-    command.epochs.insert(command.epochs.end(), due.expired.begin(), due.expired.end());
   }
   if (directories.empty()) co_return Result<void>();
   SnapshotGate::Pass pass;
   const Result<void> entered =
       co_await gate_.enter(pass, std::move(directories), std::nullopt, core_.world().clock().now() + limit);
-  if (entered) (void)co_await core_.propose(std::move(command), true);
+  if (!entered) co_return entered;
+  // Only now has a new leader heard of all readers.
+  const auto find_again = [&](const RecordReader& records) -> Result<DeleteSnapshots> {
+    DeleteSnapshots still;
+    for (const Due& due : group) {
+      const std::vector<uint64_t> expired = expired_in(records, tree_of(records, due.directory));
+      std::ranges::set_intersection(due.expired, expired, std::back_inserter(still.epochs));
+    }
+    return still;
+  };
+  DeleteSnapshots command = *core_.machine().read(ReadMode::kMemoryOnly, find_again);
+  if (!command.epochs.empty()) (void)co_await core_.propose(std::move(command), true);
   co_return entered;
 }
 

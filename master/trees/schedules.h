@@ -13,13 +13,14 @@
 
 #include "common/runtime/task_group.h"
 #include "master/trees/snapshot_gate.h"
+#include "master/trees/snapshot_readers.h"
 
 namespace cairn {
 
 class Schedules {
  public:
-  Schedules(MasterCore& core, SnapshotGate& gate)
-      : core_(core), gate_(gate), tasks_(core.world().executor(), core.world().clock()) {}
+  Schedules(MasterCore& core, SnapshotGate& gate, SnapshotReaders& readers)
+      : core_(core), gate_(gate), readers_(readers), tasks_(core.world().executor(), core.world().clock()) {}
 
   // Starts the work that is due now. Call it every second.
   void start_due();
@@ -40,6 +41,7 @@ class Schedules {
     bool snapshot = false;
     std::vector<uint64_t> expired = {};  // epochs
   };
+  std::vector<uint64_t> expired_in(const RecordReader& records, const TreeRecord& tree) const;
   std::vector<Due> find_due(const RecordReader& records) const;
   void start(std::vector<Due> group);
   Task<void> note_if_resting(InodeId directory);
@@ -51,6 +53,7 @@ class Schedules {
 
   MasterCore& core_;
   SnapshotGate& gate_;
+  SnapshotReaders& readers_;
   std::map<InodeId, Failure> failures_;
   std::set<InodeId> running_;  // the directories of all groups
   // Directories in mirrors. They are always due, and would otherwise take the turns of all others.

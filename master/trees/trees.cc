@@ -32,7 +32,7 @@ Trees::Trees(MasterCore& core, Sessions::Kept& kept, Sessions& sessions, Chunks&
       orders_(core),
       freezer_(core, kept, sessions, chunks, orders_),
       gate_(core, sessions, kept.recalls, freezer_),
-      schedules_(core, gate_),
+      schedules_(core, gate_, readers_),
       clones_(core, sessions, kept.recalls),
       tending_(core, kept, sessions, chunks),
       work_(core.world().executor()),
@@ -43,6 +43,7 @@ void Trees::start() {
   tasks_.spawn(tend());
   tasks_.spawn(fill_clones());
   tasks_.spawn(keep_schedules());
+  tasks_.spawn(thin_mirrors());
 }
 
 // ---------------------------------------------------------------- operations of sessions
@@ -172,15 +173,16 @@ Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass,
   const CounterRecord counters = core_.machine().counters();
   // Masters of 0.5.0 cannot decode such an entry.
   if (op.change > MirrorChange::kForget && !counters.needs_level_12) co_return missing_ability(Ability::kMirrorFields);
+  if (Result<void> sound = MirrorExpiry::check_rules(op); !sound) co_return sound;
   if (!op.user.admin || !changes_snapshots(op.change)) co_return Result<void>();
   if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
-  Result<void> done = mirrors_.find_expired(op);
   std::vector<InodeId> directories{op.directory};
   std::optional<TreeScope> freeze;
   if (describe(op).freezes) freeze = TreeScope::below(directories);
-  if (done) done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
+  Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
   if (done && freeze && op.change != MirrorChange::kRevert) done = co_await freezer_.check_all_recovered(*freeze);
   op.sessions_below = pass.sessions_below();
+  expiry_.find_expired(op);
   co_return done;
 }
 
@@ -280,11 +282,19 @@ Task<void> Trees::fill_clones() {
   }
 }
 
+Task<void> Trees::thin_mirrors() {
+  for (;;) {
+    (void)co_await tasks_.sleep_for(kTreesIdle);
+    co_await expiry_.delete_expired();
+  }
+}
+
 // Wakes just after each full second.
 Task<void> Trees::keep_schedules() {
   for (;;) {
     const std::chrono::nanoseconds wall(core_.world().clock().wall().ns);
     (void)co_await tasks_.sleep_for(kTreesIdle - wall % kTreesIdle + kStepPause);
+    readers_.forget_idle(core_.world().clock().now());
     schedules_.start_due();
     co_await mirrors_.update_metrics();
   }

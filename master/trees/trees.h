@@ -12,6 +12,7 @@
 #include "common/runtime/task_group.h"
 #include "master/trees/clone_filler.h"
 #include "master/trees/cold_savings.h"
+#include "master/trees/mirror_expiry.h"
 #include "master/trees/mirror_watch.h"
 #include "master/trees/schedules.h"
 #include "master/trees/tending.h"
@@ -28,6 +29,7 @@ class Trees {
   CloneFiller& clones() { return clones_; }
   ColdSavings& savings() { return savings_; }
   MirrorWatch& mirrors() { return mirrors_; }
+  SnapshotReaders& readers() { return readers_; }
 
   // ---- operations of sessions
   // For all operations, before they are described. Decides whether a change of quotas freezes the mounts. Keep the
@@ -55,6 +57,7 @@ class Trees {
   Task<void> tend();
   Task<void> fill_clones();
   Task<void> keep_schedules();
+  Task<void> thin_mirrors();
   // Waits for `time`, or until an operation may have left work.
   Task<void> rest(Duration time);
 
@@ -63,6 +66,8 @@ class Trees {
   Orders orders_;
   Freezer freezer_;
   SnapshotGate gate_;
+  SnapshotReaders readers_;
+  MirrorExpiry expiry_{core_, chunks_, gate_, readers_};
   Schedules schedules_;
   CloneFiller clones_;
   Tending tending_;

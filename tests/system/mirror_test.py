@@ -225,6 +225,22 @@ def a_mirror_inside_its_source_is_refused(cluster):
     refused("source is lost", "mirror", "promote", f"{mount}/copy", "--wait", "1s")
 
 
+def keep_is_stored_and_a_change_is_reported(cluster):
+    mount, = start(cluster)
+    source, mirror = make_directory(f"{mount}/db"), f"{mount}/copy"
+    pull_once(mirror, source)
+    assert status_of(mirror)["keep"] is None
+    state = cairn("mirror", "keep", mirror).strip()
+    pull_once(mirror, source, "--keep", "365d:1d")
+    pull_once(mirror, source)
+    assert status_of(mirror)["keep"] == [{"for_ms": 365 * 86_400_000, "every_ms": 86_400_000}]
+    refused("which deletes", "mirror", "pull", mirror, "--from", "false", "--once", "--keep", "1s")
+    assert "1s:1s" in attempt("mirror", "status", mirror).stdout
+    refused("cairn mirror keep", "snapshot", "create", mirror, "backup")
+    assert os.path.isdir(state)
+    cairn("mirror", "keep", mirror, state, "--release")
+
+
 def diff_finds_data_with_a_restored_time(cluster):
     mount, = start(cluster)
     db = make_directory(f"{mount}/db")
@@ -249,4 +265,4 @@ if __name__ == "__main__":
     main([the_manual_leads_to_a_failover_and_back, two_services_follow_the_commands_for_an_emergency, the_single_steps_of_a_failback_work,
           streams_keep_everything_and_damaged_ones_change_no_snapshot, streams_of_version_1_are_read,
           coded_files_are_mirrored_and_both_sites_notice_a_stall, the_trees_are_compared_after_a_recovery,
-          a_mirror_inside_its_source_is_refused, diff_finds_data_with_a_restored_time])
+          a_mirror_inside_its_source_is_refused, keep_is_stored_and_a_change_is_reported, diff_finds_data_with_a_restored_time])

@@ -1,6 +1,7 @@
 #include "fs/admin/json/mirror_json.h"
 
 #include "common/base/quantity.h"
+#include "fs/admin/json/trees_json.h"
 
 namespace cairn {
 
@@ -17,6 +18,7 @@ boost::json::array mirrors_json(const std::vector<MirrorStatus>& mirrors) {
                             {"state", or_null(mirror.state)},
                             {"lag_ms", mirror.lag_ms},
                             {"max_lag_ms", mirror.report.max_lag_ms},
+                            {"keep", mirror.keep ? keep_rules_json(mirror.keep->rules) : boost::json::value()},
                             {"pace_ms", mirror.report.pace_ms},
                             {"host", or_null(mirror.report.host)},
                             {"in_round", mirror.in_round},

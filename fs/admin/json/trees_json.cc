@@ -43,12 +43,16 @@ boost::json::object accounts_json(const std::vector<AccountInfo>& accounts) {
   return {{"accounts", std::move(all)}};
 }
 
+boost::json::value keep_rules_json(const std::vector<KeepRule>& rules) {
+  boost::json::array keep;
+  for (const KeepRule& rule : rules)
+    keep.push_back(boost::json::object{{"for_ms", rule.for_ms}, {"every_ms", rule.every_ms}});
+  return keep;
+}
+
 boost::json::value schedule_json(const Schedule& schedule) {
   if (schedule.every_ms == 0) return nullptr;
-  boost::json::array keep;
-  for (const KeepRule& rule : schedule.keep)
-    keep.push_back(boost::json::object{{"for_ms", rule.for_ms}, {"every_ms", rule.every_ms}});
-  return boost::json::object{{"every_ms", schedule.every_ms}, {"keep", std::move(keep)}};
+  return boost::json::object{{"every_ms", schedule.every_ms}, {"keep", keep_rules_json(schedule.keep)}};
 }
 
 boost::json::object snapshots_json(const std::string& directory, const TreeInfoReply& info) {

@@ -12,6 +12,7 @@ namespace cairn {
 
 boost::json::object account_json(const AccountInfo& info);
 boost::json::object accounts_json(const std::vector<AccountInfo>& accounts);
+boost::json::value keep_rules_json(const std::vector<KeepRule>& rules);
 boost::json::value schedule_json(const Schedule& schedule);
 boost::json::object snapshots_json(const std::string& directory, const TreeInfoReply& info);
 boost::json::object trash_json(const TrashSelection& selection);

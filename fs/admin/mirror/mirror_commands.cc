@@ -282,11 +282,18 @@ Result<std::string> fail_back_mirror(const MirrorPlace& place, PullCommand comma
 
 // Its output must not block, or a mirror that has stopped reading would keep this process forever.
 Result<void> serve_mirror(const MirrorPlace& place) {
-  const Result<SiteOptions> options = find_site(place);
+  Result<SiteOptions> options = find_site(place);
+  if (options) options->client.reports_snapshot_reads = false;  // it pins the states that it needs
   CommandLoop loop;
   (void)::fcntl(STDOUT_FILENO, F_SETFL, ::fcntl(STDOUT_FILENO, F_GETFL) | O_NONBLOCK);
   DescriptorPipe pipe = loop.standard_pipe(kMirrorSilenceMax);
   return run_task(loop.world(), serve_or_refuse(&loop, loop.secured(options), place.path, &pipe));
+}
+
+Result<std::string> keep_mirror_state(const MirrorPlace& place, const std::string& snapshot, bool release) {
+  const Result<SiteOptions> options = find_site(place);
+  return CommandLoop().on_site(options, Site::Role::kReader,
+                               [&](Site& site) { return mirror::keep_state(site, snapshot, release); });
 }
 
 Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& snapshot) {

@@ -43,6 +43,7 @@ Result<std::string> fail_back_mirror(const MirrorPlace& place, PullCommand comma
 
 Result<void> check_stream(const std::function<void(const mirror::Begin&, uint64_t bytes)>& checked);
 Result<void> serve_mirror(const MirrorPlace& place);
+Result<std::string> keep_mirror_state(const MirrorPlace& place, const std::string& snapshot, bool release);
 Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& snapshot);
 Result<mirror::Promotion> promote_mirror(const MirrorPlace& place, bool force, uint64_t wait_ms,
                                          const std::function<void()>& waiting);

@@ -32,10 +32,7 @@ MasterLink::MasterLink(World& world, ClientOptions options)
       requests_(world.metrics().counter("cairn_client_master_requests_total",
                                         "requests to masters, except session renewals")),
       tasks_(world.executor(), world.clock()) {
-  masters_.on_found([this] {
-    renew_now_ = true;
-    renewal_.notify_all();
-  });
+  masters_.on_found([this] { renew_soon(); });
   if (!options_.memory) options_.memory = std::make_shared<StateMemory>();
   masters_.before_sending([this] { memory().commit(); });
   restore();
@@ -190,8 +187,7 @@ Task<Result<void>> MasterLink::wait_valid(TimePoint deadline) {
     if (refusal) co_return Error(ErrorCode::kIo, refusal->message());
     if (!wanted_valid_) {
       wanted_valid_ = true;
-      renew_now_ = true;
-      renewal_.notify_all();
+      renew_soon();
     }
     (void)co_await valid_.wait_until(world_.clock(), deadline);
   }
@@ -355,6 +351,11 @@ Task<void> MasterLink::replace_session() {
   valid_.notify_all();
 }
 
+void MasterLink::renew_soon() {
+  renew_now_ = true;
+  renewal_.notify_all();
+}
+
 Task<void> MasterLink::renew_forever() {
   while (!tasks_.stop_requested()) {
     TimePoint next =
@@ -373,6 +374,7 @@ Task<Result<RenewSessionReply>> MasterLink::renew(RenewSessionRequest request) {
   TimePoint deadline = world_.clock().now() + std::max<Duration>(session_time_, kMasterAttempt);
   for (;;) {
     request.session = session_;
+    if (snapshot_reads_) request.snapshot_reads = snapshot_reads_();
     auto reply = co_await masters_.ask_once(request, deadline);
     if (reply && request.session == session_) co_return reply;
     Error error = reply ? Error(ErrorCode::kSessionEnded) : reply.error();

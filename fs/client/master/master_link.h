@@ -172,6 +172,9 @@ class MasterLink final : public ChunkMaster {
   }
   // `source` is asked once per renewal (RenewSessionRequest::writes_back).
   void set_writes_back(std::function<bool()> source) { writes_back_ = std::move(source); }
+  void set_snapshot_reads(std::function<std::vector<SnapshotRead>()> source) { snapshot_reads_ = std::move(source); }
+  // The next renewal does not wait for its period.
+  void renew_soon();
   // `callback` runs when the masters have ended the session, and everything under it is lost. A new session is open by
   // then, but no request uses it until the callback has completed.
   void on_session_lost(std::function<Task<void>()> callback) { session_lost_ = std::move(callback); }
@@ -262,6 +265,7 @@ class MasterLink final : public ChunkMaster {
   std::function<std::vector<HeldLease>()> leases_;
   std::function<void(uint64_t)> leases_told_;
   std::function<bool()> writes_back_;
+  std::function<std::vector<SnapshotRead>()> snapshot_reads_;
   std::function<Task<bool>()> before_resuming_;
   std::function<Task<void>()> session_lost_;
   std::weak_ptr<ActivitySource> activity_;

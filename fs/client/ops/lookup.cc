@@ -37,6 +37,7 @@ Task<void> release_later(Client& client, HandleId handle, Inode& inode) {
 
 Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   if (name.size() > kMaxNameBytes) co_return Error(ErrorCode::kNameTooLong);  // also if the cache has all names
+  client.snapshot_reads.note(parent);
   if (client.tree_ahead.expects(parent)) co_await client.tree_ahead.enter(parent, TreeAhead::Visit::kLookup);
   std::optional<InodeId> there = known_name(client, parent, name);
   const Inode* directory = client.inodes.find(parent);

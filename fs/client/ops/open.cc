@@ -71,6 +71,7 @@ Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs 
 Task<Result<FileSystem::Opened>> open(Client& client, InodeId id, OpenFlagsFs flags, RequestId request) {
   const bool changes = flags.write || flags.truncate;
   if (changes && (client.options.read_only || in_snapshot(id))) co_return Error(ErrorCode::kReadOnly);
+  client.snapshot_reads.note(id);
   Inode& inode = client.inodes.get(id);
   Using use(inode);
   if (!flags.write) co_await client.small_files.wait_for(id);

@@ -34,6 +34,7 @@ std::optional<FileSystem::Listing> known_listing(Client& client, InodeId id, uin
 
 Task<Result<FileSystem::Listing>> read_directory(Client& client, InodeId directory, uint64_t cookie, uint32_t count_max,
                                                  bool plus) {
+  client.snapshot_reads.note(directory);
   if (client.tree_ahead.expects(directory)) co_await client.tree_ahead.enter(directory, TreeAhead::Visit::kListing);
   std::optional<FileSystem::Listing> known = known_listing(client, directory, cookie, count_max, plus);
   if (known) co_return std::move(*known);

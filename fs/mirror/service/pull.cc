@@ -104,7 +104,7 @@ Task<Puller::Outcome> Puller::follow(Site& site) {
     taken_at_ = info->now;
     error_ = info->mirror.value_or(MirrorRecord()).report.error;
   }
-  Result<void> done = co_await site.apply({.change = MirrorChange::kReport, .report = report()});
+  Result<void> done = co_await settle_keep(site, &*info);
   if (done && options_.verified_bytes_per_second == 0)
     done = co_await abandon_comparison(site, info->mirror.value_or(MirrorRecord()).check);
   if (!done) co_return again_later(done.error());
@@ -115,6 +115,24 @@ Task<Puller::Outcome> Puller::follow(Site& site) {
   if (outcome.link_failed && !trouble.empty())
     outcome.result = Error(outcome.result.code(), reason_of(outcome.result.error()) + ": " + trouble);
   co_return outcome;
+}
+
+// Also sends the attempt's first report. A later attempt does not undo a change that another command has made.
+Task<Result<void>> Puller::settle_keep(Site& site, const SiteInfo* info) {
+  MirrorOp op{.change = MirrorChange::kReport, .report = report()};
+  if (info->keep && (keep_ || !options_.keep)) {
+    op.keep = info->keep->rules;
+    if (const Result<void> fits = check_kept_count(op.keep, options_.every_ms); !fits && !options_.once)
+      co_return Error(fits.code(), "the stored " + reason_of(fits.error()));
+  } else if (options_.keep || !options_.once) {
+    op.keep = options_.keep.value_or(default_keep_rules());
+    const bool changes = !info->keep || info->keep->rules != op.keep;
+    op.stores_keep = changes && info->upgraded;
+    if (changes && !keep_ && options_.keep_changes) options_.keep_changes(describe_keep_change(*info, op.keep));
+  }
+  Result<void> done = co_await site.apply(op);
+  if (done) keep_ = std::move(op.keep);
+  co_return done;
 }
 
 // The next request confirms a round, so that the source can delete the previous state.
@@ -156,7 +174,8 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   if (!*opened) co_return Answer{.end = link_failure({ErrorCode::kUnavailable, "the source has not answered"})};
   const MirrorState* base = info->base();
   CheckReceiver checks(site, base != nullptr ? base->top : InodeId(), info->mirror.value_or(MirrorRecord()).check);
-  Receiver receiver(site, *info, {.report = report(), .expires = true, .keep = options_.keep});
+  Receiver receiver(site, *info,
+                    {.report = report(), .expires = true, .keep = keep_.value_or(std::vector<KeepRule>())});
   Result<void> done;
   Answer answer;
   for (bool is_last = false; done && !is_last;) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "fs/mirror/service/files_to_resend.h"
+#include "fs/mirror/service/history.h"
 #include "fs/mirror/service/roles.h"
 #include "fs/mirror/site.h"
 #include "fs/mirror/stream/pipe.h"
@@ -39,13 +40,14 @@ struct PullOptions {
   uint64_t max_lag_ms = kDefaultMaxLagMs;
   uint64_t bytes_per_second = 0;  // 0: no limit
   uint64_t verified_bytes_per_second = kDefaultVerifiedRate;
-  std::vector<KeepRule> keep;
+  std::optional<std::vector<KeepRule>> keep;  // no value: the stored rules, or else the default; with `once`, all stay
   bool with_settings = false;  // see settings.h
   bool once = false;  // end at a state from after the start, or when each source has failed
   Taking taking = Taking::kCreate;
   // After each round, with the name of the new snapshot and the size of the stream.
   std::function<Task<void>(std::string, uint64_t)> received;
   std::function<void(const std::string&)> failed;  // with the reason, unless it repeats the last one
+  std::function<void(const KeepChange&)> keep_changes;  // before the change; may be empty
 };
 
 class Puller {
@@ -76,6 +78,7 @@ class Puller {
 
   Task<Outcome> attempt();
   Task<Outcome> follow(Site& site);
+  Task<Result<void>> settle_keep(Site& site, const SiteInfo* info);
   Task<Outcome> pull_rounds(Site& site, Pipe& pipe);
   Task<Answer> read_answer(Site& site, Pipe& pipe, const SiteInfo* info);
   // No value: the attempt continues.
@@ -94,6 +97,7 @@ class Puller {
   size_t next_source_ = 0;
   std::string error_;
   FilesToResend to_resend_;
+  std::optional<std::vector<KeepRule>> keep_;  // the rules in force, once an attempt has settled them
   Next last_ = Next::kAgainNow;
   std::optional<int64_t> taken_at_;  // when an attempt first took the mirror, by the masters' clock
   uint64_t read_bytes_ = 0;          // of the last answer

@@ -37,6 +37,7 @@ Result<MirrorInfoReply> read_mirror_info(const RecordReader& records, const Mirr
   if (tree == nullptr) return reply;
   reply.mirror = tree->mirror;
   reply.pins = tree->pins;
+  reply.keep = tree->keep;
   for (auto epoch = std::ranges::upper_bound(tree->epochs, request.after); epoch != tree->epochs.end(); ++epoch) {
     reply.more = reply.states.size() == kStatesPerPage;
     if (reply.more) break;

@@ -22,7 +22,8 @@ MirrorState state_of(const RecordReader& records, ClusterId cluster, const Snaps
           .name = snapshot.name,
           .epoch = snapshot.epoch,
           .top = inode_in_slot(records, snapshot.epoch % kSnapshotSlots, snapshot.root),
-          .current_at = snapshot.origin ? snapshot.current_at : snapshot.created};
+          .current_at = snapshot.origin ? snapshot.current_at : snapshot.created,
+          .arrived_at = snapshot.life == SnapshotLife::kExpiring ? snapshot.created : 0};
 }
 
 uint64_t epoch_of_state(const RecordReader& records, ClusterId cluster, const TreeRecord& tree, const StateId& id) {

@@ -9,6 +9,7 @@
 #include "master/namespace/mirror/mirror_quotas.h"
 #include "master/namespace/mirror/mirror_states.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/snapshot_view.h"
 #include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
@@ -24,6 +25,16 @@ bool fits_into_record(const MirrorOp& asked) {
          asked.check.cursor.size() <= kCheckCursorBytesMax;
 }
 
+Result<void> exempt_from_expiry(Transaction& tx, const MirrorOp& asked) {
+  const SnapshotRecord* snapshot = find_snapshot(tx, asked.directory, asked.name);
+  if (snapshot == nullptr) return Error(ErrorCode::kNotFound, "it has no snapshot " + asked.name);
+  if (snapshot->scheduled || (asked.expires && !snapshot->origin))
+    return Error(ErrorCode::kInvalid, asked.name + " is not a received snapshot, so --keep does not apply to it");
+  tx.snapshots.edit(snapshot->epoch % kSnapshotSlots).life =
+      asked.expires ? SnapshotLife::kExpiring : SnapshotLife::kLasting;
+  return {};
+}
+
 Result<void> make_mirror_change(MirrorChangeContext& change) {
   if (Result<void> allowed = check_allowed(change); !allowed) return allowed;
   switch (change.asked.change) {
@@ -35,6 +46,8 @@ Result<void> make_mirror_change(MirrorChangeContext& change) {
       return pin_states(change);
     case MirrorChange::kTakeState:
       return take_state(change);
+    case MirrorChange::kKeepState:
+      return exempt_from_expiry(change.op.tx, change.asked);
     case MirrorChange::kForget:
       return forget_mirror(change);
     case MirrorChange::kAccept:
@@ -72,6 +85,7 @@ Result<MutationReply> apply_op(OpContext& op, const MirrorOp& asked) {
   tree.mirror = std::move(change.tree.mirror);
   tree.pins = std::move(change.tree.pins);
   tree.claim = std::move(change.tree.claim);
+  if (asked.change == MirrorChange::kReport && asked.stores_keep) tree.keep = MirrorKeep{.rules = asked.keep};
   if (!change.upgraded()) drop_level_12_fields(tree);
   put_tree(op.tx, asked.directory, std::move(tree));
   if (changes_snapshots(asked.change)) delete_unneeded(op.tx, asked);

@@ -24,7 +24,9 @@ Result<void> check_snapshot_name(const Transaction& tx, InodeId directory, std::
 
 // It could show half of a round. And below the top, it would keep a round from removing its directory.
 Result<void> check_no_mirror(const Transaction& tx, InodeId directory) {
-  return check_outside_mirrors(tx, directory, "it has only the snapshots that it receives");
+  // Replies are stored, so their words must be those of 0.5.0 while it may run.
+  const std::string remedy = tx.counters().needs_level_12 ? ". 'cairn mirror keep' keeps one of them for a backup" : "";
+  return check_outside_mirrors(tx, directory, "it has only the snapshots that it receives" + remedy);
 }
 
 // The slots that programs see in inode numbers (shown_number()). No two visible snapshots may have the same one.

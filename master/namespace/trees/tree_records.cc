@@ -38,6 +38,9 @@ static void visit(auto& io, KeepRule& v) {
 static void visit(auto& io, Amount& v) {
   io(v.bytes, v.files);
 }
+static void visit(auto& io, MirrorKeep& v) {
+  io(v.rules);
+}
 static void visit(auto& io, Claim& v) {
   io(v.host, v.mountpoint, v.offered);
 }
@@ -71,6 +74,7 @@ static void each_level_12_field(TreeRecord& tree, auto&& use) {
   if (tree.mirror && tree.mirror->round) std::apply(use_all, level_12_fields(*tree.mirror->round));
   for (MirrorPin& pin : tree.pins)
     std::apply(use_all, level_12_fields(pin));
+  use(tree.keep);
 }
 
 static bool has_level_12_fields(TreeRecord& tree) {
@@ -85,7 +89,7 @@ void drop_level_12_fields(TreeRecord& tree) {
 
 static void visit(auto& io, TreeRecord& v) {
   io(v.trash_ms, v.owner_snapshots, v.schedule.every_ms, v.schedule.keep, v.scheduled, v.epochs, v.named, v.change);
-  const bool mirrors = v.mirror || !v.pins.empty();
+  const bool mirrors = v.mirror || !v.pins.empty() || v.keep;
   const bool since_rates = v.rate.any() || mirrors;
   if (io.has_more(v.trash_limit_ms || v.schedule.by_admin || v.claim || since_rates))
     io(v.trash_limit_ms, v.schedule.by_admin);

@@ -100,6 +100,7 @@ struct TreeRecord {
   RateLimit rate;
   std::optional<MirrorRecord> mirror;  // the directory is one; it then also has a claim
   std::vector<MirrorPin> pins;         // of the mirrors whose source it is
+  std::optional<MirrorKeep> keep;      // it is a mirror, or has been one
   bool operator==(const TreeRecord&) const = default;
 };
 
@@ -110,7 +111,7 @@ void drop_level_12_fields(TreeRecord& tree);
 enum class SnapshotLife : uint8_t {
   kLasting = 0,      // never
   kWhileNeeded = 1,  // as soon as no mirror needs it
-  kExpiring = 2,     // by MirrorOp::keep
+  kExpiring = 2,     // by the rules of `--keep`
 };
 
 // Key: the slot, which is the epoch modulo kSnapshotSlots.

@@ -284,7 +284,7 @@ TEST_F(Pull, TheMirrorOfAMirrorKeepsItsOwnInterval) {
   ASSERT_TRUE(run_until([this] { return !round_bytes_.empty(); }));
   SimSite c(simulator_, "c", {});
   must(c.start());
-  begin_pull(c, b_, {.every_ms = 20'000, .keep = {{.for_ms = 3'600'000, .every_ms = 1000}}});
+  begin_pull(c, b_, {.every_ms = 20'000, .keep = std::vector<KeepRule>{{.for_ms = 3'600'000, .every_ms = 1000}}});
   simulator_.run_for(90s);
   EXPECT_EQ(must(c.info()).states.size(), 5U);
 }

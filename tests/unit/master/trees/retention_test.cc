@@ -4,6 +4,8 @@
 #include <ranges>
 #include <vector>
 
+#include "common/namespace/keep_rules.h"
+
 namespace cairn {
 namespace {
 
@@ -23,27 +25,73 @@ TEST(Retention, NamesShowTheTimeInUtc) {
 }
 
 TEST(Retention, WithoutRulesAllStay) {
-  EXPECT_TRUE(expired_snapshots({kHour, 2 * kHour}, {}, 900 * kDay).empty());
+  EXPECT_TRUE(expired_snapshots({kHour, 2 * kHour}, {}, 900 * kDayMs).empty());
 }
 
-TEST(Retention, TheNewestStaysAfterALongOutage) {
-  EXPECT_EQ(expired_snapshots({kHour, 2 * kHour}, {{.for_ms = kDayMs, .every_ms = kHourMs}}, 900 * kDay),
+TEST(Retention, TheNewestStaysAtAnyAge) {
+  EXPECT_EQ(expired_snapshots({kHour, 2 * kHour}, {{.for_ms = kDayMs, .every_ms = kHourMs}}, 900 * kDayMs),
             std::vector<size_t>{0});
 }
 
-TEST(Retention, HourlyForADayAndDailyForAMonthKeepsFiftyThree) {
-  const std::vector<KeepRule> rules{{.for_ms = kDayMs, .every_ms = kHourMs},
-                                    {.for_ms = 30 * kDayMs, .every_ms = kDayMs}};
-  std::vector<int64_t> created;
-  for (int64_t now = 0; now <= 100 * kDay + 5 * kHour; now += kHour) {
-    created.push_back(now);
-    for (size_t expired : std::views::reverse(expired_snapshots(created, rules, now)))
-      created.erase(created.begin() + static_cast<ptrdiff_t>(expired));
+TEST(Retention, ASnapshotIsDueWhenTheClockHasGoneFarBack) {
+  EXPECT_TRUE(is_snapshot_due({.every_ms = kHourMs}, 900 * kDay, kDay));
+  EXPECT_FALSE(is_snapshot_due({.every_ms = kHourMs}, kDay, kDay - 1'000'000'000));
+}
+
+class KeptHistory : public testing::Test {
+ protected:
+  void take(int count, int64_t gap) {
+    for (int i = 0; i < count; ++i) {
+      created_.push_back(now_ += gap);
+      for (const size_t expired : std::views::reverse(expired_snapshots(created_, rules_, 0)))
+        created_.erase(created_.begin() + static_cast<ptrdiff_t>(expired));
+    }
   }
-  ASSERT_EQ(created.size(), 53u);
-  EXPECT_EQ(created[0], 71 * kDay);
-  EXPECT_EQ(created[28], 99 * kDay);
-  EXPECT_EQ(created[29], 99 * kDay + 6 * kHour);
+
+  std::vector<KeepRule> rules_{{.for_ms = kDayMs, .every_ms = kHourMs}, {.for_ms = 30 * kDayMs, .every_ms = kDayMs}};
+  std::vector<int64_t> created_;
+  int64_t now_ = 1000 * kDay;
+};
+
+TEST_F(KeptHistory, HourlyForADayAndDailyForAMonthKeepsFiftyThree) {
+  take(40 * 24 + 5, kHour);
+  ASSERT_EQ(created_.size(), 53U);
+  EXPECT_EQ(created_[0], 1011 * kDay);
+  EXPECT_EQ(created_[28], 1039 * kDay);
+  EXPECT_EQ(created_[29], 1039 * kDay + 6 * kHour);
+}
+
+TEST_F(KeptHistory, AJumpCostsOneIntervalAndTheHistoryThenAgesAsUsual) {
+  for (const int64_t jump : {400 * kDay, -900 * kDay}) {
+    take(40 * 24, kHour);
+    const int64_t second_oldest = created_[1];
+    take(1, jump);
+    EXPECT_GE(created_.size(), 52U);
+    EXPECT_LE(created_[0], second_oldest);
+    take(31 * 24, kHour);
+    EXPECT_EQ(created_[0], now_ - 29 * kDay);
+  }
+}
+
+TEST_F(KeptHistory, SurvivesLeadersWhoseClocksDiffer) {
+  take(10, kDay);
+  for (int election = 0; election < 16; ++election)
+    take(1, election % 2 == 0 ? 400 * kDay : kHour - 400 * kDay);
+  EXPECT_EQ(created_[0], 1001 * kDay);
+}
+
+TEST_F(KeptHistory, ASingleSnapshotSurvivesAJump) {
+  take(2, 400 * kDay);
+  EXPECT_EQ(created_.size(), 2U);
+}
+
+TEST_F(KeptHistory, RegularPausesCount) {
+  rules_ = {{.for_ms = 7 * kDayMs, .every_ms = 1000}};
+  for (int night = 0; night < 20; ++night) {
+    take(1, 22 * kHour);
+    take(2, kHour);
+  }
+  EXPECT_EQ(created_.size(), 21U);
 }
 
 }  // namespace

@@ -96,6 +96,7 @@ TEST_F(MirrorPhases, EachAllowsTheChangesOfItsColumn) {
       {kPin,        "=         =         =         =         =         =         =         ="},
       {kTakeState,  "=         -         -         -         -         -         -         -"},
       {kForget,     "=         =         =         =         =         =         =         ="},
+      {kKeepState,  "=         =         =         =         =         =         =         ="},
       {kAccept,     "=         =         =         =         =         =         =         ="},
   };
   // clang-format on
@@ -108,7 +109,7 @@ TEST_F(MirrorPhases, EachAllowsTheChangesOfItsColumn) {
       SCOPED_TRACE("change " + std::to_string(static_cast<int>(change)) + " in " + std::string(name_of(phase)));
       enter(phase);
       const Result<MutationReply> done = apply(op_for(change));
-      const bool had_no_object = change == kAccept && done.failed_with(ErrorCode::kNotFound);
+      const bool had_no_object = (change == kAccept || change == kKeepState) && done.failed_with(ErrorCode::kNotFound);
       EXPECT_EQ(done || had_no_object, cell != "-");
       EXPECT_EQ(allows(phase, change), cell != "-");
       EXPECT_EQ(name_of(phase_of(info().mirror)), cell.size() == 1 ? name_of(phase) : std::string_view(cell));
@@ -123,6 +124,24 @@ TEST_F(MirrorPhases, NewFieldsAreStoredOnlyWhenAllMastersKnowThem) {
   ASSERT_TRUE(apply(op_for(kPin)));
   leader.restart();
   EXPECT_EQ(info().pins.at(0).session, receiver_);
+}
+
+TEST_F(MirrorPhases, RulesAreStoredOnlyAtLevel12AndOutlastTheRole) {
+  enter(MirrorPhase::kFollowing);
+  MirrorOp store = op_for(kReport);
+  store.stores_keep = true;
+  ASSERT_TRUE(apply(store));
+  EXPECT_FALSE(info().keep);
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  for (const MirrorOp& op : {store, op_for(kPromote), op_for(kDemote)})
+    ASSERT_TRUE(apply(op));
+  EXPECT_TRUE(info().keep);
+
+  TreeRecord promoted;
+  promoted.keep = MirrorKeep{.rules = {{.for_ms = 5, .every_ms = 1}}};
+  TreeRecord again;
+  ASSERT_TRUE(decode(encode(promoted), again));
+  EXPECT_TRUE(again == promoted);
 }
 
 TEST(MirrorRecords, Of050OpenAndKeepTheirBytes) {
