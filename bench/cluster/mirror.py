@@ -4,8 +4,8 @@
   mirror.py [--dir DIR] [--files N] [--old PROGRAMS] [PART...]
 
 The parts are `tree` (one change, and a renamed directory, among --files files), `image` (blocks of a sparse file), `copy`
-(the first copy), `databases`, `link` (a kill, a slow link and --rate) and `opening` (scattered writes after a snapshot;
---old names the directory with the programs of another build). Verification is off, except for `databases`."""
+(the first copy), `databases`, `resync` (of trees that differ by 1 %), `link` (a kill, a slow link and --rate) and `opening`
+(scattered writes after a snapshot; --old names the directory with the programs of another build). Verification is off, except for `databases`."""
 
 import argparse
 import contextlib
@@ -245,6 +245,30 @@ def measure_link(a: Cluster, b: Cluster, arguments: argparse.Namespace) -> None:
     row("the same with `--rate 5MiB`", f"{sent / seconds / MIB:.2f} MiB/s", f"{pair.rsync_rate(link, '--bwlimit=5M') / MIB:.2f} MiB/s")
 
 
+def measure_resync(a: Cluster, b: Cluster, _: argparse.Namespace) -> None:
+    pair, files, runs = Pair(a, b, "resync"), 10_000, 5
+    paths = [pathlib.Path(f"{pair.source}/{number // 100}/{number}") for number in range(files)]
+    for path in paths:
+        path.parent.mkdir(exist_ok=True)
+        path.write_bytes(os.urandom(len(BLOCK)))
+    write_random(f"{pair.source}/large", 100 * runs)
+    pair.pull()
+    for path in random.sample(paths, files // 100):
+        path.write_bytes(os.urandom(len(BLOCK)))
+    with open(f"{pair.source}/large", "r+b") as f:
+        for run in range(runs):
+            os.pwrite(f.fileno(), os.urandom(MIB), run * 100 * MIB + random.randrange(99 * MIB))
+    b.cairn("mirror", "resync", pair.mirror)
+    seconds, sent, memory = pair.pull(link=f"{HERE}/slow_pipe.py 1000 100 {os.devnull}")
+    state = json.loads(b.cairn("mirror", "status", pair.mirror, "--json"))["mirrors"][0]["state"]
+    checksums = {site.cairn("snapshot", "checksum", f"{top}/.snapshots/{state}").split()[0] for site, top in ((a, pair.source), (b, pair.mirror))}
+    if len(checksums) != 1:
+        raise RuntimeError("the trees differ after the resync")
+    differing = runs * MIB + files // 100 * len(BLOCK)
+    row(f"a resync of {files:,} files and one of {100 * runs} MiB, in which {differing / MIB:.1f} MiB differ, with 100 ms of latency",
+        f"{sent / MIB:.1f} MiB sent, {seconds:.1f} s, {memory} MiB of memory")
+
+
 def first_writes_seconds(cluster: Cluster, files: int) -> float:
     directory = f"{cluster.mount}/opening{files}"
     os.mkdir(directory)
@@ -273,7 +297,7 @@ def measure_opening(a: Cluster, _: Cluster, arguments: argparse.Namespace) -> No
 
 def main() -> None:
     parts = {"opening": measure_opening, "image": measure_image, "copy": measure_copy, "databases": measure_databases, "link": measure_link,
-             "tree": measure_tree}
+             "resync": measure_resync, "tree": measure_tree}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--dir", default=f"/var/tmp/mirror-{os.getpid()}")
     parser.add_argument("--files", type=int, default=100_000)

@@ -7,6 +7,7 @@ namespace cairn {
 
 MirrorPhase phase_of(const MirrorRecord& mirror) {
   using enum MirrorPhase;
+  if (mirror.round && mirror.round->compares) return kResyncing;
   if (mirror.round) return mirror.round->revert_from != 0 ? kReverting : kReceiving;
   if (mirror.demoted) return mirror.base != 0 ? kDemoted : kDemoting;
   if (mirror.base == 0) return kEmpty;
@@ -18,8 +19,8 @@ MirrorPhase phase_of(const std::optional<MirrorRecord>& mirror) {
 }
 
 std::string_view name_of(MirrorPhase phase) {
-  constexpr std::array kNames{"writable",  "demoting", "demoted",   "empty",
-                              "following", "final",    "receiving", "reverting"};
+  constexpr std::array kNames{"writable", "demoting",  "demoted",   "empty",    "following",
+                              "final",    "receiving", "reverting", "resyncing"};
   return kNames.at(std::to_underlying(phase));
 }
 
@@ -40,18 +41,19 @@ bool allows(MirrorPhase phase, MirrorChange change) {
     case MirrorChange::kHandOver:
       return in(kDemoting);
     case MirrorChange::kBegin:
-      return in(kDemoted, kEmpty, kFollowing, kFinal, kReceiving);
+      return in(kDemoted, kEmpty, kFollowing, kFinal, kReceiving, kResyncing);
     case MirrorChange::kRevert:
       return !in(kWritable, kDemoting);
     case MirrorChange::kCheckpoint:
     case MirrorChange::kFinish:
-      return in(kReceiving, kReverting);
+      return in(kReceiving, kReverting, kResyncing);
     case MirrorChange::kPromote:
       return in(kDemoting, kDemoted, kFollowing, kFinal);
     case MirrorChange::kSettings:
       return in(kDemoted, kEmpty, kFollowing, kFinal);
     case MirrorChange::kReport:
     case MirrorChange::kVerify:
+    case MirrorChange::kResync:
       return !in(kWritable);
   }
   return false;

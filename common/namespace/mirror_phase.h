@@ -20,6 +20,7 @@ enum class MirrorPhase : uint8_t {
   kFinal,      // likewise, and the source has no later state
   kReceiving,  // a round is unfinished
   kReverting,  // a revert is unfinished
+  kResyncing,  // a round that compares the whole trees is due, or unfinished
 };
 
 MirrorPhase phase_of(const MirrorRecord& mirror);

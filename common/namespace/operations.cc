@@ -130,8 +130,8 @@ Description describe_one(const SnapshotOp& op) {
 }
 Description describe_one(const MirrorOp& op) {
   using enum MirrorChange;
-  const bool freezes =
-      op.change == kHandOver || op.change == kRevert || op.change == kFinish || op.change == kTakeState;
+  const bool freezes = op.change == kHandOver || op.change == kRevert || op.change == kResync || op.change == kFinish ||
+                       op.change == kTakeState;
   return {.rights = {{op.directory, Need::kManage}}, .frees_space = !freezes, .about_trees = true, .freezes = freezes};
 }
 Description describe_one(const CloneTreeOp& op) {

@@ -78,6 +78,7 @@ struct MirrorRound {
   session @7 :UInt64 $as("SessionId");  # the only one that may continue
   revertFrom @8 :UInt64;          # not 0: it is a revert, and this is the epoch of the directory before it
   revertTo @9 :UInt64;            # the epoch of `target`
+  compares @10 :Bool;             # it is a resync, which has no `target` until the source answers
 }
 
 struct MirrorKeep {
@@ -148,6 +149,7 @@ enum MirrorChange {
   accept @14;                     # clears MirrorPin.damage. This and all later ones need apply level 12
   settings @15;                   # stores `settings`; needs the claim
   keepState @16;                  # exempts the snapshot `name` from `--keep`; with `expires`: ends that
+  resync @17;                     # takes the snapshot `name`, and begins a round that `compares`. Needs the claim
 }
 
 struct MirrorOp {

@@ -1,4 +1,4 @@
-// cairn mirror pull|serve|status|promote|failback|demote|keep|revert|forget (docs/mirror.md).
+// cairn mirror pull|serve|status|promote|failback|demote|keep|revert|resync|forget (docs/mirror.md).
 #include <algorithm>
 #include <cstdio>
 #include <memory>
@@ -26,7 +26,7 @@ struct MirrorArguments {
   bool standby = false, release = false;
   std::string name;  // of a snapshot or a mirror
   uint64_t wait_ms = mirror::kDefaultMaxLagMs;
-  bool force = false, empty = false, json = false, verbose = false;
+  bool force = false, empty = false, adopt = false, json = false, verbose = false;
 };
 
 void print_keep_change(const MirrorArguments& arguments, const mirror::KeepChange& change) {
@@ -155,6 +155,17 @@ Result<int> run_revert(const MirrorArguments& arguments) {
   return kExitOk;
 }
 
+Result<int> run_resync(const MirrorArguments& arguments) {
+  const std::string& path = arguments.place.path;
+  const Result<std::string> kept = resync_mirror(arguments.place, arguments.adopt);
+  if (!kept) return kept.error();
+  print_line("the next round compares {} with its source, and replaces everything that differs", path);
+  if (kept->empty()) print_line("  its unfinished resync begins again, with a new state of the source");
+  if (!kept->empty()) print_line("  its previous content stays in {}", path_of_snapshot(path, *kept));
+  print_line("  start the mirror's service or 'cairn mirror pull', unless one is running");
+  return kExitOk;
+}
+
 Result<int> run_forget(const MirrorArguments& arguments) {
   const Result<MirrorPin> pin = forget_mirror(arguments.place, arguments.name, arguments.force);
   if (!pin) return pin.error();
@@ -206,6 +217,8 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
                    "Also take over the source's quotas of directories, trash times and schedules");
   add_typed_option(command, "--verify-rate", options.verified_bytes_per_second, parse_mirror_rate, "SIZE",
                    "Bytes per second that both sites read to compare the trees; 0: none (default: 16MiB)");
+  add_typed_option(command, "--resync-rate", options.resync_bytes_per_second, parse_mirror_rate, "SIZE",
+                   "Most bytes per second that each site reads in a resync (default: no limit)");
   add_typed_option(command, "--pace", options.pace_ms, parse_typed_duration_ms, "DURATION",
                    "Least time between states for each chunk of which a part was rewritten (default: 50ms)");
   command.add_option("--link", arguments.pull.link, "Keep a symbolic link to the newest snapshot at this path")
@@ -355,6 +368,9 @@ void add_mirror_commands(CLI::App& app, Action& action) {
       add("revert", "Bring a mirror back to one of its snapshots; its content stays as a snapshot", run_revert);
   revert->add_option("snapshot", arguments->name, "Name of the snapshot");
   revert->add_flag("--empty", arguments->empty, "Empty it instead; the next round copies everything");
+
+  add("resync", "Make the next round compare the whole trees; the mirror's content stays as a snapshot", run_resync)
+      ->add_flag("--adopt", arguments->adopt, "Make an ordinary directory a mirror, such as a copy by rsync");
 
   CLI::App* forget = add("forget", "At the source: stop keeping snapshots for a mirror that has ended", run_forget);
   forget->add_option("mirror", arguments->name, "Its name, from the column PEER of 'cairn mirror status'")->required();

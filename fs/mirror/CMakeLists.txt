@@ -20,6 +20,13 @@ cairn_library(mirror
     receive/name_changes.cc
     receive/receiver.cc
     receive/work_directory.cc
+    resync/batch_sender.cc
+    resync/begin_resync.cc
+    resync/file_mender.cc
+    resync/name_mender.cc
+    resync/part_reader.cc
+    resync/resync_receiver.cc
+    resync/resync_sender.cc
     send/base_places.cc
     send/file_sender.cc
     send/round_output.cc

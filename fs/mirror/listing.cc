@@ -47,6 +47,21 @@ Task<Result<std::optional<DirectoryEntry>>> Listing::next() {
   co_return entry;
 }
 
+Task<Result<std::optional<ChunkLocation>>> ChunkListing::next() {
+  while (page_.empty()) {
+    if (index_ >= end_index_) co_return std::nullopt;
+    const auto count = static_cast<uint32_t>(std::min<uint64_t>(end_index_ - index_, UINT32_MAX));
+    Result<std::vector<ChunkLocation>> page = co_await fs_.layout(file_, index_, count);
+    if (!page) co_return page.error();
+    page_ = std::move(*page);
+    index_ = page_.size() >= kLayoutChunksMax ? page_.back().index + 1 : index_ + count;
+    std::ranges::reverse(page_);
+  }
+  ChunkLocation chunk = std::move(page_.back());
+  page_.pop_back();
+  co_return chunk;
+}
+
 Task<Result<Attributes>> look_up(FileSystem& fs, InodeId directory, std::string name) {
   const Result<Entry> entry = co_await fs.lookup(directory, std::move(name));
   if (!entry) co_return entry.error();

@@ -35,6 +35,26 @@ class Listing {
   bool ended_ = false;
 };
 
+// The same for the chunks of a file that have bytes in [offset, end).
+class ChunkListing {
+ public:
+  ChunkListing(FileSystem& fs, InodeId file, uint64_t offset, uint64_t end)
+      : fs_(fs),
+        file_(file),
+        index_(offset / kChunkSizeBytes),
+        end_index_((end + kChunkSizeBytes - 1) / kChunkSizeBytes) {}
+
+  // No value at the end.
+  Task<Result<std::optional<ChunkLocation>>> next();
+
+ private:
+  FileSystem& fs_;
+  const InodeId file_;
+  uint64_t index_;
+  const uint64_t end_index_;
+  std::vector<ChunkLocation> page_;  // the next one last
+};
+
 // The attributes of the inode with this name. Their inode is 0 if there is none.
 Task<Result<Attributes>> look_up(FileSystem& fs, InodeId directory, std::string name);
 Task<Result<Attributes>> attributes_of(FileSystem& fs, InodeId inode);

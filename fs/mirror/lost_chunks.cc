@@ -1,12 +1,12 @@
 #include "fs/mirror/lost_chunks.h"
 
 #include <algorithm>
-#include <vector>
+#include <optional>
 
 #include "common/coding/code.h"
+#include "fs/mirror/listing.h"
 
 namespace cairn::mirror {
-namespace {
 
 bool is_lost(const ChunkLocation& chunk) {
   if (!chunk.parts) return chunk.replicas.empty();
@@ -14,18 +14,12 @@ bool is_lost(const ChunkLocation& chunk) {
   return std::ranges::count_if(chunk.parts->servers, exists) < code_numbered(chunk.parts->code).value_or(Code()).data;
 }
 
-}  // namespace
-
 Task<Result<bool>> has_lost_chunk(FileSystem& fs, InodeId file, uint64_t offset, uint64_t end) {
-  const uint64_t end_index = (end + kChunkSizeBytes - 1) / kChunkSizeBytes;
-  for (uint64_t index = offset / kChunkSizeBytes; index < end_index;) {
-    const auto count = static_cast<uint32_t>(std::min<uint64_t>(end_index - index, UINT32_MAX));
-    const Result<std::vector<ChunkLocation>> page = co_await fs.layout(file, index, count);
-    if (!page) co_return page.error();
-    if (std::ranges::any_of(*page, is_lost)) co_return true;
-    index = page->size() >= kLayoutChunksMax ? page->back().index + 1 : index + count;
+  for (ChunkListing chunks(fs, file, offset, end);;) {
+    const Result<std::optional<ChunkLocation>> chunk = co_await chunks.next();
+    if (!chunk) co_return chunk.error();
+    if (!*chunk || is_lost(**chunk)) co_return chunk->has_value();
   }
-  co_return false;
 }
 
 }  // namespace cairn::mirror

@@ -7,7 +7,9 @@
 
 namespace cairn::mirror {
 
-// Whether the masters know of too few copies or parts of a chunk with bytes in [offset, end) of the file.
+// Whether the masters know of too few copies or parts of the chunk.
+bool is_lost(const ChunkLocation& chunk);
+// The same for any chunk with bytes in [offset, end) of the file.
 Task<Result<bool>> has_lost_chunk(FileSystem& fs, InodeId file, uint64_t offset, uint64_t end);
 
 }  // namespace cairn::mirror

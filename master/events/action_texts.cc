@@ -78,6 +78,7 @@ std::string mirror_words(const MirrorOp& op) {
   if (op.stores_keep) return "set --keep of the mirror";
   if (op.change == MirrorChange::kHandOver) return "demoted";
   if (op.change == MirrorChange::kRevert) return "began to revert the mirror";
+  if (op.change == MirrorChange::kResync) return "began a resync of";
   if (op.change == MirrorChange::kPromote) return op.force ? "forced the promotion of" : "promoted the mirror";
   if (op.change == MirrorChange::kAccept) return "accepted the damage of the former mirror";
   return op.change == MirrorChange::kForget ? "ended the mirror " + op.peer + " of" : "";

@@ -68,6 +68,12 @@ std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& re
                               const std::string& leader) {
   const MirrorCheck& check = record.check;
   const std::string mirror = "the mirror " + status.path;
+  if (phase_of(record) == MirrorPhase::kResyncing) {  // advice for the earlier findings would make it begin again
+    const std::string remedy = "a resync is unfinished, so check that 'cairn mirror pull' runs";
+    const std::string late = lag_words(status, remedy);
+    const std::string damage = check.damaged.empty() ? "" : ". Its last whole state differs at " + check.damaged;
+    return mirror + (late.empty() ? ": " + remedy : late) + damage;
+  }
   if (!check.damaged.empty())
     return fmt::format("{} differs from its source: {}: {}", mirror, check.damaged, check.difference);
   const std::string remedy = remedy_at_mirror(status, phase_of(record), leader);

@@ -180,7 +180,8 @@ Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass,
   std::optional<TreeScope> freeze;
   if (describe(op).freezes) freeze = TreeScope::below(directories);
   Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
-  if (done && freeze && op.change != MirrorChange::kRevert) done = co_await freezer_.check_all_recovered(*freeze);
+  if (done && freeze && op.change != MirrorChange::kRevert && op.change != MirrorChange::kResync)
+    done = co_await freezer_.check_all_recovered(*freeze);
   op.sessions_below = pass.sessions_below();
   expiry_.find_expired(op);
   co_return done;

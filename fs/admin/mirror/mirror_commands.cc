@@ -18,6 +18,7 @@
 #include "fs/admin/run_on_loop.h"
 #include "fs/admin/trees/snapshot_restore.h"
 #include "fs/admin/trees/snapshots.h"
+#include "fs/mirror/resync/begin_resync.h"
 #include "fs/mirror/service/forget.h"
 #include "fs/mirror/service/serve.h"
 #include "fs/mirror/service/standby.h"
@@ -300,6 +301,12 @@ Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& s
   const Result<SiteOptions> options = find_site(place);
   return CommandLoop().on_site(options, Site::Role::kReceiver,
                                [&](Site& site) { return mirror::revert(site, snapshot); });
+}
+
+Result<std::string> resync_mirror(const MirrorPlace& place, bool adopt) {
+  const Result<SiteOptions> options = find_site(place);
+  return CommandLoop().on_site(options, Site::Role::kReceiver,
+                               [&](Site& site) { return mirror::begin_resync(site, adopt); });
 }
 
 Result<mirror::Promotion> promote_mirror(const MirrorPlace& place, bool force, uint64_t wait_ms,

@@ -21,7 +21,12 @@ Task<Result<void>> FileReceiver::empty() {
 
 Task<Result<void>> FileReceiver::copy(InodeId source) {
   Result<void> done = co_await empty();
-  if (done) done = co_await open();
+  if (done) done = co_await copy_to(0, source);
+  co_return done;
+}
+
+Task<Result<void>> FileReceiver::copy_to(uint64_t start, InodeId source) {
+  Result<void> done = co_await open();
   if (!done) co_return done;
   const Result<FileSystem::Opened> from = co_await fs_->open(source, {.read = true, .no_atime = true});
   if (!from) co_return from.error();
@@ -29,7 +34,8 @@ Task<Result<void>> FileReceiver::copy(InodeId source) {
   copied_bytes_ = size;
   if (size > kCopiedBytesMax) done = Error(ErrorCode::kCorrupt, "its previous version is too large to be copied");
   for (uint64_t offset = 0; done && offset < size;) {
-    const Result<uint64_t> copied = co_await fs_->copy_range(from->handle, offset, handle_, offset, size - offset, {});
+    const Result<uint64_t> copied =
+        co_await fs_->copy_range(from->handle, offset, handle_, start + offset, size - offset, {});
     if (!copied || *copied == 0)
       done = copied ? Error(ErrorCode::kIo, "its previous version has ended") : copied.error();
     offset += copied.value_or(0);

@@ -23,6 +23,8 @@ class FileReceiver {
   Task<Result<void>> cut_copy(uint64_t size);
   Task<Result<void>> write(Data data);
   Task<Result<void>> punch(Hole hole);
+  // Like copy(), but only for the range from `start` on, which must begin a chunk.
+  Task<Result<void>> copy_to(uint64_t start, InodeId source);
   Task<Result<void>> close(FileAttributes attributes);
   Task<void> release();
 

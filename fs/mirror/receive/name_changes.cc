@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "common/namespace/snapshot_inodes.h"
 #include "fs/mirror/listing.h"
 
 namespace cairn::mirror {
@@ -27,16 +26,6 @@ Error name_is_taken() {
 
 }  // namespace
 
-Task<Result<Attributes>> NameChanges::find_live(InodeId directory, std::string name) {
-  if (directory == top_ && (name == kSnapshotsName || name == work_.name()))
-    co_return Error(ErrorCode::kInvalid, "a stream must not use this name");
-  Result<Attributes> found = co_await look_up(fs_, directory, std::move(name));
-  if (found && in_snapshot(found->inode))
-    co_return Error(ErrorCode::kBusy,
-                    "it would hide the directory's snapshots: delete them with 'cairn snapshot delete'");
-  co_return found;
-}
-
 Task<Result<void>> NameChanges::leave(Leave leave) {
   const std::string name = cursor_.last().name;
   const InodeId directory = info_.live(cursor_.directory());
@@ -60,7 +49,7 @@ Task<Result<void>> NameChanges::leave(Leave leave) {
 // An inode that is not in the work directory is a file with other names, or lies in a directory that has left the tree.
 Task<Result<void>> NameChanges::attach(InodeId directory, std::string name) {
   const InodeId inode = info_.live(cursor_.last().inode);
-  const Result<Attributes> now = co_await find_live(directory, name);
+  const Result<Attributes> now = co_await work_.look_up_for_stream(directory, name);
   if (!now) co_return now.error();
   if (now->inode) co_return now->inode == inode ? Result<void>() : name_is_taken();
   const Result<InodeId> work = co_await work_.find();
@@ -79,20 +68,21 @@ Task<Result<void>> NameChanges::attach(InodeId directory, std::string name) {
   co_return done;
 }
 
-Task<Result<NameChanges::Created>> NameChanges::make(InodeId directory, std::string name, const Create* create) {
+Task<Result<NameChanges::Created>> NameChanges::make(FileSystem& fs, InodeId directory, std::string name,
+                                                     const Create* create) {
   Result<Entry> made = Entry();
   if (create->type == FileType::kRegular) {
-    made = co_await fs_.create(directory, std::move(name), kNewFileMode, {});
+    made = co_await fs.create(directory, std::move(name), kNewFileMode, {});
   } else if (create->type == FileType::kDirectory) {
-    made = co_await fs_.make_directory(directory, std::move(name), kNewDirectoryMode, {});
+    made = co_await fs.make_directory(directory, std::move(name), kNewDirectoryMode, {});
   } else if (create->type == FileType::kSymlink) {
-    made = co_await fs_.make_symlink(directory, std::move(name), create->target, {});
+    made = co_await fs.make_symlink(directory, std::move(name), create->target, {});
   } else {
-    made = co_await fs_.make_node(directory, std::move(name), create->type, kNewFileMode, create->rdev, {});
+    made = co_await fs.make_node(directory, std::move(name), create->type, kNewFileMode, create->rdev, {});
   }
   if (!made) co_return made.error();
   Result<FileSystem::HandleId> handle = 0;
-  if (create->type == FileType::kRegular) handle = fs_.opened_by_create(made->attributes.inode, {.write = true});
+  if (create->type == FileType::kRegular) handle = fs.opened_by_create(made->attributes.inode, {.write = true});
   if (!handle) co_return handle.error();
   co_return Created{.inode = made->attributes.inode, .handle = *handle};
 }
@@ -100,17 +90,17 @@ Task<Result<NameChanges::Created>> NameChanges::make(InodeId directory, std::str
 // A name that exists is from an earlier attempt at this round: all old entries in the way have left.
 Task<Result<NameChanges::Created>> NameChanges::find_or_make(InodeId directory, std::string name,
                                                              const Create* create) {
-  const Result<Attributes> now = co_await find_live(directory, name);
+  const Result<Attributes> now = co_await work_.look_up_for_stream(directory, name);
   if (!now) co_return now.error();
   if (now->inode && now->type != create->type) co_return name_is_taken();
   if (now->inode) co_return Created{.inode = now->inode};
-  Result<Created> made = co_await make(directory, std::move(name), create);
+  Result<Created> made = co_await make(fs_, directory, std::move(name), create);
   co_return made;
 }
 
 Task<Result<NameChanges::Created>> NameChanges::create(InodeId directory, Create create) {
   Result<Attributes> now = Attributes();
-  if (create.link_key != 0) now = co_await find_live(directory, create.name);
+  if (create.link_key != 0) now = co_await work_.look_up_for_stream(directory, create.name);
   if (!now) co_return now.error();
   Result<Created> created = Created();
   if (create.link_key == 0 || now->inode) {
@@ -128,7 +118,7 @@ Task<Result<NameChanges::Created>> NameChanges::create(InodeId directory, Create
 }
 
 Task<Result<void>> NameChanges::link(InodeId directory, Link link) {
-  const Result<Attributes> now = co_await find_live(directory, link.name);
+  const Result<Attributes> now = co_await work_.look_up_for_stream(directory, link.name);
   if (!now || now->inode) co_return now ? Result<void>() : now.error();
   const Result<InodeId> work = co_await work_.find_or_create();
   if (!work) co_return work.error();

@@ -17,7 +17,7 @@ class NameChanges {
  public:
   // All arguments must outlive it. `cursor` has the current path.
   NameChanges(Site& site, const SiteInfo& info, const BaseCursor& cursor, WorkDirectory& work)
-      : fs_(site.fs()), top_(site.directory()), info_(info), cursor_(cursor), work_(work) {}
+      : fs_(site.fs()), info_(info), cursor_(cursor), work_(work) {}
 
   Task<Result<void>> leave(Leave leave);
   Task<Result<void>> attach(InodeId directory, std::string name);
@@ -27,15 +27,13 @@ class NameChanges {
   };
   Task<Result<Created>> create(InodeId directory, Create create);
   Task<Result<void>> link(InodeId directory, Link link);
+  // The name must be free.
+  static Task<Result<Created>> make(FileSystem& fs, InodeId directory, std::string name, const Create* create);
 
  private:
-  // Like look_up(). Refuses the names that a stream must not use.
-  Task<Result<Attributes>> find_live(InodeId directory, std::string name);
   Task<Result<Created>> find_or_make(InodeId directory, std::string name, const Create* create);
-  Task<Result<Created>> make(InodeId directory, std::string name, const Create* create);
 
   FileSystem& fs_;
-  const InodeId top_;
   const SiteInfo& info_;
   const BaseCursor& cursor_;
   WorkDirectory& work_;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/namespace/snapshot_inodes.h"
 #include "fs/mirror/file_attributes.h"
 #include "fs/mirror/listing.h"
 
@@ -15,6 +16,16 @@ WorkDirectory::WorkDirectory(Site& site, const StateId& round)
       fs_(site.fs()),
       top_(site.directory()),
       name_(fmt::format(".cairn-receiving-{}-{:x}", round.epoch, static_cast<uint64_t>(round.created))) {}
+
+Task<Result<Attributes>> WorkDirectory::look_up_for_stream(InodeId directory, std::string name) {
+  if (directory == top_ && (name == kSnapshotsName || name == name_))
+    co_return Error(ErrorCode::kInvalid, "a stream must not use this name");
+  Result<Attributes> found = co_await look_up(fs_, directory, std::move(name));
+  if (found && in_snapshot(found->inode))
+    co_return Error(ErrorCode::kBusy,
+                    "it would hide the directory's snapshots: delete them with 'cairn snapshot delete'");
+  co_return found;
+}
 
 Task<Result<InodeId>> WorkDirectory::find() {
   if (inode_) co_return inode_;

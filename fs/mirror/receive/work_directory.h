@@ -16,6 +16,8 @@ class WorkDirectory {
   WorkDirectory(Site& site, const StateId& round);
 
   const std::string& name() const { return name_; }
+  // Like look_up(), anywhere in the live tree. Refuses the names that a stream must not use.
+  Task<Result<Attributes>> look_up_for_stream(InodeId directory, std::string name);
   // 0 if it does not exist.
   Task<Result<InodeId>> find();
   Task<Result<InodeId>> find_or_create();

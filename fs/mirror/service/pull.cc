@@ -8,6 +8,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
+#include "fs/mirror/resync/resync_receiver.h"
 #include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
@@ -54,6 +55,12 @@ Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
   check.cursor.clear();
   Result<void> done = co_await site.apply({.change = MirrorChange::kVerify, .check = std::move(check)});
   co_return done;
+}
+
+// An older `serve` ends at a record that it does not know.
+Error no_answer(const SiteInfo& info) {
+  const char* const hint = info.phase() == MirrorPhase::kResyncing ? " (a resync needs version 0.6.0 there)" : "";
+  return {ErrorCode::kUnavailable, fmt::format("the source has not answered{}", hint)};
 }
 
 }  // namespace
@@ -156,6 +163,7 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     }
     const TimePoint asked_at = world_.clock().now();
     StreamWriter writer(world_, pipe);
+    if (info->phase() == MirrorPhase::kResyncing) (void)co_await writer.put(Resync{options_.resync_bytes_per_second});
     (void)co_await writer.put(request_for(*info, !is_enough));  // a source that has ended may have left its reason
     co_await writer.stop();
     answer = co_await read_answer(site, pipe, &*info);
@@ -171,11 +179,12 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   StreamReader reader(pipe);
   const Result<bool> opened = co_await reader.open();
   if (!opened) co_return Answer{.end = link_failure(opened.error())};
-  if (!*opened) co_return Answer{.end = link_failure({ErrorCode::kUnavailable, "the source has not answered"})};
+  if (!*opened) co_return Answer{.end = link_failure(no_answer(*info))};
   const MirrorState* base = info->base();
   CheckReceiver checks(site, base != nullptr ? base->top : InodeId(), info->mirror.value_or(MirrorRecord()).check);
-  Receiver receiver(site, *info,
-                    {.report = report(), .expires = true, .keep = keep_.value_or(std::vector<KeepRule>())});
+  const MirrorOp settings{.report = report(), .expires = true, .keep = keep_.value_or(std::vector<KeepRule>())};
+  Receiver receiver(site, *info, settings);
+  std::optional<ResyncReceiver> resync;
   Result<void> done;
   Answer answer;
   for (bool is_last = false; done && !is_last;) {
@@ -187,7 +196,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
     is_last = ends_stream(*record);
     answer.had_round = answer.had_round || std::holds_alternative<Begin>(*record);
     if (auto* refusal = std::get_if<Refusal>(&*record)) {
-      if (answer.had_round) refusal->reason = Refusal::Reason::kFailure;
+      if (answer.had_round || info->phase() == MirrorPhase::kResyncing) refusal->reason = Refusal::Reason::kFailure;
       answer.end = co_await obey(site, info, std::move(*refusal));
     } else if (const auto* idle = std::get_if<Idle>(&*record)) {
       if (base != nullptr && (idle->is_final || info->phase() == MirrorPhase::kFinal)) {
@@ -197,6 +206,12 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
                                     .report = report()});
       }
       answer.is_idle = true;
+    } else if (resync) {
+      done = co_await resync->put(std::move(*record));
+    } else if (std::holds_alternative<Resync>(*record)) {
+      if (info->phase() != MirrorPhase::kResyncing)
+        done = Error(ErrorCode::kCorrupt, "the source has begun a resync unasked");
+      resync.emplace(site, pipe, settings, options_.resync_bytes_per_second);
     } else if (answer.had_round || base == nullptr) {
       done = answer.had_round ? Result<void>()
                               : Error(ErrorCode::kCorrupt, "the source compares a mirror that has no state");
@@ -208,6 +223,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
     }
   }
   co_await receiver.stop();
+  if (resync) co_await resync->stop();
   if (!done) answer.end = again_later(done.error());
   if (answer.end && !receiver.lost_path().empty())
     answer.end = note_lost_file(site, receiver.lost_path(), answer.end->result.error());
@@ -258,6 +274,7 @@ Request Puller::request_for(const SiteInfo& info, bool wants_round) const {
                   .verified_bytes_per_second = verification_rate(check, info.now, options_.verified_bytes_per_second),
                   .cursor = check.cursor,
                   .report = report()};
+  if (info.phase() == MirrorPhase::kResyncing) request.base = {};
   if (info.phase() == MirrorPhase::kFinal) {  // a source that has undone its demotion must say so soon
     request.every_ms = std::min<uint64_t>(request.every_ms, kRoundTimeMin / 1ms);
     request.pace_ms = 0;

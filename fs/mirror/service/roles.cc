@@ -56,6 +56,13 @@ Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool 
                  "it was demoted, and has received nothing since. To undo that, make sure that no "
                  "mirror was promoted, and add --force");
   if (info.base() != nullptr || info.mirror->demoted || !force) return {};
+  if (info.phase() == MirrorPhase::kResyncing && !info.states.empty()) {
+    return Error(
+        ErrorCode::kInvalid,
+        "it has no complete state, because its resync is unfinished. To promote its earlier content, which may "
+        "be an incomplete copy, first run " +
+            site.revert_command(&info.states.back()));
+  }
   const uint64_t half_a_round = info.mirror->round.value_or(MirrorRound()).revert_from;
   for (const MirrorState& state : std::views::reverse(info.states)) {
     if (state.epoch == half_a_round) continue;
@@ -259,9 +266,7 @@ Task<Result<Demotion>> demote(Site& site, std::string to) {
 }
 
 // No mirror can get a final state before the inspection has passed. So a refusal can safely undo the demotion.
-Task<Result<Demotion>> demote_for(Site& site, std::string successor) {
-  Result<SiteInfo> info = co_await site.info();
-  if (!info) co_return info.error();
+Task<Result<std::vector<std::string>>> begin_demotion(Site& site) {
   Result<void> done =
       co_await site.apply({.change = MirrorChange::kDemote, .report = {.max_lag_ms = kDefaultMaxLagMs}});
   if (!done) co_return done.error();
@@ -271,8 +276,16 @@ Task<Result<Demotion>> demote_for(Site& site, std::string successor) {
     const char* const state = done ? ". The directory is writable again" : ". The directory stays read-only";
     co_return Error(with_snapshots.code(), reason_of(with_snapshots.error()) + state);
   }
+  co_return with_snapshots;
+}
+
+Task<Result<Demotion>> demote_for(Site& site, std::string successor) {
+  Result<SiteInfo> info = co_await site.info();
+  if (!info) co_return info.error();
+  Result<std::vector<std::string>> with_snapshots = co_await begin_demotion(site);
+  if (!with_snapshots) co_return with_snapshots.error();
   MirrorOp op{.change = MirrorChange::kHandOver, .peer = successor, .name = timed_name("final", info->now)};
-  done = co_await site.apply(std::move(op));
+  const Result<void> done = co_await site.apply(std::move(op));
   if (done) info = co_await site.info();
   if (!done || !info) co_return done ? info.error() : done.error();
   co_return Demotion{.state = info->base() != nullptr ? info->base()->name : "",

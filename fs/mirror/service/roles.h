@@ -36,6 +36,8 @@ struct Demotion {
   std::string mirror;                       // the one that gets it as final; empty: there is none
   std::vector<std::string> with_snapshots;  // subdirectories that a round cannot remove
 };
+// Makes the directory read-only, unless it has hard links to outside. Returns Demotion::with_snapshots.
+Task<Result<std::vector<std::string>>> begin_demotion(Site& site);
 // `to`: the mirror that may be promoted; needed only if there are several.
 Task<Result<Demotion>> demote(Site& site, std::string to);
 // The same for any `successor`; empty: no mirror gets the state as final.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "fs/mirror/resync/resync_sender.h"
 #include "fs/mirror/send/tree_sender.h"
 #include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/settings.h"
@@ -48,6 +49,25 @@ class RoundOffer {
     } else {
       done = co_await writer_.put(Idle{.is_final = is_final(info_.with_id(request_.base))});
     }
+    co_return done;
+  }
+
+  // Any state can be the target, so another one replaces a target that is gone.
+  Task<Result<void>> run_resync(Pipe& pipe, Resync resync) {
+    Result<void> done = co_await refresh();
+    if (!done) co_return done;
+    Result<StateId> id = info_.with_id(request_.target) != nullptr ? request_.target : StateId();
+    request_.wants_new_state = true;
+    done = co_await pin({}, *id);
+    if (done && !*id) id = co_await wait_for_target();
+    if (done && id) done = co_await pin({}, *id);
+    if (!done || !id) co_return done ? id.error() : done.error();
+    const MirrorState* target = info_.with_id(*id);
+    const MirrorPin* pinned = info_.pin_of(request_.mirror);
+    if (target == nullptr || pinned == nullptr)
+      co_return Error(ErrorCode::kUnavailable, "it has no state to offer yet");
+    Begin begin = begin_of(*target, *pinned);
+    done = co_await send_resync(site_, writer_, pipe, resync, *target, std::move(begin));
     co_return done;
   }
 
@@ -153,6 +173,15 @@ class RoundOffer {
     }
   }
 
+  Begin begin_of(const MirrorState& target, const MirrorPin& pin) const {
+    return {.source = info_.name,
+            .age_ms = info_.age_ms(target),
+            .is_final = is_final(&target),
+            .repaired_at = pin.repaired_at,
+            .resent = request_.base ? request_.resend : "",
+            .position = request_.target == target.id ? request_.position : ""};
+  }
+
   // Only the sender that has begun a round can complete it: another one has other inodes, and so other steps.
   Task<Result<void>> send_round(StateId id) {
     Result<void> done;
@@ -163,12 +192,7 @@ class RoundOffer {
     const MirrorPin* pin = info_.pin_of(request_.mirror);
     if (target == nullptr || pin == nullptr || (request_.base && base == nullptr))
       co_return Error(ErrorCode::kStale, "the snapshot was deleted");
-    Begin begin{.source = info_.name,
-                .age_ms = info_.age_ms(*target),
-                .is_final = is_final(target),
-                .repaired_at = pin->repaired_at,
-                .resent = base != nullptr ? request_.resend : "",
-                .position = request_.target ? request_.position : ""};
+    Begin begin = begin_of(*target, *pin);
     TreeSender sender(site_, writer_, base != nullptr ? std::optional(*base) : std::nullopt, *target, std::move(begin));
     if (request_.target && sender.first_position() != request_.position) {
       done = co_await refuse(false);
@@ -194,6 +218,11 @@ Task<Result<void>> serve(Site& site, Pipe& pipe) {
     const Result<bool> opened = co_await reader.open();
     if (!opened || !*opened) co_return opened ? Result<void>() : opened.error();
     Result<Record> record = co_await reader.next();
+    std::optional<Resync> resync;
+    if (record && std::holds_alternative<Resync>(*record)) {
+      resync = std::get<Resync>(*record);
+      record = co_await reader.next();
+    }
     if (!record) co_return record.error();
     if (auto* other = std::get_if<Standing>(&*record)) {
       Result<void> answered = co_await answer_other_site(site, pipe, std::move(*other));
@@ -209,7 +238,8 @@ Task<Result<void>> serve(Site& site, Pipe& pipe) {
     StreamWriter writer(site.world(), pipe, request->bytes_per_second);
     writer.keep_alive();
     RoundOffer offer(site, writer, std::move(*request), rewritten_chunks);
-    const Result<void> answered = co_await offer.run();
+    Task<Result<void>> answer = resync ? offer.run_resync(pipe, *resync) : offer.run();
+    const Result<void> answered = co_await std::move(answer);
     if (!answered) (void)co_await writer.put(Refusal{.message = reason_of(answered.error())});
     co_await writer.stop();
     if (!answered) co_return writer.state() ? answered : writer.state();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 #include "common/namespace/mirror_fields.h"
 
@@ -37,7 +38,12 @@ bool is_valid(const FileAttributes& attributes) {
 }  // namespace
 
 Result<void> RecordOrder::accept(const Record& record) {
-  if (std::visit([this](const auto& one) { return this->allows(one); }, record)) return {};
+  if (stage_ == Stage::kResync && open_file_) batch_weight_ += weight_of(record);
+  const bool is_due =
+      !awaits_names_ || std::holds_alternative<Names>(record) || std::holds_alternative<Refusal>(record);
+  if (is_due && batch_weight_ <= kBatchWeightMax &&
+      std::visit([this](const auto& one) { return this->allows(one); }, record))
+    return {};
   return Error(ErrorCode::kCorrupt, "the stream has a record that is invalid, or in the wrong place");
 }
 
@@ -46,13 +52,14 @@ bool RecordOrder::open(FileType type) {
     ++open_directories_;
   } else {
     open_file_ = type;
+    hashed_to_ = 0;
   }
   return type >= FileType::kRegular && type <= FileType::kBlockDevice;
 }
 
 bool RecordOrder::allows(const Begin& begin) {
-  if (stage_ != Stage::kBeforeRound) return false;
-  stage_ = Stage::kLeaves;
+  if (stage_ != Stage::kBeforeRound || (has_resync_ && begin.base)) return false;
+  stage_ = has_resync_ ? Stage::kResync : Stage::kLeaves;
   has_base_ = static_cast<bool>(begin.base);
   path_names_ = 0;
   if (!begin.base_name.empty() && !is_name(begin.base_name)) return false;
@@ -67,7 +74,7 @@ bool RecordOrder::allows(const Path& path) {
 }
 
 bool RecordOrder::allows(const Select& select) {
-  if (stage_ == Stage::kBeforeRound || open_directories_ > 0 || open_file_) return false;
+  if (stage_ == Stage::kBeforeRound || has_resync_ || open_directories_ > 0 || open_file_) return false;
   stage_ = Stage::kChanges;
   return open(select.type) && (!select.empties || select.type == FileType::kRegular);
 }
@@ -90,12 +97,13 @@ bool RecordOrder::allows(const Link& link) const {
 }
 
 bool RecordOrder::allows(const Data& data) const {
+  if (has_resync_) return open_batches_ > 0;  // the mirror knows which range is next
   return !data.bytes.empty() && data.bytes.size() <= kDataBytesMax &&
          allows(Hole{.offset = data.offset, .length = data.bytes.size()});
 }
 
 bool RecordOrder::allows(const Hole& hole) const {
-  return open_file_ == FileType::kRegular && hole.length > 0 && is_in_file(hole.offset, hole.length);
+  return !has_resync_ && open_file_ == FileType::kRegular && hole.length > 0 && is_in_file(hole.offset, hole.length);
 }
 
 bool RecordOrder::allows(const Close& close) {
@@ -109,15 +117,18 @@ bool RecordOrder::allows(const Close& close) {
   return is_valid(close.attributes);
 }
 
-bool RecordOrder::allows(const Checkpoint& checkpoint) const {
+bool RecordOrder::allows(const Checkpoint& checkpoint) {
+  if (has_resync_ && open_batches_-- == 0) return false;
   return stage_ != Stage::kBeforeRound && checkpoint.position.size() <= kMaxNameBytes;
 }
 
 bool RecordOrder::allows(const End& end) const {
-  return allows(Checkpoint{end.position}) && open_directories_ == 0 && !open_file_ && is_valid(end.top);
+  if (stage_ == Stage::kBeforeRound || open_batches_ > 0 || batch_weight_ > 0) return false;
+  return end.position.size() <= kMaxNameBytes && open_directories_ == 0 && !open_file_ && is_valid(end.top);
 }
 
 bool RecordOrder::allows(const Request& request) const {
+  if (has_resync_ && request.base) return false;
   const size_t longest_text = std::max(request.resend.size(), request.report.error.size());
   return stage_ == Stage::kBeforeRound && is_name(request.mirror) && request.states.size() <= kOfferedStatesMax &&
          longest_text <= kMirrorTextBytesMax && std::max(request.every_ms, request.pace_ms) <= kTreeTimeMaxMs;
@@ -143,6 +154,34 @@ bool RecordOrder::allows(const Check& check) const {
 
 bool RecordOrder::allows(const Checked& checked) const {
   return stage_ == Stage::kBeforeRound && std::max(checked.cursor.size(), checked.again.size()) <= kCheckCursorBytesMax;
+}
+
+bool RecordOrder::allows(const Resync& /*resync*/) {
+  return stage_ == Stage::kBeforeRound && !std::exchange(has_resync_, true);
+}
+
+bool RecordOrder::allows(const Names& names) {
+  awaits_names_ = !names.are_last;
+  return has_resync_ && in_directory() && names.names.size() <= kPathNamesMax;
+}
+
+bool RecordOrder::allows(const Hashes& hashes) {
+  if (!has_resync_ || open_file_ != FileType::kRegular || hashes.offset % kChunkSizeBytes != 0) return false;
+  if (hashes.offset < hashed_to_ || hashes.offset >= hashes.end || hashes.end > kMaxFileSizeBytes) return false;
+  hashed_to_ = hashes.end;
+  const uint64_t end = std::min(hashes.end, hashes.offset + kChunkSizeBytes);
+  uint64_t at = hashes.offset;
+  for (const HashedRange& range : hashes.ranges) {
+    if (range.length == 0 || range.length > kHashedRangeBytesMax || range.hash.size() != kRangeHashBytes) return false;
+    if (range.offset < at || range.offset >= end) return false;
+    at = range.offset + range.length;
+  }
+  return at <= end;
+}
+
+bool RecordOrder::allows(const Ask& /*ask*/) {
+  batch_weight_ = 0;
+  return stage_ == Stage::kResync && ++open_batches_ <= kOpenBatchesMax;
 }
 
 }  // namespace cairn::mirror

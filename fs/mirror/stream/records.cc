@@ -1,5 +1,6 @@
 #include "fs/mirror/stream/records.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -90,6 +91,20 @@ static void visit(auto& io, Settings& v) {
      v.own.trash_ms, schedule.every_ms, schedule.by_admin);
   io.list(schedule.keep, [&io](KeepRule& rule) { io(rule.for_ms, rule.every_ms); });
 }
+static void visit(auto& io, Resync& v) {
+  io(v.read_bytes_per_second);
+}
+static void visit(auto& io, Names& v) {
+  io(v.names, v.are_last);
+}
+static void visit(auto& io, Hashes& v) {
+  io(v.offset, v.end);
+  io.list(v.ranges, [&io](HashedRange& range) { io(range.offset, range.length, range.hash); });
+}
+static void visit(auto& /*io*/, Ask& /*v*/) {}
+static void visit(auto& io, Wants& v) {
+  io(v.bits);
+}
 
 namespace {
 
@@ -137,7 +152,28 @@ Result<Record> decode_record(uint8_t type, const Buffer& body) {
 bool ends_stream(const Record& record) {
   return std::holds_alternative<End>(record) || std::holds_alternative<Request>(record) ||
          std::holds_alternative<Idle>(record) || std::holds_alternative<Refusal>(record) ||
-         std::holds_alternative<Standing>(record) || std::holds_alternative<SettingsRequest>(record);
+         std::holds_alternative<Standing>(record) || std::holds_alternative<SettingsRequest>(record) ||
+         std::holds_alternative<Wants>(record);
+}
+
+uint64_t weight_of(const Record& record) {
+  constexpr uint64_t kXattrBytesPerWeight = 8 * kKiB;
+  if (const auto* hashes = std::get_if<Hashes>(&record)) return std::max<uint64_t>(hashes->ranges.size(), 1);
+  const auto* close = std::get_if<Close>(&record);
+  if (close == nullptr) return 0;
+  uint64_t bytes = 0;
+  for (const auto& [name, value] : close->attributes.xattrs)
+    bytes += name.size() + value.size();
+  return 1 + bytes / kXattrBytesPerWeight;
+}
+
+void Wants::add(size_t index) {
+  bits.resize(std::max(bits.size(), index / 8 + 1));
+  bits[index / 8] = static_cast<char>(bits[index / 8] | 1 << index % 8);
+}
+
+bool Wants::has(size_t index) const {
+  return index / 8 < bits.size() && (static_cast<uint8_t>(bits[index / 8]) >> index % 8 & 1) != 0;
 }
 
 void append_record(std::string& frame, const Record& record) {

@@ -21,7 +21,7 @@ namespace cairn::mirror {
 
 inline constexpr size_t kDataBytesMax = kMiB;                   // of one Data
 inline constexpr uint64_t kCopiedBytesMax = uint64_t{1} << 46;  // of the file that a Create copies
-inline constexpr size_t kPathNamesMax = 1024;                   // of one Path
+inline constexpr size_t kPathNamesMax = 1024;                   // of one Path or Names
 inline constexpr size_t kOfferedStatesMax = 1000;               // of one Request
 
 struct FileAttributes {
@@ -168,12 +168,57 @@ struct Standing {
   Changed changed = Changed::kUnknown;  // since `common`; only with `warns`, and in its answer
 };
 
+// ---------------------------------------------------------------- a resync
+//
+// After Resync and Begin, the source describes the entries of the top with Names, Create, Link, Hashes and Close. An
+// Ask ends a *batch* of these records, and the mirror replies with Wants. The wanted Data and a Checkpoint follow
+// later, and complete the oldest batch.
+
+// A changed run of 1 MiB costs at most a quarter more, and the hashes cost 0.02 % of the data.
+inline constexpr uint32_t kHashedRangeBytesMax = 256 * kKiB;
+inline constexpr size_t kRangeHashBytes = 32;
+inline constexpr uint64_t kBatchWeight = 2048;  // see weight_of(); the source then ends the batch as soon as it can
+inline constexpr uint64_t kBatchWeightMax = 12'000;  // with one more chunk in which every other block is a hole
+inline constexpr size_t kOpenBatchesMax = 2;
+// The mirror never waits for the source to read, because all outstanding Wants fit into the smallest pipe.
+static_assert(kOpenBatchesMax * (kBatchWeightMax / 8 + 64) <= 4096);
+
+// Precedes a Request without a base, and the Begin that answers it.
+struct Resync {
+  uint64_t read_bytes_per_second = 0;  // 0: no limit
+};
+// Entries of the open directory. It has no others than those up to the last Names.
+struct Names {
+  std::vector<std::string> names;
+  bool are_last = false;
+};
+struct HashedRange {
+  uint64_t offset = 0;
+  uint32_t length = 0;
+  std::string hash;  // SHA-256
+};
+// Describes [offset, end) of the open file. The ranges lie in the chunk that begins at `offset`; the rest is holes.
+struct Hashes {
+  uint64_t offset = 0, end = 0;
+  std::vector<HashedRange> ranges;  // ascending
+};
+struct Ask {};
+// The only record of its stream. It has a bit for each range of the batch, without the zero bytes at the end.
+struct Wants {
+  std::string bits;
+  void add(size_t index);
+  bool has(size_t index) const;
+};
+
 // A record's type in a stream is its position here, so only append.
-using Record = std::variant<Begin, Path, Leave, Select, Attach, Create, Link, Data, Hole, Close, Checkpoint, End,
-                            Request, Check, Checked, Idle, Refusal, Standing, SettingsRequest, Settings>;
+using Record =
+    std::variant<Begin, Path, Leave, Select, Attach, Create, Link, Data, Hole, Close, Checkpoint, End, Request, Check,
+                 Checked, Idle, Refusal, Standing, SettingsRequest, Settings, Resync, Names, Hashes, Ask, Wants>;
 
 // Whether it is the last record of its stream.
 bool ends_stream(const Record& record);
+// A measure of the memory that the mirror needs for a record of a file, until its batch is complete.
+uint64_t weight_of(const Record& record);
 void append_record(std::string& frame, const Record& record);
 // Removes the first record from the frame. kCorrupt if there is none.
 Result<Record> take_record(Buffer& frame);

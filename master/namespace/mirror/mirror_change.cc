@@ -38,8 +38,8 @@ Result<void> check_allowed(const MirrorChangeContext& change) {
   const MirrorChange asked = change.asked.change;
   const MirrorPhase phase = phase_of(change.tree.mirror);
   if (phase == MirrorPhase::kWritable && !allows(phase, asked)) return Error(ErrorCode::kInvalid, "it is not a mirror");
-  const bool needs_claim =
-      (asked >= MirrorChange::kHandOver && asked <= MirrorChange::kPromote) || asked == MirrorChange::kSettings;
+  const bool needs_claim = (asked >= MirrorChange::kHandOver && asked <= MirrorChange::kPromote) ||
+                           asked == MirrorChange::kSettings || asked == MirrorChange::kResync;
   if (needs_claim && !(change.tree.claim && belongs_to(*change.tree.claim, change.op.record)))
     return Error(ErrorCode::kConflict, "another command has taken over the mirror");
   if (!allows(phase, asked)) return refusal_in(phase, change);

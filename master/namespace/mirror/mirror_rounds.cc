@@ -50,21 +50,38 @@ Result<void> hand_over(MirrorChangeContext& change, MirrorRecord& mirror) {
   return {};
 }
 
+// A resync discards data. So only an administrator begins one, or gives it another source.
+Result<void> check_resync(const MirrorRound& earlier, const MirrorRound& asked) {
+  if (asked.compares && !earlier.compares) return Error(ErrorCode::kConflict, "no resync has begun");
+  if (!earlier.compares) return {};
+  if (!asked.compares)
+    return Error(ErrorCode::kConflict, "a resync is unfinished: complete it with 'cairn mirror pull' of version 0.6.0");
+  if (earlier.source.empty() || earlier.source == asked.source) return {};
+  return Error(ErrorCode::kConflict, "its resync began with the source " + earlier.source + ", not " + asked.source +
+                                         ". Correct --from, or repeat the command that began the resync");
+}
+
 // Blocks of an abandoned round would stay in a later state. So an unfinished round can only be resumed or reverted.
+// A resync compares all blocks, so it needs no base, and may begin again with another target.
 Result<void> begin_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   const MirrorOp& asked = change.asked;
   const Transaction& tx = change.op.tx;
   const SnapshotRecord* snapshot = snapshot_with_epoch(tx, change.tree, mirror.base);
   const StateId base = snapshot != nullptr ? state_of(tx, change.op.cluster.cluster, *snapshot).id : StateId();
-  if (asked.base != base) return Error(ErrorCode::kConflict, "the stream does not begin at the mirror's newest state");
+  if (change.upgraded()) {
+    if (Result<void> fits = check_resync(mirror.round.value_or(MirrorRound()), asked.round); !fits) return fits;
+  }
+  const bool compares = phase_of(mirror) == MirrorPhase::kResyncing;
+  if (asked.base != base && !compares)
+    return Error(ErrorCode::kConflict, "the stream does not begin at the mirror's newest state");
   if (!asked.round.target || !check_name(asked.round.name)) return Error(ErrorCode::kInvalid, "the state has no name");
   const std::optional<MirrorRound>& earlier = mirror.round;
   const std::string& position = asked.round.position;
   const bool is_the_same = earlier && earlier->target == asked.round.target &&
                            earlier->position.starts_with(position.substr(0, kRoundOrderBytes));
-  if (earlier && !is_the_same)
+  if (earlier && !is_the_same && !compares)
     return Error(ErrorCode::kConflict, "another round is unfinished: complete it, or run 'cairn mirror revert'");
-  if (position.size() != kRoundOrderBytes && !(earlier && earlier->position == position))
+  if (position.size() != kRoundOrderBytes && !(is_the_same && earlier->position == position))
     return Error(ErrorCode::kConflict, "the stream begins in the middle of a round that did not stop there");
   MirrorRound round = asked.round;
   const auto age = static_cast<int64_t>(std::min(asked.age_ms, kTreeTimeMaxMs)) * 1'000'000;
@@ -102,6 +119,22 @@ Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
   return {};
 }
 
+// The directory's content stays as a snapshot. Instead of half of a round, the last whole state does.
+Result<void> enter_resync(MirrorChangeContext& change, MirrorRecord& mirror) {
+  const bool is_repeated = phase_of(mirror) == MirrorPhase::kResyncing;
+  if (!is_repeated && mirror.round && snapshot_with_epoch(change.op.tx, change.tree, mirror.base) != nullptr) {
+    change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).life = SnapshotLife::kLasting;
+  } else if (!is_repeated) {
+    const Result<uint64_t> epoch = change.take_snapshot(change.asked.name, SnapshotLife::kLasting);
+    if (!epoch) return epoch.error();
+  }
+  if (mirror.base == 0) mirror.demoted = false;
+  mirror.round = MirrorRound{.compares = true};
+  mirror.is_final = false;
+  mirror.report.error.clear();
+  return {};
+}
+
 // A revert also ends with a new snapshot: restored files have new inodes, and a base must have those of the live tree.
 Result<void> finish_round(MirrorChangeContext& change, MirrorRecord& mirror, const MirrorRound& round) {
   const bool reverts = round.revert_from != 0;
@@ -118,6 +151,8 @@ Result<void> finish_round(MirrorChangeContext& change, MirrorRecord& mirror, con
     mirror.since = change.now();
     mirror.check = {.source_repaired_at = mirror.check.source_repaired_at};
   }
+  if (round.compares)
+    mirror.check = {.verified_at = change.now(), .source_repaired_at = mirror.check.source_repaired_at};
   mirror.source = round.source;
   mirror.is_final = round.is_final;
   mirror.demoted = false;
@@ -225,6 +260,8 @@ Result<void> change_as_receiver(MirrorChangeContext& change) {
       return begin_round(change, mirror);
     case MirrorChange::kRevert:
       return begin_revert(change, mirror);
+    case MirrorChange::kResync:
+      return enter_resync(change, mirror);
     case MirrorChange::kPromote:
       return promote(change, mirror);
     case MirrorChange::kSettings:

@@ -91,7 +91,11 @@ void doubt_mirrors(Transaction& tx) {
     TreeRecord& tree = tx.trees.edit(directory);
     for (MirrorPin& pin : tree.pins)
       pin.repaired_at = std::max(tx.context().wall_ns, pin.repaired_at + 1);
-    if (tree.mirror) doubt(tree.mirror->check, tx.context().wall_ns);
+    if (!tree.mirror) continue;
+    doubt(tree.mirror->check, tx.context().wall_ns);
+    // The end of a resync clears the doubt, so it must begin again.
+    if (std::optional<MirrorRound>& round = tree.mirror->round; round && round->compares)
+      round = MirrorRound{.source = round->source, .compares = true};
   }
 }
 

@@ -61,8 +61,8 @@ static void visit(auto& io, MirrorPin& v) {
 static auto level_12_fields(MirrorRecord& v) {
   return std::tie(v.used_before);
 }
-static auto level_12_fields([[maybe_unused]] MirrorRound& v) {
-  return std::tie();
+static auto level_12_fields(MirrorRound& v) {
+  return std::tie(v.compares);
 }
 static auto level_12_fields(MirrorPin& v) {
   return std::tie(v.session, v.damage);

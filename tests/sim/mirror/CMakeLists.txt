@@ -10,7 +10,8 @@ cairn_library(mirror_sim
   DEPS cairn::mirror cairn::random_workload)
 
 cairn_test(mirror_sim_test
-  SOURCES advice_test.cc expiry_test.cc failback_test.cc limits_test.cc pull_test.cc settings_test.cc
+  SOURCES advice_test.cc expiry_test.cc failback_test.cc limits_test.cc pull_test.cc resync_test.cc settings_test.cc
           stored_streams_test.cc watch_test.cc
   DEPS cairn::mirror_sim LABELS sim)
 cairn_long_test(mirror_limits_long_test PROGRAM mirror_sim_test SOURCE limits_test.cc)
+cairn_long_test(mirror_resync_long_test PROGRAM mirror_sim_test SOURCE resync_test.cc)

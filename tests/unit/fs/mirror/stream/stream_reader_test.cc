@@ -75,6 +75,31 @@ TEST(StreamReader, RefusesRecordsInTheWrongPlace) {
   EXPECT_TRUE(is_refused({difference(), Select{}, Close{}, Path{.names = {"a"}}, Leave{}, End{}}));
 }
 
+TEST(StreamReader, BoundsAndOrdersTheRecordsOfAResync) {
+  const auto refuses = [](const std::vector<Record>& middle) {
+    std::vector<Record> records{Resync{}, Begin{.target = {.epoch = 2}, .name = "state"}};
+    records.insert(records.end(), middle.begin(), middle.end());
+    records.insert(records.end(), {Ask{}, Checkpoint{}, End{}});
+    return is_refused(std::move(records));
+  };
+  const Create file{.name = "file"};
+  const HashedRange range{.length = 10, .hash = std::string(kRangeHashBytes, 'h')};
+  EXPECT_FALSE(refuses({Names{.are_last = true}, file, Hashes{.end = 10, .ranges = {range}}, Close{}}));
+  EXPECT_TRUE(refuses({Close{}})) << "it would leave the top";
+  EXPECT_TRUE(refuses({Names{}, file, Close{}}));
+  EXPECT_TRUE(refuses({Hashes{.end = 10}}));
+  EXPECT_TRUE(refuses({file, Hashes{.end = 9, .ranges = {range}}, Close{}}));
+  EXPECT_TRUE(refuses({file, Hashes{.end = 20, .ranges = {range, range}}, Close{}}));
+  EXPECT_TRUE(refuses({Data{.bytes = Buffer::copy_of("early")}}));
+  EXPECT_TRUE(refuses({Checkpoint{}}));
+  EXPECT_TRUE(refuses({Ask{}}));
+  EXPECT_TRUE(refuses({Ask{}, Ask{}, Ask{}, Checkpoint{}, Checkpoint{}, Checkpoint{}}));
+  std::vector<Record> endless;
+  for (uint64_t i = 0; i <= kBatchWeightMax; ++i)
+    endless.insert(endless.end(), {file, Close{}});
+  EXPECT_TRUE(refuses(endless));
+}
+
 TEST(StreamReader, RefusesValuesBeyondTheLimits) {
   EXPECT_TRUE(is_refused(with_file({Hole{.offset = UINT64_MAX, .length = 2}})));
   FileAttributes attributes;

@@ -43,6 +43,7 @@ class MirrorPhases : public MachineTest {
                 .source = "source",
                 .position = std::string(kRoundOrderBytes, 'p')};
     const MirrorInfoReply now = info();
+    op.round.compares = phase_of(now.mirror) == MirrorPhase::kResyncing;
     for (const MirrorState& state : now.states) {
       if (now.mirror && state.epoch == now.mirror->base) op.base = state.id;
     }
@@ -63,6 +64,7 @@ class MirrorPhases : public MachineTest {
         {MirrorPhase::kFinal, {kTake, kBegin, kFinish}},
         {MirrorPhase::kReceiving, {kTake, kBegin, kFinish, kBegin}},
         {MirrorPhase::kReverting, {kTake, kBegin, kFinish, kRevert}},
+        {MirrorPhase::kResyncing, {kTake, kResync, kBegin}},
     };
     top_ = directory(kRootInode, to_string(top_));
     sends_final_ = phase == MirrorPhase::kFinal;
@@ -81,23 +83,24 @@ class MirrorPhases : public MachineTest {
 TEST_F(MirrorPhases, EachAllowsTheChangesOfItsColumn) {
   // clang-format off
   const std::vector<std::pair<MirrorChange, std::string>> table = {
-      //             writable  demoting  demoted   empty     following final     receiving reverting
-      {kTake,       "empty     =         =         =         =         =         =         ="},
-      {kDemote,     "demoting  =         -         -         -         -         -         -"},
-      {kHandOver,   "-         demoted   -         -         -         -         -         -"},
-      {kBegin,      "-         -         receiving receiving receiving receiving =         -"},
-      {kCheckpoint, "-         -         -         -         -         -         =         ="},
-      {kRevert,     "-         -         reverting reverting reverting reverting reverting ="},
-      {kFinish,     "-         -         -         -         -         -         following empty"},
-      {kReport,     "-         =         =         =         =         =         =         ="},
-      {kVerify,     "-         =         =         =         =         =         =         ="},
-      {kSettings,   "-         -         =         =         =         =         -         -"},
-      {kPromote,    "-         writable  writable  -         writable  writable  -         -"},
-      {kPin,        "=         =         =         =         =         =         =         ="},
-      {kTakeState,  "=         -         -         -         -         -         -         -"},
-      {kForget,     "=         =         =         =         =         =         =         ="},
-      {kKeepState,  "=         =         =         =         =         =         =         ="},
-      {kAccept,     "=         =         =         =         =         =         =         ="},
+      //             writable  demoting  demoted   empty     following final     receiving reverting resyncing
+      {kTake,       "empty     =         =         =         =         =         =         =         ="},
+      {kDemote,     "demoting  =         -         -         -         -         -         -         -"},
+      {kHandOver,   "-         demoted   -         -         -         -         -         -         -"},
+      {kBegin,      "-         -         receiving receiving receiving receiving =         -         ="},
+      {kCheckpoint, "-         -         -         -         -         -         =         =         ="},
+      {kRevert,     "-         -         reverting reverting reverting reverting reverting =         reverting"},
+      {kFinish,     "-         -         -         -         -         -         following empty     following"},
+      {kReport,     "-         =         =         =         =         =         =         =         ="},
+      {kVerify,     "-         =         =         =         =         =         =         =         ="},
+      {kSettings,   "-         -         =         =         =         =         -         -         -"},
+      {kPromote,    "-         writable  writable  -         writable  writable  -         -         -"},
+      {kPin,        "=         =         =         =         =         =         =         =         ="},
+      {kTakeState,  "=         -         -         -         -         -         -         -         -"},
+      {kForget,     "=         =         =         =         =         =         =         =         ="},
+      {kKeepState,  "=         =         =         =         =         =         =         =         ="},
+      {kAccept,     "=         =         =         =         =         =         =         =         ="},
+      {kResync,     "-         resyncing resyncing resyncing resyncing resyncing resyncing resyncing ="},
   };
   // clang-format on
   ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
@@ -142,6 +145,22 @@ TEST_F(MirrorPhases, RulesAreStoredOnlyAtLevel12AndOutlastTheRole) {
   TreeRecord again;
   ASSERT_TRUE(decode(encode(promoted), again));
   EXPECT_TRUE(again == promoted);
+}
+
+TEST_F(MirrorPhases, OnlyTheCommandBeginsAResyncOrChangesItsSource) {
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  enter(MirrorPhase::kFollowing);
+  MirrorOp begin = op_for(kBegin);
+  begin.round.compares = true;
+  EXPECT_FALSE(apply(begin));
+  ASSERT_TRUE(apply(op_for(kResync)));
+  EXPECT_TRUE(apply(begin));
+  begin.round.source = "another";
+  EXPECT_FALSE(apply(begin));
+  ASSERT_TRUE(apply(op_for(kResync)));
+  EXPECT_TRUE(apply(begin));
+  begin.round.compares = false;
+  EXPECT_FALSE(apply(begin)) << "an ordinary round would keep the changes of the resync";
 }
 
 TEST(MirrorRecords, Of050OpenAndKeepTheirBytes) {
