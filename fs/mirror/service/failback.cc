@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "fs/mirror/resync/begin_resync.h"
 #include "fs/mirror/service/standing.h"
 
 namespace cairn::mirror {
@@ -56,7 +57,7 @@ bool needs_demotion(const SiteInfo& info) {
 
 bool can_follow(const SiteInfo& info, const StateId& common) {
   if (needs_demotion(info)) return false;
-  return info.base() == nullptr || info.base()->id == common;
+  return info.phase() == MirrorPhase::kResyncing || info.base() == nullptr || info.base()->id == common;
 }
 
 Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const PullOptions* pull,
@@ -114,7 +115,7 @@ Task<Result<std::string>> set_changes_aside(Site& site, const PullOptions* pull,
   if (plan->common) {
     kept = co_await go_back_to(site, &*info, *plan->common);
   } else {
-    kept = co_await revert(site, "");
+    kept = co_await begin_resync(site, false);
   }
   if (kept) co_return kept;
   co_return Error(kept.code(),
