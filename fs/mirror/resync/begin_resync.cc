@@ -48,7 +48,6 @@ Task<Result<std::string>> begin_resync(Site& site, bool adopt) {
   done = co_await site.apply(std::move(op));
   if (!done) co_return done.error();
   if (before->phase() == MirrorPhase::kResyncing) co_return "";
-  if (before->base() != nullptr && before->mirror->round) co_return before->base()->name;
   const Result<SiteInfo> after = co_await site.info();
   const bool is_listed = after && !after->states.empty() && after->states.back().name.starts_with(name);
   co_return is_listed ? after->states.back().name : name;  // it may have got a number

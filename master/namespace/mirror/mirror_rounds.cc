@@ -119,12 +119,11 @@ Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
   return {};
 }
 
-// The directory's content stays as a snapshot. Instead of half of a round, the last whole state does.
+// The directory's content stays as a snapshot. If that is half of a round, the last whole state stays, too.
 Result<void> enter_resync(MirrorChangeContext& change, MirrorRecord& mirror) {
-  const bool is_repeated = phase_of(mirror) == MirrorPhase::kResyncing;
-  if (!is_repeated && mirror.round && snapshot_with_epoch(change.op.tx, change.tree, mirror.base) != nullptr) {
-    change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).life = SnapshotLife::kLasting;
-  } else if (!is_repeated) {
+  if (phase_of(mirror) != MirrorPhase::kResyncing) {
+    if (mirror.round && snapshot_with_epoch(change.op.tx, change.tree, mirror.base) != nullptr)
+      change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).life = SnapshotLife::kLasting;
     const Result<uint64_t> epoch = change.take_snapshot(change.asked.name, SnapshotLife::kLasting);
     if (!epoch) return epoch.error();
   }
@@ -151,8 +150,11 @@ Result<void> finish_round(MirrorChangeContext& change, MirrorRecord& mirror, con
     mirror.since = change.now();
     mirror.check = {.source_repaired_at = mirror.check.source_repaired_at};
   }
-  if (round.compares)
+  if (round.compares) {
     mirror.check = {.verified_at = change.now(), .source_repaired_at = mirror.check.source_repaired_at};
+    for (MirrorPin& pin : change.tree.pins)  // its own mirrors may have received the damage
+      pin.repaired_at = std::max(change.now(), pin.repaired_at + 1);
+  }
   mirror.source = round.source;
   mirror.is_final = round.is_final;
   mirror.demoted = false;
