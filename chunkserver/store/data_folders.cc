@@ -111,10 +111,10 @@ std::string why_not(const std::string& folder, const Look& look, bool held_chunk
   if (rules.kept_out.contains(folder)) return rules.kept_out.at(folder);
   if (look.wrong) return *look.wrong;
   if (look.is_store) return {};
+  if (held_chunks && look.lost_identity) return kLostIdentity;
   if (std::optional<std::string> place = rules.unmounted ? rules.unmounted(folder) : std::nullopt) {
     return "nothing is mounted at " + *place + ", but /etc/fstab has a disk for it. Mount it" + kThenStart;
   }
-  if (held_chunks && look.lost_identity) return kLostIdentity;
   if (held_chunks) {
     return std::string(!look.there  ? "does not exist"
                        : look.empty ? "is empty"

@@ -190,8 +190,12 @@ bool SegmentFile::has_lost_name() {
   return file && file->has_lost_name();
 }
 
+Result<void> SegmentFile::put_back_if_unlinked() {
+  const FilePtr file = held();
+  return file && file->is_unlinked() ? put_back() : Result<void>();
+}
+
 Result<void> SegmentFile::put_back() {
-  if (!has_lost_name()) return {};
   const std::scoped_lock unchanged(content_mutex_);
   if (!has_lost_name()) return {};  // another thread was faster
   const FilePtr file = held();
@@ -203,7 +207,7 @@ Result<void> SegmentFile::put_back() {
   if (done) done = disk_.sync_folder(parent_folder(path_));
   Result<std::unique_ptr<File>> opened = done ? disk_.open(path_, {}) : done.error();
   if (!opened) return opened.error().in(path_ + " was removed or replaced, and cannot be put back");
-  if (copies) log_warning("store.segment_put_back", "path={}", path_);
+  log_warning("store.segment_put_back", "path={} copied={}", path_, copies);
   const std::scoped_lock lock(mutex_);
   buffered_ = std::move(*opened);
   direct_.reset();
