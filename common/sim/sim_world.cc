@@ -64,16 +64,33 @@ SimNode* Simulator::find_node(const std::string& name) {
 Simulator::Key Simulator::schedule(TimePoint when, Event event) {
   CHECK(std::this_thread::get_id() == thread_);
   Key key{std::max(when, now_), next_sequence_++};
-  queue_.emplace(key, std::move(event));
+  if (event.kind == EventKind::kPost && key.first == now_) {
+    posts_.emplace_back(key, std::move(event));
+  } else {
+    queue_.emplace(key, std::move(event));
+  }
   return key;
+}
+
+std::pair<Simulator::Key, Simulator::Event> Simulator::take_next() {
+  if (posts_.empty() || (!queue_.empty() && queue_.begin()->first < posts_.front().first)) {
+    auto next = queue_.extract(queue_.begin());
+    return {next.key(), std::move(next.mapped())};
+  }
+  std::pair<Key, Event> next = std::move(posts_.front());
+  posts_.pop_front();
+  return next;
+}
+
+void Simulator::move_posts_to_queue() {
+  for (auto& post : std::exchange(posts_, {}))
+    queue_.emplace(std::move(post));
 }
 
 bool Simulator::step() {
   CHECK(!current_);
-  if (queue_.empty()) return false;
-  auto next = queue_.extract(queue_.begin());
-  const Key& key = next.key();
-  Event& event = next.mapped();
+  if (queue_.empty() && posts_.empty()) return false;
+  auto [key, event] = take_next();
   if (key.first > now_) {
     now_ = key.first;
     events_at_this_time_ = 0;
@@ -84,7 +101,7 @@ bool Simulator::step() {
     event.node->deferred_.emplace(key, std::move(event));
     return true;
   }
-  record(key.first, event.node ? event.node->name() : "", event.kind, event.label, event.detail);
+  record(key.first, event.node ? std::string_view(event.node->name()) : "", event.kind, event.label, event.detail);
   ++events_run_;
   current_ = event.node;
   event.run();
@@ -96,7 +113,10 @@ bool Simulator::step() {
 bool Simulator::run_until(const std::function<bool()>& condition, Duration limit) {
   TimePoint end = now_ + limit;
   while (!condition()) {
-    if (queue_.empty() || queue_.begin()->first.first > end) {
+    const bool is_due = (!posts_.empty() && posts_.front().first.first <= end) ||
+                        (!queue_.empty() && queue_.begin()->first.first <= end);
+    if (!is_due) {
+      if (!posts_.empty()) move_posts_to_queue();  // a negative limit sets the time back
       now_ = end;
       return condition();
     }
@@ -132,6 +152,7 @@ void Simulator::note(std::string_view text, uint64_t number) {
 }
 
 std::vector<Simulator::Event> Simulator::take_events(SimNode& node) {
+  move_posts_to_queue();
   std::vector<Event> taken;
   for (auto* events : {&queue_, &node.deferred_}) {
     for (auto event = events->begin(); event != events->end();) {
@@ -263,6 +284,7 @@ constexpr __int128 kMillion = 1'000'000;
 }
 
 TimePoint SimNode::local_time(TimePoint true_time) const {
+  if (options_.drift_ppm == 0) return clock_base_local_ + (true_time - clock_base_true_);
   __int128 passed = (true_time - clock_base_true_).count();
   return clock_base_local_ + Duration(static_cast<int64_t>(passed * (kMillion + options_.drift_ppm) / kMillion));
 }

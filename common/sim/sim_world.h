@@ -15,6 +15,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -136,6 +137,8 @@ class Simulator {
   };
 
   Key schedule(TimePoint when, Event event);
+  std::pair<Key, Event> take_next();
+  void move_posts_to_queue();
   void record(TimePoint when, std::string_view node, EventKind kind, std::string_view label, uint64_t detail);
   // Removes the events of the node's program.
   std::vector<Event> take_events(SimNode& node);
@@ -148,6 +151,8 @@ class Simulator {
   TimePoint now_{std::chrono::seconds(1000)};
   uint64_t next_sequence_ = 1;
   std::map<Key, Event> queue_;
+  // Half of all events. They are due now, arrive in order, and are never cancelled, so they need no tree.
+  std::deque<std::pair<Key, Event>> posts_;
   uint64_t events_run_ = 0;
   uint64_t events_at_this_time_ = 0;
   uint64_t trace_hash_ = 0;
