@@ -333,6 +333,13 @@ void SimCluster::wipe_master(size_t i) {
   CHECK(removed);
 }
 
+void SimCluster::lose_masters(size_t successor) {
+  for (size_t i = 0; i < masters_.size(); ++i) {
+    wipe_master(i);
+    masters_[i].wanted = i == successor;
+  }
+}
+
 Task<void> SimCluster::add_all_masters(std::shared_ptr<bool> done) {
   std::vector<size_t> all = wanted_masters();
   for (size_t i : all) {

@@ -119,6 +119,8 @@ class SimCluster {
   void stop_master(size_t i);
   // Gives a master that was removed or never started a new disk.
   void wipe_master(size_t i);
+  // All masters lose their disks. Only `successor` stays wanted: fill its directory /master, and start it.
+  void lose_masters(size_t successor);
   // The administrator's machine, which has no faults. Only exists with several masters.
   SimNode& administrator() { return *administrator_; }
   // Error of a master whose log or state has failed, which must never happen; empty: none.

@@ -1,411 +1,282 @@
 #include "tests/sim/mirror/mirror_run.h"
 
 #include <algorithm>
-#include <fmt/core.h>
-#include <utility>
+#include <array>
 
-#include "tests/sim/cold_user.h"
-#include "tests/sim/faults/master_states.h"
-#include "tests/sim/mirror/site_faults.h"
-#include "tests/sim/mirror/tree_changer.h"
-#include "tests/sim/sleep_on.h"
-#include "tests/sim/tree_model.h"
+#include "tests/sim/mirror/administrator.h"
+#include "tests/sim/mirror/site_masters.h"
 
 namespace cairn::mirror {
 namespace {
 
-constexpr int kCommandAttempts = 30;
-// Of each wait. Later faults would hide a stall, because each one makes `pull` begin again.
-constexpr Duration kFaultsWithin = 20s;
+// One round may be complete, and the next one may have its state from before the writer's end.
+constexpr int kRoundsToCatchUp = 3;
+constexpr int kRoundsToEndWarnings = 10;
 
-bool has_local_names(uint64_t seed) {
-  return seed % 8 != 0 && seed % 8 != 7;
-}
-
-SimClusterOptions options_of_site(uint64_t seed, const WorkloadOptions& options) {
-  SimClusterOptions cluster = cluster_for_faults(seed, options);
-  cluster.server.store.watched = false;
-  cluster.mounts = 2;
-  cluster.client.names_local = has_local_names(seed);
-  cluster.client.clone_min_bytes = 1;
-  if (seed % 3 != 0) cluster.server.store.inline_limit_bytes = 2 * kBlockSizeBytes;  // only the value log has rot
-  return cluster;
-}
-
-FaultOptions faults_of_site(uint64_t seed, uint32_t kinds) {
-  kinds &= ~kPassingTrouble;  // this run does not end a master immediately after a fatal error
-  return {.seed = seed, .kinds = kinds, .rough = (kinds & kRough) != 0 && seed % 4 == 3, .local_names = true};
-}
-
-// A site with its users and its faults. The writer also tries to change a mirror.
-struct BusySite : SimSite {
-  BusySite(Simulator& simulator, const std::string& name, uint64_t site_seed, const WorkloadOptions& options,
-           FaultedRun& run)
-      : SimSite(simulator, name, options_of_site(site_seed, options)),
-        seed(site_seed),
-        random(make_seeded_random(site_seed ^ 0x517e)),
-        faults(*this, *random, run, faults_of_site(site_seed, options.faults)) {}
-  const uint64_t seed;
-  std::unique_ptr<Random> random;
-  SiteFaults faults;
-  std::optional<ColdUser> cold;
-  uint32_t steps_left = 0;
-  std::weak_ptr<TreeChanger> writer;  // expires when it has no steps left, or its mount dies
-};
-
-class MirrorRun final : private FaultedRun {
+class MirrorRun {
  public:
   MirrorRun(uint64_t seed, const WorkloadOptions& options)
-      : options_(options),
-        seed_(seed),
+      : steps_(options.operations),
         random_(make_seeded_random(seed)),
-        simulator_(seed, options_of_site(seed, options).simulator),
-        one_(simulator_, "a", seed, options, *this),
-        other_(simulator_, "b", random_->next_u64(), options, *this) {}
+        simulator_(seed, cluster_for_faults(seed, options).simulator),
+        record_(simulator_, options) {}
 
   RunResult run() {
-    prepare(one_);
-    prepare(other_);
-    for (int left = random_->chance(1, 4) ? 2 : 1; left > 0 && ok(); --left) {
-      follow(2);
-      const uint64_t kind = random_->below(5);
-      if (kind == 0) revert_back_and_forth();
-      if (kind == 1 || kind == 2) switch_over();
-      if (kind > 2) fail_over_and_back();
+    constexpr std::array kIncidents = {
+        &MirrorRun::revert_back_and_forth, &MirrorRun::switch_over,        &MirrorRun::switch_over,
+        &MirrorRun::fail_over_and_back,    &MirrorRun::fail_over_and_back, &MirrorRun::forget_mirror,
+        &MirrorRun::interrupt_resync,      &MirrorRun::lose_metadata,      &MirrorRun::lose_metadata};
+    set_up();
+    for (int left = random_->chance(1, 4) ? 2 : 1; left > 0 && record_.ok(); --left) {
+      follow();
+      sites_.allow_errors(uses_standby_ || sites_.third() != nullptr);
+      if (record_.ok()) (this->*kIncidents.at(random_->below(kIncidents.size())))();
+      resume_services();
     }
-    follow(1);
-    end_faults();
-    catch_up();
-    check_masters(one_);
-    check_masters(other_);
-    result_.masters = one_.cluster().wanted_masters().size();
-    result_.trace_hash = simulator_.trace_hash();
-    result_.events = simulator_.events();
-    result_.simulated = simulator_.now().time_since_epoch() - 1000s;
-    return result_;
+    sites_.end_faults();
+    check_end();
+    RunResult& result = record_.result();
+    result.trace_hash = simulator_.trace_hash();
+    result.events = simulator_.events();
+    result.simulated = simulator_.now().time_since_epoch() - 1000s;
+    return result;
   }
 
  private:
-  bool ok() const { return result_.failure.empty(); }
-  void fail(const std::string& why) override {
-    if (ok()) result_.failure = why;
-  }
-  template <class T>
-  T must(const std::string& what, Result<T> result) {
-    if (!result) fail(what + ": " + result.error().message());
-    if constexpr (!std::is_void_v<T>) return result ? std::move(*result) : T();
-  }
-  void tell(const std::string& line) override {
-    if (options_.story)
-      options_.story(
-          fmt::format("{:.3f} {}", simulator_.now().time_since_epoch() / std::chrono::duration<double>(1), line));
-  }
-  void note(const std::string& what) {
-    tell(what);
-    ++result_.counts[what];
-  }
-  SiteInfo info_of(BusySite& site) { return must("asking the masters of " + site.name(), site.info()); }
-  TreePicture picture(BusySite& site, InodeId directory) {
-    return ok() ? must("reading a tree at " + site.name(), site.picture(directory)) : TreePicture();
-  }
-  TreePicture picture(BusySite& site, const StateId& id) {
-    const SiteInfo info = info_of(site);
-    const MirrorState* state = info.with_id(id);
-    if (state == nullptr) fail(fmt::format("{} has lost the state with the epoch {}", site.name(), id.epoch));
-    return picture(site, state != nullptr ? state->top : InodeId());
-  }
-  void compare(const std::string& what, const TreePicture& found, const TreePicture& expected) {
-    if (found != expected) fail(what + ": " + first_difference(found, expected));
-    note("compared " + what);
+  PullingSite& source() { return sites_.source(); }
+  PullingSite& mirror() { return sites_.mirror(); }
+
+  // ---------------------------------------------------------------- between the incidents
+
+  void set_up() {
+    for (PullingSite& site : sites_.all())
+      site.prepare();
+    source().set_steps(steps_ / 2);
+    if (random_->chance(1, 6)) adopt_unrelated_copy();
+    sites_.start_service(mirror());
+    resume_services();
   }
 
-  void prepare(BusySite& site) {
-    must("starting " + site.name(), site.start());
-    if (ok() && site.seed % 5 == 0)
-      must("a trash", site.observe(change_trees(site.observer(), site.top(), SetTreeOp{.trash_ms = 3'600'000})));
-    if (!ok() || !codes_chunks(site.seed)) return;
-    ColdUser& cold = site.cold.emplace(site.cluster());
-    must("a cold goal", cold.set_cold_goal(site.top(), kFourPlusTwo.number));
-    cold.change_goals(site.seed);
+  // Both writers choose among the same few names.
+  void adopt_unrelated_copy() {
+    record_.count("an unrelated copy");
+    mirror().set_steps(steps_ / 2);
+    sites_.live_until("the copy", [this] { return mirror().steps_left() == 0 && !mirror().is_writing(); });
+    judge_.expect_set_aside(mirror());
+    administrator_.resync(mirror(), true);
   }
 
-  // ---------------------------------------------------------------- what goes on all the time
+  void expect_round(PullingSite& site) {
+    if (sites_.wait_for_round(site)) return;
+    record_.must("pull at " + site.name() + " has ended", site.service->value_or(Result<void>()));
+    record_.fail("pull at " + site.name() + " has ended without an error");
+  }
 
-  Task<void> write(BusySite* site, std::shared_ptr<TreeChanger> writer) {
-    while (site->steps_left > 0) {
-      --site->steps_left;
-      const std::string done = co_await writer->step();
-      tell(site->name() + " " + done);
-      ++result_.operations;
-      co_await sleep_on(site->cluster().mount_node(SiteFaults::kWritingMount), 1ms * random_->below(50));
+  // Only the third site may have a state that its source has given up.
+  void resume_services() {
+    source().set_steps(std::max(source().steps_left(), steps_ / 3));
+    if (!mirror().service) sites_.start_service(mirror());
+    expect_round(mirror());
+    if (sites_.third() != nullptr) administrator_.make_follow(*sites_.third());
+    for (PullingSite* site : {&source(), &mirror()}) {
+      if (uses_standby_ && !(site->service && site->stands_by)) sites_.start_service(*site, true);
     }
-    co_await writer->close_file();
+    if (has_lost_states_) wait_for_no_warning();
+    sites_.allow_errors(false);
   }
 
-  void start_writer(BusySite& site) {
-    FileSystem* fs = site.cluster().file_system(SiteFaults::kWritingMount);
-    if (fs == nullptr || site.steps_left == 0 || !site.writer.expired()) return;
-    auto writer = std::make_shared<TreeChanger>(*fs, site.top(), site.outside(), random_->next_u64());
-    site.writer = writer;
-    site.cluster().mount_node(SiteFaults::kWritingMount).spawn(write(&site, std::move(writer)));
+  // Ends at a random point of a round, while the writer is at work.
+  void follow() {
+    source().set_steps(source().steps_left() + steps_ / 3);
+    mirror().set_steps(3);
+    expect_round(mirror());
+    sites_.live_until("the writer's last step", [this] { return source().steps_left() == 0; });
+    source().set_steps(steps_ / 4);
+    sites_.live_for(some_time(*random_, 1500ms));
+    sites_.stop_writer(mirror());
   }
 
-  void stop_writer(BusySite& site) {
-    site.steps_left = 0;
-    live_until("the writer's end", [&site] { return site.writer.expired(); });
-  }
-
-  // Holds `pull` back, so that the source keeps the state.
-  Task<void> wait_for_check(SimNode* node, std::string snapshot) {
-    unchecked_ = std::move(snapshot);
-    while (!unchecked_.empty())
-      co_await sleep_on(*node, 50ms);
-  }
-
-  // A slow link gives rounds checkpoints, and time for faults.
-  void start_pull() {
-    PullOptions options{.every_ms = 1000,
-                        .bytes_per_second = seed_ % 2 == 0 ? 8 * kKiB : 0,
-                        .keep = {{.for_ms = seed_ % 3 == 0 ? 1000U : 600'000U, .every_ms = 1}}};
-    options.received = [this, node = &mirror_->pull_node()](std::string snapshot, uint64_t /*bytes*/) {
-      return wait_for_check(node, std::move(snapshot));
-    };
-    options.failed = [this](const std::string& reason) {
-      tell("pull: " + reason);
-      ++result_.errors;
-      last_error_ = reason;
-      if (options_.faults == 0 && !promotes_) fail("pull: " + reason);
-    };
-    pull_ = mirror_->begin_pull(*source_, std::move(options));
-  }
-
-  void stop_pull() {
-    SimSite::kill(mirror_->pull_node());
-    pull_.reset();
-    unchecked_.clear();
-  }
-
-  void check_round() {
-    const SiteInfo info = info_of(*mirror_);
-    const MirrorState state = must("the received snapshot", info.with_name(unchecked_));
-    const TreePicture received = picture(*mirror_, state.top);
-    compare("a round", received, picture(*source_, state.id));
-    if (info.mirror && !info.mirror->check.damaged.empty())
-      fail("the verification has found " + info.mirror->check.damaged + ": " + info.mirror->check.difference);
-    received_.emplace_back(state.id, received);
-    unchecked_.clear();
-  }
-
-  // Short steps let faults meet the few milliseconds of a fast round.
-  void take_step() {
-    start_writer(one_);
-    start_writer(other_);
-    if (pull_ && !mirror_->pull_node().running()) start_pull();
-    simulator_.run_for(1ms * random_->below(random_->chance(1, 2) ? 20 : 300));
-    if (!unchecked_.empty()) check_round();
-  }
-
-  bool run_for(Duration duration) override {
-    for (const TimePoint end = simulator_.now() + duration; ok() && simulator_.now() < end;)
-      take_step();
-    return ok();
-  }
-  void add_work() override { source_->steps_left += options_.operations / 10; }
-  void client_died(const SimNode& /*node*/) override {}
-
-  void live_until(const std::string& what, const std::function<bool()>& condition) {
-    const TimePoint began = simulator_.now();
-    while (ok() && !condition()) {
-      const Duration waited = simulator_.now() - began;
-      if (waited > SimSite::kWaitMax) fail(what + " does not come; the last error of pull: " + last_error_);
-      take_step();
-      if (has_faults_ && waited < kFaultsWithin && random_->chance(1, 8))
-        (random_->chance(1, 2) ? one_ : other_).faults.begin_one();
-    }
-  }
-
-  // Like an administrator, it repeats the command until that has succeeded, or `is_done`.
-  void repeat(BusySite& site, const std::string& what, const std::function<SimSite::Command(const SiteInfo&)>& command,
-              const std::function<bool(const SiteInfo&)>& is_done) {
-    for (int attempt = 1; ok(); ++attempt) {
-      const SiteInfo info = info_of(site);
-      if (!ok() || is_done(info)) return;
-      tell(what + " at " + site.name());
-      const SimSite::Outcome outcome = site.begin_command(Site::Role::kReceiver, command(info));
-      live_until("the end of " + what, [&] { return outcome->has_value() || !site.command_node().running(); });
-      const Result<void> done = outcome->value_or(Error(ErrorCode::kCancelled, "it was killed"));
-      if (done) return;
-      tell(what + ": " + done.error().message());
-      if (attempt == kCommandAttempts || (options_.faults == 0 && what != "demote")) must(what, done);
-      simulator_.run_for(1s);
-    }
-  }
-
-  // ---------------------------------------------------------------- the stages
-
-  void follow(uint64_t rounds) {
-    if (!pull_ && ok()) start_pull();
-    for (uint64_t i = 0; i < rounds && ok(); ++i) {
-      source_->steps_left = options_.operations / (received_.empty() ? 2 : 3);
-      if (!received_.empty()) mirror_->steps_left = 3;
-      const size_t before = received_.size();
-      live_until("a round",
-                 [&] { return pull_->has_value() || (received_.size() > before && source_->steps_left == 0); });
-      if (pull_->has_value()) fail("pull has ended: " + (**pull_ ? "without an error" : (*pull_)->error().message()));
-    }
-    source_->steps_left = options_.operations / 4;
-    const TimePoint end = simulator_.now() + 1ms * random_->below(1500);
-    live_until("some time", [&] { return simulator_.now() >= end; });
-    stop_writer(*mirror_);
-  }
-
-  // The first attempt meets the writer, and perhaps its links to the outside.
-  void demote_site(BusySite& site) {
-    bool is_first = true;
-    const auto command = [&](const SiteInfo& /*info*/) -> SimSite::Command {
-      if (!std::exchange(is_first, false)) {
-        stop_writer(site);
-        (void)site.observe(remove_files(site.observer(), site.outside()));
-      }
-      return [](Site& opened) { return outcome_of(demote(opened, "")); };
-    };
-    repeat(site, "demote", command, [](const SiteInfo& info) { return info.base() != nullptr; });
-    stop_writer(site);
-  }
-
-  void promote_mirror(bool force) {
-    const auto command = [force](const SiteInfo& /*info*/) -> SimSite::Command {
-      return [force](Site& site) { return outcome_of(promote(site, force, std::chrono::minutes(2), [] {})); };
-    };
-    const auto is_done = [this](const SiteInfo& info) { return !info.mirror || !ok(); };
-    promotes_ = true;
-    repeat(*mirror_, "promote", command, is_done);
-    stop_pull();
-    promotes_ = false;
-  }
-
-  // No state: to the empty directory. Does nothing once `is_pointless`.
-  void revert_site(BusySite& site, const StateId& id, const std::function<bool(const SiteInfo&)>& is_pointless = {}) {
-    const auto command = [&](const SiteInfo& info) -> SimSite::Command {
-      const MirrorState* state = info.with_id(id);
-      if (id && state == nullptr) fail("the state for a revert is lost");
-      return [name = state != nullptr ? state->name : ""](Site& opened) { return outcome_of(revert(opened, name)); };
-    };
-    repeat(site, "revert", command, [&](const SiteInfo& info) { return is_pointless && is_pointless(info); });
-  }
+  // ---------------------------------------------------------------- the incidents
 
   void revert_back_and_forth() {
-    stop_pull();
-    const SiteInfo before = info_of(*mirror_);
-    if (!ok() || before.base() == nullptr) return;
-    const auto [older, expected] = received_[random_->below(received_.size())];
+    RunningSites::stop_service(mirror());
+    const SiteInfo before = mirror().read_info();
+    if (before.base() == nullptr) return;
+    const std::vector<StateId>& received = judge_.received(mirror());
+    const StateId older = received[random_->below(received.size())];
     const StateId newest = before.base()->id;
-    // The masters may still finish a round of the killed `pull`, which lets old states expire. Found by seed 62302431.
-    const auto has_expired = [&](const SiteInfo& info) {
-      return info.with_id(older) == nullptr && info.base() != nullptr && info.base()->id != newest;
+    const auto revert_to = [this](const StateId& id) {
+      const auto has_expired = [&](const SiteInfo& info) {
+        return info.with_id(id) == nullptr && !sites_.keeps_history();
+      };
+      administrator_.revert(mirror(), id, has_expired);
+      if (has_expired(mirror().read_info())) return false;
+      const TreePicture reverted = mirror().read_tree();
+      judge_.compare("a revert", reverted, judge_.original(source(), id));
+      return true;
     };
-    if (before.with_id(older) != nullptr) {
-      revert_site(*mirror_, older, has_expired);
-      if (!has_expired(info_of(*mirror_))) compare("a revert", picture(*mirror_, mirror_->top()), expected);
-    }
-    if (random_->chance(1, 3) || info_of(*mirror_).with_id(newest) == nullptr) {
-      revert_site(*mirror_, {});
-      if (picture(*mirror_, mirror_->top()).size() != 1) fail("the mirror is not empty");
-      return;
-    }
-    revert_site(*mirror_, newest);
-    const TreePicture reverted = picture(*mirror_, mirror_->top());
-    compare("a revert", reverted, picture(*source_, newest));
+    revert_to(older);
+    if (random_->chance(2, 3) && revert_to(newest)) return;
+    administrator_.revert(mirror(), {});
+    if (mirror().read_tree().size() != 1) record_.fail("the mirror is not empty");
   }
 
   void switch_over() {
-    demote_site(*source_);
-    promote_mirror(false);
-    const TreePicture promoted = picture(*mirror_, mirror_->top());
-    compare("a switchover", promoted, picture(*source_, source_->top()));
-    std::swap(source_, mirror_);
+    administrator_.demote(source());
+    const TreePicture last = source().read_tree();
+    administrator_.promote(mirror(), false);
+    judge_.compare("a switchover", mirror().read_tree(), last);
+    sites_.swap_roles();
+  }
+
+  void fail_over() {
+    const std::string former_source = source().read_info().name;
+    source().set_reachable(random_->chance(1, 2));
+    administrator_.promote(mirror(), true);
+    source().set_reachable(true);
+    const SiteInfo promoted = mirror().read_info();
+    const MirrorPin* pin = promoted.pin_of(former_source);
+    const MirrorState* common = pin != nullptr ? promoted.with_epoch(pin->confirmed) : nullptr;
+    if (common == nullptr) return record_.fail("the promoted mirror keeps no state for its former source");
+    const TreePicture& expected = judge_.original(has_lost_states_ ? mirror() : source(), common->id);
+    judge_.compare("a failover", mirror().read_tree(), expected);
+    sites_.swap_roles();
+    source().set_steps(10);
   }
 
   void fail_over_and_back() {
-    promotes_ = true;
-    source_->set_reachable(random_->chance(1, 2));
-    promote_mirror(true);
-    source_->set_reachable(true);
-    const SiteInfo promoted = info_of(*mirror_);
-    const MirrorState* common = promoted.pins.empty() ? nullptr : promoted.with_epoch(promoted.pins[0].confirmed);
-    if (common == nullptr) return fail("the promoted mirror keeps no state for its former source");
-    const TreePicture expected = picture(*source_, common->id);
-    compare("a failover", picture(*mirror_, mirror_->top()), expected);
-    std::swap(source_, mirror_);
-    source_->steps_left = 10;
-    fail_back(common->id, expected);
+    fail_over();
+    if (has_lost_states_ || random_->chance(2, 3)) return administrator_.fail_back(mirror(), !has_lost_states_);
+    record_.count("a failback by single commands");
+    RunningSites::stop_service(mirror());
+    administrator_.demote(mirror());
+    if (!administrator_.try_to_pull(mirror()).contains("'cairn mirror revert "))
+      record_.fail("a mirror with changes of its own was not told to revert");
+    administrator_.make_follow(mirror());
   }
 
-  void fail_back(const StateId& common, const TreePicture& expected) {
-    demote_site(*mirror_);
-    const TreePicture last = picture(*mirror_, mirror_->top());
-    const uint64_t last_epoch = info_of(*mirror_).mirror.value_or(MirrorRecord()).base;
-    if (ok()) start_pull();
-    live_until("the refusal", [this] { return pull_->has_value(); });
-    if (ok() && !(*pull_)->failed_with(ErrorCode::kConflict)) fail("a mirror with changes of its own was not refused");
-    stop_pull();
-    revert_site(*mirror_, common);
-    compare("a failback", picture(*mirror_, mirror_->top()), expected);
-    const SiteInfo info = info_of(*mirror_);
-    const auto kept = std::ranges::find_if(info.states, [last_epoch](const MirrorState& state) {
-      return state.epoch > last_epoch && state.name.starts_with("before-revert");
+  void forget_mirror() {
+    PullingSite& site = sites_.third() != nullptr && random_->chance(1, 3) ? *sites_.third() : mirror();
+    record_.count("a forgotten mirror");
+    RunningSites::stop_service(site);
+    administrator_.forget(site, random_->chance(1, 2));
+    has_lost_states_ = true;
+    source().set_steps(steps_ / 3);
+    if (random_->chance(1, 4)) return fail_over_and_back();
+    administrator_.make_follow(site);
+  }
+
+  // The resync meets the writer's changes, and often half of a round.
+  void interrupt_resync() {
+    RunningSites::stop_service(mirror());
+    source().set_steps(steps_ / 2);
+    administrator_.resync(mirror());
+    judge_.expect_set_aside(mirror());
+    sites_.live_until("the writer's last step", [this] { return source().steps_left() == 0; });
+    sites_.start_service(mirror(), uses_standby_);
+    sites_.live_until("the start of the resync", [this] {
+      const SiteInfo info = mirror().read_info();
+      return info.phase() != MirrorPhase::kResyncing || info.mirror->round->target;
     });
-    if (kept == info.states.end()) return fail("the failback has discarded the last state");
-    compare("the state before a failback", picture(*mirror_, kept->top), last);
+    simulator_.run_for(some_time(*random_, random_->chance(1, 2) ? 200ms : 1000ms));
+    if (mirror().read_info().phase() == MirrorPhase::kResyncing) record_.count("an interrupted resync");
+    const uint64_t kind = random_->below(4);
+    if (kind == 0) SimSite::kill(mirror().pull_node());
+    if (kind == 1) administrator_.resync(mirror());
+    if (kind > 1) fail_over_and_back();
   }
 
-  void end_faults() {
-    has_faults_ = false;
-    for (BusySite* site : {&one_, &other_}) {
-      if (ok()) site->faults.of_cluster().finish();
-      if (ok()) site->faults.of_cluster().recover();
-      for (const auto& [name, count] : site->faults.counts()) {
-        result_.counts["fault: " + name] += count;
-        result_.faults += count;
-      }
+  void let_dump_age() {
+    const uint64_t kind = random_->below(4);
+    if (kind == 0) return sites_.live_for(some_time(*random_, 1s));
+    if (kind == 1) {
+      switch_over();
+      return resume_services();
+    }
+    follow();
+    if (kind == 2) sites_.live_for(5s);  // until chunks are deleted
+  }
+
+  void lose_metadata() {
+    PullingSite& site = random_->chance(1, 2) ? source() : mirror();
+    site.faults().end_those_of_cluster();
+    const std::string dump = record_.must("a dump", dump_metadata(site));
+    record_.tell("a dump of " + site.name());
+    let_dump_age();
+    record_.count(&site == &source() ? "a recovery of the source" : "a recovery of the mirror");
+    std::ranges::for_each(sites_.all(), RunningSites::stop_service);
+    site.recover(dump);
+    judge_.received(site).clear();
+    has_lost_states_ = true;
+    sites_.allow_errors(true);
+    if (&site == &source() && prefers_mirror()) fail_over();
+    if (mirror().read_info().mirror) return administrator_.make_follow(mirror());
+    administrator_.fail_back(mirror(), false);
+  }
+
+  // After a recovery of the source.
+  bool prefers_mirror() {
+    if (source().read_info().mirror || !lost_files(source().read_tree()).empty()) return true;
+    const std::string refusal = administrator_.try_to_pull(mirror());
+    if (refusal.empty()) return false;
+    if (!refusal.contains("'cairn mirror promote ")) record_.fail("the advice drops the newer data: " + refusal);
+    return random_->chance(1, 2);
+  }
+
+  // ---------------------------------------------------------------- the end
+
+  // `problem` must return an empty text after at most this many rounds of the site.
+  void expect_within(int rounds, PullingSite& site, const std::function<std::string()>& problem) {
+    for (; record_.ok(); expect_round(site)) {
+      const std::string text = problem();
+      if (text.empty()) return;
+      if (rounds-- == 0) record_.fail(text);
     }
   }
 
-  // One round may be complete, and the next one may have its state from before the writer's end.
-  void catch_up() {
-    stop_writer(*source_);
-    TreePicture mirrored, live;
-    for (int rounds = 0; rounds < 3 && ok() && (rounds == 0 || mirrored != live); ++rounds) {
-      const size_t before = received_.size();
-      live_until("a last round", [&] { return received_.size() > before; });
-      if (ok()) mirrored = received_.back().second;
-      live = picture(*source_, source_->top());
+  void wait_for_no_warning() {
+    for (PullingSite& site : sites_.all()) {
+      const auto pulls_from_it = [&](const PullingSite& other) { return other.from == &site && &other != &source(); };
+      const auto mirrors = static_cast<size_t>(std::ranges::count_if(sites_.all(), pulls_from_it));
+      PullingSite& last = sites_.third() != nullptr ? *sites_.third() : mirror();
+      expect_within(kRoundsToEndWarnings, last, [&] { return judge_.warning_at(site, mirrors); });
     }
-    compare("the end", mirrored, live);
+    has_lost_states_ = false;
   }
 
-  void check_masters(BusySite& site) {
-    if (!site.cluster().fatal().empty()) fail(site.cluster().fatal());
-    const std::string wrong = ok() ? MasterStates(site.cluster()).compare_when_caught_up() : "";
-    if (!wrong.empty()) fail(wrong);
-    if (site.cold)
-      result_.coded += std::ranges::count_if(site.cold->chunks(), [](const auto& one) { return one.chunk.is_coded(); });
+  void catch_up(PullingSite& site) {
+    expect_within(kRoundsToCatchUp, site, [&] {
+      const TreePicture& newest = judge_.original(site, judge_.received(site).back());
+      const std::string difference = first_difference(newest, source().read_tree());
+      return difference.empty() ? "" : "the end at " + site.name() + ": " + difference;
+    });
+    record_.count("compared the end");
+    if (sites_.carries_settings())
+      expect_within(kRoundsToCatchUp, site, [&] { return judge_.difference_of_settings(site, source()); });
   }
 
-  const WorkloadOptions& options_;
-  const uint64_t seed_;
+  void check_end() {
+    sites_.stop_writer(source());
+    catch_up(mirror());
+    if (sites_.third() != nullptr) catch_up(*sites_.third());
+    wait_for_no_warning();
+    std::ranges::for_each(sites_.all(), RunningSites::stop_service);
+    judge_.check_set_aside();
+    for (PullingSite& site : sites_.all()) {
+      if (sites_.keeps_history()) judge_.check_history(site);
+      site.finish();
+    }
+  }
+
+  const uint32_t steps_;
   std::unique_ptr<Random> random_;
-  RunResult result_;
-  SimSite::Outcome pull_;  // null: none is to run
-  std::string unchecked_;  // the snapshot of the last round
-  std::string last_error_;
-  bool has_faults_ = options_.faults != 0;
-  bool promotes_ = false;  // `pull` may fail without a fault
-  std::vector<std::pair<StateId, TreePicture>> received_;
+  const bool uses_standby_ = random_->chance(1, 3);
+  bool has_lost_states_ = false;  // by `forget` or a recovery, in the present incident
   Simulator simulator_;
-  BusySite one_, other_;
-  BusySite* source_ = &one_;
-  BusySite* mirror_ = &other_;
+  RunRecord record_;
+  MirrorJudge judge_{record_};
+  RunningSites sites_{simulator_, *random_, record_, judge_};
+  Administrator administrator_{sites_, record_, judge_};
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
-// `cairn_sim --mirror`: programs change a directory that a second cluster mirrors, both sites have faults, and the
-// roles change. The trees are compared after each round, revert and promotion.
+// `cairn_sim --mirror`: programs change a directory that other clusters mirror, all sites have faults, and the
+// roles change. Mirrors are forgotten, and metadata is lost. The trees are compared after each round, revert and
+// promotion.
 #pragma once
 
 #include <cstdint>

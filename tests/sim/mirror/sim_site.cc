@@ -54,8 +54,8 @@ Result<SiteInfo> SimSite::info() {
   return SiteInfo{std::move(*reply)};
 }
 
-Result<TreePicture> SimSite::picture(InodeId directory) {
-  return patiently(cluster_.simulator(), [this, directory] { return observe(picture_of(observer(), directory)); });
+Result<TreePicture> SimSite::picture(InodeId directory, bool marks_lost) {
+  return patiently(cluster_.simulator(), [&] { return observe(picture_of(observer(), directory, marks_lost)); });
 }
 
 SiteOptions SimSite::site_options(const SimNode& node) {

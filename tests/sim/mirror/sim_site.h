@@ -55,7 +55,7 @@ class SimSite {
   FileSystem& observer() { return *cluster_.file_system(0); }
   // These two try again, because a fault may be under way.
   Result<SiteInfo> info();
-  Result<TreePicture> picture(InodeId directory);
+  Result<TreePicture> picture(InodeId directory, bool marks_lost = false);
 
   // These kill the previous process of their kind.
   Outcome begin_command(Site::Role role, Command command);

@@ -41,13 +41,19 @@ std::map<std::string, uint64_t> SiteFaults::counts() {
 
 void SiteFaults::begin_one() {
   if (random_.chance(3, 4)) {
-    cluster_faults_.begin_next();
+    if (disturbs_cluster_) cluster_faults_.begin_next();
   } else if (simulator_.now() >= calm_at_) {
     calm_at_ = simulator_.now() + kRecoveryOfMirror;
     const std::string fault = begin_fault_of_mirror();
     cluster_faults_.outages().run().tell("fault: " + fault + " at " + site_.name());
     ++counts_[fault];
   }
+}
+
+void SiteFaults::end_those_of_cluster() {
+  if (!std::exchange(disturbs_cluster_, false)) return;
+  cluster_faults_.finish();
+  cluster_faults_.recover();
 }
 
 std::string SiteFaults::begin_fault_of_mirror() {

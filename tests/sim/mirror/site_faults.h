@@ -21,7 +21,8 @@ class SiteFaults {
 
   // Does nothing while the site recovers from the previous fault. May run the simulation.
   void begin_one();
-  ClusterFaults& of_cluster() { return cluster_faults_; }
+  // Waits until the cluster has recovered. Only the mirror's processes, link and free space have faults afterwards.
+  void end_those_of_cluster();
   // By their names.
   std::map<std::string, uint64_t> counts();
 
@@ -35,6 +36,7 @@ class SiteFaults {
   Simulator& simulator_;
   Random& random_;
   ClusterFaults cluster_faults_;
+  bool disturbs_cluster_ = true;
   TimePoint calm_at_{};  // for faults of the mirror
   std::map<std::string, uint64_t> counts_;
 };

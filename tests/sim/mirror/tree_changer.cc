@@ -199,6 +199,22 @@ Task<std::string> TreeChanger::change_snapshots() {
   co_return fmt::format("{} a snapshot of directory {}", op.remove ? "delete" : "take", directory);
 }
 
+// Some quotas are below the directory's usage.
+Task<std::string> TreeChanger::change_settings() {
+  const Name name = co_await some_name(true);
+  const bool is_directory = name.inode.inode && name.inode.type == FileType::kDirectory;
+  const InodeId directory = is_directory ? name.inode.inode : name.directory;
+  if (directory == roots_[0] || directory == roots_[1]) co_return name.path + ": no settings";
+  const uint64_t kind = random_->below(5);
+  const uint64_t number = 1 + random_->below(8);
+  MetaOp op = SetQuotaOp{.limits = Limits{.hard = {.files = number}}};
+  if (kind == 0) op = SetQuotaOp{.limits = Limits{.hard = {.bytes = number * 8 * kKiB}}};
+  if (kind == 1) op = SetQuotaOp{.remove = true};
+  if (kind == 2) op = SetTreeOp{.trash_ms = number * 3'600'000};
+  (void)co_await change_trees(fs_, directory, std::move(op));
+  co_return fmt::format("{}: settings{}, kind {}", name.path, is_directory ? "" : " of its directory", kind);
+}
+
 Task<Result<void>> remove_files(FileSystem& fs, InodeId directory) {
   const Result<FileSystem::Listing> page = co_await fs.read_directory(directory, 0, 20, false);
   if (!page) co_return page.error();

@@ -19,6 +19,8 @@ class TreeChanger {
 
   // Returns what it has tried.
   Task<std::string> step();
+  // Sets or removes the quota of a subdirectory, or sets its trash time.
+  Task<std::string> change_settings();
   // Closes the file that it keeps open between steps.
   Task<void> close_file();
 

@@ -1,16 +1,24 @@
 #include "tests/sim/mirror/tree_picture.h"
 
 #include <algorithm>
+#include <array>
 #include <fmt/core.h>
 #include <utility>
 #include <vector>
 
 #include "common/base/crc32c.h"
+#include "common/coding/code.h"
 
 namespace cairn::mirror {
 namespace {
 
 constexpr uint32_t kPictureReadBytes = 128 * kKiB;
+constexpr std::array<char, kBlockSizeBytes> kBlockOfZeros{};
+
+bool is_beyond_repair(const ChunkLocation& chunk) {
+  if (!chunk.parts) return chunk.replicas.empty();
+  return std::ranges::count(chunk.parts->servers, ServerId(), &ReplicaAddress::server) > kFourPlusTwo.parity;
+}
 
 // Blocks of zeros count as holes.
 Task<Result<uint32_t>> checksum_of_data(FileSystem& fs, FileSystem::HandleId handle, uint64_t size) {
@@ -25,17 +33,22 @@ Task<Result<uint32_t>> checksum_of_data(FileSystem& fs, FileSystem::HandleId han
     const Buffer bytes = flatten(*read);
     for (size_t at = 0; at < bytes.size(); at += kBlockSizeBytes) {
       const std::string_view block = bytes.view().substr(at, kBlockSizeBytes);
-      if (block.find_first_not_of('\0') != std::string_view::npos)
+      if (block != std::string_view(kBlockOfZeros.data(), block.size()))
         checksum = crc32c(block, crc32c(std::to_string(offset + at), checksum));
     }
   }
   co_return checksum;
 }
 
-Task<Result<std::string>> content_of(FileSystem& fs, Attributes inode) {
+Task<Result<std::string>> content_of(FileSystem& fs, Attributes inode, bool marks_lost) {
   Result<std::string> content = std::to_string(inode.rdev);
   if (inode.type == FileType::kSymlink) content = co_await fs.read_link(inode.inode);
   if (inode.type != FileType::kRegular || inode.size == 0) co_return content;
+  if (marks_lost) {
+    const Result<std::vector<ChunkLocation>> chunks = co_await fs.layout(inode.inode, 0, kLayoutChunksMax);
+    if (!chunks) co_return chunks.error();
+    if (std::ranges::any_of(*chunks, is_beyond_repair)) co_return std::string("lost");
+  }
   const Result<FileSystem::Opened> opened = co_await fs.open(inode.inode, {.read = true});
   if (!opened) co_return opened.error();
   const Result<uint32_t> checksum = co_await checksum_of_data(fs, opened->handle, inode.size);
@@ -44,11 +57,11 @@ Task<Result<std::string>> content_of(FileSystem& fs, Attributes inode) {
   co_return fmt::format("{:08x}", *checksum);
 }
 
-Task<Result<std::string>> describe_inode(FileSystem& fs, InodeId id) {
+Task<Result<std::string>> describe_inode(FileSystem& fs, InodeId id, bool marks_lost) {
   const Result<AttributesView> view = co_await fs.get_attributes(id);
   if (!view) co_return view.error();
   const Attributes& inode = view->attributes;
-  Result<std::string> content = co_await content_of(fs, inode);
+  Result<std::string> content = co_await content_of(fs, inode, marks_lost);
   if (!content) co_return content;
   std::string text =
       fmt::format("type={} mode={:o} owner={}:{} size={} mtime={} content={}", static_cast<int>(inode.type), inode.mode,
@@ -86,7 +99,7 @@ Task<Result<std::map<std::string, InodeId>>> all_paths(FileSystem& fs, InodeId t
 
 }  // namespace
 
-Task<Result<TreePicture>> picture_of(FileSystem& fs, InodeId top) {
+Task<Result<TreePicture>> picture_of(FileSystem& fs, InodeId top, bool marks_lost) {
   const Result<std::map<std::string, InodeId>> paths = co_await all_paths(fs, top);
   if (!paths) co_return paths.error();
   TreePicture picture;
@@ -94,11 +107,19 @@ Task<Result<TreePicture>> picture_of(FileSystem& fs, InodeId top) {
   for (const auto& [path, inode] : *paths) {
     const auto [first, is_new] = first_paths.emplace(inode, path);
     Result<std::string> text = "the same as " + first->second;
-    if (is_new) text = co_await describe_inode(fs, inode);
+    if (is_new) text = co_await describe_inode(fs, inode, marks_lost);
     if (!text) co_return text.error().in(path);
     picture.emplace(path, std::move(*text));
   }
   co_return picture;
+}
+
+std::vector<std::string> lost_files(const TreePicture& picture) {
+  std::vector<std::string> paths;
+  for (const auto& [path, text] : picture) {
+    if (text.contains(" content=lost")) paths.push_back(path);
+  }
+  return paths;
 }
 
 std::string first_difference(const TreePicture& one, const TreePicture& other) {
