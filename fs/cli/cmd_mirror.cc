@@ -310,6 +310,7 @@ void add_failback_options(CLI::App& command, MirrorArguments& arguments) {
   add_typed_option(command, "--rate", arguments.pull.options.bytes_per_second, parse_mirror_rate, "SIZE",
                    "As for 'pull'")
       ->needs("--from");
+  command.add_flag("--with-settings", arguments.pull.options.with_settings, "As for 'pull'")->needs("--from");
   command.add_flag("--dry-run", arguments.failback.dry_run, "Only print what would be set aside");
   command.add_flag("--resync", arguments.failback.resync, "If the sites have no common state, compare the trees");
   command.add_flag("--force", arguments.failback.force,

@@ -186,7 +186,8 @@ Task<Result<SettingsByPath>> Site::settings(uint64_t epoch) {
         co_await ask<MirrorInfoReply>(Method<MirrorInfoRequest>::kId, cairn::encode(request));
     if (!page) co_return page.error();
     if (!page->name.empty())
-      co_return Error(ErrorCode::kNotSupported, "--with-settings needs masters of 0.6.0 or later: upgrade them");
+      co_return Error(ErrorCode::kNotSupported,
+                      "--with-settings needs masters of 0.6.0: upgrade them, or leave it out");
     for (const DirectorySettings& settings : page->settings)
       all.emplace(settings.path, settings);
     if (page->next_settings == 0) co_return all;

@@ -1,5 +1,6 @@
 #include "master/events/action_texts.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <utility>
 #include <vector>
@@ -76,6 +77,11 @@ std::string settings_words(const SetTreeOp& op) {
 // Empty for the changes of each round.
 std::string mirror_words(const MirrorOp& op) {
   if (op.stores_keep) return "set --keep of the mirror";
+  const auto is_removal = [](const DirectorySettings& one) {
+    return one == DirectorySettings{.directory = one.directory};
+  };
+  if (const auto removed = std::ranges::count_if(op.settings, is_removal); removed > 0)
+    return fmt::format("removed settings that the source lacks from {} of the directories in", removed);
   if (op.change == MirrorChange::kHandOver) return "demoted";
   if (op.change == MirrorChange::kRevert) return "began to revert the mirror";
   if (op.change == MirrorChange::kResync) return "began a resync of";

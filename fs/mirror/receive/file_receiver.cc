@@ -46,7 +46,7 @@ Task<Result<void>> FileReceiver::copy_to(uint64_t start, InodeId source) {
 }
 
 Task<Result<void>> FileReceiver::cut_copy(uint64_t size) {
-  if (size >= copied_bytes_) co_return Result<void>();
+  if (!has_copied_more_than(size)) co_return Result<void>();
   const Result<AttributesView> cut = co_await fs_->set_attributes(inode_, {.size = size});
   co_return cut ? Result<void>() : cut.error();
 }

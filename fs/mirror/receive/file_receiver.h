@@ -19,6 +19,7 @@ class FileReceiver {
   Task<Result<void>> empty();
   // Replaces its content by that of a file in a snapshot, whose chunks it then shares.
   Task<Result<void>> copy(InodeId source);
+  bool has_copied_more_than(uint64_t size) const { return copied_bytes_ > size; }
   // Shortens the result of copy(), if there is one. The mirror's quota has room for only one that is too long.
   Task<Result<void>> cut_copy(uint64_t size);
   Task<Result<void>> write(Data data);

@@ -58,6 +58,15 @@ Task<void> FileMender::compare_part(File file, Hashes hashes, Promise<PartDiffer
   done.set(std::move(difference));
 }
 
+Task<Result<void>> FileMender::close(Close close) {
+  const uint64_t size = close.attributes.size;
+  described_.emplace_back(std::move(close));
+  if (!files_.back().receiver.has_copied_more_than(size)) co_return Result<void>();
+  (void)co_await comparing_.acquire(kComparedBytesMax);  // the file must not change while it is compared
+  const Result<void> cut = co_await files_.back().receiver.cut_copy(size);
+  co_return cut ? cut : error_at(files_.back().path, cut.error());
+}
+
 Task<Result<Wants>> FileMender::end_batch() {
   Wants wants;
   size_t index = 0;

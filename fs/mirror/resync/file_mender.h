@@ -25,7 +25,7 @@ class FileMender {
   // ---- the description, of one file after the other
   Task<Result<void>> open(FileReceiver file, std::string path);
   Task<void> compare(Hashes hashes);
-  void close(Close close) { described_.emplace_back(std::move(close)); }
+  Task<Result<void>> close(Close close);
   Task<Result<Wants>> end_batch();
 
   // ---- the data of the oldest batch. kCorrupt unless it is exactly the wanted data.

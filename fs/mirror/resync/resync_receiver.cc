@@ -99,8 +99,8 @@ Task<Result<void>> ResyncReceiver::apply(Hashes hashes) {
 
 Task<Result<void>> ResyncReceiver::apply(Close close) {
   if (std::exchange(is_in_file_, false)) {
-    files_->close(std::move(close));
-    co_return Result<void>();
+    Result<void> closed = co_await files_->close(std::move(close));
+    co_return closed;
   }
   const Result<void> set = co_await set_attributes(site_.fs(), directories_.back().inode, std::move(close.attributes));
   if (!set) co_return error_at(path_, set.error());

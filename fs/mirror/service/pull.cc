@@ -63,6 +63,14 @@ Error no_answer(const SiteInfo& info) {
   return {ErrorCode::kUnavailable, fmt::format("the source has not answered{}", hint)};
 }
 
+// The same round is resumed each time, so freeing space at the source is not enough.
+Error with_quota_advice(const Site& site, const SiteInfo& info, const Error& error) {
+  const bool can_revert = info.base() != nullptr && info.phase() != MirrorPhase::kResyncing;
+  return {error.code,
+          fmt::format("{}. Raise that quota. Or free space at the source, and then run {}", reason_of(error),
+                      can_revert ? site.revert_command(info.base()) : site.command("resync"))};
+}
+
 }  // namespace
 
 Task<Result<void>> Puller::run() {
@@ -224,6 +232,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   }
   co_await receiver.stop();
   if (resync) co_await resync->stop();
+  if (done.failed_with(ErrorCode::kQuota)) done = with_quota_advice(site, *info, done.error());
   if (!done) answer.end = again_later(done.error());
   if (answer.end && !receiver.lost_path().empty())
     answer.end = note_lost_file(site, receiver.lost_path(), answer.end->result.error());

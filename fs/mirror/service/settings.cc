@@ -31,7 +31,7 @@ Task<Result<SettingsByPath>> read_settings(Pipe& pipe, bool* link_failed) {
   if (!opened) co_return opened.error();
   if (!*opened)
     co_return Error(ErrorCode::kUnavailable,
-                    "the source has not answered (--with-settings needs 0.6.0 or later there)");
+                    "the source has not answered (if it runs 0.5.0, leave out --with-settings)");
   SettingsByPath all;
   for (size_t bytes = 0; bytes <= kSettingsBytesMax;) {
     const Result<Record> record = co_await reader.next();
@@ -57,7 +57,8 @@ Task<Result<InodeId>> find_live_directory(Site& site, const SiteInfo* info, std:
   BaseCursor cursor(site.fs(), info->base()->top);
   const Result<void> found = co_await cursor.move(std::move(record));
   if (!found && !found.failed_with(ErrorCode::kNotFound)) co_return found.error();
-  co_return found&& cursor.last().type == FileType::kDirectory ? info->live(cursor.last().inode) : InodeId();
+  if (!found || cursor.last().type != FileType::kDirectory) co_return InodeId();
+  co_return info->live(cursor.last().inode);
 }
 
 Task<Result<void>> store_differences(Site& site, const SiteInfo* info, SettingsByPath have, SettingsByPath wanted) {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/namespace/mirror_phase.h"
 #include "common/namespace/quota_errors.h"
 #include "master/namespace/mirror/mirror_change.h"
 #include "master/namespace/mirror/mirror_states.h"
@@ -20,9 +21,8 @@ Result<void> check_result_fits(const Transaction& tx, const AccountRecord& accou
   for (uint64_t Amount::* part : kAmountParts) {
     const uint64_t limit = present_limit(tx, account, part);
     if (limit == 0 || used.*part <= std::max(limit, before.*part)) continue;
-    return Error(ErrorCode::kQuota,
-                 fmt::format("the new state has {} {}, but the mirror's quota is {}: raise it with 'cairn quota set'",
-                             used.*part, part == &Amount::bytes ? "bytes" : "files", limit));
+    return Error(ErrorCode::kQuota, fmt::format("the new state has {} {}, but the mirror's quota is {}", used.*part,
+                                                part == &Amount::bytes ? "bytes" : "files", limit));
   }
   return {};
 }
@@ -79,10 +79,15 @@ Result<void> settle_quotas(MirrorChangeContext& change) {
     if (!mirror) restart_grace_times(tx, top);
   }
   if (!mirror) return {};
+  if (change.asked.change == MirrorChange::kResync) mirror->used_before.reset();  // half of a round is now old, too
   const std::optional<Amount> before = std::exchange(mirror->used_before, std::nullopt);
   const AccountRecord* account = tx.accounts.find({AccountKind::kTree, top.value});
   if (account == nullptr || account->is_counting()) return {};
-  if (!mirror->round) return before ? check_result_fits(tx, *account, *before) : Result<void>();
+  if (!mirror->round) {
+    if (!before || stored == nullptr) return {};
+    // A resync may have begun in the overdraft of another round.
+    return check_result_fits(tx, *account, phase_of(stored->mirror) == MirrorPhase::kResyncing ? Amount() : *before);
+  }
   if (mirror->round->revert_from == 0) mirror->used_before = before.value_or(taken_of(*account));
   return {};
 }

@@ -1,4 +1,5 @@
 // Quotas, trash times and schedules in mirrors, and `pull --with-settings`.
+#include "fs/mirror/resync/begin_resync.h"
 #include "fs/mirror/stream/record_order.h"
 #include "tests/sim/faults/master_states.h"
 #include "tests/sim/mirror/two_sites.h"
@@ -35,6 +36,9 @@ class MirrorSettings : public TwoSites {
   void follow(SimSite& mirror, SimSite& source, bool with_settings = true) {
     must(mirror.wait_for(begin_pull(mirror, source, {.with_settings = with_settings, .once = true})));
     EXPECT_EQ(difference(source, mirror), "");
+  }
+  static void resync(SimSite& site) {
+    must(as_receiver(site, [](Site& opened) { return outcome_of(begin_resync(opened, false)); }));
   }
   void switch_over(bool with_settings) {
     follow(b_, a_, with_settings);
@@ -86,6 +90,8 @@ TEST_F(MirrorSettings, ARoundWhoseResultFitsPasses) {
   follow(b_, a_, false);
   write(a_, "shrinks", "x");
   EXPECT_THAT(message_of(pull_once()), testing::HasSubstr("has 1001 bytes"));
+  resync(b_);
+  EXPECT_THAT(message_of(pull_once()), testing::HasSubstr("has 1001 bytes"));
   limit(b_, "", 1001, 5);
   follow(b_, a_, false);
 }
@@ -102,7 +108,37 @@ TEST_F(MirrorSettings, SmallFilesMayReplaceTheNamesOfALargeOne) {
     must(a_.observe(a_.observer().unlink(a_.top(), name)));
     write(a_, name, "y", kMiB - 1);
   }
+  const std::string linked = tree(b_, "").snapshots.back().name;
   must(pull_once());
+  must(revert_site(b_, linked));
+  resync(b_);
+  must(pull_once());
+}
+
+TEST_F(MirrorSettings, AResyncFitsTheQuotaAndBringsSettings) {
+  limit(b_, "", 1000, 4);
+  make(a_, "early");
+  make(a_, "late");
+  must(fill(a_, "late", 900));
+  follow(b_, a_);
+  must(a_.observe(a_.observer().rename(at(a_, "late"), "f", at(a_, "early"), "f", 0)));
+  limit(a_, "early", 950);
+  resync(b_);
+  follow(b_, a_);
+  EXPECT_EQ(quota(b_, "early").limits.hard.bytes, 950U);
+}
+
+TEST_F(MirrorSettings, AFirstRoundThatIsTooLargeCanBeGivenUp) {
+  limit(b_, "", 1000);
+  const InodeId early = write(a_, "early", "");
+  const InodeId late = write(a_, "late", std::string(900, 'x'));
+  write(a_, "surplus", std::string(900, 'x'));
+  EXPECT_THAT(message_of(pull_once()), testing::HasSubstr("mirror resync"));
+  must(a_.observe(a_.observer().unlink(a_.top(), "surplus")));
+  must(a_.observe(a_.observer().set_attributes(early, {.size = 900})));
+  must(a_.observe(a_.observer().set_attributes(late, {.size = 0})));
+  resync(b_);
+  follow(b_, a_, false);
 }
 
 TEST_F(MirrorSettings, ChangesPassThroughAChain) {
