@@ -59,6 +59,11 @@ bool allows(MirrorPhase phase, MirrorChange change) {
   return false;
 }
 
+bool abandons_base(const MirrorRecord& mirror, uint64_t epoch) {
+  if (!mirror.round || mirror.base == 0 || mirror.base == epoch) return false;
+  return mirror.round->revert_from == 0 || mirror.round->revert_to == mirror.base;
+}
+
 // Each request of `pull` names its host.
 bool is_of_former_source(const MirrorPin& pin) {
   return pin.confirmed != 0 && pin.report.host.empty();

@@ -30,7 +30,10 @@ std::string_view name_of(MirrorPhase phase);
 // The masters may still refuse an allowed change because of its arguments.
 bool allows(MirrorPhase phase, MirrorChange change);
 
-// Whether `promote` has made this pin, and the former source has not pulled since.
+// Whether a revert to this epoch leaves a newest state of which no revert has taken a lasting snapshot.
+bool abandons_base(const MirrorRecord& mirror, uint64_t epoch);
+
+// Whether `promote` has taken the role from this mirror, which has not pulled since.
 bool is_of_former_source(const MirrorPin& pin);
 // The finding of the comparison as MirrorPin::damage; empty: it has none.
 std::string known_damage(const MirrorCheck& check);

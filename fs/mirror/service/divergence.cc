@@ -34,8 +34,10 @@ Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal) {
   const MirrorState base = info.base() != nullptr ? *info.base() : MirrorState();
   std::string text = fmt::format("the source does not have this mirror's newest state ({})", base.name);
   text += common != nullptr ? ". Their last common state is " + common->name : ", nor any other of its states";
-  const std::string follow = fmt::format("run {}, and pull again. That keeps the present content as a snapshot",
-                                         common != nullptr ? site.revert_command(common) : site.command("resync"));
+  const bool is_kept = info.upgraded || info.phase() != MirrorPhase::kReceiving;
+  const std::string follow = fmt::format(
+      "run {}, and pull again. That {}", common != nullptr ? site.revert_command(common) : site.command("resync"),
+      is_kept ? "keeps the newest state as a snapshot" : "lets the newest state expire");
   if (common == nullptr && is_later_state(refusal.common, base.id))
     return {
         ErrorCode::kConflict,

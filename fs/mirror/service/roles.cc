@@ -193,6 +193,8 @@ Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch) {
   Result<SiteInfo> info = co_await site.info();
   if (!info) co_return info.error();
   const bool was_whole = info->base() != nullptr && !info->mirror->round;
+  const bool keeps_base = info->upgraded && info->base() != nullptr && abandons_base(*info->mirror, epoch);
+  const std::string kept_base = keeps_base ? info->base()->name : "";
   MirrorOp op{
       .change = MirrorChange::kRevert, .name = timed_name("before-revert", info->now), .round = {.revert_to = epoch}};
   Result<void> done = co_await site.apply(std::move(op));
@@ -213,7 +215,7 @@ Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch) {
     co_await receiver.stop();
   }
   if (!done) co_return done.error();
-  co_return was_whole ? from->name : "";
+  co_return was_whole ? from->name : kept_base;
 }
 
 Task<Result<std::string>> revert(Site& site, std::string snapshot) {

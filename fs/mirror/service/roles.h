@@ -17,7 +17,7 @@ inline constexpr uint64_t kDefaultMaxLagMs = 15ULL * 60 * 1000;
 Task<Result<SiteInfo>> take(Site& site, bool create, Duration patience);
 
 // Brings a mirror that the site has taken to the snapshot with this epoch; 0: to the empty directory. Returns the name
-// of the snapshot that keeps the previous content; empty if that was only half of a round.
+// of the snapshot that keeps the previous content; after half of a round, that of the newest state if it is given up.
 Task<Result<std::string>> revert_taken(Site& site, uint64_t epoch);
 // The same for any mirror, by the snapshot's name; empty: the empty directory.
 Task<Result<std::string>> revert(Site& site, std::string snapshot);

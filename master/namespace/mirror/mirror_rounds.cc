@@ -98,7 +98,8 @@ Result<void> begin_round(MirrorChangeContext& change, MirrorRecord& mirror) {
   return {};
 }
 
-// The directory's present content stays as a snapshot, unless it is empty, or only half of a round.
+// The directory's present content stays as a snapshot, unless it is empty. Instead of half of a round, the newest
+// state does.
 Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
   MirrorRound round{.session = change.op.session, .revert_to = change.asked.round.revert_to};
   if (round.revert_to != 0) {
@@ -112,6 +113,9 @@ Result<void> begin_revert(MirrorChangeContext& change, MirrorRecord& mirror) {
   const SnapshotLife life = mirror.round || mirror.base == 0 ? SnapshotLife::kWhileNeeded : SnapshotLife::kLasting;
   const Result<uint64_t> epoch = change.take_snapshot(change.asked.name, life);
   if (!epoch) return epoch.error();
+  if (change.upgraded() && abandons_base(mirror, round.revert_to) &&
+      snapshot_with_epoch(change.op.tx, change.tree, mirror.base) != nullptr)
+    change.op.tx.snapshots.edit(mirror.base % kSnapshotSlots).life = SnapshotLife::kLasting;
   round.revert_from = *epoch;
   round.source = mirror.source;
   round.is_final = mirror.is_final && round.revert_to == mirror.base;

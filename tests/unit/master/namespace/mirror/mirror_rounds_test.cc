@@ -163,6 +163,15 @@ TEST_F(MirrorPhases, OnlyTheCommandBeginsAResyncOrChangesItsSource) {
   EXPECT_FALSE(apply(begin)) << "an ordinary round would keep the changes of the resync";
 }
 
+TEST_F(MirrorPhases, ARevertWithinARoundKeepsTheNewestState) {
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  enter(MirrorPhase::kDemoted);
+  const uint64_t newest = info().states.at(0).epoch;
+  for (const MirrorChange change : {kBegin, kRevert, kFinish})
+    ASSERT_TRUE(apply(op_for(change)));
+  EXPECT_THAT(info().states, ::testing::ElementsAre(::testing::Field(&MirrorState::epoch, newest)));
+}
+
 TEST(MirrorRecords, Of050OpenAndKeepTheirBytes) {
   // clang-format off
   const std::string bytes = {
