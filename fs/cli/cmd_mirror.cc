@@ -375,7 +375,7 @@ void add_mirror_commands(CLI::App& app, Action& action) {
 
   CLI::App* forget = add("forget", "At the source: stop keeping snapshots for a mirror that has ended", run_forget);
   forget->add_option("mirror", arguments->name, "Its name, from the column PEER of 'cairn mirror status'")->required();
-  forget->add_flag("--force", arguments->force, "Even if it is still connected");
+  forget->add_flag("--force", arguments->force, "Even if it is still connected, or awaits a failback");
 
   add("accept", "End the warning that a mirror was promoted with damage", run_accept_damage);
 }

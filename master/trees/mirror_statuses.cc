@@ -138,7 +138,7 @@ MirrorStatus status_of_source(const RecordReader& records, InodeId directory, co
     status.trouble += fmt::format(". The snapshot {} keeps old data for it", status.state);
   if (is_late(status) && is_writable && !took_over) {
     status.trouble += ". If that site was promoted, stop the programs here, and run " +
-                      command_for(status, leader, "failback") + " with --from, as for 'pull'";
+                      command_for(status, leader, "failback") + " with a --from that reaches that site";
   }
   return status;
 }

@@ -1,5 +1,6 @@
 #include "fs/mirror/service/divergence.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 
 #include "common/base/quantity.h"
@@ -18,6 +19,10 @@ bool is_later_state(const StateId& one, const StateId& other) {
 
 void explain_divergence(const SiteInfo& source, const std::string& mirror, Refusal& refusal) {
   const MirrorPin* pin = source.pin_of(mirror);
+  if (source.mirror && source.mirror->source == mirror) {
+    refusal.message = "The source is still a mirror of this directory, so promote it first";
+    return;
+  }
   if (pin == nullptr) {
     refusal.message = "The source does not know this mirror, or has forgotten it";
     return;
@@ -46,9 +51,13 @@ Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal) {
   if (!refusal.message.empty()) text += ". " + refusal.message.substr(0, kCauseBytesMax);
   if (common == nullptr) text += ". Check that the source serves the right directory";
   if (info.phase() == MirrorPhase::kDemoted) {
+    if (std::ranges::any_of(info.pins, is_of_former_source)) {
+      text += ". This site had taken over, and its former source has not failed back. To keep the data here, run " +
+              site.command("promote", "--force") + ", and then 'cairn mirror failback' on the directory there";
+    }
     return {ErrorCode::kConflict,
-            fmt::format("{}. If the other site has taken over, {}. {} does both steps, with the same --from", text,
-                        follow, site.command("failback", common != nullptr ? "" : "--resync"))};
+            fmt::format("{}. Only if the other site has taken over, run {} with the same --from. Or {}", text,
+                        site.command("failback", common != nullptr ? "" : "--resync"), follow)};
   }
   return {ErrorCode::kConflict,
           fmt::format("{}. If the source has lost changes, as in a recovery from an old dump, this mirror has newer "

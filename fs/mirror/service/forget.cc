@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 #include <set>
 
+#include "common/namespace/mirror_fields.h"
+
 namespace cairn::mirror {
 namespace {
 
@@ -20,6 +22,9 @@ Task<Result<MirrorPin>> wait_until_unused(Site& site, std::string name, bool for
     if (pin == nullptr)
       co_return Error(ErrorCode::kNotFound,
                       "it has no mirror with this name: see the column PEER of " + site.command("status"));
+    if (!force && pin->report.error.starts_with(kBothWritable))
+      co_return Error(ErrorCode::kBusy, "both sites are writable, and their failback needs this snapshot: see " +
+                                            site.command("status") + ". To separate them for good, add --force");
     if (force || !pin->session || is_of_former_source(*pin)) co_return *pin;
     confirmed.insert(pin->confirmed);
     if (confirmed.size() > kStatesOfStoppedPullMax || site.world().clock().now() >= deadline) {

@@ -26,11 +26,13 @@ Task<Result<SiteInfo>> take_by_force(Site& site) {
   co_return info;
 }
 
-// After a failover, a writable directory is in use at one site, and outdated at the other.
+// After a failover, a writable directory is in use at one site, and outdated at the other. The masters' words ignore
+// that.
 Task<Error> explain_writable(Site& site, Error error) {
   const Result<SiteInfo> info = co_await site.info();
-  if (!info || info->pins.empty()) co_return error;
-  if (std::ranges::any_of(info->pins, is_of_former_source)) {
+  if (!info || info->pins.empty())
+    co_return Error(error.code, "it is not a mirror, and a new mirror needs an empty directory without snapshots");
+  if (std::ranges::all_of(info->pins, is_of_former_source)) {
     co_return Error(error.code,
                     "it is not a mirror, because it was promoted. Leave it as it is. When the former source is back, "
                     "run 'cairn mirror failback' on the directory there");
@@ -38,7 +40,7 @@ Task<Error> explain_writable(Site& site, Error error) {
   co_return Error(
       error.code,
       "it is not a mirror, but the source of one. If the other site has taken over, stop the programs here, and run " +
-          site.command("failback") + " with --from, as for 'pull'");
+          site.command("failback") + " with a --from that reaches that site");
 }
 
 Task<Result<void>> remove_everything(Site& site) {
@@ -98,7 +100,9 @@ std::string damage_warning(const Site& site, const SiteInfo& info, const MirrorC
   const std::string warning = damage +
                               ", and the comparison stopped there. Check its files, and restore damaged ones from the "
                               "former source or a backup";
-  return info.upgraded ? warning + ". Then end this warning with " + site.command("accept") : warning;
+  return info.upgraded && !info.mirror->source.empty()
+             ? warning + ". Then end this warning with " + site.command("accept")
+             : warning;
 }
 
 // A source can undo its demotion. So a final state counts only when the source confirms it during this call. Each

@@ -38,7 +38,7 @@ Result<MirrorPin*> pin_of(MirrorChangeContext& change, const std::string& mirror
   if (const auto found = std::ranges::find(pins, mirror, &MirrorPin::mirror); found != pins.end()) return &*found;
   if (mirror.empty()) return Error(ErrorCode::kInvalid, "the mirror has no name");
   if (pins.size() >= kMirrorsOfDirectoryMax)
-    return Error(ErrorCode::kNoSpace, "the directory has 16 mirrors, the maximum: pull from one of them instead");
+    return Error(ErrorCode::kNoSpace, "the directory has 16 mirrors, the maximum: end one with 'cairn mirror forget'");
   pins.push_back({.mirror = mirror, .since = change.now()});
   return &pins.back();
 }

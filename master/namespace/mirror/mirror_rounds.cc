@@ -208,13 +208,16 @@ Result<void> promote(MirrorChangeContext& change, MirrorRecord mirror) {
     return Error(ErrorCode::kConflict, "it does not have its source's final state");
   if (!mirror.check.damaged.empty() && !change.asked.force)
     return Error(ErrorCode::kConflict, "it differs from its source at " + mirror.check.damaged +
-                                           ". Do not promote it: undo 'demote' at the source, with 'cairn mirror "
-                                           "promote --force' on the directory there");
+                                           ". Keep the source, with 'cairn mirror promote --force' there");
   if (!mirror.check.difference.empty() && !change.asked.force)
     return Error(ErrorCode::kConflict, "it cannot be compared with its source: " + mirror.check.difference +
                                            ". Wait until that file can be read, or add --force");
   change.tree.mirror.reset();
   change.tree.claim.reset();
+  // The successor may have been promoted meanwhile. It must not pass for the last site that took over.
+  for (MirrorPin& pin : change.tree.pins) {
+    if (change.upgraded() && pin.mirror == mirror.handed_to) pin.report.host.clear();
+  }
   // A failover must also work if there is no room for another pin.
   if (const Result<MirrorPin*> pin = pin_of(change, mirror.source)) {
     confirm(**pin, mirror.base);
@@ -234,7 +237,8 @@ Result<void> take_mirror(MirrorChangeContext& change) {
     const Result<InodeRecord> directory = find_directory(tx, change.asked.directory);
     if (!directory || directory->attributes.size != 0 || tree.named != 0)
       return Error(ErrorCode::kNotEmpty,
-                   "it is not a mirror, and a new mirror needs an empty directory without snapshots");
+                   "it is not a mirror. A former source needs 'cairn mirror demote' first, and a new mirror needs an "
+                   "empty directory without snapshots");
     if (Result<void> possible = check_can_be_mirror(tx, change.asked.directory); !possible) return possible;
     tree.mirror = MirrorRecord{.since = change.now()};
   } else if (tree.claim && !belongs_to(*tree.claim, change.op.record) && !change.asked.force &&

@@ -38,13 +38,13 @@ std::string mirror_name(ClusterId cluster, InodeId directory) {
   return fmt::format("{}-{}", to_string(cluster).substr(0, 8), directory);
 }
 
-Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch) {
+Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch, bool upgraded) {
   for (const MirrorPin& pin : tree.pins) {
     if (std::ranges::count(pin.epochs, epoch) == 0) continue;
-    return Error(
-        ErrorCode::kBusy,
-        "the mirror " + pin.mirror +
-            " needs this snapshot, for its next round or for a failback. To end a mirror for good, see mirror.md");
+    const std::string rest = upgraded
+                                 ? ", for its next round or for a failback. To end a mirror for good, see mirror.md"
+                                 : ". If that mirror has ended, run 'cairn mirror forget DIRECTORY " + pin.mirror + "'";
+    return Error(ErrorCode::kBusy, "the mirror " + pin.mirror + " needs this snapshot" + rest);
   }
   if (!tree.mirror) return {};
   if (tree.mirror->base == epoch)

@@ -17,8 +17,9 @@ uint64_t epoch_of_state(const RecordReader& records, ClusterId cluster, const Tr
 // MirrorInfoReply::name.
 std::string mirror_name(ClusterId cluster, InodeId directory);
 
-// kBusy, with the remedy, if a mirror needs this snapshot of the directory.
-Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch);
+// kBusy, with the remedy, if a mirror needs this snapshot of the directory. Replies are stored, so they have the words
+// of 0.5.0 until the masters are `upgraded`.
+Result<void> check_not_pinned(const TreeRecord& tree, uint64_t epoch, bool upgraded = true);
 // The top of the mirror that contains the directory, or is the directory; 0: none.
 InodeId mirror_above(const RecordReader& records, InodeId directory);
 // kReadOnly if the directory is a mirror, or lies in one. `what` is what cannot be done there.

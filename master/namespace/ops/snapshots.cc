@@ -99,7 +99,7 @@ Result<void> delete_snapshot(Transaction& tx, uint64_t epoch) {
   if (found->unfilled > 0)
     return Error(ErrorCode::kBusy, "a clone of this snapshot is still being filled: try again in a moment");
   TreeRecord tree = tree_of(tx, found->root);
-  if (Result<void> unpinned = check_not_pinned(tree, epoch); !unpinned) return unpinned;
+  if (Result<void> unpinned = check_not_pinned(tree, epoch, tx.counters().needs_level_12); !unpinned) return unpinned;
   SnapshotRecord& snapshot = tx.snapshots.edit(epoch % kSnapshotSlots);
   snapshot.deleting = true;
   ++tx.counters().trees.deleting;

@@ -85,6 +85,22 @@ TEST_F(Advice, BothSitesSuggestAFailbackAfterAFailover) {
   EXPECT_THAT(message_of(pull_once()) + message_of(revert_site(b_, "")), Not(HasSubstr("demote")));
 }
 
+TEST_F(Advice, NeitherSiteIsTheSuccessorIfADemotionIsUndoneAfterTheSwitchover) {
+  must(pull_once());
+  must(demote_site(a_));
+  must(promote_beside_pull());
+  must(promote_site(a_, true));
+  EXPECT_THAT(message_of(pull_once()), HasSubstr("Choose the site"));
+  EXPECT_THAT(message_of(forget_b(false)), HasSubstr("their failback needs this snapshot"));
+}
+
+TEST_F(Advice, APromotedSiteThatIsDemotedTooEarlyKeepsItsData) {
+  must(pull_once());
+  must(promote_site(b_, true));
+  must(demote_site(b_));
+  EXPECT_THAT(message_of(pull_once()), ContainsRegex("promote /top --force.*Only if.*revert"));
+}
+
 TEST_F(Advice, DamageStaysAWarningAfterAFailoverUntilItIsAccepted) {
   must(pull_once());
   std::string warning;
