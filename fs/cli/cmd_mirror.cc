@@ -1,6 +1,7 @@
 // cairn mirror pull|serve|status|promote|failback|demote|keep|revert|resync|forget (docs/mirror.md).
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <unistd.h>
@@ -235,10 +236,21 @@ void add_pull_options(CLI::App& command, MirrorArguments& arguments) {
       "  cairn mirror pull /mnt/cairn/db --from 'ssh a1' --from 'ssh a2'    # with a command in authorized_keys");
 }
 
+// The masters' warnings name a directory with --master, and a service usually by its mount.
+bool is_same_directory(const MirrorPlace& one, const MirrorPlace& other) {
+  std::error_code unknown;
+  if (one.masters == other.masters && one.path == other.path) return true;
+  if (one.masters.empty() && other.masters.empty()) return std::filesystem::equivalent(one.path, other.path, unknown);
+  if (one.path.empty()) return false;
+  const Result<std::vector<MirrorStatus>> first = mirror_statuses(one);
+  const Result<std::vector<MirrorStatus>> second = first ? mirror_statuses(other) : first;
+  return second && first->front().name == second->front().name;
+}
+
 Result<PullCommand> pull_of_service(const MirrorPlace& place) {
   std::vector<PullCommand> found;
-  for (UnitOptions& unit : units_of_mirror(place.path)) {
-    MirrorArguments service;
+  for (UnitOptions& unit : mirror_units()) {
+    MirrorArguments service{.place = {.path = unit.directory}};
     CLI::App parser;
     add_pull_options(parser, service);
     add_masters_of_place(parser, service.place.masters);
@@ -246,9 +258,11 @@ Result<PullCommand> pull_of_service(const MirrorPlace& place) {
     try {
       parser.parse(unit.words);
     } catch (const CLI::Error& error) {
+      if (!is_same_directory(service.place, place)) continue;
       return Error(ErrorCode::kInvalid, fmt::format("{}: {}. Correct that, or add --from", unit.file, error.what()));
     }
-    if (service.place.masters == place.masters) found.push_back(std::move(service.pull));
+    if (!place.masters.empty()) service.pull.link.clear();  // it needs the mount
+    if (is_same_directory(service.place, place)) found.push_back(std::move(service.pull));
   }
   if (found.size() == 1) return std::move(found.front());
   return Error(ErrorCode::kInvalid,
@@ -285,6 +299,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
     print_line("received {} in {} bytes", path_of_snapshot(path, snapshot), bytes);
   };
   command->options.failed = [&path](const std::string& reason) { complain("mirror failback " + path + ": " + reason); };
+  command->options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
   mirror::FailbackOptions options = arguments.failback;
   options.planned = [&path](const mirror::FailbackPlan& plan) {
     print_failback_plan(path, plan);
@@ -296,7 +311,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
     print_line("nothing was changed (--dry-run)");
     return kExitOk;
   }
-  print_line("{} is a mirror, and up to date. It stays so while its service or 'cairn mirror pull' runs", path);
+  print_line("{} is a mirror, and up to date. Unless its service runs with --standby, start that now", path);
   if (!kept->empty()) print_line("its previous content is in {}", path_of_snapshot(path, *kept));
   return kExitOk;
 }

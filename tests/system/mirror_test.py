@@ -57,6 +57,7 @@ def the_manual_leads_to_a_failover_and_back(cluster):
 def two_services_follow_the_commands_for_an_emergency(cluster):
     mount, = start(cluster)
     a, b = make_directory(f"{mount}/a"), f"{mount}/b"
+    etc = make_directory(f"{cluster.folder}/etc/cairn")
 
     def commands(words):
         lines = manual_block(words).splitlines()
@@ -64,7 +65,7 @@ def two_services_follow_the_commands_for_an_emergency(cluster):
 
     def with_unit(script):
         """Only the script sees this /etc."""
-        write(f"{make_directory(f'{cluster.folder}/etc/cairn')}/mirror-db.conf",
+        write(f"{etc}/mirror-db.conf",
               f"CAIRN_MIRROR_DIRECTORY={a}/\nCAIRN_MIRROR_OPTIONS=\"--standby --from false \\\n --from 'cairn mirror serve {b}'\"\n".encode())
         return shell(shlex.join(["unshare", "--mount", "sh", "-ec", f"mount --bind {cluster.folder}/etc /etc; {script}"])).stdout
 
@@ -77,6 +78,7 @@ def two_services_follow_the_commands_for_an_emergency(cluster):
         wait_for("both warnings", lambda: all("both have changed" in (status_of(one)["warning"] or "") for one in (a, b)))
         refused(f"'cairn mirror failback {a}'", "mirror", "failback", b, *serving(a))
         refused("add --from", "mirror", "failback", a, status=2)
+        assert "nothing was changed" in with_unit(f"cairn mirror failback --dry-run --master {cluster.masters()} /a")
         said = with_unit(commands("failback /mnt/cairn/db"))
         assert "1 change since" in said and "\n  late\n" in said, said
         assert os.listdir(said.split()[-1]) == ["late"] and os.listdir(a) == ["new"]

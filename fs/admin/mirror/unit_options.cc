@@ -55,16 +55,16 @@ std::map<std::string, std::string> read_environment_file(const std::filesystem::
 
 }  // namespace
 
-std::vector<UnitOptions> units_of_mirror(const std::string& directory) {
+std::vector<UnitOptions> mirror_units() {
   std::vector<UnitOptions> units;
   std::error_code unknown;
   for (const auto& entry : std::filesystem::directory_iterator("/etc/cairn", unknown)) {
     const std::string name = entry.path().filename();
     if (!name.starts_with("mirror-") || !name.ends_with(".conf")) continue;
     std::map<std::string, std::string> values = read_environment_file(entry.path());
-    const std::string& configured = values["CAIRN_MIRROR_DIRECTORY"];
-    if (configured == directory || std::filesystem::equivalent(configured, directory, unknown))
-      units.push_back({.file = entry.path(), .words = unquoted_words(values["CAIRN_MIRROR_OPTIONS"])});
+    units.push_back({.file = entry.path(),
+                     .directory = values["CAIRN_MIRROR_DIRECTORY"],
+                     .words = unquoted_words(values["CAIRN_MIRROR_OPTIONS"])});
   }
   return units;
 }

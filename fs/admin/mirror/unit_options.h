@@ -8,10 +8,10 @@ namespace cairn {
 
 struct UnitOptions {
   std::string file;
+  std::string directory;
   std::vector<std::string> words;  // of CAIRN_MIRROR_OPTIONS
 };
 
-// Those of this machine's units whose CAIRN_MIRROR_DIRECTORY is `directory`.
-std::vector<UnitOptions> units_of_mirror(const std::string& directory);
+std::vector<UnitOptions> mirror_units();
 
 }  // namespace cairn

@@ -40,6 +40,8 @@ Result<void> check_is_former_source(const SiteInfo& info, const Standings& sites
   } else if (sites.successor() == Standings::Successor::kOwn) {
     problem = fmt::format("this site has taken over from {}, so the failback belongs there: run {}", other,
                           command_at(sites.other, "failback"));
+    if (info.phase() == MirrorPhase::kDemoted)
+      problem += ". Before that, to undo 'demote', run " + command_at(sites.own, "promote --force");
   } else if (info.mirror && !info.mirror->demoted) {
     problem =
         fmt::format("it is a mirror with a state that {} lacks, so it may have the only copy of newer data", other);
@@ -66,7 +68,8 @@ Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const
   Result<void> allowed = sites ? check_other_is_source(*sites) : sites.error();
   if (!allowed) co_return allowed.error();
   FailbackPlan plan{.source = place_of(sites->other), .only_pulls = can_follow(*info, sites->other.common)};
-  if (plan.only_pulls) co_return plan;
+  const bool compares_with_stranger = info->phase() == MirrorPhase::kResyncing && !sites->are_related();
+  if (plan.only_pulls && (options->force || !compares_with_stranger)) co_return plan;
   if (!options->force) allowed = check_is_former_source(*info, *sites);
   if (!allowed) co_return allowed.error();
   if (const MirrorState* common = info->with_id(sites->other.common)) {
@@ -110,6 +113,9 @@ Task<Result<std::string>> set_changes_aside(Site& site, const PullOptions* pull,
     // Without a successor: a mirror that got these changes as a final state could become a second source.
     const Result<Demotion> demoted = co_await demote_for(site, "");
     if (!demoted) co_return demoted.error();
+    // The other site learns of the new role now, because the revert may take long. The pull would report a failure.
+    const Result<SiteInfo> now = co_await site.info();
+    if (now) (void)co_await ask_other_site(site, &*now, pull);
   }
   Result<std::string> kept = std::string();
   if (plan->common) {
@@ -138,11 +144,10 @@ Task<Result<std::string>> fail_back(World& world, SiteOptions site, PullOptions 
   const Result<void> pulled = co_await puller.run();
   if (puller.was_promoted()) co_return Error(ErrorCode::kConflict, "another command has promoted it meanwhile");
   if (pulled) co_return kept;
-  co_return Error(
-      pulled.code(),
-      fmt::format("it is a mirror now{}, but is not up to date: {}. Its service continues, or repeat the failback",
-                  kept->empty() ? "" : ", with its previous content in the snapshot " + *kept,
-                  reason_of(pulled.error())));
+  co_return Error(pulled.code(),
+                  fmt::format("it is a mirror now{}, but is not up to date: {}. Repeat the failback",
+                              kept->empty() ? "" : ", with its previous content in the snapshot " + *kept,
+                              reason_of(pulled.error())));
 }
 
 }  // namespace cairn::mirror

@@ -21,6 +21,12 @@ std::string why_writable_waits(const Site& site, const Result<Standings>& sites)
          site.command("pull", "--once") + " with the service's --from";
 }
 
+bool owes_final_state(const SiteInfo& info) {
+  const MirrorRecord mirror = info.mirror.value_or(MirrorRecord());
+  const MirrorPin* successor = info.pin_of(mirror.handed_to);
+  return successor != nullptr && successor->confirmed != mirror.base;
+}
+
 class Standby {
  public:
   Standby(World& world, SiteOptions site, PullOptions options, TaskGroup& stopper,
@@ -75,8 +81,9 @@ class Standby {
       if (world_.clock().now() >= asked_at + (is_demoted ? pause() / 3 : pause())) {
         const Result<Standings> sites = co_await watch_other_site(site, &*info, &options_);
         asked_at = world_.clock().now();
-        if (is_demoted && (!sites || sites->other.source != info->name)) co_return Result<void>();
-        tell(info->mirror ? "it was demoted, so the service waits until the other site is promoted"
+        if (is_demoted && (sites ? sites->other.source != info->name : !owes_final_state(*info)))
+          co_return Result<void>();
+        tell(info->mirror ? "it was demoted, so the service waits until the other site answers, and is promoted"
                           : why_writable_waits(site, sites));
       }
       const Result<void> slept = co_await site.sleep_for(kLookAtOwnRole);

@@ -72,16 +72,18 @@ std::string which_have_changed(const Standings& sites) {
   return "only " + place_of(own == kYes ? sites.own : sites.other) + " has changed";
 }
 
-// Creates no pin, so `forget` ends the warning. The rest of the report stays: it shows which site has taken over.
-Task<Result<void>> store_warning(Site& site, Standings sites) {
+// Creates no pin, so `forget` ends the warning. `has_yielded`: the other site asks as a mirror. Like a pull,
+// that ends the proof of this site's promotion, because the other one may be promoted next.
+Task<Result<void>> store_warning(Site& site, Standings sites, bool has_yielded) {
   const Result<SiteInfo> info = co_await site.info();
   if (!info) co_return info.error();
   const MirrorPin* pin = info->pin_of(sites.other.name);
   const std::string warning = info->mirror ? "" : both_writable_warning(sites).substr(0, kMirrorTextBytesMax);
-  if (pin == nullptr || pin->report.error == warning) co_return Result<void>();
-  if (warning.empty() && !pin->report.error.starts_with(kBothWritable)) co_return Result<void>();
+  if (pin == nullptr) co_return Result<void>();
   MirrorOp op{.change = MirrorChange::kPin, .peer = pin->mirror, .report = pin->report};
-  op.report.error = warning;
+  if (!warning.empty() || op.report.error.starts_with(kBothWritable)) op.report.error = warning;
+  if (is_of_former_source(*pin) && has_yielded) op.report.host = sites.other.host;
+  if (op.report.error == pin->report.error && op.report.host == pin->report.host) co_return Result<void>();
   Result<void> done = co_await site.apply(std::move(op));
   co_return done;
 }
@@ -94,7 +96,8 @@ Task<Result<void>> send_standing(Site& site, RecordSink& sink, Standing other) {
   sites.own.common = newest_common_state(*info, sites);
   if (sites.other.warns) sites.own.changed = co_await look_for_changes(site, info->with_id(sites.own.common));
   Result<void> done;
-  if (sites.other.warns || !sites.are_both_writable()) done = co_await store_warning(site, sites);
+  if (sites.other.warns || !sites.are_both_writable())
+    done = co_await store_warning(site, sites, !sites.other.is_writable);
   if (done) done = co_await sink.put(std::move(sites.own));
   co_return done;
 }
@@ -153,7 +156,8 @@ std::string command_at(const Standing& site, const std::string& words) {
 
 std::string both_writable_warning(const Standings& sites) {
   if (!sites.are_both_writable() || !sites.are_related()) return {};
-  const std::string problem = fmt::format("{}, and {}", kBothWritable, which_have_changed(sites));
+  const std::string problem =
+      fmt::format("{}, and {} (as of their last contact)", kBothWritable, which_have_changed(sites));
   if (sites.successor() == Standings::Successor::kUnknown) {
     return fmt::format("{}. Choose the site whose changes you set aside, stop its programs, and run either {} or {}",
                        problem, command_at(sites.own, "failback --force"), command_at(sites.other, "failback --force"));
@@ -161,6 +165,12 @@ std::string both_writable_warning(const Standings& sites) {
   const bool is_own = sites.successor() == Standings::Successor::kOwn;
   const Standing& promoted = is_own ? sites.own : sites.other;
   const Standing& former = is_own ? sites.other : sites.own;
+  if (promoted.changed == Standing::Changed::kNo && former.changed == Standing::Changed::kYes) {
+    return fmt::format(
+        "{}. {} was promoted, but nothing writes there. To undo the promotion, run {}. To keep it, stop the programs "
+        "of its former source, and run {}",
+        problem, place_of(promoted), command_at(promoted, "failback --force"), command_at(former, "failback"));
+  }
   return fmt::format(
       "{}. {} has taken over. Unless that was a mistake, stop the programs of its former source, and run {}", problem,
       place_of(promoted), command_at(former, "failback"));
@@ -180,7 +190,7 @@ Task<Result<Standings>> watch_other_site(Site& site, const SiteInfo* info, const
     sites = co_await exchange_standings(site, std::move(own), options);
   }
   if (!sites) co_return sites;
-  const Result<void> stored = co_await store_warning(site, *sites);
+  const Result<void> stored = co_await store_warning(site, *sites, false);
   if (!stored) co_return stored.error();
   co_return sites;
 }

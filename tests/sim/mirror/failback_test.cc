@@ -91,6 +91,8 @@ TEST_F(Failback, ContinuesAfterEachPhaseAndNamesNoSuccessor) {
     })) << name_of(phase);
     SimSite::kill(a_.command_node());
     EXPECT_EQ(record_of(a_).handed_to, "");
+    EXPECT_EQ(is_of_former_source(must(b_.info()).pins.at(0)), phase == kDemoting || phase == kDemoted)
+        << name_of(phase);
   }
   must(fail_back_at(a_, b_));
   EXPECT_EQ(difference(a_, b_), "");
@@ -136,6 +138,20 @@ TEST_F(Failback, APlainPullAtThePromotedSiteWarnsAndAdvisesNoDemotion) {
   expect_at_both(testing::HasSubstr("both have changed"));
 }
 
+TEST_F(Failback, TheWarningOffersToUndoAnUnusedPromotion) {
+  must(pull_once());
+  must(promote_site(b_, true));
+  write(a_, "log", "production goes on");
+  EXPECT_THAT(message_of(pull_once()), testing::HasSubstr("'cairn mirror failback --force /top' on b-pull"));
+}
+
+TEST_F(Failback, AMistakenDemotionOfThePromotedSiteIsNotAProof) {
+  fail_over();
+  must(demote_site(b_));
+  EXPECT_FALSE(pull_once());
+  expect_refusal(b_, a_, "run 'cairn mirror promote --force /top' on b-command");
+}
+
 TEST_F(Failback, AServiceLeavesAnEmptyDirectoryWritable) {
   const SimSite::Outcome service = a_.begin_standby(b_, quiet());
   expect_at_both(testing::IsEmpty());
@@ -148,6 +164,9 @@ TEST_F(Failback, ADemotedSitesServiceWaitsForThePromotion) {
   a_.begin_standby(b_, quiet());
   must(demote_site(a_));
   expect_at_both(testing::IsEmpty());
+  b_.set_reachable(false);
+  simulator_.run_for(5s);
+  b_.set_reachable(true);
   EXPECT_EQ(record_of(a_).report.error, "");
   must(promote_beside_pull());
   write(b_, "new", "from b");
