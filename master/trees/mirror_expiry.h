@@ -22,19 +22,28 @@ class MirrorExpiry {
   static Result<void> check_rules(const MirrorOp& op);
   // Sets MirrorOp::expired. Call it behind the gate.
   void find_expired(MirrorOp& op);
-  // Call it every second.
+  // Call it every few seconds.
   Task<void> delete_expired();
 
  private:
-  std::vector<uint64_t> expired_in(const RecordReader& records, const TreeRecord& tree, const MirrorOp* finish);
+  // How long a round has waited for space.
+  struct Wait {
+    uint64_t base = 0;
+    SessionId session;  // of the last attempt
+    TimePoint seen_at;  // when an attempt was last seen
+    Duration time = {};
+  };
+  static bool is_current(const Wait& wait, const TreeRecord& tree);
+  std::vector<uint64_t> expired_in(const RecordReader& records, const TreeRecord& tree, const MirrorOp* finish,
+                                   Duration waited);
   std::vector<uint64_t> deletable_in(InodeId directory);
-  uint64_t note_wait_for_space_ms(const MirrorRecord& mirror);
+  void note_wait_for_space(InodeId directory, const MirrorRecord& mirror);
 
   MasterCore& core_;
   Chunks& chunks_;
   SnapshotGate& gate_;
   SnapshotReaders& readers_;
-  std::map<uint64_t, TimePoint> full_since_;  // by the epoch of a mirror's base
+  std::map<InodeId, Wait> waits_;
 };
 
 }  // namespace cairn

@@ -100,7 +100,7 @@ Task<Result<void>> Schedules::thin(std::vector<Due> group, Duration limit) {
     }
     return still;
   };
-  DeleteSnapshots command = *core_.machine().read(ReadMode::kMemoryOnly, find_again);
+  DeleteSnapshots command = core_.machine().read(ReadMode::kMemoryOnly, find_again).value_or(DeleteSnapshots());
   if (!command.epochs.empty()) (void)co_await core_.propose(std::move(command), true);
   co_return entered;
 }

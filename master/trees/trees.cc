@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kTreesIdle = std::chrono::seconds(1);
 // Between two steps of background work, which take a few milliseconds each. Other work comes first.
 constexpr Duration kStepPause = std::chrono::milliseconds(5);
+constexpr Duration kThinningPause = std::chrono::seconds(5);
 constexpr Duration kStepLimit = std::chrono::seconds(20);
 constexpr Duration kAnswerMargin = std::chrono::milliseconds(500);  // so that the client learns the reason of a failure
 constexpr Duration kReclaimPause = std::chrono::milliseconds(10);
@@ -285,7 +286,7 @@ Task<void> Trees::fill_clones() {
 
 Task<void> Trees::thin_mirrors() {
   for (;;) {
-    (void)co_await tasks_.sleep_for(kTreesIdle);
+    (void)co_await tasks_.sleep_for(kThinningPause);
     co_await expiry_.delete_expired();
   }
 }

@@ -35,6 +35,24 @@ Result<void> check_kept_count(const std::vector<KeepRule>& rules, uint64_t every
                   kKeptSnapshotsMax));
 }
 
+Result<void> check_default_keeps_history(const SiteInfo& info) {
+  std::vector<int64_t> arrivals;
+  for (const MirrorState& state : info.states) {
+    const auto pins_it = [&state](const MirrorPin& pin) { return std::ranges::count(pin.epochs, state.epoch) > 0; };
+    if (state.arrived_at != 0 && std::ranges::none_of(info.pins, pins_it)) arrivals.push_back(state.arrived_at);
+  }
+  const KeepRule longest = default_keep_rules().back();
+  const uint64_t for_ms = longest.for_ms + 8 * kKeptDayMs;  // a reader can delay the expiry by a week
+  const std::vector<size_t> expired =
+      expired_snapshots(arrivals, {{.for_ms = for_ms, .every_ms = longest.every_ms}}, 0);
+  if (expired.empty() || expired.front() != 0) return {};
+  return Error(
+      ErrorCode::kInvalid,
+      fmt::format("no --keep is stored, and the default ({}) would delete its older snapshots: add --keep with "
+                  "the rules that you want",
+                  kDefaultKeep));
+}
+
 KeepChange describe_keep_change(const SiteInfo& info, const std::vector<KeepRule>& rules) {
   std::vector<int64_t> arrivals;
   for (const MirrorState& state : info.states) {

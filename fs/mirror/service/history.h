@@ -19,6 +19,9 @@ std::vector<KeepRule> default_keep_rules();
 // kInvalid if the rules would keep too many snapshots at one state per `every_ms`.
 Result<void> check_kept_count(const std::vector<KeepRule>& rules, uint64_t every_ms);
 
+// kInvalid if the history is longer than the default keeps it. Other rules, which were not stored, must have kept it.
+Result<void> check_default_keeps_history(const SiteInfo& info);
+
 struct KeepChange {
   std::optional<MirrorKeep> before;
   std::vector<KeepRule> rules;

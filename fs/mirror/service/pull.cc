@@ -132,18 +132,23 @@ Task<Puller::Outcome> Puller::follow(Site& site) {
   co_return outcome;
 }
 
-// Also sends the attempt's first report. A later attempt does not undo a change that another command has made.
+// Also sends the attempt's first report. A later attempt does not undo a change that another command has made,
+// unless the service cannot run with it.
 Task<Result<void>> Puller::settle_keep(Site& site, const SiteInfo* info) {
   MirrorOp op{.change = MirrorChange::kReport, .report = report()};
-  if (info->keep && (keep_ || !options_.keep)) {
+  Result<void> usable;
+  if (!options_.once)
+    usable = info->keep ? check_kept_count(info->keep->rules, options_.every_ms) : check_default_keeps_history(*info);
+  if (!usable && !options_.keep)
+    co_return Error(usable.code(), (info->keep ? "the stored " : "") + reason_of(usable.error()));
+  if (info->keep && usable && (keep_ || !options_.keep)) {
     op.keep = info->keep->rules;
-    if (const Result<void> fits = check_kept_count(op.keep, options_.every_ms); !fits && !options_.once)
-      co_return Error(fits.code(), "the stored " + reason_of(fits.error()));
   } else if (options_.keep || !options_.once) {
     op.keep = options_.keep.value_or(default_keep_rules());
     const bool changes = !info->keep || info->keep->rules != op.keep;
     op.stores_keep = changes && info->upgraded;
-    if (changes && !keep_ && options_.keep_changes) options_.keep_changes(describe_keep_change(*info, op.keep));
+    if (changes && (!keep_ || info->keep) && options_.keep_changes)
+      options_.keep_changes(describe_keep_change(*info, op.keep));
   }
   Result<void> done = co_await site.apply(op);
   if (done) keep_ = std::move(op.keep);

@@ -28,10 +28,11 @@ bool fits_into_record(const MirrorOp& asked) {
 Result<void> exempt_from_expiry(Transaction& tx, const MirrorOp& asked) {
   const SnapshotRecord* snapshot = find_snapshot(tx, asked.directory, asked.name);
   if (snapshot == nullptr) return Error(ErrorCode::kNotFound, "it has no snapshot " + asked.name);
-  if (snapshot->scheduled || (asked.expires && !snapshot->origin))
-    return Error(ErrorCode::kInvalid, asked.name + " is not a received snapshot, so --keep does not apply to it");
-  tx.snapshots.edit(snapshot->epoch % kSnapshotSlots).life =
-      asked.expires ? SnapshotLife::kExpiring : SnapshotLife::kLasting;
+  if (snapshot->scheduled)
+    return Error(ErrorCode::kInvalid, asked.name + " is from a schedule, so --keep does not apply to it");
+  SnapshotLife& life = tx.snapshots.edit(snapshot->epoch % kSnapshotSlots).life;
+  if (asked.expires && life == SnapshotLife::kKept) life = SnapshotLife::kExpiring;
+  if (!asked.expires && life != SnapshotLife::kLasting) life = SnapshotLife::kKept;
   return {};
 }
 

@@ -112,6 +112,7 @@ enum class SnapshotLife : uint8_t {
   kLasting = 0,      // never
   kWhileNeeded = 1,  // as soon as no mirror needs it
   kExpiring = 2,     // by the rules of `--keep`
+  kKept = 3,         // not until `cairn mirror keep --release` makes it kExpiring; needs apply level 12
 };
 
 // Key: the slot, which is the epoch modulo kSnapshotSlots.

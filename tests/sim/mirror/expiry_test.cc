@@ -118,11 +118,29 @@ TEST_F(Expiry, AKeptStateStaysUntilItIsReleased) {
   pull(2);
   EXPECT_TRUE(has(b_, state));
   keep(state.name, true);
-  simulator_.run_for(2s);
+  simulator_.run_for(6s);
   EXPECT_FALSE(has(b_, state));
+
+  must(revert_site(b_, states(b_).back().name));
+  const MirrorState set_aside = states(b_).rbegin()[1];
+  keep(set_aside.name, false);
+  keep(set_aside.name, true);
+  pull(2);
+  EXPECT_TRUE(has(b_, set_aside));
 }
 
-TEST_F(Expiry, AHistoryAgesWhileARoundWaitsForSpace) {
+TEST_F(Expiry, TheDefaultDoesNotReplaceTheLongerRulesOfAnEarlierVersion) {
+  for (int month = 0; month < 4; ++month) {
+    b_.cluster().master().shift_wall(kYear / 12);
+    pull(1);
+  }
+  begin_pull(b_, a_, {});
+  simulator_.run_for(10s);
+  EXPECT_THAT(last_failure_, testing::HasSubstr("add --keep"));
+  EXPECT_EQ(states(b_).size(), 4U);
+}
+
+TEST_F(Expiry, AHistoryAgesOnlyWhileARoundWaitsForSpace) {
   pull(2, all_for(60));
   for (size_t server = 0; server < 3; ++server) {
     MemoryDisk& disk = b_.cluster().server(server).memory_disk();
@@ -131,9 +149,12 @@ TEST_F(Expiry, AHistoryAgesWhileARoundWaitsForSpace) {
   simulator_.run_for(10s);
   write(a_, "file", "data");
   begin_pull(b_, a_, {});
-  simulator_.run_for(40s);
+  simulator_.run_for(10s);
+  SimSite::kill(b_.pull_node());
+  simulator_.run_for(70s);
   EXPECT_EQ(states(b_).size(), 2U);
-  simulator_.run_for(40s);
+  begin_pull(b_, a_, {});
+  simulator_.run_for(20s);
   EXPECT_EQ(states(b_).size(), 1U);
 }
 
@@ -144,7 +165,7 @@ TEST_F(Expiry, AStateStaysWhileItIsListed) {
   pull(3);
   EXPECT_EQ(states(b_).size(), 2U);
   EXPECT_TRUE(has(b_, state));
-  simulator_.run_for(15s);
+  simulator_.run_for(20s);
   EXPECT_FALSE(has(b_, state));
 }
 
