@@ -38,7 +38,7 @@ TEST(Retention, ASnapshotIsDueWhenTheClockHasGoneFarBack) {
   EXPECT_FALSE(is_snapshot_due({.every_ms = kHourMs}, kDay, kDay - 1'000'000'000));
 }
 
-class KeptHistory : public testing::Test {
+class KeptHistory : public ::testing::Test {
  protected:
   void take(int count, int64_t gap) {
     for (int i = 0; i < count; ++i) {

@@ -6,7 +6,7 @@
 namespace cairn {
 namespace {
 
-class SparedSnapshots : public testing::Test {
+class SparedSnapshots : public ::testing::Test {
  protected:
   using Epochs = std::vector<uint64_t>;
   void read(uint16_t slot) { readers_.hear({{.slot = slot}}, now_); }
