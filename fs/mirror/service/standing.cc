@@ -177,7 +177,9 @@ std::string both_writable_warning(const Standings& sites) {
 }
 
 Task<Result<Standings>> ask_other_site(Site& site, const SiteInfo* info, const PullOptions* options) {
-  return exchange_standings(site, standing_of(site, *info), options);
+  Standing own = standing_of(site, *info);
+  if (info->phase() == MirrorPhase::kDemoting) own.is_writable = true;  // the inspection may still undo the demotion
+  return exchange_standings(site, std::move(own), options);
 }
 
 // Only the first answer names the state since which this site must look for changes.
