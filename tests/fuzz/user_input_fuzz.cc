@@ -3,6 +3,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <sstream>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,7 @@
 #include "common/tls/certificate.h"
 #include "fs/admin/doctor/secrets.h"
 #include "fs/admin/files/goal_text.h"
+#include "fs/admin/mirror/unit_options.h"
 #include "fs/admin/setup/join_token.h"
 #include "fs/cli/mount_words.h"
 #include "fs/dashboard/history.h"
@@ -69,6 +71,8 @@ void words(std::string_view text) {
   (void)parse_duration(text);
   (void)parse_identity(text);
   (void)check_client(std::string(text));
+  std::istringstream unit("CAIRN_MIRROR_OPTIONS=" + std::string(text));
+  CHECK(read_unit_options(unit).words.size() <= text.size());
   MountOptions mount;
   for (const std::string_view option : split_mount_options(text))
     (void)take_mount_option(mount, option);

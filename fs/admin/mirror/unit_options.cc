@@ -37,9 +37,8 @@ std::string without_blanks(std::string text) {
   return text.erase(0, text.find_first_not_of(kUnitBlanks));
 }
 
-std::map<std::string, std::string> read_environment_file(const std::filesystem::path& path) {
+std::map<std::string, std::string> read_environment_file(std::istream& file) {
   std::map<std::string, std::string> values;
-  std::ifstream file(path);
   for (std::string line; std::getline(file, line);) {
     const size_t equals = line.find('=');
     if (equals == std::string::npos || line.starts_with('#')) continue;
@@ -55,16 +54,20 @@ std::map<std::string, std::string> read_environment_file(const std::filesystem::
 
 }  // namespace
 
+UnitOptions read_unit_options(std::istream& text) {
+  std::map<std::string, std::string> values = read_environment_file(text);
+  return {.directory = values["CAIRN_MIRROR_DIRECTORY"], .words = unquoted_words(values["CAIRN_MIRROR_OPTIONS"])};
+}
+
 std::vector<UnitOptions> mirror_units() {
   std::vector<UnitOptions> units;
   std::error_code unknown;
   for (const auto& entry : std::filesystem::directory_iterator("/etc/cairn", unknown)) {
     const std::string name = entry.path().filename();
     if (!name.starts_with("mirror-") || !name.ends_with(".conf")) continue;
-    std::map<std::string, std::string> values = read_environment_file(entry.path());
-    units.push_back({.file = entry.path(),
-                     .directory = values["CAIRN_MIRROR_DIRECTORY"],
-                     .words = unquoted_words(values["CAIRN_MIRROR_OPTIONS"])});
+    std::ifstream text(entry.path());
+    units.push_back(read_unit_options(text));
+    units.back().file = entry.path();
   }
   return units;
 }

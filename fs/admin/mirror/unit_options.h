@@ -1,6 +1,7 @@
 // Reads /etc/cairn/mirror-NAME.conf, the configuration of cairn-mirror@NAME.service. Blocking.
 #pragma once
 
+#include <istream>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,8 @@ struct UnitOptions {
   std::vector<std::string> words;  // of CAIRN_MIRROR_OPTIONS
 };
 
+// Leaves `file` empty.
+UnitOptions read_unit_options(std::istream& text);
 std::vector<UnitOptions> mirror_units();
 
 }  // namespace cairn
