@@ -30,8 +30,13 @@ Task<Result<SiteInfo>> take_by_force(Site& site) {
 // that.
 Task<Error> explain_writable(Site& site, Error error) {
   const Result<SiteInfo> info = co_await site.info();
-  if (!info || info->pins.empty())
-    co_return Error(error.code, "it is not a mirror, and a new mirror needs an empty directory without snapshots");
+  if (!info) co_return Error(error.code, "it is not a mirror");
+  if (info->pins.empty()) {
+    co_return Error(error.code,
+                    "it is not a mirror, and a new mirror needs an empty directory without snapshots. Only if it is an "
+                    "unused copy of the source, as from rsync, first run " +
+                        site.command("resync", "--adopt"));
+  }
   if (std::ranges::all_of(info->pins, is_of_former_source)) {
     co_return Error(error.code,
                     "it is not a mirror, because it was promoted. Leave it as it is. When the former source is back, "
