@@ -36,8 +36,11 @@ class Expiry : public TwoSites {
   }
   void restart_master(SimSite& site) {
     site.cluster().master().crash(Crash::kProcess);
+    site.cluster().mount_node(0).pause();  // so that the new leader hears of its readers late
     site.cluster().start_master();
-    simulator_.run_for(10s);
+    simulator_.run_for(4s);
+    site.cluster().mount_node(0).resume();
+    simulator_.run_for(6s);
   }
 
   std::vector<KeepChange> changes_;
