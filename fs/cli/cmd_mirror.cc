@@ -44,6 +44,16 @@ void print_keep_change(const MirrorArguments& arguments, const mirror::KeepChang
                        change.expiring == 0 ? "none" : std::to_string(change.expiring)));
 }
 
+auto spared_settings_printer(const std::string& path) {
+  return [path, last = size_t{0}](size_t count) mutable {
+    if (std::exchange(last, count) == count || count == 0) return;
+    complain(
+        fmt::format("{}: {} directories keep their settings, although the source has none for them. Set them at "
+                    "the source, or remove them here",
+                    path, count));
+  };
+}
+
 Result<int> run_pull(const MirrorArguments& arguments) {
   PullCommand command = arguments.pull;
   const std::string& path = arguments.place.path;
@@ -54,6 +64,7 @@ Result<int> run_pull(const MirrorArguments& arguments) {
     if (!fits) return complain("mirror pull: " + fits.error().context, kExitUsage);
   }
   command.options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
+  command.options.settings_spared = spared_settings_printer(path);
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;
   command.received = [&](const std::string& snapshot, uint64_t bytes) {
@@ -304,6 +315,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
   };
   command->options.failed = [&path](const std::string& reason) { complain("mirror failback " + path + ": " + reason); };
   command->options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
+  command->options.settings_spared = spared_settings_printer(path);
   mirror::FailbackOptions options = arguments.failback;
   options.planned = [&path](const mirror::FailbackPlan& plan) {
     print_failback_plan(path, plan);

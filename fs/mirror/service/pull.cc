@@ -170,9 +170,10 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     if (received != nullptr) co_await options_.received(received->name, read_bytes_);
     const bool is_enough = options_.once && received != nullptr && received->current_at >= taken_at_;
     if (options_.with_settings && allows(info->phase(), MirrorChange::kSettings)) {
-      Outcome outcome;
-      outcome.result = co_await pull_settings(site, pipe, &*info, &outcome.link_failed);
-      if (!outcome.result) co_return outcome;
+      bool link_failed = false;
+      const Result<size_t> spared = co_await pull_settings(site, pipe, &*info, &link_failed);
+      if (!spared) co_return link_failed ? link_failure(spared.error()) : again_later(spared.error());
+      if (options_.settings_spared) options_.settings_spared(*spared);
     }
     const TimePoint asked_at = world_.clock().now();
     StreamWriter writer(world_, pipe);

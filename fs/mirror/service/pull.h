@@ -49,6 +49,7 @@ struct PullOptions {
   std::function<Task<void>(std::string, uint64_t)> received;
   std::function<void(const std::string&)> failed;  // with the reason, unless it repeats the last one
   std::function<void(const KeepChange&)> keep_changes;  // before the change; may be empty
+  std::function<void(size_t)> settings_spared;          // after pull_settings(), with its result; may be empty
 };
 
 class Puller {

@@ -61,6 +61,19 @@ Task<Result<InodeId>> find_live_directory(Site& site, const SiteInfo* info, std:
   co_return info->live(cursor.last().inode);
 }
 
+// A source that lacks most settings has probably never had them, so the mirror has the only copy. Adds them to
+// `wanted`, and returns their number.
+size_t spare_mass_removal(const SettingsByPath& have, SettingsByPath& wanted) {
+  constexpr size_t kMassRemovalMin = 5;
+  size_t lacking = 0;
+  for (const auto& [path, settings] : have)
+    lacking += wanted.contains(path) ? 0 : 1;
+  if (lacking < kMassRemovalMin || 2 * lacking < have.size()) return 0;
+  if (wanted[""] == DirectorySettings()) wanted.erase("");  // the top is listed even without settings
+  wanted.insert(have.begin(), have.end());
+  return lacking;
+}
+
 Task<Result<void>> store_differences(Site& site, const SiteInfo* info, SettingsByPath have, SettingsByPath wanted) {
   for (const auto& [path, settings] : have) {
     if (wanted[path] == settings) wanted.erase(path);  // a new, empty entry removes the settings
@@ -100,8 +113,8 @@ Task<Result<void>> send_settings(Site& site, RecordSink& sink, SettingsRequest r
 }  // namespace
 
 // An empty mirror asks, too. So a source that is too old is found before the first copy.
-Task<Result<void>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed) {
-  if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able;
+Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed) {
+  if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able.error();
   const MirrorState* base = info->base();
   Result<SettingsByPath> have = SettingsByPath();
   if (base != nullptr) have = co_await site.settings(base->epoch);
@@ -112,9 +125,11 @@ Task<Result<void>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, b
   co_await writer.stop();
   Result<SettingsByPath> wanted = co_await read_settings(pipe, link_failed);
   if (!wanted) co_return wanted.error();
-  if (wanted->empty() || base == nullptr) co_return Result<void>();
-  Result<void> stored = co_await store_differences(site, info, std::move(*have), std::move(*wanted));
-  co_return stored;
+  if (wanted->empty() || base == nullptr) co_return size_t{0};
+  const size_t spared = spare_mass_removal(*have, *wanted);
+  const Result<void> stored = co_await store_differences(site, info, std::move(*have), std::move(*wanted));
+  if (!stored) co_return stored.error();
+  co_return spared;
 }
 
 Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request) {

@@ -12,7 +12,8 @@
 namespace cairn::mirror {
 
 // The mirror must be taken, and have no unfinished round. Sets `link_failed` if the error is from the connection.
-Task<Result<void>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed);
+// Returns the number of directories that keep their settings, although the source has none for them.
+Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed);
 Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request);
 
 }  // namespace cairn::mirror

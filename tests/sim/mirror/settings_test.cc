@@ -69,7 +69,7 @@ TEST_F(MirrorSettings, QuotasOfHomesRestUntilPromotion) {
   EXPECT_EQ(quota(a_, "ann").usage.bytes, 100U);
   EXPECT_EQ(quota(a_, "robert").usage.bytes, 2800U);
   EXPECT_TRUE(fill(a_, "robert/work", 1, "new").failed_with(ErrorCode::kQuota));
-  EXPECT_TRUE(fill(a_, "ann", 1000));
+  EXPECT_TRUE(fill(a_, "ann", 900, "new"));
   EXPECT_EQ(MasterStates(a_.cluster()).compare_when_caught_up(), "");
 }
 
@@ -169,6 +169,21 @@ TEST_F(MirrorSettings, ChangesPassThroughAChain) {
   EXPECT_EQ(quota(c, "").limits.hard.bytes, 5000U);
   EXPECT_TRUE(fill(c, "home", 201).failed_with(ErrorCode::kQuota));
   EXPECT_TRUE(fill(c, "freed", 2000));
+}
+
+TEST_F(MirrorSettings, ASourceThatNeverHadThemDoesNotRemoveThem) {
+  for (const char* home : {"1", "2", "3", "4", "5", "6"}) {
+    make(a_, home);
+    limit(a_, home, 1000);
+  }
+  switch_over(false);
+  limit(b_, "1", 2000);
+  size_t spared = 0;
+  const auto note = [&spared](size_t count) { spared = count; };
+  must(a_.wait_for(begin_pull(a_, b_, {.with_settings = true, .once = true, .settings_spared = note})));
+  EXPECT_EQ(spared, 5U);
+  EXPECT_EQ(quota(a_, "1").limits.hard.bytes, 2000U);
+  EXPECT_EQ(quota(a_, "2").limits.hard.bytes, 1000U);
 }
 
 TEST_F(MirrorSettings, TheTrashRests) {
