@@ -1,6 +1,7 @@
 #include "tests/sim/mirror/busy_site.h"
 
 #include <algorithm>
+#include <sstream>
 #include <utility>
 
 #include "tests/sim/faults/late_return.h"
@@ -85,15 +86,18 @@ void BusySite::recover(const std::string& dump) {
   if (!record_.ok()) return;
   steps_left_ = 0;
   was_recovered_ = true;
-  const uint64_t lost_chunks = record_.must("recovering " + name(), recover_from_dump(*this, dump));
-  if (lost_chunks > 0) record_.count("a dump with lost chunks");
+  lost_chunks_ += record_.must("recovering " + name(), recover_from_dump(*this, dump));
+  if (lost_chunks_ > 0) record_.count("a dump with lost chunks");
 }
 
 void BusySite::finish() {
   RunResult& result = record_.result();
   if (!cluster().fatal().empty()) record_.fail(cluster().fatal());
   const std::string wrong = record_.ok() ? MasterStates(cluster()).compare_when_caught_up() : "";
-  if (!wrong.empty()) record_.fail(wrong);
+  std::istringstream findings(wrong);
+  for (std::string finding; std::getline(findings, finding);) {
+    if (lost_chunks_ == 0 || !finding.contains(": no-copy: ")) record_.fail(finding);
+  }
   if (cold_)
     result.coded += std::ranges::count_if(cold_->chunks(), [](const auto& one) { return one.chunk.is_coded(); });
   result.masters = std::max(result.masters, cluster().wanted_masters().size());

@@ -50,6 +50,7 @@ class BusySite : public SimSite {
   uint32_t steps_left_ = 0;
   std::weak_ptr<TreeChanger> writer_;
   bool was_recovered_ = false;
+  uint64_t lost_chunks_ = 0;  // by recoveries; old snapshots and /outside still refer to them
 };
 
 // The seed of a site with one master, three chunkservers and no coded chunks. It takes a fraction of the time of

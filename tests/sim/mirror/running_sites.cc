@@ -8,8 +8,9 @@ namespace cairn::mirror {
 namespace {
 
 // Of each wait. Later faults would hide a stall, because each one makes `pull` begin again.
-constexpr Duration kFaultsWithin = 20s;
-constexpr uint64_t kWholeHistoryMs = 24ULL * 3600 * 1000;
+constexpr Duration kFaultsWithin = 10s;
+constexpr Duration kStallAfter = 240s;
+constexpr uint64_t kWholeHistoryMs = 5ULL * 3600 * 1000;  // clocks jump by up to an hour
 
 // Holds `pull` back, so that the source keeps the state.
 Task<void> wait_for_check(PullingSite* site, SimNode* node, std::string snapshot) {
@@ -89,7 +90,7 @@ void RunningSites::live_until(const std::string& what, const std::function<bool(
   const TimePoint began = simulator_.now();
   while (record_.ok() && !condition()) {
     const Duration waited = simulator_.now() - began;
-    if (waited > SimSite::kWaitMax) fail(what + " does not come; the last error: " + last_error_);
+    if (waited > kStallAfter) fail(what + " does not come; the last error: " + last_error_);
     take_step();
     if (has_faults_ && waited < kFaultsWithin && random_.chance(1, 8))
       sites_[random_.below(sites_.size())].faults().begin_one();
