@@ -147,6 +147,19 @@ TEST_F(MirrorPhases, RulesAreStoredOnlyAtLevel12AndOutlastTheRole) {
   EXPECT_TRUE(again == promoted);
 }
 
+TEST_F(MirrorPhases, AResyncClearsOnlyTheDoubtFromBeforeItsStart) {
+  ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  directory(kRootInode, "repaired");
+  enter(MirrorPhase::kResyncing);
+  ASSERT_TRUE(
+      leader.tell(RepairMetadata{.kind = RepairMetadata::Kind::kName, .inode = kRootInode, .name = "repaired"}));
+  EXPECT_NE(info().mirror.value_or(MirrorRecord()).check.doubted_at, 0);
+  ASSERT_FALSE(apply(op_for(kFinish)));
+  ASSERT_TRUE(apply(op_for(kBegin)));
+  ASSERT_TRUE(apply(op_for(kFinish)));
+  EXPECT_EQ(info().mirror.value_or(MirrorRecord()).check.doubted_at, 0);
+}
+
 TEST_F(MirrorPhases, OnlyTheCommandBeginsAResyncOrChangesItsSource) {
   ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
   enter(MirrorPhase::kFollowing);
