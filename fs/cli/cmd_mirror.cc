@@ -125,7 +125,8 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   if (!done) return done.error();
   if (!done->state.id || !done->handed_to.empty()) {
     print_line("{} is writable again", path);
-    if (!done->handed_to.empty()) print_line("  the mirror {} can no longer take over", done->handed_to);
+    if (!done->handed_to.empty())
+      print_line("  the mirror {} can no longer take over, unless it has already: check there", done->handed_to);
   } else if (!arguments.force) {
     print_line("{} is writable, and has everything that its source had at {}", path,
                local_time_text(done->state.current_at));
@@ -137,17 +138,27 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   return kExitOk;
 }
 
+void print_own_snapshots(const std::string& path, const mirror::Demotion& demotion) {
+  for (const std::string& directory : demotion.with_snapshots)
+    print_line("  {} has snapshots: a round that removes it will stop until you delete them. No mirror has them",
+               (std::filesystem::path(path) / directory).string());
+  (void)std::fflush(stdout);
+}
+
 Result<int> run_demote(const MirrorArguments& arguments) {
   const Result<mirror::Demotion> done = demote_source(arguments.place, arguments.name);
   if (!done) return done.error();
   print_line("{} is a read-only mirror, and its final state is {}", arguments.place.path, done->state);
   if (done->mirror.empty()) {
     print_line("  no mirror has pulled from it, so any later one needs 'promote --force'");
+  } else if (done->may_be_writable) {
+    print_line("  {} has not pulled since this site took over. If it is still writable, it cannot take over:",
+               done->mirror);
+    print_line("  undo this with 'promote --force' here, and first run 'cairn mirror failback' there");
   } else {
     print_line("  the mirror {} can take over", done->mirror);
   }
-  for (const std::string& directory : done->with_snapshots)
-    print_line("  {} has snapshots: a round that removes it will stop until you delete them", directory);
+  print_own_snapshots(arguments.place.path, *done);
   return kExitOk;
 }
 
@@ -188,6 +199,8 @@ Result<int> run_forget(const MirrorArguments& arguments) {
   print_line("{} no longer keeps a snapshot for {}", arguments.place.path, pin->mirror);
   print_line("  if that was a mistake, run 'cairn mirror {}' on the directory at the other site",
              is_of_former_source(*pin) ? "failback" : "resync");
+  if (!is_of_former_source(*pin))
+    print_line("  if that site was promoted, run 'cairn mirror failback --resync' on this directory instead");
   if (!pin->damage.empty()) print_line("  this also ends the warning that {}", pin->damage);
   return kExitOk;
 }
@@ -317,6 +330,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
   command->options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
   command->options.settings_spared = spared_settings_printer(path);
   mirror::FailbackOptions options = arguments.failback;
+  options.demoted = [&path](const mirror::Demotion& demotion) { print_own_snapshots(path, demotion); };
   options.planned = [&path](const mirror::FailbackPlan& plan) {
     print_failback_plan(path, plan);
     (void)std::fflush(stdout);

@@ -1,5 +1,6 @@
 #include "fs/mirror/resync/begin_resync.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <utility>
 
@@ -10,6 +11,11 @@ namespace {
 
 // A writable directory is more likely production at the wrong site than a copy.
 Result<void> check_can_be_adopted(const Site& site, const SiteInfo& info, bool adopt) {
+  if (!info.pins.empty() && std::ranges::all_of(info.pins, is_of_former_source)) {
+    return Error(ErrorCode::kInvalid,
+                 "it has taken over, so leave it as it is. Run 'cairn mirror failback --resync' on the directory of "
+                 "its former source");
+  }
   if (!info.pins.empty()) {
     return Error(ErrorCode::kInvalid,
                  fmt::format("it is the source of {}: run this command at that mirror. Only if the other site has "
@@ -17,9 +23,12 @@ Result<void> check_can_be_adopted(const Site& site, const SiteInfo& info, bool a
                              info.pins.front().mirror, site.command("failback", "--resync")));
   }
   if (adopt) return {};
-  return Error(ErrorCode::kInvalid,
-               "it is not a mirror. If it is the source, run this command at the other site. Only if it is a copy that "
-               "may be overwritten, add --adopt");
+  return Error(
+      ErrorCode::kInvalid,
+      "it is not a mirror. If it is the source, run this command at the other site. If that site has taken over, run " +
+          site.command("failback", "--resync") +
+          ". Only if it is a copy that "
+          "may be overwritten, add --adopt");
 }
 
 Task<Result<void>> take_for_resync(Site& site, bool adopt) {

@@ -20,7 +20,16 @@ bool is_later_state(const StateId& one, const StateId& other) {
 void explain_divergence(const SiteInfo& source, const std::string& mirror, Refusal& refusal) {
   const MirrorPin* pin = source.pin_of(mirror);
   if (source.mirror && source.mirror->source == mirror) {
-    refusal.message = "The source is still a mirror of this directory, so promote it first";
+    refusal.message = fmt::format(
+        "The source is itself a mirror of this directory, {}{}. Except in a switchover, keep the site with the later "
+        "state",
+        source.base() != nullptr ? "with a state of " + utc_text(source.base()->id.created) : "without a state",
+        source.mirror->check.doubted_at > source.mirror->check.verified_at ? ", after a recovery or repair" : "");
+    return;
+  }
+  if (pin == nullptr && std::ranges::any_of(source.pins, is_of_former_source)) {
+    refusal.message =
+        "That is normal after a failover to another mirror. To follow that one, use the last command of this message";
     return;
   }
   if (pin == nullptr) {
@@ -56,8 +65,9 @@ Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal) {
               site.command("promote", "--force") + ", and then 'cairn mirror failback' on the directory there";
     }
     return {ErrorCode::kConflict,
-            fmt::format("{}. Only if the other site has taken over, run {} with the same --from. Or {}", text,
-                        site.command("failback", common != nullptr ? "" : "--resync"), follow)};
+            fmt::format("{}. Only if the other site has taken over, run {} with the same --from. If that site has "
+                        "taken over but runs 0.5.0, {}",
+                        text, site.command("failback", common != nullptr ? "" : "--resync"), follow)};
   }
   return {ErrorCode::kConflict,
           fmt::format("{}. If the source has lost changes, as in a recovery from an old dump, this mirror has newer "

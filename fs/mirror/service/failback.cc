@@ -16,10 +16,16 @@ Result<void> check_other_is_source(const Standings& sites) {
   if (sites.own.name == sites.other.name)
     return Error(ErrorCode::kInvalid, "--from leads to this directory itself, and must lead to the other site");
   if (sites.other.is_writable) return {};
+  if (sites.successor() == Standings::Successor::kOther && sites.other.source != sites.own.name) {
+    return Error(ErrorCode::kInvalid, fmt::format("{} has taken over, but was demoted before this failback. Unless a "
+                                                  "third site has taken over from it, run {}, and repeat the failback",
+                                                  other, command_at(sites.other, "promote --force")));
+  }
   if (!sites.own.is_writable) {
-    return Error(ErrorCode::kInvalid, fmt::format("{} is read-only, too. First promote the site with the newer data; "
-                                                  "'cairn mirror status' shows the state of each",
-                                                  other));
+    return Error(ErrorCode::kInvalid, other +
+                                          " is read-only, too. In a switchover, continue with 'cairn mirror promote'. "
+                                          "Otherwise run 'cairn mirror promote --force' on the directory that the "
+                                          "programs have used last, and then the failback at the other site");
   }
   if (!sites.are_related())
     return Error(ErrorCode::kInvalid, other + " is a mirror of another directory: check --from");
@@ -113,6 +119,7 @@ Task<Result<std::string>> set_changes_aside(Site& site, const PullOptions* pull,
     // Without a successor: a mirror that got these changes as a final state could become a second source.
     const Result<Demotion> demoted = co_await demote_for(site, "");
     if (!demoted) co_return demoted.error();
+    if (options->demoted) options->demoted(*demoted);
     // The other site learns of the new role now, because the revert may take long. The pull would report a failure.
     const Result<SiteInfo> now = co_await site.info();
     if (now) (void)co_await ask_other_site(site, &*now, pull);
@@ -124,6 +131,10 @@ Task<Result<std::string>> set_changes_aside(Site& site, const PullOptions* pull,
     kept = co_await begin_resync(site, false);
   }
   if (kept) co_return kept;
+  MirrorOp warning{.change = MirrorChange::kReport,
+                   .report = {.max_lag_ms = pull->max_lag_ms,
+                              .error = shortened("its failback has stopped: " + reason_of(kept.error()))}};
+  (void)co_await site.apply(std::move(warning));
   co_return Error(kept.code(),
                   reason_of(kept.error()) + ". The directory is read-only: repeat the failback to continue");
 }

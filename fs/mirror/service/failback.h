@@ -23,6 +23,7 @@ struct FailbackOptions {
   bool force = false;                                // although nothing shows that the other site has taken over
   bool resync = false;                               // compare the trees if they have no common state
   std::function<void(const FailbackPlan&)> planned;  // called before the first change; may be empty
+  std::function<void(const Demotion&)> demoted;      // called before any file changes; may be empty
 };
 
 // Returns the snapshot that keeps the previous content; empty if this call has set nothing aside. Before any change, it

@@ -8,6 +8,7 @@
 
 #include "common/base/error_words.h"
 #include "common/base/quantity.h"
+#include "common/namespace/mirror_fields.h"
 #include "fs/mirror/receive/receiver.h"
 #include "fs/mirror/send/tree_sender.h"
 #include "fs/mirror/verify/snapshot_walk.h"
@@ -57,7 +58,13 @@ Task<Result<void>> remove_everything(Site& site) {
 }
 
 Result<void> check_can_be_promoted(const Site& site, const SiteInfo& info, bool force) {
-  if (!info.mirror) return Error(ErrorCode::kInvalid, "it is not a mirror");
+  if (!info.mirror && !std::ranges::all_of(info.pins, is_of_former_source)) {
+    return Error(ErrorCode::kInvalid,
+                 "it is not a mirror, but the source of one. If the other site has taken over, the data here is "
+                 "outdated: start no programs, and first run " +
+                     site.command("failback"));
+  }
+  if (!info.mirror) return Error(ErrorCode::kInvalid, "it is not a mirror, but writable already");
   if (info.mirror->demoted && !force)
     return Error(ErrorCode::kInvalid,
                  "it was demoted, and has received nothing since. To undo that, make sure that no "
@@ -272,7 +279,16 @@ Task<Result<Demotion>> demote(Site& site, std::string to) {
   Result<SiteInfo> info = co_await site.info();
   const Result<std::string> successor = info ? choose_successor(*info, to) : info.error();
   if (!successor) co_return successor.error();
+  const MirrorPin* pin = info->pin_of(*successor);
+  const bool is_former_source = pin != nullptr && is_of_former_source(*pin);
+  if (is_former_source && to.empty() && !info->mirror && pin->report.error.starts_with(kBothWritable)) {
+    co_return Error(
+        ErrorCode::kConflict,
+        fmt::format("a switchover needs a failback first: {}. To make this directory read-only anyway, add --to {}",
+                    pin->report.error, pin->mirror));
+  }
   Result<Demotion> done = co_await demote_for(site, *successor);
+  if (done) done->may_be_writable = is_former_source;
   co_return done;
 }
 

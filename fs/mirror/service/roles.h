@@ -34,11 +34,12 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
 struct Demotion {
   std::string state;                        // the snapshot with the final state
   std::string mirror;                       // the one that gets it as final; empty: there is none
+  bool may_be_writable = false;             // that mirror is the former source, and has not pulled since
   std::vector<std::string> with_snapshots;  // subdirectories that a round cannot remove
 };
 // Makes the directory read-only, unless it has hard links to outside. Returns Demotion::with_snapshots.
 Task<Result<std::vector<std::string>>> begin_demotion(Site& site);
-// `to`: the mirror that may be promoted; needed only if there are several.
+// `to`: the mirror that may be promoted; needed only if there are several, or if it is known to be writable.
 Task<Result<Demotion>> demote(Site& site, std::string to);
 // The same for any `successor`; empty: no mirror gets the state as final.
 Task<Result<Demotion>> demote_for(Site& site, std::string successor);

@@ -100,6 +100,9 @@ class RoundOffer {
       request_.report.error =
           "this directory lacks its newest state, so it may have newer data: see 'cairn mirror status' there";
     Result<void> done;
+    // While both sites are read-only, only this pin shows which one has the data that counts.
+    const MirrorPin* kept = info_.pin_of(request_.mirror);
+    if (info_.mirror && kept != nullptr && is_of_former_source(*kept)) request_.report.host.clear();
     const StateId common = refusal.common;
     if (lacks_base) explain_divergence(info_, request_.mirror, refusal);
     if (common || info_.pin_of(request_.mirror) != nullptr) done = co_await pin({}, common);

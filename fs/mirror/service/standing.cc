@@ -97,7 +97,7 @@ Task<Result<void>> send_standing(Site& site, RecordSink& sink, Standing other) {
   if (sites.other.warns) sites.own.changed = co_await look_for_changes(site, info->with_id(sites.own.common));
   Result<void> done;
   if (sites.other.warns || !sites.are_both_writable())
-    done = co_await store_warning(site, sites, !sites.other.is_writable);
+    done = co_await store_warning(site, sites, sites.own.is_writable && !sites.other.is_writable);
   if (done) done = co_await sink.put(std::move(sites.own));
   co_return done;
 }
@@ -109,7 +109,9 @@ Task<Result<Standing>> exchange_over(World& world, SourceLink& link, Standing ow
   co_await writer.stop();
   StreamReader reader(link);
   const Result<bool> opened = co_await reader.open();
-  Result<Record> record = Error(ErrorCode::kUnavailable, "it cannot be reached, or runs Cairn 0.5.0");
+  Result<Record> record = Error(ErrorCode::kUnavailable,
+                                "it cannot be reached, or runs Cairn 0.5.0 (then a failback is 'demote', 'pull --once' "
+                                "and the 'revert' that it names)");
   if (!opened) record = opened.error();
   if (opened && *opened) record = co_await reader.next();
   const std::string trouble = co_await link.close();

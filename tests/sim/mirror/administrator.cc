@@ -47,7 +47,8 @@ bool Administrator::remove_outside_links(PullingSite& site, const Error& refusal
 void Administrator::demote(PullingSite& site) {
   const std::string successor = site.from->read_info().name;
   const auto begin = [&](const SiteInfo& info) {
-    return begin_as_receiver(site, mirror::demote, info.pins.size() > 1 ? successor : "");
+    return begin_as_receiver(site, mirror::demote,
+                             info.pins.size() > 1 || info.pin_of(successor) != nullptr ? successor : "");
   };
   repeat(site, {.name = "demote",
                 .begin = begin,

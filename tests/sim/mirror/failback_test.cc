@@ -1,4 +1,6 @@
 // `cairn mirror failback`, and services that follow the roles.
+#include "fs/mirror/resync/begin_resync.h"
+#include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/standing.h"
 #include "tests/sim/mirror/two_sites.h"
 
@@ -104,6 +106,9 @@ TEST_F(Failback, WithoutACommonStateItNeedsResync) {
   const TreePicture before = must(a_.picture(a_.top()));
   must(change(a_, MirrorOp{.change = MirrorChange::kForget, .peer = must(b_.info()).name}));
   expect_refusal(a_, b_, "--resync");
+  const auto resync = [](Site& site) { return outcome_of(begin_resync(site, false)); };
+  EXPECT_THAT(message_of(as_receiver(a_, resync)), testing::HasSubstr("failback /top --resync"));
+  EXPECT_THAT(message_of(as_receiver(b_, resync)), testing::HasSubstr("it has taken over"));
   must(fail_back_at(a_, b_, {.resync = true}));
   EXPECT_EQ(difference(a_, b_), "");
   EXPECT_TRUE(keeps(a_, before));
@@ -152,6 +157,40 @@ TEST_F(Failback, AMistakenDemotionOfThePromotedSiteIsNotAProof) {
   expect_refusal(b_, a_, "run 'cairn mirror promote --force /top' on b-command");
 }
 
+TEST_F(Failback, ASwitchoverBeforeItIsRefusedIfBothAreKnownToBeWritable) {
+  fail_over();
+  EXPECT_FALSE(pull_once());
+  EXPECT_THAT(message_of(demote_site(b_)), testing::HasSubstr("needs a failback first"));
+  const std::string name = must(a_.info()).name;
+  must(as_receiver(b_, [name](Site& site) { return outcome_of(demote(site, name)); }));
+}
+
+TEST_F(Failback, AllAdviceAfterAnEarlySwitchoverKeepsThePromotedSite) {
+  fail_over();
+  must(demote_site(b_));
+  EXPECT_THAT(message_of(promote_site(a_, false)), testing::HasSubstr("start no programs"));
+  expect_refusal(a_, b_, "was demoted before this failback");
+  must(demote_site(a_));
+  a_.begin_standby(b_, quiet());
+  simulator_.run_for(5s);
+  expect_refusal(a_, b_, "'cairn mirror promote --force /top' on b-serve");
+  must(promote_site(b_, true));
+  must(fail_back_at(a_, b_));
+  EXPECT_EQ(difference(a_, b_), "");
+}
+
+TEST_F(Failback, NamesSubdirectoriesWithSnapshotsAndWarnsIfOneStopsIt) {
+  fail_over();
+  const InodeId home = must(a_.observe(a_.observer().make_directory(a_.top(), "home", 0755, {}))).attributes.inode;
+  must(change(a_, SnapshotOp{.name = "own"}, home));
+  Demotion seen;
+  EXPECT_FALSE(fail_back_at(a_, b_, {.demoted = [&seen](const Demotion& demotion) { seen = demotion; }}));
+  EXPECT_THAT(seen.with_snapshots, testing::ElementsAre("home"));
+  EXPECT_THAT(record_of(a_).report.error, testing::HasSubstr("has snapshots"));
+  must(change(a_, SnapshotOp{.name = "own", .remove = true}, home));
+  must(fail_back_at(a_, b_));
+}
+
 TEST_F(Failback, AServiceLeavesAnEmptyDirectoryWritable) {
   const SimSite::Outcome service = a_.begin_standby(b_, quiet());
   expect_at_both(testing::IsEmpty());
@@ -172,6 +211,15 @@ TEST_F(Failback, ADemotedSitesServiceWaitsForThePromotion) {
   write(b_, "new", "from b");
   expect_at_both(testing::IsEmpty());
   EXPECT_EQ(difference(a_, b_), "");
+}
+
+TEST(Successor, OfTwoMirrorsItIsTheOneWithTheLaterState) {
+  SiteInfo recovered;
+  recovered.mirror = MirrorRecord{.base = 1, .source = "b", .check = {.doubted_at = 1}};
+  recovered.states = {{.epoch = 1}};
+  Refusal refusal;
+  explain_divergence(recovered, "b", refusal);
+  EXPECT_THAT(refusal.message, testing::ContainsRegex("1970.*recovery.*later state"));
 }
 
 TEST(Successor, APromotionFromAnOldDumpDoesNotCount) {
