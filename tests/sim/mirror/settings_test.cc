@@ -108,7 +108,7 @@ TEST_F(MirrorSettings, SmallFilesMayReplaceTheNamesOfALargeOne) {
     must(a_.observe(a_.observer().unlink(a_.top(), name)));
     write(a_, name, "y", kMiB - 1);
   }
-  const std::string linked = tree(b_, "").snapshots.back().name;
+  const std::string linked = tree(b_, "").snapshots.at(0).name;
   must(pull_once());
   must(revert_site(b_, linked));
   resync(b_);

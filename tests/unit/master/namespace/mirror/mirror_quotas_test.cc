@@ -92,6 +92,17 @@ TEST_F(MirrorQuotas, PromotionWaitsForNoCount) {
   EXPECT_ERROR(create(home_, "more"), ErrorCode::kQuota);
 }
 
+TEST_F(MirrorQuotas, PromotionVoidsTheTermsOfMounts) {
+  const auto limited = [this] { return read([this](auto& records) { return read_terms(records, home_); })->limited; };
+  set_quota(home_, {.hard = {.bytes = 100}});
+  demote();
+  EXPECT_TRUE(limited().empty());
+  const uint64_t version = counters().rules_version;
+  promote();
+  EXPECT_EQ(limited(), std::vector{home_});
+  EXPECT_GT(counters().rules_version, version);
+}
+
 TEST_F(MirrorQuotas, GraceBeginsAtThePromotion) {
   const InodeId f = file(home_, "f");
   ASSERT_TRUE(resize(f, 200));
