@@ -65,6 +65,12 @@ Result<int> run_pull(const MirrorArguments& arguments) {
   }
   command.options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
   command.options.settings_spared = spared_settings_printer(path);
+  command.options.source_changes = [&path](const std::string& previous, const std::string& next) {
+    complain(
+        fmt::format("mirror pull {}: warning: the resync copies {}, but the source was {}. If --from is wrong, correct "
+                    "it; the next pull then names the way back",
+                    path, next, previous));
+  };
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;
   command.received = [&](const std::string& snapshot, uint64_t bytes) {
@@ -127,6 +133,8 @@ Result<int> run_promote(const MirrorArguments& arguments) {
     print_line("{} is writable again", path);
     if (!done->handed_to.empty())
       print_line("  the mirror {} can no longer take over, unless it has already: check there", done->handed_to);
+  } else if (done->state.name.starts_with("before-resync-")) {
+    print_line("{} is writable. It has the content of {}, whose age is unknown", path, done->state.name);
   } else if (!arguments.force) {
     print_line("{} is writable, and has everything that its source had at {}", path,
                local_time_text(done->state.current_at));
@@ -136,6 +144,12 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   }
   if (!done->warning.empty()) complain("mirror promote " + path + ": warning: " + done->warning);
   return kExitOk;
+}
+
+void print_mirror_warnings(const MirrorPlace& place) {
+  for (const MirrorStatus& status : mirror_statuses(place).value_or(std::vector<MirrorStatus>())) {
+    if (!status.trouble.empty()) complain("warning: " + status.trouble);
+  }
 }
 
 void print_own_snapshots(const std::string& path, const mirror::Demotion& demotion) {
@@ -159,6 +173,7 @@ Result<int> run_demote(const MirrorArguments& arguments) {
     print_line("  the mirror {} can take over", done->mirror);
   }
   print_own_snapshots(arguments.place.path, *done);
+  print_mirror_warnings(arguments.place);
   return kExitOk;
 }
 
@@ -189,6 +204,10 @@ Result<int> run_resync(const MirrorArguments& arguments) {
   print_line("the next round compares {} with its source, and replaces everything that differs", path);
   if (kept->empty()) print_line("  its unfinished resync begins again, with a new state of the source");
   if (!kept->empty()) print_line("  its previous content stays in {}", path_of_snapshot(path, *kept));
+  for (const MirrorStatus& status : mirror_statuses(arguments.place).value_or(std::vector<MirrorStatus>())) {
+    if (status.receives && !status.state.empty())
+      print_line("  to give up, 'cairn mirror revert' it to {}", status.state);
+  }
   print_line("  start the mirror's service or 'cairn mirror pull', unless one is running");
   return kExitOk;
 }
@@ -341,6 +360,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
     print_line("nothing was changed (--dry-run)");
     return kExitOk;
   }
+  print_mirror_warnings(arguments.place);
   print_line("{} is a mirror, and up to date. Unless its service runs with --standby, start that now", path);
   if (!kept->empty()) print_line("its previous content is in {}", path_of_snapshot(path, *kept));
   return kExitOk;

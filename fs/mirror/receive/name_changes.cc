@@ -34,7 +34,9 @@ Task<Result<void>> NameChanges::leave(Leave leave) {
   if (!now || now->inode != inode) co_return now ? Result<void>() : now.error();
   if (now->has_snapshots && !leave.stays)  // while the directory still has the path that the message names
     co_return Error(ErrorCode::kBusy,
-                    "the round removes this directory, but it has snapshots: delete them with 'cairn snapshot delete'");
+                    "the round removes this directory, but it has snapshots: delete them with 'cairn snapshot delete'. "
+                    "In the cluster, they are " +
+                        info_.path + '/' + cursor_.path() + "/.snapshots/*");
   Result<void> done;
   if (leave.stays || now->type == FileType::kDirectory) {
     const Result<InodeId> work = co_await work_.find_or_create();

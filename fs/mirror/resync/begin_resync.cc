@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "fs/mirror/service/roles.h"
 
 namespace cairn::mirror {
@@ -55,6 +56,10 @@ Task<Result<std::string>> begin_resync(Site& site, bool adopt) {
   const std::string name = timed_name("before-resync", before->now);
   MirrorOp op{.change = MirrorChange::kResync, .name = name};
   done = co_await site.apply(std::move(op));
+  if (!done && before->phase() == MirrorPhase::kDemoting) {
+    const Result<void> undone = co_await site.apply({.change = MirrorChange::kPromote, .force = true});
+    if (undone) co_return Error(done.code(), reason_of(done.error()) + ". The directory is writable again");
+  }
   if (!done) co_return done.error();
   if (before->phase() == MirrorPhase::kResyncing) co_return "";
   const Result<SiteInfo> after = co_await site.info();

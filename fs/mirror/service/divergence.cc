@@ -43,7 +43,7 @@ void explain_divergence(const SiteInfo& source, const std::string& mirror, Refus
 }
 
 // Unless the mirror is known to be the older side, the first advice keeps its data.
-Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal) {
+Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal, const std::string& answering) {
   const MirrorState* common = info.with_id(refusal.common);
   const MirrorState base = info.base() != nullptr ? *info.base() : MirrorState();
   std::string text = fmt::format("the source does not have this mirror's newest state ({})", base.name);
@@ -52,6 +52,14 @@ Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal) {
   const std::string follow = fmt::format(
       "run {}, and pull again. That {}", common != nullptr ? site.revert_command(common) : site.command("resync"),
       is_kept ? "keeps the newest state as a snapshot" : "lets the newest state expire");
+  if (base.name.starts_with("before-resync-"))
+    return {ErrorCode::kConflict,
+            text + ". That snapshot was taken here, so no source has it. To follow the source, " + follow};
+  if (common != nullptr && !answering.empty() && info.mirror && answering != info.mirror->source) {
+    return {ErrorCode::kConflict,
+            fmt::format("{}. The newest state came from another source, {}. If {} is the right one, {}", text,
+                        info.mirror->source, answering, follow)};
+  }
   if (common == nullptr && is_later_state(refusal.common, base.id))
     return {
         ErrorCode::kConflict,

@@ -12,6 +12,7 @@ namespace cairn::mirror {
 // has last confirmed. A mirror of 0.5.0 does not find that state, and ignores the message.
 void explain_divergence(const SiteInfo& source, const std::string& mirror, Refusal& refusal);
 // At the mirror: kConflict, with advice.
-Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal);
+// `answering`: the name of the source that has refused; empty: unknown.
+Error diverged(const Site& site, const SiteInfo& info, const Refusal& refusal, const std::string& answering = {});
 
 }  // namespace cairn::mirror

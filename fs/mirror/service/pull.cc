@@ -57,6 +57,12 @@ Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
   co_return done;
 }
 
+void tell_of_other_source(const SiteInfo& info, const Record& record, const PullOptions& options) {
+  const auto* begin = std::get_if<Begin>(&record);
+  if (begin == nullptr || !options.source_changes || !info.mirror || info.mirror->source.empty()) return;
+  if (begin->source != info.mirror->source) options.source_changes(info.mirror->source, begin->source);
+}
+
 // An older `serve` ends at a record that it does not know.
 Error no_answer(const SiteInfo& info) {
   const char* const hint = info.phase() == MirrorPhase::kResyncing ? " (a resync needs version 0.6.0 there)" : "";
@@ -221,6 +227,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
       }
       answer.is_idle = true;
     } else if (resync) {
+      tell_of_other_source(*info, *record, options_);
       done = co_await resync->put(std::move(*record));
     } else if (std::holds_alternative<Resync>(*record)) {
       if (info->phase() != MirrorPhase::kResyncing)
@@ -255,7 +262,12 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
 // Only the administrator may give up a complete state. Half of a round has no value.
 Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* info, Refusal refusal) {
   const MirrorRecord mirror = info->mirror.value_or(MirrorRecord());
-  if (refusal.reason == Refusal::Reason::kNoBase) co_return give_up(diverged(site, *info, refusal));
+  if (refusal.reason == Refusal::Reason::kNoBase) {
+    Result<Standings> sites = Standings();  // a refusal does not name its sender
+    if (!mirror.source.empty() && info->with_id(refusal.common) != nullptr)
+      sites = co_await ask_other_site(site, info, &options_);
+    co_return give_up(diverged(site, *info, refusal, sites ? sites->other.name : ""));
+  }
   if (refusal.reason != Refusal::Reason::kNoTarget || !mirror.round)
     co_return again_later({ErrorCode::kIo, "at the source: " + refusal.message});
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);

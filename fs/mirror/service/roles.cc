@@ -262,6 +262,16 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
     promotion.state = *base;
     promotion.age_ms = info->age_ms(*base);
   }
+  if (!force && mirror.check.damaged.empty() && !mirror.check.difference.empty()) {
+    co_return Error(ErrorCode::kConflict,
+                    "it cannot be compared with its source: " + mirror.check.difference +
+                        ". Unless that passes soon, first undo 'demote', with 'cairn mirror promote --force' at the "
+                        "source. --force here may put an unreadable file into use");
+  }
+  if (!force && promotion.warning.empty() && mirror.check.verified_at == 0)
+    promotion.warning =
+        "it was never fully compared with its source, so a file that this site has lost may be unnoticed. Keep the "
+        "other site's snapshots until its column VERIFIED shows a time";
   if (mirror.round && force) {
     const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
     if (!reverted) {

@@ -79,7 +79,9 @@ Task<CheckReceiver::Finding> CheckReceiver::explain_failed_read(Check check, Err
   const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), cursor_.last().inode, check.offset, check.end);
   if (is_lost.value_or(false))
     co_return Finding{.words = "the mirror's cluster has lost its data", .can_be_resent = true};
-  co_return Finding{.words = reason_of(error_at(cursor_.path(), error)), .is_obstacle = true};
+  co_return Finding{.words = reason_of(error_at(cursor_.path(), error)) + "; if the mirror's chunkservers are up, " +
+                             site_.command("resync") + " there fetches it again",
+                    .is_obstacle = true};
 }
 
 // A path is sent again only once. If it still differs, sending does not help. A known difference stays until the

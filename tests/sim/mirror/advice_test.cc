@@ -1,4 +1,5 @@
 // The messages of a mirror after accidents: an administrator who follows them must lose nothing.
+#include "fs/mirror/resync/begin_resync.h"
 #include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/forget.h"
 #include "tests/sim/cold_user.h"
@@ -69,6 +70,29 @@ TEST_F(Advice, KeepsTheDataOfTheSiteThatHasNotGoneBack) {
   };
   EXPECT_THAT(advice(old_source, mirror), ContainsRegex("newer data.*promote /top --force.*failback.*resync /top"));
   EXPECT_THAT(advice(must(a_.info()), old_mirror), testing::AllOf(HasSubstr("resync /top"), Not(HasSubstr("promote"))));
+}
+
+TEST_F(Advice, LeadsBackFromAResyncWithTheWrongSource) {
+  SimSite stranger(simulator_, "c", {});
+  must(stranger.start());
+  must(pull_once());
+  must(as_receiver(b_, [](Site& site) { return outcome_of(begin_resync(site, false)); }));
+  const std::string kept = must(b_.info()).states.back().name;
+  std::string named;
+  PullOptions options{.once = true};
+  options.source_changes = [&named](const std::string& /*previous*/, const std::string& next) { named = next; };
+  must(b_.wait_for(begin_pull(b_, stranger, options)));
+  EXPECT_EQ(named, must(stranger.info()).name);
+  EXPECT_THAT(message_of(pull_once()),
+              testing::AllOf(ContainsRegex("another source.*revert"), Not(HasSubstr("promote"))));
+  must(revert_site(b_, kept));
+  EXPECT_THAT(message_of(pull_once()), ContainsRegex("taken here.*revert"));
+}
+
+TEST_F(Advice, AFailedAdoptionLeavesTheCopyWritable) {
+  write(b_, ".snapshots", "from another filesystem");
+  EXPECT_FALSE(as_receiver(b_, [](Site& site) { return outcome_of(begin_resync(site, true)); }));
+  EXPECT_EQ(must(b_.info()).phase(), MirrorPhase::kWritable);
 }
 
 TEST_F(Advice, BothSitesSuggestAFailbackAfterAFailover) {

@@ -123,7 +123,8 @@ TEST_F(Watch, AMirrorThatCannotBeReadIsNotPromoted) {
   for (size_t server = 0; server < b_.cluster().servers(); ++server)
     SimSite::kill(b_.cluster().server(server));
   must(pull_once());
-  EXPECT_THAT(message_of(promote_beside_pull()), testing::HasSubstr("cannot be compared with its source: file"));
+  EXPECT_THAT(message_of(promote_beside_pull()),
+              testing::ContainsRegex("cannot be compared with its source: file.*undo 'demote'"));
 }
 
 TEST_F(Watch, AClockThatGoesBackDoesNotHideADeadService) {
