@@ -44,8 +44,25 @@ void print_keep_change(const MirrorArguments& arguments, const mirror::KeepChang
                        change.expiring == 0 ? "none" : std::to_string(change.expiring)));
 }
 
-auto spared_settings_printer(const std::string& path) {
-  return [path, last = size_t{0}](size_t count) mutable {
+std::string settings_text(const DirectorySettings& settings) {
+  const Limits& limits = settings.limits;
+  std::string text;
+  const auto add = [&text](const std::string& words) { text += (text.empty() ? "" : "; ") + words; };
+  if (limits.hard.bytes != 0) add(fmt::format("a quota of {} bytes", limits.hard.bytes));
+  if (limits.hard.files != 0) add(fmt::format("a quota of {} files", limits.hard.files));
+  if (limits.soft.bytes != 0) add(fmt::format("a soft quota of {} bytes", limits.soft.bytes));
+  if (limits.soft.files != 0) add(fmt::format("a soft quota of {} files", limits.soft.files));
+  if (settings.trash_ms) add("a trash time of " + duration_text(*settings.trash_ms));
+  if (const Schedule& schedule = settings.schedule; schedule.every_ms != 0)
+    add(fmt::format("a snapshot every {}, keep {}", duration_text(schedule.every_ms), keep_rules_text(schedule.keep)));
+  return text;
+}
+
+void report_settings(mirror::PullOptions& options, const std::string& path) {
+  options.settings_removed = [path](const DirectorySettings& lost) {
+    complain(fmt::format("{}/{} loses settings that the source lacks: {}", path, lost.path, settings_text(lost)));
+  };
+  options.settings_spared = [path, last = size_t{0}](size_t count) mutable {
     if (std::exchange(last, count) == count || count == 0) return;
     complain(
         fmt::format("{}: {} directories keep their settings, although the source has none for them. Set them at "
@@ -64,7 +81,7 @@ Result<int> run_pull(const MirrorArguments& arguments) {
     if (!fits) return complain("mirror pull: " + fits.error().context, kExitUsage);
   }
   command.options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
-  command.options.settings_spared = spared_settings_printer(path);
+  report_settings(command.options, path);
   command.options.source_changes = [&path](const std::string& previous, const std::string& next) {
     complain(
         fmt::format("mirror pull {}: warning: the resync copies {}, but the source was {}. If --from is wrong, correct "
@@ -347,7 +364,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
   };
   command->options.failed = [&path](const std::string& reason) { complain("mirror failback " + path + ": " + reason); };
   command->options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
-  command->options.settings_spared = spared_settings_printer(path);
+  report_settings(command->options, path);
   mirror::FailbackOptions options = arguments.failback;
   options.demoted = [&path](const mirror::Demotion& demotion) { print_own_snapshots(path, demotion); };
   options.planned = [&path](const mirror::FailbackPlan& plan) {

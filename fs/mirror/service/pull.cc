@@ -177,7 +177,7 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     const bool is_enough = options_.once && received != nullptr && received->current_at >= taken_at_;
     if (options_.with_settings && allows(info->phase(), MirrorChange::kSettings)) {
       bool link_failed = false;
-      const Result<size_t> spared = co_await pull_settings(site, pipe, &*info, &link_failed);
+      const Result<size_t> spared = co_await pull_settings(site, pipe, &*info, &link_failed, options_.settings_removed);
       if (!spared) co_return link_failed ? link_failure(spared.error()) : again_later(spared.error());
       if (options_.settings_spared) options_.settings_spared(*spared);
     }

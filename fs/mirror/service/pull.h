@@ -52,6 +52,7 @@ struct PullOptions {
   std::function<void(const std::string&)> failed;  // with the reason, unless it repeats the last one
   std::function<void(const KeepChange&)> keep_changes;  // before the change; may be empty
   std::function<void(size_t)> settings_spared;          // after pull_settings(), with its result; may be empty
+  std::function<void(const DirectorySettings&)> settings_removed;  // as in pull_settings()
 };
 
 class Puller {

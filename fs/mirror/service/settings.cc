@@ -74,6 +74,18 @@ size_t spare_mass_removal(const SettingsByPath& have, SettingsByPath& wanted) {
   return lacking;
 }
 
+void report_removals(const SettingsByPath& have, const SettingsByPath& wanted,
+                     const std::function<void(const DirectorySettings&)>& removing) {
+  for (auto [path, lost] : have) {
+    if (const auto next = wanted.find(path); next != wanted.end()) {
+      if (next->second.limits.any()) lost.limits = {};
+      if (next->second.trash_ms) lost.trash_ms.reset();
+      if (next->second.schedule.every_ms != 0) lost.schedule = {};
+    }
+    if (lost.limits.any() || lost.trash_ms || lost.schedule.every_ms != 0) removing(lost);
+  }
+}
+
 Task<Result<void>> store_differences(Site& site, const SiteInfo* info, SettingsByPath have, SettingsByPath wanted) {
   for (const auto& [path, settings] : have) {
     if (wanted[path] == settings) wanted.erase(path);  // a new, empty entry removes the settings
@@ -113,7 +125,8 @@ Task<Result<void>> send_settings(Site& site, RecordSink& sink, SettingsRequest r
 }  // namespace
 
 // An empty mirror asks, too. So a source that is too old is found before the first copy.
-Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed) {
+Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed,
+                                   std::function<void(const DirectorySettings&)> removing) {
   if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able.error();
   const MirrorState* base = info->base();
   Result<SettingsByPath> have = SettingsByPath();
@@ -127,6 +140,7 @@ Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info,
   if (!wanted) co_return wanted.error();
   if (wanted->empty() || base == nullptr) co_return size_t{0};
   const size_t spared = spare_mass_removal(*have, *wanted);
+  if (removing) report_removals(*have, *wanted, removing);
   const Result<void> stored = co_await store_differences(site, info, std::move(*have), std::move(*wanted));
   if (!stored) co_return stored.error();
   co_return spared;

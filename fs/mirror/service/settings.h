@@ -5,6 +5,8 @@
 // Event-loop thread only.
 #pragma once
 
+#include <functional>
+
 #include "fs/mirror/site.h"
 #include "fs/mirror/stream/pipe.h"
 #include "fs/mirror/stream/records.h"
@@ -13,7 +15,9 @@ namespace cairn::mirror {
 
 // The mirror must be taken, and have no unfinished round. Sets `link_failed` if the error is from the connection.
 // Returns the number of directories that keep their settings, although the source has none for them.
-Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed);
+// `removing` may be empty. It gets the settings that are about to be removed, because no snapshot keeps them.
+Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed,
+                                   std::function<void(const DirectorySettings&)> removing);
 Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request);
 
 }  // namespace cairn::mirror

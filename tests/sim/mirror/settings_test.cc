@@ -171,6 +171,16 @@ TEST_F(MirrorSettings, ChangesPassThroughAChain) {
   EXPECT_TRUE(fill(c, "freed", 2000));
 }
 
+TEST_F(MirrorSettings, ARemovedQuotaIsReportedWithItsValue) {
+  make(a_, "solo");
+  limit(a_, "solo", 1000);
+  switch_over(false);
+  std::map<std::string, uint64_t> removed;
+  const auto note = [&removed](const DirectorySettings& lost) { removed[lost.path] = lost.limits.hard.bytes; };
+  must(a_.wait_for(begin_pull(a_, b_, {.with_settings = true, .once = true, .settings_removed = note})));
+  EXPECT_EQ(removed["solo"], 1000U);
+}
+
 TEST_F(MirrorSettings, ASourceThatNeverHadThemDoesNotRemoveThem) {
   for (const char* home : {"1", "2", "3", "4", "5", "6"}) {
     make(a_, home);
