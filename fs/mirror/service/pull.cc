@@ -69,12 +69,15 @@ Error no_answer(const SiteInfo& info) {
   return {ErrorCode::kUnavailable, fmt::format("the source has not answered{}", hint)};
 }
 
-// The same round is resumed each time, so freeing space at the source is not enough.
-Error with_quota_advice(const Site& site, const SiteInfo& info, const Error& error) {
+// The same round is resumed each time, so a change at the source helps only after this command.
+std::string new_round_command(const Site& site, const SiteInfo& info) {
   const bool can_revert = info.base() != nullptr && info.phase() != MirrorPhase::kResyncing;
-  return {error.code,
-          fmt::format("{}. Raise that quota. Or free space at the source, and then run {}", reason_of(error),
-                      can_revert ? site.revert_command(info.base()) : site.command("resync"))};
+  return can_revert ? site.revert_command(info.base()) : site.command("resync");
+}
+
+Error with_quota_advice(const Site& site, const SiteInfo& info, const Error& error) {
+  return {error.code, fmt::format("{}. Raise that quota. Or free space at the source, and then run {}",
+                                  reason_of(error), new_round_command(site, info))};
 }
 
 }  // namespace
@@ -268,8 +271,13 @@ Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* in
       sites = co_await ask_other_site(site, info, &options_);
     co_return give_up(diverged(site, *info, refusal, sites ? sites->other.name : ""));
   }
-  if (refusal.reason != Refusal::Reason::kNoTarget || !mirror.round)
-    co_return again_later({ErrorCode::kIo, "at the source: " + refusal.message});
+  if (refusal.reason != Refusal::Reason::kNoTarget || !mirror.round) {
+    std::string reason = "at the source: " + refusal.message;
+    if (mirror.round && refusal.message.contains("input/output error"))  // a refusal has no error code
+      reason += ". If that file is lost for good, restore or remove it there, and then run " +
+                new_round_command(site, *info) + " at the mirror";
+    co_return again_later({ErrorCode::kIo, std::move(reason)});
+  }
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
   if (!reverted) co_return again_later(reverted.error());
   co_return std::nullopt;
