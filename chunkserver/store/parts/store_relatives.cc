@@ -139,6 +139,19 @@ std::vector<ChunkId> nearest_first(ChunkId id, const std::set<ChunkId>& sharers)
   return nearest;
 }
 
+// Calls `visit(block, place)` for the committed blocks in the value log. Skips holes without a search for each one.
+template <class Visit>
+void each_block_in_log(const ExtentMap& map, uint32_t blocks, Visit visit) {
+  for (uint32_t first = 0; first < blocks; first += kBlocksPerGroup) {
+    const ExtentGroup* group = map.committed(first / kBlocksPerGroup);
+    if (group == nullptr) continue;
+    for (uint32_t block = first; block < std::min(blocks, first + kBlocksPerGroup); ++block) {
+      if (!group->at(block - first).place) continue;
+      if (const LogPlace place = map.view(block).place) visit(block, place);  // the overlay may hide it
+    }
+  }
+}
+
 }  // namespace
 
 StoreRelatives::StoreRelatives(ChunkTable& chunks, ValueLog& log, KvReader& kv_reader, SegmentRecords& segments,
@@ -159,18 +172,16 @@ Task<Result<BlockSet>> StoreRelatives::shared_with_any(ChunkPtr chunk) {
   Result<void> loaded = co_await chunks_.load_groups(chunk, chunk->map.missing_groups(0, blocks));
   if (!loaded) co_return loaded.error();
   std::vector<LogPlace> places;  // at least one in each segment
-  for (uint32_t block = 0; block < blocks; ++block) {
-    const LogPlace place = chunk->map.view(block).place;
-    if (place && (places.empty() || places.back().segment != place.segment)) places.push_back(place);
-  }
+  each_block_in_log(chunk->map, blocks, [&places](uint32_t /*block*/, LogPlace place) {
+    if (places.empty() || places.back().segment != place.segment) places.push_back(place);
+  });
   loaded = co_await segments_.load_shared(std::move(places));
   if (!loaded) co_return loaded.error();
   BlockSet shared;
-  for (uint32_t block = 0; block < blocks; ++block) {
-    const LogPlace place = chunk->map.view(block).place;
-    const ValueLog::SegmentPtr segment = place ? log_.find(place.segment) : nullptr;
+  each_block_in_log(chunk->map, blocks, [&](uint32_t block, LogPlace place) {
+    const ValueLog::SegmentPtr segment = log_.find(place.segment);
     shared[block] = segment && segment->shared && segment->shared->shared(place.block);
-  }
+  });
   co_return shared;
 }
 
