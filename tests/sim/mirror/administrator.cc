@@ -72,7 +72,8 @@ void Administrator::revert(PullingSite& site, const StateId& id, const IsDone& i
     if (id && state == nullptr) record_.fail("the state for a revert is lost");
     return begin_as_receiver(site, mirror::revert, state != nullptr ? state->name : "");
   };
-  repeat(site, {.name = "revert", .begin = begin, .is_done = is_pointless});
+  const auto has_expired = [&](const Error& /*error*/) { return is_pointless && is_pointless(site.read_info()); };
+  repeat(site, {.name = "revert", .begin = begin, .is_done = is_pointless, .remedy = has_expired});
 }
 
 void Administrator::resync(PullingSite& site, bool adopt) {
@@ -123,6 +124,8 @@ std::string Administrator::try_to_pull(PullingSite& site) {
 }
 
 void Administrator::make_follow(PullingSite& site) {
+  // With a short --keep, an old state lasts only because the judge has read it. Found by seed 79000049.
+  const bool may_expire = !sites_.keeps_history();
   for (int refusals = 1; record_.ok(); ++refusals) {
     const std::string refusal = try_to_pull(site);
     if (refusal.empty()) return;
@@ -134,12 +137,14 @@ void Administrator::make_follow(PullingSite& site) {
     });
     if (named != info.states.end()) {
       record_.count("advice: revert");
-      revert(site, named->id);
-      if (!site.was_recovered()) judge_.compare("a revert", site.read_tree(), judge_.original(site, named->id));
+      const auto has_expired = [&](const SiteInfo& now) { return may_expire && now.with_id(named->id) == nullptr; };
+      revert(site, named->id, has_expired);
+      if (site.was_recovered() || has_expired(site.read_info())) continue;
+      judge_.compare("a revert", site.read_tree(), judge_.original(site, named->id));
     } else if (refusal.contains("'cairn mirror resync /top'")) {
       record_.count("advice: resync");
       resync(site);
-    } else {
+    } else if (!may_expire || !refusal.contains("'cairn mirror revert /top ")) {
       record_.fail("a refusal has no advice that can be followed: " + refusal);
     }
   }

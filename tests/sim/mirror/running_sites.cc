@@ -25,7 +25,7 @@ RunningSites::RunningSites(Simulator& simulator, Random& random, RunRecord& reco
     : simulator_(simulator), random_(random), record_(record), judge_(judge) {
   FaultedRun& run = *this;
   for (const char* name : {"a", "b"})
-    sites_.emplace_back(simulator, name, random.chance(1, 3) ? random.next_u64() : seed_of_small_site(random), record,
+    sites_.emplace_back(simulator, name, random.chance(1, 4) ? random.next_u64() : seed_of_small_site(random), record,
                         run);
   source_ = sites_[1].from = &sites_[0];
   source_->from = &sites_[1];

@@ -7,7 +7,7 @@ namespace cairn::mirror {
 namespace {
 constexpr Duration kLongerThanASession = 13s;
 constexpr Duration kRecoveryOfMirror = 3s;
-constexpr Duration kTendEvery = 20ms;
+constexpr Duration kTendEvery = 50ms;
 constexpr uint64_t kFreeOnFullDisk = 128 * kMiB;  // below a store's reserve
 
 FaultOptions with_clients(SimSite& site, FaultOptions options) {
