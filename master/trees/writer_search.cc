@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "master/namespace/lost_since_dump.h"
+
 namespace cairn {
 
 namespace {
@@ -47,6 +49,7 @@ Task<Result<bool>> WriterSearch::has_open_chunk(TreeScope scope, SessionId sessi
     if (has_more && writer == Writer::kAlive) co_return true;
     std::vector<InodeId> files;
     for (const ChunkEntry& entry : *open) {
+      if (is_lost_since_dump(core_.machine(), entry.chunk)) continue;
       if (entry.chunk.refs > 0 && !(writer == Writer::kRecoverable && chunks_.cannot_recover(entry.chunk.owner)))
         files.push_back(entry.chunk.owner);
     }

@@ -132,6 +132,9 @@ cairn_seeds_test(sim_handed_over_name_seed PROGRAM cairn_sim SEED 50005583 COUNT
 cairn_seeds_test(sim_trees_seeds PROGRAM cairn_sim SEED 201 COUNT 30 LONG 70 ARGS --trees)
 # Two clusters and a mirror.
 cairn_seeds_test(sim_mirror_seeds PROGRAM cairn_sim SEED 1 COUNT 20 LONG 80 ARGS --mirror)
+# A chunk is open in a dump, and deleted before the import.
+cairn_seeds_test(sim_open_in_dump_seed PROGRAM cairn_sim SEED 79000375 COUNT 1 ARGS --mirror)
+# A mirror without faults.
 cairn_seeds_test(sim_mirror_calm_seeds PROGRAM cairn_sim SEED 1001 COUNT 10 LONG 40 ARGS --mirror --faults none)
 # The losses that the data survives, and the stops that the masters allow.
 cairn_seeds_test(sim_survival_seeds PROGRAM cairn_sim SEED 1 COUNT 36 ARGS --survival)

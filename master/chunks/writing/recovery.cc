@@ -1,5 +1,7 @@
 #include "master/chunks/writing/recovery.h"
 
+#include "master/namespace/lost_since_dump.h"
+
 namespace cairn {
 
 namespace {
@@ -48,8 +50,13 @@ void Recovery::begin_recoveries() {
   }
 }
 
+// A chunk that is lost since a dump leaves the list, so that its file can be replaced.
 Task<void> Recovery::recover_one(ChunkId chunk) {
   Result<void> done = co_await raises_.recover(chunk, true);
+  if (!done && room_.core.machine().cluster().version_floor != 0) {
+    const Result<ChunkRecord> record = co_await room_.record(chunk);
+    if (record && is_lost_since_dump(room_.core.machine(), *record)) done = Result<void>();
+  }
   if (done) {
     list_.done(chunk);
     room_.retry.succeeded(chunk);

@@ -1,0 +1,21 @@
+// The exception to "Versions" 7 (docs/internals/protocol.md).
+#pragma once
+
+#include <algorithm>
+
+#include "master/namespace/machine.h"
+
+namespace cairn {
+
+// Whether this open chunk is from an imported dump, and no chunkserver has it. It was usually deleted after the dump,
+// so nobody waits for its recovery. Other chunks without a copy may return with a disk, and extend their file.
+inline bool is_lost_since_dump(const Machine& machine, const ChunkRecord& chunk) {
+  const auto exists = [](const ReplicaRecord& replica) {
+    return replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad;
+  };
+  // Since the import, the ids of sessions are above version_floor.
+  return std::ranges::none_of(chunk.replicas, exists) && !chunk.is_coded() &&
+         chunk.session.value < machine.cluster().version_floor;
+}
+
+}  // namespace cairn
