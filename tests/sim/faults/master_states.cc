@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <fmt/core.h>
 
+#include "common/runtime/shortage.h"
 #include "tests/support/check_machine.h"
 
 namespace cairn {
@@ -16,6 +17,7 @@ std::string MasterStates::compare(const SimNode* damaged) {
     MasterServer* server = cluster_.master_server(i);
     if (server == nullptr || !server->open() || &cluster_.master(i) == damaged) continue;
     const Result<uint64_t> hash = server->machine().state_hash();
+    if (is_shortage(hash)) continue;  // the master is about to end; otherwise it will fail to catch up
     if (!hash) return cluster_.master(i).name() + ": " + hash.error().message();
     const uint64_t index = server->machine().applied_index();
     const auto [known, is_new] = hashes_.emplace(index, *hash);
