@@ -143,7 +143,7 @@ TEST_F(Resyncs, PromoteReturnsToTheLastWholeState) {
   ASSERT_NE(first_difference(must(b_.picture(b_.top())), whole), "");
   must(promote_site(b_, true));
   EXPECT_EQ(first_difference(must(b_.picture(b_.top())), whole), "");
-  EXPECT_THAT(message_of(resync(b_)), HasSubstr("it is the source of"));
+  EXPECT_THAT(message_of(resync(b_)), HasSubstr("it has taken over"));
 }
 
 TEST_F(Resyncs, AnOrdinaryDirectoryNeedsConsentAndHasNoStateToPromote) {
