@@ -13,9 +13,10 @@ inline bool is_lost_since_dump(const Machine& machine, const ChunkRecord& chunk)
   const auto exists = [](const ReplicaRecord& replica) {
     return replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad;
   };
-  // Since the import, the ids of sessions are above version_floor.
-  return std::ranges::none_of(chunk.replicas, exists) && !chunk.is_coded() &&
-         chunk.session.value < machine.cluster().version_floor;
+  if (std::ranges::any_of(chunk.replicas, exists) || chunk.is_coded()) return false;
+  const ClusterRecord cluster = machine.cluster();
+  if (cluster.restore && !cluster.restore->finished) return false;  // another server may still report it
+  return chunk.session.value < cluster.version_floor;               // later sessions have higher ids
 }
 
 }  // namespace cairn

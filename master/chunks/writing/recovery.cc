@@ -8,6 +8,16 @@ namespace {
 constexpr Duration kRecoveryPeriod = std::chrono::milliseconds(500);
 constexpr Duration kRecoveryGather = std::chrono::milliseconds(10);
 constexpr size_t kRecoveredAtOnce = 32;
+
+// Reads the records each time, because a disk may return with such a chunk.
+Task<bool> are_lost_since_dump(ChunkRoom* room, std::set<ChunkId> chunks) {
+  for (const ChunkId chunk : chunks) {
+    const Result<ChunkRecord> record = co_await room->record(chunk);
+    if (record ? !is_lost_since_dump(room->core.machine(), *record) : !record.failed_with(ErrorCode::kNotFound))
+      co_return false;
+  }
+  co_return true;
+}
 }  // namespace
 
 Task<void> Recovery::run() {
@@ -50,13 +60,8 @@ void Recovery::begin_recoveries() {
   }
 }
 
-// A chunk that is lost since a dump leaves the list, so that its file can be replaced.
 Task<void> Recovery::recover_one(ChunkId chunk) {
   Result<void> done = co_await raises_.recover(chunk, true);
-  if (!done && room_.core.machine().cluster().version_floor != 0) {
-    const Result<ChunkRecord> record = co_await room_.record(chunk);
-    if (record && is_lost_since_dump(room_.core.machine(), *record)) done = Result<void>();
-  }
   if (done) {
     list_.done(chunk);
     room_.retry.succeeded(chunk);
@@ -76,6 +81,12 @@ Task<Result<void>> Recovery::wait(InodeId inode, TimePoint deadline) {
     if (ended.empty()) co_return Result<void>();
     list_.set_ended(ended, room_.now());
     if (list_.complete() && !list_.has(inode)) co_return Result<void>();
+    if (list_.complete() && room_.core.machine().cluster().version_floor != 0) {
+      const std::set<ChunkId> chunks = list_.chunks_of(inode);
+      const bool are_lost = co_await are_lost_since_dump(&room_, chunks);
+      if (chunks != list_.chunks_of(inode) || ended != room_.core.machine().ended_sessions()) continue;
+      if (are_lost) co_return Result<void>();
+    }
     if (!hurried) list_.hurry(inode, room_.now());
     hurried = list_.has(inode);
     room_.work.notify_all();

@@ -34,6 +34,7 @@ class RecoveryList {
   bool complete() const { return unread_ == 0; }
 
   bool has(InodeId inode) const { return by_inode_.contains(inode); }
+  std::set<ChunkId> chunks_of(InodeId inode) const { return has(inode) ? by_inode_.at(inode) : std::set<ChunkId>(); }
   // True if one of its chunks could not be recovered, and no server has returned since.
   bool has_failed(InodeId inode) const;
   size_t size() const { return chunks_.size(); }
