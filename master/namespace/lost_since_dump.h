@@ -8,7 +8,7 @@
 namespace cairn {
 
 // Whether this open chunk is from an imported dump, and no chunkserver has it. It was usually deleted after the dump,
-// so nobody waits for its recovery. Other chunks without a copy may return with a disk, and extend their file.
+// so no session waits for it. Other chunks without a copy may return with a disk, and extend their file.
 inline bool is_lost_since_dump(const Machine& machine, const ChunkRecord& chunk) {
   const auto exists = [](const ReplicaRecord& replica) {
     return replica.state == ReplicaState::kCurrent || replica.state == ReplicaState::kBad;

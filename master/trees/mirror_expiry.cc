@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kExpiredAtOnce = 1000;
 constexpr Duration kExpiryAttempt = std::chrono::seconds(5);
 constexpr Duration kBetweenAttemptsMax = std::chrono::days(1);  // as with a nightly `pull --once`
-constexpr Duration kStillFullFor = std::chrono::minutes(2);  // longer than the pauses between attempts of `pull`
+constexpr Duration kStillFullFor = std::chrono::minutes(2);     // longer than the pauses between attempts of `pull`
 
 }  // namespace
 

@@ -40,16 +40,16 @@ struct PullOptions {
   uint64_t max_lag_ms = kDefaultMaxLagMs;
   uint64_t bytes_per_second = 0;  // 0: no limit
   uint64_t verified_bytes_per_second = kDefaultVerifiedRate;
-  uint64_t resync_bytes_per_second = 0;  // that each site reads; 0: no limit
+  uint64_t resync_bytes_per_second = 0;       // that each site reads; 0: no limit
   std::optional<std::vector<KeepRule>> keep;  // no value: the stored rules, or else the default; with `once`, all stay
-  bool with_settings = false;  // see settings.h
-  bool once = false;  // end at a state from after the start, or when each source has failed
+  bool with_settings = false;                 // see settings.h
+  bool once = false;                          // end at a state from after the start, or when each source has failed
   Taking taking = Taking::kCreate;
   // A resync begins with another source than that of the newest state. May be empty.
   std::function<void(const std::string& previous, const std::string& next)> source_changes;
   // After each round, with the name of the new snapshot and the size of the stream.
   std::function<Task<void>(std::string, uint64_t)> received;
-  std::function<void(const std::string&)> failed;  // with the reason, unless it repeats the last one
+  std::function<void(const std::string&)> failed;       // with the reason, unless it repeats the last one
   std::function<void(const KeepChange&)> keep_changes;  // before the change; may be empty
   std::function<void(size_t)> settings_spared;          // after pull_settings(), with its result; may be empty
   std::function<void(const DirectorySettings&)> settings_removed;  // as in pull_settings()

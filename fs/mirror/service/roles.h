@@ -25,7 +25,7 @@ Task<Result<std::string>> revert(Site& site, std::string snapshot);
 struct Promotion {
   MirrorState state;  // without an id if the directory was demoted, and has no final state yet
   uint64_t age_ms = 0;
-  std::string handed_to;  // if it undoes a demotion: the mirror that may have got the final state
+  std::string handed_to;     // if it undoes a demotion: the mirror that may have got the final state
   std::string warning = {};  // of known or possible damage, with the remedy; empty: none
 };
 // Without `force`, waits up to `patience` until the source confirms a final state. `waiting` is called meanwhile.
