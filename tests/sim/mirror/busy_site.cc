@@ -77,7 +77,8 @@ Task<void> BusySite::write(std::shared_ptr<TreeChanger> writer) {
 void BusySite::tend_writer() {
   FileSystem* fs = cluster().file_system(SiteFaults::kWritingMount);
   if (fs == nullptr || steps_left_ == 0 || is_writing()) return;
-  auto writer = std::make_shared<TreeChanger>(*fs, top(), outside(), random_->next_u64());
+  // A lost file from /outside would rightly stop the mirror.
+  auto writer = std::make_shared<TreeChanger>(*fs, top(), lost_chunks_ > 0 ? top() : outside(), random_->next_u64());
   writer_ = writer;
   cluster().mount_node(SiteFaults::kWritingMount).spawn(write(std::move(writer)));
 }
