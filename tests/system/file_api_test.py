@@ -265,10 +265,15 @@ def relative_access_times(folder):
         use(what)
         return os.stat(what).st_atime_ns > before
 
+    def read_and_wait(what):
+        """A read from the kernel's cache does not wait until the kernel has dropped the old access time."""
+        read(what)
+        wait_for("a new access time", lambda: os.stat(what).st_atime_ns > now - HOUR)
+
     os.utime(path, ns=(now - HOUR, now - HOUR))
-    out += [moved(path, read), moved(path, read)]             # once after a change
+    out += [moved(path, read_and_wait), moved(path, read)]    # once after a change
     os.utime(path, ns=(now - 25 * HOUR, now - 30 * HOUR))
-    out += [moved(path, read), moved(path, read)]             # the inode has also changed
+    out += [moved(path, read_and_wait), moved(path, read)]    # the inode has also changed
     out.append(moved(path, lambda p: os.stat(p)))
     fd = os.open(path, os.O_RDONLY | os.O_NOATIME)
     os.utime(path, ns=(now - HOUR, now - HOUR))
@@ -301,12 +306,14 @@ def access_times(cluster):
         return cluster.metrics(mnt)[requests] > before
 
     wait_for("a read that asks no master", lambda: not asked())  # other requests run in the background
+    wait_for("a new access time", lambda: os.stat(path).st_atime_ns > HOUR)
     seen = os.stat(path).st_atime_ns
-    assert seen > HOUR
     # Access times are reported with a delay, at the latest when the mount ends.
     with open(f"{mnt}/late", "w") as f:
         f.write("x")
+    os.utime(f"{mnt}/late", ns=(HOUR, HOUR))
     read(f"{mnt}/late")
+    wait_for("a new access time", lambda: os.stat(f"{mnt}/late").st_atime_ns > HOUR)
     late = os.stat(f"{mnt}/late").st_atime_ns
     cluster.umount(mnt)
     again = cluster.mount("again")
