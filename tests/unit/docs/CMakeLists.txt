@@ -2,5 +2,6 @@ cairn_script_test(NAME reference_tables_test SCRIPT reference_tables_test.py LAB
   READS chunkserver common deploy/helm deploy/monitoring docs fs master tests/system/CMakeLists.txt)
 cairn_script_test(NAME phrases_test SCRIPT phrases_test.py READS tests/style)
 cairn_script_test(NAME links_test SCRIPT links_test.py LABELS source
-  READS CHANGELOG.md CONTRIBUTING.md README.md SECURITY.md bench chunkserver common deploy docs fs master)
+  READS CHANGELOG.md CONTRIBUTING.md README.md SECURITY.md bench chunkserver common deploy docs fs master tests/README.md)
+cairn_script_test(NAME page_shapes_test SCRIPT page_shapes_test.py LABELS source READS chunkserver common deploy docs fs master tests)
 cairn_script_test(NAME main_table_test SCRIPT main_table_test.py LABELS source READS README.md bench/results.md bench/cluster/filesystem)

@@ -7,7 +7,7 @@ from functools import cache
 from pathlib import Path
 
 SOURCE = Path(os.environ.get("CAIRN_SOURCE_DIR") or Path(__file__).parents[3]).resolve()
-DOCUMENTS = sorted([*SOURCE.glob("*.md"), *SOURCE.glob("bench/*.md"), *SOURCE.glob("docs/**/*.md")])
+DOCUMENTS = sorted({*SOURCE.glob("*.md"), *SOURCE.glob("*/README.md"), *SOURCE.glob("bench/*.md"), *SOURCE.glob("docs/**/*.md")})
 CITING = ("chunkserver", "common", "deploy", "fs", "master")
 # A page's name, perhaps followed by a heading or a bold term in quotes. A message escapes the quotes.
 CITATION = re.compile(r'(?<![\w-])([a-z\d][a-z\d-]*\.md)\b(?:, \\?"([^"\\]+)\\?")?')

@@ -1,0 +1,24 @@
+"""The pages that a newcomer reads first stay short and complete."""
+
+import os
+import re
+import unittest
+from pathlib import Path
+
+SOURCE = Path(os.environ.get("CAIRN_SOURCE_DIR") or Path(__file__).parents[3]).resolve()
+
+
+class Maps(unittest.TestCase):
+    def test_each_top_directory_has_a_short_map_of_its_directories(self):
+        for top in ("chunkserver", "common", "deploy", "fs", "master", "tests"):
+            with self.subTest(top):
+                text = (SOURCE / top / "README.md").read_text()
+                self.assertLessEqual(len(text.splitlines()), 30)
+                named = {SOURCE / top / name for name in re.findall(r"`([\w/]+)/`", text)}
+                present = {path for path in (SOURCE / top).glob("[a-z]*") if path.is_dir()}
+                self.assertEqual(set(), present - named, "add these directories to the map")
+                self.assertEqual([], [path for path in named if not path.is_dir()])
+
+
+if __name__ == "__main__":
+    unittest.main()
