@@ -191,7 +191,7 @@ def an_export_replaces_masters_that_are_lost(c):
     """The mounts wait in the meantime, and continue."""
     desk = c.hosts["desk"]
     desk.run("mkdir -p /backup")
-    c.do("cairn metadata export /backup/meta.dump", "desk")
+    c.do("cairn metadata dump /backup/meta.dump", "desk")
     for name in ("m1", "m2", "m3"):
         c.hosts[name].run("systemctl stop cairn-master; rm -r /var/lib/cairn/master")
     desk.run("scp -r /backup root@m1:/")

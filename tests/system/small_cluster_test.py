@@ -39,7 +39,7 @@ def a_lost_machine_is_replaced(c):
     c.hosts["node2"].wait_booted()
     c.hosts["node2"].run("mkdir /disk1")
     desk.run("ssh-keygen -R 10.0.0.2 || true")
-    desk.run(c.manual.block("cairn master remove ID\n").replace("ID", old_master))
+    desk.run(c.manual.block("cairn master remove MASTER_ID").replace("MASTER_ID", old_master))
     c.do("--name node4", "desk")
     refused = desk.attempt("cairn server remove 10.0.0.2:9410")
     assert refused[0] != 0 and "several" in refused[1], refused

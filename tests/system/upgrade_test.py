@@ -30,7 +30,7 @@ class Release(NamedTuple):
     has_cold_data: bool = False  # it also has `cairn top`, and an index of the trash
 
 
-# As in docs/upgrade.md, "Versions".
+# As in docs/older-releases.md, "Versions".
 RELEASES = {
     "0.1.0": Release("5ff77f7", goes_back=False),
     "0.1.1": Release("ec43ad4"),
