@@ -105,7 +105,7 @@ void print(const std::string& path, const InfoReply& info, bool incomplete) {
     for (const ReplicaInfo& replica : chunk.replicas) {
       Colour colour = replica.state == "ok" ? Colour::kGood : Colour::kBad;
       replicas += (replicas.shown().empty() ? "" : ", ") + (replica.server ? replica.address + " " : "");
-      replicas += in_colour(replica.state, colour);
+      replicas += in_colour(replica.state == "silent" ? "down" : replica.state, colour);  // JSON keeps the former name
     }
     table.add({std::to_string(chunk.index), to_string(chunk.chunk), std::to_string(chunk.version), state_of(chunk),
                chunk.replicas.empty() ? "none" : replicas});

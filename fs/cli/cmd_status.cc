@@ -29,13 +29,16 @@ struct StatusArguments {
 };
 
 Text state_of(const ServerStatus& server) {
-  if (!server.alive && server.maintenance_ms == 0)
-    return in_colour("silent " + human_duration_ms(server.silent_ms), Colour::kBad);
-  std::string state = server.alive ? "up" : "away";
-  if (server.maintenance_ms > 0) state += ", maintenance " + human_duration_ms(server.maintenance_ms);
-  if (server.draining)
-    state += server.chunks_left > 0 ? fmt::format(", draining, {} left", server.chunks_left) : ", emptied";
-  return in_colour(state, server.draining || server.maintenance_ms > 0 ? Colour::kWarning : Colour::kGood);
+  std::string state(state_name(server));
+  const bool in_maintenance = server.maintenance_ms > 0;
+  if (!server.alive && !in_maintenance)
+    return in_colour(state + " for " + human_duration_ms(server.silent_ms), Colour::kBad);
+  if (in_maintenance) {
+    state += fmt::format(", {} left{}", human_duration_ms(server.maintenance_ms), server.alive ? "" : ", down");
+    if (server.draining) state += server.chunks_left > 0 ? ", draining" : ", emptied";
+  }
+  if (server.draining && server.chunks_left > 0) state += fmt::format(", {} left", server.chunks_left);
+  return in_colour(state, state == "up" ? Colour::kGood : Colour::kWarning);
 }
 
 // Prints the progress of repair or rebalancing; nothing if no chunk needs it.

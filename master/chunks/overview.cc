@@ -144,7 +144,7 @@ std::vector<Warning> Overview::warnings() const {
     }
     out.push_back(make_warning(
         WarningCode::kChunkserverDown,
-        "chunkserver " + server.address + " has been silent for " + std::to_string(server.silent_ms / 1000) + " s",
+        "chunkserver " + server.address + " has been down for " + std::to_string(server.silent_ms / 1000) + " s",
         room_.servers.gone(server.server) ? "if it is lost for good: cairn server remove " + to_string(server.server)
                                           : ""));
   }
@@ -159,7 +159,7 @@ std::vector<Warning> Overview::warnings() const {
     out.push_back(make_warning(
         WarningCode::kChunkserversDownTogether,
         std::to_string(fallen) +
-            " chunkservers fell silent together: the masters wait for them, and meanwhile copy only chunks with "
+            " chunkservers went down together: the masters wait for them, and meanwhile copy only chunks with "
             "a single copy"));
   }
   add_unnamed_places(out);

@@ -13,7 +13,8 @@ namespace {
 constexpr double kUnknown = std::numeric_limits<double>::quiet_NaN();  // not exported
 
 struct ServerCounts {
-  double up = 0, silent = 0, maintenance = 0, draining = 0, disks_failed = 0, total_bytes = 0, free_bytes = 0;
+  double up = 0, down = 0, maintenance = 0, draining = 0, emptied = 0, with_failed_disk = 0;
+  double disks_failed = 0, total_bytes = 0, free_bytes = 0;
 };
 
 ServerCounts count(const std::vector<ServerStatus>& servers) {
@@ -21,9 +22,11 @@ ServerCounts count(const std::vector<ServerStatus>& servers) {
   for (const ServerStatus& server : servers) {
     const bool expected = server.maintenance_ms > 0;
     out.up += server.alive;
-    out.silent += !server.alive && !expected;
+    out.down += !server.alive && !expected;
     out.maintenance += expected;
     out.draining += server.draining;
+    out.emptied += server.draining && server.chunks_left == 0;
+    out.with_failed_disk += server.space.stores_failed > 0;
     out.disks_failed += server.space.stores_failed;
     out.total_bytes += static_cast<double>(server.space.total_bytes);
     out.free_bytes += static_cast<double>(server.space.free_bytes);
@@ -85,11 +88,14 @@ void update_cluster_metrics(Metrics& metrics, MasterCore* core, const Overview* 
   update_survival_metrics(metrics, leads ? std::optional(overview->survival()) : std::nullopt);
 
   const ServerCounts servers = count(leads ? overview->servers() : std::vector<ServerStatus>());
-  const char* state = "Chunkservers by state; a draining one can also count as up";
+  const char* state = "Chunkservers by state; one can be in several, and silent is the former name of down";
   set("cairn_cluster_chunkservers", state, told(servers.up), {{"state", "up"}});
-  set("cairn_cluster_chunkservers", state, told(servers.silent), {{"state", "silent"}});
+  set("cairn_cluster_chunkservers", state, told(servers.down), {{"state", "down"}});
+  set("cairn_cluster_chunkservers", state, told(servers.down), {{"state", "silent"}});
   set("cairn_cluster_chunkservers", state, told(servers.maintenance), {{"state", "maintenance"}});
   set("cairn_cluster_chunkservers", state, told(servers.draining), {{"state", "draining"}});
+  set("cairn_cluster_chunkservers", state, told(servers.emptied), {{"state", "emptied"}});
+  set("cairn_cluster_chunkservers", state, told(servers.with_failed_disk), {{"state", "disk_failed"}});
   set("cairn_cluster_disks_failed", "Data directories that failed", told(servers.disks_failed));
   set("cairn_cluster_space_total_bytes", "Total space of all chunkservers (each copy of a file uses some)",
       told(servers.total_bytes));

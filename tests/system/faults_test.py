@@ -489,8 +489,10 @@ def a_server_that_is_gone_for_good_is_removed(cluster):
     wait_for("another one elsewhere", lambda: not one_is_there_only())
     cluster.kill("chunkserver-1")
     wait_for("it to count as gone", lambda: first()["silent_ms"] > 4000)
+    wait_for("the table to name its state as JSON does", lambda: "  down for " in run([CAIRN, "status", "--master", cluster.masters()], check=False).stdout)
+    assert any(" down" in run([CAIRN, "info", path]).stdout for path in singles)
     wait_for("what had several copies to be repaired",
-             lambda: not any("silent" in run([CAIRN, "info", f"{mnt}/f{i}"]).stdout for i in range(12)))
+             lambda: not any(" down" in run([CAIRN, "info", f"{mnt}/f{i}"]).stdout for i in range(12)))
     refused = remove()
     assert refused.returncode == 1 and "no other reachable copy" in refused.stdout and "--force" in refused.stdout, refused.stdout
     assert remove(server="123").returncode == 1 and remove(server="nonsense").returncode == 2
@@ -500,7 +502,7 @@ def a_server_that_is_gone_for_good_is_removed(cluster):
     assert lost and lost < {os.stat(path).st_ino for path in singles}, removed.stdout
     assert len(cluster.status()["servers"]) == 3
     wait_for("no silent server", lambda: all(s["alive"] for s in cluster.status()["servers"]))
-    wait_for("no warning about one", lambda: not any("has been silent" in w for w in cluster.status()["warnings"]))
+    wait_for("no warning about one", lambda: not any("has been down" in w for w in cluster.status()["warnings"]))
     for i in range(12):
         drop_pages(f"{mnt}/f{i}")
         check_blocks(f"{mnt}/f{i}", 1)

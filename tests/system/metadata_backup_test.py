@@ -320,10 +320,10 @@ def a_chunkserver_is_lost_with_the_masters(cluster):
         cluster.start(name)
 
     def lost():
-        """Servers that `cairn status` suggests to remove, because they have been silent for a while."""
+        """Servers that `cairn status` suggests to remove, because they have been down for a while."""
         status = cluster.status()
         return [s["server"] for s in status["servers"] if any(f"cairn server remove {s['server']}" in w and "lost for good" in w and
-                                                              "has been silent" in w for w in status["warnings"])]
+                                                              "has been down" in w for w in status["warnings"])]
 
     gone, = wait_for("the lost one to be named", lambda: len(servers := lost()) == 1 and servers)
     assert not check_of(cluster)["settled"], "a replica may be on a server that has not been heard"

@@ -123,6 +123,7 @@ def what_the_cluster_says_is_understood(cluster):
                 query = target["expr"].replace("$__rate_interval", "15s")
                 wait_for(f"{panel['title']}: values for {query}", lambda query=query: prom.series(query))
         for fact in ("cairn_master_leading == 1", 'cairn_cluster_chunkservers{state="up"} == 3',
+                     'count(cairn_cluster_chunkservers{state=~"down|silent|maintenance|draining|emptied|disk_failed"} == 0) == 6',
                      "min(cairn_tls_certificate_expires_timestamp_seconds) - time() > 86400"):
             wait_for(fact, lambda fact=fact: prom.series(fact))  # a scrape that is late leaves a gap
         wait_for("no alert", lambda: not prom.alerts())

@@ -41,7 +41,7 @@ function serverActions(server) {
       button("End maintenance", { action: "maintenance", query: { for: "0" }, text: "It may get new chunks again, and its copies are replaced if it is down.",
         result: "maintenance has ended" }) :
       button("Begin maintenance", { action: "maintenance",
-        text: "It gets no new chunks, and repair waits for it while it is away. This does not make it safe to stop: ask 'May it stop?' first.",
+        text: "It gets no new chunks, and repair waits for it while it is down. This does not make it safe to stop: ask 'May it stop?' first.",
         fields: [{ name: "for", label: "For how long", value: "1h" }], result: "maintenance has begun" }),
     server.draining ?
       button("Cancel drain", { action: "undrain", text: "It keeps the chunks that are left, and may get new ones again.", result: "no longer draining" }) :
