@@ -8,6 +8,7 @@ import re
 import subprocess
 import sys
 
+SECTIONS_WITHOUT_COMMANDS = ("Positionals", "Options", "Examples", "Exit status")
 ENVIRONMENT = {
     "CAIRN_MASTERS": "Addresses of the masters (HOST:PORT[,HOST:PORT]), used without --master.",
     "CAIRN_TLS_DIR": "Directory with the certificate to use.",
@@ -122,8 +123,9 @@ class Command:
         self.about = about.strip()
         self.usage, rest = rest.split("\n", 1)
         self.sections = {title: body.rstrip() for title, body in re.findall(r"(?ms)^(\w[\w ]*):\n(.*?)(?=^\S|\Z)", rest)}
-        names = re.findall(r"(?m)^  ([\w-]+)", self.sections.get("Subcommands", ""))
-        self.below = [Command(program, [*words, name]) for name in names]
+        self.groups = {title: [Command(program, [*words, name]) for name in re.findall(r"(?m)^  ([\w-]+)", body)]
+                       for title, body in self.sections.items() if "SUBCOMMAND" in self.usage and title not in SECTIONS_WITHOUT_COMMANDS}
+        self.below = [command for group in self.groups.values() for command in group]
 
     def all(self) -> list["Command"]:
         return [self, *(command for one in self.below for command in one.all())]
@@ -141,8 +143,8 @@ def page(name: str, command: Command, section: int) -> str:
     out = f'.TH {name.upper()} {section} "" "Cairn" "Cairn"\n.SH NAME\n{roff(name)} \\- {roff(what)}\n'
     out += f".SH SYNOPSIS\n.B {roff(command.usage)}\n.SH DESCRIPTION\n{roff(command.about)}\n.SH OPTIONS\n{command.arguments()}"
     if top:
-        out += ".SH COMMANDS\n" + literal(command.sections["Subcommands"])
-        out += "Each command has its own page, such as cairn\\-mount(1).\n"
+        out += ".SH COMMANDS\n" + "".join(f".SS {title}\n{literal(command.sections[title])}" for title in command.groups)
+        out += ".PP\nEach command has its own page, such as cairn\\-mount(1).\n"
     else:
         for one in commands[1:]:
             out += f".SS {roff(one.usage)}\n{roff(one.about)}\n.PP\n{one.arguments()}"

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Usage: deploy/quickstart.sh [--dir DIR] [--masters N] [MOUNTPOINT]
+# Usage: deploy/quickstart.sh [--directory DIR] [--masters N] [MOUNTPOINT]
 #
 # Installs packages, builds Cairn, starts a local cluster with three chunkservers, mounts it on MOUNTPOINT (default
 # /mnt/cairn), and copies a directory tree to it as a test. The cluster keeps running. It is safe to run the script
 # again.
 #
-#   --dir DIR      directory of the cluster (default: ~/.local/share/cairn, for root /var/lib/cairn/local)
-#   --masters N    number of masters: 1, 3 or 5 (default 1); missing ones are added
+#   --directory DIR  directory of the cluster (default: ~/.local/share/cairn, for root /var/lib/cairn/local)
+#   --masters N      number of masters: 1, 3 or 5 (default 1); missing ones are added
 #
 # The cluster belongs to the user who runs this script, also with sudo. The script itself calls sudo where it needs root.
 #
@@ -26,7 +26,7 @@ fail() { echo "quickstart: $*" >&2; exit 1; }
 while [ $# -gt 0 ]; do
   case $1 in
     -h | --help) usage; exit 0 ;;
-    --dir) dir=(--dir "$(realpath -m "${2:?--dir needs a directory}")"); shift ;;
+    --directory | --dir) dir=(--directory "$(realpath -m "${2:?--directory needs a directory}")"); shift ;;
     --masters) masters=${2:?--masters needs 1, 3 or 5}; shift ;;
     -*) echo "quickstart: unknown option $1" >&2; usage >&2; exit 2 ;;
     *) mountpoint=$1 ;;

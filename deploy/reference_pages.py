@@ -83,6 +83,8 @@ def command_section(command: Command, level: int) -> str:
             shared.append(f" [{SHARED[left.split()[0], text]}]")
         elif left.split()[0] not in ("-h,--help", "--version"):
             rows.append(argument_row(left, text))
+    if "[-- COMMAND...]" in command.usage:
+        rows.append(["`-- COMMAND...`", "Run this command, show only its calls, on standard error, and exit with its status"])
     options = " [OPTIONS]" if any(row[0].startswith("`-") for row in rows) else ""
     usage = command.usage.replace(" [OPTIONS]", options + "".join(shared))
     about = prose(command.about.removeprefix(f"{name}: "))
@@ -90,14 +92,18 @@ def command_section(command: Command, level: int) -> str:
 
 
 def commands_page(programs: pathlib.Path) -> str:
-    commands = Command(programs / "cairn", []).below
+    groups = Command(programs / "cairn", []).groups
     servers = [Command(programs / server, []) for server in SERVERS]
-    names = [command.usage.split()[1] for command in commands]
-    out = COMMANDS_HEAD + table(["command", "purpose"], [[f"[{name}](#cairn-{name})", prose(command.about)]
-                                                         for name, command in zip(names, commands)])
+    rows = []
+    for title, commands in groups.items():
+        for command in commands:
+            name = command.usage.split()[1]
+            rows.append([f"**{title}**" if command is commands[0] else "", f"[{name}](#cairn-{name})", prose(command.about)])
+    out = COMMANDS_HEAD + table(["", "command", "purpose"], rows)
     out += table(["for many commands", "meaning"], [[f"`{option}`", text] for (_, text), option in SHARED.items()]
                  + [[f"`${name}`", text.rstrip(".")] for name, text in ENVIRONMENT.items()])
-    out += "".join(command_section(command, 2) for command in commands)
+    for title, commands in groups.items():
+        out += f"## {title}\n\n" + "".join(command_section(command, 3) for command in commands)
     return out + "## Servers\n\n" + "".join(command_section(server, 3) for server in servers)
 
 

@@ -86,7 +86,7 @@ int run_check_program(int argc, char** argv) {
   app.require_subcommand(1);
   std::string file;
   app.add_subcommand("check", "Check a metadata dump")
-      ->add_option("file", file, "A file created by 'cairn metadata export'")
+      ->add_option("file", file, "A file created by 'cairn metadata dump'")
       ->required();
   try {
     app.parse(argc, argv);

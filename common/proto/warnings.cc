@@ -30,7 +30,7 @@ constexpr auto kWarningKinds = std::to_array<WarningKind>({
     {WarningCode::kMasterDiskFull, "master_disk_full", kCritical, "free space on that disk, or enlarge it"},
     {WarningCode::kMetadataDamaged, "metadata_damaged", kCritical, "see recovery.md"},
     {WarningCode::kMetadataRestored, "metadata_restored", kAttention,
-     "'cairn metadata check' lists them, 'cairn metadata accept' deletes them"},
+     "'cairn metadata differences' lists them, 'cairn metadata accept' deletes them"},
     {WarningCode::kRestoreWaiting, "restore_waiting", kCritical, "start all chunkservers"},
     {WarningCode::kChunkserverDown, "chunkserver_down", kAttention, "check its machine and log, and start it"},
     {WarningCode::kChunkserversDownTogether, "chunkservers_down_together", kAttention,

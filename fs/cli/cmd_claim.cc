@@ -23,7 +23,7 @@ struct ClaimArguments {
 int show_claim(const ClaimArguments& arguments) {
   const Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   const Result<TreeInfoReply> settings = directory ? directory->settings() : directory.error();
-  if (!settings) return complain_about("claim show", arguments.path, settings.error());
+  if (!settings) return complain_about("claim get", arguments.path, settings.error());
   const std::optional<ClaimInfo>& claim = settings->claim;
   if (arguments.json) {
     boost::json::object document{{"claim", nullptr}};
@@ -93,9 +93,9 @@ void add_claim_commands(CLI::App& app, Action& action) {
   claim->require_subcommand(1);
   const auto add = [&](const std::string& name, const std::string& help) {
     CLI::App* command = claim->add_subcommand(name, help);
-    command->add_option("directory", arguments->path, "A directory on a mount")->required();
+    command->add_option("directory", arguments->path, "Directory on a Cairn mount")->required();
     command->add_flag("--json", arguments->json, "Print JSON");
-    command->footer("Example:\n  cairn claim " + name + " /mnt/cairn/db");
+    command->footer("Examples:\n  cairn claim " + name + " /mnt/cairn/db");
     return command;
   };
   const auto add_change = [&](const std::string& name, ClaimChange change, const std::string& help) {
@@ -106,7 +106,8 @@ void add_claim_commands(CLI::App& app, Action& action) {
   add_change("take", ClaimChange::kTake, "Refuse the changes of all other mounts");
   add_change("offer", ClaimChange::kOffer, "Keep the claim only until another mount takes it");
   add_change("release", ClaimChange::kRelease, "Let all mounts change the directory again");
-  set_action(*add("show", "Show which mount has the claim"), action, [arguments] { return show_claim(*arguments); });
+  set_action(*add("get", "Show which mount has the claim")->alias("show"), action,
+             [arguments] { return show_claim(*arguments); });
   set_action(*add("list", "List the claims of a directory and below it"), action,
              [arguments] { return print_claims(*arguments); });
 }

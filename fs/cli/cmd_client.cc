@@ -89,6 +89,7 @@ void add_client_commands(CLI::App& app, Action& action) {
   CLI::App* client = app.add_subcommand("client", "Former name of 'cairn cluster revoke' and 'cairn cluster revoked'");
   client->require_subcommand(1);
   add_revoke_commands(*client, action);
+  client->group("");  // last, or its commands would be hidden in its own help
 }
 
 }  // namespace cairn

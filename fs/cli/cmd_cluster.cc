@@ -121,7 +121,7 @@ int show(const ClusterArguments& arguments) {
 
 // The options that `issue` and `token` share.
 void add_certificate_options(CLI::App& command, ClusterArguments& arguments, const std::string& name_help) {
-  command.add_option("folder", arguments.folder, "Directory of the certificate authority")->required();
+  command.add_option("directory", arguments.folder, "Directory of the certificate authority")->required();
   command.add_option("--role", arguments.role, "Role of the machine")
       ->required()
       ->check(CLI::IsMember({"master", "chunkserver", "client", "admin"}));
@@ -138,7 +138,8 @@ void add_cluster_commands(CLI::App& app, Action& action) {
   CLI::App* cluster = app.add_subcommand("cluster", "Manage the certificates of a cluster");
   cluster->require_subcommand(1);
   CLI::App* init_command = cluster->add_subcommand("init", "Create the certificate authority of a cluster");
-  init_command->add_option("folder", arguments->folder, "A new directory for its files; keep it safe, not on a server")
+  init_command
+      ->add_option("directory", arguments->folder, "A new directory for its files; keep it safe, not on a server")
       ->required();
   init_command->add_option("--cluster", arguments->cluster, "Id of an existing cluster (default: a new one)");
   init_command->add_option("--master", arguments->masters,

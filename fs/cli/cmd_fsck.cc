@@ -65,7 +65,9 @@ void add_fsck_command(CLI::App& app, Action& action) {
   add_masters_option(*command, arguments->masters);
   CLI::Option* repair =
       command->add_flag("--repair", arguments->repair, "Make safe repairs (default: only report errors)");
-  command->add_option("--file", arguments->file, "Check a metadata dump (cairn metadata export) instead of a cluster")
+  command
+      ->add_option("--file", arguments->file,
+                   "Check the records in a file of 'cairn metadata dump' instead of a cluster")
       ->excludes(repair);
   command->add_flag("--notes", arguments->notes, "List all notes (default: one of each kind)");
   command->add_flag("--json", arguments->json, "Print JSON with all findings");

@@ -43,7 +43,7 @@ int up(const LocalArguments& arguments) {
   if (arguments.tcp && !cluster->on_tcp())
     return complain("local up", Error(ErrorCode::kInvalid,
                                       "--tcp: this cluster uses Unix sockets, and its addresses cannot change; "
-                                      "create another one with --dir"));
+                                      "create another one with --directory"));
   Result<void> started = cluster->up(arguments.masters, say);
   if (started) started = give_top_directory_to_user(*cluster);
   if (!started) return complain("local up", started.error());
@@ -120,7 +120,7 @@ void add_local_commands(CLI::App& app, Action& action) {
   local->require_subcommand(1);
   const auto add = [&](const std::string& name, const std::string& help, int (*run)(const LocalArguments&)) {
     CLI::App* command = local->add_subcommand(name, help);
-    command->add_option("--dir", arguments->folder, "Directory of the cluster")->capture_default_str();
+    command->add_option("--directory,--dir", arguments->folder, "Directory of the cluster")->capture_default_str();
     set_action(*command, action, [=] { return run(*arguments); });
     return command;
   };

@@ -1,4 +1,4 @@
-// cairn lock ls|break, cairn why: locks, leases and running changes of a file.
+// cairn lock list|break, cairn why: locks, leases and running changes of a file.
 #include <fmt/core.h>
 #include <map>
 #include <memory>
@@ -44,11 +44,11 @@ void print(const std::vector<LockInfo>& locks, const SessionNames& sessions,
   table.print();
 }
 
-// ---------------------------------------------------------------- lock ls, lock break
+// ---------------------------------------------------------------- lock list, lock break
 
 Task<int> show_locks(RealWorld& world, Cluster cluster, InodeId inode, LockArguments arguments) {
   Result<ListLocksReply> reply = co_await list_locks(world, std::move(cluster), inode);
-  if (!reply) co_return complain("lock ls " + arguments.path, reply.error());
+  if (!reply) co_return complain("lock list " + arguments.path, reply.error());
   SessionNames sessions(reply->sessions);
   if (arguments.json) {
     print_json(locks_json(*reply));
@@ -78,13 +78,13 @@ Task<int> break_all(RealWorld& world, MountedFile file, LockArguments arguments)
   co_return kExitOk;
 }
 
-int lock_ls(const LockArguments& arguments) {
+int lock_list(const LockArguments& arguments) {
   if (!arguments.path.empty()) {
     Result<MountedFile> file = find_file(arguments.path, arguments.masters, kNumberOnly);
-    if (!file) return complain("lock ls", file.error());
+    if (!file) return complain("lock list", file.error());
     return run_on_loop(show_locks, file->cluster, file->inode, arguments);
   }
-  return run_with_masters("lock ls", arguments.masters, show_locks, InodeId{}, arguments);
+  return run_with_masters("lock list", arguments.masters, show_locks, InodeId{}, arguments);
 }
 
 int lock_break(const LockArguments& arguments) {
@@ -207,8 +207,9 @@ void add_lock_options(CLI::App& command, Action& action, int (*run)(const LockAr
 void add_lock_commands(CLI::App& app, Action& action) {
   CLI::App* lock = app.add_subcommand("lock", "Show or break file locks of all mounts");
   lock->require_subcommand(1);
-  CLI::App* ls = lock->add_subcommand("ls", "List locks and the programs that wait for them");
-  add_lock_options(*ls, action, lock_ls, "A file on a Cairn mount (default: all locks known to the masters)", false);
+  CLI::App* list = lock->add_subcommand("list", "List locks and the programs that wait for them")->alias("ls");
+  add_lock_options(*list, action, lock_list, "A file on a Cairn mount (default: all locks known to the masters)",
+                   false);
   CLI::App* away =
       lock->add_subcommand("break", "Break all locks of a file; programs that held them get an error (EIO)");
   add_lock_options(*away, action, lock_break, "A file on a Cairn mount", true);

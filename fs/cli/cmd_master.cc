@@ -174,7 +174,8 @@ void add_master_commands(CLI::App& app, Action& action) {
   CLI::App* recover_command = master->add_subcommand(
       "recover", "Form a new group from the directory of one master, when too few are left to elect a leader");
   recover_command
-      ->add_option("--folder", arguments->folder, "Directory of a stopped master on this machine (its master.folder)")
+      ->add_option("--directory,--folder", arguments->folder,
+                   "Directory of a stopped master on this machine (its master.folder)")
       ->required();
   recover_command->add_option("--address", arguments->target, "New address of this master, if it changes: HOST:PORT");
   recover_command->add_flag("--yes", arguments->yes, "Do not ask for confirmation");

@@ -97,13 +97,13 @@ void print_dump(const std::string& path, const DumpSummary& dump, bool json) {
              count_of(dump, 'c'), dump.records, human_bytes(dump.raw_bytes), human_bytes(dump.file_bytes));
 }
 
-// ---------------------------------------------------------------- export, verify
+// ---------------------------------------------------------------- dump, verify
 
 Task<int> export_to(RealWorld& world, std::vector<Address> masters, MetadataArguments arguments) {
   // The dump contains names and owners of files, so only its owner may read it.
   umask(077);
   Result<DumpSummary> dump = co_await write_export(world, std::move(masters), arguments.file, show_progress);
-  if (!dump) co_return complain("metadata export", dump.error());
+  if (!dump) co_return complain("metadata dump", dump.error());
   print_dump(arguments.file, *dump, arguments.json);
   co_return kExitOk;
 }
@@ -132,7 +132,7 @@ int rescue(const MetadataArguments& arguments) {
   return run_master_program("rescue", std::move(words));
 }
 
-// ---------------------------------------------------------------- check, accept
+// ---------------------------------------------------------------- differences, accept
 
 boost::json::object json_of(const UnknownChunk& chunk) {
   return {{"chunk", to_string(chunk.chunk)}, {"inode", chunk.inode.value},   {"index", chunk.index},
@@ -161,9 +161,9 @@ void print_check(ClusterId cluster, const RestoreStatusReply& status) {
 
 Task<int> check_restored(RealWorld& world, std::vector<Address> masters, bool json) {
   Result<Cluster> cluster = co_await identify_cluster(world, std::move(masters));
-  if (!cluster) co_return complain("metadata check", cluster.error());
+  if (!cluster) co_return complain("metadata differences", cluster.error());
   Result<RestoreStatusReply> all = co_await check_restored_metadata(world, *cluster);
-  if (!all) co_return complain("metadata check", all.error());
+  if (!all) co_return complain("metadata differences", all.error());
   bool fine = !all->restored && all->lost_chunks == 0;
   if (!json) {
     print_check(cluster->id, *all);
@@ -200,7 +200,8 @@ Task<int> accept_restored(RealWorld& world, std::vector<Address> masters) {
 }
 
 void add_new_master_options(CLI::App& command, MetadataArguments& arguments) {
-  command.add_option("--folder", arguments.folder, "Directory for the new master: empty, or not yet created")
+  command
+      .add_option("--directory,--folder", arguments.folder, "Directory for the new master: empty, or not yet created")
       ->required();
   command.add_option("--address", arguments.address, "Address of the new master: HOST:PORT")->required();
 }
@@ -212,35 +213,37 @@ void add_metadata_commands(CLI::App& app, Action& action) {
   CLI::App* metadata = app.add_subcommand("metadata", "Dump, verify and restore the metadata of the cluster");
   metadata->require_subcommand(1);
 
-  CLI::App* command = metadata->add_subcommand("export", "Write a dump of all metadata, while the cluster runs");
-  command->footer("Examples:\n  cairn metadata export /backup/cairn-$(date +%F).dump");
+  CLI::App* command = metadata->add_subcommand("dump", "Write a dump of all metadata, while the cluster runs");
+  command->alias("export");
+  command->footer("Examples:\n  cairn metadata dump /backup/cairn-$(date +%F).dump");
   command->add_option("file", arguments->file, "File to write; an existing one is replaced")->required();
   add_masters_option(*command, arguments->masters);
   command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*command, action,
-             [arguments] { return run_with_masters("metadata export", arguments->masters, export_to, *arguments); });
+             [arguments] { return run_with_masters("metadata dump", arguments->masters, export_to, *arguments); });
 
-  command = metadata->add_subcommand("verify", "Check a metadata dump, and show a summary");
-  command->add_option("file", arguments->file, "A dump written by 'cairn metadata export'")->required();
+  command = metadata->add_subcommand("verify", "Check that a dump is complete and undamaged, and show a summary");
+  command->add_option("file", arguments->file, "A dump written by 'cairn metadata dump'")->required();
   command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*command, action, [arguments] { return verify_dump(*arguments); });
 
   command =
       metadata->add_subcommand("import", "Create a new master from a metadata dump, after the loss of all masters");
-  command->add_option("file", arguments->file, "A dump written by 'cairn metadata export'")->required();
+  command->add_option("file", arguments->file, "A dump written by 'cairn metadata dump'")->required();
   add_new_master_options(*command, *arguments);
   set_action(*command, action, [arguments] { return import_dump(*arguments); });
 
-  command =
-      metadata->add_subcommand("check", "After an import: show chunks without a file, and files with missing chunks");
+  command = metadata->add_subcommand("differences",
+                                     "After a recovery: show chunks without a file, and files with missing chunks");
+  command->alias("check");
   add_masters_option(*command, arguments->masters);
   command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*command, action, [arguments] {
-    return run_with_masters("metadata check", arguments->masters, check_restored, arguments->json);
+    return run_with_masters("metadata differences", arguments->masters, check_restored, arguments->json);
   });
 
   command =
-      metadata->add_subcommand("accept", "After an import: confirm it, so that chunks without a file are deleted");
+      metadata->add_subcommand("accept", "After a recovery: confirm it, so that chunks without a file are deleted");
   add_masters_option(*command, arguments->masters);
   set_action(*command, action,
              [arguments] { return run_with_masters("metadata accept", arguments->masters, accept_restored); });
@@ -256,7 +259,7 @@ void add_rescue_command(CLI::App& app, Action& action) {
   command->add_flag("--json", arguments->json, "Print JSON");
   command->footer(
       "Examples:\n"
-      "  cairn rescue --server host1:9410 --server host2:9410 --folder /var/lib/cairn/master --address host1:9400");
+      "  cairn rescue --server host1:9410 --server host2:9410 --directory /var/lib/cairn/master --address host1:9400");
   set_action(*command, action, [arguments] { return rescue(*arguments); });
 }
 

@@ -63,7 +63,7 @@ void add_rate_commands(CLI::App& app, Action& action) {
   CLI::App* rate = app.add_subcommand("rate", "Limit the bytes and changes per second of each mount in a directory");
   rate->require_subcommand(1);
   CLI::App* set = rate->add_subcommand("set", "Set limits; one that is not given stays as it is");
-  set->add_option("directory", arguments->directory, "A directory on a mount")->required();
+  set->add_option("directory", arguments->directory, "Directory on a Cairn mount")->required();
   add_rate_options(*set, arguments->limits);
   set->footer(
       "Examples:\n"
@@ -75,14 +75,14 @@ void add_rate_commands(CLI::App& app, Action& action) {
     return run_rate("rate set", *arguments);
   });
   CLI::App* get = rate->add_subcommand("get", "Show the limits that apply to this mount in a directory");
-  get->add_option("directory", arguments->directory, "A directory on a mount (default: the working directory)");
+  get->add_option("directory", arguments->directory, "Directory on a Cairn mount (default: the current one)");
   get->add_flag("--json", arguments->json, "Print JSON");
-  get->footer("Example:\n  cairn rate get /mnt/cairn/builds");
+  get->footer("Examples:\n  cairn rate get /mnt/cairn/builds");
   set_action(*get, action, [arguments] { return run_rate("rate get", *arguments); });
   CLI::App* list = rate->add_subcommand("list", "List the limits of a directory and below it");
-  list->add_option("directory", arguments->directory, "A directory on a mount (default: the working directory)");
+  list->add_option("directory", arguments->directory, "Directory on a Cairn mount (default: the current one)");
   list->add_flag("--json", arguments->json, "Print JSON");
-  list->footer("Example:\n  cairn rate list /mnt/cairn");
+  list->footer("Examples:\n  cairn rate list /mnt/cairn");
   set_action(*list, action, [arguments] { return run_rate_list(*arguments); });
 }
 

@@ -93,7 +93,7 @@ void add_remount_commands(CLI::App& app, Action& action) {
                    "After SIGTERM, wait this many seconds until a 'cairn mount' serves each mount")
       ->check(CLI::Range(1, 86'400));
   command->footer(
-      "Example:\n"
+      "Examples:\n"
       "  cairn hold /run/cairn-hold/socket\n"
       "  cairn mount host1 /mnt/cairn --foreground --hold /run/cairn-hold/socket");
   set_action(*command, action, [arguments] { return hold(*arguments); });

@@ -200,7 +200,7 @@ void add_status_command(CLI::App& app, Action& action) {
   command->footer(
       "Examples:\n"
       "  cairn status\n"
-      "  cairn status --json | jq .chunks.single_copy\n"
+      "  cairn status --json | jq .chunks.reachable.single_copy\n"
       "\n"
       "Exit status:\n"
       "  0  healthy\n"

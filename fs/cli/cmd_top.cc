@@ -218,7 +218,7 @@ void add_top_command(CLI::App& app, Action& action) {
   auto arguments = std::make_shared<TopArguments>();
   CLI::App* command = app.add_subcommand("top", "Show which programs, directories, users and disks cause the load");
   CLI::Option* path =
-      command->add_option("DIRECTORY", arguments->path, "Show only the calls below this directory of one mount")
+      command->add_option("directory", arguments->path, "Show only the calls below this directory of one mount")
           ->check(not_empty);
   add_masters_option(*command, arguments->masters);
   path->excludes("--master");

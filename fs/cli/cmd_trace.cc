@@ -194,7 +194,7 @@ int run_trace(TraceArguments arguments, const std::vector<std::string>& command)
 void add_trace_command(CLI::App& app, Action& action, const std::vector<std::string>& traced) {
   auto arguments = std::make_shared<TraceArguments>();
   CLI::App* command = app.add_subcommand("trace", "Show each call on a mount, and what it has waited for");
-  command->add_option("DIRECTORY", arguments->path, "Show the calls below it (default: all mounts of this machine)")
+  command->add_option("directory", arguments->path, "Show the calls below it (default: all mounts of this machine)")
       ->check(not_empty);
   add_typed_option(*command, "--slow", arguments->filter.slow_us, parse_slow_us, "DURATION",
                    "Show only calls that take at least this long");
@@ -204,7 +204,7 @@ void add_trace_command(CLI::App& app, Action& action, const std::vector<std::str
   command->add_flag("--summary", arguments->summary, "Print only the sums by call and by cause, at the end");
   command->add_flag("--json", arguments->json, "Print one line of JSON per call");
   command->footer(
-      "After '--' follows a command. Then only its calls appear, on standard error, and the exit status is its own.\n"
+      "With '-- COMMAND', it runs the command, shows only its calls, on standard error, and exits with its status.\n"
       "Ordinary users see only their own calls.\n"
       "\n"
       "Examples:\n"

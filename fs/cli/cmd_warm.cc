@@ -54,7 +54,7 @@ void add_warm_command(CLI::App& app, Action& action) {
   command->add_option("path", arguments->paths, "Files or directories on a mount")->required();
   command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*command, action, [arguments] { return warm(*arguments); });
-  command->footer("Example:\n  cairn warm /mnt/cairn/datasets/images");
+  command->footer("Examples:\n  cairn warm /mnt/cairn/datasets/images");
 }
 
 }  // namespace cairn

@@ -1,7 +1,10 @@
 // The commands of `cairn`. Each add_*_command() adds commands to the parser, which set `action` when they are chosen.
+//
+// A former spelling is an alias() of a command, or a second long name of an option. It works, but is never shown.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -21,9 +24,11 @@ inline void add_masters_option(CLI::App& command, std::string& masters) {
   command.add_option("--master", masters, "Addresses of the masters: HOST:PORT[,HOST:PORT]");
 }
 
-// For commands that need no mount then (MirrorPlace).
+// With this option the command needs no mount, and its path is one in the cluster (MirrorPlace).
 inline void add_masters_of_place(CLI::App& command, std::string& masters) {
-  command.add_option("--master", masters, "Use no mount, but these masters; the path is then one in the cluster");
+  command.add_option(
+      "--master", masters,
+      "Use these masters instead of a mount; the path then starts at the cluster's root, as in /projects");
 }
 
 // For arguments whose empty value, as from an unset shell variable, would select another action.
@@ -38,15 +43,15 @@ CLI::Option* add_typed_option(CLI::App& command, const std::string& name, Value&
                               const std::string& type, const std::string& help) {
   auto take = [name, &value, parse](const std::string& text) {
     auto parsed = parse(text);
-    if (!parsed) throw CLI::ValidationError(name, parsed.error().context);
+    if (!parsed) throw CLI::ValidationError(name.substr(0, name.find(',')), parsed.error().context);
     value = *parsed;
   };
   return command.add_option_function<std::string>(name, take, help)->type_name(type);
 }
 
-// All subcommands, whether they were chosen or not.
+// The subcommands that the help shows, whether they were chosen or not.
 inline std::vector<const CLI::App*> commands_of(const CLI::App& app) {
-  return app.get_subcommands([](const CLI::App*) { return true; });
+  return app.get_subcommands([](const CLI::App* command) { return !command->get_group().empty(); });
 }
 
 void add_mount_commands(CLI::App& app, Action& action);      // mount, umount, sync
@@ -72,15 +77,15 @@ void add_snapshot_commands(CLI::App& app, Action& action);  // snapshot create|l
 void add_stream_commands(CLI::App& app, Action& action);    // send, receive
 void add_mirror_commands(CLI::App& app, Action& action);    // mirror pull|serve|status|promote|demote|revert|forget
 void add_quota_commands(CLI::App& app, Action& action);     // quota set|get|list|remove, usage on|off, du
-void add_claim_commands(CLI::App& app, Action& action);     // claim take|offer|release|show
+void add_claim_commands(CLI::App& app, Action& action);     // claim take|offer|release|get|list
 void add_rate_commands(CLI::App& app, Action& action);      // rate set|get
 void add_goal_commands(CLI::App& app, Action& action);      // goal get|set
 void add_server_commands(CLI::App& app, Action& action);    // server drain|undrain|maintenance|balance|disks|remove
 void add_master_commands(CLI::App& app, Action& action);    // master status|add|remove|transfer
-void add_metadata_commands(CLI::App& app, Action& action);  // metadata export|verify|import|check|accept
+void add_metadata_commands(CLI::App& app, Action& action);  // metadata dump|verify|import|differences|accept
 void add_fsck_command(CLI::App& app, Action& action);
 void add_rescue_command(CLI::App& app, Action& action);
-void add_lock_commands(CLI::App& app, Action& action);    // lock ls|break, why
+void add_lock_commands(CLI::App& app, Action& action);    // lock list|break, why
 void add_client_commands(CLI::App& app, Action& action);  // client revoke|revoked: former names
 void add_export_commands(CLI::App& app, Action& action);  // export add|remove|list
 void add_completion_command(CLI::App& app, Action& action);
@@ -93,6 +98,9 @@ int unmount(const std::string& mountpoint);
 // Replaces this process with cairn-master, which contains the state machine. Returns only after an error: reports it as
 // one of `command`, and returns the exit status.
 int run_master_program(const std::string& command, std::vector<std::string> arguments);
+
+// For CLI::App::formatter(), before commands are added: they inherit it.
+std::shared_ptr<CLI::FormatterBase> make_help_formatter();
 
 // The message for a wrong command line, for CLI::App::failure_message().
 std::string explain_usage(const CLI::App* app, const CLI::Error& error);

@@ -11,47 +11,77 @@
 #include "fs/cli/mount_words.h"
 #include "fs/cli/output.h"
 
+namespace cairn {
+
+namespace {
+
+// Puts the commands that were added since the previous call under `title` in the help.
+void end_help_group(CLI::App& app, const std::string& title) {
+  for (CLI::App* command : app.get_subcommands([](CLI::App*) { return true; })) {
+    if (command->get_group() == app.get_group()) command->group(title);
+  }
+}
+
+// The groups are those of the manual's pages in README.md.
+void add_all_commands(CLI::App& app, Action& action, const std::vector<std::string>& traced) {
+  add_local_commands(app, action);
+  add_cluster_commands(app, action);
+  add_client_commands(app, action);
+  add_join_command(app, action);
+  add_mount_commands(app, action);
+  add_remount_commands(app, action);
+  end_help_group(app, "Start");
+
+  add_trash_commands(app, action);
+  add_purge_command(app, action);
+  add_snapshot_commands(app, action);
+  add_clone_command(app, action);
+  add_mirror_commands(app, action);
+  add_stream_commands(app, action);
+  add_quota_commands(app, action);
+  add_rate_commands(app, action);
+  add_claim_commands(app, action);
+  add_goal_commands(app, action);
+  add_info_command(app, action);
+  add_warm_command(app, action);
+  end_help_group(app, "Use");
+
+  add_status_command(app, action);
+  add_events_command(app, action);
+  add_dashboard_command(app, action);
+  add_server_commands(app, action);
+  add_master_commands(app, action);
+  add_ok_to_stop_command(app, action);
+  add_export_commands(app, action);
+  end_help_group(app, "Operate");
+
+  add_doctor_command(app, action);
+  add_top_command(app, action);
+  add_trace_command(app, action, traced);
+  add_lock_commands(app, action);
+  add_fsck_command(app, action);
+  add_metadata_commands(app, action);
+  add_rescue_command(app, action);
+  end_help_group(app, "Repair");
+
+  add_help_command(app, action);
+  add_completion_command(app, action);
+  end_help_group(app, "Look up");
+}
+
+}  // namespace
+
+}  // namespace cairn
+
 int main(int argc, char** argv) {
   CLI::App app("Cairn: a distributed filesystem. Try it with 'cairn local up --mount DIRECTORY'.", "cairn");
   app.set_version_flag("--version", "cairn " + std::string(cairn::version()));
   app.failure_message(cairn::explain_usage);
+  app.formatter(cairn::make_help_formatter());
   app.require_subcommand(1);
   cairn::Action action;
-  cairn::add_mount_commands(app, action);
-  cairn::add_remount_commands(app, action);
-  cairn::add_local_commands(app, action);
-  cairn::add_cluster_commands(app, action);
-  cairn::add_join_command(app, action);
-  cairn::add_status_command(app, action);
-  cairn::add_top_command(app, action);
   std::vector<std::string> traced;
-  cairn::add_trace_command(app, action, traced);
-  cairn::add_doctor_command(app, action);
-  cairn::add_events_command(app, action);
-  cairn::add_dashboard_command(app, action);
-  cairn::add_ok_to_stop_command(app, action);
-  cairn::add_info_command(app, action);
-  cairn::add_clone_command(app, action);
-  cairn::add_warm_command(app, action);
-  cairn::add_trash_commands(app, action);
-  cairn::add_purge_command(app, action);
-  cairn::add_snapshot_commands(app, action);
-  cairn::add_stream_commands(app, action);
-  cairn::add_mirror_commands(app, action);
-  cairn::add_quota_commands(app, action);
-  cairn::add_rate_commands(app, action);
-  cairn::add_claim_commands(app, action);
-  cairn::add_goal_commands(app, action);
-  cairn::add_server_commands(app, action);
-  cairn::add_master_commands(app, action);
-  cairn::add_metadata_commands(app, action);
-  cairn::add_fsck_command(app, action);
-  cairn::add_rescue_command(app, action);
-  cairn::add_lock_commands(app, action);
-  cairn::add_client_commands(app, action);
-  cairn::add_export_commands(app, action);
-  cairn::add_completion_command(app, action);
-  cairn::add_help_command(app, action);
+  cairn::add_all_commands(app, action, traced);
   // Last: commands inherit the footer that exists when they are added.
   app.footer("'cairn help COMMAND' shows the options of a command, and examples.");
   std::vector<std::string> arguments(argv + 1, argv + argc);

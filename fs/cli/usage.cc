@@ -17,6 +17,22 @@ namespace cairn {
 
 namespace {
 
+// Leaves out former spellings, and shows the arguments that main() takes before CLI11 sees them.
+class HelpFormatter : public CLI::Formatter {
+ public:
+  std::string make_subcommand(const CLI::App* command) const override {
+    return fmt::format("{:<{}}{}\n", "  " + command->get_name(), get_column_width(), command->get_description());
+  }
+  std::string make_option_name(const CLI::Option* option, bool is_positional) const override {
+    return option->get_lnames().size() > 1 ? option->get_name() : Formatter::make_option_name(option, is_positional);
+  }
+  std::string make_usage(const CLI::App* command, std::string name) const override {
+    std::string usage = Formatter::make_usage(command, std::move(name));
+    if (command->get_name() == "trace") usage.insert(usage.find_last_not_of('\n') + 1, " [-- COMMAND...]");
+    return usage;
+  }
+};
+
 // Finds the known word that is nearest to a mistyped one.
 class Suggestion {
  public:
@@ -58,8 +74,9 @@ std::string unknown_option(const CLI::App& command, const std::string& word) {
   const std::string typed = name.substr(0, name.find('='));
   Suggestion suggestion(typed);
   for (const CLI::Option* option : command.get_options()) {
+    if (option->get_group().empty()) continue;
     for (const std::string& known : option->get_lnames())
-      suggestion.consider(known, "--" + known);
+      suggestion.consider(known, option->get_name());
   }
   return fmt::format("unknown option '{}'{}", word.substr(0, word.find('=')), suggestion.text());
 }
@@ -85,11 +102,11 @@ int show_help(const CLI::App& app, const std::vector<std::string>& words) {
   const CLI::App* command = &app;
   std::string path = app.get_name();
   for (const std::string& word : words) {
-    const std::vector<const CLI::App*> below = commands_of(*command);
-    const auto found = std::ranges::find(below, word, &CLI::App::get_name);
-    if (found == below.end()) return complain("help: " + unknown_command(*command, word), kExitUsage);
-    command = *found;
-    path += " " + word;
+    const std::vector<const CLI::App*> found =
+        command->get_subcommands([&word](const CLI::App* below) { return below->check_name(word); });
+    if (found.empty()) return complain("help: " + unknown_command(*command, word), kExitUsage);
+    command = found.front();
+    path += " " + command->get_name();
   }
   const std::string text = command->get_formatter()->make_help(command, path, CLI::AppFormatMode::Normal);
   std::fputs(text.c_str(), stdout);
@@ -97,6 +114,10 @@ int show_help(const CLI::App& app, const std::vector<std::string>& words) {
 }
 
 }  // namespace
+
+std::shared_ptr<CLI::FormatterBase> make_help_formatter() {
+  return std::make_shared<HelpFormatter>();
+}
 
 std::string explain_usage(const CLI::App* app, const CLI::Error& error) {
   std::string path = app->get_name();

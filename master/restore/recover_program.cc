@@ -83,7 +83,7 @@ void explain(const RecoverArguments& arguments, const SurvivingMaster& master, i
   std::printf(
       "\n"
       "- Changes that only those masters have are lost: possibly all after the newest change here. Their data on\n"
-      "  chunkservers is kept, and 'cairn metadata check' lists it.\n"
+      "  chunkservers is kept, and 'cairn metadata differences' lists it.\n"
       "- Mounts continue. Programs lose unsynced data, and get an error for it.\n"
       "- The new group refuses the masters above. Empty their directories before you add them again.\n"
       "- The present content of the directory moves to its subdirectory former-%s.\n\n",
@@ -131,7 +131,8 @@ Task<int> form(RealWorld& world, RecoverArguments arguments) {
   std::printf("done: master %s at %s, with %llu files and directories\n", to_string(id).c_str(),
               short_address(address).c_str(), static_cast<unsigned long long>(formed->imported.inodes));
   std::printf(
-      "Start cairn-master, then check 'cairn status' and 'cairn metadata check'. Add masters with 'cairn master add'.\n"
+      "Start cairn-master, then check 'cairn status' and 'cairn metadata differences'.\n"
+      "Add masters with 'cairn master add'.\n"
       "When everything works, delete %s.\n",
       formed->former.c_str());
   co_return 0;

@@ -98,7 +98,8 @@ Task<int> restore(RealWorld& world, Arguments arguments, std::vector<Address> se
              to_string(header.cluster), rescued->imported.inodes, utc_text(header.wall_ns));
   if (arguments.dump.empty()) print_newer_data(*rescued);
   std::puts(
-      "Start cairn-master with this directory, without --init. Then check `cairn status` and `cairn metadata check`.");
+      "Start cairn-master with this directory, without --init. Then check `cairn status` and `cairn metadata "
+      "differences`.");
   co_return 0;
 }
 
@@ -126,7 +127,7 @@ int run_restore_program(int argc, char** argv) {
   app.require_subcommand(1);
   Arguments arguments;
   CLI::App* from_dump = app.add_subcommand("import", "Create a master's directory from a metadata dump");
-  from_dump->add_option("file", arguments.dump, "File created by 'cairn metadata export'")->required();
+  from_dump->add_option("file", arguments.dump, "File created by 'cairn metadata dump'")->required();
   add_place(*from_dump, arguments);
   CLI::App* from_servers =
       app.add_subcommand("rescue", "Create a master's directory from the metadata backups on the chunkservers");

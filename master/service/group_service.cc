@@ -181,7 +181,7 @@ Result<void> GroupService::check_own_address() const {
   return Error(ErrorCode::kInvalid,
                "the group has the address " + self->address + " for this master, but it now uses " + address_ +
                    ", where the other masters would not find it: set its master.advertise to " +
-                   "the old address, or move it with 'cairn metadata export' and 'cairn metadata import'");
+                   "the old address, or move it with 'cairn metadata dump' and 'cairn metadata import'");
 }
 
 // A master that has lost its disk returns with another id.

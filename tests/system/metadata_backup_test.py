@@ -250,7 +250,7 @@ def every_master_and_every_export_lost(cluster):
     shutil.rmtree(os.path.join(cluster.dir, "master"))
     # A new master would start an empty cluster with the old chunks.
     done = run([CAIRN, "local", "up", "--dir", cluster.dir], check=False)
-    assert done.returncode == 1 and f"cairn rescue --folder {cluster.dir}/master" in done.stdout, done.stdout
+    assert done.returncode == 1 and f"cairn rescue --directory {cluster.dir}/master" in done.stdout, done.stdout
 
     found = json.loads(rescue(cluster, "--json").stdout)
     assert [(c["inode"], c["index"], c["length"]) for c in found["lost_and_found"]] == [(after_inode, 0, 150_000)], found

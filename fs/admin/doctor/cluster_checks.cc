@@ -325,7 +325,7 @@ class ClusterChecks {
     }
     if (!status.backup_trouble.empty()) {
       add("backup", true, {"the chunkservers have no recent backup of the metadata: " + status.backup_trouble},
-          "'cairn rescue' needs one; meanwhile use 'cairn metadata export'");
+          "'cairn rescue' needs one; meanwhile use 'cairn metadata dump'");
     }
   }
 

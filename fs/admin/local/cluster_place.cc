@@ -90,7 +90,7 @@ Result<void> refuse_copy(const ClusterPlace& place) {
     if (other.empty() || !is_twin(other, place.directory)) continue;
     return Error(ErrorCode::kExists, place.directory + " and " + other +
                                          " are copies of one local cluster and cannot both be used: delete one, after "
-                                         "'cairn local down --dir " +
+                                         "'cairn local down --directory " +
                                          other + "'");
   }
   return {};

@@ -309,7 +309,7 @@ Result<void> LocalCluster::check_metadata() const {
     servers += " --server " + server;
   return Error(ErrorCode::kNotFound,
                fmt::format("the metadata in {0}/master is lost, but the chunkservers still have the files. To restore "
-                           "it, run 'cairn rescue --folder {0}/master --address {1}{2}', then 'cairn local up'. To "
+                           "it, run 'cairn rescue --directory {0}/master --address {1}{2}', then 'cairn local up'. To "
                            "begin an empty cluster, delete {0}",
                            folder(), masters_.front(), servers));
 }
@@ -340,9 +340,10 @@ Result<void> LocalCluster::claim() {
   if (place_.moved()) {
     const std::vector<Program> all = programs();
     if (std::ranges::any_of(all, [](const Program& program) { return program.process.has_value(); })) {
-      return Error(ErrorCode::kBusy, folder() + " was moved from " + from +
-                                         " while its programs ran: stop them first, with 'cairn local down --dir " +
-                                         folder() + "'");
+      return Error(ErrorCode::kBusy,
+                   folder() + " was moved from " + from +
+                       " while its programs ran: stop them first, with 'cairn local down --directory " + folder() +
+                       "'");
     }
   }
   const bool linked = !place_.link.empty();

@@ -8,7 +8,7 @@ cairn_script_test(NAME documented_commands_test SCRIPT documented_commands_test.
 cairn_script_test(NAME certificate_table_test SCRIPT certificate_table_test.py
   NEEDS cairn READS deploy/config docs/security.md)
 cairn_script_test(NAME usage_test SCRIPT usage_test.py NEEDS cairn cairn-master cairn-chunkserver
-  READS deploy/man_pages.py deploy/reference_pages.py docs/commands.md docs/settings.md)
+  READS deploy/man_pages.py deploy/reference_pages.py docs/commands.md docs/settings.md tests/unit/fs/cli/released_spellings.txt)
 
 # zsh and fish are not among the packages of the tier quick.
 cairn_script_test(NAME completion_test SCRIPT completion_test.py LABELS ci NEEDS cairn READS deploy/zsh/_cairn)

@@ -14,8 +14,6 @@ ROLES_OF_CALLERS = {"kAnybody": ALL_ROLES, "kClients": {"client", "admin"}, "kAd
                     "kMasters": {"master"}, "kGroup": {"master", "admin"}}
 # cairn-master sends the requests of these commands.
 RUN_ELSEWHERE = {"cmd_metadata.cc": ["master/restore/rescue.cc"], "cmd_cluster.cc": ["fs/cli/cmd_client.cc"]}
-# The table lists only the new names.
-FORMER_NAMES = {"client revoke": "cluster revoke", "client revoked": "cluster revoked"}
 # A local cluster has its own certificates.
 LOCAL_CLUSTER = ("cmd_local.cc", "local_cluster.cc", "top_directory.cc")
 # A mount sends these requests, with its own certificate.
@@ -42,7 +40,7 @@ def rows():
     """Commands, certificate and requests of each row."""
     for line in re.findall(r"^\|( `cairn .*)\|$", section("Certificates that commands need"), re.M):
         names, certificate, requests = line.split("|")
-        known = [FORMER_NAMES.get(name, name) for name in re.findall(r"`cairn ([a-z -]+)`", names)]
+        known = re.findall(r"`cairn ([a-z -]+)`", names)
         yield known, certificate.strip(" `"), set(re.findall(r"`(\w+)`", requests))
 
 
@@ -79,7 +77,7 @@ def sent_by(path):
 class CertificateTable(unittest.TestCase):
     def test_has_every_command(self):
         listed = {command for names, _, _ in rows() for command in names}
-        self.assertEqual(sorted(listed), sorted({FORMER_NAMES.get(command, command) for command in commands()}))
+        self.assertEqual(sorted(listed), sorted(commands()))
 
     def test_has_the_role_that_servers_ask_for(self):
         roles_of = dict(methods().values())

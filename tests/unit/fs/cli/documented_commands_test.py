@@ -5,7 +5,7 @@ import re
 import unittest
 from pathlib import Path
 
-from help_texts import help_of, subcommands
+from help_texts import FORMER_SPELLING, help_of, subcommands
 
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 DOCUMENTS = ["README.md", *sorted(str(path.relative_to(SOURCE)) for folder in ("docs", "docs/internals") for path in (SOURCE / folder).glob("*.md"))]
@@ -35,6 +35,11 @@ class DocumentedCommands(unittest.TestCase):
                     path.append(words[len(path)])
                 for option in (word.split("=")[0] for word in words if word.startswith("-")):
                     self.assertRegex(help_of(*path), rf"(^|[\s,]){re.escape(option)}([\s,]|$)")
+
+    def test_only_the_pages_on_upgrades_have_former_spellings(self):
+        found = [(name, words) for name in DOCUMENTS if not name.startswith(("docs/upgrade", "docs/internals/"))
+                 for words in FORMER_SPELLING.findall((SOURCE / name).read_text())]
+        self.assertEqual(found, [])
 
 
 if __name__ == "__main__":

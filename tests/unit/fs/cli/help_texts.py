@@ -8,6 +8,10 @@ from pathlib import Path
 
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 PATIENCE = 180  # seconds until a wait counts as a hang
+GROUPS = ["Start", "Use", "Operate", "Repair", "Look up"]
+# An option counts only in a command of Cairn or alone, because other programs have options with these names.
+FORMER_SPELLING = re.compile(r"\block ls\b|\bclaim show\b|(?:cairn |`)metadata (?:export|check)\b|\bcairn client\b"
+                             r"|(?:\bcairn [^`|\n]*|quickstart.sh |`|,|^  )--(?:folder|dir|days|seconds)(?![\w-])", re.M)
 
 
 @cache
@@ -18,4 +22,12 @@ def help_of(*words):
 
 
 def subcommands(text):
-    return set(re.findall(r"^  ([a-z-]+) ", text.partition("SUBCOMMANDS:")[2] or text.partition("Subcommands:")[2], re.M))
+    lists = re.findall(rf"^(?:SUBCOMMANDS|Subcommands|{'|'.join(GROUPS)}):\n((?:  .*\n)+)", text, re.M)
+    return set(re.findall(r"^  ([a-z-]+) ", "".join(lists), re.M))
+
+
+def commands(*above):
+    """Yields the words of each command of `cairn`."""
+    yield above
+    for name in sorted(subcommands(help_of("cairn", *above))):
+        yield from commands(*above, name)

@@ -9,6 +9,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from help_texts import FORMER_SPELLING, GROUPS, commands, help_of, subcommands
+
 PROGRAMS = Path(os.environ["CAIRN_BIN_DIR"])
 SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
 PATIENCE = 180  # seconds until a wait counts as a hang
@@ -22,21 +24,22 @@ def cairn(*words):
     return subprocess.run([PROGRAMS / "cairn", *words], capture_output=True, text=True, timeout=PATIENCE)
 
 
-def commands(*above):
-    """Yields the words of each command."""
-    yield above
-    listed = cairn(*above, "--help").stdout.partition("Subcommands:\n")[2].partition("\n\n")[0]
-    for name in re.findall(r"^  ([a-z-]+) ", listed, re.M):
-        yield from commands(*above, name)
-
-
 class Usage(unittest.TestCase):
     def test_help_shows_each_command(self):
         known = list(commands())
         self.assertIn(("server", "drain"), known)
         for words in known:
             shown = cairn("help", *words)
-            self.assertEqual((shown.returncode, shown.stdout), (0, cairn(*words, "--help").stdout), words)
+            self.assertEqual((shown.returncode, shown.stdout), (0, help_of("cairn", *words)), words)
+
+    def test_the_help_is_short_and_each_command_is_in_a_group(self):
+        text = help_of("cairn")
+        self.assertLessEqual(len(text.splitlines()), 65)
+        self.assertEqual(re.findall(r"(?m)^(\S.*):$", text), ["Options", *GROUPS])
+        self.assertEqual(subcommands(text), set(re.findall(r"use_subcommand -a (\S+)", cairn("completion", "fish").stdout)))
+
+    def test_the_usage_of_trace_has_its_command(self):
+        self.assertIn("[directory] [-- COMMAND...]\n", help_of("cairn", "trace"))
 
     def test_mistyped_words_get_a_suggestion(self):
         for words, nearest in (("stauts", "'status'"), ("server drian x", "'drain'"), ("drain x", "'server drain'"), ("help goal st", "'set'"),
@@ -66,6 +69,30 @@ class Usage(unittest.TestCase):
                 done = subprocess.run([PROGRAMS / "cairn", *words], stdout=full, stderr=subprocess.PIPE, text=True, timeout=PATIENCE)
                 self.assertEqual(done.returncode, 1, words)
                 self.assertIn("standard output is incomplete", done.stderr)
+
+
+class Spellings(unittest.TestCase):
+    def test_each_released_command_and_option_is_known(self):
+        for line in Path(__file__).with_name("released_spellings.txt").read_text().splitlines()[1:]:
+            command, _, options = line.partition(":")
+            text = help_of("cairn", *command.split())
+            self.assertNotIn("SUBCOMMAND", text, command)
+            for hidden in set(options.split()) - set(re.findall(r"(?m)(?:^  |,)(-[\w-]+)", text)):
+                # The first unknown option is reported, and nothing runs.
+                self.assertNotIn(f"unknown option '{hidden}'", cairn(*command.split(), f"{hidden}=1", "--no-such-option").stderr, command)
+
+    def test_former_names_lead_to_the_same_command(self):
+        for former, shown in (("lock ls", "lock list"), ("claim show", "claim get"), ("metadata export", "metadata dump"),
+                              ("metadata check", "metadata differences")):
+            self.assertEqual(help_of("cairn", *former.split()), help_of("cairn", *shown.split()))
+            self.assertEqual(cairn("help", *former.split()).stdout, help_of("cairn", *shown.split()))
+
+    def test_former_ones_are_not_shown(self):
+        for words in commands():
+            self.assertNotRegex(help_of("cairn", *words), FORMER_SPELLING)
+        for text in (cairn("completion", "bash").stdout, cairn("health").stderr, help_of("cairn", "lock"), help_of("cairn")):
+            self.assertNotRegex(text, r"\b(client|ls)\b")
+        self.assertIn("did you mean '--directory'?", cairn("rescue", "--foldr").stderr)
 
 
 class ManPages(unittest.TestCase):
