@@ -13,6 +13,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 
 namespace cairn {
 
@@ -126,9 +127,12 @@ void add_certificate_options(CLI::App& command, ClusterArguments& arguments, con
       ->required()
       ->check(CLI::IsMember({"master", "chunkserver", "client", "admin"}));
   command.add_option("--name", arguments.name, name_help);
-  command.add_option("--days", arguments.days, "Days until the certificate expires")
-      ->check(CLI::Range(1u, kAuthorityDays))
-      ->capture_default_str();
+  const auto parse_days = [](std::string_view text) {
+    return parse_duration_in(std::chrono::days(1), kAuthorityDays, text);
+  };
+  add_typed_option(
+      command, "--valid-for,--days", arguments.days, parse_days, "DURATION",
+      fmt::format("Time until the certificate expires (1d to {}d; default: {}d)", kAuthorityDays, kCertificateDays));
 }
 
 }  // namespace

@@ -22,6 +22,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/interrupts.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 
 namespace cairn {
 
@@ -135,10 +136,10 @@ void add_doctor_command(CLI::App& app, Action& action) {
                            ->type_name("DIRECTORY")
                            ->check(not_empty)
                            ->excludes("--master");
-  command->add_option("--seconds", arguments->seconds, "Measure for this long")
-      ->check(CLI::Range(1, 3600))
-      ->needs(speed)
-      ->capture_default_str();
+  const auto parse_seconds = [](std::string_view text) { return parse_duration_in(1s, 3600, text); };
+  add_typed_option(*command, "--duration,--seconds", arguments->seconds, parse_seconds, "DURATION",
+                   "Measure for this long (1s to 1h; default: 30s)")
+      ->needs(speed);
   CLI::Option* json = command->add_flag("--json", arguments->json, "Print JSON");
   command->add_option("--bundle", arguments->bundle, "Write findings, status, configuration and logs to a .tar.gz")
       ->type_name("FILE")

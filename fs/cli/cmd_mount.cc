@@ -18,6 +18,7 @@
 #include "fs/cli/exit_status.h"
 #include "fs/cli/mount_words.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 #include "fs/mount/cache_folder.h"
 #include "fs/mount/run_mount.h"
 
@@ -39,8 +40,9 @@ struct MountArguments {
 std::vector<std::string> repeated_options(const MountArguments& arguments) {
   const MountOptions& typed = arguments.options;
   std::vector<std::string> words{"--log-level=" + arguments.log_level};
+  // The comma keeps an empty list, or one that begins with '-', a value.
   for (const std::string& list : arguments.option_lists)
-    words.push_back("-o," + list);  // the comma keeps an empty list, or one that begins with '-', a value
+    words.push_back("-o," + with_timeouts_in_seconds(list));
   if (!typed.subdir.empty()) words.push_back("--subdir=" + typed.subdir);
   if (!typed.hold.empty()) words.push_back("--hold=" + typed.hold);
   if (typed.foreground) words.emplace_back("--foreground");
@@ -174,11 +176,9 @@ void add_mount_commands(CLI::App& app, Action& action) {
           ->add_option("--hold", options.hold,
                        "Keep the mount when this command ends: the socket of 'cairn hold', or 'systemd'")
           ->needs(foreground);
-  command
-      ->add_option(
-          "--stay", arguments->stay_s,
-          "Wait this many seconds for 'cairn hold', at the start and after SIGTERM; keep running after a handover")
-      ->check(CLI::Range(1, 86'400))
+  add_typed_option(
+      *command, "--stay", arguments->stay_s, parse_timeout_s, "DURATION",
+      "Wait this long for 'cairn hold', at the start and after SIGTERM; keep running after a handover (1s to 1d)")
       ->needs(hold);
   command->add_flag("--idle", options.is_idle)->needs(hold)->group("");        // for the watchdog
   command->add_flag("--standby", options.is_standby)->needs(hold)->group("");  // for `cairn hold`

@@ -12,6 +12,7 @@
 #include "fs/cli/commands.h"
 #include "fs/cli/exit_status.h"
 #include "fs/cli/output.h"
+#include "fs/cli/typed_values.h"
 #include "fs/fuse/kernel_mount.h"
 #include "fs/mount/mount_registry.h"
 #include "fs/mount/restart/holder.h"
@@ -84,14 +85,11 @@ void add_remount_commands(CLI::App& app, Action& action) {
   auto arguments = std::make_shared<HoldArguments>();
   command = app.add_subcommand("hold", "Keep mounts alive while their containers are replaced");
   command->add_option("socket", arguments->socket, "Unix socket to listen on, for 'cairn mount --hold'")->required();
-  command->add_option("--timeout", arguments->timeout_s, "End a mount after this many seconds without a process")
-      ->check(CLI::Range(1, 86'400))
-      ->capture_default_str();
+  add_typed_option(*command, "--timeout", arguments->timeout_s, parse_timeout_s, "DURATION",
+                   "End a mount that has had no process for this long (1s to 1d; default: 10min)");
   command->add_flag("--standby", arguments->standby, "Serve a mount from here while no 'cairn mount' runs for it");
-  command
-      ->add_option("--stay", arguments->stay_s,
-                   "After SIGTERM, wait this many seconds until a 'cairn mount' serves each mount")
-      ->check(CLI::Range(1, 86'400));
+  add_typed_option(*command, "--stay", arguments->stay_s, parse_timeout_s, "DURATION",
+                   "After SIGTERM, wait this long until a 'cairn mount' serves each mount (1s to 1d)");
   command->footer(
       "Examples:\n"
       "  cairn hold /run/cairn-hold/socket\n"

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
+#include <fmt/ranges.h>
 #include <optional>
 
 #include "common/base/quantity.h"
 #include "common/base/units.h"
 #include "common/runtime/resource_limits.h"
 #include "fs/cli/exit_status.h"
+#include "fs/cli/typed_values.h"
 
 namespace cairn {
 
@@ -77,11 +79,15 @@ Result<uint64_t> bytes_of(std::string_view option, uint64_t least, uint64_t most
   return bytes;
 }
 
-// Parses an option "name=SECONDS".
+bool is_timeout_option(std::string_view option) {
+  return option.starts_with("master_timeout=") || option.starts_with("mount_timeout=");
+}
+
+// Parses an option "name=DURATION".
 Result<Duration> seconds_of(std::string_view option) {
-  const uint32_t seconds = parse_decimal<uint32_t>(option.substr(option.find('=') + 1)).value_or(0);
-  if (seconds < 1 || seconds > 86'400) return bad_option(option, "use 1 to 86400 seconds");
-  return std::chrono::seconds(seconds);
+  const Result<uint32_t> seconds = parse_timeout_s(option.substr(option.find('=') + 1));
+  if (!seconds) return bad_option(option, seconds.error().context);
+  return std::chrono::seconds(*seconds);
 }
 
 Result<void> take_bytes(uint64_t& to, std::string_view option, uint64_t least, uint64_t most = UINT64_MAX) {
@@ -162,6 +168,17 @@ std::vector<std::string_view> split_mount_options(std::string_view list) {
   return options;
 }
 
+std::string with_timeouts_in_seconds(std::string_view list) {
+  std::vector<std::string> options;
+  for (const std::string_view option : split_mount_options(list)) {
+    options.emplace_back(option);
+    if (!is_timeout_option(option)) continue;
+    if (const Result<Duration> timeout = seconds_of(option))
+      options.back() = fmt::format("{}={}", option.substr(0, option.find('=')), *timeout / std::chrono::seconds(1));
+  }
+  return fmt::format("{}", fmt::join(options, ","));
+}
+
 Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
   if (option == "rw") {
     mount.client.read_only = false;
@@ -181,7 +198,7 @@ Result<void> take_mount_option(MountOptions& mount, std::string_view option) {
     mount.subdir = option.substr(7);
   } else if (option == "allow_other" || option == "no_allow_other") {
     mount.allow_other = option == "allow_other";
-  } else if (option.starts_with("master_timeout=") || option.starts_with("mount_timeout=")) {
+  } else if (is_timeout_option(option)) {
     Result<Duration> seconds = seconds_of(option);
     if (!seconds) return seconds.error();
     (option.starts_with("mount") ? mount.client.connect_timeout : mount.client.request_timeout) = *seconds;

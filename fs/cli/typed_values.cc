@@ -13,6 +13,7 @@ namespace {
 static_assert(kTypedDurationMaxMs == kTreeTimeMaxMs);
 
 constexpr int64_t kSecondNs = 1'000'000'000;
+constexpr uint32_t kTimeoutMaxS = 86'400;
 
 std::optional<std::tm> parse_calendar(const std::string& text) {
   for (const char* format : {"%Y-%m-%d %H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d"}) {
@@ -42,6 +43,22 @@ Result<int64_t> parse_typed_time_ns(std::string_view text, int64_t now_ns) {
     return refuse_text(text, "is not a valid time: use an age such as 2h, or a date such as '2026-12-25 18:00'");
   parts->tm_isdst = -1;
   return (utc ? ::timegm(&*parts) : std::mktime(&*parts)) * kSecondNs;
+}
+
+Result<uint32_t> parse_duration_in(std::chrono::milliseconds unit, uint32_t max, std::string_view text) {
+  const auto unit_ms = static_cast<uint64_t>(unit.count());
+  const std::optional<uint32_t> bare = parse_decimal<uint32_t>(text);
+  const Result<uint64_t> ms = bare ? Result<uint64_t>(*bare * unit_ms) : parse_typed_duration_ms(text);
+  if (!ms) return ms.error();
+  if (*ms == 0 || *ms % unit_ms != 0 || *ms / unit_ms > max) {
+    return refuse_text(text, fmt::format("is not allowed: use {0} to {1}, in steps of {0}", duration_text(unit_ms),
+                                         duration_text(max * unit_ms)));
+  }
+  return static_cast<uint32_t>(*ms / unit_ms);
+}
+
+Result<uint32_t> parse_timeout_s(std::string_view text) {
+  return parse_duration_in(std::chrono::seconds(1), kTimeoutMaxS, text);
 }
 
 Result<std::vector<KeepRule>> parse_keep_rules(std::string_view text) {

@@ -2,6 +2,7 @@
 // kInvalid, with a message for the user. For sizes, counts and durations, see common/base/quantity.h.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -16,6 +17,10 @@ namespace cairn {
 // An age such as "2h", or "2026-12-25", "2026-12-25 18:00[:00]" in local time, or the same with "T" and "Z" in UTC.
 // Returns nanoseconds since 1970.
 Result<int64_t> parse_typed_time_ns(std::string_view text, int64_t now_ns);
+// A duration such as "2min", as a whole number of `unit`s from 1 to `max`. A number without a unit counts `unit`s.
+Result<uint32_t> parse_duration_in(std::chrono::milliseconds unit, uint32_t max, std::string_view text);
+// The same in seconds, up to a day.
+Result<uint32_t> parse_timeout_s(std::string_view text);
 // "24h:1h,30d:1d". A rule without an interval keeps every snapshot of that age. "all" is the empty list.
 Result<std::vector<KeepRule>> parse_keep_rules(std::string_view text);
 

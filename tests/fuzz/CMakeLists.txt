@@ -15,5 +15,5 @@ cairn_fuzzer(user_input_fuzz
     ${PROJECT_SOURCE_DIR}/fs/admin/doctor/secrets.cc ${PROJECT_SOURCE_DIR}/fs/admin/files/goal_text.cc
     ${PROJECT_SOURCE_DIR}/fs/admin/mirror/unit_options.cc
   CORPUS corpus/user_input
-  DEPS cairn::history cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls)
+  DEPS cairn::history cairn::mount cairn::master_access cairn::dump cairn::http cairn::tls cairn::typed_values)
 cairn_fuzzer(stream_fuzz SOURCES stream_fuzz.cc CORPUS corpus/stream DEPS cairn::mirror_stream cairn::sim_world)

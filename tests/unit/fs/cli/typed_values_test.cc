@@ -27,6 +27,16 @@ TEST(TypedTime, IsAnAgeOrADate) {
     EXPECT_THAT(refusal_of(parse_typed_time_ns(text, 0)), HasSubstr("not a valid time")) << text;
 }
 
+TEST(DurationInUnits, IsANumberOfThemOrHasItsOwnUnit) {
+  EXPECT_EQ(parse_timeout_s("120").value(), 120U);
+  EXPECT_EQ(parse_timeout_s("2min").value(), 120U);
+  EXPECT_EQ(parse_timeout_s("1d").value(), 86'400U);
+  for (const char* text : {"0", "off", "1500ms", "86401", "25h"})
+    EXPECT_THAT(refusal_of(parse_timeout_s(text)), HasSubstr("use 1s to 1d, in steps of 1s")) << text;
+  for (const char* text : {"", "-1", "2m", "4294967297"})
+    EXPECT_FALSE(parse_timeout_s(text)) << text;
+}
+
 TEST(KeepRules, AreAgesWithIntervals) {
   const std::vector<KeepRule> rules = {{kDayMs, kHourMs}, {30 * kDayMs, kDayMs}};
   EXPECT_EQ(parse_keep_rules("24h:1h, 30d:1d").value(), rules);

@@ -1,5 +1,6 @@
 """`cairn help`, suggestions for mistyped words, the man pages and the manual's reference. No cluster is needed."""
 
+import json
 import os
 import re
 import shutil
@@ -7,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from datetime import date
 from pathlib import Path
 
 from help_texts import FORMER_SPELLING, GROUPS, commands, help_of, subcommands
@@ -93,6 +95,33 @@ class Spellings(unittest.TestCase):
         for text in (cairn("completion", "bash").stdout, cairn("health").stderr, help_of("cairn", "lock"), help_of("cairn")):
             self.assertNotRegex(text, r"\b(client|ls)\b")
         self.assertIn("did you mean '--directory'?", cairn("rescue", "--foldr").stderr)
+
+
+class Times(unittest.TestCase):
+    def test_each_option_for_a_time_takes_units(self):
+        tried = set()
+        for words in commands():
+            for left, text in reference_pages.entries(help_of("cairn", *words)):
+                option = left.split()[0]
+                if "INT" in left:
+                    self.assertNotRegex(f"{option} {text}", r"(?i)second|minute|hour|day|time|long", words)
+                if option.startswith("--") and re.search("DURATION|TIME", left):
+                    tried.add(option)
+                    for value, is_refused in (("2d" if option == "--valid-for" else "2min", False), ("2pints", True)):
+                        self.assertEqual(f"'{value}'" in cairn(*words, option, value, "--no-such-option").stderr, is_refused, (words, option))
+        self.assertLessEqual({"--timeout", "--stay", "--duration", "--valid-for"}, tried)
+
+    def test_mount_options_take_units(self):
+        self.assertEqual(cairn("mount", "--fake", "127.0.0.1:1", "/tmp", "-o", "mount_timeout=2min,master_timeout=90s").returncode, 0)
+
+    def test_a_number_alone_still_counts_the_days_of_a_certificate(self):
+        with tempfile.TemporaryDirectory() as folder:
+            cairn("cluster", "init", folder)
+            for name, option in (("a", "--days=14"), ("b", "--valid-for=2w")):
+                cairn("cluster", "issue", folder, "--role", "client", "--name", name, option)
+                shown = json.loads(cairn("cluster", "show", f"{folder}/issued/client-{name}", "--json").stdout)
+                expires = next(date.fromisoformat(one["expires"][:10]) for one in shown if one["name"] == name)
+                self.assertAlmostEqual((expires - date.today()).days, 14, delta=2)  # time zones and midnight
 
 
 class ManPages(unittest.TestCase):
