@@ -84,8 +84,10 @@ Result<std::vector<KeepRule>> parse_keep_rules(std::string_view text) {
 
 std::string keep_rules_text(const std::vector<KeepRule>& rules) {
   std::string out;
-  for (const KeepRule& rule : rules)
-    out += fmt::format("{}{}:{}", out.empty() ? "" : ",", duration_text(rule.for_ms), duration_text(rule.every_ms));
+  for (const KeepRule& rule : rules) {
+    out += (out.empty() ? "" : ",") + duration_text(rule.for_ms);
+    if (rule.every_ms != kScheduleEveryMinMs) out += ":" + duration_text(rule.every_ms);
+  }
   return out.empty() ? "all" : out;
 }
 

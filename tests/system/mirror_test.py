@@ -237,7 +237,7 @@ def keep_is_stored_and_a_change_is_reported(cluster):
     pull_once(mirror, source)
     assert status_of(mirror)["keep"] == [{"for_ms": 365 * 86_400_000, "every_ms": 86_400_000}]
     refused("which deletes", "mirror", "pull", mirror, "--from", "false", "--once", "--keep", "1s")
-    assert "1s:1s" in attempt("mirror", "status", mirror).stdout
+    assert " 1s\n" in attempt("mirror", "status", mirror).stdout
     refused("cairn mirror keep", "snapshot", "create", mirror, "backup")
     assert os.path.isdir(state)
     cairn("mirror", "keep", mirror, state, "--release")

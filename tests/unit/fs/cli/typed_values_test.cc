@@ -42,6 +42,7 @@ TEST(KeepRules, AreAgesWithIntervals) {
   EXPECT_EQ(parse_keep_rules("24h:1h, 30d:1d").value(), rules);
   EXPECT_EQ(parse_keep_rules(keep_rules_text(rules)).value(), rules);
   EXPECT_EQ(parse_keep_rules("1d").value(), (std::vector<KeepRule>{{kDayMs, kScheduleEveryMinMs}}));
+  EXPECT_EQ(keep_rules_text(parse_keep_rules("5min,30d:1d").value()), "5min,30d:1d");
   EXPECT_TRUE(parse_keep_rules("all").value().empty());
 }
 
