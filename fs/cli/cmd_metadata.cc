@@ -227,8 +227,8 @@ void add_metadata_commands(CLI::App& app, Action& action) {
   command->add_flag("--json", arguments->json, "Print JSON");
   set_action(*command, action, [arguments] { return verify_dump(*arguments); });
 
-  command =
-      metadata->add_subcommand("import", "Create a new master from a metadata dump, after the loss of all masters");
+  command = metadata->add_subcommand(
+      "import", "Create a new master from a dump, if all masters are lost and 'cairn rescue' fails");
   command->add_option("file", arguments->file, "A dump written by 'cairn metadata dump'")->required();
   add_new_master_options(*command, *arguments);
   set_action(*command, action, [arguments] { return import_dump(*arguments); });
@@ -252,7 +252,7 @@ void add_metadata_commands(CLI::App& app, Action& action) {
 void add_rescue_command(CLI::App& app, Action& action) {
   auto arguments = std::make_shared<MetadataArguments>();
   CLI::App* command = app.add_subcommand(
-      "rescue", "Create a new master from the data on chunkservers, after the loss of all masters and dumps");
+      "rescue", "Create a new master from the backup on chunkservers, after the loss of all masters");
   command->add_option("--server", arguments->servers, "Address of a chunkserver; repeat it for each one of the cluster")
       ->required();
   add_new_master_options(*command, *arguments);
