@@ -20,7 +20,7 @@ storageClass:
   name: cairn  # also of the VolumeSnapshotClass, which is created if Kubernetes knows snapshots
   default: false
   reclaimPolicy: Delete
-  parameters: {}  # goal, maxFiles, trashTime
+  parameters: {}  # goal, maxFiles, trashTime, bytesPerSecond, changesPerSecond
 
 # The mount on each node, which serves all its volumes.
 mount:
