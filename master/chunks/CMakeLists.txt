@@ -17,6 +17,7 @@ cairn_library(master_chunks
     compare/audit.cc
     compare/comparisons.cc
     compare/page_comparer.cc
+    compare/replica_verdict.cc
     compare/reports.cc
     compare/sequences.cc
     compare/unreadable.cc

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/part_id.h"
+#include "master/chunks/compare/replica_verdict.h"
 #include "master/chunks/compare/sequences.h"
 #include "master/chunks/servers/held_page.h"
 
@@ -14,22 +15,6 @@ namespace cairn {
 namespace {
 // Twice a server's page. The range of a page is shortened if the server lacks more.
 constexpr uint32_t kRecordsMax = 8192;
-
-// The server whose replica this is according to the record, if the disk was moved here, or has returned after it was
-// missing. 0 if there is no such server, or the record is already right.
-ServerId back_from(const ChunkRecord& chunk, const ReplicaStatus& status, ServerId here,
-                   const std::vector<ServerId>& formerly) {
-  const uint64_t newest = chunk.pending ? chunk.pending->version : chunk.version;
-  if (status.version < chunk.version || status.version > newest || !status.complete) return {};
-  const bool joins = chunk.pending && contains(chunk.pending->joiners, here) && chunk.replica_on(here) == nullptr;
-  if (joins || (chunk.pending && is_part(status.chunk))) return {};
-  if (status.sequence < chunk.sequence) return {};
-  if (const ReplicaRecord* named = chunk.replica_on(here))
-    return named->state == ReplicaState::kMissing ? here : ServerId();
-  const auto named = std::ranges::find_if(
-      chunk.replicas, [&](const ReplicaRecord& replica) { return contains(formerly, replica.server); });
-  return named == chunk.replicas.end() ? ServerId() : named->server;
-}
 
 // The record after MoveReplicas.
 ChunkRecord as_moved(ChunkRecord chunk, ServerId from, ServerId to) {
@@ -52,6 +37,8 @@ struct PageComparer::Differences {
   // Blocks; runs concurrently with apply().
   Result<void> find(const Machine& machine);
   void judge(const ReplicaStatus& status, const ChunkRecord* chunk);
+  void note_restored(const ReplicaStatus& status, RestoredVerdict verdict);
+  void note_move(const ReplicaStatus& status, const ChunkRecord& chunk, ServerId former);
   void doubt(ChunkId id, const ChunkRecord& chunk);
   void adopt(const ReplicaStatus& status);
   // For a replica that the record does not name, or with a lower version. Both return false if judge() must decide.
@@ -107,33 +94,56 @@ bool PageComparer::Differences::adopt_first_part(const ChunkRecord& whole, const
   return true;
 }
 
-void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRecord* chunk) {
-  const ReplicaRecord* replica = chunk ? chunk->replica_on(page.server) : nullptr;
-  const bool pending = chunk && chunk->pending;
-  if (restore) {
-    const bool granted_before = chunk && chunk->refs == 0 && chunk->session < restore->session;
-    if (!chunk || granted_before) {
+void PageComparer::Differences::note_restored(const ReplicaStatus& status, RestoredVerdict verdict) {
+  switch (verdict) {
+    case RestoredVerdict::kAsRecorded:
+      break;
+    case RestoredVerdict::kUnknown:
       unknown.push_back(status);
-    } else if (!replica && !pending) {
+      break;
+    case RestoredVerdict::kUnnamed:
       ++stale;
-    }
-    const bool as_recorded = replica && replica->state == ReplicaState::kCurrent && status.version == chunk->version;
-    if (chunk && !granted_before && !as_recorded) adopt(status);
-    if (!restore->finished || !replica) return;
+      [[fallthrough]];
+    case RestoredVerdict::kDiffers:
+      adopt(status);
+      break;
   }
-  const ServerId former = chunk && knows_moves ? back_from(*chunk, status, page.server, formerly) : ServerId();
-  const bool is_old_part = is_part(status.chunk) && (chunk == nullptr || status.version < chunk->version);
-  if (former) {
-    moved[former].push_back({status.chunk, chunk->version, static_cast<uint8_t>(status.verified)});
-    if (chunk->replica_on(former)->state == ReplicaState::kBad) moved_bad.push_back({status.chunk, chunk->version});
-    if (may_be_outdated(status, *chunk, true)) unsure.push_back({status.chunk, as_moved(*chunk, former, page.server)});
-  } else if (!replica && (is_old_part || !pending)) {
-    if (whole_of(status.chunk) < page.next_chunk)
-      (is_old_part ? old_parts : garbage).push_back({.chunk = status.chunk, .version = status.version});
-  } else if (replica && status.version < chunk->version && replica->state == ReplicaState::kCurrent) {
-    doubt(status.chunk, *chunk);
-  } else if (replica && replica->state == ReplicaState::kCurrent && may_be_outdated(status, *chunk, !routine)) {
-    unsure.push_back({status.chunk, *chunk});
+}
+
+void PageComparer::Differences::note_move(const ReplicaStatus& status, const ChunkRecord& chunk, ServerId former) {
+  moved[former].push_back({status.chunk, chunk.version, static_cast<uint8_t>(status.verified)});
+  if (chunk.replica_on(former)->state == ReplicaState::kBad) moved_bad.push_back({status.chunk, chunk.version});
+  if (may_be_outdated(status, chunk, true)) unsure.push_back({status.chunk, as_moved(chunk, former, page.server)});
+}
+
+void PageComparer::Differences::judge(const ReplicaStatus& status, const ChunkRecord* chunk) {
+  const ReplicaFacts facts{.status = status,
+                           .chunk = chunk,
+                           .restore = restore ? &*restore : nullptr,
+                           .server = page.server,
+                           .formerly = formerly,
+                           .next_chunk = page.next_chunk,
+                           .is_routine = routine,
+                           .knows_moves = knows_moves};
+  if (restore) note_restored(status, judge_restored_replica(facts));
+  switch (judge_replica(facts)) {
+    case ReplicaVerdict::kKeep:
+      break;
+    case ReplicaVerdict::kMoved:
+      note_move(status, *chunk, moved_from(facts));
+      break;
+    case ReplicaVerdict::kCheckVersion:
+      doubt(status.chunk, *chunk);
+      break;
+    case ReplicaVerdict::kCheckWrites:
+      unsure.push_back({status.chunk, *chunk});
+      break;
+    case ReplicaVerdict::kGarbage:
+      garbage.push_back({.chunk = status.chunk, .version = status.version});
+      break;
+    case ReplicaVerdict::kOldPart:
+      old_parts.push_back({.chunk = status.chunk, .version = status.version});
+      break;
   }
 }
 

@@ -20,6 +20,7 @@ cairn_test(master_chunks_test
     writing/recovery_test.cc
     servers/remove_server_test.cc
     repair/repair_test.cc
+    compare/replica_verdict_test.cc
     compare/reports_test.cc
     servers/restored_chunks_test.cc
     compare/sequences_test.cc
