@@ -78,6 +78,7 @@ cairn_library(client
     trees/order_taker.cc
     write/chunk_opener.cc
     write/coded_chunks.cc
+    write/commit_verdict.cc
     write/committer.cc
     write/exclusive_lease.cc
     write/file_writer.cc

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "fs/client/data/temporary_errors.h"
+#include "fs/client/write/commit_verdict.h"
 
 namespace cairn {
 
@@ -187,31 +188,34 @@ Task<Result<void>> Committer::make_durable(Kind kind, Written written, TimePoint
     if (!nobody_writes) co_return nobody_writes.error();
     seal = seal && seals(kind) && written.attributes.generation == pending_.generation();
     size_t open = chunks_.size();
-    bool leased = has_lease();
     bool needed = must_commit(kind);
+    CommitFacts facts{.had_lease = has_lease(), .only_seals = seal && !needed};
     // No caller waits if only times are left. But an fdatasync that follows would have to wait for this commit, so
     // limit its time.
     bool only_times = kind == Kind::kBackground && !seal && !must_commit_data();
     TimePoint commit_until = only_times ? std::min(until, shared_.world.clock().now() + kTimesWait) : until;
     Versions versions;
     if (done && (seal || needed)) done = co_await commit(kind, written, seal, commit_until, &versions);
-    // Without the lease, another mount may have taken over a chunk that only had to be sealed. If this mount already
-    // knows, fewer chunks are open.
-    bool taken = done.failed_with(ErrorCode::kStale) || (done.failed_with(ErrorCode::kOldVersion) && !leased);
+    if (!done) facts.error = done.error().code;
     // An open with O_TRUNC may have removed the chunks, and not been answered yet.
-    bool cut = false;
-    if (done.failed_with(ErrorCode::kInvalid)) cut = co_await cut_answered(until);
-    taken = taken || cut || (seal && !needed && done.failed_with(ErrorCode::kInvalid));
-    taken = taken && !errors_.any_since(written.began);  // otherwise it was lost with the session
-    bool again = taken && (chunks_.retire_committed() || chunks_.size() < open);
-    if (taken && seal && !needed) co_return Result<void>();
-    if (!again && done.failed_with(ErrorCode::kOldVersion)) {
-      again = co_await ask_versions(std::move(versions), written.began, until);
-      // This keeps the data, which the new version can still take.
-      if (shared_.world.clock().now() >= until)
-        co_return Error(ErrorCode::kIo, "the masters did not name the new version of a chunk in time");
+    if (facts.error == ErrorCode::kInvalid) facts.is_cut_answered = co_await cut_answered(until);
+    facts.has_write_error = errors_.any_since(written.began);
+    if (are_chunks_taken(facts)) facts.has_fewer_chunks = chunks_.retire_committed() || chunks_.size() < open;
+    switch (judge_commit(facts)) {
+      case CommitVerdict::kSucceed:
+        co_return Result<void>();
+      case CommitVerdict::kFail:
+        co_return done;
+      case CommitVerdict::kRepeat:
+        continue;
+      case CommitVerdict::kAskVersions:
+        break;
     }
-    if (!again) co_return done;
+    const bool is_bumped = co_await ask_versions(std::move(versions), written.began, until);
+    // This keeps the data, which the new version can still take.
+    if (shared_.world.clock().now() >= until)
+      co_return Error(ErrorCode::kIo, "the masters did not name the new version of a chunk in time");
+    if (!is_bumped) co_return done;
   }
 }
 

@@ -26,6 +26,7 @@ cairn_test(client_test
     synced_before_test.cc
     view_test.cc
     write/chunk_opener_test.cc
+    write/commit_verdict_test.cc
     write/committer_test.cc
     write/exclusive_lease_test.cc
     write/file_writer_test.cc
