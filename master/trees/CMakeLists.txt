@@ -15,6 +15,7 @@ cairn_library(master_trees
     snapshot_gate.cc
     snapshot_readers.cc
     tending.cc
+    tree_needs.cc
     tree_warnings.cc
     trees.cc
     writer_search.cc

@@ -122,42 +122,32 @@ Task<Result<void>> Trees::check_user(const MetaOp& op) {
 }
 
 Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
+  const TreeNeeds needs = tree_needs(op);
   Result<void> done = co_await begin_using();
   if (done) done = co_await upgrade();
-  const auto* settings = std::get_if<SetTreeOp>(&op);
-  const auto* create = std::get_if<CreateTreeOp>(&op);
-  const bool sets_trash = (settings && settings->trash_ms > 0u) || (create && create->trash_ms > 0u);
-  if (done && sets_trash) done = co_await upgrade_trash();
+  if (done && needs.upgrades_trash) done = co_await upgrade_trash();
   if (!done) co_return done;
-  auto* mirror = std::get_if<MirrorOp>(&op);
-  const bool needs_upgrade = (settings && settings->trash_limit_ms) || std::holds_alternative<ClaimOp>(op) || mirror;
-  if (needs_upgrade && !core_.machine().counters().trees.upgraded) co_return missing_ability(Ability::kIndexedTrees);
-  if (mirror != nullptr) {
-    done = co_await prepare_mirror(*mirror, pass, deadline - kAnswerMargin);
+  if (needs.masters >= TreeNeeds::Masters::kIndexedTrees && !core_.machine().counters().trees.upgraded)
+    co_return missing_ability(Ability::kIndexedTrees);
+  if (auto* mirror = std::get_if<MirrorOp>(&op)) {
+    done = co_await prepare_mirror(*mirror, needs, pass, deadline - kAnswerMargin);
     co_return done;
   }
   if (auto* escrow = std::get_if<EscrowOp>(&op)) {
     auto reclaimed = reclaimed_.find(escrow->account);
     escrow->exact = reclaimed != reclaimed_.end() && core_.world().clock().now() < reclaimed->second + kTightTime;
   }
-  const auto* snapshot = std::get_if<SnapshotOp>(&op);
-  const auto* clone = std::get_if<CloneTreeOp>(&op);
-  const bool freezes = describe(op).freezes;
-  const bool indexed = core_.machine().counters().trees.name_index == NameIndex::kComplete;
-  if (!freezes && !snapshot && (!clone || clone->user.admin)) co_return done;
-  if (!indexed) co_return name_index_incomplete(core_.machine().counters());
+  if (needs.gate == TreeNeeds::Gate::kSkip) co_return done;
+  const CounterRecord counters = core_.machine().counters();
+  if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
   done = co_await check_user(op);
   if (!done) co_return done;
+  const auto* clone = std::get_if<CloneTreeOp>(&op);
   if (clone) {
     Result<bool> possible = co_await clone_needs_count(core_, *clone);  // do not freeze the mounts in vain
     if (!possible) co_return possible.error();
   }
-  std::optional<TreeScope> freeze;
-  if (freezes) freeze = TreeScope::everything();
-  if (freezes && (snapshot || clone)) freeze = TreeScope::below({snapshot ? snapshot->directory : clone->source});
-  std::vector<InodeId> directories;
-  if (snapshot) directories.push_back(snapshot->directory);
-  done = co_await gate_.enter(pass, std::move(directories), freeze, deadline - kAnswerMargin);
+  done = co_await enter_gate(needs, pass, deadline - kAnswerMargin);
   if (done && clone) done = co_await check_clone_limits(core_, *clone, deadline - kAnswerMargin);
   auto set_sessions = [&pass](auto& one) {
     if constexpr (requires { one.sessions_below; }) one.sessions_below = pass.sessions_below();
@@ -166,25 +156,30 @@ Task<Result<void>> Trees::prepare(MetaOp& op, SnapshotGate::Pass& pass, TimePoin
   co_return done;
 }
 
-// A recovery may still change the chunks of a dead writer. Other snapshots do not wait for chunkservers that are down,
-// but a mirror takes a chunk with the same id for unchanged.
-Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline) {
+Task<Result<void>> Trees::prepare_mirror(MirrorOp& op, TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline) {
   const Result<void> upgraded = co_await upgrade_to_level_12();
   if (!upgraded) co_return upgraded;
   const CounterRecord counters = core_.machine().counters();
-  // Masters of 0.5.0 cannot decode such an entry.
-  if (op.change > MirrorChange::kForget && !counters.needs_level_12) co_return missing_ability(Ability::kMirrorFields);
+  if (needs.masters == TreeNeeds::Masters::kMirrorFields && !counters.needs_level_12)
+    co_return missing_ability(Ability::kMirrorFields);
   if (Result<void> sound = MirrorExpiry::check_rules(op); !sound) co_return sound;
-  if (!op.user.admin || !changes_snapshots(op.change)) co_return Result<void>();
+  if (needs.gate == TreeNeeds::Gate::kSkip) co_return Result<void>();
   if (counters.trees.name_index != NameIndex::kComplete) co_return name_index_incomplete(counters);
-  std::vector<InodeId> directories{op.directory};
-  std::optional<TreeScope> freeze;
-  if (describe(op).freezes) freeze = TreeScope::below(directories);
-  Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
-  if (done && freeze && op.change != MirrorChange::kRevert && op.change != MirrorChange::kResync)
-    done = co_await freezer_.check_all_recovered(*freeze);
+  const Result<void> done = co_await enter_gate(needs, pass, deadline);
   op.sessions_below = pass.sessions_below();
   expiry_.find_expired(op);
+  co_return done;
+}
+
+Task<Result<void>> Trees::enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline) {
+  using enum TreeNeeds::Gate;
+  std::vector<InodeId> directories;
+  if (needs.changes_snapshots) directories.push_back(needs.tree);
+  std::optional<TreeScope> freeze;
+  if (needs.gate != kEnter)
+    freeze = needs.gate == kFreezeAll ? TreeScope::everything() : TreeScope::below({needs.tree});
+  Result<void> done = co_await gate_.enter(pass, std::move(directories), freeze, deadline);
+  if (done && needs.gate == kFreezeRecovered) done = co_await freezer_.check_all_recovered(freeze.value());
   co_return done;
 }
 

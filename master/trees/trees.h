@@ -16,6 +16,7 @@
 #include "master/trees/mirror_watch.h"
 #include "master/trees/schedules.h"
 #include "master/trees/tending.h"
+#include "master/trees/tree_needs.h"
 
 namespace cairn {
 
@@ -53,7 +54,8 @@ class Trees {
   Task<Result<void>> upgrade_trash();
   Task<Result<void>> upgrade_to_level_12();
   Task<Result<void>> check_user(const MetaOp& op);
-  Task<Result<void>> prepare_mirror(MirrorOp& op, SnapshotGate::Pass& pass, TimePoint deadline);
+  Task<Result<void>> prepare_mirror(MirrorOp& op, TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline);
+  Task<Result<void>> enter_gate(TreeNeeds needs, SnapshotGate::Pass& pass, TimePoint deadline);
   Task<void> tend();
   Task<void> fill_clones();
   Task<void> keep_schedules();

@@ -3,4 +3,5 @@ cairn_test(master_trees_test
     quota_freezes_test.cc
     retention_test.cc
     snapshot_readers_test.cc
+    tree_needs_test.cc
   DEPS cairn::master_trees cairn::kv cairn::master_check)
