@@ -3,7 +3,9 @@
 
 #include <algorithm>
 
+#include "common/base/units.h"
 #include "master/namespace/machine.h"
+#include "master/namespace/record_reader.h"
 
 namespace cairn {
 
@@ -17,6 +19,17 @@ inline bool is_lost_since_dump(const Machine& machine, const ChunkRecord& chunk)
   const ClusterRecord cluster = machine.cluster();
   if (cluster.restore && !cluster.restore->finished) return false;  // another server may still report it
   return chunk.session.value < cluster.version_floor;               // later sessions have higher ids
+}
+
+// Whether the recovery of a chunk that was open in an imported dump can still extend the file (see recover_ref()).
+inline bool may_grow_from_dump(const RecordReader& records, InodeId id, uint64_t version_floor) {
+  const std::optional<InodeRecord> inode = records.inode(id);
+  if (!inode || !inode->attributes.writer_ahead) return false;
+  const uint64_t index = inode->attributes.size / kChunkSizeBytes;
+  const std::optional<ChunkRef> ref = records.ref(id, index);
+  if (!ref || !alive(*inode, index, *ref) || ref->limit <= inode->attributes.size % kChunkSizeBytes) return false;
+  const std::optional<ChunkRecord> chunk = records.chunk(ref->chunk);
+  return chunk && chunk->state == ChunkState::kOpen && chunk->session.value < version_floor;
 }
 
 }  // namespace cairn

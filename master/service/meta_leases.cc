@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/namespace/snapshot_inodes.h"
+#include "master/namespace/lost_since_dump.h"
 
 namespace cairn {
 
@@ -93,11 +94,29 @@ Task<Result<Attributes>> MetaLeases::attributes_of(InodeId inode) {
   co_return attributes;
 }
 
+Task<Result<void>> MetaLeases::check_end_known(InodeId inode, TimePoint deadline) {
+  const uint64_t floor = core_.machine().cluster().version_floor;
+  if (floor == 0 || leases_.exclusive_holder(inode)) co_return Result<void>();
+  const auto ask = [inode, floor](Machine& machine, ReadMode mode) {
+    return machine.read(mode, [&](const RecordReader& records) -> Result<void> {
+      if (!may_grow_from_dump(records, inode, floor)) return {};
+      return Error(ErrorCode::kIo, "no chunkserver has the last chunk of inode " + to_string(inode) +
+                                       ": bring back its disk, or truncate or remove the file");
+    });
+  };
+  Result<void> known = ask(core_.machine(), ReadMode::kMemoryOnly);  // usually saves a round of the log
+  if (known) co_return known;
+  known = co_await chunks_.wait_recovered(inode, deadline);
+  if (known) known = co_await core_.read(ask);
+  co_return known;
+}
+
 Task<Result<bool>> MetaLeases::recover(InodeId inode, TimePoint deadline) {
   for (;;) {
     TimePoint until = std::min(deadline, core_.world().clock().now() + kRecoveryWait);
     Result<void> waited = co_await chunks_.wait_recovered(inode, until);
-    if (waited) co_return true;
+    if (waited) waited = co_await check_end_known(inode, until);
+    if (waited || waited.failed_with(ErrorCode::kIo)) co_return waited.has_value();
     if (!waited.failed_with(ErrorCode::kTimeout) || until == deadline) co_return waited.error();
     if (chunks_.cannot_recover(inode)) co_return false;
   }
@@ -180,6 +199,7 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   const Result<Writers::Ticket> ticket = co_await writers_.enter(request.session, request.inode, deadline);
   if (!ticket) co_return ticket.error();
   Result<void> able = co_await sessions_.wait_known(request.session, deadline);
+  if (able && !request.renew) able = co_await check_end_known(request.inode, deadline);
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.inode);
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from

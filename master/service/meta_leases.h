@@ -54,6 +54,9 @@ class MetaLeases {
   // Waits until a dead writer's data is recovered. False if this is not possible now: all chunkservers that have the
   // data may be down.
   Task<Result<bool>> recover(InodeId inode, TimePoint deadline);
+  // kIo if the file ends in a chunk that is lost since a dump, and that can return with more synced data. No session
+  // may get a lease then: it would keep the old size, and its next append would overwrite that data.
+  Task<Result<void>> check_end_known(InodeId inode, TimePoint deadline);
   bool all_lend(InodeId directory) const;  // all holders support turns
   // `turn`: for a turn in a directory; kNotSupported if an older mount prevents it.
   Task<Result<Lease>> acquire(SessionId session, InodeId inode, TimePoint deadline, bool turn = false);

@@ -100,5 +100,62 @@ TEST_F(RestoredChunksTest, AnEarlierBackupThatIsGoneIsNotLostData) {
   EXPECT_EQ(after.lost.at(0).inode, file.inode);
 }
 
+// The dump has an open chunk of 1 MiB, whose writer has synced 2 MiB. All its disks are missing at the import.
+class LostSinceDump : public RestoredChunksTest {
+ protected:
+  void SetUp() override {
+    file_ = servers_.write("f", false);
+    const CommitOp ahead{.inode = file_.inode, .stays_ahead = true};
+    ASSERT_TRUE(servers_.client.mutate(JournalOp{.entries = {{.op = ahead}}}));
+    take_export();
+    for (const uint64_t id : file_.servers)
+      servers_[id].chunks.clear();
+    restore();
+    servers_.run_for(20s);
+    client_ = std::make_unique<SimClient>(servers_.master, "after it");
+    ASSERT_EQ(status(*client_).lost_chunks, 1U);
+  }
+  void return_disk() {
+    servers_[1].kill();
+    servers_[1].hold(file_.chunk, 1, 2 * kMiB, 9);
+    servers_[1].start(servers_.master);
+    servers_.run_for(5s);
+  }
+  AttributesReply stat() { return client_->ask(GetAttributesRequest{.inode = file_.inode}).value(); }
+  Result<WriteLeaseReply> write_lease() { return client_->ask(WriteLeaseRequest{.inode = file_.inode}, 5s); }
+  Result<MutationReply> empty() {
+    return client_->ask(MutateRequest{.op = SetAttributesOp{.inode = file_.inode, .size = 0}}, 5s);
+  }
+
+  SimServers::File file_;
+  std::unique_ptr<SimClient> client_;
+};
+
+TEST_F(LostSinceDump, NoAppendOverwritesTheEndThatReturnsWithADisk) {
+  EXPECT_EQ(stat().attributes.size, kMiB);
+  EXPECT_EQ(stat().lease.duration_ms, 0U);
+  EXPECT_TRUE(write_lease().failed_with(ErrorCode::kIo));
+  return_disk();
+  EXPECT_EQ(write_lease().value().attributes.size, 2 * kMiB);
+  EXPECT_EQ(servers_.record(file_.chunk).state, ChunkState::kSealed);
+}
+
+TEST_F(LostSinceDump, ChangesWaitForTheRecoveryOnceTheDiskIsBack) {
+  servers_[1].refuses = ErrorCode::kBusy;
+  return_disk();
+  EXPECT_FALSE(write_lease());
+  EXPECT_FALSE(empty());
+  servers_.run_for(1s);
+  servers_[1].refuses.reset();
+  EXPECT_EQ(write_lease().value().attributes.size, 2 * kMiB);
+}
+
+TEST_F(LostSinceDump, TheFileCanBeOverwrittenAndItsOldDataStaysAway) {
+  ASSERT_TRUE(empty());
+  EXPECT_TRUE(write_lease());
+  return_disk();
+  EXPECT_EQ(stat().attributes.size, 0U);
+}
+
 }  // namespace
 }  // namespace cairn
