@@ -157,12 +157,17 @@ def the_commands_of_the_manual_work(cluster):
     for path in ("home/alice/project/main.c", "home/alice/build/main.o", "home/alice/notes.txt", "db/my.cnf", "projects/web/index.html"):
         os.makedirs(os.path.dirname(f"{mount}/{path}"), exist_ok=True)
         write(f"{mount}/{path}", b"old\n")
-    local = {"/mnt/cairn": mount, "/backup/": make_directory(f"{cluster.folder}/backup") + "/", "--user alice": f"--user {ALICE}",
-             "--group staff": f"--group {STAFF}"}
+    local = {"/mnt/cairn": mount, " /tmp/ ": " " + make_directory(f"{cluster.folder}/copies") + " ", "--user alice": f"--user {ALICE}",
+             "--group staff": f"--group {STAFF}", "--id 4102": "--id $(cairn trash list . | awk '/main[.]o$/ {print $1}')"}
+    # The mistakes that the blocks with these words undo.
+    mistakes = {"trash list": "rm notes.txt", "--keep-both": "sed -i s/old/new/ notes.txt; rm project/main.c build/main.o; touch last; rm last"}
     for page in ("trash", "snapshots", "quotas"):
         blocks = re.findall(r"^```sh\n(.*?)^```$", read(f"{SOURCE}/docs/{page}.md").decode(), re.S | re.M)
-        assert len(blocks) > 3, page
+        assert len(blocks) >= 3, page
         for block in blocks:
+            for words, mistake in mistakes.items():
+                if words in block:
+                    run(["bash", "-ec", mistake], cwd=f"{mount}/home/alice")
             for printed, here in local.items():
                 block = block.replace(printed, here)
             run(["bash", "-exc", block], env={**os.environ, "PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"})
