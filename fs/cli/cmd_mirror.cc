@@ -82,12 +82,6 @@ Result<int> run_pull(const MirrorArguments& arguments) {
   }
   command.options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
   report_settings(command.options, path);
-  command.options.source_changes = [&path](const std::string& previous, const std::string& next) {
-    complain(
-        fmt::format("mirror pull {}: warning: the resync copies {}, but the source was {}. If --from is wrong, correct "
-                    "it; the next pull then names the way back",
-                    path, next, previous));
-  };
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;
   command.received = [&](const std::string& snapshot, uint64_t bytes) {
@@ -216,7 +210,7 @@ Result<int> run_revert(const MirrorArguments& arguments) {
 
 Result<int> run_resync(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
-  const Result<std::string> kept = resync_mirror(arguments.place, arguments.adopt);
+  const Result<std::string> kept = resync_mirror(arguments.place, arguments.adopt, arguments.name);
   if (!kept) return kept.error();
   print_line("the next round compares {} with its source, and replaces everything that differs", path);
   if (kept->empty()) print_line("  its unfinished resync begins again, with a new state of the source");
@@ -226,6 +220,8 @@ Result<int> run_resync(const MirrorArguments& arguments) {
       print_line("  to give up, 'cairn mirror revert' it to {}", status.state);
   }
   print_line("  start the mirror's service or 'cairn mirror pull', unless one is running");
+  if (arguments.name.empty())
+    print_line("  if the source is new or empty, 'cairn mirror status' then shows how to confirm it");
   return kExitOk;
 }
 
@@ -452,8 +448,13 @@ void add_mirror_commands(CLI::App& app, Action& action) {
   revert->add_option("snapshot", arguments->name, "Name of the snapshot");
   revert->add_flag("--empty", arguments->empty, "Empty it instead; the next round copies everything");
 
-  add("resync", "Make the next round compare the whole trees; the mirror's content stays as a snapshot", run_resync)
-      ->add_flag("--adopt", arguments->adopt, "Make an ordinary directory a mirror, such as a copy by rsync");
+  CLI::App* resync = add(
+      "resync", "Make the next round compare the whole trees; the mirror's content stays as a snapshot", run_resync);
+  resync->add_flag("--adopt", arguments->adopt, "Make an ordinary directory a mirror, such as a copy by rsync");
+  resync
+      ->add_option("--source", arguments->name,
+                   "Accept the source with this name, even if it is new or empty; 'pull' prints the name")
+      ->check(not_empty);
 
   CLI::App* forget = add("forget", "At the source: stop keeping snapshots for a mirror that has ended", run_forget);
   forget->add_option("mirror", arguments->name, "Its name, from the column PEER of 'cairn mirror status'")->required();

@@ -303,10 +303,10 @@ Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& s
                                [&](Site& site) { return mirror::revert(site, snapshot); });
 }
 
-Result<std::string> resync_mirror(const MirrorPlace& place, bool adopt) {
+Result<std::string> resync_mirror(const MirrorPlace& place, bool adopt, const std::string& source) {
   const Result<SiteOptions> options = find_site(place);
   return CommandLoop().on_site(options, Site::Role::kReceiver,
-                               [&](Site& site) { return mirror::begin_resync(site, adopt); });
+                               [&](Site& site) { return mirror::begin_resync(site, adopt, source); });
 }
 
 Result<mirror::Promotion> promote_mirror(const MirrorPlace& place, bool force, uint64_t wait_ms,

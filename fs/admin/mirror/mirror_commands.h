@@ -45,7 +45,7 @@ Result<void> check_stream(const std::function<void(const mirror::Begin&, uint64_
 Result<void> serve_mirror(const MirrorPlace& place);
 Result<std::string> keep_mirror_state(const MirrorPlace& place, const std::string& snapshot, bool release);
 Result<std::string> revert_mirror(const MirrorPlace& place, const std::string& snapshot);
-Result<std::string> resync_mirror(const MirrorPlace& place, bool adopt);
+Result<std::string> resync_mirror(const MirrorPlace& place, bool adopt, const std::string& source);
 Result<mirror::Promotion> promote_mirror(const MirrorPlace& place, bool force, uint64_t wait_ms,
                                          const std::function<void()>& waiting);
 Result<mirror::Demotion> demote_source(const MirrorPlace& place, const std::string& to);

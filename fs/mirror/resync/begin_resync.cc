@@ -48,13 +48,13 @@ Task<Result<void>> take_for_resync(Site& site, bool adopt) {
 
 }  // namespace
 
-Task<Result<std::string>> begin_resync(Site& site, bool adopt) {
+Task<Result<std::string>> begin_resync(Site& site, bool adopt, std::string source) {
   Result<void> done = co_await take_for_resync(site, adopt);
   if (!done) co_return done.error();
   const Result<SiteInfo> before = co_await site.info();
   if (!before) co_return before.error();
   const std::string name = timed_name("before-resync", before->now);
-  MirrorOp op{.change = MirrorChange::kResync, .name = name};
+  MirrorOp op{.change = MirrorChange::kResync, .name = name, .round = {.source = std::move(source)}};
   done = co_await site.apply(std::move(op));
   if (!done && before->phase() == MirrorPhase::kDemoting) {
     const Result<void> undone = co_await site.apply({.change = MirrorChange::kPromote, .force = true});

@@ -153,7 +153,7 @@ Task<Result<void>> send_resync(Site& site, StreamWriter& writer, Pipe& pipe, Res
   begin.target = target.id;
   begin.name = target.name;
   begin.position = first.encoded();
-  Result<void> done = co_await writer.put(resync);
+  Result<void> done = co_await writer.put(Resync{resync.read_bytes_per_second});
   if (done) done = co_await writer.put(std::move(begin));
   if (done) done = co_await writer.flush();
   if (!done) co_return done;

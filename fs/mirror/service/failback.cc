@@ -73,7 +73,9 @@ Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const
   const Result<Standings> sites = co_await ask_other_site(site, info, pull);
   Result<void> allowed = sites ? check_other_is_source(*sites) : sites.error();
   if (!allowed) co_return allowed.error();
-  FailbackPlan plan{.source = place_of(sites->other), .only_pulls = can_follow(*info, sites->other.common)};
+  FailbackPlan plan{.source = place_of(sites->other),
+                    .source_name = sites->other.name,
+                    .only_pulls = can_follow(*info, sites->other.common)};
   const bool compares_with_stranger = info->phase() == MirrorPhase::kResyncing && !sites->are_related();
   if (plan.only_pulls && (options->force || !compares_with_stranger)) co_return plan;
   if (!options->force) allowed = check_is_former_source(*info, *sites);
@@ -128,7 +130,7 @@ Task<Result<std::string>> set_changes_aside(Site& site, const PullOptions* pull,
   if (plan->common) {
     kept = co_await go_back_to(site, &*info, *plan->common);
   } else {
-    kept = co_await begin_resync(site, false);
+    kept = co_await begin_resync(site, false, plan->source_name);
   }
   if (kept) co_return kept;
   MirrorOp warning{.change = MirrorChange::kReport,

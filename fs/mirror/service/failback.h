@@ -12,7 +12,8 @@
 namespace cairn::mirror {
 
 struct FailbackPlan {
-  std::string source;                 // the other site, in words
+  std::string source;  // the other site, in words
+  std::string source_name;
   bool only_pulls = false;            // the directory is a mirror that can follow it already
   std::optional<MirrorState> common;  // no value: the trees are compared
   std::optional<OwnChanges> changes;  // since `common`; no value: unknown

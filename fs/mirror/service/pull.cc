@@ -57,10 +57,13 @@ Task<Result<void>> abandon_comparison(Site& site, MirrorCheck check) {
   co_return done;
 }
 
-void tell_of_other_source(const SiteInfo& info, const Record& record, const PullOptions& options) {
-  const auto* begin = std::get_if<Begin>(&record);
-  if (begin == nullptr || !options.source_changes || !info.mirror || info.mirror->source.empty()) return;
-  if (begin->source != info.mirror->source) options.source_changes(info.mirror->source, begin->source);
+Resync resync_request(const Site& site, const SiteInfo& info, const PullOptions& options) {
+  const MirrorRecord mirror = info.mirror.value_or(MirrorRecord());
+  const std::string confirmed = mirror.round.value_or(MirrorRound()).source;
+  return {.read_bytes_per_second = options.resync_bytes_per_second,
+          .place = shortened(site.as_argument()),
+          .source = confirmed.empty() ? mirror.source : confirmed,
+          .is_confirmed = !confirmed.empty()};
 }
 
 // An older `serve` ends at a record that it does not know.
@@ -186,7 +189,7 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     }
     const TimePoint asked_at = world_.clock().now();
     StreamWriter writer(world_, pipe);
-    if (info->phase() == MirrorPhase::kResyncing) (void)co_await writer.put(Resync{options_.resync_bytes_per_second});
+    if (info->phase() == MirrorPhase::kResyncing) (void)co_await writer.put(resync_request(site, *info, options_));
     (void)co_await writer.put(request_for(*info, !is_enough));  // a source that has ended may have left its reason
     co_await writer.stop();
     answer = co_await read_answer(site, pipe, &*info);
@@ -230,7 +233,6 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
       }
       answer.is_idle = true;
     } else if (resync) {
-      tell_of_other_source(*info, *record, options_);
       done = co_await resync->put(std::move(*record));
     } else if (std::holds_alternative<Resync>(*record)) {
       if (info->phase() != MirrorPhase::kResyncing)

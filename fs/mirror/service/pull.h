@@ -45,8 +45,6 @@ struct PullOptions {
   bool with_settings = false;                 // see settings.h
   bool once = false;                          // end at a state from after the start, or when each source has failed
   Taking taking = Taking::kCreate;
-  // A resync begins with another source than that of the newest state. May be empty.
-  std::function<void(const std::string& previous, const std::string& next)> source_changes;
   // After each round, with the name of the new snapshot and the size of the stream.
   std::function<Task<void>(std::string, uint64_t)> received;
   std::function<void(const std::string&)> failed;       // with the reason, unless it repeats the last one

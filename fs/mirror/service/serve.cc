@@ -1,9 +1,11 @@
 #include "fs/mirror/service/serve.h"
 
 #include <algorithm>
+#include <fmt/core.h>
 #include <utility>
 
 #include "common/base/error_words.h"
+#include "fs/mirror/listing.h"
 #include "fs/mirror/resync/resync_sender.h"
 #include "fs/mirror/send/tree_sender.h"
 #include "fs/mirror/service/divergence.h"
@@ -55,6 +57,7 @@ class RoundOffer {
   // Any state can be the target, so another one replaces a target that is gone.
   Task<Result<void>> run_resync(Pipe& pipe, Resync resync) {
     Result<void> done = co_await refresh();
+    if (done) done = co_await check_is_expected(resync);
     if (!done) co_return done;
     Result<StateId> id = info_.with_id(request_.target) != nullptr ? request_.target : StateId();
     request_.wants_new_state = true;
@@ -77,6 +80,22 @@ class RoundOffer {
     if (!info) co_return info.error();
     info_ = std::move(*info);
     co_return Result<void>();
+  }
+
+  // A resync removes everything that its source lacks. A directory keeps its name in a recovery of the metadata.
+  Task<Result<void>> check_is_expected(Resync resync) {
+    const bool is_known =
+        resync.source.empty() ? info_.pin_of(request_.mirror) != nullptr : resync.source == info_.name;
+    if (is_known && resync.is_confirmed) co_return Result<void>();
+    const Result<Attributes> top = co_await attributes_of(site_.fs(), site_.directory());
+    if (!top) co_return top.error();
+    if (is_known && top->size != 0) co_return Result<void>();
+    std::string problem = is_known ? "" : "is not known as the source of this mirror";
+    if (top->size == 0) problem += is_known ? "is empty" : ", and is empty";
+    co_return Error(ErrorCode::kConflict,
+                    fmt::format("{} on {} {}, so the resync waits. Check --from. Only if that directory is to replace "
+                                "the mirror's content, run 'cairn mirror resync {} --source {}' at the mirror",
+                                site_.as_argument(), site_.options().client.host, problem, resync.place, info_.name));
   }
 
   Task<Result<void>> pin(StateId base, StateId target) {

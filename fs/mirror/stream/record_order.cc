@@ -156,7 +156,8 @@ bool RecordOrder::allows(const Checked& checked) const {
   return stage_ == Stage::kBeforeRound && std::max(checked.cursor.size(), checked.again.size()) <= kCheckCursorBytesMax;
 }
 
-bool RecordOrder::allows(const Resync& /*resync*/) {
+bool RecordOrder::allows(const Resync& resync) {
+  if (resync.place.size() > kMirrorTextBytesMax || resync.source.size() > kMaxNameBytes) return false;
   return stage_ == Stage::kBeforeRound && !std::exchange(has_resync_, true);
 }
 

@@ -93,6 +93,7 @@ static void visit(auto& io, Settings& v) {
 }
 static void visit(auto& io, Resync& v) {
   io(v.read_bytes_per_second);
+  if (io.has_more(!v.place.empty())) io(v.place, v.source, v.is_confirmed);
 }
 static void visit(auto& io, Names& v) {
   io(v.names, v.are_last);

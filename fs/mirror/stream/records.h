@@ -186,6 +186,10 @@ static_assert(kOpenBatchesMax * (kBatchWeightMax / 8 + 64) <= 4096);
 // Precedes a Request without a base, and the Begin that answers it.
 struct Resync {
   uint64_t read_bytes_per_second = 0;  // 0: no limit
+  // Only from the mirror, so that a wrong source can refuse before it takes a snapshot:
+  std::string place = {};     // as in Standing
+  std::string source = {};    // the name of the expected source; empty: unknown
+  bool is_confirmed = false;  // the administrator has named that source, or the resync has begun with it
 };
 // Entries of the open directory. It has no others than those up to the last Names.
 struct Names {

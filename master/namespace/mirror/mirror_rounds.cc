@@ -132,7 +132,7 @@ Result<void> enter_resync(MirrorChangeContext& change, MirrorRecord& mirror) {
     if (!epoch) return epoch.error();
   }
   if (mirror.base == 0) mirror.demoted = false;
-  mirror.round = MirrorRound{.compares = true};
+  mirror.round = MirrorRound{.source = change.asked.round.source, .compares = true};
   mirror.is_final = false;
   mirror.report.error.clear();
   return {};

@@ -78,8 +78,9 @@ void Administrator::revert(PullingSite& site, const StateId& id, const IsDone& i
 
 void Administrator::resync(PullingSite& site, bool adopt) {
   if (site.service) sites_.allow_errors(true);
+  const std::string source = site.from->read_info().name;
   repeat(site, {.name = "resync",
-                .begin = [&](const SiteInfo& /*info*/) { return begin_as_receiver(site, begin_resync, adopt); },
+                .begin = [&](const SiteInfo& /*info*/) { return begin_as_receiver(site, begin_resync, adopt, source); },
                 .remedy = [&](const Error& error) { return remove_outside_links(site, error); }});
 }
 

@@ -76,13 +76,10 @@ TEST_F(Advice, LeadsBackFromAResyncWithTheWrongSource) {
   SimSite stranger(simulator_, "c", {});
   must(stranger.start());
   must(pull_once());
-  must(as_receiver(b_, [](Site& site) { return outcome_of(begin_resync(site, false)); }));
+  const std::string name = must(stranger.info()).name;
+  must(as_receiver(b_, [&name](Site& site) { return outcome_of(begin_resync(site, false, name)); }));
   const std::string kept = must(b_.info()).states.back().name;
-  std::string named;
-  PullOptions options{.once = true};
-  options.source_changes = [&named](const std::string& /*previous*/, const std::string& next) { named = next; };
-  must(b_.wait_for(begin_pull(b_, stranger, options)));
-  EXPECT_EQ(named, must(stranger.info()).name);
+  must(b_.wait_for(begin_pull(b_, stranger, {.once = true})));
   EXPECT_THAT(message_of(pull_once()),
               testing::AllOf(ContainsRegex("another source.*revert"), Not(HasSubstr("promote"))));
   must(revert_site(b_, kept));

@@ -2,6 +2,7 @@
 #include "common/namespace/mirror_fields.h"
 #include "fs/mirror/resync/begin_resync.h"
 #include "fs/mirror/resync/resync_receiver.h"
+#include "tests/sim/mirror/site_masters.h"
 #include "tests/sim/mirror/tree_changer.h"
 #include "tests/sim/mirror/two_sites.h"
 #include "tests/sim/server_image.h"
@@ -40,8 +41,9 @@ class Resyncs : public TwoSites {
   static constexpr uint64_t kPartBytes = 8 * kKiB;
   static constexpr uint64_t kSlowRate = 2 * kKiB;  // 4 s for each part
 
-  static Result<void> resync(SimSite& site, bool adopt = true) {
-    return as_receiver(site, [adopt](Site& opened) { return outcome_of(begin_resync(opened, adopt)); });
+  Result<void> resync(SimSite& site, bool adopt = true) {
+    const std::string source = adopt ? must(a_.info()).name : "";
+    return as_receiver(site, [&](Site& opened) { return outcome_of(begin_resync(opened, adopt, source)); });
   }
   static void add_name(SimSite& site, InodeId file, const std::string& name) {
     must(site.observe(site.observer().link(file, site.top(), name)));
@@ -82,6 +84,34 @@ TEST_F(Resyncs, AForgottenMirrorGetsOnlyWhatDiffers) {
   ASSERT_EQ(info.states.size(), 3U);
   EXPECT_THAT(info.states[1].name, HasSubstr("before-resync"));
   EXPECT_EQ(first_difference(must(b_.picture(info.states[1].top)), old), "");
+}
+
+TEST_F(Resyncs, AnUnknownOrEmptySourceMustBeNamed) {
+  SimSite stranger(simulator_, "c", {});
+  must(stranger.start());
+  write(stranger, "other", "text");
+  write(a_, "file", "text");
+  must(pull_once());
+  must(resync(b_, false));
+  const auto pull_from_stranger = [&] { return message_of(b_.wait_for(begin_pull(b_, stranger, {.once = true}))); };
+  EXPECT_THAT(pull_from_stranger(), HasSubstr("resync /top --source " + must(stranger.info()).name));
+  must(a_.observe(a_.observer().unlink(a_.top(), "file")));
+  EXPECT_THAT(message_of(pull_once()), HasSubstr("is empty"));
+  must(resync(b_));
+  EXPECT_THAT(pull_from_stranger(), HasSubstr("is not known"));
+  EXPECT_TRUE(must(stranger.info()).pins.empty());
+  EXPECT_TRUE(must(b_.observe(read_tree(b_.observer(), b_.top()))).contains("file"));
+  pull_until_equal();
+}
+
+TEST_F(Resyncs, ARecoveredSourceNeedsNoConfirmation) {
+  write(a_, "file", "");
+  const std::string dump = must(dump_metadata(a_));
+  write(a_, "later", "");
+  must(pull_once());
+  must(recover_from_dump(a_, dump));
+  must(resync(b_, false));
+  pull_until_equal();
 }
 
 TEST_F(Resyncs, HardLinksAreSplitAndJoinedWithoutTraffic) {
