@@ -181,11 +181,9 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     const MirrorState* received = answer.had_round ? info->base() : nullptr;
     if (received != nullptr) co_await options_.received(received->name, read_bytes_);
     const bool is_enough = options_.once && received != nullptr && received->current_at >= taken_at_;
-    if (options_.with_settings && allows(info->phase(), MirrorChange::kSettings)) {
-      bool link_failed = false;
-      const Result<size_t> spared = co_await pull_settings(site, pipe, &*info, &link_failed, options_.settings_removed);
-      if (!spared) co_return link_failed ? link_failure(spared.error()) : again_later(spared.error());
-      if (options_.settings_spared) options_.settings_spared(*spared);
+    if (!options_.once && (answer.had_round || answer.is_idle)) {
+      const Outcome exchanged = co_await exchange_settings(site, pipe, &*info);
+      if (!exchanged.result) co_return exchanged;
     }
     const TimePoint asked_at = world_.clock().now();
     StreamWriter writer(world_, pipe);
@@ -194,11 +192,28 @@ Task<Puller::Outcome> Puller::pull_rounds(Site& site, Pipe& pipe) {
     co_await writer.stop();
     answer = co_await read_answer(site, pipe, &*info);
     if (answer.end) co_return *answer.end;
-    if (is_enough || (options_.once && answer.is_idle)) co_return Outcome{.next = Next::kUpToDate};
+    if (is_enough || (options_.once && answer.is_idle)) {
+      Outcome last = co_await exchange_settings(site, pipe, &*info);
+      last.next = last.result ? Next::kUpToDate : Next::kGiveUp;
+      co_return last;
+    }
     if (options_.once) continue;
     const Result<void> slept = co_await stopper_.sleep_until(asked_at + kRoundTimeMin);
     if (!slept) co_return again_later(slept.error());
   }
+}
+
+// An error ends the attempt. Each attempt gets its data first, so even a lasting error stops no round.
+Task<Puller::Outcome> Puller::exchange_settings(Site& site, Pipe& pipe, const SiteInfo* info) {
+  Outcome outcome;
+  if (!options_.with_settings || !allows(info->phase(), MirrorChange::kSettings)) co_return outcome;
+  const Result<size_t> spared =
+      co_await pull_settings(site, pipe, info, &outcome.link_failed, options_.settings_removed);
+  if (!spared)
+    outcome.result =
+        Error(spared.code(), "the data has arrived, but the settings have not: " + reason_of(spared.error()));
+  if (spared && options_.settings_spared) options_.settings_spared(*spared);
+  co_return outcome;
 }
 
 Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo* info) {

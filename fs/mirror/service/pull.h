@@ -83,6 +83,7 @@ class Puller {
   Task<Outcome> follow(Site& site);
   Task<Result<void>> settle_keep(Site& site, const SiteInfo* info);
   Task<Outcome> pull_rounds(Site& site, Pipe& pipe);
+  Task<Outcome> exchange_settings(Site& site, Pipe& pipe, const SiteInfo* info);
   Task<Answer> read_answer(Site& site, Pipe& pipe, const SiteInfo* info);
   // No value: the attempt continues.
   Task<std::optional<Outcome>> obey(Site& site, const SiteInfo* info, Refusal refusal);

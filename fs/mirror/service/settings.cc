@@ -124,7 +124,6 @@ Task<Result<void>> send_settings(Site& site, RecordSink& sink, SettingsRequest r
 
 }  // namespace
 
-// An empty mirror asks, too. So a source that is too old is found before the first copy.
 Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed,
                                    std::function<void(const DirectorySettings&)> removing) {
   if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able.error();

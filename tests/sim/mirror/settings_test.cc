@@ -3,6 +3,7 @@
 #include "fs/mirror/stream/record_order.h"
 #include "tests/sim/faults/master_states.h"
 #include "tests/sim/mirror/two_sites.h"
+#include "tests/support/stream_bytes.h"
 
 namespace cairn::mirror {
 namespace {
@@ -194,6 +195,27 @@ TEST_F(MirrorSettings, ASourceThatNeverHadThemDoesNotRemoveThem) {
   EXPECT_EQ(spared, 5U);
   EXPECT_EQ(quota(a_, "1").limits.hard.bytes, 2000U);
   EXPECT_EQ(quota(a_, "2").limits.hard.bytes, 1000U);
+}
+
+TEST_F(MirrorSettings, RoundsContinueIfTheSettingsNeverArrive) {
+  const auto hang_up_at_settings = [this] {  // as `serve` of 0.5.0 does
+    Wire& wire = a_.wire();
+    if (wire.unread[1].empty()) return;
+    const Result<std::vector<Record>> records = records_of(wire.unread[1]);
+    if (!records || records->empty() || !std::holds_alternative<SettingsRequest>(records->front())) return;
+    wire.unread[1].clear();
+    wire.is_closed = true;
+  };
+  for (const bool once : {true, false}) {
+    round_bytes_.clear();
+    const SimSite::Outcome pull = begin_pull(b_, a_, {.every_ms = 1000, .with_settings = true, .once = once});
+    ASSERT_TRUE(run_until([&] {
+      hang_up_at_settings();
+      return pull->has_value() || round_bytes_.size() == 3;
+    }));
+    EXPECT_EQ(round_bytes_.size(), once ? 1U : 3U);
+    EXPECT_THAT(once ? message_of(b_.wait_for(pull)) : last_failure_, testing::HasSubstr("the settings have not"));
+  }
 }
 
 TEST_F(MirrorSettings, TheTrashRests) {
