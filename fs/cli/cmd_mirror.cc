@@ -7,6 +7,7 @@
 #include <unistd.h>
 #include <utility>
 
+#include "common/base/error_words.h"
 #include "common/base/log.h"
 #include "fs/admin/json/mirror_json.h"
 #include "fs/admin/mirror/mirror_commands.h"
@@ -65,9 +66,9 @@ void report_settings(mirror::PullOptions& options, const std::string& path) {
   options.settings_spared = [path, last = size_t{0}](size_t count) mutable {
     if (std::exchange(last, count) == count || count == 0) return;
     complain(
-        fmt::format("{}: {} directories keep their settings, although the source has none for them. Set them at "
+        fmt::format("{}: the settings of {} stay, although the source lacks them. Set them at "
                     "the source, or remove them here",
-                    path, count));
+                    path, counted(count, "directory", "directories")));
   };
 }
 
@@ -350,6 +351,16 @@ void print_failback_plan(const std::string& path, const mirror::FailbackPlan& pl
   if (changes.count > changes.paths.size()) print_line("  and {} more", changes.count - changes.paths.size());
 }
 
+void print_lost_settings(const std::string& path, const Result<std::vector<DirectorySettings>>& lost) {
+  if (!lost) {
+    print_line("settings that the source lacks would be removed, but cannot be listed: {}", reason_of(lost.error()));
+    return;
+  }
+  for (const DirectorySettings& one : *lost)
+    print_line("{}/{} would lose settings that the source lacks: {}", path, one.path, settings_text(one));
+  if (!lost->empty()) print_line("no snapshot keeps settings. To keep these, first set them at the source");
+}
+
 Result<int> run_failback(const MirrorArguments& arguments) {
   const std::string& path = arguments.place.path;
   Result<PullCommand> command = arguments.pull;
@@ -365,6 +376,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
   options.demoted = [&path](const mirror::Demotion& demotion) { print_own_snapshots(path, demotion); };
   options.planned = [&path](const mirror::FailbackPlan& plan) {
     print_failback_plan(path, plan);
+    print_lost_settings(path, plan.lost_settings);
     (void)std::fflush(stdout);
   };
   const Result<std::string> kept = fail_back_mirror(arguments.place, std::move(*command), options);
@@ -389,7 +401,8 @@ void add_failback_options(CLI::App& command, MirrorArguments& arguments) {
                    "As for 'pull'")
       ->needs("--from");
   command.add_flag("--with-settings", arguments.pull.options.with_settings, "As for 'pull'")->needs("--from");
-  command.add_flag("--dry-run", arguments.failback.dry_run, "Only print what would be set aside");
+  command.add_flag("--dry-run", arguments.failback.dry_run,
+                   "Only print what would be set aside, and the settings that would be removed");
   command.add_flag("--resync", arguments.failback.resync, "If the sites have no common state, compare the trees");
   command.add_flag("--force", arguments.failback.force,
                    "Set this site's changes aside, even if it may be the one that took over");

@@ -6,6 +6,7 @@
 
 #include "common/base/error_words.h"
 #include "fs/mirror/resync/begin_resync.h"
+#include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
 
 namespace cairn::mirror {
@@ -68,6 +69,22 @@ bool can_follow(const SiteInfo& info, const StateId& common) {
   return info.phase() == MirrorPhase::kResyncing || info.base() == nullptr || info.base()->id == common;
 }
 
+Task<Result<std::vector<DirectorySettings>>> preview_settings(Site& site, const MirrorState* common,
+                                                              const PullOptions* pull) {
+  Result<std::vector<DirectorySettings>> lost = Error(ErrorCode::kNotFound, "the sites have no common state");
+  for (const auto& connect : pull->sources) {
+    if (lost || common == nullptr) break;
+    const Result<std::unique_ptr<SourceLink>> link = connect();
+    if (!link) {
+      lost = link.error();
+      continue;
+    }
+    lost = co_await settings_to_lose(site, **link, *common);
+    (void)co_await (*link)->close();
+  }
+  co_return lost;
+}
+
 Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const PullOptions* pull,
                                          const FailbackOptions* options) {
   const Result<Standings> sites = co_await ask_other_site(site, info, pull);
@@ -76,6 +93,8 @@ Task<Result<FailbackPlan>> plan_failback(Site& site, const SiteInfo* info, const
   FailbackPlan plan{.source = place_of(sites->other),
                     .source_name = sites->other.name,
                     .only_pulls = can_follow(*info, sites->other.common)};
+  if (options->dry_run && pull->with_settings)
+    plan.lost_settings = co_await preview_settings(site, info->with_id(sites->other.common), pull);
   const bool compares_with_stranger = info->phase() == MirrorPhase::kResyncing && !sites->are_related();
   if (plan.only_pulls && (options->force || !compares_with_stranger)) co_return plan;
   if (!options->force) allowed = check_is_former_source(*info, *sites);

@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "fs/mirror/service/own_changes.h"
 #include "fs/mirror/service/pull.h"
@@ -17,6 +18,7 @@ struct FailbackPlan {
   bool only_pulls = false;            // the directory is a mirror that can follow it already
   std::optional<MirrorState> common;  // no value: the trees are compared
   std::optional<OwnChanges> changes;  // since `common`; no value: unknown
+  Result<std::vector<DirectorySettings>> lost_settings = std::vector<DirectorySettings>();  // only in a dry run
 };
 
 struct FailbackOptions {

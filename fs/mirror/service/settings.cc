@@ -61,14 +61,15 @@ Task<Result<InodeId>> find_live_directory(Site& site, const SiteInfo* info, std:
   co_return info->live(cursor.last().inode);
 }
 
-// A source that lacks most settings has probably never had them, so the mirror has the only copy. Adds them to
-// `wanted`, and returns their number.
+// A source that has no settings, or lacks most, has probably never had them, so the mirror has the only copy. Adds them
+// to `wanted`, and returns their number.
 size_t spare_mass_removal(const SettingsByPath& have, SettingsByPath& wanted) {
   constexpr size_t kMassRemovalMin = 5;
+  const bool has_none = wanted.size() == 1 && wanted.begin()->second == DirectorySettings();
   size_t lacking = 0;
   for (const auto& [path, settings] : have)
-    lacking += wanted.contains(path) ? 0 : 1;
-  if (lacking < kMassRemovalMin || 2 * lacking < have.size()) return 0;
+    lacking += settings != DirectorySettings() && (has_none || !wanted.contains(path)) ? 1 : 0;
+  if (!has_none && (lacking < kMassRemovalMin || 2 * lacking < have.size())) return 0;
   if (wanted[""] == DirectorySettings()) wanted.erase("");  // the top is listed even without settings
   wanted.insert(have.begin(), have.end());
   return lacking;
@@ -122,27 +123,47 @@ Task<Result<void>> send_settings(Site& site, RecordSink& sink, SettingsRequest r
   co_return done;
 }
 
+struct SettingsChange {
+  SettingsByPath have, wanted;  // both empty: nothing changes
+  size_t spared = 0;
+};
+
+Task<Result<SettingsChange>> compare_settings(Site& site, Pipe& pipe, MirrorState state, bool* link_failed) {
+  Result<SettingsByPath> have = co_await site.settings(state.epoch);
+  if (!have) co_return have.error();
+  StreamWriter writer(site.world(), pipe);
+  SettingsRequest request{.state = state.id, .hash = hash_settings(*have)};
+  (void)co_await writer.put(std::move(request));  // a source that has ended may have left its reason
+  co_await writer.stop();
+  Result<SettingsByPath> wanted = co_await read_settings(pipe, link_failed);
+  if (!wanted) co_return wanted.error();
+  if (wanted->empty()) co_return SettingsChange();
+  const size_t spared = spare_mass_removal(*have, *wanted);
+  co_return SettingsChange{.have = std::move(*have), .wanted = std::move(*wanted), .spared = spared};
+}
+
 }  // namespace
 
 Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed,
                                    std::function<void(const DirectorySettings&)> removing) {
   if (const Result<void> able = info->check_upgraded("--with-settings"); !able) co_return able.error();
-  const MirrorState* base = info->base();
-  Result<SettingsByPath> have = SettingsByPath();
-  if (base != nullptr) have = co_await site.settings(base->epoch);
-  if (!have) co_return have.error();
-  StreamWriter writer(site.world(), pipe);
-  SettingsRequest request{.state = base != nullptr ? base->id : StateId(), .hash = hash_settings(*have)};
-  (void)co_await writer.put(std::move(request));  // a source that has ended may have left its reason
-  co_await writer.stop();
-  Result<SettingsByPath> wanted = co_await read_settings(pipe, link_failed);
-  if (!wanted) co_return wanted.error();
-  if (wanted->empty() || base == nullptr) co_return size_t{0};
-  const size_t spared = spare_mass_removal(*have, *wanted);
-  if (removing) report_removals(*have, *wanted, removing);
-  const Result<void> stored = co_await store_differences(site, info, std::move(*have), std::move(*wanted));
+  if (info->base() == nullptr) co_return size_t{0};
+  Result<SettingsChange> change = co_await compare_settings(site, pipe, *info->base(), link_failed);
+  if (!change) co_return change.error();
+  if (removing) report_removals(change->have, change->wanted, removing);
+  const Result<void> stored =
+      co_await store_differences(site, info, std::move(change->have), std::move(change->wanted));
   if (!stored) co_return stored.error();
-  co_return spared;
+  co_return change->spared;
+}
+
+Task<Result<std::vector<DirectorySettings>>> settings_to_lose(Site& site, Pipe& pipe, MirrorState common) {
+  bool link_failed = false;
+  const Result<SettingsChange> change = co_await compare_settings(site, pipe, std::move(common), &link_failed);
+  if (!change) co_return change.error();
+  std::vector<DirectorySettings> lost;
+  report_removals(change->have, change->wanted, [&lost](const DirectorySettings& one) { lost.push_back(one); });
+  co_return lost;
 }
 
 Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request) {

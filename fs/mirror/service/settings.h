@@ -6,6 +6,7 @@
 #pragma once
 
 #include <functional>
+#include <vector>
 
 #include "fs/mirror/site.h"
 #include "fs/mirror/stream/pipe.h"
@@ -18,6 +19,8 @@ namespace cairn::mirror {
 // `removing` may be empty. It gets the settings that are about to be removed, because no snapshot keeps them.
 Task<Result<size_t>> pull_settings(Site& site, Pipe& pipe, const SiteInfo* info, bool* link_failed,
                                    std::function<void(const DirectorySettings&)> removing);
+// The settings that pull_settings() would remove at a state that both sites have. Changes nothing.
+Task<Result<std::vector<DirectorySettings>>> settings_to_lose(Site& site, Pipe& pipe, MirrorState common);
 Task<Result<void>> answer_settings(Site& site, Pipe& pipe, SettingsRequest request);
 
 }  // namespace cairn::mirror

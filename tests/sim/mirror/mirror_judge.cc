@@ -114,7 +114,8 @@ TreePicture MirrorJudge::settings_at(BusySite& site) {
 
 std::string MirrorJudge::difference_of_settings(BusySite& mirror, BusySite& source) {
   const TreePicture expected = settings_at(source);
-  if (!expected.empty()) record_.count("compared settings");
+  if (expected.empty()) return {};  // such a source removes none
+  record_.count("compared settings");
   return first_difference(settings_at(mirror), expected);
 }
 

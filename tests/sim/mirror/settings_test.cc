@@ -176,6 +176,13 @@ TEST_F(MirrorSettings, ARemovedQuotaIsReportedWithItsValue) {
   make(a_, "solo");
   limit(a_, "solo", 1000);
   switch_over(false);
+  follow(a_, b_);
+  EXPECT_EQ(quota(a_, "solo").limits.hard.bytes, 1000U) << "a source without any settings removes none";
+  must(change(b_, SetTreeOp{.trash_ms = 3'600'000}));
+  FailbackPlan plan;
+  const auto planned = [&plan](const FailbackPlan& made) { plan = made; };
+  must(a_.wait_for(a_.begin_failback(b_, {.with_settings = true}, {.dry_run = true, .planned = planned})));
+  EXPECT_EQ(must(plan.lost_settings).at(0).limits.hard.bytes, 1000U);
   std::map<std::string, uint64_t> removed;
   const auto note = [&removed](const DirectorySettings& lost) { removed[lost.path] = lost.limits.hard.bytes; };
   must(a_.wait_for(begin_pull(a_, b_, {.with_settings = true, .once = true, .settings_removed = note})));
