@@ -16,10 +16,10 @@ namespace cairn {
 namespace {
 
 // As everywhere, a tree that exceeds its limit may stay as it is, or shrink.
-Result<void> check_result_fits(const Transaction& tx, const AccountRecord& account, Amount before) {
+Result<void> check_result_fits(const AccountRecord& account, Amount before) {
   const Amount used = taken_of(account);
   for (uint64_t Amount::* part : kAmountParts) {
-    const uint64_t limit = present_limit(tx, account, part);
+    const uint64_t limit = account.limits.hard.*part;
     if (limit == 0 || used.*part <= std::max(limit, before.*part)) continue;
     return Error(ErrorCode::kQuota, fmt::format("the new state has {} {}, but the mirror's quota is {}", used.*part,
                                                 part == &Amount::bytes ? "bytes" : "files", limit));
@@ -31,7 +31,8 @@ Result<void> check_result_fits(const Transaction& tx, const AccountRecord& accou
 void restart_grace_times(Transaction& tx, InodeId top) {
   std::vector<AccountId> exceeded;
   tx.accounts.each([&](AccountId id, const AccountRecord& account) {
-    if (account.over_soft_ms != Amount{} && quota_rests(tx, id) && mirror_above(tx, InodeId{id.number}) == top)
+    if (account.over_soft_ms != Amount{} && id.kind == AccountKind::kTree &&
+        mirror_above(tx, InodeId{id.number}) == top)
       exceeded.push_back(id);
   });
   for (const AccountId id : exceeded) {
@@ -86,7 +87,7 @@ Result<void> settle_quotas(MirrorChangeContext& change) {
   if (!mirror->round) {
     if (!before || stored == nullptr) return {};
     // A resync may have begun in the overdraft of another round.
-    return check_result_fits(tx, *account, phase_of(stored->mirror) == MirrorPhase::kResyncing ? Amount() : *before);
+    return check_result_fits(*account, phase_of(stored->mirror) == MirrorPhase::kResyncing ? Amount() : *before);
   }
   if (mirror->round->revert_from == 0) mirror->used_before = before.value_or(taken_of(*account));
   return {};

@@ -71,9 +71,12 @@ Amount sum_escrow(const AccountRecord& account, const std::function<bool(Session
 Result<void> check_used(const RecordReader& records, AccountId id, Amount used, Amount more, Amount escrow) {
   const AccountRecord& account = *records.accounts.find(id);
   const Amount overdraft = overdraft_of(records, id);
+  // The grace time of a mirror's top would end at another moment than that of its source.
+  const bool soft_limits_rest =
+      account.over_soft_ms != Amount{} && id.kind == AccountKind::kTree && settings_rest(records, InodeId{id.number});
   Result<void> result;
   for (uint64_t Amount::* part : kAmountParts) {
-    const uint64_t limit = present_limit(records, account, part);
+    const uint64_t limit = soft_limits_rest ? account.limits.hard.*part : present_limit(records, account, part);
     if (limit == 0 || more.*part == 0) continue;
     const bool of_bytes = part == &Amount::bytes;
     const uint64_t most = limit + overdraft.*part;

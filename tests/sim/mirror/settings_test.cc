@@ -97,6 +97,19 @@ TEST_F(MirrorSettings, ARoundWhoseResultFitsPasses) {
   follow(b_, a_, false);
 }
 
+TEST_F(MirrorSettings, ASoftQuotaOfTheTopActsOnlyAfterPromotion) {
+  must(change(b_, SetQuotaOp{.limits = Limits{.soft = {.bytes = 100}, .grace_ms = 5000}}));
+  for (const size_t bytes : {200, 2000}) {
+    must(fill(a_, "", bytes));
+    must(pull_once());
+    simulator_.run_for(10s);
+  }
+  must(promote_site(b_, true));
+  EXPECT_TRUE(fill(b_, "", 2001));
+  simulator_.run_for(10s);
+  EXPECT_TRUE(fill(b_, "", 3000).failed_with(ErrorCode::kQuota));
+}
+
 // Each new file begins as a copy of the large one.
 TEST_F(MirrorSettings, SmallFilesMayReplaceTheNamesOfALargeOne) {
   const std::vector<std::string> names{"1", "2", "3", "4", "5", "6"};
