@@ -32,11 +32,10 @@ Task<Result<void>> NameChanges::leave(Leave leave) {
   const InodeId inode = info_.live(cursor_.last().inode);
   const Result<Attributes> now = co_await look_up(fs_, directory, name);
   if (!now || now->inode != inode) co_return now ? Result<void>() : now.error();
-  if (now->has_snapshots && !leave.stays)  // while the directory still has the path that the message names
-    co_return Error(ErrorCode::kBusy,
-                    "the round removes this directory, but it has snapshots: delete them with 'cairn snapshot delete'. "
-                    "In the cluster, they are " +
-                        info_.path + '/' + cursor_.path() + "/.snapshots/*");
+  if (now->has_snapshots && !leave.stays) {  // while the directory still has its usual path
+    Error refusal = co_await snapshots_in_the_way(site_, inode);
+    co_return refusal;
+  }
   Result<void> done;
   if (leave.stays || now->type == FileType::kDirectory) {
     const Result<InodeId> work = co_await work_.find_or_create();

@@ -17,7 +17,7 @@ class NameChanges {
  public:
   // All arguments must outlive it. `cursor` has the current path.
   NameChanges(Site& site, const SiteInfo& info, const BaseCursor& cursor, WorkDirectory& work)
-      : fs_(site.fs()), info_(info), cursor_(cursor), work_(work) {}
+      : site_(site), fs_(site.fs()), info_(info), cursor_(cursor), work_(work) {}
 
   Task<Result<void>> leave(Leave leave);
   Task<Result<void>> attach(InodeId directory, std::string name);
@@ -33,6 +33,7 @@ class NameChanges {
  private:
   Task<Result<Created>> find_or_make(InodeId directory, std::string name, const Create* create);
 
+  Site& site_;
   FileSystem& fs_;
   const SiteInfo& info_;
   const BaseCursor& cursor_;

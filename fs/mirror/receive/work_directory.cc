@@ -4,7 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/shell_word.h"
 #include "common/namespace/snapshot_inodes.h"
+#include "common/proto/codec.h"
+#include "common/proto/methods.h"
 #include "fs/mirror/file_attributes.h"
 #include "fs/mirror/listing.h"
 
@@ -52,6 +55,25 @@ Task<Result<void>> WorkDirectory::remove() {
   co_return done;
 }
 
+// A directory may have moved to the work directory with its parent. The round cannot stop before that move, because
+// only later records tell whether the directory stays.
+Task<Error> snapshots_in_the_way(Site& site, InodeId directory) {
+  User user{.admin = true};
+  const Result<std::string> answer = co_await site.fs().command(
+      directory, std::move(user), Method<MirrorInfoRequest>::kId, cairn::encode(MirrorInfoRequest{}), 0);
+  const Result<MirrorInfoReply> info = answer ? decode<MirrorInfoReply>(*answer) : answer.error();
+  if (!info) co_return info.error();
+  const std::string top = site.options().path == "/" ? "/" : site.options().path + '/';
+  const bool has_mount = info->path.starts_with(top) && !site.as_argument().starts_with("--master ");
+  const std::string path =
+      has_mount ? site.as_argument() + '/' + shell_word(info->path.substr(top.size())) : shell_word('.' + info->path);
+  co_return Error(
+      ErrorCode::kBusy,
+      fmt::format("the round removes a directory that has snapshots, which no other site has. Copy what you need from "
+                  "them, and then run 'cairn snapshot delete {}/.snapshots/*' at the mirror{}",
+                  path, has_mount ? "" : ", in a mount of the cluster's root"));
+}
+
 Task<Result<void>> empty_directory(Site& site, InodeId directory, std::string path) {
   FileSystem& fs = site.fs();
   struct Level {
@@ -75,11 +97,14 @@ Task<Result<void>> empty_directory(Site& site, InodeId directory, std::string pa
       done = co_await fs.unlink(levels.back().inode, name);
     } else if (next) {
       if (levels.size() == 1) co_return done;
+      const InodeId emptied = levels.back().inode;
       name = std::move(levels.back().name);
       levels.pop_back();
       done = co_await fs.remove_directory(levels.back().inode, name);
-      if (done.failed_with(ErrorCode::kBusy))
-        done = Error(ErrorCode::kBusy, "this directory has snapshots: delete them with 'cairn snapshot delete'");
+      if (done.failed_with(ErrorCode::kBusy)) {
+        Error refusal = co_await snapshots_in_the_way(site, emptied);
+        co_return refusal;
+      }
     }
     if (done) continue;
     std::string where;

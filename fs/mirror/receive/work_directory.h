@@ -32,6 +32,8 @@ class WorkDirectory {
   InodeId inode_;
 };
 
+// The error for a directory that a round cannot remove because it has snapshots. It names their present path.
+Task<Error> snapshots_in_the_way(Site& site, InodeId directory);
 // Removes everything in a directory, at any depth. Errors name the path below `path`.
 Task<Result<void>> empty_directory(Site& site, InodeId directory, std::string path);
 

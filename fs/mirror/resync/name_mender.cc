@@ -32,8 +32,10 @@ Task<Result<void>> NameMender::remove(InodeId directory, std::string name, Attri
     done = co_await fs_.unlink(directory, name);
     co_return done;
   }
-  if (inode.has_snapshots)
-    co_return Error(ErrorCode::kBusy, "this directory has snapshots: delete them with 'cairn snapshot delete'");
+  if (inode.has_snapshots) {
+    Error refusal = co_await snapshots_in_the_way(site_, inode.inode);
+    co_return refusal;
+  }
   done = co_await empty_directory(site_, inode.inode, ".");
   if (done) done = co_await fs_.remove_directory(directory, name);
   co_return done;

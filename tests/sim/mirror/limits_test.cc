@@ -79,6 +79,24 @@ TEST_F(MirrorLimits, ADirectoryWithSnapshotsStopsTheRoundThatRemovesIt) {
   EXPECT_EQ(difference(a_, b_), "");
 }
 
+TEST_F(MirrorLimits, SnapshotsBelowARemovedDirectoryAreNamedByTheirPresentPath) {
+  const InodeId home = must(a_.observe(add_levels(a_.observer(), add_directory("team"), 1)));
+  must(change(a_, SnapshotOp{.name = "own"}, home));
+  must(pull_once());
+  must(demote_site(a_));
+  must(promote_beside_pull());
+  must(b_.observe(b_.observer().rename(b_.top(), "team", b_.outside(), "team", 0)));
+  const auto pull_back = [this] { return message_of(a_.wait_for(begin_pull(a_, b_, {.once = true}))); };
+  const std::string error = pull_back();
+  const std::string command = "'cairn snapshot delete /top/";
+  ASSERT_THAT(error, HasSubstr(command));
+  const size_t start = error.find(command) + command.size();
+  const std::string path = error.substr(start, error.find("/.snapshots/*'") - start);
+  must(change(a_, SnapshotOp{.name = "own", .remove = true},
+              must(a_.observe(find_path(a_.observer(), a_.top(), path)))));
+  EXPECT_EQ(pull_back(), "");
+}
+
 TEST_F(MirrorLimits, SchedulesPauseInAMirror) {
   const InodeId below = add_directory("below");
   const auto snapshots = [this, below] {
