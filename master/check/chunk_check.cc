@@ -4,7 +4,10 @@
 #include <fmt/core.h>
 
 #include "common/base/units.h"
+#include "common/namespace/snapshot_inodes.h"
+#include "master/check/table_reader.h"
 #include "master/namespace/chunk_table.h"
+#include "master/namespace/trees/history.h"
 
 namespace cairn {
 namespace {
@@ -42,6 +45,7 @@ void ChunkCheck::count_ref(std::string_view key, std::string_view value) {
   CountedChunk* chunk = objects_.chunks.find(ref.chunk.value);
   if (chunk) {
     ++chunk->refs;
+    chunk->is_live = true;
     chunk->where += mixed(id.value, index);
   } else if (!going) {
     findings_.add({.what = "chunk-missing", .text = data_gone(index, ref.chunk), .inode = id});
@@ -76,6 +80,8 @@ void ChunkCheck::count_version(std::string_view key, std::string_view value) {
   if (CountedChunk* chunk = objects_.chunks.find(ref.chunk.value)) {
     ++chunk->refs;
     chunk->where += mixed(keys::first_id(live), keys::ref_index(live));
+    if (const uint64_t epoch = newest_snapshot(TableReader(objects_.tables), version.spans, 0); epoch != 0)
+      chunk->snapshot_slot = static_cast<uint32_t>(epoch % kSnapshotSlots);
     return;
   }
   findings_.add({.what = "chunk-missing",
@@ -101,13 +107,26 @@ void ChunkCheck::count_listed(keys::Kind kind, std::string_view key) {
 
 // ---------------------------------------------------------------- third pass
 
+std::string ChunkCheck::snapshot_advice(ChunkId id) const {
+  const CountedChunk* chunk = objects_.chunks.find(id.value);
+  if (!chunk || chunk->is_live) return {};
+  const auto snapshot = objects_.tables.snapshots.find(chunk->snapshot_slot);
+  if (snapshot == objects_.tables.snapshots.end() || snapshot->second.name.empty()) return {};
+  return fmt::format(
+      ". No live file has this chunk, only the snapshot {} and perhaps others: deleting them ends this problem",
+      snapshot->second.name);
+}
+
 void ChunkCheck::judge_copies(ChunkId id, const ChunkRecord& chunk) {
   if (chunk.refs == 0) return;
   const Redundancy redundancy = chunk.redundancy();
   const std::string from = "the data from byte " + std::to_string(chunk.index * kChunkSizeBytes) + " on";
   if (!redundancy.is_readable()) {
     const char* fault = chunk.is_coded() ? " has lost too many parts: chunk " : " is on no chunkserver: chunk ";
-    findings_.add({.what = "no-copy", .text = from + fault + to_string(id), .inode = chunk.owner});
+    const std::string advice = snapshot_advice(id);
+    findings_.add({.what = "no-copy",
+                   .text = (advice.empty() ? "" : "in a snapshot, ") + from + fault + to_string(id) + advice,
+                   .inode = chunk.owner});
   } else if (redundancy.is_under_minimum() && chunk.is_coded()) {
     findings_.add({.weight = Finding::Weight::kNote,
                    .what = "few-copies",

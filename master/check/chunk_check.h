@@ -44,6 +44,8 @@ class ChunkCheck {
     bool place_taken = false;  // another chunk has its place
   };
 
+  // Empty unless only snapshots refer to the chunk.
+  std::string snapshot_advice(ChunkId id) const;
   void judge_copies(ChunkId id, const ChunkRecord& chunk);
 
   CountedObjects& objects_;

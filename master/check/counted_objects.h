@@ -93,7 +93,9 @@ struct CountedChunk {
   uint64_t where = 0;  // checksum of the places that refer to it
   uint32_t refs = 0;
   uint32_t length = 0;
-  bool needs_attention = false;  // it is in the list for repair
+  uint32_t snapshot_slot = UINT32_MAX;  // of a snapshot that refers to it
+  bool is_live = false;                 // a file outside of snapshots refers to it
+  bool needs_attention = false;         // it is in the list for repair
 };
 
 struct LostInode {  // has no record, but other records belong to it

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <fmt/core.h>
 
+#include "master/check/table_reader.h"
 #include "master/namespace/trees/history.h"
 #include "master/namespace/trees/snapshot_view.h"
 
@@ -10,20 +11,6 @@ namespace cairn {
 namespace {
 
 constexpr size_t kListPrefixBytes = 9;  // of a key of the kind kVersionList: the kind and the epoch
-
-// For the functions of history.h that only use the tables.
-class TableReader final : public RecordReader {
- public:
-  using RecordReader::RecordReader;
-  const CounterRecord& counters() const override { return counters_; }
-
- private:
-  Result<std::optional<std::string>> load(std::string_view) const override { return ErrorCode::kNotSupported; }
-  Result<void> load_range(std::string_view, std::string_view, const Visit&) const override {
-    return ErrorCode::kNotSupported;
-  }
-  CounterRecord counters_;
-};
 
 template <class Record>
 bool is_readable(Findings& findings, std::string_view key, std::string_view value) {

@@ -76,7 +76,7 @@ Task<Result<std::optional<CheckReceiver::Finding>>> CheckReceiver::compare(Check
 
 // Chunkservers that are only down must not make the source send a large file again.
 Task<CheckReceiver::Finding> CheckReceiver::explain_failed_read(Check check, Error error) {
-  const Result<bool> is_lost = co_await has_lost_chunk(site_.fs(), cursor_.last().inode, check.offset, check.end);
+  const Result<bool> is_lost = co_await has_ruined_chunk(site_, cursor_.last().inode, check.offset, check.end);
   if (is_lost.value_or(false))
     co_return Finding{.words = "the mirror's cluster has lost its data", .can_be_resent = true};
   co_return Finding{.words = reason_of(error_at(cursor_.path(), error)) + "; if the mirror's chunkservers are up, " +

@@ -1,5 +1,6 @@
 // The limits in docs/mirror.md: extreme trees, and what stops a round.
 #include "common/namespace/mirror_fields.h"
+#include "tests/sim/faults/master_states.h"
 #include "tests/sim/mirror/two_sites.h"
 #include "tests/sim/server_image.h"
 #include "tests/support/repetitions.h"
@@ -140,6 +141,26 @@ TEST_F(MirrorLimits, NoStateLacksWhatADeadWriterHasSynced) {
   simulator_.run_for(30s);
   must(pull_once());
   EXPECT_EQ(must(b_.observe(read_tree(b_.observer(), b_.top()))).at("log"), "datadata");
+}
+
+TEST_F(MirrorLimits, AFileWhoseCopiesAreAllDamagedIsFetchedAgain) {
+  const std::string data = random_text(20'000, 1);
+  write(a_, "file", data);
+  must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
+  simulator_.run_for(15s);
+  for (size_t server = 0; server < b_.cluster().servers(); ++server) {
+    MemoryDisk& disk = b_.cluster().server(server).memory_disk();
+    for (const std::string& name : must(disk.list("/data/log"))) {
+      const std::string path = "/data/log/" + name;
+      std::string bytes(must(disk.file_size(path)), 0);
+      ASSERT_TRUE(disk.open(path, {}).value()->read(0, std::as_writable_bytes(std::span(bytes))));
+      if (const size_t at = bytes.find(data.substr(0, 32)); at != std::string::npos) must(disk.flip_byte(path, at));
+    }
+  }
+  must(pull_once());
+  ASSERT_EQ(record_of(b_).check.damaged, "file");
+  expect_equal_after_a_round();
+  EXPECT_THAT(MasterStates(b_.cluster()).compare_when_caught_up(), HasSubstr("only the snapshot mirror-"));
 }
 
 class LostAtTheMirror : public MirrorLimits {
