@@ -59,7 +59,13 @@ std::string settings_text(const DirectorySettings& settings) {
   return text;
 }
 
-void report_settings(mirror::PullOptions& options, const std::string& path) {
+void report_pull_events(mirror::PullOptions& options, const MirrorArguments& arguments) {
+  const std::string& path = arguments.place.path;
+  options.keep_changes = [&arguments](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
+  options.resync_advances = [path](const std::string& progress) {
+    print_line("resync of {}: {}", path, progress);
+    (void)std::fflush(stdout);
+  };
   options.settings_removed = [path](const DirectorySettings& lost) {
     complain(fmt::format("{}/{} loses settings that the source lacks: {}", path, lost.path, settings_text(lost)));
   };
@@ -81,8 +87,7 @@ Result<int> run_pull(const MirrorArguments& arguments) {
     const Result<void> fits = mirror::check_kept_count(*command.options.keep, command.options.every_ms);
     if (!fits) return complain("mirror pull: " + fits.error().context, kExitUsage);
   }
-  command.options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
-  report_settings(command.options, path);
+  report_pull_events(command.options, arguments);
   bool is_news = true;  // the first round, and the first one after a failure
   bool has_failed = false;
   command.received = [&](const std::string& snapshot, uint64_t bytes) {
@@ -370,8 +375,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
     print_line("received {} in {} bytes", path_of_snapshot(path, snapshot), bytes);
   };
   command->options.failed = [&path](const std::string& reason) { complain("mirror failback " + path + ": " + reason); };
-  command->options.keep_changes = [&](const mirror::KeepChange& change) { print_keep_change(arguments, change); };
-  report_settings(command->options, path);
+  report_pull_events(command->options, arguments);
   mirror::FailbackOptions options = arguments.failback;
   options.demoted = [&path](const mirror::Demotion& demotion) { print_own_snapshots(path, demotion); };
   options.planned = [&path](const mirror::FailbackPlan& plan) {

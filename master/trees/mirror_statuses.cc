@@ -64,16 +64,23 @@ std::string slow_comparison_warning(const std::string& name, const MirrorRecord&
   return name + " was not fully compared with its source for " + human_duration_ms(ms) + ": raise --verify-rate";
 }
 
+// Advice for the earlier findings would make the resync begin again.
+std::string trouble_of_resync(const RecordReader& records, const MirrorStatus& status, const MirrorRecord& record) {
+  const auto session = records.find<SessionRecord>(keys::session(record.round.value_or(MirrorRound()).session));
+  const bool runs = session && !session->ended;
+  const std::string remedy = runs ? "a resync is under way, and 'cairn mirror pull' prints its progress"
+                                  : "a resync is unfinished, so check that 'cairn mirror pull' runs";
+  const std::string late = lag_words(status, remedy);
+  const std::string& damaged = record.check.damaged;
+  if (runs && late.empty() && damaged.empty()) return {};
+  return "the mirror " + status.path + (late.empty() ? ": " + remedy : late) +
+         (damaged.empty() ? "" : ". Its last whole state differs at " + damaged);
+}
+
 std::string trouble_of_mirror(const MirrorStatus& status, const MirrorRecord& record, int64_t now,
                               const std::string& leader) {
   const MirrorCheck& check = record.check;
   const std::string mirror = "the mirror " + status.path;
-  if (phase_of(record) == MirrorPhase::kResyncing) {  // advice for the earlier findings would make it begin again
-    const std::string remedy = "a resync is unfinished, so check that 'cairn mirror pull' runs";
-    const std::string late = lag_words(status, remedy);
-    const std::string damage = check.damaged.empty() ? "" : ". Its last whole state differs at " + check.damaged;
-    return mirror + (late.empty() ? ": " + remedy : late) + damage;
-  }
   if (!check.damaged.empty())
     return fmt::format("{} differs from its source: {}: {}", mirror, check.damaged, check.difference);
   const std::string remedy = remedy_at_mirror(status, phase_of(record), leader);
@@ -110,8 +117,9 @@ MirrorStatus status_of_mirror(const RecordReader& records, InodeId directory, co
   status.is_final = mirror.is_final;
   status.demoted = mirror.demoted;
   if (mirror.check.doubted_at <= mirror.check.verified_at) status.verified_at = mirror.check.verified_at;
-  if (std::string trouble = trouble_of_mirror(status, mirror, now, leader); !trouble.empty())
-    status.trouble = std::move(trouble);
+  std::string trouble = phase_of(mirror) == MirrorPhase::kResyncing ? trouble_of_resync(records, status, mirror)
+                                                                    : trouble_of_mirror(status, mirror, now, leader);
+  if (!trouble.empty()) status.trouble = std::move(trouble);
   return status;
 }
 

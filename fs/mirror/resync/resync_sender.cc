@@ -1,5 +1,6 @@
 #include "fs/mirror/resync/resync_sender.h"
 
+#include <algorithm>
 #include <fmt/core.h>
 #include <unordered_set>
 #include <utility>
@@ -146,6 +147,13 @@ class TreeDescription {
 };
 
 }  // namespace
+
+std::string resync_progress(const std::string& position) {
+  ByteReader reader(std::string_view(position).substr(std::min<size_t>(position.size(), kRoundOrderBytes)));
+  const std::string files = fmt::format("files and directories done: {}", reader.varint());
+  const uint64_t chunks = reader.varint();
+  return chunks == 0 ? files : fmt::format("{}, and {} MiB of the next file", files, chunks * (kChunkSizeBytes / kMiB));
+}
 
 Task<Result<void>> send_resync(Site& site, StreamWriter& writer, Pipe& pipe, Resync resync, MirrorState target,
                                Begin begin) {

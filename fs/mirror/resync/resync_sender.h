@@ -12,4 +12,7 @@ namespace cairn::mirror {
 Task<Result<void>> send_resync(Site& site, StreamWriter& writer, Pipe& pipe, Resync resync, MirrorState target,
                                Begin begin);
 
+// How far a resync has come at the position of one of its checkpoints, in words.
+std::string resync_progress(const std::string& position);
+
 }  // namespace cairn::mirror

@@ -9,6 +9,7 @@
 #include "common/runtime/backoff.h"
 #include "fs/mirror/receive/receiver.h"
 #include "fs/mirror/resync/resync_receiver.h"
+#include "fs/mirror/resync/resync_sender.h"
 #include "fs/mirror/service/divergence.h"
 #include "fs/mirror/service/settings.h"
 #include "fs/mirror/service/standing.h"
@@ -22,6 +23,7 @@ namespace {
 constexpr Backoff kAttemptPauses(1s, 30s);
 constexpr Duration kRoundTimeMin = 1s;  // whatever the source sends
 constexpr Duration kOtherReceiverWait = std::chrono::seconds(30);
+constexpr Duration kBetweenProgress = std::chrono::seconds(30);
 constexpr int64_t kBetweenComparisonsNs = 600'000'000'000;  // a small tree would otherwise be read all the time
 constexpr uint64_t kFasterInDoubt = 8;
 
@@ -223,7 +225,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   if (!*opened) co_return Answer{.end = link_failure(no_answer(*info))};
   const MirrorState* base = info->base();
   CheckReceiver checks(site, base != nullptr ? base->top : InodeId(), info->mirror.value_or(MirrorRecord()).check);
-  const MirrorOp settings{.report = report(), .expires = true, .keep = keep_.value_or(std::vector<KeepRule>())};
+  MirrorOp settings{.report = report(), .expires = true, .keep = keep_.value_or(std::vector<KeepRule>())};
   Receiver receiver(site, *info, settings);
   std::optional<ResyncReceiver> resync;
   Result<void> done;
@@ -248,10 +250,12 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
       }
       answer.is_idle = true;
     } else if (resync) {
+      note_progress(*record);
       done = co_await resync->put(std::move(*record));
     } else if (std::holds_alternative<Resync>(*record)) {
       if (info->phase() != MirrorPhase::kResyncing)
         done = Error(ErrorCode::kCorrupt, "the source has begun a resync unasked");
+      settings.report.error.clear();  // a resync may run for days, and the source has answered now
       resync.emplace(site, pipe, settings, options_.resync_bytes_per_second);
     } else if (answer.had_round || base == nullptr) {
       done = answer.had_round ? Result<void>()
@@ -298,6 +302,13 @@ Task<std::optional<Puller::Outcome>> Puller::obey(Site& site, const SiteInfo* in
   const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
   if (!reverted) co_return again_later(reverted.error());
   co_return std::nullopt;
+}
+
+void Puller::note_progress(const Record& record) {
+  const auto* checkpoint = std::get_if<Checkpoint>(&record);
+  if (checkpoint == nullptr || !options_.resync_advances || world_.clock().now() < progress_due_) return;
+  progress_due_ = world_.clock().now() + kBetweenProgress;
+  options_.resync_advances(resync_progress(checkpoint->position));
 }
 
 // The next attempt asks for other steps, so the source refuses to resume the round, and obey() undoes it.

@@ -45,6 +45,7 @@ struct PullOptions {
   bool with_settings = false;                 // see settings.h
   bool once = false;                          // end at a state from after the start, or when each source has failed
   Taking taking = Taking::kCreate;
+  std::function<void(const std::string&)> resync_advances;  // with its progress in words; may be empty
   // After each round, with the name of the new snapshot and the size of the stream.
   std::function<Task<void>(std::string, uint64_t)> received;
   std::function<void(const std::string&)> failed;       // with the reason, unless it repeats the last one
@@ -88,6 +89,7 @@ class Puller {
   // No value: the attempt continues.
   Task<std::optional<Outcome>> obey(Site& site, const SiteInfo* info, Refusal refusal);
 
+  void note_progress(const Record& record);
   Outcome note_lost_file(const Site& site, const std::string& path, const Error& error);
   Request request_for(const SiteInfo& info, bool wants_round) const;
   MirrorReport report() const;
@@ -102,6 +104,7 @@ class Puller {
   std::string error_;
   FilesToResend to_resend_;
   std::optional<std::vector<KeepRule>> keep_;  // the rules in force, once an attempt has settled them
+  TimePoint progress_due_;
   Next last_ = Next::kAgainNow;
   std::optional<int64_t> taken_at_;  // when an attempt first took the mirror, by the masters' clock
   uint64_t read_bytes_ = 0;          // of the last answer

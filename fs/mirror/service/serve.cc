@@ -61,6 +61,7 @@ class RoundOffer {
     if (!done) co_return done;
     Result<StateId> id = info_.with_id(request_.target) != nullptr ? request_.target : StateId();
     request_.wants_new_state = true;
+    if (!request_.target) request_.report.error.clear();  // an earlier refusal would stay a warning until the end
     done = co_await pin({}, *id);
     if (done && !*id) id = co_await wait_for_target();
     if (done && id) done = co_await pin({}, *id);

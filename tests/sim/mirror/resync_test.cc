@@ -153,6 +153,23 @@ TEST_F(Resyncs, ResumesInsideAFileAndKeepsLinksApart) {
   EXPECT_EQ(difference(a_, b_), "");
 }
 
+TEST_F(Resyncs, ShowsProgressAndWarnsOnlyAfterItHasStopped) {
+  write_parts(a_, 1);
+  must(resync(b_));
+  a_.set_reachable(false);
+  EXPECT_FALSE(pull_once());
+  a_.set_reachable(true);
+  std::string progress;
+  const auto note = [&progress](const std::string& words) { progress = words; };
+  begin_pull(b_, a_, {.resync_bytes_per_second = kSlowRate, .resync_advances = note});
+  ASSERT_TRUE(run_until([&progress] { return !progress.empty(); }));
+  EXPECT_THAT(progress, HasSubstr("MiB of the next file"));
+  EXPECT_EQ(must(statuses_of_mirrors(b_)).at(0).trouble, "");
+  SimSite::kill(b_.pull_node());
+  simulator_.run_for(30s);
+  EXPECT_THAT(must(statuses_of_mirrors(b_)).at(0).trouble, HasSubstr("a resync is unfinished"));
+}
+
 TEST_F(Resyncs, GoesOnWithAnotherStateIfTheTargetVanishes) {
   add_name(a_, write(a_, "linked", "one"), "linked too");
   write_parts(a_, 1);
