@@ -21,6 +21,9 @@ cairn_executable(cairn
     cmd_master.cc
     cmd_metadata.cc
     cmd_mirror.cc
+    cmd_mirror_failback.cc
+    cmd_mirror_pull.cc
+    cmd_mirror_roles.cc
     cmd_mount.cc
     cmd_ok_to_stop.cc
     cmd_purge.cc
