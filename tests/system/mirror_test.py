@@ -48,7 +48,7 @@ def the_manual_leads_to_a_failover_and_back(cluster):
     try:
         assert do("echo one").endswith("one\n")
         assert do("echo two").endswith("one\nthree\none\ntwo\n")
-        do("down --dir /var/lib/cairn-b")
+        do("down --directory /var/lib/cairn-b")
     finally:
         for site in "ab":
             attempt("local", "down", "--dir", f"{cluster.folder}/cairn-{site}")
