@@ -54,7 +54,7 @@ prepare_image() {
   "${engine[@]}" build --no-cache --force-rm --network host --build-arg "BASE=$builder_base" --label "cairn.inputs=$inputs" \
     --tag "$builder_image" --file "$deploy/builder/Containerfile" "$deploy" ||
     fail "${engine[-1]} could not build the image, which needs $builder_base and Debian's packages.
-  See 'Quick start in a container' in docs/install.md."
+  See 'Quick start in a container' in docs/local.md."
 }
 
 # build_in_container as_user|as_root CLONE: writes CLONE/build/release/{bin,lib}.

@@ -49,7 +49,7 @@ install_all() {
   systemd-sysusers $prefix/lib/sysusers.d/cairn.conf
   systemd-tmpfiles --create $prefix/lib/tmpfiles.d/cairn.conf
   PATH=$prefix/bin:$PATH sh $prefix/lib/cairn/cairn.postinst configure
-  echo "$($prefix/bin/cairn --version) is installed in $prefix. $prefix/share/doc/cairn/install.md explains how to start a cluster."
+  echo "$($prefix/bin/cairn --version) is installed in $prefix. $prefix/share/doc/cairn/production.md explains how to start a cluster."
 }
 
 remove_all() {

@@ -146,7 +146,7 @@ def installed_system(release="bookworm"):
 class Manual:
     def __init__(self):
         self.blocks = []
-        for page in ("install", "by-hand", "upgrade", "mount", "security", "administration", "monitoring", "recovery", "ansible", "recipes",
+        for page in ("install", "production", "by-hand", "upgrade", "mount", "security", "administration", "monitoring", "recovery", "ansible", "recipes",
                      "mirror"):
             with open(os.path.join(SOURCE, "docs", f"{page}.md")) as f:
                 self.blocks += re.findall(r"^ *```\w*\n(.*?)^ *```$", f.read(), re.S | re.M)
