@@ -15,6 +15,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import uuid
 from pathlib import Path
 
 from local_cluster import PATIENCE, run, wait_for
@@ -143,6 +144,26 @@ def installed_system(release="bookworm"):
     return [os.path.join(shared(f"installed-{release}", (fresh, package_folder(), commands), make), "upper"), fresh]
 
 
+def system_with_repository(*names):
+    """The layers of a fresh system in which apt can install these packages and Cairn's dependencies, without a network."""
+    fresh = fresh_system()
+    needed = run([f"{SOURCE}/deploy/install-deps.sh", "--run", "--list"]).stdout.split()
+    script = f"""
+      apt-get -q update
+      apt-get -q install -y --download-only --no-install-recommends {' '.join([*needed, *names])}
+      mkdir /srv/apt
+      mv /var/cache/apt/archives/*.deb /srv/apt
+      rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /etc/apt/sources.list.d/*
+      echo 'deb [trusted=yes] file:/srv/apt ./' >/etc/apt/sources.list"""
+
+    def make(folder):
+        system = Layer([fresh], folder)
+        system.run("sh", "-ec", script)
+        run(["sh", "-ec", "dpkg-scanpackages . >Packages"], cwd=f"{system.upper}/srv/apt")
+
+    return [os.path.join(cached("with-repository", (fresh, script), make), "upper"), fresh]
+
+
 class Manual:
     def __init__(self):
         self.blocks = []
@@ -227,6 +248,7 @@ class Network:
     def __init__(self):
         self.holder = self.namespace()
         self.ports = 0
+        self.port_of = {}
         self.inside(self.holder.pid, "ip link add switch type bridge; ip link set switch up")
 
     @staticmethod
@@ -244,13 +266,20 @@ class Network:
         run(["nsenter", "-t", str(pid), "-n", "sh", "-ec", script])
 
     def plug_in(self, pid, address):
-        """Gives the network namespace of `pid` an interface with this address."""
+        """Gives the network namespace of `pid` an interface with this address. The hardware address follows from it, so
+        the others' ARP caches stay valid when a host reboots or is replaced."""
+        self.unplug(address)
         self.ports += 1
-        port = f"port{self.ports}"
+        port = self.port_of[address] = f"port{self.ports}"
         self.inside(self.holder.pid, f"""
-          ip link add {port} type veth peer name eth0 netns {pid}
+          ip link add {port} type veth peer name eth0 address 02:00:{socket.inet_aton(address).hex(':')} netns {pid}
           ip link set {port} master switch up""")
         self.inside(pid, f"ip link set lo up; ip address add {address}/24 dev eth0; ip link set eth0 up")
+
+    def unplug(self, address):
+        """Pulls the cable. The port may be gone already, together with its host."""
+        if port := self.port_of.pop(address, None):
+            self.inside(self.holder.pid, f"ip link delete {port} || true")
 
     def end(self):
         self.holder.kill()
@@ -258,7 +287,7 @@ class Network:
 
 
 BOOT = """
-root=$1 name=$2 options=$3
+root=$1 name=$2 options=$3 boot_id=$4
 mount -t overlay overlay -o "$options" "$root"
 mount -t proc proc "$root/proc"
 mount -t sysfs sysfs "$root/sys"
@@ -284,6 +313,10 @@ stdin fd/0
 stdout fd/1
 stderr fd/2
 LINKS
+if [ -n "$boot_id" ]; then
+  echo "$boot_id" >"$root/run/boot_id"
+  mount --bind "$root/run/boot_id" "$root/proc/sys/kernel/random/boot_id"
+fi
 hostname "$name"
 echo "$name" >"$root/etc/hostname"
 cd "$root"
@@ -295,12 +328,14 @@ exec env -i container=test PATH=/usr/sbin:/usr/bin:/sbin:/bin /lib/systemd/syste
 
 
 class Host:
-    """A host with its own layer on top of `below`, stored in `folder`. Its disk survives stop(); start() boots it."""
+    """A host with its own layer on top of `below`, stored in `folder`. Its disk survives stop(); start() boots it.
+    Cairn takes all hosts for one machine that never reboots, unless they have `own_boot_id`."""
 
-    def __init__(self, name, address, below, network, folder):
+    def __init__(self, name, address, below, network, folder, own_boot_id=False):
         self.name, self.address, self.network = name, address, network
         self.layer = Layer(below, os.path.join(folder, name))
         self.boot_log = os.path.join(folder, name, "boot.log")
+        self.own_boot_id = own_boot_id
         self.cgroup = None
         self.process = None
         self.init = None
@@ -314,7 +349,7 @@ class Host:
         self.cgroup = os.path.join(tree, f"cairn-test-{os.getpid()}-{self.name}")
         os.makedirs(self.cgroup, exist_ok=True)
         boot = [*ALONE, "--uts", "--ipc", "--cgroup", "--net", "bash", "-ec", BOOT, "bash", self.layer.root, self.name,
-                self.layer.options]
+                self.layer.options, str(uuid.uuid4()) if self.own_boot_id else ""]
         with open(self.boot_log, "a") as log:
             self.process = subprocess.Popen(["sh", "-ec", 'echo $$ >"$0/cgroup.procs"; exec "$@"', self.cgroup, *boot],
                                             stdin=subprocess.DEVNULL, stdout=log, stderr=log)

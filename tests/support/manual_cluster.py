@@ -22,9 +22,12 @@ class Cluster:
         self.network = None
 
     def do(self, words, *names, number=0):
-        """Runs the manual's commands that contain these words on each of these hosts. Like a reader, it repeats
-        `cairn status` until the cluster is healthy."""
-        commands = re.sub(r"(?m)^cairn status\b *(#.*)?$", "until cairn status; do sleep 0.5; done", self.manual.block(words, number))
+        """Runs the manual's commands that contain these words on each of these hosts."""
+        self.follow(self.manual.block(words, number), *names)
+
+    def follow(self, block, *names):
+        """Like a reader, it repeats `cairn status` until the cluster is healthy."""
+        commands = re.sub(r"(?m)^cairn status\b *(#.*)?$", "until cairn status; do sleep 0.5; done", block)
         for name in names:
             self.hosts[name].run(commands, timeout=PATIENCE * len(commands.splitlines()))
 
@@ -40,10 +43,10 @@ class Cluster:
             f.write("127.0.0.1 localhost\n" + "".join(f"{address} {name}\n" for name, address in self.addresses.items()))
         return system.as_below()
 
-    def boot(self, below):
+    def boot(self, below, own_boot_id=False):
         self.network = Network()
         for name, address in self.addresses.items():
-            self.hosts[name] = Host(name, address, below, self.network, self.folder)
+            self.hosts[name] = Host(name, address, below, self.network, self.folder, own_boot_id)
             self.hosts[name].start()
         for host in self.hosts.values():
             host.wait_booted()

@@ -1,29 +1,126 @@
-"""A small cluster of three machines, each with a master, a chunkserver and a mount. It is created and repaired with
-the manual's commands (docs/install.md, docs/recovery.md)."""
+"""Runs all commands of docs/production.md in their order, on three empty machines and the administrator's, and checks their
+effects. Then replaces a machine as in docs/recovery.md."""
 
 import json
 import os
+import re
 import shutil
 import sys
 import tempfile
 import traceback
+from pathlib import Path
 
 from local_cluster import wait_for
-from support.hosts import BUILD, Host, NotHere
+from support.hosts import BUILD, SOURCE, Host, NotHere, installed_system, packages, system_with_repository
 from support.manual_cluster import Cluster, skip
 
 ADDRESSES = {"node1": "10.0.0.1", "node2": "10.0.0.2", "node3": "10.0.0.3", "desk": "10.0.0.21"}
+NODES = ("node1", "node2", "node3")
+DAY_MS = 86_400_000
+# Serves one SMTP connection on standard input and output.
+MAIL_SERVER = r"""
+reply() { printf '%s ok\r\n' "$1"; }
+reply 220
+while read -r line; do
+  case $line in
+    DATA*) reply 354; sed '/^\.\r$/q' >>/root/mail; reply 250 ;;
+    QUIT*) reply 221; exit ;;
+    *) reply 250 ;;
+  esac
+done"""
 
 
-def the_manual_creates_it(c):
-    c.boot(c.install())
-    for name in ("node1", "node2", "node3"):
-        c.hosts[name].run("mkdir /disk1")
-    c.do("cairn cluster token", "desk")
+class GuidedCluster(Cluster):
+    def __init__(self, folder):
+        super().__init__(folder, ADDRESSES)
+        self.unread = re.findall(r"^```sh\n(.*?)^```$", Path(SOURCE, "docs/production.md").read_text(), re.S | re.M)
+
+    def next_block(self, words):
+        assert words in self.unread[0], f"the guide's next commands lack '{words}':\n{self.unread[0]}"
+        return self.unread.pop(0)
+
+    def do_next(self, words):
+        self.follow("set -o pipefail\n" + self.next_block(words), "desk")
+
+    def wait_until(self, name, command):
+        wait_for(f"'{command}' to succeed on {name}", lambda: self.hosts[name].attempt(command)[0] == 0)
+
+
+def the_packages_are_installed(c):
+    files = packages()
+    c.boot(system_with_repository("cron", "prometheus", "prometheus-alertmanager"), own_boot_id=True)
+    for file in files:
+        shutil.copy(file, f"/proc/{c.hosts['desk'].init}/root/root")
+    for name in NODES:
+        c.hosts[name].run("test ! -e /usr/bin/cairn; mkdir /disk1")
+    c.do_next("apt-get install")
+
+
+def the_cluster_is_created(c):
+    c.do_next("cairn join")
+    c.wait_until("desk", "cairn status | grep 'survives: .*any 2 machines; 1 of 3 masters'")
+    for name in NODES:
+        c.hosts[name].run("test -e /disk1/cairn/IDENTITY; findmnt -t fuse.cairn /mnt/cairn")
+    c.hosts["node1"].run("cp -a /usr/sbin /mnt/cairn/; cairn sync")
+
+
+def snapshots_are_scheduled(c):
+    c.do_next("cairn snapshot schedule")
+    schedule = json.loads(c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --json"))["schedule"]
+    assert schedule == {"every_ms": DAY_MS, "keep": [{"for_ms": 30 * DAY_MS, "every_ms": DAY_MS}]}, schedule
+    c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --every 2s")  # instead of waiting for midnight
+    c.wait_until("node2", "ls /mnt/cairn/.snapshots/auto-*/sbin/sshd")
+    c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --every 1d")
+
+
+def prometheus_reaches_all_servers(c):
     desk = c.hosts["desk"]
-    wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
-    wait_for("three voters", lambda: desk.attempt("cairn master status --json")[1].count('"voter"') == 3)
-    c.hosts["node1"].run("test -d /disk1/cairn; cp -a /usr/sbin /mnt/cairn/; cairn sync")
+    desk.write("/root/mail-server", MAIL_SERVER)
+    desk.run("""
+      echo 127.0.0.1 localhost mail.example.com >>/etc/hosts
+      systemd-run systemd-socket-activate --listen 127.0.0.1:25 --accept --inetd bash /root/mail-server""")
+    c.do_next("cairn ok-to-stop")
+    c.do_next("prometheus.yml")
+    c.wait_until("desk", "promtool query instant http://localhost:9090 'sum(up)' | grep '=> 6 '")
+
+
+def the_metadata_is_backed_up(c):
+    c.do_next("cairn metadata dump")
+    c.hosts["desk"].run("""
+      diff -r cairn-authority /backup/cairn/cairn-authority
+      systemctl is-active cron
+      rm /backup/cairn/meta-*.dump
+      env -i HOME=/root PATH=/usr/bin:/bin run-parts --exit-on-error /etc/cron.hourly
+      cairn metadata verify "$(ls /backup/cairn/meta-*.dump | head -1)" """)
+
+
+def a_machine_dies(c):
+    desk = c.hosts["desk"]
+    c.do_next("cairn master transfer")
+    c.network.unplug(ADDRESSES["node3"])  # or its kernel would close the connections
+    c.hosts["node3"].stop(power_lost=True)
+    status, output = desk.attempt(c.next_block("/mnt/cairn/during"))
+    assert status == 3 and re.search("warning.*10.0.0.3", output), output
+
+
+def the_alerts_arrive_by_mail(c):
+    """The delays are shortened only now, so that no earlier restart can have caused the mail. An alert in the
+    first 5 s after a reload would be sent a minute late."""
+    c.hosts["desk"].run("""
+      cd /etc/prometheus
+      sed -i -E 's/for: [0-9]+m/for: 8s/; s/(_interval|group_wait): [0-9]+[sm]/\\1: 1s/g; s/require_tls: true/require_tls: false/' *.yml
+      systemctl reload prometheus-alertmanager prometheus""")
+    for alert in ("CairnServerDown", "CairnChunkserverSilent"):
+        c.wait_until("desk", f"grep '^Subject:.*FIRING.*{alert}' mail")
+    c.hosts["desk"].run("systemctl stop prometheus prometheus-alertmanager")
+
+
+def the_machine_returns_and_mounts(c):
+    c.hosts["node3"].start()
+    c.hosts["node3"].wait_booted()
+    c.do_next("rm /mnt/cairn/")
+    c.hosts["node1"].run("cairn trash restore /mnt/cairn/before; seq 1000000 | cmp - /mnt/cairn/before")
+    assert not c.unread, f"not run: {c.unread}"
 
 
 def a_lost_machine_is_replaced(c):
@@ -34,7 +131,7 @@ def a_lost_machine_is_replaced(c):
     servers = json.loads(desk.attempt("cairn status --json")[1])["servers"]
     old_server = next(server["server"] for server in servers if "10.0.0.2:" in server["address"])
     old_master = next(line.split()[0] for line in desk.attempt("cairn master status")[1].splitlines() if " 10.0.0.2:9400 " in line)
-    c.hosts["node2"] = Host("node4", ADDRESSES["node2"], c.hosts["node2"].layer.below, c.network, c.folder)
+    c.hosts["node2"] = Host("node4", ADDRESSES["node2"], installed_system(), c.network, c.folder, own_boot_id=True)
     c.hosts["node2"].start()
     c.hosts["node2"].wait_booted()
     c.hosts["node2"].run("mkdir /disk1")
@@ -53,9 +150,11 @@ def a_lost_machine_is_replaced(c):
 def main():
     os.makedirs(BUILD, exist_ok=True)
     folder = tempfile.mkdtemp(prefix="small-cluster-test-", dir=BUILD)
-    cluster = Cluster(folder, ADDRESSES)
+    cluster = GuidedCluster(folder)
     try:
-        for step in (the_manual_creates_it, a_lost_machine_is_replaced):
+        for step in (the_packages_are_installed, the_cluster_is_created, snapshots_are_scheduled, prometheus_reaches_all_servers,
+                     the_metadata_is_backed_up, a_machine_dies, the_alerts_arrive_by_mail, the_machine_returns_and_mounts,
+                     a_lost_machine_is_replaced):
             step(cluster)
             print(f"ok      {step.__name__}", flush=True)
     except NotHere as missing:
