@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measure the limits of Cairn on fast hardware and on a real network, and print a Markdown table with the targets.
+"""Measure the limits of Cairn on fast hardware and on a real network, and print a Markdown table.
 
   ceilings.py before=/opt/old/bin after=build/release/bin --moosefs
 
@@ -14,7 +14,7 @@ Each part gets a new cluster with TLS and three replicas, in its own namespaces.
 pass a delay line, and the servers store their data in memory. Times and windows need a quiet machine.
 
 Needs root, /dev/net/tun, c++, git, iproute2, openssl, 3 GiB of disk and 4 GiB of memory. peers/README.md lists the
-packages for --moosefs. Exit status: 1 if a part failed. A missed target is not a failure."""
+packages for --moosefs. Exit status: 1 if a part failed."""
 
 import argparse
 import json

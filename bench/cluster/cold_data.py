@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compare coded files (4+2) with three copies, in one cluster of six chunkservers.
 
-  cold_data.py [--gib 2] [--rounds 9] [--dir /var/tmp]
+  cold_data.py [--gib 2] [--rounds 9] [--short] [--dir /var/tmp]
 
 It measures the space on disk, cold reads with all servers and without one, the space of a file with 50 snapshots, the
 first write to a chunk, and small requests during a conversion. Needs root to drop caches.
@@ -18,6 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from pathlib import Path
 
+from figures import record
 from upkeep import MIB, TESTS, make_files, read_anew, run, times, write_synced
 
 sys.path.insert(0, TESTS)
@@ -124,6 +125,7 @@ def compare(what: str, unit: str, rounds: int, measure: Callable[[str, int], flo
     for number in range(rounds):
         for kind in KINDS:
             found[kind].append(measure(kind, number))
+    record(what, **found)
     texts = [f"{kind} {statistics.median(values):.4g} ({min(values):.4g} to {max(values):.4g})" for kind, values in found.items()]
     ratio = statistics.median(coded / copies for copies, coded in zip(*found.values()))
     print(f"{what}, {unit}: {', '.join(texts)}, ratio {ratio:.2f}", flush=True)
@@ -155,11 +157,15 @@ def space(cluster: Cluster, directory: str, gib: int) -> None:
     begin = time.monotonic()
     run(CAIRN, "goal", "set", "-r", "--now", directory, "4+2")
     wait_for("the conversion", lambda: not is_converting(cluster, "coded"), 3600)
-    print(f"conversion without clients: {gib * 1024 / (time.monotonic() - begin):.0f} MiB/s")
-    print(f"disk space per byte: copies {in_copies / gib / 2**30:.3f}, coded {(settled_bytes(cluster) - empty) / gib / 2**30:.3f}", flush=True)
+    speed = gib * 1024 / (time.monotonic() - begin)
+    copies, coded = (size / gib / 2**30 for size in (in_copies, settled_bytes(cluster) - empty))
+    print(f"conversion without clients: {speed:.0f} MiB/s")
+    print(f"disk space per byte: copies {copies:.3f}, coded {coded:.3f}", flush=True)
+    record("conversion", mib_per_second=speed)
+    record("space", copies=copies, coded=coded)
 
 
-def measure_all(cluster: Cluster, gib: int, rounds: int) -> None:
+def measure_all(cluster: Cluster, gib: int, rounds: int, short: bool) -> None:
     mount = cluster.mount()
     space(cluster, f"{mount}/coded", gib)
     fill(f"{mount}/copies", gib)
@@ -168,10 +174,12 @@ def measure_all(cluster: Cluster, gib: int, rounds: int) -> None:
     time.sleep(5)
     compare("cold reads without one server", "MiB/s", rounds, lambda kind, _: read_all(f"{mount}/{kind}"))
     cluster.up()
-    snapshots(cluster, f"{mount}/versions")
-    compare("first write to a chunk, with fsync", "s", gib * 4, lambda kind, number: write_once(f"{mount}/{kind}/{number}", 0))
-    run("rm", "-r", f"{mount}/coded")
-    convert_beside_clients(cluster, mount, f"{mount}/copies", gib)
+    if not short:
+        snapshots(cluster, f"{mount}/versions")
+    compare("first synced write", "ms", gib * 4, lambda kind, number: 1000 * write_once(f"{mount}/{kind}/{number}", 0))
+    if not short:
+        run("rm", "-r", f"{mount}/coded")
+        convert_beside_clients(cluster, mount, f"{mount}/copies", gib)
     cluster.umount(mount)
 
 
@@ -179,6 +187,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--gib", type=int, default=2, help="size of each of the two data sets")
     parser.add_argument("--rounds", type=int, default=9, help="of the reads")
+    parser.add_argument("--short", action="store_true", help="skip the snapshots, and the conversion beside clients")
     parser.add_argument("--dir", default="/var/tmp", help="where the cluster keeps its data")
     arguments = parser.parse_args()
     tempfile.tempdir = arguments.dir
@@ -186,7 +195,7 @@ def main() -> None:
     try:
         cluster.configure({"master": {"cluster": {"delete_grace": f'"{GRACE_SECONDS}s"'}}})
         cluster.up()
-        measure_all(cluster, arguments.gib, arguments.rounds)
+        measure_all(cluster, arguments.gib, arguments.rounds, arguments.short)
     finally:
         cluster.clean()
 

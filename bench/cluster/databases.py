@@ -25,6 +25,8 @@ import tempfile
 import threading
 import time
 
+from figures import record
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "deploy", "examples"))
 
 from database_servers import MariaDb, PostgreSql, Redis  # noqa: E402
@@ -160,6 +162,7 @@ def main():
                 result = {"database": name, "mount": mount}
                 try:
                     result.update(one_run(name, mounts[mount], options.connections, options.seconds))
+                    record(f"{name}/{mount}", per_second=result["per_second"], p99_ms=result["p99"] * 1000)
                 except Exception as error:
                     result["error"] = f"{type(error).__name__}: {error}"
                 results.append(result)

@@ -19,6 +19,8 @@ import sys
 import time
 from typing import Callable, ContextManager, Iterator
 
+from figures import record
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tests", "system"))
 
 from local_cluster import CAIRN, Cluster, run  # noqa: E402
@@ -184,6 +186,7 @@ def main() -> None:
         rounds = [[seconds_per_file(program, workload, arguments.requests) for program in programs]
                   for _ in range(arguments.rounds)]
         this, *other = (statistics.median(times) * 1000 for times in zip(*rounds))
+        record(workload, ms=this)
         compared = f"{other[0]:.3f} | {this / other[0]:.2f}" if other else "|"
         print(f"| {workload} | {this:.3f} | {compared} |", flush=True)
 

@@ -16,6 +16,8 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 
+from figures import record
+
 MIB = 1 << 20
 BLOCK = os.urandom(MIB)
 SERVERS, CLIENT = f"full-link-{os.getpid()}-servers", f"full-link-{os.getpid()}-client"
@@ -118,6 +120,7 @@ def measure(work: Callable[[str, int], None], paths: list[str], mib_each: int, s
             delays_ms.append(sync_small())
         seconds = max(job.result() for job in jobs) - begin
     mib = mib_each * len(paths)
+    record(f"{mbit}/{work.__name__}", speed=mib / seconds, ms=delays_ms)
     return (f"{mib / seconds:7.2f} MiB/s ({mib * MIB * 8 / seconds / mbit / 1e4:3.0f} % of the link), "
             f"{(bytes_sent(sender) - before) / mib / MIB:.2f} bytes per byte, "
             f"synced 4 KiB: median {statistics.median(delays_ms):.0f} ms, longest {max(delays_ms):.0f} ms")

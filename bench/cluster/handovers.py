@@ -32,6 +32,8 @@ import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
+from figures import record
+
 
 @dataclass(frozen=True)
 class Run:
@@ -238,6 +240,7 @@ def main() -> None:
         for _ in range(arguments.reps):
             for name, mounts in systems.items():
                 results[name].append(measure(workload, mounts, arguments))
+        record(workload, **results)
         print(f"| {workload} | {WORKLOADS[workload][1]} | {' | '.join(map(cell, results.values()))} |", flush=True)
 
 

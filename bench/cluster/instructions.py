@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Count what `cairn top` and `cairn trace` cost a mount.
 
-  instructions.py OTHER_CAIRN [--calls 20000]
+  instructions.py [--calls 20000]
 
 Runs a mount under Callgrind, and counts its instructions for each call, from reading the request to the answer. The
-watcher's own requests are included. OTHER_CAIRN is a build without these commands. The kernel's instructions are not
+watcher's own requests are included. Shares are relative to an unwatched mount. The kernel's instructions are not
 counted, and the workloads are the cheapest calls that reach the mount, so real shares are smaller. Needs root and
 Debian's valgrind.
 """
@@ -19,12 +19,14 @@ import sys
 import time
 from typing import Callable, Iterator
 
+from figures import record
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tests", "system"))
 
 from local_cluster import CAIRN, Cluster, run, wait_for  # noqa: E402
 
 PAGE = os.urandom(4096)
-WATCHERS: dict[str, list[str]] = {"unwatched": [], "top": ["top"], "trace --slow": ["trace", "--slow", "1s"], "trace": ["trace"]}
+WATCHERS: dict[str, list[str]] = {"top": ["top"], "trace --slow": ["trace", "--slow", "1s"], "trace": ["trace"]}
 ON_A_TERMINAL = [sys.executable, "-c", "import pty, sys; pty.spawn(sys.argv[1:])"]
 
 
@@ -70,14 +72,14 @@ def instructions(folder: str, prefix: str, work: Callable[[], None]) -> int:
         return sum(int(total) for total in re.findall(r"^totals: (\d+)", f.read(), re.MULTILINE))
 
 
-def measure(cluster: Cluster, program: str, name: str, watcher: list[str], calls: int) -> dict[str, float]:
+def measure(cluster: Cluster, name: str, watcher: list[str], calls: int) -> dict[str, float]:
     """Instructions per call, by workload."""
     path = os.path.join(cluster.folder, name)
     os.mkdir(path)
     cluster.mounts.append(path)
     prefix = f"{path}-callgrind"
     stripped = f"{path}-cairn"  # Valgrind cannot read Clang's debug information
-    run(["objcopy", "--strip-debug", program, stripped])
+    run(["objcopy", "--strip-debug", CAIRN, stripped])
     with contextlib.ExitStack() as stack:
         stack.enter_context(started(["valgrind", "--tool=callgrind", f"--callgrind-out-file={prefix}", "--dump-before=fuse_reply_lseek",
                                      "--toggle-collect=cairn::FuseServer::serve()", stripped, "mount", "-f",
@@ -97,18 +99,18 @@ def measure(cluster: Cluster, program: str, name: str, watcher: list[str], calls
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("other")
     parser.add_argument("--calls", type=int, default=20_000)
     arguments = parser.parse_args()
     os.environ["TERM"] = "xterm"
     cluster = Cluster()
     try:
         cluster.up()
-        base = measure(cluster, arguments.other, "other", [], arguments.calls)
+        base = measure(cluster, "unwatched", [], arguments.calls)
         print(f"{'':<14}" + "".join(f"{workload:>18}" for workload in WORKLOADS))
-        print(f"{'other build':<14}" + "".join(f"{count:>18.0f}" for count in base.values()))
+        print(f"{'unwatched':<14}" + "".join(f"{count:>18.0f}" for count in base.values()))
         for number, (name, watcher) in enumerate(WATCHERS.items()):
-            counts = measure(cluster, CAIRN, f"this{number}", watcher, arguments.calls)
+            counts = measure(cluster, f"watched{number}", watcher, arguments.calls)
+            record(name, **{one: round(100 * (counts[one] / base[one] - 1)) for one in WORKLOADS})
             print(f"{name:<14}" + "".join(f"{counts[one]:>10.0f} {counts[one] / base[one] - 1:>+7.1%}" for one in WORKLOADS), flush=True)
     finally:
         cluster.clean()

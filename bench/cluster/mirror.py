@@ -22,6 +22,7 @@ import sys
 import time
 from collections.abc import Iterator
 
+from figures import record
 from trees import BLOCK, PROGRAMS, SEED_FILES, Cluster, Probe, create_files, running, seconds_of
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -32,12 +33,14 @@ from database_work import PgBench  # noqa: E402
 
 KIB, MIB = 1 << 10, 1 << 20
 CHUNK = 64 * MIB
-DATABASE_SECONDS = 35
-RSYNC_IMAGE_SECONDS = 20
+DATABASE_SECONDS = 22
+RSYNC_IMAGE_SECONDS = 5
 
 
 def row(what: str, cairn: str, rsync: str = "") -> None:
-    print(f"| {what} | {cairn} | {rsync} |", flush=True)
+    line = f"| {what} | {cairn} | {rsync} |"
+    print(line, flush=True)
+    record("table", rows=[line])
 
 
 def write_random(path: str, mib: int) -> None:
@@ -130,9 +133,10 @@ def measure_tree_of(pair: Pair, count: int, with_rsync: bool) -> None:
         by_rsync[0] = f"{pair.rsync()[0]:.1f} s"
         pathlib.Path(f"{pair.source}/0/0/file5").write_bytes(BLOCK)
         by_rsync[1] = f"{pair.rsync()[0]:.1f} s"
-    row(f"the first copy of {count:,} empty files", f"{seconds:.1f} s, {memory} MiB of memory", by_rsync[0])
     row(f"one change among {count:,} files", f"{statistics.median(rounds):.2f} s", by_rsync[1])
-    row("the same: `snapshot diff`", f"{diff_ms / 1000:.2f} s")
+    if count >= SEED_FILES:
+        row("the same: `snapshot diff`", f"{diff_ms / 1000:.2f} s")
+        row(f"the first copy of these {count:,} empty files", f"{seconds:.1f} s, {memory} MiB of memory", by_rsync[0])
 
 
 def measure_tree(a: Cluster, b: Cluster, arguments: argparse.Namespace) -> None:
@@ -163,16 +167,16 @@ def measure_image(a: Cluster, b: Cluster, _: argparse.Namespace) -> None:
 def measure_copy(a: Cluster, b: Cluster, _: argparse.Namespace) -> None:
     large, small = Pair(a, b, "large"), Pair(a, b, "small")
     for number in range(4):
-        write_random(f"{large.source}/{number}", 128)
-    create_files(a, f"{small.source}/old", 5000)
-    for what, pair in (("4 files of 128 MiB", large), ("5,000 files of 4 KiB", small)):
+        write_random(f"{large.source}/{number}", 64)
+    create_files(a, f"{small.source}/old", 2000)
+    for what, pair in (("4 files of 64 MiB", large), ("2,000 files of 4 KiB", small)):
         pulled, synced = pair.pull()[0], pair.rsync()[0]
         pair.copy += "-by-cp"
         copied = pair.copy_with("cp", "-a")[0]
         pair.copy = pair.copy.removesuffix("-by-cp")
         row(f"the first copy of {what}: speed, if `cp -a` has 1", f"{copied / pulled:.2f}", f"{copied / synced:.2f}")
     os.rename(f"{small.source}/old", f"{small.source}/new")
-    row("a renamed directory with those 5,000 files", f"{small.pull()[1]} bytes", f"{small.rsync()[1] / MIB:.0f} MiB")
+    row("a renamed directory with those 2,000 files", f"{small.pull()[1]} bytes", f"{small.rsync()[1] / MIB:.0f} MiB")
 
 
 def sqlite_rate(path: str, seconds: float) -> float:
@@ -185,16 +189,16 @@ def sqlite_rate(path: str, seconds: float) -> float:
 
 def measure_databases(a: Cluster, b: Cluster, arguments: argparse.Namespace) -> None:
     pair = Pair(a, b, "sqlite")
-    before = sqlite_rate(f"{pair.source}/db", 10)
+    before = sqlite_rate(f"{pair.source}/db", 3)
     with pair.pulling():
-        beside = sqlite_rate(f"{pair.source}/db", 20)
-    row("SQLite at the source: its rate, if it has 1 without a mirror", f"{2 * beside / (before + sqlite_rate(f'{pair.source}/db', 10)):.2f}")
+        beside = sqlite_rate(f"{pair.source}/db", 10)
+    row("SQLite at the source: its rate, if it has 1 without a mirror", f"{2 * beside / (before + sqlite_rate(f'{pair.source}/db', 3)):.2f}")
     pair = Pair(a, b, "postgresql")
     os.mkdir(f"{arguments.dir}/local")
     server = PostgreSql(f"{pair.source}/data", f"{arguments.dir}/local")
     try:
         server.start()
-        bench = PgBench(server)
+        bench = PgBench(server, scale=2)
         pair.pull()
         lags = []
         with pair.pulling():

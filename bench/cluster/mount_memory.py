@@ -22,6 +22,8 @@ import shutil
 import socket
 import time
 
+import figures
+
 METRICS = {"kernel": "cairn_fuse_inodes_known", "inodes": "cairn_client_inodes", "names": "cairn_client_names",
            "attributes": "cairn_client_attributes", "leases": "cairn_client_leases"}
 
@@ -119,6 +121,7 @@ def main():
             say("load", arguments.files)
     grown = resident(record["pid"]) - first
     print(f"{grown / 2**20:.1f} MiB more than at the beginning: {grown / arguments.files:.0f} bytes for each file")
+    figures.record("grown", mib=grown / 2**20, kib_per_file=grown / 1024 / arguments.files)
     if not arguments.keep:
         shutil.rmtree(root)
 

@@ -4,7 +4,8 @@
   pauses.py [--rounds N] [--files N]
 
 Starts a local cluster. A program calls statvfs on the mount in a loop, which always needs the mount's process. Its longest
-call during a restart is the pause. The restart "none" shows how long calls take anyway.
+call during a restart is the pause. The restart "none" shows how long calls take anyway. In the rows for writes, the
+program instead writes 1 MiB per call: paced to at most 50 MiB/s, or as fast as it can.
 Needs root, and a build with the tests' libfaulty_process.so (for the hang).
 """
 
@@ -17,10 +18,12 @@ import threading
 import time
 from typing import Callable
 
+from figures import record
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tests", "system"))
 
 from local_cluster import Cluster  # noqa: E402
-from restart_test import faulty_mount  # noqa: E402
+from support.restart_checks import faulty_mount  # noqa: E402
 
 
 def longest_call(call: Callable[[], object], during: Callable[[], object], rest: float) -> float:
@@ -35,9 +38,9 @@ def longest_call(call: Callable[[], object], during: Callable[[], object], rest:
     thread = threading.Thread(target=loop)
     thread.start()
     try:
-        time.sleep(0.5)
+        time.sleep(0.3)
         during()
-        time.sleep(0.5)
+        time.sleep(0.3)
     finally:
         over.set()
         thread.join()
@@ -53,16 +56,17 @@ def measure(cluster: Cluster, rounds: int, files: int) -> None:
         os.path.exists(f"{mount.path}/hang-once")
 
     def report(load: str, call: Callable[[], object], hangs: bool = False, rest: float = 0.001) -> None:
-        ways = {"none": lambda: time.sleep(2), "remount": mount.remount, "SIGKILL": mount.kill, "SIGSEGV": lambda: mount.kill(signal.SIGSEGV)}
+        ways = {"none": lambda: time.sleep(0.2), "remount": mount.remount, "SIGKILL": mount.kill, "SIGSEGV": lambda: mount.kill(signal.SIGSEGV)}
         for name, way in {**ways, **({"hang": hang} if hangs else {})}.items():
             pauses = []
             for _ in range(rounds):
                 pauses.append(longest_call(call, way, rest) * 1000)
-                time.sleep(1.5 if name == "SIGSEGV" else 0)  # crashes in quick succession count as failed starts
+                time.sleep(1.9 if name == "SIGSEGV" else 0)  # crashes in quick succession count as failed starts
+            record(load, **{name: pauses})
             print(f"{load:<32}{name:<9}{statistics.median(pauses):>10.0f}{max(pauses):>12.0f}", flush=True)
 
     print(f"{'load':<32}{'restart':<9}{'median ms':>10}{'longest ms':>12}")
-    report("none", lambda: os.statvfs(mount.path), hangs=True)
+    report("idle", lambda: os.statvfs(mount.path), hangs=True)
     data = os.urandom(1 << 20)
 
     def write() -> None:
@@ -71,13 +75,13 @@ def measure(cluster: Cluster, rounds: int, files: int) -> None:
             f.write(data)
 
     open(f"{mount.path}/large", "w").close()
-    report("writes of 1 MiB, 50 MiB/s", write, rest=0.02)
-    report("writes of 1 MiB, without pause", write)
+    report("paced writes", write, rest=0.02)
+    report("fast writes", write)
     for number in range(files):
         if number % 1000 == 0:
             os.mkdir(f"{mount.path}/{number // 1000}")
         os.mknod(f"{mount.path}/{number // 1000}/{number}")
-    report(f"{files:,} files in the cache", lambda: os.statvfs(mount.path))
+    report("many cached files", lambda: os.statvfs(mount.path))
     mount.check_nothing_lost()
 
 

@@ -20,11 +20,13 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
-PROGRAMS = str(pathlib.Path(__file__).resolve().parents[2] / "build/release/bin")
+from figures import record
+
+PROGRAMS = os.environ.get("CAIRN_BIN_DIR") or str(pathlib.Path(__file__).resolve().parents[2] / "build/release/bin")
 BLOCK = os.urandom(4096)
 FILES_PER_DIRECTORY = 100
 SEED_FILES = 10_000  # larger trees are clones of a tree of this size
-SMALL_FILES = 4000
+SMALL_FILES = 2000
 
 
 class Cluster:
@@ -82,7 +84,9 @@ def seconds_of(action: Callable[[], object]) -> float:
 
 
 def print_table(head: list[str], rows: list[list[str]]) -> None:
-    print(f"| {' | '.join(head)} |", "|---" * len(head) + "|", *(f"| {' | '.join(row)} |" for row in rows), "", sep="\n", flush=True)
+    lines = [f"| {' | '.join(row)} |" for row in rows]
+    print(f"| {' | '.join(head)} |", "|---" * len(head) + "|", *lines, "", sep="\n", flush=True)
+    record(head[0], rows=lines)
 
 
 def create_file(root: str, number: int, data: bytes) -> None:
@@ -167,6 +171,7 @@ def measure_files(arguments: argparse.Namespace) -> None:
     first = next(iter(medians.values()))
     print_table(["tree", "create, files/s", "`rm -rf`, files/s"],
                 [[label, *(f"{rate:,.0f} ({rate / base:.2f}x)" for rate, base in zip(found, first))] for label, found in medians.items()])
+    record("trash restore", per_second=SMALL_FILES / restored)
     print(f"`cairn trash restore`: {SMALL_FILES / restored:,.0f} files/s\n", flush=True)
 
 
@@ -251,7 +256,7 @@ def measure_size(cluster: Cluster, count: int) -> list[str]:
     begin = time.monotonic()
     restored = cluster.milliseconds("snapshot", "restore", f"{tree}/.snapshots/0")
     if count > SEED_FILES:
-        measure_background(cluster, count, "a restored tree is filled", lambda: None)
+        measure_background(cluster, count, "a restored tree is filled", cluster.wait_until_filled, seconds=0)
     cluster.wait_until_filled()
     filled = time.monotonic() - begin
     if count > SEED_FILES:
@@ -267,11 +272,12 @@ def measure_size(cluster: Cluster, count: int) -> list[str]:
     return [f"{count:,}", *(f"{ms:.0f} ms" for ms in (created, deleted, cloned, restored)), f"{filled:.1f} s"]
 
 
-def measure_background(cluster: Cluster, count: int, label: str, start: Callable[[], None]) -> None:
+def measure_background(cluster: Cluster, count: int, label: str, start: Callable[[], None], seconds: float = 3) -> None:
     with creating(f"{cluster.other}/{label} {count}") as probe:
         start()
-        time.sleep(4)
+        time.sleep(seconds)
     cluster.cairn("sync", cluster.other)
+    record(label, per_second=probe.figures()[0], longest_ms=probe.longest_ms())
     print("meanwhile {}: another mount creates {} files/s, the slowest in {}\n".format(label, *probe.figures()), flush=True)
 
 

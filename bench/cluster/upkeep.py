@@ -27,6 +27,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 
+from figures import record
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 CAIRN = os.environ.get("CAIRN", os.path.join(HERE, "../../build/release/bin/cairn"))
 PEERS = os.environ.get("PEERS", "/tmp/peers")
@@ -165,29 +167,30 @@ def make_files(mount: str) -> None:
     os.sync()
 
 
-def stall(name: str, mount: str, fault: Callable[[], AbstractContextManager[None]], back: Callable[[], None]) -> None:
+def stall(name: str, mount: str, fault: Callable[[], AbstractContextManager[None]], back: Callable[[], None], seconds: float) -> None:
     for what, step in ("read", read_anew(mount)), ("synced write", write_synced(mount)):
-        times(step, 2)
-        with fault():
-            took = times(step, 20)
-        print(f"  {name:12} {what:13} {max(took):6.2f} s  {sum(t for t in took if t > 0.1):6.2f} s", flush=True)
-        time.sleep(5)
         back()
+        times(step, 1)
+        with fault():
+            took = times(step, seconds)
+        print(f"  {name:12} {what:13} {max(took):6.2f} s  {sum(t for t in took if t > 0.1):6.2f} s", flush=True)
+        record(f"{name}/{what}", longest=max(took), waited=sum(t for t in took if t > 0.1))
+        time.sleep(2)
 
 
-def stalls(peer: str, directory: str) -> None:
+def stalls(peer: str, directory: str, seconds: float) -> None:
     cluster: Cluster | MooseFs = MooseFs() if peer == "moosefs" else Cluster(directory, 3)
     try:
         make_files(cluster.mount)
-        print(f"{peer}: the longest of 20 s, and all that took over 0.1 s together")
-        stall("killed", cluster.mount, lambda: killed(cluster.pid(1)), cluster.back)
-        stall("stopped", cluster.mount, lambda: stopped(cluster.pid(1)), cluster.back)
-        stall("a hundredth", cluster.mount, lambda: slowly(cluster.pid(1)), cluster.back)
+        print(f"{peer}: the longest of {seconds} s, and all that took over 0.1 s together")
+        stall("killed", cluster.mount, lambda: killed(cluster.pid(1)), cluster.back, seconds)
+        stall("stopped", cluster.mount, lambda: stopped(cluster.pid(1)), cluster.back, seconds)
+        stall("a hundredth", cluster.mount, lambda: slowly(cluster.pid(1)), cluster.back, seconds)
     finally:
         cluster.end()
 
 
-def cut_off_cairn() -> None:
+def cut_off_cairn(seconds: float) -> None:
     sys.path.insert(0, TESTS)
     from cut_off import Cuttable, in_own_network  # a cluster whose network can be interrupted
     from local_cluster import Cluster as TestCluster
@@ -210,13 +213,13 @@ def cut_off_cairn() -> None:
         with Cuttable(cluster) as network:
             mount = cluster.mount()
             make_files(mount)
-            stall("cut off", mount, cut, back)
+            stall("cut off", mount, cut, back, seconds)
             cluster.umount(mount)
     finally:
         cluster.clean()
 
 
-def cut_off_moosefs() -> None:
+def cut_off_moosefs(seconds: float) -> None:
     os.environ["APART"] = "1"
     cluster = MooseFs()
 
@@ -229,7 +232,7 @@ def cut_off_moosefs() -> None:
 
     try:
         make_files(cluster.mount)
-        stall("cut off", cluster.mount, cut, cluster.back)
+        stall("cut off", cluster.mount, cut, cluster.back, seconds)
     finally:
         cluster.end()
 
@@ -250,6 +253,7 @@ def fill(mount: str, gib: int) -> None:
 def tell_writes(**found: list[float]) -> None:
     for name, took in found.items():
         p99 = statistics.quantiles(took, n=100)[98]
+        record(name, p99_ms=p99 * 1e3)
         name = name.replace("_", " ")
         print(f"  a synced write of 16 KiB, {name}: median {statistics.median(took) * 1e3:.1f} ms, 99 % below {p99 * 1e3:.1f} ms")
 
@@ -269,7 +273,7 @@ def balance(gib: int) -> None:
         cluster.kill("chunkserver-5")
         time.sleep(4)
         fill(mount, gib)
-        alone = times(write_synced(mount), 10)
+        alone = times(write_synced(mount), 4)
         cluster.start("chunkserver-5")
         begin = last = time.monotonic()
         beside: list[float] = []
@@ -279,6 +283,7 @@ def balance(gib: int) -> None:
                 last = time.monotonic()
         used = {s["address"].rpartition("/")[2]: s["total_bytes"] - s["free_bytes"] for s in cluster.status()["servers"]}
         print(f"{used['chunkserver-5.sock'] / 2**30:.1f} GiB came to the new server in {last - begin:.1f} s")
+        record("moved", gib=used["chunkserver-5.sock"] / 2**30, seconds=last - begin)
         tell_writes(alone=alone, beside_it=beside)
         cluster.umount(mount)
     finally:
@@ -289,7 +294,7 @@ def repair(gib: int, directory: str) -> None:
     cluster = Cluster(directory, 5)
     try:
         fill(cluster.mount, gib)
-        alone = times(write_synced(cluster.mount), 10)
+        alone = times(write_synced(cluster.mount), 4)
         lost = f"{cluster.directory}/chunks-1"
         size = int(run("du", "-sB1", lost).split()[0])
         begin = time.monotonic()
@@ -311,6 +316,7 @@ def repair(gib: int, directory: str) -> None:
                 break
         took = time.monotonic() - begin
         print(f"{size / 2**30:.1f} GiB were on the lost server: repaired in {took:.1f} s, a plain copy of them takes {copy:.1f} s")
+        record("moved", gib=size / 2**30, seconds=took, plain_copy_seconds=copy)
         tell_writes(alone=alone, beside_repair=beside)
     finally:
         cluster.end()
@@ -353,10 +359,11 @@ def main() -> None:
     parser.add_argument("what", choices=["stalls", "cut-off", "repair", "balance"])
     parser.add_argument("--peer", choices=["cairn", "moosefs"], default="cairn")
     parser.add_argument("--gib", type=int, default=4)
+    parser.add_argument("--seconds", type=float, default=20, help="duration of each fault in stalls and cut-off")
     parser.add_argument("--dir", default=f"/tmp/upkeep-{os.getpid()}")
     arguments = parser.parse_args()
     if arguments.what == "cut-off":
-        cut_off_moosefs() if arguments.peer == "moosefs" else cut_off_cairn()
+        (cut_off_moosefs if arguments.peer == "moosefs" else cut_off_cairn)(arguments.seconds)
         return
     if arguments.what == "balance":
         balance(arguments.gib)
@@ -364,7 +371,7 @@ def main() -> None:
     os.makedirs(arguments.dir)
     try:
         if arguments.what == "stalls":
-            stalls(arguments.peer, arguments.dir)
+            stalls(arguments.peer, arguments.dir, arguments.seconds)
         elif arguments.peer == "moosefs":
             repair_moosefs(arguments.gib, arguments.dir)
         else:

@@ -20,6 +20,8 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from figures import record
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/system"))
 os.environ.setdefault("CAIRN_BIN_DIR", str(ROOT / "build/release/bin"))
@@ -105,6 +107,7 @@ def compare_batches(controller: Any, node: Any, count: int, reps: int) -> str:
     serial, parallel = (statistics.median_low(batches) for batches in zip(*rounds))
     table = f"| {count} new volumes | time | ratio | the writer's syncs per second | its longest sync |\n|---|---|---|---|---|"
     for name, batch in (("one after the other", serial), ("in parallel", parallel)):
+        record(name, **batch._asdict())
         table += (f"\n| {name} | {batch.seconds:.2f} s | {batch.seconds / serial.seconds:.2f} | "
                   f"{batch.syncs_per_second:,.0f} | {1000 * batch.longest_sync_seconds:,.0f} ms |")
     return table
@@ -130,6 +133,7 @@ def main() -> None:
     for step in columns[0]:
         print(f"| {step} | " + " | ".join(f"{1000 * statistics.median(seconds[step]):,.0f} ms" for seconds in columns) + " |")
     print("\n" + batches)
+    record("removal", files_per_second=arguments.files[-1] / statistics.median(columns[-1]["until its files are removed"]))
 
 
 if __name__ == "__main__":

@@ -121,8 +121,8 @@ def idle_and_snapshots(cluster: Cluster, count: int) -> None:
     with cluster.played(count) as loads:
         time.sleep(3)
         cpu = cpu_seconds(leader)
-        time.sleep(20)
-        say("idle", mounts=count, leader_percent=(cpu_seconds(leader) - cpu) * 5,
+        time.sleep(10)
+        say("idle", mounts=count, leader_percent=(cpu_seconds(leader) - cpu) * 10,
             kb_per_mount=(memory_mb(leader) - before_mb) * 1000 / count, same_leader=leader == cluster.leader())
         writers = [Writer(path / "data" / path.name) for path in mounts]
         try:

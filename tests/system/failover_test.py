@@ -101,6 +101,7 @@ def work_survives(cluster, rounds):
     report("first change", first)
     report("a change of each mount", changes)
     report("reads", reads)
+    return changes  # for bench/cluster/failover.py
 
 
 def the_leader_is_killed_and_stopped(cluster):
