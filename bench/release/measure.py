@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""Measure the short sections of bench/results.md, and rewrite them and the headline of README.md.
+
+Needs root, an idle machine, and the programs that bench/README.md lists. build/results/ keeps the figures and the log of
+each section. If a section fails, the others still run, the page shows no figures for it, and the exit status is 1."""
+
+import argparse
+import json
+import os
+import platform
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import Any, TextIO
+
+import page
+
+ROOT = Path(__file__).resolve().parents[2]
+RESULTS = ROOT / "build/results"
+# SIGINT lets a benchmark stop its servers.
+TIME_LIMIT = ["timeout", "--signal=INT", "--kill-after=2m", "20m"]
+
+
+def machine() -> str:
+    model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    return f"{os.cpu_count()} cores ({model[1] if model else platform.machine()}) with Linux {platform.release().split('-')[0]}"
+
+
+def run(name: str, command: str, build: Path, log: TextIO) -> dict[str, list[Any]]:
+    print(f"$ {command}", file=log, flush=True)
+    with tempfile.TemporaryDirectory(prefix="bench-", ignore_cleanup_errors=True) as scratch:
+        os.chmod(scratch, 0o755)  # MooseFS and the databases run as other users
+        # The page describes the settings, so the caller's other variables must not reach the benchmarks.
+        environment = {key: os.environ[key] for key in ("PATH", "HOME", "TMPDIR") if key in os.environ}
+        environment |= {"BUILD": str(build), "CAIRN": f"{build}/bin/cairn", "CAIRN_BIN": f"{build}/bin", "CAIRN_BIN_DIR": f"{build}/bin",
+                        "PEERS": scratch, "FIGURES": f"{scratch}/figures", "BENCH_GROUP": ""}
+        with subprocess.Popen([*TIME_LIMIT, "bash", "-ec", command], cwd=ROOT / "bench", env=environment, stdin=subprocess.DEVNULL,
+                              stdout=log, stderr=log) as process:
+            try:
+                process.wait()
+            finally:
+                process.send_signal(signal.SIGINT)  # Ctrl-C does not reach the process group of `timeout`
+                process.wait()
+        if process.returncode:
+            raise ValueError(f"the command '{name}' exited with status {process.returncode}")
+        return page.parse_figures(name, Path(environment["FIGURES"]).read_text())
+
+
+def measure(sections: list[str], build: Path, directory: Path) -> None:
+    version = subprocess.check_output([build / "bin/cairn", "--version"], text=True).split()[1]
+    directory.mkdir(parents=True, exist_ok=True)
+    for section in sections:
+        (directory / f"{section}.json").unlink(missing_ok=True)
+    for section in sections:
+        commands, figures, begin = page.SECTIONS[section]["run"], {}, time.monotonic()
+        with (directory / f"{section}.log").open("w") as log:
+            try:
+                for name, command in commands.items():
+                    figures.update(run(name, command, build, log))
+            except (OSError, ValueError) as error:
+                print(f"{section}: {error}; see {log.name}", file=sys.stderr)
+                continue
+        result = {"version": version, "machine": machine(), "commands": commands, "figures": figures}
+        (directory / f"{section}.json").write_text(json.dumps(result, indent=1) + "\n")
+        print(f"{section}: {time.monotonic() - begin:.0f} s", flush=True)
+
+
+def load(directory: Path) -> dict[str, page.Result]:
+    """The newest result comes last."""
+    if paths := sorted(directory.glob("*.json"), key=os.path.getmtime):
+        return {path.stem: json.loads(path.read_text()) for path in paths}
+    raise ValueError(f"{directory} has no results: measure at least one section")
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", type=Path, metavar="DIR", default=ROOT / "build/release", help="default: build/release")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--only", nargs="+", action="extend", choices=page.SECTIONS, metavar="SECTION",
+                        help="measure only these, and use the kept figures of the others: %(choices)s")
+    choice.add_argument("--render", action="store_true", help="measure nothing, and use the kept figures")
+    arguments = parser.parse_args()
+    if not arguments.render and os.geteuid() != 0:
+        parser.error("run this as root: the benchmarks mount filesystems and drop caches")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        if not arguments.render:
+            measure(arguments.only or list(page.SECTIONS), arguments.build.resolve(), RESULTS)
+        problems = page.rewrite(ROOT, load(RESULTS))
+    except (OSError, ValueError, KeyboardInterrupt) as error:
+        sys.exit(f"the pages are unchanged: {str(error) or 'interrupted'}")
+    print(f"Rewrote {' and '.join(page.PAGES)}.")
+    for name, reason in problems.items():
+        print(f"{name} has no figures: {reason}", file=sys.stderr)
+    if problems:
+        sys.exit(f"repeat with --only {' '.join(problems)}")
+
+
+if __name__ == "__main__":
+    main()

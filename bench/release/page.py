@@ -1,0 +1,93 @@
+"""Fills the texts of sections.toml with measured figures, and puts them into bench/results.md and README.md.
+
+In a page, a generated part lies between `<!-- measured: NAME -->` and `<!-- end -->`."""
+
+import json
+import re
+import statistics
+import tomllib
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+# What measure.py keeps of a section: "version", "machine", "commands", and the "figures" by their path.
+Result = dict[str, Any]
+
+SECTIONS = tomllib.loads(Path(__file__).with_name("sections.toml").read_text())
+PAGES = ("bench/results.md", "README.md")
+PART = re.compile(r"<!-- measured: (\S+) -->(?:(?!<!--).)*<!-- end -->", re.DOTALL)
+PLACEHOLDER = re.compile(r"\{(max )?([^{}]+)\}")
+MISSING = "Not measured for this version."
+
+
+def flatten(path: str, value: Any) -> Iterator[tuple[str, Any]]:
+    if isinstance(value, dict):
+        if "step" in value:
+            path += "/" + value.pop("step")
+        for key, inner in value.items():
+            yield from flatten(f"{path}/{key}", inner)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from flatten(path, inner)
+    else:
+        yield path, value
+
+
+def parse_figures(command: str, text: str) -> dict[str, list[Any]]:
+    """`text` has one or more JSON documents. Lists and repeated steps give a path several values."""
+    figures: dict[str, list[Any]] = {}
+    while text := text.lstrip():
+        document, end = json.JSONDecoder().raw_decode(text)
+        text = text[end:]
+        for path, value in flatten(command, document):
+            figures.setdefault(path, []).append(value)
+    return figures
+
+
+def fill(text: str, figures: dict[str, list[Any]]) -> str:
+    def figure(placeholder: re.Match[str]) -> str:
+        values = figures.get(placeholder[2])
+        if not values or None in values:
+            raise ValueError(f"the figure '{placeholder[2]}' is missing")
+        if isinstance(values[0], str):
+            return "\n".join(values)
+        value = max(values) if placeholder[1] else statistics.median(values)
+        return f"{float(f'{value:.{2 if value < 1 else 3}g}'):,.10g}"
+
+    return PLACEHOLDER.sub(figure, text).strip()
+
+
+def release(result: Result) -> str:
+    return result["version"].partition("+")[0]
+
+
+def parts_of(name: str, result: Result | None, newest: Result) -> dict[str, str]:
+    if not result:
+        raise ValueError("it failed, or has not run")
+    if (release(result), result["machine"]) != (release(newest), newest["machine"]):
+        raise ValueError(f"its figures are from {release(result)} on {result['machine']}")
+    if result["commands"] != SECTIONS[name]["run"]:
+        raise ValueError("its commands have changed since it ran")
+    return {part: fill(text, result["figures"]) for part, text in SECTIONS[name]["text"].items()}
+
+
+def rewrite(root: Path, results: dict[str, Result]) -> dict[str, str]:
+    """Rewrites all parts, for the release and machine of the last result. Returns the sections without figures, with the reasons.
+
+    Raises ValueError and changes nothing if the pages' markers do not match the sections."""
+    newest = list(results.values())[-1]
+    parts, problems = {}, {}
+    for name, section in SECTIONS.items():
+        try:
+            parts.update(parts_of(name, results.get(name), newest))
+        except ValueError as error:
+            parts.update(dict.fromkeys(section["text"], MISSING))
+            problems[name] = str(error)
+    builds = sorted({results[name]["version"].partition("+")[2] for name in SECTIONS if name not in problems} - {""})
+    parts["version"] = f"**Cairn {release(newest)}** on {newest['machine']}." + (f"\nBuilt from {' and '.join(builds)}." if builds else "")
+    texts = {page: (root / page).read_text() for page in PAGES}
+    if unmatched := parts.keys() ^ {name for text in texts.values() for name in PART.findall(text)}:
+        raise ValueError(f"{', '.join(sorted(unmatched))}: a part needs a text in sections.toml, and both markers in a page")
+    for page, text in texts.items():
+        (root / page).write_text(PART.sub(lambda part: f"<!-- measured: {part[1]} -->\n\n{parts[part[1]]}\n\n<!-- end -->", text))
+    return problems
