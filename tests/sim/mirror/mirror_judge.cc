@@ -33,6 +33,12 @@ void MirrorJudge::check_round(BusySite& mirror, BusySite& source, const std::str
                               const std::vector<KeepRule>& keep) {
   record_.tell(mirror.name() + " has received " + snapshot);
   const SiteInfo info = mirror.read_info();
+  // A failback may have taken the mirror from the `pull` that waits for this check, and received a newer state.
+  const bool is_overtaken = info.base() != nullptr && info.base()->name > snapshot;
+  if (is_overtaken && keep.front().for_ms <= 1000 && !info.with_name(snapshot)) {
+    record_.count("a round expired before its check");
+    return;
+  }
   const MirrorState state = record_.must("the received snapshot", info.with_name(snapshot));
   const MirrorCheck check = info.mirror.value_or(MirrorRecord()).check;
   TreePicture found = mirror.read_tree(state.top);
