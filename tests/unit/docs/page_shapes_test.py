@@ -6,6 +6,21 @@ import unittest
 from pathlib import Path
 
 SOURCE = Path(os.environ.get("CAIRN_SOURCE_DIR") or Path(__file__).parents[3]).resolve()
+FIRST_PART_WORDS = 600
+REFERENCE = {"commands", "concepts", "consistency", "limits", "logs", "metrics", "settings", "systems", "troubleshooting", "warnings"}
+
+
+class TaskPages(unittest.TestCase):
+    pages = {path.name: path.read_text() for path in SOURCE.glob("docs/*.md") if path.stem not in REFERENCE}
+
+    def test_the_first_part_is_short(self):
+        for name, text in self.pages.items():
+            first_part = re.match(r".*?^## What can hurt\n.*?(?=^##+ )|.*", text, re.S | re.M)[0]
+            self.assertLessEqual(len(first_part.split()), FIRST_PART_WORDS, f"{name}, up to the end of 'What can hurt'")
+
+    def test_rare_cases_come_last(self):
+        for name, text in self.pages.items():
+            self.assertNotIn("Rare cases", re.findall(r"^##+ (.*)", text, re.M)[:-1], name)
 
 
 class Maps(unittest.TestCase):
