@@ -83,7 +83,7 @@ mount \\-t cairn cairn#host1:9400,host2:9400,host3:9400 /mnt/cairn
 A line in /etc/fstab:
 .PP
 .nf
-cairn#host1:9400,host2:9400,host3:9400 /mnt/cairn cairn _netdev,nofail,mount_timeout=2min,mount_anyway,\
+cairn#host1:9400,host2:9400,host3:9400 /mnt/cairn cairn _netdev,nofail,mount_timeout=120,mount_anyway,\
 x-systemd.mount-timeout=4min,x-systemd.after=cairn-servers.target,x-systemd.before=remote-fs.target 0 0
 .fi
 .SH FILES

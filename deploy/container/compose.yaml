@@ -33,7 +33,7 @@ services:
   mount:
     <<: *cairn
     depends_on: [master, chunkserver-1, chunkserver-2, chunkserver-3]
-    command: cairn mount -f -o mount_timeout=60s master:9400 /mnt/cairn
+    command: cairn mount -f -o mount_timeout=60 master:9400 /mnt/cairn
     privileged: true
     devices: ["/dev/fuse"]
     volumes: ["${CAIRN_MOUNT:-/mnt/cairn}:/mnt/cairn:rshared"]

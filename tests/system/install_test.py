@@ -95,10 +95,10 @@ def services_wait_for_the_manuals_line_in_fstab(cluster):
         unit = f.read()
     assert "remote-fs.target" in " ".join(re.findall(r"(?m)^Before=(.*)", unit)).split(), f"services do not wait:\n{unit}"
 
-    mount_timeout, unit_timeout = re.search(r"\bmount_timeout=(\d+)min", unit), re.search(r"(?m)^TimeoutSec=(.*)", unit)
+    mount_timeout, unit_timeout = re.search(r"\bmount_timeout=(\d+)", unit), re.search(r"(?m)^TimeoutSec=(.*)", unit)
     assert mount_timeout and unit_timeout, f"the default timeouts are too short for a boot of the masters:\n{unit}"
     unit_timeout_us = int(re.search(r"s: (\d+)", run(["systemd-analyze", "timespan", unit_timeout[1]]).stdout)[1])
-    assert 120 == 60 * int(mount_timeout[1]) < unit_timeout_us / 1e6, f"the mount must wait for two minutes, and systemd for longer:\n{unit}"
+    assert 120 == int(mount_timeout[1]) < unit_timeout_us / 1e6, f"the mount must wait for two minutes, and systemd for longer:\n{unit}"
     assert "mount_anyway" in unit and re.search(r"(?m)^After=.*cairn-servers.target", unit), unit
 
 
@@ -107,7 +107,7 @@ def the_mount_unit_lets_the_boot_continue_and_stops_before_all_servers(cluster):
         with open(f"{os.environ['CAIRN_SOURCE_DIR']}/deploy/systemd/cairn-{unit}.service") as f:
             return re.split("[ ,]", " ".join(re.findall(f"(?m)^{key}=(.*)", f.read())))
 
-    assert {"mount_timeout=2min", "mount_anyway"} <= set(values("mount@", "ExecStart"))
+    assert {"mount_timeout=120", "mount_anyway"} <= set(values("mount@", "ExecStart"))
     assert "cairn-servers.target" in values("mount@", "After")
     for server in ("master", "chunkserver", "chunkserver@"):
         assert "cairn-servers.target" in values(server, "Wants") and "cairn-servers.target" in values(server, "Before"), server
