@@ -101,7 +101,7 @@ Task<Result<void>> MetaLeases::check_end_known(InodeId inode, TimePoint deadline
     return machine.read(mode, [&](const RecordReader& records) -> Result<void> {
       if (!may_grow_from_dump(records, inode, floor)) return {};
       return Error(ErrorCode::kIo, "no chunkserver has the last chunk of inode " + to_string(inode) +
-                                       ": bring back its disk, or truncate or remove the file");
+                                       ": bring back its disk, or truncate the file to its present size");
     });
   };
   Result<void> known = ask(core_.machine(), ReadMode::kMemoryOnly);  // usually saves a round of the log

@@ -150,6 +150,13 @@ TEST_F(LostSinceDump, ChangesWaitForTheRecoveryOnceTheDiskIsBack) {
   EXPECT_EQ(write_lease().value().attributes.size, 2 * kMiB);
 }
 
+TEST_F(LostSinceDump, TruncatingToThePresentSizeGivesUpTheEnd) {
+  ASSERT_TRUE(client_->mutate(SetAttributesOp{.inode = file_.inode, .size = kMiB}));
+  EXPECT_TRUE(write_lease());
+  return_disk();
+  EXPECT_EQ(stat().attributes.size, kMiB);
+}
+
 TEST_F(LostSinceDump, TheFileCanBeOverwrittenAndItsOldDataStaysAway) {
   ASSERT_TRUE(empty());
   EXPECT_TRUE(write_lease());
