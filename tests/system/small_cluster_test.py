@@ -61,7 +61,7 @@ def the_cluster_is_created(c):
     c.wait_until("desk", "cairn status | grep 'survives: .*any 2 machines; 1 of 3 masters'")
     for name in NODES:
         c.hosts[name].run("test -e /disk1/cairn/IDENTITY; findmnt -t fuse.cairn /mnt/cairn")
-    c.hosts["node1"].run("cp -a /usr/sbin /mnt/cairn/; cairn sync")
+    c.hosts["node1"].run("cp -a /usr/share/doc/cairn /mnt/cairn/docs; cairn sync")
 
 
 def snapshots_are_scheduled(c):
@@ -69,7 +69,7 @@ def snapshots_are_scheduled(c):
     schedule = json.loads(c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --json"))["schedule"]
     assert schedule == {"every_ms": DAY_MS, "keep": [{"for_ms": 30 * DAY_MS, "every_ms": DAY_MS}]}, schedule
     c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --every 2s")  # instead of waiting for midnight
-    c.wait_until("node2", "ls /mnt/cairn/.snapshots/auto-*/sbin/sshd")
+    c.wait_until("node2", "ls /mnt/cairn/.snapshots/auto-*/docs/README.md")
     c.hosts["node2"].run("cairn snapshot schedule /mnt/cairn --every 1d")
 
 
@@ -127,7 +127,7 @@ def a_lost_machine_is_replaced(c):
     """The new machine has the same address and another name."""
     desk, node1 = c.hosts["desk"], c.hosts["node1"]
     c.hosts["node2"].stop(power_lost=True)
-    node1.run("diff -r --no-dereference /usr/sbin /mnt/cairn/sbin; seq 1000 >/mnt/cairn/written")
+    node1.run("diff -r /usr/share/doc/cairn /mnt/cairn/docs; seq 1000 >/mnt/cairn/written")
     servers = json.loads(desk.attempt("cairn status --json")[1])["servers"]
     old_server = next(server["server"] for server in servers if "10.0.0.2:" in server["address"])
     old_master = next(line.split()[0] for line in desk.attempt("cairn master status")[1].splitlines() if " 10.0.0.2:9400 " in line)
@@ -144,7 +144,7 @@ def a_lost_machine_is_replaced(c):
     desk.run("cairn cluster revoke node2")
     wait_for("the cluster to be healthy", lambda: desk.attempt("cairn status")[0] == 0)
     wait_for("three voters", lambda: desk.attempt("cairn master status --json")[1].count('"voter"') == 3)
-    c.hosts["node2"].run("seq 1000 | cmp - /mnt/cairn/written; diff -r --no-dereference /usr/sbin /mnt/cairn/sbin")
+    c.hosts["node2"].run("seq 1000 | cmp - /mnt/cairn/written; diff -r /usr/share/doc/cairn /mnt/cairn/docs")
 
 
 def main():
