@@ -215,6 +215,8 @@ Task<Puller::Outcome> Puller::exchange_settings(Site& site, Pipe& pipe, const Si
     outcome.result =
         Error(spared.code(), "the data has arrived, but the settings have not: " + reason_of(spared.error()));
   if (spared && options_.settings_spared) options_.settings_spared(*spared);
+  if (spared && !std::exchange(error_, {}).empty())
+    outcome.result = co_await site.apply({.change = MirrorChange::kReport, .report = report()});
   co_return outcome;
 }
 
@@ -277,6 +279,7 @@ Task<Puller::Answer> Puller::read_answer(Site& site, Pipe& pipe, const SiteInfo*
   if (answer.had_round) to_resend_.round_finished();
   failures_ = 0;
   read_bytes_ = reader.read_bytes();
+  if (options_.with_settings && answer.is_idle) co_return answer;  // an error stays until the settings have arrived
   if (!std::exchange(error_, {}).empty() && !answer.had_round)
     done = co_await site.apply({.change = MirrorChange::kReport, .report = report()});
   if (!done) answer.end = again_later(done.error());

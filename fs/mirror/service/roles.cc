@@ -272,6 +272,9 @@ Task<Result<Promotion>> promote(Site& site, bool force, Duration patience, std::
     promotion.warning =
         "it was never fully compared with its source, so a file that this site has lost may be unnoticed. Keep the "
         "other site's snapshots until its column VERIFIED shows a time";
+  if (!force && !mirror.report.error.empty())
+    promotion.warning +=
+        (promotion.warning.empty() ? "" : ". Also, ") + ("its last pull has failed: " + mirror.report.error);
   if (mirror.round && force) {
     const Result<std::string> reverted = co_await revert_taken(site, mirror.base);
     if (!reverted) {

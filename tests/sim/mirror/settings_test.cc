@@ -41,6 +41,12 @@ class MirrorSettings : public TwoSites {
   static void resync(SimSite& site) {
     must(as_receiver(site, [](Site& opened) { return outcome_of(begin_resync(opened, false)); }));
   }
+  static Task<Result<void>> promote_and_note(Site& site, std::string* warning) {
+    const Result<Promotion> done = co_await promote(site, false, 60s, [] {});
+    if (!done) co_return done.error();
+    *warning = done->warning;
+    co_return Result<void>();
+  }
   void switch_over(bool with_settings) {
     follow(b_, a_, with_settings);
     must(demote_site(a_));
@@ -236,6 +242,15 @@ TEST_F(MirrorSettings, RoundsContinueIfTheSettingsNeverArrive) {
     EXPECT_EQ(round_bytes_.size(), once ? 1U : 3U);
     EXPECT_THAT(once ? message_of(b_.wait_for(pull)) : last_failure_, testing::HasSubstr("the settings have not"));
   }
+  must(demote_site(a_));
+  std::string warning;
+  const SimSite::Outcome promoted =
+      b_.begin_command(Site::Role::kReceiver, [&warning](Site& site) { return promote_and_note(site, &warning); });
+  ASSERT_TRUE(run_until([&] {
+    hang_up_at_settings();
+    return promoted->has_value();
+  }));
+  EXPECT_THAT(warning, testing::HasSubstr("the settings have not"));
 }
 
 TEST_F(MirrorSettings, TheTrashRests) {
