@@ -113,7 +113,8 @@ std::string ChunkCheck::snapshot_advice(ChunkId id) const {
   const auto snapshot = objects_.tables.snapshots.find(chunk->snapshot_slot);
   if (snapshot == objects_.tables.snapshots.end() || snapshot->second.name.empty()) return {};
   return fmt::format(
-      ". No live file has this chunk, only the snapshot {} and perhaps others: deleting them ends this problem",
+      ". No live file has this chunk, only the snapshot {} and perhaps others. If no disk with it can return, delete "
+      "them when you no longer need their other files",
       snapshot->second.name);
 }
 
