@@ -66,7 +66,7 @@ def sources_of(path, found):
 def sent_by(path):
     """Requests that the commands in the file send."""
     files = set()
-    for first in [path, *(SOURCE / other for other in RUN_ELSEWHERE.get(path.name, []))]:
+    for first in [*path.parent.glob(f"{path.stem}[._]*"), *(SOURCE / other for other in RUN_ELSEWHERE.get(path.name, []))]:
         sources_of(first, files)
     text = "".join(file.read_text() for file in files)
     known = methods()

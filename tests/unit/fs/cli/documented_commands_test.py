@@ -19,7 +19,7 @@ def shown():
         for block in re.findall(r"^ *```sh\n(.*?)^ *```", text, re.M | re.S):
             for line in block.splitlines():
                 for program, rest in COMMAND.findall(line.split(" #")[0]):
-                    yield name, [program, *re.sub(r"[][]|'[^']*'", " ", rest).split()]
+                    yield name, [program, *re.sub(r"[][]|'[^']*'?", " ", rest).split()]
 
 
 class DocumentedCommands(unittest.TestCase):
