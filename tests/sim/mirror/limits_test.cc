@@ -144,7 +144,7 @@ TEST_F(MirrorLimits, NoStateLacksWhatADeadWriterHasSynced) {
 }
 
 TEST_F(MirrorLimits, AFileWhoseCopiesAreAllDamagedIsFetchedAgain) {
-  const std::string data = random_text(20'000, 1);
+  const std::string data = random_text(256 * kKiB, 1);  // a small chunk would not be in the log
   write(a_, "file", data);
   must(b_.wait_for(begin_pull(b_, a_, {.verified_bytes_per_second = 0, .once = true})));
   simulator_.run_for(15s);
