@@ -15,6 +15,18 @@ constexpr size_t kDisksInAnswer = 1000;
 // From this many servers on, the space is computed only once per kSpaceKept.
 constexpr uint64_t kServersToKeepSpace = 32;
 constexpr Duration kSpaceKept = std::chrono::seconds(1);
+
+// The records lose a removed server's copies in the background, after all earlier work. Until then the totals still
+// count these copies, and no warning about a server that is down makes up for that.
+void add_removed_servers(const Machine& machine, std::vector<Warning>& warnings) {
+  const Census census = machine.census();
+  for (const auto& [id, place] : census.places) {
+    if (machine.server(id)) continue;
+    warnings.push_back(make_warning(
+        WarningCode::kChunksUnderGoal,
+        "the masters are still counting the chunks that had a copy on the removed chunkserver " + to_string(id)));
+  }
+}
 }  // namespace
 
 Overview::Overview(const ChunkRoom& room, const DownCopies& down, const SurvivalWatch& survival, const Repair& repair,
@@ -199,6 +211,7 @@ std::vector<Warning> Overview::warnings() const {
     out.push_back(make_warning(WarningCode::kChunksUnderGoal, std::to_string(now.under_goal) +
                                                                   " chunks have fewer copies " +
                                                                   (coded ? "or parts " : "") + "than their goal"));
+  add_removed_servers(room_.core.machine(), out);
   std::ranges::move(survival_.judge().warnings, std::back_inserter(out));
   return out;
 }

@@ -43,6 +43,14 @@ bool has_ended(const ServerTable& servers, ServerId id) {
   const LiveServer* server = servers.find(id);
   return servers.gone(id) && (server == nullptr || !servers.sends_heartbeats(*server));
 }
+
+// The status warns until the background work for a removed server is done, usually at the next tick. A script that has
+// drained the server first expects no warning.
+Task<void> wait_until_forgotten(ChunkRoom& room, ServerId server) {
+  const TimePoint until = room.now() + std::chrono::milliseconds(1500);
+  while (room.now() < until && room.core.machine().census().places.contains(server))
+    (void)co_await room.work.wait_until(room.clock(), room.now() + std::chrono::milliseconds(50));
+}
 }  // namespace
 
 Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerRequest request) {
@@ -89,6 +97,7 @@ Task<Result<RemoveServerReply>> remove_server(ChunkRoom& room, RemoveServerReque
               found.chunks, found.lost);
   room.servers.forget(request.server);
   room.work.notify_all();
+  if (found.chunks == 0) co_await wait_until_forgotten(room, request.server);
   co_return found;
 }
 

@@ -1,4 +1,5 @@
 // A chunkserver is removed from the records only if no data is lost, or with `force`.
+#include <algorithm>
 #include <gtest/gtest.h>
 
 #include "tests/unit/master/chunks/sim_server.h"
@@ -13,6 +14,10 @@ class RemoveServerTest : public ::testing::Test {
  protected:
   Result<RemoveServerReply> remove(uint64_t id, bool force = false) {
     return servers_.client.ask(RemoveServerRequest{.server = ServerId{id}, .force = force});
+  }
+  bool warns_of(std::string_view words) {
+    const std::vector<std::string> warnings = servers_.client.ask(StatusRequest{}).value().warnings;
+    return std::ranges::any_of(warnings, [words](const std::string& one) { return one.contains(words); });
   }
   SimServers servers_{4};
 };
@@ -34,6 +39,17 @@ TEST_F(RemoveServerTest, WhatHasCopiesElsewhereIsNoHindrance) {
   EXPECT_EQ(servers_.record(file.chunk).redundancy().copies(), 3u) << "the missing copy must be made immediately";
 }
 
+TEST_F(RemoveServerTest, TheStatusWarnsWhileRecordsStillNameIt) {
+  const SimServers::File file = servers_.write("f");
+  servers_[file.servers[0]].kill();
+  servers_.run_for(20s);
+  ASSERT_TRUE(remove(file.servers[0]));
+  ASSERT_NE(servers_.record(file.chunk).replica_on(ServerId{file.servers[0]}), nullptr);
+  EXPECT_TRUE(warns_of("removed chunkserver"));
+  servers_.run_for(5s);
+  EXPECT_FALSE(warns_of("removed chunkserver"));
+}
+
 TEST_F(RemoveServerTest, ChunksThatAreOnlyGrantedAreNoReplicas) {
   const auto granted =
       servers_.client.mutate(GrantChunksOp{.goal = 1, .placements = std::vector<std::vector<ServerId>>(1)});
@@ -44,6 +60,7 @@ TEST_F(RemoveServerTest, ChunksThatAreOnlyGrantedAreNoReplicas) {
   const Result<RemoveServerReply> removed = remove(id);
   ASSERT_TRUE(removed) << removed.error().message();
   EXPECT_EQ(removed->chunks, 0u);
+  EXPECT_FALSE(warns_of("removed chunkserver"));
 }
 
 TEST_F(RemoveServerTest, TheOnlyCopyOfSomethingGoesOnlyByForce) {
