@@ -62,7 +62,11 @@ int issue(const ClusterArguments& arguments) {
   Result<IssuedCertificate> out =
       issue_into_folder(arguments.folder, *role, arguments.name, arguments.days, arguments.out, arguments.force);
   if (!out) return complain("cluster issue", out.error());
-  fmt::print("created {}: copy its files to /etc/cairn/tls on {}\n", out->folder, arguments.name);
+  if (*role == PeerRole::kAdmin) {
+    fmt::print("created {}: commands look for these files in ~/.config/cairn/tls and /etc/cairn/tls\n", out->folder);
+  } else {
+    fmt::print("created {}: copy its files to /etc/cairn/tls on {}\n", out->folder, arguments.name);
+  }
   return kExitOk;
 }
 

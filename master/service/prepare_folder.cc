@@ -79,7 +79,8 @@ Result<std::string> prepare_folder(World& world, const MasterSettings& settings)
   Result<void> made = settings.join ? initialise_joining_folder(world.disk(), settings.folder, cluster, self, *address)
                                     : initialise_master_folder(world.disk(), settings.folder, cluster, self, *address);
   if (!made) return made.error();
-  std::string what = settings.join ? ". Start it, then run `cairn master add " + *address + "`" : "";
+  std::string what =
+      settings.join ? ". Unless `cairn join` is doing so, start it, then run `cairn master add " + *address + "`" : "";
   return settings.folder + " is prepared for master " + to_string(self) + " of cluster " + to_string(cluster) + what;
 }
 

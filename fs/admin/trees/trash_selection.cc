@@ -95,8 +95,13 @@ Result<TrashSelection> select_trash(const TrashFilter& filter, const ShowProgres
     return is_at_or_below(entry.path, tops);
   };
   if (!std::filesystem::exists(std::filesystem::symlink_status(top, failed)) &&
-      std::ranges::none_of(entries, is_below_top))
-    return Error(ErrorCode::kNotFound, "it does not exist, and is not in the trash");
+      std::ranges::none_of(entries, is_below_top)) {
+    const Result<TreeInfoReply> settings = directory->settings();
+    const std::string cause = settings && settings->trash_ms == 0
+                                  ? ", which is off here; 'cairn trash set' turns it on for later removals"
+                                  : "";
+    return Error(ErrorCode::kNotFound, "it does not exist, and is not in the trash" + cause);
+  }
   Result<PathSet> paths = find_typed_paths(filter, top, base, entries);
   if (!paths) return paths.error();
 
