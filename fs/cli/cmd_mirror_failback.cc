@@ -128,6 +128,7 @@ Result<int> run_failback(const MirrorArguments& arguments) {
   print_mirror_warnings(arguments.place);
   print_line("{} is a mirror, and up to date. Unless its service runs with --standby, start that now", path);
   if (!kept->empty()) print_line("its previous content is in {}", path_of_snapshot(path, *kept));
+  print_line("it stays read-only until you switch over: see mirror.md, \"Switchover\"");
   return kExitOk;
 }
 

@@ -28,8 +28,8 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   const auto waiting = [said = false]() mutable {
     if (std::exchange(said, true)) return;
     complain(
-        "waiting for the source to confirm its final state, which needs 'cairn mirror demote' there and a running "
-        "'cairn mirror pull' here. If the source is lost, use --force");
+        "waiting for the source to confirm its final state. After 'cairn mirror demote' there, this ends by itself "
+        "while 'cairn mirror pull' runs here. Only if the source is lost, use --force");
   };
   const Result<mirror::Promotion> done = promote_mirror(arguments.place, arguments.force, arguments.wait_ms, waiting);
   if (!done) return done.error();
