@@ -81,7 +81,7 @@ def two_services_follow_the_commands_for_an_emergency(cluster):
         assert "nothing was changed" in with_unit(f"cairn mirror failback --dry-run --master {cluster.masters()} /a")
         said = with_unit(commands("failback /mnt/cairn/db"))
         assert "1 change since" in said and "\n  late\n" in said, said
-        assert os.listdir(said.split()[-1]) == ["late"] and os.listdir(a) == ["new"]
+        assert os.listdir(re.search("previous content is in (.*)", said)[1]) == ["late"] and os.listdir(a) == ["new"]
         shell(commands("demote /mnt/cairn/db"))
         write(f"{a}/back")
         wait_for_data("B to follow", lambda: os.path.exists(f"{b}/back"))
