@@ -27,6 +27,17 @@ Task<Result<std::string>> ask_for_user(Client& client, InodeId directory, User u
   co_return encode(*reply);
 }
 
+// The states of a file's replicas, for a mirror.
+Task<Result<std::string>> ask_about_replicas(Client& client, InodeId file, User user, std::string message) {
+  if (!user.admin || client.options.no_admin) co_return Error(ErrorCode::kPermission);
+  Result<InfoRequest> request = decode<InfoRequest>(message);
+  if (!request) co_return request.error();
+  request->inode = file;
+  const Result<InfoReply> reply = co_await client.master.ask(*request);
+  if (!reply) co_return reply.error();
+  co_return encode(*reply);
+}
+
 // A claim affects only a directory that the caller has open, and the owner of a file may use its trash.
 Result<void> limit_without_admin(const MetaOp& op, User& user) {
   if (std::holds_alternative<ClaimOp>(op)) return {};
@@ -87,6 +98,8 @@ Task<Result<std::string>> command(Client& client, InodeId directory, User user, 
       return ask_for_user<SnapshotChangesRequest>(client, directory, std::move(user), std::move(message));
     case Method<MirrorInfoRequest>::kId:
       return ask_for_user<MirrorInfoRequest>(client, directory, std::move(user), std::move(message));
+    case Method<InfoRequest>::kId:
+      return ask_about_replicas(client, directory, std::move(user), std::move(message));
     case Method<MutateRequest>::kId:
       return change_for_user(client, directory, std::move(user), std::move(message), request);
     default:
