@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Measure the main table of bench/results.md, and rewrite it, the page's summary and the README's headline.
+"""Measure and print the main table of bench/results.md. bench/release/measure.py puts it into the page.
 
   main_table.py [--other PROGRAMS] [--out FILE]
-  main_table.py --from FILE               rewrite the pages from an earlier run
-  main_table.py --reps 1 --size 8 ...     with options of fsbench.py, only print the table
+  main_table.py --from FILE               print the table of an earlier run
+  main_table.py --reps 1 --size 8 ...     with options of fsbench.py
 
 Starts Cairn with TCP and TLS, MooseFS, SeaweedFS and the FUSE passthrough, runs fsbench.py on all of them, and deletes
-them again. Needs root, a quiet machine, and the programs that bench/README.md lists. If a run fails on Cairn, the pages
-stay unchanged, and the exit status is 1."""
+them again. Needs root, a quiet machine, and the programs that bench/README.md lists. If a run fails on Cairn, the exit
+status is 1."""
 
 import argparse
 import json
@@ -18,12 +18,13 @@ import subprocess
 import sys
 from pathlib import Path
 
+from figures import record
 from filesystem import pages
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
 # SeaweedFS takes the longest. These sizes keep the whole run below ten minutes on two cores.
-SIZES = ("--reps 3 --size 256 --rand-mib 16 --seconds 1 --files 2000 --appends 100 --tree-files 500 --tree-mib 8 --timeout 60 "
+SIZES = ("--reps 3 --size 256 --rand-mib 16 --seconds 1 --files 1000 --appends 50 --tree-files 250 --tree-mib 4 --timeout 60 "
          "--skip seq_write_4,seq_read_cold_4").split()
 
 
@@ -41,7 +42,7 @@ def measure(out: Path, other: Path | None, options: list[str]) -> None:
     done = subprocess.run([str(HERE / "run-peers.sh"), *SIZES, *options, "--out", str(out)], env=os.environ | settings,
                           stdout=subprocess.DEVNULL, check=False)
     if done.returncode:
-        sys.exit(f"run-peers.sh failed with status {done.returncode}; the pages are unchanged")
+        sys.exit(f"run-peers.sh failed with status {done.returncode}")
 
 
 def main() -> None:
@@ -56,13 +57,10 @@ def main() -> None:
     if failed := pages.failures(run):
         print(*failed, "", sep="\n")
     print(pages.table(run), pages.comparison(run), sep="\n\n")
-    if options:
-        return
-    try:
-        pages.rewrite(ROOT, run)
-    except ValueError as error:
-        sys.exit(f"the pages are unchanged: {error}")
-    print("Rewrote bench/results.md and README.md.")
+    if pages.failed_on_cairn(run):
+        sys.exit("a workload failed on Cairn")
+    if pages.ROWS.keys() <= run["results"].keys():
+        record("text", table=pages.table(run), summary=pages.summary(run), headline=pages.headline(run))
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 # What measure.py keeps of a section: "version", "machine", "commands", and the "figures" by their path.
+# A "note" about this run may be added by hand.
 Result = dict[str, Any]
 
 SECTIONS = tomllib.loads(Path(__file__).with_name("sections.toml").read_text())
@@ -68,7 +69,8 @@ def parts_of(name: str, result: Result | None, newest: Result) -> dict[str, str]
         raise ValueError(f"its figures are from {release(result)} on {result['machine']}")
     if result["commands"] != SECTIONS[name]["run"]:
         raise ValueError("its commands have changed since it ran")
-    return {part: fill(text, result["figures"]) for part, text in SECTIONS[name]["text"].items()}
+    note = f"\n\n{result['note']}" if "note" in result else ""
+    return {part: fill(text, result["figures"]) + note for part, text in SECTIONS[name]["text"].items()}
 
 
 def rewrite(root: Path, results: dict[str, Result]) -> dict[str, str]:

@@ -1,12 +1,9 @@
 """Turns a run of main_table.py into the generated parts of bench/results.md and README.md.
 
-A run is the JSON file of fsbench.py. In a page, a generated part lies between `<!-- main_table.py: NAME -->` and
-`<!-- end -->`."""
+A run is the JSON file of fsbench.py."""
 
-import re
 import statistics
 import textwrap
-from pathlib import Path
 from typing import Any
 
 Run = dict[str, Any]
@@ -74,6 +71,10 @@ def failures(run: Run) -> list[str]:
             for workload, by_system in run["results"].items() for system, entry in by_system.items() if "error" in entry]
 
 
+def failed_on_cairn(run: Run) -> bool:
+    return any("error" in one for by_system in run["results"].values() for one in by_system[CAIRN]["runs"])
+
+
 def product(run: Run, system: str) -> str:
     """The name and version, with which each note of run-peers.sh begins."""
     return next(mount["note"] for mount in run["mounts"] if mount["name"] == system).split(",")[0]
@@ -94,17 +95,16 @@ def paragraph(text: str) -> str:
 
 
 def table(run: Run) -> str:
-    machine, sizes = run["machine"], run["options"]
+    sizes = run["options"]
     return paragraph(
-        f"{product(run, CAIRN)} over TCP with TLS, {product(run, MOOSEFS)} and {product(run, SEAWEEDFS)}, on {machine['cpus']} cores "
-        f"({machine['processor']}) with Linux {machine['kernel'].split('-')[0]}. Medians of {run['reps']} repetitions; higher is better. "
+        f"Cairn over TCP with TLS, {product(run, MOOSEFS)} and {product(run, SEAWEEDFS)}. "
+        f"Medians of {run['reps']} repetitions; higher is better. "
         f"The large file has {sizes['size']} MiB. Four programs create {sizes['files']:,} small files, and the source tree has "
         f"{run['tarball'].get('files', 0):,}.") + "\n\n" + grid(run, ROWS, list(COLUMNS))
 
 
 def summary(run: Run) -> str:
-    release = product(run, CAIRN).split("+")[0]
-    return f"{release} over TCP with TLS, with three replicas:\n\n" + grid(run, SUMMARY, [CAIRN, MOOSEFS, SEAWEEDFS])
+    return grid(run, SUMMARY, [CAIRN, MOOSEFS, SEAWEEDFS])
 
 
 def headline(run: Run) -> str:
@@ -134,22 +134,3 @@ def comparison(run: Run) -> str:
     if ratios:
         lines += ["", f"Geometric mean of {len(ratios)} workloads: {statistics.geometric_mean(ratios):.2f}"]
     return "\n".join(lines)
-
-
-PARTS = (("bench/results.md", "summary", summary), ("bench/results.md", "table", table), ("README.md", "headline", headline))
-
-
-def rewrite(root: Path, run: Run) -> None:
-    """Replaces all generated parts, or raises ValueError and changes nothing."""
-    for workload in ROWS:
-        if workload not in run["results"] or len(rates(run, workload, CAIRN)) < run["reps"]:
-            raise ValueError(f"{workload} failed on Cairn, or did not run")
-    texts = {page: (root / page).read_text() for page, _, _ in PARTS}
-    for page, name, make in PARTS:
-        marker = f"<!-- main_table.py: {name} -->"
-        found = re.search(f"{re.escape(marker)}((?:(?!<!--).)*)<!-- end -->", texts[page], re.DOTALL)
-        if not found:
-            raise ValueError(f"{page} lacks '{marker}' or its '<!-- end -->': add it, and repeat with --from")
-        texts[page] = f"{texts[page][:found.start(1)]}\n{make(run)}\n\n{texts[page][found.end(1):]}"
-    for page, text in texts.items():
-        (root / page).write_text(text)

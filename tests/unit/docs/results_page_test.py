@@ -1,0 +1,141 @@
+"""bench/results.md has the figures of one release, and bench/release/measure.py keeps it so."""
+
+import os
+import re
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+SOURCE = Path(os.environ["CAIRN_SOURCE_DIR"])
+sys.path.insert(0, str(SOURCE / "bench" / "cluster"))
+sys.path.insert(0, str(SOURCE / "bench" / "release"))
+import measure  # noqa: E402
+import page  # noqa: E402
+from filesystem import pages  # noqa: E402
+from filesystem.workloads import WORKLOADS  # noqa: E402
+
+NOTES = {"cairn": "Cairn 9.1.0+git1, goal 3", "other-cairn": "Cairn 9.0.0, goal 3", "moosefs-3": "MooseFS 7.7, goal 3",
+         "seaweedfs": "SeaweedFS 8.8, three copies", "fuse-passthrough": "libfuse"}
+VALUES = {"cairn": 2000, "other-cairn": 4000, "moosefs-3": 500, "seaweedfs": 250, "fuse-passthrough": 8000}
+
+
+def invented_run():
+    results = {workload: {system: {"unit": unit, "runs": [{"value": value * factor} for factor in (5, 1, 0.5)]}
+                          for system, value in VALUES.items()} for workload, (unit, *_) in WORKLOADS.items()}
+    return {"results": results, "reps": 3, "mounts": [{"name": name, "note": note} for name, note in NOTES.items()],
+            "machine": {"cpus": 2, "processor": "Z80", "kernel": "7.3.0-x"}, "options": {"size": 256, "files": 2000},
+            "tarball": {"files": 8000}}
+
+
+class MainTable(unittest.TestCase):
+    def setUp(self):
+        self.measured = invented_run()
+
+    def fail_once(self, workload, system):
+        self.measured["results"][workload][system]["runs"][0] = {"error": "wrong data"}
+
+    def test_table_summary_and_headline_get_the_same_medians(self):
+        self.assertIn("writes 2,000 MiB/s. MooseFS 7.7 reaches 500 and 500", " ".join(pages.headline(self.measured).split()))
+        self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 |\n", pages.summary(self.measured))
+        self.assertIn("| write a large file | MiB/s | 2,000 | 500 | 250 | 8,000 |\n", pages.table(self.measured))
+
+    def test_times_become_rates_so_that_higher_is_always_better(self):
+        self.assertIn("| `rm -rf` | files/s | 4 | 16 | 32 | 1 |", pages.table(self.measured))
+        self.assertIn("| rm_rf_tree | 4 | 2 | 2.00 |", pages.comparison(self.measured))
+        self.assertIn("| sqlite | 2,000 | 4,000 | 0.50 |", pages.comparison(self.measured))
+
+    def test_a_failure_of_a_peer_is_shown(self):
+        self.fail_once("sqlite", "moosefs-3")
+        self.assertIn("| 2,000 | 375 (1 of 3 failed) |", pages.table(self.measured))
+        self.assertFalse(pages.failed_on_cairn(self.measured))
+
+    def test_a_failure_of_cairn_is_an_error(self):
+        self.fail_once("sqlite", "cairn")
+        self.assertTrue(pages.failed_on_cairn(self.measured))
+
+
+class Rewriting(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for directory in ("bench", "bin"):
+            (self.root / directory).mkdir()
+        self.page, self.kept = self.root / "bench/results.md", self.root / "kept"
+        self.page.write_text("".join(f"By hand.\n<!-- measured: {name} -->old<!-- end -->\n" for name in ("version", "a", "b")))
+        (self.root / "README.md").touch()
+        (self.root / "bin/cairn").write_text("#!/bin/sh\necho cairn 9.1.0+git1\n")
+        (self.root / "bin/cairn").chmod(0o755)
+        (self.root / "a").write_text('{"step": "s", "ms": [1, 12345]}\n{"step": "s", "ms": 2.345678}\n')
+        (self.root / "b").write_text('{\n"table": {"rows": ["one", "two"]}\n}')
+        texts = {"a": "median {x/s/ms}, worst {max x/s/ms}", "b": "{x/table/rows}"}
+        sections = {name: {"run": {"x": f'cp "$BUILD/{name}" "$FIGURES"'}, "text": {name: text}} for name, text in texts.items()}
+        self.enterContext(mock.patch.object(page, "SECTIONS", sections))
+        self.assertEqual({}, self.measure("a", "b"))
+
+    def measure(self, *sections):
+        measure.measure(sections, self.root, self.kept)
+        return page.rewrite(self.root, measure.load(self.kept))
+
+    def assert_only_b_has_figures(self, problems):
+        self.assertEqual(["a"], list(problems))
+        self.assertIn(f"<!-- measured: a -->\n\n{page.MISSING}\n\n<!-- end -->", self.page.read_text())
+        self.assertIn("one\ntwo", self.page.read_text())
+
+    def test_figures_and_version_appear_and_other_text_stays(self):
+        text = self.page.read_text()
+        self.assertIn("median 2.35, worst 12,300", text)
+        self.assertEqual((1, 3), (text.count("9.1.0"), text.count("By hand.")))
+        self.measure("b")
+        self.assertEqual(text, self.page.read_text())
+
+    def test_a_failed_section_loses_its_figures_and_the_next_one_runs(self):
+        (self.root / "a").unlink()
+        self.assert_only_b_has_figures(self.measure("a", "b"))
+
+    def test_outdated_or_incomplete_figures_are_not_shown(self):
+        kept = measure.load(self.kept)
+        for change in ({"version": "9.0.0"}, {"machine": "Z80"}, {"commands": {}}, {"figures": {}}, {"figures": {"x/s/ms": [1, None]}}):
+            with self.subTest(change):
+                self.assert_only_b_has_figures(page.rewrite(self.root, {"a": kept["a"] | change, "b": kept["b"]}))
+
+    def test_a_note_appears_below_the_figures(self):
+        page.rewrite(self.root, {"b": measure.load(self.kept)["b"] | {"note": "Busy."}})
+        self.assertIn("two\n\nBusy.\n\n<!-- end -->", self.page.read_text())
+
+    def test_a_lost_marker_changes_no_page(self):
+        text = self.page.read_text().replace("<!-- end -->", "", 1)
+        self.page.write_text(text)
+        self.assertRaisesRegex(ValueError, "^version: ", self.measure)
+        self.assertEqual(text, self.page.read_text())
+
+
+class RealPages(unittest.TestCase):
+    def setUp(self):
+        self.results, self.readme = ((SOURCE / name).read_text() for name in page.PAGES)
+
+    def test_each_section_has_its_markers_and_figures(self):
+        parts = [part for section in page.SECTIONS.values() for part in section["text"]]
+        self.assertCountEqual(["version", *parts], page.PART.findall(self.results + self.readme))
+        self.assertNotIn(page.MISSING, self.results)
+
+    def test_there_are_no_targets(self):
+        self.assertNotRegex(self.results, "(?i)target")
+
+    def test_only_long_measurements_name_further_versions(self):
+        short, long = self.results.split("\n## Long measurements\n")
+        versions = re.findall(r"(?<!MooseFS\s)(?<!SeaweedFS\s)(?<!Linux\s)(?<![\w.])\d+\.\d+\.\d+", short)
+        self.assertEqual(1, len(versions), versions)
+        self.assertNotIn("\n## ", long)
+        for section in long.split("\n### ")[1:]:
+            self.assertRegex(section, r"Version \d")
+
+    def test_the_headline_has_the_figures_of_the_table(self):
+        readme, results = self.readme, self.results
+        files, mib = re.search(r"creates (\S+) files of 4 KiB per second and writes (\S+) MiB/s", " ".join(readme.split())).groups()
+        self.assertIn(f"| the same, four programs | files/s | {files} |", results)
+        self.assertEqual(2, results.count(f"| write a large file | MiB/s | {mib} |"))
+
+
+if __name__ == "__main__":
+    unittest.main()
