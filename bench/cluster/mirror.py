@@ -269,6 +269,7 @@ def measure_resync(a: Cluster, b: Cluster, _: argparse.Namespace) -> None:
     if len(checksums) != 1:
         raise RuntimeError("the trees differ after the resync")
     differing = runs * MIB + files // 100 * len(BLOCK)
+    record("mib", differing=differing / MIB, sent=sent / MIB)
     row(f"a resync of {files:,} files and one of {100 * runs} MiB, in which {differing / MIB:.1f} MiB differ, with 100 ms of latency",
         f"{sent / MIB:.1f} MiB sent, {seconds:.1f} s, {memory} MiB of memory")
 
