@@ -142,7 +142,7 @@ def mistakes_get_one_clear_message(cluster):
                          ("same mount", "snapshot", "restore", kept, f"{two}/copy"), ("add --every", "snapshot", "schedule", tree, "--keep", "1d"),
                          ("exists", "clone", "-r", "-f", tree, f"{one}/taken"), ("No such file", "clone", "-r", tree, f"{one}/no/copy"),
                          ("snapshot", "clone", "-r", tree, f"{kept}/copy"), ("snapshot", "trash", "set", kept, "1d"),
-                         ("trash, which is off", "trash", "restore", f"{tree}/never-there"),
+                         ("trash, which is off", "trash", "restore", f"{one}/never-there"),
                          ("trash is empty", "trash", "restore", tree), ("not in the trash", "trash", "empty", tree, "file"),
                          ("above the hard limit", "quota", "set", tree, "--soft-bytes", "1T"), ("no quota", "quota", "remove", one),
                          ("cairn quota remove", "usage", "off", tree)):
