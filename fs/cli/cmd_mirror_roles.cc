@@ -28,7 +28,7 @@ Result<int> run_promote(const MirrorArguments& arguments) {
   const auto waiting = [said = false]() mutable {
     if (std::exchange(said, true)) return;
     complain(
-        "waiting for the source to confirm its final state. After 'cairn mirror demote' there, this ends by itself "
+        "waiting for the source to confirm its final state. After 'cairn mirror demote' there, this ends "
         "while 'cairn mirror pull' runs here. Only if the source is lost, use --force");
   };
   const Result<mirror::Promotion> done = promote_mirror(arguments.place, arguments.force, arguments.wait_ms, waiting);
