@@ -98,6 +98,19 @@ def versions_of_one_path(cluster):
     assert os.listdir(f"{one}/found") == ["here"]
 
 
+def a_directory_that_was_just_moved_in_has_the_trash(cluster):
+    one, two = start(cluster, 2)
+    cairn("trash", "set", make_directory(f"{one}/home"), "1d")
+    for name, mover in enumerate((one, two)):
+        write(make_directory(f"{one}/{name}") + "/temporary")
+        os.unlink(f"{one}/{name}/temporary")  # the mount learns that the trash is off here
+        os.rename(f"{mover}/{name}", f"{mover}/home/{name}")
+        write(f"{one}/home/{name}/file")
+        os.unlink(f"{one}/home/{name}/file")
+    cairn("trash", "restore", f"{one}/home")
+    assert read(f"{two}/home/0/file") == read(f"{two}/home/1/file") == b"data"
+
+
 def hard_links_come_back_as_links(cluster):
     one, two = start(cluster, 2)
     cairn("trash", "set", one, "1d")
@@ -338,7 +351,7 @@ def administrators_limit_the_time(cluster):
 
 
 if __name__ == "__main__":
-    main([a_removed_tree_comes_back, versions_of_one_path, hard_links_come_back_as_links,
+    main([a_removed_tree_comes_back, versions_of_one_path, hard_links_come_back_as_links, a_directory_that_was_just_moved_in_has_the_trash,
           a_directory_returns_as_it_was_when_its_removal_began,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,

@@ -158,11 +158,12 @@ Task<bool> Charges::complete_for_trash(InodeId directory, const std::string& nam
   if (!file) file = names_.placed(directory, name);
   const Inode* inode = file ? inodes_.find(*file) : nullptr;
   if (!inode || !inode->writer() || !(inode->writer()->uncommitted() || inode->writer()->open())) co_return true;
-  const bool trash = co_await escrow_.has_trash(directory, master_.request_deadline());
-  Inode* kept = trash ? inodes_.find(*file) : nullptr;
+  const Escrow::HasTrash trash = co_await escrow_.has_trash(directory, master_.request_deadline());
+  if (trash == Escrow::HasTrash::kNo) co_return false;
+  Inode* kept = inodes_.find(*file);
   if (kept) files_.not_here_only(*kept);  // otherwise its last close would discard later writes
-  co_await sync_if_uncommitted(kept);
-  co_return trash;
+  if (trash == Escrow::HasTrash::kYes) co_await sync_if_uncommitted(kept);  // otherwise in the background
+  co_return true;
 }
 
 }  // namespace cairn

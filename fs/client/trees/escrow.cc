@@ -68,14 +68,14 @@ void Escrow::inherit(InodeId directory, InodeId made) {
   if (known != terms_.end()) remember(made, {known->second.reply, leases_.tenure(made), known->second.asked});
 }
 
-Task<bool> Escrow::has_trash(InodeId directory, TimePoint deadline) {
-  if (!rules_.trash) co_return false;
+Task<Escrow::HasTrash> Escrow::has_trash(InodeId directory, TimePoint deadline) {
+  if (!rules_.trash) co_return HasTrash::kNo;
   auto known = terms_.find(directory);
-  if (known == terms_.end() || known->second.asked + kTrashKnown < world_.clock().now()) {
-    Result<void> asked = co_await ask_terms(directory, deadline);
-    known = asked ? terms_.find(directory) : terms_.end();
-  }
-  co_return known == terms_.end() || known->second.reply.trash;
+  if (known != terms_.end() && known->second.asked + kTrashKnown >= world_.clock().now())
+    co_return known->second.reply.trash ? HasTrash::kYes : HasTrash::kProbablyNot;
+  const Result<void> asked = co_await ask_terms(directory, deadline);
+  known = asked ? terms_.find(directory) : terms_.end();
+  co_return known == terms_.end() || known->second.reply.trash ? HasTrash::kYes : HasTrash::kNo;
 }
 
 // ---------------------------------------------------------------- escrow

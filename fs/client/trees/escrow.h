@@ -39,8 +39,9 @@ class Escrow {
   // For an inode that this mount has just created without asking.
   void inherit(InodeId directory, InodeId made);
   void forget_terms(InodeId inode) { terms_.erase(inode); }
-  // True if unknown.
-  Task<bool> has_trash(InodeId directory, TimePoint deadline);
+  // kProbablyNot: an earlier answer was no, but the directory may have been moved since. kYes also if it is unknown.
+  enum class HasTrash : uint8_t { kNo, kProbablyNot, kYes };
+  Task<HasTrash> has_trash(InodeId directory, TimePoint deadline);
 
   // ---- escrow
   struct Charge {
