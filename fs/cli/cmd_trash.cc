@@ -26,6 +26,7 @@ namespace cairn {
 namespace {
 
 constexpr size_t kFailuresShownMax = 20;
+constexpr size_t kParentEntriesMax = 100'000;  // a larger trash is not searched for a hint
 constexpr size_t kClaimsCheckedMax = 1000;  // directories; each costs requests
 
 struct TrashArguments {
@@ -101,6 +102,18 @@ void print_trash_table(const TrashSelection& selection) {
              selection.base_path.string());
 }
 
+// The remedy if the trash has files of an earlier directory with the same path. Otherwise empty.
+std::string about_earlier_directory(const std::string& typed) {
+  std::error_code failed;
+  const std::filesystem::path path = std::filesystem::canonical(typed, failed);
+  if (failed) return "";
+  const Result<TrashSelection> earlier =
+      select_trash({.directory = path.parent_path(), .paths = {path}, .entries_max = kParentEntriesMax}, show_progress);
+  if (!earlier || std::ranges::all_of(earlier->chosen, &TrashEntry::directory)) return "";
+  return fmt::format(", but an earlier directory had this name: see 'cairn trash list {} {}'",
+                     path.parent_path().string(), path.filename().string());
+}
+
 // Explains why a command has found nothing.
 std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter& filter) {
   const TrashFilter all;
@@ -110,7 +123,7 @@ std::string nothing_in_trash(const TrashSelection& selection, const TrashFilter&
   if (settings && settings->trash_ms == 0) return "the trash is empty, and turned off; 'cairn trash set' turns it on";
   if (std::error_code ignored; std::filesystem::is_regular_file(filter.directory, ignored))
     return "the trash has no version of this file: it keeps removed and replaced files, but not overwritten data";
-  return "the trash is empty";
+  return "the trash is empty" + about_earlier_directory(filter.directory);
 }
 
 Result<void> trash_list(const TrashArguments& arguments) {

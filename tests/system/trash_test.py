@@ -136,6 +136,22 @@ def hard_links_come_back_as_links(cluster):
         cairn("trash", "restore", top)
 
 
+def two_versions_of_a_database_are_not_mixed(cluster):
+    (mount,) = start(cluster)
+    cairn("trash", "set", mount, "1d")
+    for name in ("removed/sub/db", "removed/log", "emptied/db", "emptied/db-wal"):
+        os.makedirs(os.path.dirname(f"{mount}/{name}"), exist_ok=True)
+        write(f"{mount}/{name}")
+    run(["rm", "-r", "removed", "emptied/db", "emptied/db-wal"], cwd=mount)
+    write(make_directory(f"{mount}/removed/sub") + "/db", b"new")
+    write(f"{mount}/emptied/db", b"new")
+    refused(f"cairn trash list {mount} removed", "trash", "restore", f"{mount}/removed")
+    assert "restored 0 files" in refused("--keep-both", "trash", "restore", mount)
+    cairn("trash", "restore", mount, "--keep-both")
+    assert {name: sorted(os.listdir(f"{mount}/{name}")) for name in os.listdir(mount)} == {
+        "removed": ["sub"], "removed.restored": ["log", "sub"], "emptied": ["db", "db.restored", "db.restored-wal"]}
+
+
 def commit_rows(path, mode):
     with closing(sqlite3.connect(path, isolation_level=None)) as db:
         db.execute(f"pragma journal_mode={mode}")
@@ -352,7 +368,7 @@ def administrators_limit_the_time(cluster):
 
 if __name__ == "__main__":
     main([a_removed_tree_comes_back, versions_of_one_path, hard_links_come_back_as_links, a_directory_that_was_just_moved_in_has_the_trash,
-          a_directory_returns_as_it_was_when_its_removal_began,
+          a_directory_returns_as_it_was_when_its_removal_began, two_versions_of_a_database_are_not_mixed,
           journals_stay_in_the_trash_of_an_existing_directory, a_closed_directory_stays_closed, owners_see_only_their_files,
           entries_expire_and_count_as_free, an_open_file_counts_with_its_present_size, administrators_limit_the_time,
           git_works_after_its_clean_is_undone, an_owner_restores_read_only_directories,

@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <string_view>
 #include <sys/stat.h>
 #include <thread>
 #include <unistd.h>
@@ -29,6 +30,7 @@ constexpr int kRestoredNamesMax = 1000;  // NAME.restored, NAME.restored-2, ...
 struct TrashNode {
   std::vector<const TrashEntry*> files;  // newest first
   const TrashEntry* directory = nullptr;
+  bool whole = false;  // the directory itself was chosen, not only entries below it
   std::map<std::string, TrashNode> children;
 };
 
@@ -47,6 +49,7 @@ TrashNode plan_restore(const TrashSelection& selection, const TrashRestoreOption
     TrashNode& node = *find_node(root, entry.path, true);
     if (!options.all_versions) node.files.clear();
     if (entry.directory) node.directory = &entry;
+    node.whole = entry.directory;
     if (!entry.directory) node.files.insert(node.files.begin(), &entry);
     if (!entry.directory && !options.all_versions && node.children.empty()) node.directory = nullptr;
   }
@@ -63,6 +66,29 @@ std::string restored_name(const std::string& name, int attempt) {
   if (attempt == 0) return name;
   const std::string suffix = attempt == 1 ? ".restored" : fmt::format(".restored-{}", attempt);
   return name.substr(0, NAME_MAX - suffix.size()) + suffix;
+}
+
+// Whether a name that the node needs is taken, in the directory or below it.
+bool collides(const TrashNode& node, int directory) {
+  return std::ranges::any_of(node.children, [directory](const auto& child) {
+    const OwnedFile found(::openat(directory, child.first.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    struct stat st{};
+    if (!found || ::fstat(found.fd(), &st) != 0) return false;
+    return !S_ISDIR(st.st_mode) || !child.second.files.empty() || collides(child.second, found.fd());
+  });
+}
+
+// SQLite applies NAME-wal to any database that has the name NAME. Returns such a suffix if the journal's own database
+// is being restored too, and its name is taken. Otherwise empty.
+std::string_view displaced_journal_suffix(const TrashNode& parent, int directory, const std::string& name) {
+  for (const std::string_view suffix : {"-wal", "-shm", "-journal"}) {
+    if (!name.ends_with(suffix)) continue;
+    const auto database = parent.children.find(name.substr(0, name.size() - suffix.size()));
+    if (database != parent.children.end() && !database->second.files.empty() &&
+        ::faccessat(directory, database->first.c_str(), F_OK, 0) == 0)
+      return suffix;
+  }
+  return {};
 }
 
 // A directory that receives entries. Its jobs share it.
@@ -135,12 +161,15 @@ class TrashRestore {
     RestoreTargetPtr parent;
     const std::string* name;
     const TrashNode* node;
+    std::string_view suffix;  // from displaced_journal_suffix()
   };
 
   void add_children(const RestoreTargetPtr& target, const TrashNode& node) {
     const std::lock_guard lock(mutex_);
-    for (auto child = node.children.rbegin(); child != node.children.rend(); ++child)
-      jobs_.push_back({target, &child->first, &child->second});
+    for (auto child = node.children.rbegin(); child != node.children.rend(); ++child) {
+      const std::string_view suffix = displaced_journal_suffix(node, target->descriptor.fd(), child->first);
+      jobs_.push_back({target, &child->first, &child->second, suffix});
+    }
     changed_.notify_all();
   }
 
@@ -169,15 +198,19 @@ class TrashRestore {
   // Calls `restore` with the job's name, and then with other names while it fails with kExists.
   template <class Restore>
   void try_names(const Job& job, Restore restore) {
-    std::string name;
+    const std::string stem = job.name->substr(0, job.name->size() - job.suffix.size());
+    std::string name = stem;
     Result<void> done(ErrorCode::kExists);
-    for (int attempt = 0; attempt < attempts_ && done.failed_with(ErrorCode::kExists); ++attempt) {
-      name = restored_name(*job.name, attempt);
+    for (int attempt = job.suffix.empty() ? 0 : 1; attempt < attempts_ && done.failed_with(ErrorCode::kExists);
+         ++attempt) {
+      name = restored_name(stem, attempt).append(job.suffix);
       done = restore(name);
     }
     const std::lock_guard lock(mutex_);
-    if (done.failed_with(ErrorCode::kExists))
-      done = Error(ErrorCode::kExists, (job.parent->path / name).string() + " exists");
+    if (done.failed_with(ErrorCode::kExists)) {
+      const std::string journal = job.suffix.empty() ? "" : ", and " + *job.name + " does not belong to it";
+      done = Error(ErrorCode::kExists, (job.parent->path / name).string() + " exists" + journal);
+    }
     if (!done) report_.failures.push_back(done.error());
     if (done && name != *job.name) report_.renamed.push_back(job.parent->path / name);
   }
@@ -212,6 +245,8 @@ class TrashRestore {
     const std::filesystem::path path = parent.path / name;
     const auto open = [&] { return open_target(parent.descriptor.fd(), name, path, O_NOFOLLOW); };
     Result<RestoreTargetPtr> target = open();
+    // A mixture of two versions of a database or repository would damage both.
+    if (target && node.whole && collides(node, (*target)->descriptor.fd())) return ErrorCode::kExists;
     if (target.failed_with(ErrorCode::kNotFound)) {
       Result<void> made;
       if (node.directory) made = restore_entry(*node.directory, parent, name);
