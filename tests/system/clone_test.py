@@ -3,6 +3,7 @@ data if chunks can be shared, and later changes of one file do not affect the ot
 
 import errno
 import hashlib
+import itertools
 import json
 import mmap
 import os
@@ -13,6 +14,7 @@ import tempfile
 import time
 
 from local_cluster import CAIRN, PATIENCE, main, run, wait_for, wait_for_data
+from support.tree_tools import read, repeating
 
 PAGE = 4096
 CHUNK = 64 << 20
@@ -266,6 +268,26 @@ def test_a_file_is_no_copy_of_itself(cluster):
     cluster.umount(mount)
 
 
+def test_a_clone_of_a_changing_file_is_one_instant(cluster):
+    cluster.up()
+    mount, numbers = cluster.mount(), itertools.count()
+    with open(f"{mount}/file", "wb", buffering=0) as file:
+        def step():
+            number = next(numbers)
+            for place in (0, 900_000):
+                os.pwrite(file.fileno(), b"%8d" % number, place)
+            time.sleep(0.001)
+
+        step()
+        with repeating(step):
+            for _ in range(3):
+                done = run([CAIRN, "clone", "-f", file.name, f"{mount}/clone"], check=False)
+                if "keeps changing" not in done.stdout:
+                    data = read(f"{mount}/clone")
+                    assert int(data[:8]) - int(data[-8:]) in (0, 1)
+    cluster.umount(mount)
+
+
 def test_a_clone_that_is_killed_leaves_nothing(cluster):
     cluster.up()
     mount = cluster.mount()
@@ -313,5 +335,6 @@ if __name__ == "__main__":
         test_tools_copy_without_moving_data,
         test_a_file_is_no_copy_of_itself,
         test_a_clone_that_is_killed_leaves_nothing,
+        test_a_clone_of_a_changing_file_is_one_instant,
         test_holes_take_no_time,
     ])

@@ -21,8 +21,9 @@ namespace cairn {
 
 namespace {
 
-// Clones again if the file changed meanwhile: kernels before 6.18 copy at most 4 GiB per call.
-constexpr int kAttempts = 5;
+constexpr int kAttempts = 5;  // if the file changes meanwhile
+// If the mount cannot share a file's chunks, the kernel silently reads and writes them, but less than this per call.
+constexpr off_t kCertainlySharedBytes = off_t{1} << 31;
 constexpr size_t kAtOnceBytes = size_t{1} << 40;
 
 // The new file under a temporary name. The destructor deletes it unless finish() has renamed it. If this process is
@@ -81,7 +82,7 @@ off_t next_data(int fd, off_t from, off_t size) {
   return std::clamp(data - data % static_cast<off_t>(kChunkSizeBytes), from, size);
 }
 
-// Copies the content of one moment: starts again if the file changed between two calls.
+// Copies the content of one moment: starts again if the file changed, unless one call has shared all of it.
 Result<void> clone_content(int from, int to) {
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     struct stat before{}, after{};
@@ -102,9 +103,10 @@ Result<void> clone_content(int from, int to) {
       if (copied == 0) break;  // the file was truncated
     }
     if (::fstat(from, &after) != 0) return errno_error("the file");
-    if (read == before.st_size && (calls <= 1 || same_content(before, after))) return {};
+    const bool atomic = calls == 0 || (calls == 1 && read >= kCertainlySharedBytes && read == after.st_size);
+    if (read == before.st_size && (atomic || same_content(before, after))) return {};
   }
-  return Error(ErrorCode::kBusy, "the file keeps changing: try again when no program writes to it");
+  return Error(ErrorCode::kBusy, "the file keeps changing: stop its writer, or clone its directory with -r");
 }
 
 }  // namespace
@@ -120,12 +122,14 @@ Result<void> clone_attributes(int from, int to) {
     return errno_error("the inherited ACL");
   std::vector<char> names(64 << 10);
   ssize_t bytes = ::flistxattr(from, names.data(), names.size());
+  if (bytes < 0 && errno != EOPNOTSUPP) return errno_error("the file's attributes");
   for (ssize_t at = 0; at < bytes;) {
     std::string name(names.data() + at);
     at += static_cast<ssize_t>(name.size()) + 1;
     std::vector<char> value(64 << 10);
     ssize_t size = ::fgetxattr(from, name.c_str(), value.data(), value.size());
-    if (size < 0) continue;  // removed meanwhile
+    if (size < 0 && errno == ENODATA) continue;  // removed meanwhile
+    if (size < 0) return errno_error("attribute " + name);
     bool given = ::fsetxattr(to, name.c_str(), value.data(), static_cast<size_t>(size), 0) == 0;
     if (!given && errno != EPERM && errno != EOPNOTSUPP) return errno_error("attribute " + name);
   }
