@@ -5,6 +5,7 @@ restored.
 """
 
 import errno
+import fcntl
 import itertools
 import os
 import signal
@@ -172,12 +173,30 @@ def an_interrupted_restore_loses_nothing(cluster):
     for i in range(600):
         os.rename(f"{tree}/old{i}", f"{tree}/new{i}")
     with subprocess.Popen([CAIRN, "snapshot", "restore", f"{tree}/.snapshots/s"], stdout=subprocess.DEVNULL) as restore:
-        while restore.poll() is None and not os.path.exists(f"{tree}/.before-s"):
+        while restore.poll() is None and os.path.exists(f"{tree}/new0"):
             pass
         restore.kill()
     cairn("snapshot", "restore", f"{tree}/.snapshots/s")
     assert_tree(tree, before)
     assert sum(name.startswith("new") for _, _, names in os.walk(mount) for name in names) == 600
+
+
+def a_rollback_is_not_alone(cluster):
+    one, two = start(cluster, 2)
+    tree, names = make_directory(f"{one}/tree"), {str(i) for i in range(40)}
+    for name in names:
+        os.mkdir(f"{tree}/{name}")
+    with open(f"{two}/tree/.restoring.lock", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        kept = cairn("snapshot", "create", tree).strip()
+        refused("another command", "snapshot", "restore", kept)
+        fcntl.flock(lock, fcntl.LOCK_UN)
+    cairn("claim", "take", f"{two}/tree/1")
+    with repeating(lambda: run(["mkdir", "-p", f"{two}/tree/0"], check=False)):
+        assert "the claim of 1" in cairn("snapshot", "restore", kept)
+    assert set(os.listdir(tree)) == names
+    cairn("quota", "set", tree, "--files", "50")  # too few for both versions
+    cairn("snapshot", "restore", kept)
 
 
 def a_rollback_keeps_the_settings_below(cluster):
@@ -384,5 +403,6 @@ def owners_and_exports_limit_access(cluster):
 if __name__ == "__main__":
     main([a_snapshot_keeps_everything, diff_names_each_change, clones_and_restores_equal_the_original, an_interrupted_restore_loses_nothing,
           a_rollback_keeps_the_settings_below, a_refused_rollback_leaves_nothing, a_snapshot_follows_a_lower_goal_and_the_command_says_so,
+          a_rollback_is_not_alone,
           a_snapshot_is_one_instant, a_schedule_survives_a_failover, a_snapshot_waits_for_a_stopped_mount, owners_and_exports_limit_access],
          only_by_name=[a_stopped_mount_delays_a_snapshot_until_its_session_ends])

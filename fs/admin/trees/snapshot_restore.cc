@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@
 #include "fs/admin/files/inode_number.h"
 #include "fs/admin/mounts/mount_tools.h"
 #include "fs/admin/trees/carried_settings.h"
+#include "fs/admin/trees/claims.h"
 #include "fs/admin/trees/clones.h"
 #include "fs/admin/trees/mount_borders.h"
 #include "fs/admin/trees/mounted_directory.h"
@@ -24,6 +26,8 @@ namespace cairn {
 namespace {
 
 constexpr size_t kStemBytesMax = NAME_MAX - 12;  // leaves space for a number
+constexpr char kRollbackLock[] = ".restoring.lock";
+constexpr char kNewcomers[] = "created-during-rollback";
 
 bool name_is_taken(const std::filesystem::path& name) {
   struct stat st{};
@@ -140,14 +144,22 @@ Result<void> check_movable(int directory, const std::filesystem::path& path) {
   return {};
 }
 
-// Moves all of the names, or tries to leave all of them.
+// Moves all of the names, or tries to leave all of them. Names that `to` already has are exchanged at the end.
 Result<void> move_entries(int from, int to, const std::vector<std::string>& names) {
+  std::vector<std::string> taken;
   for (size_t i = 0; i < names.size(); ++i) {
     Result<void> moved = move_entry(from, to, names[i]);
-    if (moved || moved.failed_with(ErrorCode::kNotFound)) continue;
-    while (i > 0)
-      (void)move_entry(to, from, names[--i]);
-    return moved;
+    if (moved.failed_with(ErrorCode::kExists)) {
+      taken.push_back(names[i]);
+    } else if (!moved && moved.code() != ErrorCode::kNotFound) {
+      while (i > 0)
+        (void)move_entry(to, from, names[--i]);
+      return moved;
+    }
+  }
+  for (const std::string& name : taken) {
+    if (::renameat2(from, name.c_str(), to, name.c_str(), RENAME_EXCHANGE) == 0) continue;
+    if (Result<void> moved = move_entry(from, to, name); !moved) return moved;  // the name may be free again
   }
   return {};
 }
@@ -169,34 +181,95 @@ Result<OwnedFile> open_below(int parent, const std::string& name) {
   return directory;
 }
 
-// Moves all entries of `live` except for `clone` into its new subdirectory `previous`. False: there were none.
-Result<bool> set_entries_aside(int live, const std::string& clone, const std::string& previous) {
+// Removes a file or an empty directory that the rollback has created, also from the trash.
+Result<void> remove_for_good(const MountedDirectory& live, const std::string& name) {
+  struct stat st{};
+  if (::fstatat(live.descriptor(), name.c_str(), &st, AT_SYMLINK_NOFOLLOW) != 0 ||
+      ::unlinkat(live.descriptor(), name.c_str(), S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) != 0)
+    return errno_error(name);
+  (void)live.apply(PurgeTrashOp{.inodes = {InodeId(st.st_ino)}});
+  return {};
+}
+
+// Two rollbacks would move each other's entries. The lock needs a file: those of directories do not reach other mounts.
+// Its holder removes the file before closing it.
+Result<OwnedFile> lock_for_rollback(int live) {
+  OwnedFile lock(::openat(live, kRollbackLock, O_RDONLY | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0644));
+  if (!lock) return errno_error(kRollbackLock);
+  const bool locked = ::flock(lock.fd(), LOCK_EX | LOCK_NB) == 0;
+  struct stat st{};
+  if (locked ? ::fstat(lock.fd(), &st) != 0 : errno != EWOULDBLOCK) return errno_error(kRollbackLock);
+  if (locked && st.st_nlink > 0) return lock;
+  return Error(ErrorCode::kBusy, "another command is rolling the directory back: wait until it has ended");
+}
+
+// Moves the entries of `live` into its subdirectory `previous`, except for those of the rollback.
+Result<void> set_entries_aside(int live, const std::string& clone, const std::string& previous) {
   Result<std::vector<std::string>> names = names_in(live, ".");
   if (!names) return names.error();
-  std::erase(*names, clone);
-  if (names->empty()) return false;
-  if (::mkdirat(live, previous.c_str(), 0700) != 0) return errno_error(previous);
+  std::erase_if(*names, [&](const auto& name) { return name == clone || name == previous || name == kRollbackLock; });
   Result<OwnedFile> aside = open_below(live, previous);
   if (!aside) return aside.error();
   Result<void> done = move_entries(live, aside->fd(), *names);
-  if (!done) ::unlinkat(live, previous.c_str(), AT_REMOVEDIR);
-  if (done) done = replace_attributes(live, aside->fd());
-  if (!done) return done.error();
-  return true;
+  return done ? replace_attributes(live, aside->fd()) : done;
 }
 
-// Moves the entries of the subdirectory `clone` up into `live`, and removes it.
-Result<void> move_clone_up(const MountedDirectory& live, const std::string& clone) {
-  Result<OwnedFile> from = open_below(live.descriptor(), clone);
-  if (!from) return from.error();
-  struct stat st{};
-  if (::fchmod(from->fd(), 0700) != 0 || ::fstat(from->fd(), &st) != 0) return errno_error(clone);
-  Result<std::vector<std::string>> names = names_in(from->fd(), clone);
-  if (!names) return names.error();
-  if (Result<void> moved = move_entries(from->fd(), live.descriptor(), *names); !moved) return moved;
-  if (::unlinkat(live.descriptor(), clone.c_str(), AT_REMOVEDIR) != 0) return errno_error(clone);
-  (void)live.apply(PurgeTrashOp{.inodes = {InodeId(st.st_ino)}});  // if the trash has kept it
-  return {};
+// Moves the entries of the subdirectory `clone` up into `live`. If running programs have created some of these names
+// again, their entries end up in `clone`.
+Result<void> move_clone_up(const MountedDirectory& live, const MountedDirectory& clone) {
+  if (::fchmod(clone.descriptor(), 0700) != 0) return errno_error("the clone");
+  (void)remove_for_good(clone, kRollbackLock);  // if the snapshot was taken during a rollback
+  Result<std::vector<std::string>> names = names_in(clone.descriptor(), "the clone");
+  return names ? move_entries(clone.descriptor(), live.descriptor(), *names) : names.error();
+}
+
+std::string clone_stem_for(const std::string& snapshot) {
+  return (".restoring-" + snapshot).substr(0, kStemBytesMax);
+}
+
+// `live` is the path of `directory`. The caller holds its lock.
+Result<SnapshotRestored> replace_entries(const MountedDirectory& directory, const std::filesystem::path& live,
+                                         const std::filesystem::path& source, const std::string& snapshot,
+                                         const CarriedSettings& settings) {
+  const int fd = directory.descriptor();
+  const std::string clone = unused_name(clone_stem_for(snapshot), {live, source});
+  const std::string previous = unused_name(".before-" + snapshot, {live, source});
+  // This comes before the clone, which may exceed a quota.
+  if (::mkdirat(fd, previous.c_str(), 0700) != 0) return errno_error(previous);
+  Result<void> done = clone_tree(source, live / clone, directory.progress());
+  const Result<MountedDirectory> cloned = done ? directory.below(clone) : done.error();
+  // The settings come first, so that no directory is ever in its place without them.
+  done = cloned ? settings.apply_to(*cloned) : Result<void>(cloned.error());
+  if (done) done = set_entries_aside(fd, clone, previous);
+  if (done) done = move_clone_up(directory, *cloned);
+  if (!done) {
+    std::string text = done.error().context;
+    if (name_is_taken(live / clone)) text += "; the snapshot's content is in " + (live / clone).string();
+    if (!remove_for_good(directory, previous)) text += "; previous entries are in " + (live / previous).string();
+    return Error(done.code(), text);
+  }
+
+  SnapshotRestored restored{.path = live};
+  const Result<MountedDirectory> aside = directory.below(previous);
+  if (!aside) return aside.error();
+  const bool has_newcomers = !remove_for_good(directory, clone);
+  if (!has_newcomers && remove_for_good(directory, previous)) return restored;  // the directory was empty
+  restored.stayed = settings.leave(*aside);
+  if (has_newcomers) {
+    const std::string name = unused_name(kNewcomers, {live / previous});
+    if (::renameat2(fd, clone.c_str(), aside->descriptor(), name.c_str(), RENAME_NOREPLACE) != 0)
+      return errno_error((live / clone).string());
+    restored.stayed.push_back(name + ": programs still use the directory, so stop them and roll back again");
+  }
+  if (const Result<std::vector<ClaimInfo>> claims = list_claims(*aside, WhoseClaims::kAllMounts)) {
+    for (const ClaimInfo& claim : *claims)
+      restored.stayed.push_back("the claim of " + claim.path + ", which no longer protects the original path");
+  }
+  // This fails at the root of a mount or of an account, or without permission. The entries then stay inside.
+  const std::filesystem::path sibling = sibling_for_previous(live, snapshot);
+  const bool moved = ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;
+  restored.previous = moved ? sibling : live / previous;
+  return restored;
 }
 
 Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path& source,
@@ -207,37 +280,18 @@ Result<SnapshotRestored> restore_directory_in_place(const std::filesystem::path&
   if (!from) return from.error();
   if (!directory) return directory.error();
   const int fd = directory->descriptor();
-  const std::string clone_stem = (".restoring-" + snapshot).substr(0, kStemBytesMax);
-  const std::string clone = unused_name(clone_stem, {live, source});
-  const std::string previous = unused_name(".before-" + snapshot, {live, source});
-  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, clone_stem);
+  Result<CarriedSettings> settings = CarriedSettings::read(*directory, *from, clone_stem_for(snapshot));
   if (!settings) return settings.error();
   Result<void> done = check_movable(fd, live);
   if (done) done = check_movable(from->descriptor(), source);
-  if (done) done = clone_tree(source, live / clone, progress);
   if (!done) return done.error();
 
-  // The settings come first, so that no directory is ever in its place without them.
-  Result<MountedDirectory> cloned = directory->below(clone);
-  done = cloned ? settings->apply_to(*cloned) : Result<void>(cloned.error());
-  Result<bool> set_aside = done ? set_entries_aside(fd, clone, previous) : Result<bool>(done.error());
-  done = set_aside ? move_clone_up(*directory, clone) : Result<void>(set_aside.error());
-  if (!done) {
-    const std::string rest =
-        name_is_taken(live / previous) ? ", and previous entries in " + (live / previous).string() : "";
-    return Error(done.code(), fmt::format("{}; the snapshot's content is in {}{}", done.error().context,
-                                          (live / clone).string(), rest));
-  }
-
-  SnapshotRestored restored{.path = live};
-  if (*set_aside) {
-    if (Result<MountedDirectory> aside = directory->below(previous)) restored.stayed = settings->leave(*aside);
-    // This fails at the root of a mount or of an account, or without permission. The entries then stay inside.
-    const std::filesystem::path sibling = sibling_for_previous(live, snapshot);
-    const bool moved = ::renameat2(fd, previous.c_str(), AT_FDCWD, sibling.c_str(), RENAME_NOREPLACE) == 0;
-    restored.previous = moved ? sibling : live / previous;
-  }
-  done = replace_attributes(from->descriptor(), fd);
+  const Result<OwnedFile> lock = lock_for_rollback(fd);
+  if (!lock) return lock.error().in(live.string());
+  Result<SnapshotRestored> restored = replace_entries(*directory, live, source, snapshot, *settings);
+  done = remove_for_good(*directory, kRollbackLock);
+  if (!restored) return restored;
+  if (done) done = replace_attributes(from->descriptor(), fd);
   if (done) done = clone_times(from->descriptor(), fd);
   if (done && ::fsync(fd) != 0) done = errno_error(live.string());
   if (!done) return done.error().in("the entries are restored, but not the attributes of " + live.string());
