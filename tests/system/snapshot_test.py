@@ -114,6 +114,17 @@ def diff_names_each_change(cluster):
     changes = cairn_json("snapshot", "diff", tree, "b", "a")["changes"]
     assert {"change": "renamed", "path": "directory", "old_path": "moved", "directory": True} in changes, changes
 
+    # The name of a moved directory is used again, and other changes hide those of extended attributes.
+    os.rename(f"{tree}/moved", f"{tree}/old")
+    os.renames(f"{tree}/old/inside", f"{tree}/moved/inside")
+    os.unlink(f"{tree}/old/new name")
+    write(f"{tree}/moved/new name")
+    for path in (tree, f"{tree}/old"):
+        os.setxattr(path, "user.new", b"")
+    found = cairn("snapshot", "diff", tree, "b").splitlines()
+    assert found == ["attributes  ./", "added       moved/", "renamed     moved/inside -> moved/inside", "removed     moved/new name",
+                     "added       moved/new name", "renamed     moved/ -> old/", "attributes  old/"], found
+
 
 def clones_and_restores_equal_the_original(cluster):
     one, two = start(cluster, 2)

@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <climits>
 #include <fcntl.h>
 #include <functional>
 #include <future>
+#include <map>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <tuple>
+#include <unordered_map>
 #include <unordered_set>
 #include <utility>
 
@@ -181,15 +185,53 @@ bool same_permissions(const NameVersion& a, const NameVersion& b) {
   return std::tie(a.mode, a.uid, a.gid) == std::tie(b.mode, b.uid, b.gid);
 }
 
+// Those that the user may read. No value after other errors.
+std::optional<std::map<std::string, std::string>> xattrs_at(const std::string& path) {
+  std::vector<char> names(XATTR_LIST_MAX), value(XATTR_SIZE_MAX);
+  const ssize_t bytes = ::llistxattr(path.c_str(), names.data(), names.size());
+  if (bytes < 0) return std::nullopt;
+  std::map<std::string, std::string> found;
+  for (const char* name = names.data(); name < names.data() + bytes; name += std::string_view(name).size() + 1) {
+    const ssize_t size = ::lgetxattr(path.c_str(), name, value.data(), value.size());
+    if (size >= 0) found[name].assign(value.data(), static_cast<size_t>(size));
+  }
+  return found;
+}
+
+// The old and new paths of the directories that have moved. Below them, equal paths are different places.
+class MovedPaths {
+ public:
+  MovedPaths(const NameVersions& older, const NameVersions& newer) {
+    std::unordered_map<uint64_t, const std::string*> old_paths;
+    for (const NameVersion& name : older) {
+      if (name.directory()) old_paths[name.file] = &name.path;
+    }
+    for (const NameVersion& name : newer) {
+      const auto old = old_paths.find(name.file);
+      if (old != old_paths.end() && *old->second != name.path) paths_.insert({*old->second, name.path});
+    }
+  }
+
+  bool any_above(const std::string& path) const {
+    for (size_t end = path.find('/'); !paths_.empty() && end != std::string::npos; end = path.find('/', end + 1)) {
+      if (paths_.contains(path.substr(0, end))) return true;
+    }
+    return false;
+  }
+
+ private:
+  std::unordered_set<std::string> paths_;
+};
+
 // `written`: as in Difference.
 void compare_versions(const NameVersion& a, const NameVersion& b, bool renamed, std::optional<bool> written,
-                      std::vector<Difference>& out) {
+                      const auto& same_xattrs, std::vector<Difference>& out) {
   // A rename changes the ctime, and so does a change of a directory's entries.
   const bool touched = a.ctime != b.ctime && a.mtime == b.mtime && !renamed;
   if (renamed) out.push_back({DifferenceKind::kRenamed, b.path, b.directory(), a.path});
   if (!b.directory() && (a.size != b.size || a.mtime != b.mtime)) {
     out.push_back({DifferenceKind::kModified, b.path, false, {}, written});
-  } else if (touched || written == true || !same_permissions(a, b)) {
+  } else if (touched || written == true || !same_permissions(a, b) || (a.ctime != b.ctime && !same_xattrs(a, b))) {
     out.push_back({DifferenceKind::kAttributes, b.path, b.directory(), {}, written});
   }
 }
@@ -223,18 +265,25 @@ Result<std::vector<Difference>> compare_trees(const std::string& older, const st
   const auto is_written = [&](const NameVersion& x) {
     return changes ? std::optional(written.contains(x.file)) : std::nullopt;
   };
+  const auto same_xattrs = [&](const NameVersion& x, const NameVersion& y) {
+    return xattrs_at(older + '/' + x.path) == xattrs_at(newer + '/' + y.path);
+  };
+  const MovedPaths moved(*a, *b);
+  const auto place = [&moved](const NameVersion& x) {
+    return std::tuple(x.directory(), std::string_view(x.path), moved.any_above(x.path) ? x.parent : 0);
+  };
   const auto kept = [&](const NameVersion& x, const NameVersion& y) {
-    compare_versions(x, y, false, is_written(x), out);
+    compare_versions(x, y, false, is_written(x), same_xattrs, out);
   };
   const auto renamed = [&](const NameVersion& x, const NameVersion& y) {
-    compare_versions(x, y, x.path != y.path, is_written(x), out);
+    compare_versions(x, y, place(x) != place(y), is_written(x), same_xattrs, out);
   };
   const auto replaced = [&](const NameVersion&, const NameVersion& y) {
     out.push_back({DifferenceKind::kReplaced, y.path, y.directory()});
   };
   pair_names(*a, *b, [](const NameVersion& x) { return std::tuple(x.file, x.parent, x.name()); }, kept);
   pair_names(*a, *b, [](const NameVersion& x) { return x.file; }, renamed);
-  pair_names(*a, *b, [](const NameVersion& x) { return std::pair(x.directory(), std::string_view(x.path)); }, replaced);
+  pair_names(*a, *b, place, replaced);
   for (const NameVersion& name : *a)
     out.push_back({DifferenceKind::kRemoved, name.path, name.directory()});
   for (const NameVersion& name : *b)
