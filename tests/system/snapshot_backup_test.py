@@ -18,7 +18,7 @@ IN_ACCESS = 1
 
 def recipe(heading, mount, backup=""):
     block = re.search(rf"^## {heading}\n.*?^```\w+\n(.*?)^```$", read(PAGE).decode(), re.S | re.M)[1]
-    return block.replace("/backup/", f"{backup}/").replace("/mnt/cairn", mount)
+    return re.sub(r"(?<!\w)/backup/", f"{backup}/", block).replace("/mnt/cairn", mount)
 
 
 def files_read(directory, script, env):
@@ -44,6 +44,7 @@ def backups_read_only_changed_files(cluster):
     for content, expected in ((b"one", set(range(20))), (b"two", {3, 7})):
         env["taken"] = run(["bash", "-ec", recipe("Take the snapshot", mount) + "echo $taken"], env=env).stdout.split()[-1]
         write(f"{db}/sub/file3", content)  # after the snapshot, but before the programs start
+        assert run(["bash", "-c", re.sub(r'-cf ".*?"', "-cf /dev/full", recipe("GNU tar", mount, backup))], env=env, check=False).returncode != 0
         found = {program: files_read(f"{kept}/sub", recipe(program, mount, backup), env) for program in ("borg", "restic", "GNU tar")}
         assert all(numbers == expected for numbers in found.values()), found
         write(f"{db}/sub/file7", content)
@@ -61,6 +62,18 @@ def backups_read_only_changed_files(cluster):
     for newer in (db, other):
         assert len(run(["diff", "-rq", kept, newer], check=False).stdout.splitlines()) == 2
     run(["cp", f"{kept}/sub/file0", f"{db}/sub/file0"])
+
+
+def rsync_sees_changes_within_a_second(cluster):
+    (mount,) = start(cluster)
+    file = make_directory(f"{mount}/db") + "/file"
+    backup = make_directory(f"{mount}/copies")
+    for version in (1, 2):
+        write(file, bytes([version]))
+        os.utime(file, ns=(0, 10**18 + version))
+        run(["bash", "-ec", recipe("Take the snapshot", mount) + recipe("rsync", mount, backup)],
+            env={"PATH": f"{os.path.abspath(BIN)}:{os.environ['PATH']}"})
+        assert read(f"{backup}/db/file") == bytes([version])
 
 
 def listings_show_the_same_numbers(cluster):
@@ -108,4 +121,5 @@ def samba_shows_previous_versions(cluster):
 
 
 if __name__ == "__main__":
-    main([backups_read_only_changed_files, listings_show_the_same_numbers], only_by_name=[samba_shows_previous_versions])
+    main([backups_read_only_changed_files, rsync_sees_changes_within_a_second, listings_show_the_same_numbers],
+         only_by_name=[samba_shows_previous_versions])
