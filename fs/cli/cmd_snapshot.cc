@@ -1,4 +1,5 @@
 // cairn snapshot create|list|delete|diff|checksum|restore|schedule|allow|deny (docs/snapshots.md).
+#include <chrono>
 #include <climits>
 #include <fmt/core.h>
 #include <memory>
@@ -45,10 +46,17 @@ Result<void> take_snapshot(const SnapshotArguments& arguments) {
   return {};
 }
 
+// By this machine's clock.
+std::string next_run_note(const Schedule& schedule) {
+  const std::chrono::nanoseconds now = std::chrono::system_clock::now().time_since_epoch();
+  const std::chrono::milliseconds every(schedule.every_ms);
+  return "; the next at " + utc_text((now - now % every + every).count());
+}
+
 void print_schedule(const std::string& directory, const Schedule& schedule, bool rests) {
   if (schedule.every_ms == 0) return print_line("{}: no schedule", directory);
   print_line("{}: a snapshot every {}, keep {}{}", directory, duration_text(schedule.every_ms),
-             keep_rules_text(schedule.keep), resting_note(rests));
+             keep_rules_text(schedule.keep), rests ? std::string(resting_note(rests)) : next_run_note(schedule));
 }
 
 void print_owner_right(const std::string& directory, bool allowed) {

@@ -223,7 +223,7 @@ def a_rollback_keeps_the_settings_below(cluster):
         cairn("trash", "set", directory, "7d")
     cairn("quota", "set", alice, "--bytes", "1000")
     cairn("snapshot", "allow", alice)
-    cairn("snapshot", "schedule", alice, "--every", "50y", uid=ALICE)
+    assert "the next at 20" in cairn("snapshot", "schedule", alice, "--every", "50y", uid=ALICE)
     cairn("snapshot", "create", alice, "own")
 
     def roll_back():
