@@ -263,7 +263,7 @@ class FileSystem {
   virtual Task<Result<StatFsReply>> stat_fs(InodeId inode) = 0;
 
   // File data. Opens are counted per inode. Written data belongs to the inode, errors to its handles: each open handle
-  // gets a write error once, from write, flush or fsync.
+  // gets a write error once, from write or fsync. Until then, each flush returns it.
   using HandleId = uint64_t;  // never 0
   struct Opened {
     HandleId handle = 0;

@@ -63,6 +63,11 @@ Result<void> Handles::unseen_error(Id id) {
   return handle ? unseen_error(*handle) : Result<void>();
 }
 
+Result<void> Handles::peek_error(Id id) {
+  const Handle* handle = find(id);
+  return handle ? first_unseen_error(*handle) : Result<void>();
+}
+
 void Handles::error_told(Id id, const Error& error) {
   Handle* handle = find(id);
   if (!handle) return;

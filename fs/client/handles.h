@@ -1,5 +1,5 @@
-// Handles: the open handles of this mount, and the errors that each must still return. One EIO from write, fsync or
-// close reports everything that the handle has lost until then: data, locks, and changes of the file in the journal.
+// Handles: the open handles of this mount, and the errors that each must still return. One EIO from write or fsync
+// reports everything that the handle has lost until then: data, locks, and changes of the file in the journal.
 //
 // Event-loop thread only.
 #pragma once
@@ -39,6 +39,8 @@ class Handles {
   // The error that this handle must still return, which then counts as returned.
   Result<void> unseen_error(Handle& handle);
   Result<void> unseen_error(Id id);
+  // The same for a close, after which the error stays: a child process closes inherited descriptors without looking.
+  Result<void> peek_error(Id id);
   // The caller returns `error` in place of the newest write error, so the handle must not return that again.
   void error_told(Id id, const Error& error);
   // The same two for a write. If it may continue a call, the error does not count as returned.

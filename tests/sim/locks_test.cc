@@ -302,6 +302,7 @@ TEST_F(Locks, WhoLostThemIsToldByItsClose) {
   cluster_.simulator().run_for(5s);
   auto flush = [this] { return cluster_.run<Result<void>>(0, [this](FS& fs) { return fs.flush(handles_[0]); }); };
   EXPECT_TRUE(flush()->failed_with(ErrorCode::kIo));
+  EXPECT_EQ(set(0, flock(1, kExclusive)), ErrorCode::kIo) << "a child process may have made that close";
   EXPECT_TRUE(*flush());
 }
 

@@ -92,6 +92,12 @@ TEST_P(LostSession, AKilledWriterLeavesTheErrorToOthers) {
   EXPECT_EQ(fsync(), EIO);
 }
 
+TEST_P(LostSession, TheCloseOfAChildProcessLeavesTheErrorToOthers) {
+  EXPECT_EQ(errno_of([this](FS& fs) { return fs.flush(file_.handle); }), EIO);
+  EXPECT_EQ(fsync(), EIO);
+  EXPECT_EQ(errno_of([this](FS& fs) { return fs.flush(file_.handle); }), 0);
+}
+
 TEST_P(LostSession, TheErrorOfALockDoesNotHideLostData) {
   EXPECT_EQ(lock(), EIO);
   EXPECT_EQ(lock(), 0);

@@ -70,12 +70,12 @@ Task<Result<void>> flush(Client& client, HandleId id) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
-  if (!handle->flags.write || !inode.writer()) co_return client.handles.unseen_error(*handle);
+  if (!handle->flags.write || !inode.writer()) co_return client.handles.peek_error(id);
   Using use(inode);
   Result<void> flushed;
   if (!may_be_left(client, inode)) flushed = co_await inode.writer()->flush();
   if (flushed) flushed = co_await inode.writer()->show_pages();
-  Result<void> unseen = client.handles.unseen_error(id);
+  Result<void> unseen = client.handles.peek_error(id);
   co_return flushed ? std::move(unseen) : std::move(flushed);
 }
 

@@ -202,8 +202,6 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
 Task<void> flush(Mount& mount, Reply reply, uint64_t handle, uint64_t lock_owner) {
   reply.caller_may_end();
   Result<void> flushed = co_await mount.file_system.flush(handle);
-  // The handle returns an error only once, so a crash must not come between that and the answer.
-  if (!flushed) reply.result(flushed);
   co_await mount.file_system.release_locks(handle, lock_owner);
   reply.result(flushed);
 }
