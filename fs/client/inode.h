@@ -104,7 +104,7 @@ struct Inode {
   bool unused() const {
     bool leased = lease.stage != HeldState::Stage::kNone || lease.lowering || lease.returns > 0;
     bool counted_open = counted != Counted::kNo || close_on_its_way;
-    bool busy = uses > 0 || changing > 0 || opening > 0 || in_journal;
+    bool busy = uses > 0 || changing > 0 || opening > 0 || in_journal || changes_lost;
     return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
   }
 

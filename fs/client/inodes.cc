@@ -180,7 +180,7 @@ void Inodes::clean() {
     if (inode.unused()) {
       if (inode.synced) synced_.add(id);
       all_.erase(found);
-    } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file) {
+    } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.changes_lost) {
       busy.push_back(id);
     }
   }

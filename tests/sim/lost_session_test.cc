@@ -29,9 +29,11 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
     CHECK(cluster_->start());
     cluster_->simulator().run_for(2s);
     file_ = **cluster_->run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "f"); });
+    directory_ = make_directory(kRootInode);
     EXPECT_EQ(lock(), 0);
     EXPECT_EQ(write(), 0);
     EXPECT_EQ(fsync(), 0);
+    make_directory(directory_);
     EXPECT_EQ(errno_of([this](FS& fs) { return fs.set_xattr(file_.inode, "user.a", "b", false, false); }), 0);
     EXPECT_EQ(write(kUnanswered), 0);
     end_session();
@@ -56,6 +58,10 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
     const Result<void> result = cluster_->run<Result<void>>(0, std::move(call)).value();
     return result ? 0 : result.error().as_errno();
   }
+  InodeId make_directory(InodeId parent) {
+    const auto make = [parent](FS& fs) { return fs.make_directory(parent, "d", 0755, {}); };
+    return cluster_->run<Result<Entry>>(0, make).value()->attributes.inode;
+  }
   int lock() {
     return errno_of([this](FS& fs) { return fs.set_lock(file_.handle, {.owner = 1}, nullptr); });
   }
@@ -70,6 +76,7 @@ class LostSession : public testing::TestWithParam<SessionEnd> {
   std::weak_ptr<StateMemory> memory_;  // the process owns it
   std::optional<SimCluster> cluster_;
   OpenFile file_;
+  InodeId directory_;  // it loses a new name
 };
 
 TEST_P(LostSession, AWriteReportsAllLosses) {
@@ -103,6 +110,12 @@ TEST_P(LostSession, TheErrorOfALockDoesNotHideLostData) {
   EXPECT_EQ(lock(), 0);
   EXPECT_EQ(fsync(), EIO);
   EXPECT_EQ(fsync(), 0);
+}
+
+TEST_P(LostSession, ADirectoryReportsItsLossMuchLater) {
+  cluster_->simulator().run_for(10s);
+  for (const int expected : {EIO, 0})
+    EXPECT_EQ(errno_of([this](FS& fs) { return fs.fsync_directory(directory_); }), expected);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, LostSession,

@@ -15,6 +15,7 @@ Task<Result<void>> sync_changes(Client& client, Inode& inode) {
   if (std::exchange(inode.changes_lost, false) && told)
     told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
   client.inodes.keep(inode);
+  client.inodes.let_go(inode);
   co_return told;
 }
 
