@@ -178,7 +178,8 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
   uint64_t place = 0;
   for (bool first = true;; first = false) {
     {
-      // Before waiting for the mutex: if the process is killed meanwhile, releasing its locks must find this owner.
+      if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);
+      // Only before waiting for the mutex: if the process is killed meanwhile, release() queues behind this request.
       if (lock.mode != LockMode::kUnlock) state->used[lock.owner].insert(handle);
       Semaphore::Permit guard = co_await state->mutex.lock();
       if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);
@@ -186,7 +187,6 @@ Task<Result<void>> FileLocks::set(InodeId inode, HandleId handle, FileLock lock,
       if (lock.mode == LockMode::kUnlock && state->mine.within(lock).empty() && !state->unsure)
         co_return Result<void>();
       std::vector<FileLock> had = state->mine.within(lock);
-      if (lock.mode != LockMode::kUnlock) state->used[lock.owner].insert(handle);
       if (first && wait && state->wait_first > 0 && lock.mode != LockMode::kUnlock && had.empty() &&
           !decides(inode, *state)) {
         --state->wait_first;
@@ -439,15 +439,12 @@ Task<void> FileLocks::release(InodeId inode, std::vector<uint64_t> owners) {
   Semaphore::Permit guard = co_await state->mutex.lock();
   InodeLocks before = state->mine;
   bool had = state->unsure;
-  std::erase_if(owners, [&state](uint64_t owner) {
-    auto found = state->used.find(owner);
-    return found != state->used.end() && !found->second.empty();  // it has locked again meanwhile
-  });
   for (uint64_t owner : owners) {
-    state->used.erase(owner);
+    // Any handles belong to requests that queue behind this one. The kernel reuses the numbers of owners.
+    if (state->used[owner].empty()) state->used.erase(owner);
     had = state->mine.release({SessionId(), owner}) || had;
   }
-  if (!had || owners.empty()) co_return;
+  if (!had) co_return;
   keep(inode, *state, state->mine);
   (decides(inode, *state) ? here_ : at_master_).add();
   if (decides(inode, *state)) co_return;

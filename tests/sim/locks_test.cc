@@ -319,6 +319,22 @@ TEST_F(Locks, ClosingAHandleTakesWhatWasLockedThroughIt) {
   EXPECT_TRUE(got(1, posix(1, kShared)));
 }
 
+TEST_F(Locks, ClosesAndRequestsTakeEffectInTheirOrder) {
+  ASSERT_TRUE(got(1, posix(1, kShared, 0, 0)));  // the master decides
+  FS* fs = cluster_.file_system(0);
+  const auto try_lock = [&](FS::HandleId handle, const FileLock& lock) {
+    cluster_.mount_node(0).spawn(waiter(fs, handle, lock, std::make_shared<Attempt>(nullptr)));
+  };
+  const FS::HandleId of_killed = open(0);
+  try_lock(handles_[0], posix(1, kShared, 0, 0));  // the others queue behind it
+  try_lock(of_killed, posix(2, kExclusive, 1, 1));
+  cluster_.mount_node(0).spawn(fs->release(of_killed));
+  try_lock(handles_[0], posix(2, kExclusive, 2, 2));  // a new process with the same number
+  cluster_.simulator().run_for(1s);
+  EXPECT_TRUE(got(1, posix(1, kShared, 1, 1)));
+  EXPECT_TRUE(refused(1, posix(1, kShared, 2, 2)));
+}
+
 class LocksWithJournals : public Locks {
  protected:
   LocksWithJournals() : Locks({.mounts = 2, .client = {.names_local = true}}) {}
