@@ -167,8 +167,12 @@ class Client final : public FileSystem {
     return ops::copy_range(*this, from, from_offset, to, to_offset, length, std::move(wanted));
   }
   Task<Result<void>> flush(HandleId handle) override { return ops::flush(*this, handle); }
-  Task<Result<void>> fsync(HandleId handle, bool data_only) override { return ops::fsync(*this, handle, data_only); }
-  Task<Result<void>> fsync_directory(InodeId directory) override { return ops::fsync_directory(*this, directory); }
+  Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request) override {
+    return ops::fsync(*this, handle, data_only, request);
+  }
+  Task<Result<void>> fsync_directory(InodeId directory, RequestId request) override {
+    return ops::fsync_directory(*this, directory, request);
+  }
   Task<Result<void>> sync_all(TimePoint deadline) override { return ops::sync_all(*this, deadline); }
   std::optional<Error> take_loss() override { return std::exchange(loss_, std::nullopt); }
   Task<Result<void>> sync_tree(InodeId directory) override { return ops::sync_tree(*this, directory); }
@@ -191,7 +195,11 @@ class Client final : public FileSystem {
   void kernel_is_served() override;
   bool has_lease(InodeId inode) const override;
   bool began_earlier(RequestId request) const override { return effects.has_earlier(request); }
-  bool answering(RequestId request) override { return effects.forget(request) || !memory.enabled(); }
+  bool answering(RequestId request) override {
+    master.forget_abandoned(request);
+    return effects.forget(request) || !memory.enabled();
+  }
+  void abandon(RequestId request) override { master.abandon(request); }
   Duration lease_left(InodeId inode) const override { return view.left(inode); }
   void forget(InodeId inode) override { files.forgotten(inode); }
   std::vector<Address> masters() const override { return master.masters(); }

@@ -194,6 +194,10 @@ class FileSystem {
   // Call it just before the answer to a request. Returns whether a change was recorded for the request.
   virtual bool answering(RequestId) { return true; }
 
+  // The request was answered early, because of a signal. Its operation must begin no change, which could undo later
+  // calls, and must leave a handle's error to them. Call answering() again when the operation has ended.
+  virtual void abandon(RequestId) {}
+
   // names
   virtual Task<Result<Entry>> lookup(InodeId parent, std::string name) = 0;  // a missing name is an Entry with inode 0
   // Like lookup(), after the kernel failed to open a file because it had been deleted. The file that is found now can
@@ -322,8 +326,8 @@ class FileSystem {
   virtual Task<ChunkRanges> shared_ranges(ChunkLocation one, ChunkLocation other);
 
   virtual Task<Result<void>> flush(HandleId handle) = 0;
-  virtual Task<Result<void>> fsync(HandleId handle, bool data_only) = 0;
-  virtual Task<Result<void>> fsync_directory(InodeId directory) = 0;
+  virtual Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) = 0;
+  virtual Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) = 0;
   virtual Task<void> release(HandleId handle) = 0;
   // ---- locks, valid on all mounts (docs/decisions/008-locks.md). `lock.session` is ignored.
   // Sets or releases a lock on a range. On a conflict, fails with kAgain if `wait` is null. Otherwise it waits until

@@ -145,6 +145,7 @@ Reply::Reply(Reply&& other) noexcept
       was_limited_(other.was_limited_),
       limited_since_(other.limited_since_),
       when_interrupted_(std::move(other.when_interrupted_)),
+      before_giving_up_(std::move(other.before_giving_up_)),
       name_(std::move(other.name_)) {
   other.what_.request = nullptr;
   if (!gate_) return;
@@ -195,7 +196,9 @@ bool Reply::tries_name_again(int tag) const {
 
 void Reply::give_up() {
   given_up_ = true;
+  if (before_giving_up_) before_giving_up_();
   fuse_reply_err(take(EINTR), EINTR);
+  if (gate_->when_given_up_) gate_->when_given_up_(number());
 }
 
 void Reply::leave_to_caller(size_t bytes) {

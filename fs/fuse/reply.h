@@ -83,6 +83,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool interrupted() const { return interrupted_; }
   // Answers EINTR. The operation's own answer is ignored then.
   void give_up();
+  void before_giving_up(std::function<void()> callback) { before_giving_up_ = std::move(callback); }
   // The caller sends the answer itself, without libfuse. `bytes`: the size of its data.
   void leave_to_caller(size_t bytes);
   // For the requests of `cairn top` and `cairn trace` themselves.
@@ -132,6 +133,7 @@ class Reply : public boost::intrusive::list_base_hook<boost::intrusive::link_mod
   bool was_limited_ = false;
   std::optional<TimePoint> limited_since_;
   std::function<void()> when_interrupted_;
+  std::function<void()> before_giving_up_;
   std::unique_ptr<std::string> name_;  // see RequestGate::keep_name()
 };
 
@@ -168,7 +170,8 @@ class RequestGate {
   // callback is set once, and called for each new one.
   std::vector<Reply*> doubtful();
   void when_doubtful(std::function<void()> callback) { when_doubtful_ = std::move(callback); }
-  // The callback is called when the operation of a request ends that was answered early (Reply::give_up()).
+  // These callbacks are called when a request has been answered early (Reply::give_up()), and when its operation ends.
+  void when_given_up(std::function<void(RequestId)> callback) { when_given_up_ = std::move(callback); }
   void when_ended_late(std::function<void(RequestId)> callback) { when_ended_late_ = std::move(callback); }
 
  private:
@@ -183,6 +186,7 @@ class RequestGate {
   boost::intrusive::list<Reply> replies_;
   std::function<void()> when_open_;
   std::function<void()> when_doubtful_;
+  std::function<void(RequestId)> when_given_up_;
   std::function<void(RequestId)> when_ended_late_;
   StaleCallers stale_;
   StaleCallers stale_tags_;  // of thread 0, by stand_in_tag() instead of by thread

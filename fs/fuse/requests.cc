@@ -162,6 +162,7 @@ Requests::Requests(World& world, FileSystem& file_system, KernelChannel& channel
       tasks_(world.executor(), world.clock()) {
   file_system.set_activity(activity_);
   file_system.set_rate_listener(throttle_);
+  gate_.when_given_up([&file_system](RequestId request) { file_system.abandon(request); });
   gate_.when_ended_late([&file_system](RequestId request) { (void)file_system.answering(request); });
 }
 

@@ -63,6 +63,7 @@ cairn_test(sim_test
     kernel_names_test.cc
     kernel_renames_test.cc
     kernel_rules_test.cc
+    kernel_signals_test.cc
     kernel_test.cc
     locks_test.cc
     longest_lists_test.cc

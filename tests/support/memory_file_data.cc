@@ -136,14 +136,14 @@ Task<Result<void>> MemoryFileSystem::flush(HandleId id) {
   co_return Result<void>();
 }
 
-Task<Result<void>> MemoryFileSystem::fsync(HandleId id, bool) {
+Task<Result<void>> MemoryFileSystem::fsync(HandleId id, bool, RequestId) {
   auto handle = handles_.find(id);
   if (handle == handles_.end()) co_return Error(ErrorCode::kBadHandle);
   find(handle->second.inode)->unsynced_bytes = 0;
   co_return Result<void>();
 }
 
-Task<Result<void>> MemoryFileSystem::fsync_directory(InodeId) {
+Task<Result<void>> MemoryFileSystem::fsync_directory(InodeId, RequestId) {
   co_return Result<void>();
 }
 

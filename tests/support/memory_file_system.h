@@ -86,8 +86,8 @@ class MemoryFileSystem final : public FileSystem {
   }
   Task<Result<uint64_t>> append(HandleId handle, Buffer data, StillWanted wanted = {}, RequestId request = 0) override;
   Task<Result<void>> flush(HandleId handle) override;
-  Task<Result<void>> fsync(HandleId handle, bool data_only) override;
-  Task<Result<void>> fsync_directory(InodeId directory) override;
+  Task<Result<void>> fsync(HandleId handle, bool data_only, RequestId request = 0) override;
+  Task<Result<void>> fsync_directory(InodeId directory, RequestId request = 0) override;
   Task<void> release(HandleId handle) override;
   Task<Result<void>> set_lock(HandleId handle, FileLock lock, std::shared_ptr<LockWait> wait) override;
   Task<Result<std::optional<FileLock>>> test_lock(HandleId handle, FileLock lock) override;

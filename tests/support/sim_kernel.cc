@@ -264,6 +264,8 @@ void SimKernel::wake(std::shared_ptr<Promise<bool>> promise, bool late) {
 // Reading most files in /proc waits for a running execve() (see KernelDevice::about()).
 std::string SimKernel::about(int thread, const char* file) {
   std::string name = file;
+  if (name == "status" && killed_.contains(static_cast<uint32_t>(thread)))
+    return "Name:\tapplication\nFDSize:\t64\nSigPnd:\t0000000000000100\n";
   if (name == "status") return "Name:\tapplication\nFDSize:\t64\nSigPnd:\t0000000000000000\n";
   if (name == "uid_map" || name == "gid_map") return "0 0 4294967295\n";
   if (executing_.contains(static_cast<uint32_t>(thread)))

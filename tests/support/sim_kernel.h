@@ -7,7 +7,7 @@
 //
 // Where Linux may do other work between two steps, the model sometimes pauses. It does not have: permissions (except
 // for the GETATTRs that checking them causes), extended attributes, symbolic links, cached directory listings (mounts
-// do not request them), and signals, except to a process that waits for a lock.
+// do not request them), and signals, except SIGKILL and those to a process that waits for a lock.
 //
 // One thread. It runs on its own node, because a kernel continues while the mount's process is stopped. Crash the mount
 // before the kernel.
@@ -150,6 +150,8 @@ class SimKernel final : public KernelDevice {
   // Waits if there is a `signal` that can interrupt it; otherwise returns EAGAIN.
   Task<int> set_lock(FilePtr file, Lock lock, SignalPtr signal);
   void interrupt(const SignalPtr& signal);
+  // Sends SIGKILL to all threads that wait for the mount's process. Needs SimKernelSettings::thread.
+  void kill_waiting();
   // Linux drops a name without a validity time after its last use (fuse_dentry_delete()). The model does so only here.
   // `all`: also those with a validity time, as under memory pressure.
   void drop_untimed_names(bool all = false);
@@ -280,6 +282,7 @@ class SimKernel final : public KernelDevice {
   std::map<uint64_t, Pending> waiting_;  // read by the process, by request number
   uint64_t next_unique_ = 2;
   std::set<uint32_t> executing_;  // threads in execve()
+  std::set<uint32_t> killed_;     // threads
   uint32_t next_thread_ = 1000;
   std::string hangs_;
   uint64_t answers_ = 0;

@@ -47,6 +47,13 @@ void SimKernel::interrupt(const SignalPtr& signal) {
   }
 }
 
+void SimKernel::kill_waiting() {
+  killed_ = executing_;
+  killed_.insert(settings_.thread);
+  for (const auto& [unique, pending] : waiting_)
+    send_interrupt(unique);
+}
+
 // Goes before all other requests.
 void SimKernel::send_interrupt(uint64_t unique) {
   interrupted_.insert(unique);

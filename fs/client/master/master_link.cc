@@ -271,6 +271,7 @@ Task<Result<MutationReply>> MasterLink::mutate_until(MetaOp op, TimePoint deadli
   Result<void> replaced = co_await wait_replaced(deadline);
   if (!replaced) co_return replaced.error();
   if (tag.sequence != 0 && session_ != before) co_return session_ended(ErrorCode::kIo);
+  if (is_abandoned(tag.request)) co_return Error(ErrorCode::kInterrupted);
   MutateRequest request{.session = session_, .now = now(), .op = std::move(op)};
   SentChange sent;
   number(request, tag, sent);

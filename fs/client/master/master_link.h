@@ -140,6 +140,11 @@ class MasterLink final : public ChunkMaster {
   // Makes a change that is only valid in `session`. kIo if that was replaced.
   Task<Result<MutationReply>> mutate_in(SessionId session, MetaOp op);
 
+  // ---- see FileSystem::abandon(). A change for such a request fails with kInterrupted, unless it was sent before.
+  void abandon(RequestId request) { abandoned_.insert(request); }
+  void forget_abandoned(RequestId request) { abandoned_.erase(request); }
+  bool is_abandoned(RequestId request) const { return abandoned_.contains(request); }
+
   // ---- ChunkMaster
   Task<Result<OpenChunkReply>> replica_failed(ReplicaFailedRequest request) override;
   Task<Result<ChunkGrant>> renew_grant(RenewGrantRequest request) override;
@@ -247,6 +252,7 @@ class MasterLink final : public ChunkMaster {
   uint64_t next_sequence_ = 1;
   std::set<uint64_t> in_flight_;
   std::set<uint64_t> creating_;  // those of them that create an open file
+  std::set<RequestId> abandoned_;
   Record session_record_;
   boost::intrusive::list<SentChange, boost::intrusive::constant_time_size<false>> sent_;
   std::multimap<uint64_t, StateMemory::Found<KeptChange>> inherited_;  // by sequence

@@ -7,6 +7,7 @@ Task<Result<void>> set_lock(Client& client, HandleId id, FileLock lock, std::sha
   for (;;) {
     Handles::Handle* handle = client.handles.find(id);
     if (!handle) co_return Error(ErrorCode::kBadHandle);
+    if (wait && wait->given_up()) co_return Error(ErrorCode::kInterrupted);  // the next call must report a loss
     bool lost = lock.mode != LockMode::kUnlock && client.handles.take_locks_lost(*handle);
     if (lost) co_return Error(ErrorCode::kIo, "locks of this handle were lost");
     Result<void> set = co_await client.locks.set(handle->inode.id(), id, lock, wait);

@@ -72,6 +72,7 @@ Task<std::optional<Result<MutationReply>>> try_locally(Client& client, MetaOp& o
   if (client.escrow.any_limits() || !client.gate.is_open())
     charge = co_await client.charges.prepare_local_change(op, deadline);
   if (!charge) co_return charge.error();
+  if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   const bool creates = std::holds_alternative<CreateOp>(op);
   std::optional<LocalResult> done = *charge ? change_locally(client, op) : std::nullopt;
   if (!done) co_return std::nullopt;

@@ -88,8 +88,8 @@ Task<Result<uint64_t>> copy_range(Client& client, HandleId from, uint64_t from_o
                                   uint64_t length, StillWanted wanted);
 // sync.cc
 Task<Result<void>> flush(Client& client, HandleId handle);
-Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only);
-Task<Result<void>> fsync_directory(Client& client, InodeId directory);
+Task<Result<void>> fsync(Client& client, HandleId handle, bool data_only, RequestId request = 0);
+Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request = 0);
 Task<Result<void>> sync_all(Client& client, TimePoint deadline);
 Task<Result<void>> sync_tree(Client& client, InodeId directory);
 Task<Result<void>> drain(Client& client, TimePoint deadline);

@@ -9,8 +9,9 @@ namespace cairn::ops {
 namespace {
 // Waits until this mount's changes, up to the last one of the inode, are on the masters' disks. Changes that were lost
 // with a session are reported once.
-Task<Result<void>> sync_changes(Client& client, Inode& inode) {
+Task<Result<void>> sync_changes(Client& client, Inode& inode, RequestId request) {
   Result<void> told = co_await client.journal.wait_told(inode.id(), client.for_writers.deadline());
+  if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   inode.synced = true;
   if (std::exchange(inode.changes_lost, false) && told)
     told = Error(ErrorCode::kIo, "unsaved changes were lost when the session ended");
@@ -80,7 +81,7 @@ Task<Result<void>> flush(Client& client, HandleId id) {
   co_return flushed ? std::move(unseen) : std::move(flushed);
 }
 
-Task<Result<void>> fsync(Client& client, HandleId id, bool data_only) {
+Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId request) {
   Handles::Handle* handle = client.handles.find(id);
   if (!handle) co_return Error(ErrorCode::kBadHandle);
   Inode& inode = handle->inode;
@@ -91,16 +92,17 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only) {
     synced = co_await inode.writer()->fsync(data_only);
     if (synced) synced = co_await inode.writer()->show_pages();
   }
-  if (synced) synced = co_await sync_changes(client, inode);
+  if (synced) synced = co_await sync_changes(client, inode, request);
+  if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
   Result<void> unseen = client.handles.unseen_error(id);
   co_return synced ? std::move(unseen) : std::move(synced);
 }
 
 // Only changes in the journal can be missing: all others are on the masters' disks when they return.
-Task<Result<void>> fsync_directory(Client& client, InodeId directory) {
+Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId request) {
   Inode& inode = client.inodes.get(directory);
   Using use(inode);
-  Result<void> synced = co_await sync_changes(client, inode);
+  Result<void> synced = co_await sync_changes(client, inode, request);
   co_return synced;
 }
 

@@ -148,7 +148,7 @@ void release_directory(Mount& mount, Reply reply, uint64_t handle) {
 }
 
 Task<void> fsync_directory(Mount& mount, Reply reply, InodeId directory) {
-  Result<void> synced = co_await mount.file_system.fsync_directory(directory);
+  Result<void> synced = co_await mount.file_system.fsync_directory(directory, reply.number());
   reply.result(synced);
 }
 

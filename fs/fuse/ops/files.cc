@@ -201,13 +201,17 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
 
 Task<void> flush(Mount& mount, Reply reply, uint64_t handle, uint64_t lock_owner) {
   reply.caller_may_end();
+  // The locks must not be released after the answer: the kernel gives an exited process's number to the next one.
+  reply.before_giving_up([&] { mount.tasks.spawn(mount.file_system.release_locks(handle, lock_owner)); });
   Result<void> flushed = co_await mount.file_system.flush(handle);
+  reply.before_giving_up(nullptr);
+  if (!reply.wanted()) co_return;
   co_await mount.file_system.release_locks(handle, lock_owner);
   reply.result(flushed);
 }
 
 Task<void> fsync(Mount& mount, Reply reply, uint64_t handle, bool data_only) {
-  Result<void> synced = co_await mount.file_system.fsync(handle, data_only);
+  Result<void> synced = co_await mount.file_system.fsync(handle, data_only, reply.number());
   reply.result(synced);
 }
 
@@ -295,7 +299,7 @@ Task<void> write(Mount& mount, Reply reply, InodeId id, uint64_t handle, uint64_
   } else {
     written = co_await mount.file_system.write(handle, offset, std::move(data), wanted, reply.number());
   }
-  if (written && how.sync != 0) written = co_await mount.file_system.fsync(handle, how.sync != O_SYNC);
+  if (written && how.sync != 0) written = co_await mount.file_system.fsync(handle, how.sync != O_SYNC, reply.number());
   inode->attributes_change();
   // Kernels before 6.6 keep their pages as they were.
   if (direct && inode->may_have_pages()) co_await mount.notifier.drop_range(inode, {at, at + size});

@@ -1,0 +1,75 @@
+// A call that a signal has ended must not disturb later calls, although its operation still runs in the mount.
+#include <cerrno>
+
+#include "tests/sim/two_kernels.h"
+
+namespace cairn {
+namespace {
+
+// The parameter: whether mounts change names without asking the masters.
+class SignalledCalls : public Kernels, public testing::WithParamInterface<bool> {
+ protected:
+  void SetUp() override {
+    SimKernelSettings one_thread = settings();
+    one_thread.thread = 7;
+    start(one_thread, {.names_local = GetParam()});
+    cluster_->simulator().run_for(2s);
+    ASSERT_EQ(0, run(0, kernel(0).mkdir("/d")));
+    (void)open(0, "/d/old");
+    file_ = open(0, "/d/new");
+    write(0, file_, 0, "synced");
+    ASSERT_EQ(0, run(0, kernel(0).fsync(file_)));
+  }
+  void write_while_servers_hang(size_t bytes = 10) {
+    for (size_t i = 0; i < 3; ++i)
+      cluster_->server(i).pause();
+    write(0, file_, 0, std::string(bytes, 'x'));
+  }
+  void resume_servers() {
+    for (size_t i = 0; i < 3; ++i)
+      cluster_->server(i).resume();
+    cluster_->simulator().run_for(10s);
+  }
+  void kill_during(Task<int> call) {
+    const auto result = begin(0, std::move(call));
+    cluster_->simulator().run_for(200ms);
+    kernel(0).kill_waiting();
+    cluster_->simulator().run_for(200ms);
+    EXPECT_EQ(EINTR, *result);
+  }
+
+  const SimKernel::Lock lock_{.kind = SimKernel::Lock::Kind::kProcess, .process = 1, .type = F_WRLCK};
+  SimKernel::FilePtr file_;
+};
+
+TEST_P(SignalledCalls, ARenameDoesNotHappenLater) {
+  write_while_servers_hang();
+  kill_during(kernel(0).rename("/d/new", "/d/old"));
+  resume_servers();
+  EXPECT_EQ(0, run(1, kernel(1).stat("/d/new")).error);
+}
+
+TEST_P(SignalledCalls, ACloseReleasesNoLockOfTheNextProcess) {
+  const SimKernel::FilePtr inherited = open(0, "/d/new");
+  write_while_servers_hang(kMiB + 1);  // a close does not wait for less
+  kill_during(kernel(0).close(inherited, lock_.process));
+  EXPECT_EQ(0, run(0, kernel(0).set_lock(file_, lock_, nullptr)));
+  resume_servers();
+  EXPECT_EQ(EAGAIN, run(1, kernel(1).set_lock(open(1, "/d/new"), lock_, nullptr)));
+}
+
+TEST_P(SignalledCalls, AnFsyncLeavesTheErrorToTheNextOne) {
+  write_while_servers_hang();
+  kill_during(kernel(0).fsync(file_));
+  cluster_->mount_node(0).pause();
+  cluster_->simulator().run_for(15s);
+  cluster_->mount_node(0).resume();
+  cluster_->simulator().run_for(2s);
+  resume_servers();
+  EXPECT_EQ(EIO, run(0, kernel(0).fsync(file_)));
+}
+
+INSTANTIATE_TEST_SUITE_P(All, SignalledCalls, testing::Bool());
+
+}  // namespace
+}  // namespace cairn
