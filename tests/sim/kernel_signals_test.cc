@@ -69,6 +69,19 @@ TEST_P(SignalledCalls, AnFsyncLeavesTheErrorToTheNextOne) {
   EXPECT_EQ(EIO, run(0, kernel(0).fsync(file_)));
 }
 
+TEST_P(SignalledCalls, AFreeLockIsTakenDespiteATimer) {
+  const SimKernel::FilePtr file = open(1, "/d/new");
+  const auto signal = std::make_shared<SimKernel::Signal>();
+  cluster_->master().pause();
+  const auto result = begin(1, kernel(1).set_lock(file, lock_, signal));
+  cluster_->simulator().run_for(20ms);
+  kernel(1).interrupt(signal);
+  cluster_->simulator().run_for(20ms);
+  cluster_->master().resume();
+  cluster_->simulator().run_for(1s);
+  EXPECT_EQ(0, *result);
+}
+
 INSTANTIATE_TEST_SUITE_P(All, SignalledCalls, testing::Bool());
 
 }  // namespace

@@ -12,16 +12,25 @@ namespace {
 
 // Leaves space in the RequestGate for unlocking and all other requests.
 constexpr uint32_t kWaitingMax = RequestGate::kRequestsMax / 2;
+// How long a signal lets an attempt go on. Otherwise a program with a fast timer would never get even a free lock.
+constexpr Duration kLockAttemptTime = std::chrono::milliseconds(200);
+constexpr Duration kLockAttemptPoll = std::chrono::milliseconds(5);
 
 // A request that waits for a lock.
 struct Waiting {
   LockWait wait;
   Reply* reply = nullptr;
+
+  bool attempts() const { return reply && (!wait.queued || wait.queued->until); }
 };
 
 // Unlike other operations, waiting for a lock ends with any signal: programs use timers to limit the wait.
 Task<void> give_up(Mount& mount, std::shared_ptr<Waiting> waiting) {
   Result<void> later = co_await mount.tasks.sleep_for(Duration::zero());  // not inside the callback of a signal
+  const TimePoint end = mount.clock.now() + kLockAttemptTime;
+  while (later && waiting->attempts() && mount.clock.now() < end &&
+         mount.callers.state(waiting->reply->caller()) != CallerState::kKilled)
+    later = co_await mount.tasks.sleep_for(kLockAttemptPoll);
   if (!later || !waiting->reply) co_return;
   std::exchange(waiting->reply, nullptr)->give_up();
   waiting->wait.give_up();
