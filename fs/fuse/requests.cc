@@ -485,11 +485,11 @@ void Requests::handle_files(fuse_lowlevel_ops& ops) {
 }
 
 void Requests::handle_locks(fuse_lowlevel_ops& ops) {
-  ops.getlk = [](fuse_req_t request, fuse_ino_t, fuse_file_info* file, struct flock* asked) {
+  ops.getlk = [](fuse_req_t request, fuse_ino_t inode, fuse_file_info* file, struct flock* asked) {
     Requests& own = requests_of(request);
     Reply reply = own.reply_to(request);
     if (std::optional<FileLock> lock = posix_lock(*asked, *file)) {
-      own.start(fuse_ops::test_lock(own.mount_, std::move(reply), file->fh, *lock));
+      own.start(fuse_ops::test_lock(own.mount_, std::move(reply), InodeId(inode), file->fh, *lock));
     } else {
       reply.error(EINVAL);
     }

@@ -466,6 +466,21 @@ def sqlite_writers_on_two_mounts_lose_nothing(cluster):
         db.close()
 
 
+def sqlite_in_wal_mode_admits_one_mount_at_a_time(cluster):
+    cluster.up()
+    here, there = (os.path.join(cluster.mount(name), "db") for name in "ab")
+
+    def count(path):
+        return subprocess.run([sys.executable, "-c", COUNT, path, "1", "0"], capture_output=True, text=True, check=False).stderr
+
+    db = sqlite3.connect(here, isolation_level=None)
+    db.executescript("pragma journal_mode=wal; create table t (n integer); insert into t values (0)")
+    assert "locking protocol" in count(there)
+    assert count(here) == ""
+    db.close()
+    assert count(there) == ""
+
+
 # ---- failures of masters
 
 def the_first_calls_after_a_sleep_succeed(cluster):
@@ -530,7 +545,8 @@ def an_election_keeps_locks(cluster):
 TESTS = [one_mount_is_like_a_local_directory, two_mounts_are_like_a_local_directory, waits_and_signals, a_circle_of_two_mounts_is_a_deadlock,
          getlk_names_who_is_here, whoever_dies_lets_go, a_closed_descriptor_takes_its_process_locks,
          a_late_end_of_a_handle_takes_no_later_lock, a_mount_ends_though_somebody_waits_for_a_lock, breaking_tells_the_holder,
-         the_first_calls_after_a_sleep_succeed, sqlite_on_one_mount_asks_nobody_for_locks, sqlite_writers_on_two_mounts_lose_nothing]
+         the_first_calls_after_a_sleep_succeed, sqlite_on_one_mount_asks_nobody_for_locks, sqlite_writers_on_two_mounts_lose_nothing,
+         sqlite_in_wal_mode_admits_one_mount_at_a_time]
 
 if __name__ == "__main__":
     if sys.argv[1:] == ["--player"]:

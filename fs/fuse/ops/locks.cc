@@ -36,6 +36,16 @@ Task<void> give_up(Mount& mount, std::shared_ptr<Waiting> waiting) {
   waiting->wait.give_up();
 }
 
+// SQLite in WAL mode shares memory through the file DATABASE-shm. That works only within one mount; a second one would
+// lose commits. Each user of the file holds a shared lock on this byte, and a new one first tests it with F_GETLK. It
+// stays out if it finds an exclusive lock (unixLockSharedMemory() in SQLite's os_unix.c).
+bool is_sqlite_memory_elsewhere(Mount& mount, InodeId inode, const FileLock& held) {
+  constexpr uint64_t kUsersByte = 128;
+  if (!held.session || held.session == mount.file_system.session() || held.end != kUsersByte) return false;
+  const KernelInode* file = mount.inodes.find(inode);
+  return file && file->name().ends_with("-shm");
+}
+
 }  // namespace
 
 Task<void> set_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock, bool waits) {
@@ -71,8 +81,10 @@ Task<void> set_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock, b
   reply.result(ended ? Result<void>(Error(ErrorCode::kIo, "the mount has ended")) : std::move(set));
 }
 
-Task<void> test_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock) {
+Task<void> test_lock(Mount& mount, Reply reply, InodeId inode, uint64_t handle, FileLock lock) {
   Result<std::optional<FileLock>> in_the_way = co_await mount.file_system.test_lock(handle, lock);
+  if (in_the_way && *in_the_way && is_sqlite_memory_elsewhere(mount, inode, **in_the_way))
+    (*in_the_way)->mode = LockMode::kExclusive;
   reply.lock(in_the_way);
 }
 

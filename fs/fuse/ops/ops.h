@@ -142,7 +142,7 @@ Task<void> release(Mount& mount, Reply reply, InodeId inode, uint64_t handle, in
 // ---------------------------------------------------------------- locks.cc (docs/decisions/008-locks.md)
 
 Task<void> set_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock, bool waits);
-Task<void> test_lock(Mount& mount, Reply reply, uint64_t handle, FileLock lock);
+Task<void> test_lock(Mount& mount, Reply reply, InodeId inode, uint64_t handle, FileLock lock);
 
 // ---------------------------------------------------------------- commands.cc
 
