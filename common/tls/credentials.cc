@@ -191,6 +191,7 @@ Task<void> Credentials::look(BlockingPool* pool, WallTime now) {
 }
 
 void Credentials::reload(WallTime now) {
+  refusal_ = {};
   take(find(files_, role_, std::nullopt, now));
   warn_if_soon(now);
 }
@@ -209,11 +210,14 @@ void Credentials::set_revoked(std::vector<RevokedName> revoked) {
 
 void Credentials::take(Found found) {
   if (!found.context) return;
-  loaded_ = found.stamp;
+  // Keep trying: the files can become usable without a new stamp, after a chmod or a lack of descriptors.
   if (!*found.context) {
-    log_error("tls.not_reloaded", "error={}", quoted(found.context->error().message()));
+    const std::pair refusal(found.stamp, found.context->error().message());
+    if (std::exchange(refusal_, refusal) != refusal)
+      log_error("tls.not_reloaded", "error={}", cairn::quoted(refusal.second));
     return;
   }
+  loaded_ = found.stamp;
   use(***found.context);
   if (on_loaded_) on_loaded_(pems());
   warned_ = {};

@@ -96,6 +96,7 @@ class Credentials {
   PeerRole role_;
   std::shared_ptr<const TlsContext> context_;
   Stamp loaded_{};
+  std::pair<Stamp, std::string> refusal_;  // the last one in the log
   std::shared_ptr<const std::vector<RevokedName>> revoked_;
   std::function<void()> revoked_changed_;
   std::function<void(const TlsPems&)> on_loaded_;

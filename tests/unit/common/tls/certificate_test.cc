@@ -187,6 +187,12 @@ TEST_F(CredentialsTest, ChangedFilesAreLoadedAndBrokenOnesAreNot) {
   certificates.put("one.crt", "rubbish");
   EXPECT_EQ(look(), second);
   EXPECT_EQ(credentials->expires().ns, kTestNow.ns + 300 * kDayNs);
+
+  const TlsFiles files = certificates.issue(PeerRole::kMaster, "one", kTestNow, 400);
+  std::filesystem::permissions(files.key, std::filesystem::perms::all);
+  EXPECT_EQ(look(), second);
+  std::filesystem::permissions(files.key, std::filesystem::perms::owner_read);
+  EXPECT_NE(look(), second) << "after the chmod that the log advises";
 }
 
 }  // namespace
