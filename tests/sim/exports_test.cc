@@ -221,5 +221,24 @@ TEST_F(Exports, ASessionThatEndedUnderAnotherLeaderIsNotAffected) {
   EXPECT_EQ(ask(cluster, "master:9400", request).sessions, 1u);
 }
 
+TEST_F(Exports, FsyncReportsALocalChangeThatTheMastersRefuse) {
+  SimClusterOptions settings{.mounts = 2};
+  settings.client.names_local = true;
+  SimCluster cluster(64, settings);
+  ASSERT_TRUE(cluster.start());
+  const auto make = [&](InodeId parent) {
+    return cluster.run<Result<Entry>>(1, [&](FileSystem& fs) { return fs.make_directory(parent, "d", 0755, {}); });
+  };
+  const InodeId top = make(kRootInode).value()->attributes.inode;
+  cluster.simulator().run_for(1s);
+  ASSERT_TRUE(make(top).value());
+  cluster.mount_node(1).pause();  // before it has reported the change
+  SetExportRequest request{.rule = {.path = "/", .client = "*", .read_only = true, .groups = {}}};
+  ask(cluster, "master:9400", request);
+  cluster.mount_node(1).resume();
+  EXPECT_FALSE(cluster.run<Result<void>>(1, [&](FileSystem& fs) { return fs.fsync_directory(top); }).value());
+  EXPECT_EQ(cluster.mount_node(1).metrics().counter("cairn_client_journal_differ_total", "").value(), 1);
+}
+
 }  // namespace
 }  // namespace cairn

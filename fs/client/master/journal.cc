@@ -321,6 +321,12 @@ void Journal::refuse(std::span<Entry> entries, const Error& error) {
     }
     if (std::holds_alternative<CommitOp>(entry.entry.op)) continue;  // inherited: its data is written again
     untrue.push_back(&entry);
+    for (InodeId id : entry.touched) {
+      Inode* inode = inodes_.find(id);
+      if (!inode) continue;
+      inode->changes_lost = true;
+      inodes_.keep(*inode);
+    }
     if (refused_) refused_(entry.entry.op, entry.touched);
   }
   if (untrue.empty()) return;
