@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/namespace/operations.h"
 #include "common/runtime/transport.h"
 
 namespace cairn {
@@ -126,6 +127,33 @@ Task<Result<void>> ClientRights::judge_all(ClientRef client, SessionId session, 
   Result<Places> places = co_await core_.read(std::move(look));
   if (!places) co_return places.error();
   remember(*client, *places);
+  co_return Result<void>();
+}
+
+Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
+                                      std::map<size_t, Error>& refused) {
+  if (std::holds_alternative<GrantInodesOp>(request.op) && !acts_as(*client))
+    co_return Error(ErrorCode::kNotSupported, "the masters assign the owners of this client's new files");
+  if (User* user = user_in(request.op)) limit(*client, *user);
+  if (auto* journal = std::get_if<JournalOp>(&request.op)) {
+    Result<JudgedJournal> judged = co_await allow_journal(client, request.session, std::move(*journal));
+    if (!judged) co_return judged.error();
+    request.op = std::move(judged->journal);
+    refused = std::move(judged->refused);
+    co_return Result<void>();
+  }
+  if (auto* create = std::get_if<CreateOp>(&request.op)) {
+    Result<void> done = co_await adopt(client, request.session, *create);
+    co_return done;
+  }
+  if (auto* times = std::get_if<SetAccessTimesOp>(&request.op)) {
+    std::vector<InodeId> inodes;
+    for (const SetAccessTimesOp::Item& item : times->items)
+      inodes.push_back(item.inode);
+    Result<std::set<InodeId>> seen = co_await visible(client, request.session, std::move(inodes));
+    if (!seen) co_return seen.error();
+    std::erase_if(times->items, [&](const SetAccessTimesOp::Item& item) { return !seen->contains(item.inode); });
+  }
   co_return Result<void>();
 }
 

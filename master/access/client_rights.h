@@ -53,10 +53,8 @@ class ClientRights {
 
   // See judge().
   Task<Result<void>> allow(ClientRef client, SessionId session, std::vector<Want> wants);
-  // Sets the owner and group that the export requires.
-  Task<Result<void>> adopt(ClientRef client, SessionId session, CreateOp& create);
-  // See judge_journal().
-  Task<Result<JudgedJournal>> allow_journal(ClientRef client, SessionId session, JournalOp journal);
+  // Changes the operation to what the client may do. `refused`: entries of a journal.
+  Task<Result<void>> adapt(ClientRef client, MutateRequest& request, std::map<size_t, Error>& refused);
   // Returns those of `inodes` that the client may know of. `claimed`: the session reports to a new leader that it holds
   // them.
   Task<Result<std::set<InodeId>>> visible(ClientRef client, SessionId session, std::vector<InodeId> inodes,
@@ -69,6 +67,10 @@ class ClientRights {
   static ClientName name_of(const std::string& certificate, const std::string& peer);
 
  private:
+  // Sets the owner and group that the export requires.
+  Task<Result<void>> adopt(ClientRef client, SessionId session, CreateOp& create);
+  // See judge_journal().
+  Task<Result<JudgedJournal>> allow_journal(ClientRef client, SessionId session, JournalOp journal);
   Task<Result<void>> judge_all(ClientRef client, SessionId session, std::vector<Want> wants);
   Task<Result<std::set<InodeId>>> see(ClientRef client, SessionId session, std::vector<InodeId> inodes);
   Task<Result<void>> admit(ClientRef client, InodeId directory, std::vector<NamedFile> files);

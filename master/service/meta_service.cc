@@ -222,33 +222,6 @@ void explain(std::vector<MutationReply::Refusal>& refusals, const std::map<size_
 
 }  // namespace
 
-Task<Result<void>> MetaService::adapt(ClientRights::ClientRef client, MutateRequest& request,
-                                      std::map<size_t, Error>& refused) {
-  if (std::holds_alternative<GrantInodesOp>(request.op) && !ClientRights::acts_as(*client))
-    co_return Error(ErrorCode::kNotSupported, "the masters assign the owners of this client's new files");
-  if (User* user = user_in(request.op)) ClientRights::limit(*client, *user);
-  if (auto* journal = std::get_if<JournalOp>(&request.op)) {
-    Result<JudgedJournal> judged = co_await rights_.allow_journal(client, request.session, std::move(*journal));
-    if (!judged) co_return judged.error();
-    request.op = std::move(judged->journal);
-    refused = std::move(judged->refused);
-    co_return Result<void>();
-  }
-  if (auto* create = std::get_if<CreateOp>(&request.op)) {
-    Result<void> done = co_await rights_.adopt(client, request.session, *create);
-    co_return done;
-  }
-  if (auto* times = std::get_if<SetAccessTimesOp>(&request.op)) {
-    std::vector<InodeId> inodes;
-    for (const SetAccessTimesOp::Item& item : times->items)
-      inodes.push_back(item.inode);
-    Result<std::set<InodeId>> seen = co_await rights_.visible(client, request.session, std::move(inodes));
-    if (!seen) co_return seen.error();
-    std::erase_if(times->items, [&](const SetAccessTimesOp::Item& item) { return !seen->contains(item.inode); });
-  }
-  co_return Result<void>();
-}
-
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
   Result<Writers::Ticket> ticket = Writers::Ticket();
   // Readers report access times.
@@ -258,7 +231,7 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   Result<void> able;
   std::map<size_t, Error> refused;
   if (ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
-    able = co_await adapt(client, request, refused);
+    able = co_await rights_.adapt(client, request, refused);
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.op);
   if (!able) co_return able.error();
   const SessionId session = request.session;

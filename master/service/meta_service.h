@@ -101,8 +101,6 @@ class MetaService {
   // The same, and the session exists.
   Result<void> ready(SessionId session, const RpcRequest& rpc);
   Task<Result<void>> keep_visible(ClientRights::ClientRef client, RenewSessionRequest& request);
-  // Changes the operation of a client with restricted exports to what it may do. `refused`: entries of a journal.
-  Task<Result<void>> adapt(ClientRights::ClientRef client, MutateRequest& request, std::map<size_t, Error>& refused);
   // If the session's last close of the file is under way, waits until it is done.
   Task<Result<void>> wait_closed(SessionId session, InodeId inode, TimePoint deadline);
   Task<Result<void>> release_orphans(CloseInodes command);
