@@ -28,6 +28,12 @@ constexpr size_t kLoggedAtOnce = 1024;
 constexpr size_t kLookedAtAtOnce = 1000;  // on the loop, if the records are in memory
 constexpr Duration kLogPause = std::chrono::milliseconds(200);
 
+std::vector<InodeId> trash_entries_of(const MetaOp& op) {
+  if (const auto* restore = std::get_if<RestoreTrashOp>(&op)) return {restore->inode};
+  const auto* purge = std::get_if<PurgeTrashOp>(&op);
+  return purge ? purge->inodes : std::vector<InodeId>();
+}
+
 }  // namespace
 
 ClientName ClientRights::name_of(const std::string& certificate, const std::string& peer) {
@@ -77,6 +83,11 @@ Result<void> ClientRights::may_come(const Client& client, const RpcConnection& c
 
 std::optional<ActsAs> ClientRights::acts_as(const Client& client) {
   return client.access.acts_as();
+}
+
+bool ClientRights::inherits_rights(const ClientRef& client, const Attributes& entry) {
+  if (!client || client->access.rules().size() < 2) return true;
+  return entry.type == FileType::kDirectory ? !client->access.rule_of(entry.inode) : entry.nlink < 2;
 }
 
 void ClientRights::limit(const Client& client, User& user) {
@@ -145,6 +156,13 @@ Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
   if (auto* create = std::get_if<CreateOp>(&request.op)) {
     Result<void> done = co_await adopt(client, request.session, *create);
     co_return done;
+  }
+  if (std::vector<InodeId> entries = trash_entries_of(request.op); !entries.empty()) {
+    auto look = [client, entries = std::move(entries)](Machine& machine, ReadMode mode) {
+      return judge_trash(machine, mode, client->access, entries);
+    };
+    Result<void> allowed = co_await core_.read(std::move(look));
+    co_return allowed;
   }
   if (auto* times = std::get_if<SetAccessTimesOp>(&request.op)) {
     std::vector<InodeId> inodes;

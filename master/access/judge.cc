@@ -6,6 +6,7 @@
 #include "common/base/error_detail.h"
 #include "common/namespace/attribute_changes.h"
 #include "master/namespace/tree.h"
+#include "master/namespace/trees/snapshot_view.h"
 
 namespace cairn {
 
@@ -28,14 +29,29 @@ std::optional<Attributes> find_leaving(const RecordReader& records, const Want& 
 }
 
 MaybeInode read_export_above(const RecordReader& records, const ClientAccess& access, InodeId directory) {
+  MaybeInode inner;  // its rule also applies in the snapshots of an export above it
   for (int depth = 0; directory && depth < kDepthMax; ++depth) {
-    if (access.rule_of(directory)) return MaybeInode(directory);
+    if (access.rule_of(directory)) return inner.value_or(directory);
+    if (const InodeId live = live_inode(records, directory); !inner && access.rule_of(live)) inner = live;
     if (directory == kRootInode) break;
     const Result<InodeRecord> record = find_inode(records, directory);
     if (!record) break;
     directory = record->parent;
   }
   return MaybeInode();
+}
+
+// The export whose top directory has Want::name.
+MaybeInode find_named_export(const RecordReader& records, const ClientAccess& access, const Want& want,
+                             const InodeRecord& directory) {
+  if (want.name.empty() || want.name.size() > kMaxNameBytes || access.rules().size() < 2) return {};
+  const std::optional<DentryRecord> entry = find_entry(records, directory, want.name);
+  return entry && access.rule_of(entry->inode) ? MaybeInode(entry->inode) : MaybeInode();
+}
+
+Result<void> check_writable(const ExportRule& rule) {
+  if (!rule.read_only) return {};
+  return Error(ErrorCode::kReadOnly, rule.path + " is exported read-only to " + rule.client);
 }
 
 std::set<InodeId> read_ways_down(const RecordReader& records, const ClientAccess& access, InodeId directory) {
@@ -69,6 +85,7 @@ Result<Found> read_wanted(const RecordReader& records, const ClientAccess& acces
     if (Result<PosixAcl> decoded = PosixAcl::decode(*acl)) found.acl = std::move(*decoded);
   }
   found.goes = find_leaving(records, want, found.inode);
+  if (directory) found.named = find_named_export(records, access, want, *record);
   return found;
 }
 
@@ -128,13 +145,30 @@ Result<void> judge(const ClientAccess& access, const Want& want, const Found& fo
     return Error(ErrorCode::kReadOnly, "this directory is not exported, it only leads to an export");
   }
   if (!rule) return not_exported(want.inode);
-  if (changes(want.need) && rule->read_only)
-    return Error(ErrorCode::kReadOnly, rule->path + " is exported read-only to " + rule->client);
+  Result<void> writable = changes(want.need) ? check_writable(*rule) : Result<void>();
+  if (writable && found.named) writable = check_writable(*access.rule_of(*found.named));
+  if (!writable) return writable;
   std::optional<Actor> actor = Actor::of(acts_as(*rule));
   if (!actor) return {};
   return actor->allows(
       want,
       {.inode = found.inode, .acl = found.acl ? &*found.acl : nullptr, .goes = found.goes ? &*found.goes : nullptr});
+}
+
+Result<void> judge_trash(const Machine& machine, ReadMode mode, const ClientAccess& access,
+                         const std::vector<InodeId>& entries) {
+  return machine.read(mode, [&](const RecordReader& records) -> Result<void> {
+    for (InodeId entry : entries) {
+      MaybeInode begins;
+      records.each_above(entry, [&](InodeId above) {
+        if (access.rule_of(above)) begins = above;
+        return !begins;
+      });
+      if (!begins) continue;  // its directory has left the trash
+      if (Result<void> writable = check_writable(*access.rule_of(*begins)); !writable) return writable;
+    }
+    return {};
+  });
 }
 
 void adopt(const ClientAccess& access, const Found& directory, CreateOp& create) {

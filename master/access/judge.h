@@ -30,6 +30,7 @@ struct Found {
   bool held = false;               // has no name any more, but this session has it open
   bool placed = false;             // its record names its only directory; ClientRights::Client::admitted is ignored
   std::optional<Attributes> goes;  // the inode that Want::name refers to, if the directory is sticky
+  MaybeInode named;                // the export whose top directory has Want::name
 };
 
 Result<Found> find_wanted(const Machine& machine, ReadMode mode, const ClientAccess& access, SessionId session,
@@ -39,7 +40,10 @@ Error not_exported(InodeId inode);
 // kAccess: nothing is exported to the client. kStale: the inode is in none of its exports, as if it did not exist.
 // kReadOnly, kAccess, kPermission: the operation is not allowed.
 Result<void> judge(const ClientAccess& access, const Want& want, const Found& found);
-// The same for a Want without an inode: the client must be able to write in at least one export.
+// kReadOnly if one of these entries of the trash was removed from a read-only export.
+Result<void> judge_trash(const Machine& machine, ReadMode mode, const ClientAccess& access,
+                         const std::vector<InodeId>& entries);
+// Judges a Want without an inode: the client must be able to write in at least one export.
 Result<void> judge_anywhere(const ClientAccess& access);
 // Whether a file may be in an export although its record does not say so: it has or had several names, or was created
 // before exports existed.

@@ -288,7 +288,7 @@ Task<Result<EntryReply>> MetaService::lookup(LookupRequest request, RpcRequest r
     reply->names_known = changed.has_value();
     if (changed) reply->changed_names = std::move(*changed);
   }
-  if (reply->parent_lease.exclusive)
+  if (reply->parent_lease.exclusive && ClientRights::inherits_rights(client, reply->attributes))
     reply->lease = leases_.take_exclusive(request.session, reply->attributes.inode, reply->lease);
   co_return reply;
 }
@@ -342,7 +342,8 @@ Task<Result<ReadDirectoryReply>> MetaService::read_directory(ReadDirectoryReques
   for (DirectoryEntry& entry : reply->entries) {
     if (!entry.attributes) continue;
     Lease lease = leases_.share(request.session, *entry.attributes, mark, may_hold);
-    if (exclusive) lease = leases_.take_exclusive(request.session, entry.inode, lease);
+    if (exclusive && ClientRights::inherits_rights(client, *entry.attributes))
+      lease = leases_.take_exclusive(request.session, entry.inode, lease);
     entry.leased = lease.duration_ms != 0;
     entry.exclusive = lease.exclusive;
     if (auto chunk = chunks.extract(entry.inode); chunk && entry.leased) entry.only_chunk = std::move(chunk.mapped());

@@ -369,6 +369,31 @@ def a_user_in_a_namespace_of_his_own_is_himself(cluster):
     assert (made.st_uid, made.st_gid, stat.S_IMODE(made.st_mode)) == (ALICE, ALICE, 0o640)
 
 
+def an_inner_export_keeps_its_rule(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    os.makedirs(f"{mnt}/top/inner")
+    run([CAIRN, "trash", "set", f"{mnt}/top", "1d"])
+    write(f"{mnt}/top/inner/secret", mode=0o600)
+    run([CAIRN, "snapshot", "create", f"{mnt}/top", "old"])
+    os.unlink(f"{mnt}/top/inner/secret")
+    cluster.umount(mnt)  # so that the guest gets exclusive leases
+    exports(cluster, "add", "/top/inner", "--client", "guest", "--read-only")
+    top = Guests(cluster).mount("guest") + "/top"
+    for i in range(60):
+        write(f"{top}/{i}", b"")
+    run(["ls", "-lR", top])
+    for change in (lambda: os.mkdir(f"{top}/inner/new"), lambda: os.rename(f"{top}/inner", f"{top}/aside"), lambda: os.rmdir(f"{top}/inner")):
+        with fails(errno.EROFS):
+            change()
+    assert "exported read-only" in run([CAIRN, "trash", "empty", top], check=False).stdout
+    assert "secret" in run([CAIRN, "trash", "list", top]).stdout
+
+    exports(cluster, "add", "/top/inner", "--client", "guest", "--root-squash")
+    with fails(errno.EACCES):
+        read(f"{top}/.snapshots/old/inner/secret")
+
+
 def wrong_words_are_explained(cluster):
     cluster.up()
     cluster.mount()
@@ -396,4 +421,5 @@ if __name__ == "__main__":
     hide_other_mounts()
     main([a_client_sees_what_is_exported_to_it, a_change_disturbs_only_what_it_takes_away, without_an_export_calls_fail_at_once,
           a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
-          what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, wrong_words_are_explained], tcp=True)
+          what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, an_inner_export_keeps_its_rule,
+          wrong_words_are_explained], tcp=True)
