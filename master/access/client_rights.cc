@@ -366,9 +366,8 @@ Task<Result<void>> ClientRights::show(ClientRef client, InodeId directory, ReadD
     Result<std::set<InodeId>> ways = co_await core_.read(std::move(look_down));
     if (!ways) co_return ways.error();
     if (ways->empty()) co_return not_exported(directory);
-    std::erase_if(reply.entries, [&](const DirectoryEntry& entry) { return !ways->contains(entry.inode); });
-    reply.filtered = true;
-    co_return Result<void>();
+    Result<void> filtered = co_await keep_only(std::move(*ways), reply);
+    co_return filtered;
   }
   std::vector<NamedFile> files;
   for (const DirectoryEntry& entry : reply.entries) {
@@ -377,6 +376,29 @@ Task<Result<void>> ClientRights::show(ClientRef client, InodeId directory, ReadD
   }
   Result<void> admitted = co_await admit(client, **begins, std::move(files));
   co_return admitted;
+}
+
+// An empty page ends a listing, so this reads on until an entry remains.
+Task<Result<void>> ClientRights::keep_only(std::set<InodeId> ways, ReadDirectoryReply& reply) {
+  const size_t count_max = reply.entries.size();
+  reply.filtered = true;
+  while (!reply.entries.empty()) {
+    const uint64_t cookie = reply.entries.back().cookie;
+    std::erase_if(reply.entries, [&](const DirectoryEntry& entry) { return !ways.contains(entry.inode); });
+    if (reply.end || !reply.entries.empty()) break;
+    auto ask = [directory = reply.directory.inode, cookie](Machine& machine) {
+      return machine.read_directory(directory, cookie, kLookedAtAtOnce, false, ReadMode::kMayBlock);
+    };
+    Result<ReadDirectoryReply> page = co_await core_.read_blocking(std::move(ask));
+    if (!page) co_return page.error();
+    reply.entries = std::move(page->entries);
+    reply.end = page->end;
+  }
+  if (reply.entries.size() > count_max) {
+    reply.entries.resize(count_max);
+    reply.end = false;
+  }
+  co_return Result<void>();
 }
 
 // Remembers those of the files whose records do not lead to the export.

@@ -76,6 +76,7 @@ class ClientRights {
   Task<Result<JudgedJournal>> allow_journal(ClientRef client, SessionId session, JournalOp journal);
   Task<Result<void>> judge_all(ClientRef client, SessionId session, std::vector<Want> wants);
   Task<Result<std::set<InodeId>>> see(ClientRef client, SessionId session, std::vector<InodeId> inodes);
+  Task<Result<void>> keep_only(std::set<InodeId> ways, ReadDirectoryReply& reply);
   Task<Result<void>> admit(ClientRef client, InodeId directory, std::vector<NamedFile> files);
   static void remember(Client& client, const std::map<InodeId, InodeId>& admitted);
   // Searches for the names of `refused`, and of everything else that the session holds. Returns true if some of

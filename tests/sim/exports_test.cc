@@ -240,5 +240,19 @@ TEST_F(Exports, FsyncReportsALocalChangeThatTheMastersRefuse) {
   EXPECT_EQ(cluster.mount_node(1).metrics().counter("cairn_client_journal_differ_total", "").value(), 1);
 }
 
+TEST_F(Exports, AListingFindsAnExportAfterAPageOfHiddenNames) {
+  SimCluster cluster(65, {});
+  ASSERT_TRUE(cluster.start());
+  auto tree = std::make_shared<Tree>();
+  ASSERT_TRUE(cluster.run<Result<void>>(0, [&](FileSystem&) { return make_tree(cluster.mount_node(0), tree); }));
+  set(cluster, "/other");
+  set(cluster, "/", true);
+  auto page = cluster.run<Result<FileSystem::Listing>>(
+      0, [&](FileSystem& fs) { return fs.read_directory(kRootInode, 0, 1, false); });
+  ASSERT_TRUE(page && *page);
+  ASSERT_EQ((*page)->entries.size(), 1u);
+  EXPECT_EQ((*page)->entries[0].name, "other");
+}
+
 }  // namespace
 }  // namespace cairn
