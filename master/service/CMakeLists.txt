@@ -9,6 +9,7 @@ cairn_library(master_service
     disk_warnings.cc
     expired_mounts.cc
     export_control.cc
+    export_moves.cc
     export_service.cc
     group_service.cc
     journals.cc

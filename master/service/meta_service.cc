@@ -38,6 +38,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       removals_(core.world(), open_files_),
       objects_(core, sessions),
       claims_(core, kept, sessions),
+      moves_(core, kept, sessions),
       leases_(core, kept, sessions, chunks, trees.clones(), objects_, claims_),
       locks_(core, kept, sessions),
       decisions_(core, kept.leases, sessions, chunks, inodes_max),
@@ -223,6 +224,10 @@ void explain(std::vector<MutationReply::Refusal>& refusals, const std::map<size_
 }  // namespace
 
 Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcRequest rpc) {
+  Result<ExportMoves::Effects> moved = ExportMoves::Effects();
+  if (moves_.may_concern(request.op))
+    moved = co_await moves_.prepare(request.session, std::get<RenameOp>(request.op), rpc.deadline);
+  if (!moved) co_return moved.error();
   Result<Writers::Ticket> ticket = Writers::Ticket();
   // Readers report access times.
   if (!std::holds_alternative<SetAccessTimesOp>(request.op))
@@ -247,8 +252,9 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
     reply = co_await mutations_.apply(std::move(request), rpc.deadline);
     if (reply && action) co_await events_.record(session, std::move(*action));
   }
-  if (!reply || !claimed) co_return reply;
   ticket->reset();
+  if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);
+  if (!reply || !claimed) co_return reply;
   able = co_await claims_.recall_others(session, claimed, rpc.deadline);
   if (!able) co_return able.error();
   co_return reply;

@@ -14,6 +14,7 @@
 #include "master/core/core.h"
 #include "master/core/method_table.h"
 #include "master/events/events.h"
+#include "master/service/export_moves.h"
 #include "master/service/journals.h"
 #include "master/service/meta_decisions.h"
 #include "master/service/meta_leases.h"
@@ -119,6 +120,7 @@ class MetaService {
   Removals removals_;
   ObjectLocks objects_;
   ClaimGuard claims_;
+  ExportMoves moves_;
   MetaLeases leases_;
   MetaLocks locks_;
   MetaDecisions decisions_;

@@ -394,6 +394,29 @@ def an_inner_export_keeps_its_rule(cluster):
         read(f"{top}/.snapshots/old/inner/secret")
 
 
+def rights_follow_a_directory_that_moves(cluster):
+    cluster.up()
+    mnt = cluster.mount()
+    os.makedirs(f"{mnt}/old/team")
+    os.mkdir(f"{mnt}/new")
+    run([CAIRN, "sync", mnt])
+    exports(cluster, "add", "/old/team", "--client", "guest")
+    close(cluster)
+    guest = Guests(cluster).mount("guest")
+    assert os.listdir(guest) == ["old"] and not os.path.exists(f"{guest}/new")
+    os.rename(f"{mnt}/old/team", f"{mnt}/new/team")
+    wait_for_data("the new path", lambda: os.listdir(guest) == ["new"] and os.path.exists(f"{guest}/new/team"))
+
+    os.makedirs(f"{guest}/new/team/job/deep")
+    deep = os.open(f"{guest}/new/team/job/deep", os.O_RDONLY)
+    write(f"{guest}/new/team/job/deep/result")
+    os.rename(f"{mnt}/new/team/job", f"{mnt}/job")
+    with fails(errno.ESTALE):
+        os.mkdir("late", dir_fd=deep)
+    os.close(deep)
+    assert read(f"{mnt}/job/deep/result") == b"text"
+
+
 def wrong_words_are_explained(cluster):
     cluster.up()
     cluster.mount()
@@ -422,4 +445,5 @@ if __name__ == "__main__":
     main([a_client_sees_what_is_exported_to_it, a_change_disturbs_only_what_it_takes_away, without_an_export_calls_fail_at_once,
           a_file_keeps_its_rights_with_its_last_name, what_was_written_before_is_kept, root_of_a_guest_is_not_root, a_guest_is_as_fast_as_others,
           what_is_open_stays_so_with_the_next_master, a_user_in_a_namespace_of_his_own_is_himself, an_inner_export_keeps_its_rule,
+          rights_follow_a_directory_that_moves,
           wrong_words_are_explained], tcp=True)

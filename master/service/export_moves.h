@@ -1,0 +1,43 @@
+// ExportMoves: a directory that moves can leave or enter exports, or carry some with it. That changes the rights of
+// clients as a change of the rules does (ExportControl), so their sessions write back before, and lose leases after.
+//
+// Loop thread only.
+#pragma once
+
+#include <vector>
+
+#include "common/proto/messages.h"
+#include "master/core/core.h"
+#include "master/sessions/sessions.h"
+
+namespace cairn {
+
+class ExportMoves {
+ public:
+  ExportMoves(MasterCore& core, Sessions::Kept& kept, Sessions& sessions)
+      : core_(core), leases_(kept.leases), recalls_(kept.recalls), sessions_(sessions) {}
+
+  struct Effect {
+    SessionId session;
+    InodeId tree;               // its leases in this directory and below become wrong; 0: none
+    std::vector<InodeId> ways;  // these directories are not exported to it, and show other names afterwards
+  };
+  using Effects = std::vector<Effect>;
+
+  // If false, the other functions need not be called.
+  bool may_concern(const MetaOp& op) const;
+  Task<Result<Effects>> prepare(SessionId by, RenameOp rename, TimePoint deadline);
+  // Call this when the rename is applied.
+  Task<void> finish(SessionId by, Effects effects, TimePoint deadline);
+
+ private:
+  Task<Result<Effects>> effects_of(InodeId from, std::string name, InodeId to);
+  Task<std::vector<InodeId>> keep_within(std::vector<InodeId> inodes, InodeId tree);
+
+  MasterCore& core_;
+  const LeaseTable& leases_;
+  Recalls& recalls_;
+  Sessions& sessions_;
+};
+
+}  // namespace cairn
