@@ -52,9 +52,10 @@ void print_rules(ClusterId cluster, const ExportRules& rules, bool json) {
       one["gid"] = rule.gid;
       one["groups"] = boost::json::array(rule.groups.begin(), rule.groups.end());
     }
+    if (!rule.directory) one["directory_removed"] = true;
     add_rate_json(one, rule.rate);
     list.push_back(std::move(one));
-    table.add({rule.path, rule.client, rights_of(rule)});
+    table.add({rule.path, rule.client, rule.directory ? rights_of(rule) : "(no effect: its directory was removed)"});
   }
   if (json) return print_json(std::move(list));
   print_line("cluster {}\n", cluster);

@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/namespace/snapshot_inodes.h"
 #include "master/access/client_rights.h"
+#include "master/access/file_paths.h"
 #include "master/access/rights_change.h"
+#include "master/namespace/trees/tree_settings.h"
 
 namespace cairn {
 
@@ -14,6 +18,53 @@ namespace {
 constexpr size_t kGroupsMax = 64;
 constexpr Duration kWriteBackWait = std::chrono::seconds(5);
 constexpr Duration kForgetWait = std::chrono::seconds(2);
+
+bool is_at_its_path(const RecordReader& records, const ExportRule& rule) {
+  InodeId at = kRootInode;
+  for (const auto name : rule.path | std::views::split('/')) {
+    if (name.empty()) continue;
+    const std::optional<DentryRecord> entry = records.dentry(at, std::string_view(name));
+    if (!entry) return false;
+    at = entry->inode;
+  }
+  return at == rule.directory;
+}
+
+// A cluster without trash, snapshots and quotas has no index of names. So this reads up to `budget` entries.
+std::string search_export_path(const RecordReader& records, InodeId directory, uint64_t& budget) {
+  std::string path;
+  InodeId below = directory;
+  records.each_above(directory, [&](InodeId above) {
+    if (above == directory) return true;
+    records.each_entry(above, 0, [&](uint64_t, const CookieRecord& entry) {
+      if (entry.inode != below) return budget > 0 && --budget > 0;
+      path = "/" + entry.name + path;
+      below = above;
+      return false;
+    });
+    return below == above;
+  });
+  return below == kRootInode ? path : path_of(records, directory);
+}
+
+// A rule whose directory was removed keeps its path, and gets the directory 0.
+ExportRules with_present_paths(const RecordReader& records, ExportRules rules) {
+  uint64_t budget = kEntriesSearchedMax;
+  size_t bytes = 0;
+  for (const ExportRule& rule : rules)
+    bytes += rule.path.size() + rule.client.size();
+  for (ExportRule& rule : rules) {
+    const std::optional<InodeRecord> directory = records.inode(rule.directory);
+    if (!directory || directory->attributes.nlink == 0) {
+      rule.directory = {};
+    } else if (!in_snapshot(rule.directory) && !is_at_its_path(records, rule)) {
+      std::string path = search_export_path(records, rule.directory, budget);
+      bytes += path.size() - rule.path.size();
+      if (bytes <= kExportTextsMax) rule.path = std::move(path);
+    }
+  }
+  return rules;
+}
 }  // namespace
 
 Task<Result<void>> ExportControl::find_directory(ExportRule& rule) {
@@ -71,15 +122,16 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     if (rule.groups.size() > kGroupsMax) co_return Error(ErrorCode::kInvalid, "an export can list at most 64 groups");
     if (!rule.rate.is_valid()) co_return Error(ErrorCode::kInvalid, "use a limit of at least 64 KiB per second");
     if (rule.rate.any() && !core_.machine().counters().needs_level_11) co_return missing_ability(Ability::kRateLimits);
-    // The directory of a rule that is removed may be gone, or may have moved.
     const ExportRules rules = before ? *before : ExportRules{open_to_all()};
-    auto named = std::ranges::find_if(
+    const Result<void> found = co_await find_directory(rule);
+    // A rule can also be removed by its former path, unless the directory that is there now has one.
+    const bool has_rule = found && std::ranges::any_of(rules, [&](const auto& one) { return one.same_place(rule); });
+    auto former = std::ranges::find_if(
         rules, [&](const ExportRule& one) { return one.path == rule.path && one.client == rule.client; });
-    if (request.remove && named != rules.end()) {
-      rule = *named;
-    } else {
-      Result<void> found = co_await find_directory(rule);
-      if (!found) co_return found.error();
+    if (request.remove && !has_rule && former != rules.end()) {
+      rule = *former;
+    } else if (!found) {
+      co_return found.error();
     }
     // Sessions that lose rights must first be able to write back what they have written under the old rules.
     auto after = std::make_shared<const ExportRules>(changed(rules, rule, request.remove));
@@ -103,7 +155,14 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
     co_await recalls_.take_back(std::move(mounts.less), core_.world().clock().now() + kForgetWait);
   }
   const std::shared_ptr<const ExportRules> now = core_.machine().exports();
-  reply.rules = now ? *now : ExportRules{open_to_all()};
+  auto ask = [rules = now ? *now : ExportRules{open_to_all()}](Machine& machine) {
+    return machine.read(ReadMode::kMayBlock, [&](const RecordReader& records) -> Result<ExportRules> {
+      return with_present_paths(records, rules);
+    });
+  };
+  Result<ExportRules> listed = co_await core_.read_blocking(std::move(ask));
+  if (!listed) co_return listed.error();
+  reply.rules = std::move(*listed);
   co_return reply;
 }
 

@@ -416,6 +416,21 @@ def rights_follow_a_directory_that_moves(cluster):
     os.close(deep)
     assert read(f"{mnt}/job/deep/result") == b"text"
 
+    def listed():
+        rules = json.loads(exports(cluster, "list", "--json").stdout)
+        return sorted((rule["path"], "directory_removed" in rule) for rule in rules if rule["client"] == "guest")
+
+    os.mkdir(f"{mnt}/old/team")
+    run([CAIRN, "sync", mnt])
+    exports(cluster, "add", "/old/team", "--client", "guest")
+    assert listed() == [("/new/team", False), ("/old/team", False)]
+    exports(cluster, "remove", "/old/team", "--client", "guest")
+    assert listed() == [("/new/team", False)]
+    os.rmdir(f"{mnt}/new/team")
+    run([CAIRN, "sync", mnt])
+    assert listed() == [("/old/team", True)]
+    exports(cluster, "remove", "/old/team", "--client", "guest")
+
 
 def wrong_words_are_explained(cluster):
     cluster.up()
