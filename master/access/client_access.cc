@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <arpa/inet.h>
 #include <array>
+#include <cctype>
 #include <optional>
 #include <string_view>
 
@@ -129,6 +130,12 @@ Result<void> check_client(const std::string& client) {
   if (client.empty()) return Error(ErrorCode::kInvalid, "no client was given");
   if (looks_like_network && !parse_network(client))
     return Error(ErrorCode::kInvalid, client + ": write a network as 10.0.0.0/8 or fd00::/8");
+  // A restriction that can match no client would leave the export above it in force.
+  const auto in_name = [](unsigned char c) { return std::isalnum(c) || c == '.' || c == '-' || c == '_'; };
+  if (!looks_like_network && client != "*" && !std::ranges::all_of(client, in_name)) {
+    return Error(ErrorCode::kInvalid,
+                 "'" + client + "' matches no client: use one certificate's name, a network such as 10.0.0.0/8, or '*'");
+  }
   return {};
 }
 

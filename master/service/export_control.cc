@@ -117,7 +117,7 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
   if (!rule.client.empty()) {
     Result<void> able = core_.require(Ability::kAccessRules);
     if (!able) co_return able.error();
-    Result<void> right = check_client(rule.client);
+    Result<void> right = request.remove ? Result<void>() : check_client(rule.client);
     if (!right) co_return right.error();
     if (rule.groups.size() > kGroupsMax) co_return Error(ErrorCode::kInvalid, "an export can list at most 64 groups");
     if (!rule.rate.is_valid()) co_return Error(ErrorCode::kInvalid, "use a limit of at least 64 KiB per second");
