@@ -93,7 +93,11 @@ bool ClientRights::inherits_rights(const ClientRef& client, const Attributes& en
 void ClientRights::limit(const Client& client, User& user) {
   const std::optional<ActsAs> as = acts_as(client);
   if (!as) {  // the exports map users in different ways
-    user = {.uid = kUnknownUser, .gid = kUnknownUser};
+    const auto maps_all = [](const auto& one) { return one.second.squash == ExportRule::Squash::kAll; };
+    if (user.uid == 0 || std::ranges::any_of(client.access.rules(), maps_all))
+      user = {.uid = kUnknownUser, .gid = kUnknownUser};
+    std::erase(user.groups, 0u);
+    user = {.uid = user.uid, .gid = user.gid == 0 ? kUnknownUser : user.gid, .groups = std::move(user.groups)};
   } else if (const std::optional<Actor> actor = Actor::of(*as)) {
     std::erase_if(user.groups, [&](uint32_t group) { return !actor->is_in(group); });
     if (as->squash == ExportRule::Squash::kAll) user.groups = as->groups;

@@ -427,9 +427,11 @@ Task<Result<TreeInfoReply>> MetaService::tree_info(TreeInfoRequest request, RpcR
 }
 
 Task<Result<ListTrashReply>> MetaService::list_trash(ListTrashRequest request, RpcRequest rpc) {
-  if (const ClientRights::ClientRef client = rights_.restricted(*rpc.connection))
-    ClientRights::limit(*client, request.user);
-  return read_records(core_, [request, now_ms = core_.log_time_ms()](const RecordReader& records) {
+  const ClientRights::ClientRef client = rights_.restricted(*rpc.connection);
+  if (client) ClientRights::limit(*client, request.user);
+  const bool unknown = client && !ClientRights::acts_as(*client) && request.user.uid == kUnknownUser;
+  return read_records(core_, [=, now_ms = core_.log_time_ms()](const RecordReader& records) -> Result<ListTrashReply> {
+    if (unknown) return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
     return read_trash(records, request, now_ms);
   });
 }

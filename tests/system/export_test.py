@@ -392,6 +392,12 @@ def an_inner_export_keeps_its_rule(cluster):
     exports(cluster, "add", "/top/inner", "--client", "guest", "--root-squash")
     with fails(errno.EACCES):
         read(f"{top}/.snapshots/old/inner/secret")
+    # Root is now two users. The trash must not look empty.
+    assert "different users" in run([CAIRN, "trash", "list", top], check=False).stdout
+    write(f"{top}/hers", uid=ALICE)
+    os.unlink(f"{top}/hers")
+    os.chmod(cluster.folder, 0o755)
+    assert "hers" in run([CAIRN, "trash", "list", top], user=ALICE, group=ALICE, extra_groups=[]).stdout
 
 
 def rights_follow_a_directory_that_moves(cluster):
