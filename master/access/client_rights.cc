@@ -145,6 +145,17 @@ Task<Result<void>> ClientRights::judge_all(ClientRef client, SessionId session, 
   co_return Result<void>();
 }
 
+template <class Op>
+Task<Result<void>> ClientRights::adopt(ClientRef client, SessionId session, InodeId inode, Op& op) {
+  auto look = [client, session, inode](Machine& machine, ReadMode mode) {
+    return find_wanted(machine, mode, client->access, session, {.inode = inode});
+  };
+  Result<Found> found = co_await core_.read(std::move(look));
+  if (!found) co_return found.error();
+  cairn::adopt(client->access, *found, op);
+  co_return Result<void>();
+}
+
 Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
                                       std::map<size_t, Error>& refused) {
   if (std::holds_alternative<GrantInodesOp>(request.op) && !acts_as(*client))
@@ -158,7 +169,11 @@ Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
     co_return Result<void>();
   }
   if (auto* create = std::get_if<CreateOp>(&request.op)) {
-    Result<void> done = co_await adopt(client, request.session, *create);
+    Result<void> done = co_await adopt(client, request.session, create->parent, *create);
+    co_return done;
+  }
+  if (auto* set = std::get_if<SetAttributesOp>(&request.op); set && sets_group_id(*set)) {
+    Result<void> done = co_await adopt(client, request.session, set->inode, *set);
     co_return done;
   }
   if (std::vector<InodeId> entries = trash_entries_of(request.op); !entries.empty()) {
@@ -176,16 +191,6 @@ Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
     if (!seen) co_return seen.error();
     std::erase_if(times->items, [&](const SetAccessTimesOp::Item& item) { return !seen->contains(item.inode); });
   }
-  co_return Result<void>();
-}
-
-Task<Result<void>> ClientRights::adopt(ClientRef client, SessionId session, CreateOp& create) {
-  auto look = [client, session, parent = create.parent](Machine& machine, ReadMode mode) {
-    return find_wanted(machine, mode, client->access, session, {.inode = parent});
-  };
-  Result<Found> found = co_await core_.read(std::move(look));
-  if (!found) co_return found.error();
-  cairn::adopt(client->access, *found, create);
   co_return Result<void>();
 }
 

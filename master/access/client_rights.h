@@ -70,8 +70,9 @@ class ClientRights {
   static ClientName name_of(const std::string& certificate, const std::string& peer);
 
  private:
-  // Sets the owner and group that the export requires.
-  Task<Result<void>> adopt(ClientRef client, SessionId session, CreateOp& create);
+  // Sets the owner, group and mode that the export of `inode` requires.
+  template <class Op>
+  Task<Result<void>> adopt(ClientRef client, SessionId session, InodeId inode, Op& op);
   // See judge_journal().
   Task<Result<JudgedJournal>> allow_journal(ClientRef client, SessionId session, JournalOp journal);
   Task<Result<void>> judge_all(ClientRef client, SessionId session, std::vector<Want> wants);

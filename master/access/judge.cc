@@ -13,7 +13,7 @@ namespace cairn {
 namespace {
 
 constexpr int kDepthMax = 100'000;  // damaged records may contain a cycle
-constexpr uint32_t kSticky = 01000;
+constexpr uint32_t kSticky = 01000, kSetGroupId = 02000;
 
 // These functions read one state. Otherwise a file that moves within an export could seem to be outside of it, and a
 // mode could be judged with the ACL of another moment.
@@ -177,6 +177,20 @@ void adopt(const ClientAccess& access, const Found& directory, CreateOp& create)
   if (!actor) return;
   create.uid = actor->uid_for(create.uid);
   create.gid = actor->gid_for(create.gid);
+  if ((directory.inode.mode & kSetGroupId) != 0 && !actor->is_in(directory.inode.gid)) create.mode &= ~kSetGroupId;
+}
+
+bool sets_group_id(const SetAttributesOp& set) {
+  return (set.mode.value_or(0) & kSetGroupId) != 0;
+}
+
+void adopt(const ClientAccess& access, const Found& file, SetAttributesOp& set) {
+  if (!sets_group_id(set) || file.inode.type == FileType::kDirectory) return;
+  for (const auto& [directory, rule] : access.rules()) {
+    if (file.begins && *file.begins != directory) continue;  // otherwise it may be in any export
+    const std::optional<Actor> actor = Actor::of(acts_as(rule));
+    if (actor && !actor->is_in(set.gid.value_or(file.inode.gid))) *set.mode &= ~kSetGroupId;
+  }
 }
 
 namespace {
@@ -233,7 +247,8 @@ class JournalJudge {
     known_.insert_or_assign(create.inode, std::move(made));
     return true;
   }
-  bool done(const SetAttributesOp& set) {
+  bool done(SetAttributesOp& set) {
+    adopt(access_, known_.at(set.inode), set);
     if (!changes_nothing(set)) set_attributes(known_.at(set.inode).inode, set, 0);
     return true;
   }

@@ -53,6 +53,9 @@ bool may_be_elsewhere(const Found& found);
 MaybeInode place_to_remember(const Want& want, const Found& found);
 // Sets the owner and group that a new inode gets in the directory's export.
 void adopt(const ClientAccess& access, const Found& directory, CreateOp& create);
+// Drops the set-group-ID bit if the mapped user is not in the file's group. The client's kernel keeps it for root.
+bool sets_group_id(const SetAttributesOp& set);
+void adopt(const ClientAccess& access, const Found& file, SetAttributesOp& set);
 
 // Checks each change in a session's journal; a change may depend on earlier ones. Replaces those that are not allowed
 // by ReleaseOrphansOp, which the machine refuses. `admitted`: see ClientRights::Client.

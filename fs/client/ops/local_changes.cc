@@ -63,6 +63,7 @@ class LocalChange {
   bool operator()(CreateOp& op) {
     const bool fits = !op.unnamed && !op.name.empty() && op.symlink_target.size() <= kMaxSymlinkBytes;
     if (!fits || named_[0] || may_have(*directories_[0], kAclDefaultName)) return false;
+    if (may_lose_set_gid(op.type, op.mode)) return false;
     const InodeId made = client_.journal.take_number();
     const Lease ours{.duration_ms = 1, .term = client_.master.term(), .exclusive = true};
     if (!client_.leases.granted_exclusive(made, ours, true)) return false;  // `op` then goes to the masters unchanged
@@ -138,7 +139,7 @@ class LocalChange {
 
   bool operator()(SetAttributesOp& op) {
     const Inode* inode = held(op.inode);
-    if (op.size || is_synced(*inode)) return false;
+    if (op.size || is_synced(*inode) || may_lose_set_gid(inode->attributes.type, op.mode.value_or(0))) return false;
     if ((op.mode && may_have(*inode, kAclAccessName)) || (op.drop_capability && !inode->attributes.no_xattrs))
       return false;
     const Attributes& before = inode->attributes;
@@ -178,6 +179,11 @@ class LocalChange {
   std::optional<SetAttributesOp> instead;  // replaces the operation that was given
 
  private:
+  // The masters decide whether a mapped user may set this bit.
+  bool may_lose_set_gid(FileType type, uint32_t mode) const {
+    constexpr uint32_t kSetGid = 02000;
+    return client_.master.actor() && type != FileType::kDirectory && (mode & kSetGid) != 0;
+  }
   bool set_xattr(const SetXattrOp& op) {
     const Inode* inode = held(op.inode);
     if (!knows_xattrs(*inode) || !is_plain(*inode, op.name)) return false;

@@ -136,5 +136,15 @@ TEST_F(JudgeTest, AFileThatGetsAnotherNameIsRemembered) {
   EXPECT_THAT(judged.admitted, ElementsAre(std::pair(f.inode, d_)));
 }
 
+TEST_F(JudgeTest, AProgramGetsSetGroupIdOnlyForAGroupOfTheClient) {
+  for (const auto& [group, mode] : {std::pair(0u, 0755u), std::pair(kAlice, 02755u)}) {
+    CreateOp f = own(make(d_, std::to_string(group), FileType::kDirectory, 02777, group), "f");
+    f.mode = 02755;
+    const JournalOp journal = judge({f, SetAttributesOp{.inode = f.inode, .mode = 02755}}).journal;
+    EXPECT_EQ(std::get<CreateOp>(journal.entries[0].op).mode, mode);
+    EXPECT_EQ(std::get<SetAttributesOp>(journal.entries[1].op).mode, mode);
+  }
+}
+
 }  // namespace
 }  // namespace cairn
