@@ -151,4 +151,19 @@ Task<void> ExportMoves::finish(SessionId by, Effects effects, TimePoint deadline
   co_await recalls_.take_back(std::move(own), clock.now());  // its kernel locks the directories until the reply
 }
 
+void ExportMoves::notice(SessionId session, const RpcConnection& connection) {
+  const auto owner = sessions_.owners().find(session);
+  if (owner == sessions_.owners().end() || connection.id() <= owner->second.connection) return;
+  const std::shared_ptr<const ExportRules> rules = core_.machine().exports();
+  const ClientName was = ClientRights::name_of(owner->second.certificate, owner->second.peer);
+  const ClientName is = ClientRights::name_of(connection.certificate_name(), connection.peer());
+  if (rules && was != is && !ClientAccess(*rules, was).equals(ClientAccess(*rules, is))) moved_.insert(session);
+}
+
+Task<void> ExportMoves::settle(SessionId session) {
+  if (moved_.erase(session) == 0) co_return;
+  std::vector<Recalls::Holding> all{{session, leases_.inodes_of(session)}};
+  co_await recalls_.take_back(std::move(all), core_.world().clock().now());
+}
+
 }  // namespace cairn

@@ -4,6 +4,8 @@
 // Loop thread only.
 #pragma once
 
+#include <set>
+#include <string>
 #include <vector>
 
 #include "common/proto/messages.h"
@@ -30,6 +32,11 @@ class ExportMoves {
   // Call this when the rename is applied.
   Task<void> finish(SessionId by, Effects effects, TimePoint deadline);
 
+  // A session can move, too: to a certificate or an address with other exports. Call this before Sessions::arrived().
+  void notice(SessionId session, const RpcConnection& connection);
+  // If it has moved, starts to recall all its leases.
+  Task<void> settle(SessionId session);
+
  private:
   Task<Result<Effects>> effects_of(InodeId from, std::string name, InodeId to);
   Task<std::vector<InodeId>> keep_within(std::vector<InodeId> inodes, InodeId tree);
@@ -38,6 +45,7 @@ class ExportMoves {
   const LeaseTable& leases_;
   Recalls& recalls_;
   Sessions& sessions_;
+  std::set<SessionId> moved_;
 };
 
 }  // namespace cairn

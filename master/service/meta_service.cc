@@ -146,6 +146,7 @@ Task<Result<RenewSessionReply>> MetaService::renew_session(RenewSessionRequest r
   if (client) able = co_await keep_visible(client, request);
   if (!able) co_return able.error();
   const SessionId session = request.session;
+  co_await moves_.settle(session);
   trees_.readers().hear(request.snapshot_reads, core_.world().clock().now());
   Result<RenewSessionReply> reply = co_await sessions_.renew(std::move(request));
   if (reply && client) tell_who(*client, *reply);
@@ -183,6 +184,7 @@ Task<Result<EmptyReply>> MetaService::close_session(CloseSessionRequest request,
 Result<void> MetaService::arrived(SessionId session, const RpcRequest& rpc) {
   if (rights_.restricted(*rpc.connection) && sessions_.is_anothers(session, *rpc.connection))
     return Error(ErrorCode::kSessionEnded, "session " + to_string(session) + " belongs to another client");
+  moves_.notice(session, *rpc.connection);
   return sessions_.arrived(session, *rpc.connection);
 }
 

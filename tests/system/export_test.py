@@ -104,6 +104,10 @@ def a_client_sees_what_is_exported_to_it(cluster):
     exports(cluster, "add", "/projects/a", "--client", "guest")
     wait_for_data("the files to return", lambda: sorted(os.listdir(own)) == ["deep", "file", "moved"])
 
+    assert os.listdir(everything) == ["projects"]
+    run([CAIRN, "cluster", "issue", f"{cluster.dir}/tls", "--role", "client", "--name", "local", "--out", guests.certificate("guest"), "--force"])
+    wait_for_data("the rights of the new certificate", lambda: sorted(os.listdir(everything)) == ["projects", "top"])
+
 
 def a_change_disturbs_only_what_it_takes_away(cluster):
     """Files from before the first export stay readable and writable on existing mounts, also through open
