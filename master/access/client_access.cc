@@ -133,8 +133,9 @@ Result<void> check_client(const std::string& client) {
   // A restriction that can match no client would leave the export above it in force.
   const auto in_name = [](unsigned char c) { return std::isalnum(c) || c == '.' || c == '-' || c == '_'; };
   if (!looks_like_network && client != "*" && !std::ranges::all_of(client, in_name)) {
-    return Error(ErrorCode::kInvalid,
-                 "'" + client + "' matches no client: use one certificate's name, a network such as 10.0.0.0/8, or '*'");
+    return Error(
+        ErrorCode::kInvalid,
+        "'" + client + "' matches no client: use one certificate's name, a network such as 10.0.0.0/8, or '*'");
   }
   return {};
 }

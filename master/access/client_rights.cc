@@ -156,8 +156,7 @@ Task<Result<void>> ClientRights::adopt(ClientRef client, SessionId session, Inod
   co_return Result<void>();
 }
 
-Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request,
-                                      std::map<size_t, Error>& refused) {
+Task<Result<void>> ClientRights::adapt(ClientRef client, MutateRequest& request, std::map<size_t, Error>& refused) {
   if (std::holds_alternative<GrantInodesOp>(request.op) && !acts_as(*client))
     co_return Error(ErrorCode::kNotSupported, "the masters assign the owners of this client's new files");
   if (User* user = user_in(request.op)) limit(*client, *user);

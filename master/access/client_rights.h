@@ -49,7 +49,8 @@ class ClientRights {
   static std::optional<ActsAs> acts_as(const Client& client);
 
   // Whether the client certainly has the same rights for an entry as for its directory. Only then may the entry get an
-  // exclusive lease with the directory: the mount takes that lease as permission for local changes. `client` may be null.
+  // exclusive lease with the directory: the mount takes that lease as permission for local changes. `client` may be
+  // null.
   static bool inherits_rights(const ClientRef& client, const Attributes& entry);
   // Maps the user of a command as the client's exports require.
   static void limit(const Client& client, User& user);

@@ -433,7 +433,8 @@ Task<Result<ListTrashReply>> MetaService::list_trash(ListTrashRequest request, R
   if (client) ClientRights::limit(*client, request.user);
   const bool unknown = client && !ClientRights::acts_as(*client) && request.user.uid == kUnknownUser;
   return read_records(core_, [=, now_ms = core_.log_time_ms()](const RecordReader& records) -> Result<ListTrashReply> {
-    if (unknown) return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
+    if (unknown)
+      return Error(ErrorCode::kPermission, "this client's exports map you to different users: use another client");
     return read_trash(records, request, now_ms);
   });
 }

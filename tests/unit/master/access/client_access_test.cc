@@ -50,7 +50,8 @@ TEST(ClientAccess, RulesThatRepeatTheRootsChangeNothing) {
 TEST(ClientAccess, NetworksAreChecked) {
   for (const char* good : {"*", "laptop-3", "10.0.0.0/8", "10.1.2.3", "fd00::/8", "::1", "0.0.0.0/0"})
     EXPECT_TRUE(check_client(good)) << good;
-  for (const char* bad : {"", "10.0.0.0/33", "10.0.0/8", "fd00::/129", "fd00:::/8", "10.0.0.0/", "10.0.0.0/8x", "10.1.*", "a,b", "*.example.com"})
+  for (const char* bad : {"", "10.0.0.0/33", "10.0.0/8", "fd00::/129", "fd00:::/8", "10.0.0.0/", "10.0.0.0/8x",
+                          "10.1.*", "a,b", "*.example.com"})
     EXPECT_FALSE(check_client(bad)) << bad;
 }
 
