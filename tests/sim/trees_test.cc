@@ -53,6 +53,10 @@ Task<void> change_later(FS* fs, InodeId directory, MetaOp op, std::shared_ptr<st
   *succeeded = reply.has_value();
 }
 
+Task<void> write_later(FS* fs, HandleId handle, size_t bytes) {
+  (void)co_await fs->write(handle, 0, Buffer::copy_of(std::string(bytes, 'x')));
+}
+
 // A cluster with three mounts, and the directory "t".
 class Trees : public testing::Test {
  protected:
@@ -86,6 +90,12 @@ class Trees : public testing::Test {
         on<Entry>(0, [&](FS& fs) { return fs.make_directory(top_, "d", 0755, {}); })->attributes.inode;
     ASSERT_TRUE(on<HandleId>(2, [&](FS& fs) { return start_file(fs, below, "f", "x"); }));
     cluster_->mount_node(2).pause();
+  }
+  InodeId find(size_t mount, const std::string& name) {
+    return *on<InodeId>(mount, [&](FS& fs) { return find_path(fs, top_, name); });
+  }
+  Result<AttributesView> set(size_t mount, InodeId file, FS::Changes changes) {
+    return on<AttributesView>(mount, [&](FS& fs) { return fs.set_attributes(file, changes); }, 5s);
   }
   Result<void> remove(const std::string& name) {
     return on<void>(0, [&](FS& fs) { return fs.unlink(top_, name); });
@@ -307,6 +317,26 @@ TEST_F(Trees, ADeadMountsPartOfAQuotaIsFreed) {
   ASSERT_TRUE(write(1, "a", "x"));
   cluster_->mount_node(1).crash(Crash::kProcess);
   EXPECT_TRUE(write(2, "b", std::string(999, 'x')));
+}
+
+TEST_F(Trees, ATimeCanBeSetWhileTheMountReturnsItsPartOfAQuota) {
+  start();
+  change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
+  simulator().run_for(2s);
+  const HandleId large = *write_unsynced(1, "large", "x"), shared = *write_unsynced(1, "shared", "x");
+  const InodeId shared_file = find(2, "shared");
+  const HandleId other = on<FS::Opened>(2, [&](FS& fs) { return fs.open(shared_file, {.write = true}); })->handle;
+  ASSERT_TRUE(on<void>(2, [&](FS& fs) { return fs.write(other, 0, Buffer::copy_of("y")); }));
+  ASSERT_TRUE(write_unsynced(1, "timed", "x"));
+  const InodeId timed = find(1, "timed");
+  // This write waits for a lease inside the gate, and so delays the flush that the next one causes.
+  cluster_->mount_node(2).pause();
+  cluster_->mount_node(1).spawn(write_later(cluster_->file_system(1), shared, 1));
+  cluster_->mount_node(1).spawn(write_later(cluster_->file_system(1), large, 990));
+  simulator().run_for(100ms);
+  cluster_->mount_node(2).resume();
+  EXPECT_TRUE(set(1, timed, {.mtime = 1}));
+  EXPECT_TRUE(write(1, "next", "x", 5s));
 }
 
 // Mount 0 has unsynced data in the open file "/new", but has not cached this name.

@@ -15,6 +15,13 @@ Task<void> sync_if_uncommitted(Inode* inode) {
   Using use(*inode);
   (void)co_await inode->writer()->sync();  // the file's handles get the error
 }
+
+// The commits of the file are paused during these operations. A closed gate waits for commits, so they must not wait
+// for it.
+bool pauses_commits(const MetaOp& op) {
+  const auto* set = std::get_if<SetAttributesOp>(&op);
+  return set != nullptr ? set->mtime || set->mtime_now : std::holds_alternative<CloneRangeOp>(op);
+}
 }  // namespace
 
 class Charges::Pricer {
@@ -95,13 +102,16 @@ struct Charges::Growth {
 };
 
 Task<Result<std::optional<Charge>>> Charges::prepare_local_change(const MetaOp& op, TimePoint deadline) {
+  const bool may_wait = !pauses_commits(op);
   for (;;) {
+    if (!may_wait && !gate_.is_open()) co_return std::optional<Charge>();
     Result<void> done = co_await gate_.wait_open(deadline);
     if (!done) co_return done.error();
     if (!escrow_.any_limits()) co_return std::optional(Charge{});
     Pricer pricer(*this);
     std::optional<Charge> charge = std::visit(pricer, op);
     if (!pricer.unknown && (!charge || escrow_.covers(*charge))) co_return charge;
+    if (!may_wait) co_return std::optional<Charge>();
     if (pricer.unknown) {
       done = co_await escrow_.ask_terms(pricer.unknown, deadline);
     } else {
