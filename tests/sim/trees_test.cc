@@ -339,6 +339,16 @@ TEST_F(Trees, ATimeCanBeSetWhileTheMountReturnsItsPartOfAQuota) {
   EXPECT_TRUE(write(1, "next", "x", 5s));
 }
 
+TEST_F(Trees, UnsyncedDataMustFitTheQuotaOfANewOwner) {
+  start();
+  change(SetQuotaOp{.account = {AccountKind::kGroup, 7}, .limits = Limits{.hard = {.bytes = 10}}});
+  simulator().run_for(2s);
+  ASSERT_TRUE(write_unsynced(0, "large", "more than ten bytes"));
+  EXPECT_TRUE(set(0, find(0, "large"), {.gid = 7}).failed_with(ErrorCode::kQuota));
+  ASSERT_TRUE(write_unsynced(0, "small", "fits"));
+  EXPECT_TRUE(set(0, find(0, "small"), {.gid = 7}));
+}
+
 // Mount 0 has unsynced data in the open file "/new", but has not cached this name.
 class UncachedName : public Trees {
  protected:

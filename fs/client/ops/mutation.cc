@@ -127,6 +127,14 @@ Task<Result<void>> report_sizes(Client& client, const MetaOp& op, InodeId linked
   co_return Result<void>();
 }
 
+// Likewise for a file that gets another owner. With a new mtime, its commits are paused, and the caller has done this.
+bool needs_size_for_owner(Client& client, const MetaOp& op) {
+  const auto* set = std::get_if<SetAttributesOp>(&op);
+  const Inode* file = set != nullptr ? client.inodes.find(set->inode) : nullptr;
+  if (file == nullptr || !client.escrow.rules().owner_limits || set->mtime || set->mtime_now) return false;
+  return (set->uid && set->uid != file->attributes.uid) || (set->gid && set->gid != file->attributes.gid);
+}
+
 // An inode that no longer exists gets attributes without links.
 Task<Result<Attributes>> attributes_now(Client& client, InodeId inode, FileType type, bool opens) {
   if (!inode) co_return Attributes{};
@@ -228,6 +236,10 @@ Task<Result<MutationReply>> change_inode(Client& client, MetaOp op, InodeId inod
   }
   std::optional<Result<MutationReply>> local = co_await try_locally(client, op, request);
   if (local) co_return std::move(*local);
+  if (needs_size_for_owner(client, op)) {
+    const Result<void> reported = co_await client.charges.report_size(inode);
+    if (!reported) co_return reported.error();
+  }
   Changing changing(client, {}, inode);
   Result<MutationReply> reply = co_await client.master.mutate(std::move(op), request);
   if (reply) {

@@ -60,8 +60,8 @@ Task<Result<AttributesView>> set_attributes(Client& client, InodeId id, FileSyst
   }
   const bool new_owner = changes.uid.value_or(inode.attributes.uid) != inode.attributes.uid ||
                          changes.gid.value_or(inode.attributes.gid) != inode.attributes.gid;
-  const bool local = client.journal.usable() && client.leases.may_change(inode) && !changes.mtime && !changes.mtime_now;
-  if (new_owner && client.escrow.rules().owner_limits && !local) {
+  // change_inode() cannot report the size while commits are paused.
+  if (new_owner && client.escrow.rules().owner_limits && (changes.mtime || changes.mtime_now)) {
     const Result<void> reported = co_await client.charges.report_size(id);
     if (!reported) co_return reported.error();
   }
