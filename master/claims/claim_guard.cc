@@ -29,6 +29,10 @@ std::vector<InodeId> changed_inodes(const MetaOp& op) {
   return inodes;
 }
 
+bool is_moved_directory(const Attributes& inode) {
+  return inode.inode && inode.type == FileType::kDirectory && inode.nlink > 0;
+}
+
 }  // namespace
 
 InodeId claimed_by(const MetaOp& op) {
@@ -134,6 +138,29 @@ Task<Result<void>> ClaimGuard::recall_others(SessionId session, InodeId top, Tim
       co_return Error(ErrorCode::kOverload, "other mounts are still writing their data back");
     co_await kept_.recalls.take_back(std::move(*holdings), deadline);
   }
+  co_return done;
+}
+
+// A rename recalls the inodes that it moves, but not those below them. An exchange moves a second inode the other way.
+Task<Result<void>> ClaimGuard::enforce(SessionId session, InodeId claimed, const MutationReply* reply,
+                                       TimePoint deadline) {
+  const InodeId from = reply->parent.inode, to = reply->new_parent.inode;
+  const InodeId moved = is_moved_directory(reply->attributes) ? reply->attributes.inode : InodeId();
+  const InodeId exchanged = is_moved_directory(reply->replaced) ? reply->replaced.inode : InodeId();
+  Result<InodeId> top = claimed;
+  if (from && to && from != to && (moved || exchanged)) {
+    auto ask = [=](const RecordReader& records) -> Result<InodeId> {
+      const bool was_claimed = nearest_claim(records, {}, from).has_value();
+      if (was_claimed == nearest_claim(records, {}, to).has_value()) return InodeId();
+      return was_claimed ? exchanged : moved;
+    };
+    top = core_.machine().read(ReadMode::kMemoryOnly, ask);
+    auto ask_disk = [ask](Machine& machine) { return machine.read(ReadMode::kMayBlock, ask); };
+    if (top.failed_with(ErrorCode::kNotCached)) top = co_await core_.read_blocking(std::move(ask_disk));
+  }
+  if (!top) co_return top.error();
+  Result<void> done;
+  if (*top) done = co_await recall_others(session, *top, deadline);
   co_return done;
 }
 

@@ -30,10 +30,12 @@ class ClaimGuard {
   // For a caller without a ticket, which grants the lease immediately. False if the answer is not in memory.
   bool allows_now(SessionId session, InodeId inode) const;
 
-  // Call this when the session has taken the claim, without a ticket. Afterwards no other session can change the tree.
-  Task<Result<void>> recall_others(SessionId session, InodeId top, TimePoint deadline);
+  // Call this after each mutation, without a ticket. `claimed`: from claimed_by(). Afterwards no other session can
+  // change a tree that the mutation has claimed, or has moved into a claim. `reply` must outlive the task.
+  Task<Result<void>> enforce(SessionId session, InodeId claimed, const MutationReply* reply, TimePoint deadline);
 
  private:
+  Task<Result<void>> recall_others(SessionId session, InodeId top, TimePoint deadline);
   Task<Result<std::set<InodeId>>> keep_within(std::vector<InodeId> inodes, InodeId top);
   Task<Result<void>> wait_for_requests(InodeId top, TimePoint deadline);
   Task<Result<std::vector<Recalls::Holding>>> find_others(SessionId session, InodeId top);

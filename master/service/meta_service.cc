@@ -256,8 +256,8 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   }
   ticket->reset();
   if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);
-  if (!reply || !claimed) co_return reply;
-  able = co_await claims_.recall_others(session, claimed, rpc.deadline);
+  if (!reply || (!claimed && !claims_.is_needed())) co_return reply;
+  able = co_await claims_.enforce(session, claimed, &*reply, rpc.deadline);
   if (!able) co_return able.error();
   co_return reply;
 }

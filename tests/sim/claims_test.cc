@@ -100,6 +100,24 @@ TEST_F(Claims, TheLeaseOfTheParentGivesNoLeaseInTheTree) {
   EXPECT_TRUE(create(1, "a").failed_with(ErrorCode::kReadOnly));
 }
 
+TEST_F(Claims, CoverADirectoryThatIsMovedIn) {
+  constexpr uint32_t kExchange = 2;
+  start();
+  ASSERT_TRUE(claim(0, ClaimChange::kTake));
+  for (const bool exchanges : {false, true}) {
+    const InodeId moved = make_directory(1, kRootInode, "new")->attributes.inode;
+    const InodeId below = make_directory(1, moved, "below")->attributes.inode;
+    const FS::HandleId handle = *on<FS::HandleId>(1, [&](FS& fs) { return create_unsynced(fs, below, "f"); });
+    ASSERT_TRUE(on<void>(0, [&](FS& fs) {
+      return exchanges ? fs.rename(top_, "d", kRootInode, "new", kExchange)
+                       : fs.rename(kRootInode, "new", top_, "d", 0);
+    }));
+    EXPECT_TRUE(write(1, handle).failed_with(ErrorCode::kReadOnly));
+    EXPECT_TRUE(make_directory(1, below, "late").failed_with(ErrorCode::kReadOnly));
+    EXPECT_EQ(read(0)["d/below/f"], "old");
+  }
+}
+
 TEST_F(Claims, AMountThatWasReplacedCannotWriteItsOpenFiles) {
   start(3);
   ASSERT_TRUE(claim(0, ClaimChange::kTake));
