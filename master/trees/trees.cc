@@ -266,6 +266,8 @@ Task<void> Trees::tend() {
     };
     if (*core_.machine().read(ReadMode::kMemoryOnly, needs_upgrade)) (void)co_await upgrade();  // or in the next round
     if (core_.machine().counters().trees.trash_trees > 0) (void)co_await upgrade_trash();
+    const TreeRules rules = core_.machine().counters().trees.rules();
+    if (rules.tree_limits || rules.owner_limits) (void)co_await upgrade_to_level_12();  // for keeps_escrow()
     busy = co_await tending_.step();
   }
 }

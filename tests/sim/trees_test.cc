@@ -349,6 +349,23 @@ TEST_F(Trees, UnsyncedDataMustFitTheQuotaOfANewOwner) {
   EXPECT_TRUE(set(0, find(0, "small"), {.gid = 7}));
 }
 
+TEST_F(Trees, ADeadMountsPartOfAQuotaCoversItsUnreportedData) {
+  start();
+  change(SetQuotaOp{.limits = Limits{.hard = {.bytes = 1000}}});
+  simulator().run_for(2s);
+  const HandleId waiting = *write_unsynced(2, "waiting", "x"), log = *write_unsynced(1, "log", "x");
+  for (const size_t bytes : {1U, 50U, 100U}) {
+    ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.write(log, 0, Buffer::copy_of(std::string(bytes, 'x'))); }));
+    ASSERT_TRUE(on<void>(1, [&](FS& fs) { return fs.fsync(log, true); }));
+  }
+  cluster_->mount_node(1).pause();
+  const auto grow_to = [&](size_t bytes) {
+    return on<void>(2, [&](FS& fs) { return fs.write(waiting, 0, Buffer::copy_of(std::string(bytes, 'x'))); });
+  };
+  EXPECT_TRUE(grow_to(901).failed_with(ErrorCode::kQuota));
+  EXPECT_TRUE(grow_to(900));
+}
+
 // Mount 0 has unsynced data in the open file "/new", but has not cached this name.
 class UncachedName : public Trees {
  protected:

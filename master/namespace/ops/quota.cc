@@ -163,7 +163,7 @@ Result<MutationReply> apply_op(OpContext& op, const EscrowOp& escrow) {
   const Result<void> fits = check_limits(tx, escrow.account, escrow.amount, true);
   if (!fits && !is_reverting(tx, op.session, op.record)) return fits.error();
   AccountRecord& account = tx.accounts.edit(escrow.account);
-  std::erase_if(account.escrow, [&](const AccountRecord::Escrow& one) { return !tx.is_alive(one.session); });
+  std::erase_if(account.escrow, [&](const AccountRecord::Escrow& one) { return !keeps_escrow(tx, one.session); });
   const Amount used = taken_of(account), promised = escrow_of(tx, account);
   auto own = std::ranges::find(account.escrow, op.session, &AccountRecord::Escrow::session);
   if (own == account.escrow.end()) own = account.escrow.insert(own, {op.session, {}});

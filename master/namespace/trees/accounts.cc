@@ -14,6 +14,8 @@ namespace cairn {
 namespace {
 
 constexpr uint64_t kMovedAtOnce = 8192;  // entries that a rename counts itself, in some milliseconds
+// After the end of a session. Chunks whose servers are down must not block a quota until the writers' deadlines.
+constexpr uint64_t kEscrowForRecoveryMs = 20'000;
 
 bool counts_alike(const InodeRecord& a, const InodeRecord& b) {
   return usage_of(a) == usage_of(b) && a.attributes.uid == b.attributes.uid && a.attributes.gid == b.attributes.gid &&
@@ -337,8 +339,19 @@ void erase_account(Transaction& tx, AccountId id) {
   tx.known_trees.clear();
 }
 
+bool keeps_escrow(const Transaction& tx, SessionId session) {
+  if (tx.is_alive(session)) return true;
+  const CounterRecord& counters = tx.counters();
+  const std::optional<SessionRecord> ended = counters.needs_level_12 ? tx.session(session) : std::nullopt;
+  const std::optional<ClusterRecord> cluster = tx.cluster();
+  if (!ended || !cluster) return false;
+  const uint64_t end_ms = std::max(ended->renewed_ms, counters.term_began_ms) + cluster->session_ms;
+  return counters.log_time_ms < end_ms + kEscrowForRecoveryMs &&
+         tx.has_prefix(keys::prefix(keys::Kind::kOpenChunk, session.value));
+}
+
 Amount escrow_of(const Transaction& tx, const AccountRecord& account) {
-  return sum_escrow(account, [&](SessionId session) { return tx.is_alive(session); });
+  return sum_escrow(account, [&](SessionId session) { return keeps_escrow(tx, session); });
 }
 
 Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow) {

@@ -66,7 +66,9 @@ Result<void> pay(Transaction& tx, SessionId session, Payment payment);
 Result<void> check_limits(const Transaction& tx, AccountId id, Amount more, bool beside_escrow);
 // Likewise beside all escrow, but outside of a transaction. The account may not exist.
 Result<void> check_stored_limits(const RecordReader& records, AccountId id, Amount more);
-// The escrow of all sessions that have not ended.
+// Whether the session's escrow counts: it has not ended, or the recovery of its chunks may soon make files longer.
+bool keeps_escrow(const Transaction& tx, SessionId session);
+// The escrow of all such sessions.
 Amount escrow_of(const Transaction& tx, const AccountRecord& account);
 
 }  // namespace cairn
