@@ -191,10 +191,11 @@ def users_groups_and_soft_limits(cluster):
         os.fsync(f.fileno())
         assert "over soft limit" in cairn("quota", "get", soft)
         wait_for("a warning", lambda: any("soft" in warning for warning in cluster.status()["warnings"]))
-        cairn("quota", "set", soft, "--grace", "2s")
+        cairn("quota", "set", soft, "--grace", "2s", "--bytes", "1G")
         wait_for("the grace period to end", lambda: cairn_json("du", soft)["bytes_grace_left_ms"] == 0)
         with fails(errno.EDQUOT):
             f.write(b"x")
+        assert os.statvfs(soft).f_bavail == 0
 
         def gets_a_new_grace_period():
             """On a slow machine, the new period may end during the write."""

@@ -227,8 +227,11 @@ Result<StatFsReply> limit_space(const RecordReader& records, const StatFsRequest
   uint64_t least_bytes = UINT64_MAX, least_files = UINT64_MAX;
   for (InodeId tree : limited_trees(records, *inode)) {
     const AccountRecord& account = *records.accounts.find({AccountKind::kTree, tree.value});
-    const Amount used = taken_of(account), &hard = account.limits.hard, &soft = account.limits.soft;
-    const Amount limit{hard.bytes != 0 ? hard.bytes : soft.bytes, hard.files != 0 ? hard.files : soft.files};
+    const Amount used = taken_of(account);
+    Amount limit = account.limits.soft;
+    for (uint64_t Amount::* part : kAmountParts) {
+      if (const uint64_t present = present_limit(records, account, part); present != 0) limit.*part = present;
+    }
     const Amount left{limit.bytes - std::min(limit.bytes, used.bytes), limit.files - std::min(limit.files, used.files)};
     if (limit.bytes != 0 && left.bytes < least_bytes) {
       least_bytes = left.bytes;
