@@ -92,7 +92,11 @@ Result<void> quota_list(const MountedDirectory& directory, const QuotaArguments&
 }
 
 Result<void> quota_remove(const MountedDirectory& directory, const QuotaArguments& arguments) {
-  return remove_quota(directory, arguments.account());
+  const AccountId account = arguments.account();
+  if (Result<void> removed = remove_quota(directory, account); !removed) return removed;
+  print_line("removed the quota of {} {}", account_kind_name(account.kind),
+             account.kind == AccountKind::kTree ? arguments.directory : owner_name(account));
+  return {};
 }
 
 Result<void> print_usage(const Result<AccountInfo>& info, const QuotaArguments& arguments) {
@@ -122,8 +126,10 @@ Result<void> usage_on(const MountedDirectory& directory, const QuotaArguments& a
   return print_usage(start_tracking(directory), arguments);
 }
 
-Result<void> usage_off(const MountedDirectory& directory, const QuotaArguments&) {
-  return stop_tracking(directory);
+Result<void> usage_off(const MountedDirectory& directory, const QuotaArguments& arguments) {
+  if (Result<void> stopped = stop_tracking(directory); !stopped) return stopped;
+  print_line("{}: its usage is not tracked", arguments.directory);
+  return {};
 }
 
 void add_owner_options(CLI::App& command, QuotaArguments& arguments) {

@@ -86,7 +86,7 @@ def every_call_that_adds_is_limited(cluster):
     run(["rm", f"{tree}/second name", f"{inner}/file"])
     os.rename(f"{one}/outside", f"{inner}/in")
     refused("quota", "trash", "restore", tree)
-    cairn("quota", "remove", tree)
+    assert "removed the quota" in cairn("quota", "remove", tree)
     cairn("trash", "restore", tree)
     assert assert_usage(inner)["bytes"] == 6 * MIB
 
@@ -255,7 +255,7 @@ def du_equals_a_count(cluster):
     usage = assert_usage(small)
     assert (usage["snapshot_bytes"], usage["trash_files"], usage["trash_bytes"]) == (2 * MIB, 1, MIB), usage
     assert_consistent(cluster)
-    cairn("usage", "off", small)
+    assert "not tracked" in cairn("usage", "off", small)
     refused("cairn usage on", "du", small)
 
 
