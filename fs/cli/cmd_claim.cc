@@ -20,6 +20,19 @@ struct ClaimArguments {
   bool json = false;
 };
 
+// A mount needs all claims above a file, so those of different mounts lock each other out.
+void print_nested_claims(const MountedDirectory& directory, const std::filesystem::path& path) {
+  if (const std::optional<ClaimInfo> outer = find_foreign_claim(path))
+    print_line("but no mount may change it while {}:{} has claimed {}", outer->host, outer->mountpoint, outer->path);
+  const Result<std::vector<ClaimInfo>> below = list_claims(directory, WhoseClaims::kAllMounts);
+  if (!below) return;  // only administrators may list them
+  for (const ClaimInfo& inner : *below) {
+    if (inner.own) continue;
+    print_line("but no mount may change {} while {}:{} has claimed it", (path / inner.path).string(), inner.host,
+               inner.mountpoint);
+  }
+}
+
 int show_claim(const ClaimArguments& arguments) {
   const Result<MountedDirectory> directory = MountedDirectory::open(arguments.path, show_progress);
   const Result<TreeInfoReply> settings = directory ? directory->settings() : directory.error();
@@ -38,6 +51,7 @@ int show_claim(const ClaimArguments& arguments) {
   } else if (claim) {
     print_line("{}: only the mount {}:{}{} may change {}{}", arguments.path, claim->host, claim->mountpoint,
                claim->own ? " (this one)" : "", claim->path, claim->offered ? "; any mount may take the claim" : "");
+    if (claim->own) print_nested_claims(*directory, arguments.path);
   } else {
     print_line("{}: all mounts may change it", arguments.path);
   }

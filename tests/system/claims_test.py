@@ -68,6 +68,8 @@ def claims_are_listed(cluster):
         os.makedirs(f"{a}/{path}")
     for path in (f"{b}/top/offered", f"{b}/top/deep/gone", f"{a}/top", f"{a}/top-beside"):
         cairn("claim", "take", path)
+    for path in (f"{a}/top", f"{b}/top/offered"):
+        assert "but no mount may change" in cairn("claim", "get", path)
     cairn("claim", "offer", f"{b}/top/offered")
     assert cairn_json("claim", "list", f"{b}/top/deep/")["claims"] == [
         {"path": f"{b}/top/deep/gone", "host": "two", "mountpoint": b, "this_mount": True, "offered": False, "connected": True}]
