@@ -74,6 +74,9 @@ bool collides(const TrashNode& node, int directory) {
     const OwnedFile found(::openat(directory, child.first.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
     struct stat st{};
     if (!found || ::fstat(found.fd(), &st) != 0) return false;
+    for (const TrashEntry* file : child.second.files) {
+      if (InodeId(st.st_ino) == (file->file ? file->file : file->inode)) return false;  // a parallel restore was faster
+    }
     return !S_ISDIR(st.st_mode) || !child.second.files.empty() || collides(child.second, found.fd());
   });
 }
