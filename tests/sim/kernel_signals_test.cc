@@ -49,6 +49,14 @@ TEST_P(SignalledCalls, ARenameDoesNotHappenLater) {
   EXPECT_EQ(0, run(1, kernel(1).stat("/d/new")).error);
 }
 
+TEST_P(SignalledCalls, ALookupWaitsForARenameThatWasSent) {
+  ASSERT_EQ(0, run(1, kernel(1).stat("/d/old")).error);
+  cluster_->mount_node(1).pause();  // the masters wait for its answer to a recall
+  kill_during(kernel(0).rename("/d/new", "/d/old"));
+  EXPECT_EQ(ENOENT, run(0, kernel(0).stat("/d/new")).error);
+  cluster_->mount_node(1).resume();
+}
+
 TEST_P(SignalledCalls, ACloseReleasesNoLockOfTheNextProcess) {
   const SimKernel::FilePtr inherited = open(0, "/d/new");
   write_while_servers_hang(kMiB + 1);  // a close does not wait for less

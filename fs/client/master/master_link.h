@@ -143,6 +143,7 @@ class MasterLink final : public ChunkMaster {
   // ---- see FileSystem::abandon(). A change for such a request fails with kInterrupted, unless it was sent before.
   void abandon(RequestId request) { abandoned_.insert(request); }
   void forget_abandoned(RequestId request) { abandoned_.erase(request); }
+  bool any_abandoned() const { return !abandoned_.empty(); }
   bool is_abandoned(RequestId request) const { return abandoned_.contains(request); }
 
   // ---- ChunkMaster

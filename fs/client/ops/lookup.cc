@@ -11,6 +11,7 @@ namespace {
 constexpr Duration kOpenableTime = std::chrono::seconds(2);
 constexpr size_t kOpenableMax = 1024;
 constexpr int kLookupsMax = 20;
+constexpr Duration kAbandonedChangePoll = std::chrono::milliseconds(10);
 
 // Looks in the cache, under the directory's lease or the inode's. Inode 0: the name does not exist. No value: unknown.
 std::optional<InodeId> known_name(Client& client, InodeId parent, const std::string& name) {
@@ -23,6 +24,18 @@ std::optional<InodeId> known_name(Client& client, InodeId parent, const std::str
     there.reset();
   if (there) client.leases.used(*directory);
   return there ? there : client.names.placed(parent, name);
+}
+
+// The change of a killed program may still wait at the masters. Its next run must not use the name before that.
+Task<Result<void>> wait_for_abandoned_change(Client& client, InodeId parent, std::string name) {
+  const TimePoint deadline = client.master.request_deadline();
+  Result<void> slept;
+  while (slept && client.master.any_abandoned() && client.names.changing(parent, name)) {
+    if (client.world.clock().now() >= deadline)
+      co_return Error(ErrorCode::kIo, "the masters did not answer an earlier change of this name in time");
+    slept = co_await client.tasks.sleep_for(kAbandonedChangePoll);
+  }
+  co_return slept;
 }
 
 Task<void> release_later(Client& client, HandleId handle, Inode& inode) {
@@ -38,6 +51,10 @@ Task<void> release_later(Client& client, HandleId handle, Inode& inode) {
 Task<Result<Entry>> lookup(Client& client, InodeId parent, std::string name) {
   if (name.size() > kMaxNameBytes) co_return Error(ErrorCode::kNameTooLong);  // also if the cache has all names
   client.snapshot_reads.note(parent);
+  if (client.master.any_abandoned()) {
+    const Result<void> settled = co_await wait_for_abandoned_change(client, parent, name);
+    if (!settled) co_return settled.error();
+  }
   if (client.tree_ahead.expects(parent)) co_await client.tree_ahead.enter(parent, TreeAhead::Visit::kLookup);
   std::optional<InodeId> there = known_name(client, parent, name);
   const Inode* directory = client.inodes.find(parent);
