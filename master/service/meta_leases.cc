@@ -181,6 +181,8 @@ Task<Result<Lease>> MetaLeases::acquire(SessionId session, InodeId inode, TimePo
   // Changes that the previous holder made under its lease must be applied, too.
   do {
     Result<void> waited = co_await recalls_.wait_no_others(change.id(), inode, deadline);
+    // A recovery changes the size without a recall, so it must end first. The holder may have died only now.
+    if (waited && !turn) waited = co_await chunks_.wait_recovered(inode, deadline);
     if (!waited) co_return waited.error();
     answered = co_await recalls_.wait_own(session, inode, deadline);
     if (!answered) co_return answered.error();
@@ -201,6 +203,8 @@ Task<Result<WriteLeaseReply>> MetaLeases::write_lease(WriteLeaseRequest request,
   Result<void> able = co_await sessions_.wait_known(request.session, deadline);
   if (able && !request.renew) able = co_await check_end_known(request.inode, deadline);
   if (able && claims_.is_needed()) able = co_await claims_.check(request.session, request.inode);
+  // acquire() would wait for this with the inode locked, and keep others from removing the file.
+  if (able && !request.renew) able = co_await chunks_.wait_recovered(request.inode, deadline);
   if (!able) co_return able.error();
   // `renew` asks only for what the session already has: the exclusive lease or, while everything is being recalled from
   // it, the page slot. (The session may not know whether it had an exclusive lease, because the recall can overtake

@@ -69,6 +69,26 @@ TEST_F(Unsaid, OutlivesItsMount) {
   }
 }
 
+TEST_F(Unsaid, IsSeenByAMountWhoseWriteTimedOutDuringTheRecovery) {
+  SimClusterOptions impatient = options();
+  impatient.client.request_timeout = 15s;
+  SimCluster cluster(7, impatient);
+  std::shared_ptr<Log> log = begin(cluster, 100ms);
+  const auto opened = cluster.run<Result<FS::Opened>>(1, [&](FS& fs) { return fs.open(log->file.inode, {.write = true}); });
+  ASSERT_TRUE(opened && *opened);
+  cluster.simulator().run_for(150ms);
+  cluster.mount_node(0).crash(Crash::kProcess);
+  for (size_t i = 0; i < cluster.servers(); ++i)
+    cluster.server(i).pause();
+  const auto write = [&](FS& fs) { return fs.write((*opened)->handle, 0, Buffer::copy_of("a")); };
+  EXPECT_FALSE(cluster.run<Result<void>>(1, write).value());
+  (void)cluster.run<Result<AttributesView>>(1, [&](FS& fs) { return fs.get_attributes(log->file.inode); });
+  for (size_t i = 0; i < cluster.servers(); ++i)
+    cluster.server(i).resume();
+  cluster.simulator().run_for(10s);
+  expect_all_there(cluster, *log);
+}
+
 TEST_F(Unsaid, OutlivesAPowerCut) {
   for (Duration time = 100ms; time < 700ms; time += sampled(5, 1) * 97ms) {
     SimCluster cluster(static_cast<uint64_t>(time / 1ms), options());
