@@ -94,6 +94,10 @@ WriterShared Client::writer_dependencies() {
                 note_loss(file && file->writer() ? file->writer()->last_error() : Error(ErrorCode::kIo));
                 handles.keep_errors(inode);
                 view.writer_gave_up(inode);
+              },
+          .lost =
+              [this](InodeId inode) {
+                if (Inode* file = inodes.find(inode); file && file->attributes.nlink > 0) inodes.lose_data(*file);
               }};
 }
 

@@ -349,7 +349,11 @@ class FileSystem {
   // The first reason since the last call why a change that had succeeded may be lost: an error of the write-back, also
   // after a close, or the end of the session. sync_all() does not report these.
   virtual std::optional<Error> take_loss() { return std::nullopt; }
-  // The same as sync_all(), but may skip files outside the directory.
+  // Fails once if data or changes were lost, and no fsync has reported that. Also works after close().
+  virtual Task<Result<void>> report_losses() { co_return Result<void>(); }
+  // For `cairn sync`: sync_all() with the dirty pages of mappings, and then report_losses().
+  virtual Task<Result<void>> sync_mount(TimePoint deadline) { return sync_all(deadline); }
+  // The same as sync_mount(), but may skip files outside the directory.
   virtual Task<Result<void>> sync_tree(InodeId /*directory*/) { return sync_all(kNever); }
   // Prepares the end of this process while programs go on: slows down writes for good, and syncs until little is left.
   virtual Task<Result<void>> drain(TimePoint deadline) = 0;

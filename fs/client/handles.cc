@@ -25,7 +25,7 @@ Result<void> first_unseen_error(const Handles::Handle& handle) {
 
 Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags) {
   Id id = next_++;
-  Handle handle{.inode = inode, .flags = flags, .id = id};
+  Handle handle{.inode = inode, .flags = flags, .after_loss = inode.data_lost, .id = id};
   if (flags.write) handle.errors_seen = inode.writer()->error_count();
   keep(handles_.emplace(id, std::move(handle)).first->second);
   if (in_snapshot(inode.id())) in_snapshots_.emplace(id, inode.id());
@@ -35,6 +35,14 @@ Handles::Id Handles::add(Inode& inode, OpenFlagsFs flags) {
 void Handles::remove(Id id) {
   handles_.erase(id);
   in_snapshots_.erase(id);
+}
+
+std::set<InodeId> Handles::mappable() const {
+  std::set<InodeId> files;
+  for (const auto& [id, handle] : handles_) {
+    if (handle.flags.read && handle.flags.write) files.insert(handle.inode.id());
+  }
+  return files;
 }
 
 Handles::Handle* Handles::find(Id id) {
@@ -124,6 +132,7 @@ void Handles::keep(Handle& handle) {
   if (handle.flags.append) kept.flags |= KeptHandle::kAppend;
   if (handle.flags.no_atime) kept.flags |= KeptHandle::kNoAtime;
   if (handle.locks_lost) kept.flags |= KeptHandle::kLocksLost;
+  if (handle.after_loss) kept.flags |= KeptHandle::kAfterLoss;
   if (handle.may_be_in_call) kept.flags |= KeptHandle::kMayBeInCall;
   if (has_unseen_write_error(handle)) kept.error = static_cast<uint32_t>(handle.inode.writer()->last_error().code);
   if (handle.earlier_error) kept.error = static_cast<uint32_t>(*handle.earlier_error);
@@ -145,6 +154,7 @@ void Handles::restore(Inode& inode, const KeptHandle& kept, Record record) {
                           .no_atime = has(KeptHandle::kNoAtime)},
                 .locks_lost = has(KeptHandle::kLocksLost),
                 .may_be_in_call = has(KeptHandle::kMayBeInCall),
+                .after_loss = has(KeptHandle::kAfterLoss),
                 .id = kept.handle,
                 .record = std::move(record)};
   if (kept.error != 0) handle.earlier_error = error_code_from_wire(static_cast<uint16_t>(kept.error));

@@ -25,6 +25,7 @@ class Handles {
     std::optional<ErrorCode> earlier_error;  // from a previous process, and not reported yet
     bool knows_changes_lost = false;         // it has returned EIO since Inode::changes_lost was set
     bool may_be_in_call = false;             // see FileSystem::write_may_continue()
+    bool after_loss = false;                 // it was opened while Inode::data_lost was set
     Id id = 0;
     Record record;
   };
@@ -35,6 +36,7 @@ class Handles {
   Handle* find(Id id);  // null if it does not exist; may be removed during any co_await
   void remove(Id id);
   const std::unordered_map<Id, InodeId>& in_snapshots() const { return in_snapshots_; }
+  std::set<InodeId> mappable() const;  // files that programs can change through a mapping
 
   // The error that this handle must still return, which then counts as returned.
   Result<void> unseen_error(Handle& handle);

@@ -104,9 +104,10 @@ struct Inode {
   bool unused() const {
     bool leased = lease.stage != HeldState::Stage::kNone || lease.lowering || lease.returns > 0;
     bool counted_open = counted != Counted::kNo || close_on_its_way;
-    bool busy = uses > 0 || changing > 0 || opening > 0 || in_journal || changes_lost;
+    bool busy = uses > 0 || changing > 0 || opening > 0 || in_journal || has_losses();
     return !leased && !recalls && edition == 0 && !file && !counted_open && !busy;
   }
+  bool has_losses() const { return changes_lost || data_lost || fails_sync; }
 
   // ---- extended attributes, symlink target and chunk, valid for the current cache generation
   void heard_xattrs(uint64_t change, std::vector<std::string> names);  // `change`: of the attributes they came with
@@ -161,6 +162,10 @@ struct Inode {
   bool in_journal = false;    // some are not yet reported to the masters, so their attributes are outdated
   bool changes_lost = false;  // some were lost with a session, and no fsync has reported it
   bool synced = false;        // by a program: later changes of its names are on disk when they return
+
+  // ---- losses (Inodes::lose_data())
+  bool data_lost = false;   // and no fsync has reported it
+  bool fails_sync = false;  // data or changes were lost, and neither an fsync nor `cairn sync` has reported it
 
   // ---- open handles (LocalFiles)
   Counted counted = Counted::kNo;

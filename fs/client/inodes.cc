@@ -151,6 +151,29 @@ std::vector<Inode*> Inodes::working() {
   return found;
 }
 
+void Inodes::lose_data(Inode& inode) {
+  inode.data_lost = true;
+  set_fails_sync(inode, true);
+}
+
+void Inodes::set_fails_sync(Inode& inode, bool fails) {
+  inode.fails_sync = fails;
+  if (fails || inode.data_lost) {
+    with_losses_.insert(inode.id());
+  } else {
+    with_losses_.erase(inode.id());
+    let_go(inode);
+  }
+  keep(inode);
+}
+
+bool Inodes::take_data_loss(Inode& inode) {
+  if (!inode.has_losses()) return false;
+  const bool lost = std::exchange(inode.data_lost, false);
+  set_fails_sync(inode, inode.fails_sync && inode.changes_lost);
+  return lost;
+}
+
 void Inodes::keep(Inode& inode) {
   if (!memory_ || !memory_->enabled()) return;
   KeptInode kept{.inode = inode.id().value, .type = static_cast<uint32_t>(inode.attributes.type)};
@@ -166,6 +189,8 @@ void Inodes::keep(Inode& inode) {
   if (inode.opening > 0 || maybe) kept.flags |= KeptInode::kOpening;
   if (inode.file && inode.file->removed == LocalFile::Removed::kKept) kept.flags |= KeptInode::kRemoved;
   if (inode.changes_lost) kept.flags |= KeptInode::kChangesLost;
+  if (inode.data_lost) kept.flags |= KeptInode::kDataLost;
+  if (inode.fails_sync) kept.flags |= KeptInode::kFailsSync;
   if (inode.synced) kept.flags |= KeptInode::kSynced;
   if (kept.flags == 0) return inode.record.erase();
   memory_->put(inode.record, kept);
@@ -180,7 +205,7 @@ void Inodes::clean() {
     if (inode.unused()) {
       if (inode.synced) synced_.add(id);
       all_.erase(found);
-    } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.changes_lost) {
+    } else if (inode.lease.stage == HeldState::Stage::kNone && !inode.file && !inode.has_losses()) {
       busy.push_back(id);
     }
   }

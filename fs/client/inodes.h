@@ -77,6 +77,13 @@ class Inodes {
   // Sorted by inode number.
   std::vector<Inode*> working();
 
+  // ---- losses. They outlive a file's handles, because programs sync or rename files that others have closed.
+  void lose_data(Inode& inode);
+  void set_fails_sync(Inode& inode, bool fails);
+  // Returns whether data was lost. The caller reports that, or the data is no longer needed.
+  bool take_data_loss(Inode& inode);
+  const std::set<InodeId>& with_losses() const { return with_losses_; }  // Inode::data_lost or Inode::fails_sync
+
   // ---- for the mount's next process
   void keep_in(StateMemory& memory) { memory_ = &memory; }
   // Call it after a change of anything that KeptInode contains.
@@ -93,6 +100,7 @@ class Inodes {
  private:
   boost::unordered_flat_map<InodeId, std::unique_ptr<Inode>, std::hash<InodeId>> all_;
   size_t blind_changes_ = 0;
+  std::set<InodeId> with_losses_;
   std::set<InodeId> working_;            // and possibly others, which working() removes
   std::vector<InodeId> perhaps_unused_;  // to be checked by clean(), including all new ones
   SyncedBefore synced_;                  // inodes whose records were deleted

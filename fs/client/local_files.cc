@@ -213,6 +213,7 @@ bool LocalFiles::in_use(const Inode& inode) const {
 void LocalFiles::removed(const Attributes& attributes, bool may_be_in_trash) {
   if (attributes.nlink > 0 || attributes.type == FileType::kDirectory) return;
   Inode* known = inodes_.find(attributes.inode);
+  if (known) (void)inodes_.take_data_loss(*known);
   if (!view_.kernel() && (!known || !known->file)) return;
   Inode& inode = inodes_.open_file(attributes);
   if (may_be_in_trash) not_here_only(inode);

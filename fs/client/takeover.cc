@@ -34,6 +34,8 @@ void Takeover::restore_inodes() {
     inode.record = std::move(record);
     inode.attributes.type = static_cast<FileType>(kept.type);
     inode.changes_lost = (kept.flags & KeptInode::kChangesLost) != 0;
+    inode.data_lost = (kept.flags & KeptInode::kDataLost) != 0;
+    inode.fails_sync = (kept.flags & KeptInode::kFailsSync) != 0;
     inode.synced = (kept.flags & KeptInode::kSynced) != 0;
     parts_.leases.restore(inode, kept);
   }
@@ -42,8 +44,11 @@ void Takeover::restore_inodes() {
     parts_.files.opened(inode, (found.value.flags & KeptHandle::kWrite) != 0);
     parts_.handles.restore(inode, found.value, std::move(found.record));
   }
-  for (const auto& found : all)
-    parts_.files.restore(inodes.get(InodeId(found.value.inode)), found.value);
+  for (const auto& found : all) {
+    Inode& inode = inodes.get(InodeId(found.value.inode));
+    parts_.files.restore(inode, found.value);
+    if (inode.has_losses()) inodes.set_fails_sync(inode, inode.fails_sync);
+  }
 }
 
 void Takeover::restore_writes() {
@@ -170,6 +175,7 @@ void Takeover::lose_writes(InodeId id, const InheritedWrites& writes, const char
   for (const auto& change : writes.changes)
     bytes += change.data.size();
   log_error("client.writes_lost", "inode={} bytes={} reason={}", id, bytes, quoted(reason));
+  parts_.inodes.lose_data(parts_.inodes.get(id));
   parts_.handles.writes_lost(parts_.inodes.get(id));
   parts_.kernel_reset.forget_when_served();
 }

@@ -389,13 +389,16 @@ Task<int> MountProcess::finish() {
     co_await leave_mountpoint();
     co_await session_->stop();
   }
-  Result<void> closed;
+  Result<void> closed, complete;
   if (file_system_) {
     size_t unsynced = file_system_->unsynced().size();
     if (unsynced > 0) log_info("mount.flushing", "files={}", unsynced);
     closed = co_await file_system_->close(world_.clock().now() + options_.flush_timeout);
-    if (!closed) {
-      log_error("mount.not_flushed", "error={} pid={}", quoted(closed.error().message()), ::getpid());
+    // An earlier loss fails `cairn umount`, but not this process: its supervisor would mount again.
+    complete = closed;
+    if (complete) complete = co_await file_system_->report_losses();
+    if (!complete) {
+      log_error("mount.not_flushed", "error={} pid={}", quoted(complete.error().message()), ::getpid());
       log_unsynced();
     }
   }
@@ -404,7 +407,7 @@ Task<int> MountProcess::finish() {
   co_await monitoring_.stop();
   if (recorded_) co_await run_files_.remove(record_);
   guardian_.ended_cleanly();
-  log_info("mount.ended", "mountpoint={} clean={} pid={}", quoted(options_.mountpoint), clean && closed.has_value(),
+  log_info("mount.ended", "mountpoint={} clean={} pid={}", quoted(options_.mountpoint), clean && complete.has_value(),
            ::getpid());
   co_return clean&& closed ? 0 : 1;
 }
@@ -446,7 +449,7 @@ Result<void> MountProcess::serve_control_socket() {
 }
 
 Task<HttpResponse> MountProcess::answer_sync() {
-  Result<void> synced = co_await file_system_->sync_all(world_.clock().now() + options_.flush_timeout);
+  Result<void> synced = co_await file_system_->sync_mount(world_.clock().now() + options_.flush_timeout);
   if (!synced) co_return HttpResponse{.status = 500, .body = synced.error().message() + "\n"};
   co_return HttpResponse{.body = "ok\n"};
 }

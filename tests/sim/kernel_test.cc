@@ -48,6 +48,16 @@ TEST_F(Kernels, AFileThatWasOpenedUnderItsLeaseSurvivesItsRemoval) {
   EXPECT_EQ(0U, kept());
 }
 
+TEST_F(Kernels, ASyncOfTheMountIncludesStores) {
+  start(settings());
+  const SimKernel::FilePtr file = open(0, "/file");
+  write(0, file, 0, "old");
+  EXPECT_EQ(0, run(0, kernel(0).store(file, 0, "new")));
+  EXPECT_TRUE(cluster_->run<Result<void>>(0, [](FileSystem& fs) { return fs.sync_mount(kNever); }).value());
+  cluster_->mount_node(0).pause();
+  EXPECT_EQ("new", read(1, open(1, "/file")));
+}
+
 TEST_F(Kernels, OneMountSeesWhatItDoes) {
   start(settings());
   EXPECT_EQ(0, run(0, kernel(0).mkdir("/d")));

@@ -93,6 +93,29 @@ TEST_P(LostSession, AnFsyncReportsAllLosses) {
   EXPECT_EQ(fsync(), 0);
 }
 
+TEST_P(LostSession, ASyncOfTheMountReportsTheLossOnce) {
+  const auto sync = [](FS& fs) { return fs.sync_mount(kNever); };
+  EXPECT_EQ(errno_of(sync), EIO);
+  EXPECT_EQ(errno_of(sync), 0);
+  EXPECT_EQ(fsync(), EIO);
+}
+
+// PostgreSQL syncs in one process what others have written and closed.
+TEST_P(LostSession, AnFsyncThroughALaterHandleReportsLostData) {
+  EXPECT_EQ(fsync(), EIO);
+  EXPECT_EQ(write(), 0);
+  end_session();
+  const auto open = [this](FS& fs) { return fs.open(file_.inode, {.write = true}); };
+  file_.handle = cluster_->run<Result<FS::Opened>>(0, open).value()->handle;
+  EXPECT_EQ(fsync(), EIO);
+  EXPECT_EQ(fsync(), 0);
+}
+
+TEST_P(LostSession, AFileWithLostDataDoesNotReplaceAnother) {
+  ASSERT_TRUE(cluster_->run<Result<OpenFile>>(0, [](FS& fs) { return make_open_file(fs, "good"); }).value());
+  EXPECT_EQ(errno_of([](FS& fs) { return fs.rename(kRootInode, "f", kRootInode, "good", 0); }), EIO);
+}
+
 TEST_P(LostSession, AKilledWriterLeavesTheErrorToOthers) {
   auto killed = [] { return false; };
   EXPECT_NE(errno_of([&](FS& fs) { return fs.write(file_.handle, 0, Buffer::copy_of("data"), killed); }), 0);

@@ -74,7 +74,8 @@ TEST_F(Unsaid, IsSeenByAMountWhoseWriteTimedOutDuringTheRecovery) {
   impatient.client.request_timeout = 15s;
   SimCluster cluster(7, impatient);
   std::shared_ptr<Log> log = begin(cluster, 100ms);
-  const auto opened = cluster.run<Result<FS::Opened>>(1, [&](FS& fs) { return fs.open(log->file.inode, {.write = true}); });
+  const auto opened =
+      cluster.run<Result<FS::Opened>>(1, [&](FS& fs) { return fs.open(log->file.inode, {.write = true}); });
   ASSERT_TRUE(opened && *opened);
   cluster.simulator().run_for(150ms);
   cluster.mount_node(0).crash(Crash::kProcess);

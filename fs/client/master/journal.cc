@@ -356,6 +356,7 @@ void Journal::lost() {
       if (!inode) continue;
       inode->in_journal = false;
       inode->changes_lost = true;
+      if (!entry.outcome) inodes_.set_fails_sync(*inode, true);
     }
     if (entry.outcome) {
       entry.outcome->known = true;

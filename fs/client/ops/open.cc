@@ -62,6 +62,7 @@ Task<Result<void>> open_under_session(Client& client, Inode& inode, OpenFlagsFs 
   if (!flags.truncate) co_return Result<void>();
   // Also for an empty file, because this changes its times.
   Result<AttributesView> cut = co_await set_attributes(client, inode.id(), {.size = 0, .request = request});
+  if (cut) (void)client.inodes.take_data_loss(inode);
   co_return cut ? Result<void>() : Result<void>(cut.error());
 }
 }  // namespace

@@ -14,8 +14,8 @@ constexpr uint32_t kRenameNoReplace = 1;
 constexpr uint32_t kRenameExchange = 2;
 constexpr uint32_t kRenameWhiteout = 4;
 
-bool has_dirty_data(const Inode* inode) {
-  return inode && inode->writer() && inode->writer()->dirty();
+bool lacks_data_on_disk(const Inode* inode) {
+  return inode && (inode->data_lost || (inode->writer() && inode->writer()->dirty()));
 }
 
 // A file that replaces another one must be on disk first, or a crash could leave neither the old content nor the new.
@@ -23,17 +23,21 @@ Task<Result<void>> write_what_replaces(Client& client, InodeId parent, std::stri
                                        std::string new_name) {
   // These two checks only save lookups.
   if (client.names.find(new_parent, new_name) == InodeId()) co_return Result<void>();
-  if (!client.names.find(parent, name) && std::ranges::none_of(client.files.written(), has_dirty_data))
+  if (!client.names.find(parent, name) && client.inodes.with_losses().empty() &&
+      std::ranges::none_of(client.files.written(), lacks_data_on_disk))
     co_return Result<void>();
   const Result<InodeId> moved = co_await inode_named(client, parent, std::move(name));
   if (!moved) co_return moved.error();
   Inode* inode = client.inodes.find(*moved);
-  if (!has_dirty_data(inode)) co_return Result<void>();
+  if (!lacks_data_on_disk(inode)) co_return Result<void>();
   Using use(*inode);
   const Result<InodeId> replaced = co_await inode_named(client, new_parent, std::move(new_name));
   if (!replaced) co_return replaced.error();
   if (!*replaced) co_return Result<void>();
-  Result<void> synced = co_await inode->writer()->sync();
+  Result<void> synced;
+  if (inode->writer()) synced = co_await inode->writer()->sync();
+  if (inode->data_lost && client.inodes.take_data_loss(*inode) && synced)
+    synced = Error(ErrorCode::kIo, "written data of the new file was lost");
   co_return synced;
 }
 }  // namespace

@@ -66,6 +66,43 @@ Task<Result<void>> sync_files(Client& client, std::vector<InodeId> trees, TimePo
   co_return result ? told : result;
 }
 
+// The kernel writes the dirty pages of mappings when it drops them.
+Task<void> write_mappings(Client& client, std::vector<InodeId> trees) {
+  if (!client.view.kernel()) co_return;
+  co_await client.takeover.wait_for_kernel();
+  for (const InodeId id : client.handles.mappable()) {
+    Inode& inode = client.inodes.get(id);
+    const Using use(inode);
+    const bool skipped = co_await is_outside(client, inode, trees);
+    if (!skipped) co_await client.view.kernel()->forget_pages(id);
+  }
+}
+
+// Reports each loss once.
+Task<Result<void>> report_losses_in(Client& client, std::vector<InodeId> trees) {
+  size_t count = 0;
+  const std::set<InodeId> suspects = client.inodes.with_losses();
+  for (const InodeId id : suspects) {
+    Inode& inode = client.inodes.get(id);
+    if (!inode.fails_sync) continue;
+    const Using use(inode);
+    const bool skipped = co_await is_outside(client, inode, trees);
+    if (skipped) continue;
+    client.inodes.set_fails_sync(inode, false);
+    ++count;
+  }
+  if (count == 0) co_return Result<void>();
+  co_return Error(ErrorCode::kIo, "earlier changes were lost (files and directories: " + std::to_string(count) +
+                                      "): find them in the mount's log, and write them again");
+}
+
+Task<Result<void>> sync_completely(Client& client, std::vector<InodeId> trees, TimePoint deadline) {
+  co_await write_mappings(client, trees);
+  Result<void> done = co_await sync_files(client, trees, deadline);
+  if (done) done = co_await report_losses_in(client, std::move(trees));
+  co_return done;
+}
+
 }  // namespace
 
 Task<Result<void>> flush(Client& client, HandleId id) {
@@ -94,6 +131,10 @@ Task<Result<void>> fsync(Client& client, HandleId id, bool data_only, RequestId 
   }
   if (synced) synced = co_await sync_changes(client, inode, request);
   if (client.master.is_abandoned(request)) co_return Error(ErrorCode::kInterrupted);
+  handle = client.handles.find(id);
+  const bool has_own_error = handle && handle->flags.write && !std::exchange(handle->after_loss, false);
+  if (client.inodes.take_data_loss(inode) && !has_own_error && synced)
+    synced = Error(ErrorCode::kIo, "written data was lost");
   Result<void> unseen = client.handles.unseen_error(id);
   co_return synced ? std::move(unseen) : std::move(synced);
 }
@@ -103,6 +144,7 @@ Task<Result<void>> fsync_directory(Client& client, InodeId directory, RequestId 
   Inode& inode = client.inodes.get(directory);
   Using use(inode);
   Result<void> synced = co_await sync_changes(client, inode, request);
+  if (inode.fails_sync && !inode.changes_lost) client.inodes.set_fails_sync(inode, false);
   co_return synced;
 }
 
@@ -110,6 +152,16 @@ Task<Result<void>> sync_all(Client& client, TimePoint deadline) {
   Result<void> result = co_await sync_files(client, {}, deadline);
   if (result) co_await client.access_times.tell(std::min(deadline, client.world.clock().now() + kAccessTimePeriod));
   co_return result;
+}
+
+Task<Result<void>> sync_mount(Client& client, TimePoint deadline) {
+  Result<void> done = co_await sync_completely(client, {}, deadline);
+  if (done) co_await client.access_times.tell(std::min(deadline, client.world.clock().now() + kAccessTimePeriod));
+  co_return done;
+}
+
+Task<Result<void>> report_losses(Client& client) {
+  return report_losses_in(client, {});
 }
 
 // A mount does not know the paths of its files, but it knows which quotas they count for.
@@ -121,7 +173,7 @@ Task<Result<void>> sync_tree(Client& client, InodeId directory) {
   if (client.escrow.rules().tree_limits)
     terms = co_await client.master.ask_until(TermsRequest{.session = {}, .inode = directory}, deadline);
   if (!terms) co_return terms.error();
-  done = co_await sync_files(client, std::move(terms->limited), deadline);
+  done = co_await sync_completely(client, std::move(terms->limited), deadline);
   co_return done;
 }
 

@@ -91,6 +91,8 @@ struct KeptInode {
     kChangesLost = 32,  // Inode::changes_lost
     kSynced = 64,       // Inode::synced
     kOpening = 128,     // the masters may have got a request to open it
+    kDataLost = 256,    // Inode::data_lost
+    kFailsSync = 512,   // Inode::fails_sync
   };
   uint64_t inode = 0;
   uint64_t term = 0;  // of the lease
@@ -100,7 +102,15 @@ struct KeptInode {
 
 struct KeptHandle {
   static constexpr RecordKind kKind = RecordKind::kHandle;
-  enum Flag : uint32_t { kRead = 1, kWrite = 2, kAppend = 4, kNoAtime = 8, kLocksLost = 16, kMayBeInCall = 32 };
+  enum Flag : uint32_t {
+    kRead = 1,
+    kWrite = 2,
+    kAppend = 4,
+    kNoAtime = 8,
+    kLocksLost = 16,
+    kMayBeInCall = 32,
+    kAfterLoss = 64,
+  };
   uint64_t handle = 0;
   uint64_t inode = 0;
   uint32_t flags = 0;

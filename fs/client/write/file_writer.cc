@@ -208,10 +208,11 @@ Task<Result<void>> FileWriter::write_pages(uint64_t offset, Buffer data) {
 void FileWriter::pages_ended(uint64_t offset, const Result<void>& result) {
   --writing_pages_;
   shared_.leases.tell_news();
+  if (result) return;
   // The kernel reports this only to a program that syncs, and only as EIO.
-  if (!result)
-    log_warning("client.pages_not_written", "inode={} offset={} error={}", inode_.id(), offset,
-                quoted(result.error().message()));
+  shared_.lost(inode_.id());
+  log_warning("client.pages_not_written", "inode={} offset={} error={}", inode_.id(), offset,
+              quoted(result.error().message()));
 }
 
 Task<Result<void>> FileWriter::write_pages_until(uint64_t offset, Buffer data, TimePoint until) {

@@ -236,7 +236,11 @@ Task<Result<void>> Sender::flush(TimePoint until) {
     const bool truncated = accepted.failed_with(ErrorCode::kCancelled) && !errors_.any_since(began);
     if (accepted || truncated) continue;
     Outcome outcome = errors_.outcome(accepted, std::nullopt, began);
-    if (outcome.kind != Outcome::Kind::kTold) failed(outcome.error);
+    if (outcome.kind == Outcome::Kind::kKept && is_temporary(outcome.error.code) && !chunks_.broken()) {
+      delayed(outcome.error);
+    } else if (outcome.kind != Outcome::Kind::kTold) {
+      failed(outcome.error);
+    }
     co_return outcome.result();
   }
   co_return Result<void>();
@@ -267,6 +271,7 @@ void Sender::failed(Error error) {
   chunks_.retire_broken();
   for (const auto& [begin, length] : lost)
     end_before_loss(begin, begin + length);
+  shared_.lost(inode_.id());
   delayed(std::move(error));
   if (chunks_.empty() && unsent_.empty()) pending_.lost();
 }

@@ -35,6 +35,7 @@ struct WriterShared {
   std::function<void(const Attributes&, const Lease&, bool ours)> learned;
   // Called after a write error: written data may be lost, but still be in the kernel's pages.
   std::function<void(InodeId)> gave_up;
+  std::function<void(InodeId)> lost;  // called if the data is not kept for another attempt
   bool draining = false;  // slows down writes, for FileSystem::drain()
   TimePoint write_back_due{};  // for WriteBack
   WriteThreads threads{world};
