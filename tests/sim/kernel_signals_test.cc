@@ -57,6 +57,16 @@ TEST_P(SignalledCalls, ALookupWaitsForARenameThatWasSent) {
   cluster_->mount_node(1).resume();
 }
 
+TEST_P(SignalledCalls, ATruncationLeavesNoOldPages) {
+  cluster_->simulator().run_for(2s);
+  EXPECT_EQ("synced", read(0, file_));
+  cluster_->master().pause();
+  kill_during(kernel(0).truncate("/d/new", 2));
+  cluster_->master().resume();
+  cluster_->simulator().run_for(1s);
+  EXPECT_EQ("sy", read(0, file_, 0, 6));
+}
+
 TEST_P(SignalledCalls, ACloseReleasesNoLockOfTheNextProcess) {
   const SimKernel::FilePtr inherited = open(0, "/d/new");
   write_while_servers_hang(kMiB + 1);  // a close does not wait for less

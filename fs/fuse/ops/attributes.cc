@@ -91,6 +91,7 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
   inode->attributes_change();
   if (!view) {
     reply.error(view.error());
+    if (changes.size && view.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);  // it may be done
     co_return;
   }
   if (inode->extending()) {
@@ -100,7 +101,11 @@ Task<void> set_attributes(Mount& mount, Reply reply, InodeId id, FileSystem::Cha
   if (changes.size && reply.wanted()) inode->size_told(view->attributes.size);
   // Before Linux 6.15, the kernel uses these attributes even if they were invalidated before it received them.
   if (!mount.channel.checks_setattr()) view->valid_for = {};
-  if (mount.answers.attributes(reply, *view)) inode->owner_applied();
+  if (mount.answers.attributes(reply, *view)) {
+    inode->owner_applied();
+  } else if (changes.size) {
+    co_await mount.notifier.forget_pages(id);  // the call was interrupted, so the kernel has not truncated them
+  }
 }
 
 // ---------------------------------------------------------------- extended attributes

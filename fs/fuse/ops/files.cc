@@ -136,6 +136,12 @@ Task<void> close_file(Mount& mount, InodeId id, uint64_t handle, int flags) {
   if (inode && may_map(flags)) inode->closed_for_mapping();
 }
 
+// For an open that was interrupted. The kernel has not truncated its pages then.
+Task<void> undo_open(Mount& mount, InodeId id, uint64_t handle, int flags) {
+  if ((flags & O_TRUNC) != 0) co_await mount.notifier.forget_pages(id);
+  co_await close_file(mount, id, handle, flags);
+}
+
 // Writes dirty pages of a mapping, except for parts that were read before a WRITE changed them.
 Task<Result<void>> write_stored(Mount& mount, InodeRef inode, uint64_t handle, uint64_t offset, Buffer data) {
   const ByteRange range{offset, offset + data.size()};
@@ -179,7 +185,7 @@ Task<void> create(Mount& mount, Reply reply, InodeId parent, std::string name, C
   const fuse_file_info file = file_info(made->handle, *inode, how.flags, true);
   if (may_map(how.flags)) inode->opened_for_mapping();
   if (!mount.answers.created(reply, *directory, name, made->entry, file))
-    co_await close_file(mount, inode->id(), made->handle, how.flags);
+    co_await undo_open(mount, inode->id(), made->handle, how.flags);
 }
 
 Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_id, Caller caller) {
@@ -188,6 +194,7 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   Result<FileSystem::Opened> opened = co_await open_file(mount, inode, flags, kill_set_id, caller);
   if (!opened) {
     reply.error(opened.error());
+    if ((flags & O_TRUNC) != 0 && opened.error().as_errno() == EIO) co_await mount.notifier.forget_pages(id);
     co_return;
   }
   // Without these reports, closing a descriptor does not release locks that its process takes later. They are released
@@ -196,7 +203,7 @@ Task<void> open(Mount& mount, Reply reply, InodeId id, int flags, bool kill_set_
   bool flushes = !busy || mount.file_system.has_locks(id);
   const fuse_file_info file = file_info(opened->handle, *inode, flags, flushes);
   if (may_map(flags)) inode->opened_for_mapping();
-  if (!reply.opened(file)) co_await close_file(mount, id, opened->handle, flags);
+  if (!reply.opened(file)) co_await undo_open(mount, id, opened->handle, flags);
 }
 
 Task<void> flush(Mount& mount, Reply reply, uint64_t handle, uint64_t lock_owner) {
