@@ -166,4 +166,22 @@ Task<Result<SetExportReply>> ExportControl::set_export(SetExportRequest request)
   co_return reply;
 }
 
+Task<Result<void>> ExportControl::follow_restored(InodeId removed, InodeId restored) {
+  const std::shared_ptr<const ExportRules> rules = core_.machine().exports();
+  if (!rules) co_return Result<void>();
+  for (const ExportRule& old : *rules) {
+    if (old.directory != removed) continue;
+    SetExportRequest request{.rule = old};
+    const Result<void> found = co_await find_directory(request.rule);
+    if (found.failed_with(ErrorCode::kNotFound) || found.failed_with(ErrorCode::kNotDirectory)) continue;
+    if (!found) co_return found;
+    if (request.rule.directory != restored) continue;
+    const Result<SetExportReply> added = co_await set_export(std::move(request));
+    if (!added) co_return added.error();
+    SetExport remove{.rule = old, .remove = true};
+    (void)co_await core_.propose(std::move(remove));  // if it stays, it has no effect
+  }
+  co_return Result<void>();
+}
+
 }  // namespace cairn

@@ -38,6 +38,7 @@ MetaService::MetaService(MasterCore& core, Sessions::Kept& kept, Sessions& sessi
       removals_(core.world(), open_files_),
       objects_(core, sessions),
       claims_(core, kept, sessions),
+      exports_(core, kept, sessions),
       moves_(core, kept, sessions),
       leases_(core, kept, sessions, chunks, trees.clones(), objects_, claims_),
       locks_(core, kept, sessions),
@@ -243,6 +244,8 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   if (!able) co_return able.error();
   const SessionId session = request.session;
   const InodeId claimed = claimed_by(request.op);
+  const auto* restore = std::get_if<RestoreTrashOp>(&request.op);
+  const InodeId trashed = restore ? restore->inode : InodeId();
   Result<MutationReply> reply(ErrorCode::kUnavailable);
   if (std::holds_alternative<JournalOp>(request.op)) {
     reply = co_await journals_.take(std::move(request), rpc.deadline);
@@ -256,6 +259,8 @@ Task<Result<MutationReply>> MetaService::mutate(MutateRequest request, RpcReques
   }
   ticket->reset();
   if (reply && !moved->empty()) co_await moves_.finish(session, std::move(*moved), rpc.deadline);
+  if (reply && trashed) able = co_await exports_.follow_restored(trashed, reply->attributes.inode);
+  if (!able) co_return able.error();
   if (!reply || (!claimed && !claims_.is_needed())) co_return reply;
   able = co_await claims_.enforce(session, claimed, &*reply, rpc.deadline);
   if (!able) co_return able.error();

@@ -14,6 +14,7 @@
 #include "master/core/core.h"
 #include "master/core/method_table.h"
 #include "master/events/events.h"
+#include "master/service/export_control.h"
 #include "master/service/export_moves.h"
 #include "master/service/journals.h"
 #include "master/service/meta_decisions.h"
@@ -120,6 +121,7 @@ class MetaService {
   Removals removals_;
   ObjectLocks objects_;
   ClaimGuard claims_;
+  ExportControl exports_;
   ExportMoves moves_;
   MetaLeases leases_;
   MetaLocks locks_;

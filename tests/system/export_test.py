@@ -381,8 +381,13 @@ def an_inner_export_keeps_its_rule(cluster):
     write(f"{mnt}/top/inner/secret", mode=0o600)
     run([CAIRN, "snapshot", "create", f"{mnt}/top", "old"])
     os.unlink(f"{mnt}/top/inner/secret")
-    cluster.umount(mnt)  # so that the guest gets exclusive leases
     exports(cluster, "add", "/top/inner", "--client", "guest", "--read-only")
+    os.mkdir(f"{mnt}/top/back")
+    run([CAIRN, "sync", mnt])
+    exports(cluster, "add", "/top/back", "--client", "guest", "--read-only")
+    os.rmdir(f"{mnt}/top/back")
+    run([CAIRN, "trash", "restore", f"{mnt}/top", f"{mnt}/top/back"])
+    cluster.umount(mnt)  # so that the guest gets exclusive leases
     top = Guests(cluster).mount("guest") + "/top"
     for i in range(60):
         write(f"{top}/{i}", b"")
@@ -390,6 +395,8 @@ def an_inner_export_keeps_its_rule(cluster):
     for change in (lambda: os.mkdir(f"{top}/inner/new"), lambda: os.rename(f"{top}/inner", f"{top}/aside"), lambda: os.rmdir(f"{top}/inner")):
         with fails(errno.EROFS):
             change()
+    with fails(errno.EROFS):
+        os.mkdir(f"{top}/back/new")
     assert "exported read-only" in run([CAIRN, "trash", "empty", top], check=False).stdout
     assert "secret" in run([CAIRN, "trash", "list", top]).stdout
 
