@@ -193,13 +193,25 @@ class Planner {
     plan_.steps.push_back(planned);
   }
 
-  // If no other server can take a broken replica, its own server joins again.
+  // A broken replica of a sealed chunk is replaced where it is, if that server takes chunks and has space. Otherwise
+  // its own server is the last resort.
+  void add_copy(RepairStep::Kind kind, const Standing& s) {
+    const auto takes = [this](ServerId id) {
+      const ServerView& server = *rules_.view().find(id);
+      return server.takes_chunks() && has_room(server, {});
+    };
+    const ServerId own = s.broken.empty() ? ServerId() : std::ranges::max(s.broken, {}, takes);
+    const bool may_stay = own && is_free(own, s.chunk->bytes);
+    const size_t planned = plan_.steps.size();
+    if (s.chunk->open || !may_stay || !takes(own)) copy_to_another(kind, s, first(s.dead, s.broken));
+    if (plan_.steps.size() > planned || !may_stay) return;
+    if (busy_ && !takes(own)) return;  // another server may be free soon
+    if (const ServerView* from = source(s)) copy(kind, s, from, own, std::nullopt);
+  }
+
   void plan_open(const Standing& s) {
     if (s.redundancy.copies_to_add() > 0) {
-      const size_t planned = plan_.steps.size();
-      copy_to_another(RepairStep::Kind::kJoin, s, first(s.dead, s.broken));
-      if (plan_.steps.size() > planned || s.broken.empty() || !is_free(s.broken.front(), s.chunk->bytes)) return;
-      if (const ServerView* from = source(s)) copy(RepairStep::Kind::kJoin, s, from, s.broken.front(), std::nullopt);
+      add_copy(RepairStep::Kind::kJoin, s);
     } else if (const ServerView* moved = leaving(s)) {
       copy_to_another(RepairStep::Kind::kJoin, s, moved->server);
     }
@@ -207,12 +219,7 @@ class Planner {
 
   void plan_sealed(const Standing& s) {
     if (s.redundancy.copies_to_add() > 0) {
-      const ServerView* from = source(s);
-      if (from != nullptr && !s.broken.empty() && is_free(s.broken.front(), s.chunk->bytes)) {
-        copy(RepairStep::Kind::kCopy, s, from, s.broken.front(), std::nullopt);
-      } else {
-        copy_to_another(RepairStep::Kind::kCopy, s, first(s.dead, s.broken));
-      }
+      add_copy(RepairStep::Kind::kCopy, s);
       return;
     }
     // A server that is down may be lost, so its copy does not justify removing another one.

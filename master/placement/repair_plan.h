@@ -98,7 +98,8 @@ struct RepairPlan {
 
 // Plans at most one step per chunk. The most urgent chunks come first, and among them those with the fewest copies.
 // - Redundancy::copies_to_add() decides whether a chunk has too few copies, or waits for servers that are down.
-// - Too few copies: a bad or missing replica is copied again on its server; otherwise another server gets a copy.
+// - Too few copies: a bad or missing replica is copied again on its server, unless that is full or takes no chunks.
+//   Otherwise another server gets a copy.
 // - Enough copies: replicas on dead servers, and bad ones, are removed; then those above the goal, first on a server
 //   that is being drained, then where copies are too close to each other, then where the least space is free.
 // - Then copies move to a better place: from a server that is being drained, from one that is too close to the others,

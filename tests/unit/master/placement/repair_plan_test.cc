@@ -280,5 +280,17 @@ TEST(Repair, EqualInputGivesEqualPlans) {
     EXPECT_EQ(a[i].target, b[i].target);
 }
 
+TEST(Repair, ABrokenReplicaLeavesAServerThatIsFullOrDrained) {
+  for (const bool full : {true, false}) {
+    std::vector<ServerView> view = servers(4);
+    if (full) view[1].free_bytes = 0;
+    view[1].accepts_chunks = full;
+    const RepairChunk broken = chunk(1, {on(1), on(2, State::kMissing), on(3)});
+    EXPECT_EQ(plan(view, {broken}).at(0).target, ServerId{4});
+    view.pop_back();
+    EXPECT_EQ(plan(view, {broken}).at(0).target, ServerId{2});
+  }
+}
+
 }  // namespace
 }  // namespace cairn
