@@ -213,8 +213,15 @@ class Planner {
     if (s.redundancy.copies_to_add() > 0) {
       add_copy(RepairStep::Kind::kJoin, s);
     } else if (const ServerView* moved = leaving(s)) {
-      copy_to_another(RepairStep::Kind::kJoin, s, moved->server);
+      leave_open(s, moved->server);
     }
+  }
+
+  // A server that leaves takes no part in the version bump. So the only copy first gets a second one, and then leaves
+  // as a surplus copy.
+  void leave_open(const Standing& s, ServerId server) {
+    if (s.redundancy.is_over_goal()) return drop(s, server);
+    copy_to_another(RepairStep::Kind::kJoin, s, s.sources.size() > 1 ? std::optional(server) : std::nullopt);
   }
 
   void plan_sealed(const Standing& s) {
@@ -247,7 +254,7 @@ class Planner {
   }
 
   void drop(const Standing& s, ServerId server) {
-    RepairStep planned = step(RepairStep::Kind::kDrop, s);
+    RepairStep planned = step(s.chunk->open ? RepairStep::Kind::kJoin : RepairStep::Kind::kDrop, s);
     planned.replaced = server;
     plan_.steps.push_back(planned);
   }
@@ -364,7 +371,7 @@ std::optional<RepairNeed> RepairRules::need(const RepairChunk& chunk) const {
     if (!another_takes && s.broken.empty()) return std::nullopt;
     return s.redundancy.survivable_losses() == 0 ? RepairNeed::kLastCopy : RepairNeed::kCopies;
   }
-  if (leaving(s) != nullptr && another_takes) return RepairNeed::kMove;
+  if (leaving(s) != nullptr && (another_takes || s.redundancy.is_over_goal())) return RepairNeed::kMove;
   if (chunk.open || s.redundancy.is_under_goal()) return std::nullopt;
   const bool too_many = s.redundancy.is_over_goal() || !s.dead.empty() || !s.broken.empty();
   if (too_many || (another_takes && better_place(s.sources, chunk.goal.label()))) return RepairNeed::kMove;

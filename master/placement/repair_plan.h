@@ -66,7 +66,7 @@ class RepairRules {
 struct RepairStep {
   enum class Kind : uint8_t {
     kCopy,  // sealed: copy from source to target, which then replaces `replaced` (if set)
-    kJoin,  // open: bump the version with `target` joining, and without `replaced` (if set)
+    kJoin,  // open: bump the version with `target` joining (if set), and without `replaced` (if set)
     kDrop,  // sealed: remove `replaced` from the record; its data becomes garbage
     kPart,  // coded: the target gets `part`, copied from the source, or rebuilt if there is none
   };

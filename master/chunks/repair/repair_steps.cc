@@ -94,7 +94,7 @@ Task<bool> RepairSteps::carry_out(RepairStep step) {
   }
   if (done) {
     room_.retry.succeeded(chunk);
-    if (step.kind != RepairStep::Kind::kDrop) rate_.copied(step.bytes, room_.now());
+    if (step.target) rate_.copied(step.bytes, room_.now());
   } else {
     room_.chunk_log.failed("master.repair_failed", done.error(), "chunk={}", chunk);
     room_.retry.failed(chunk, room_.now());
@@ -182,9 +182,15 @@ Task<Result<void>> RepairSteps::join(RepairStep step) {
     const Result<void> sealed = co_await raises_.recover_locked(step.chunk);
     co_return sealed;
   }
-  std::vector<ServerId> without;
+  std::vector<ServerId> without, joiners;
+  if (step.target) {
+    joiners.push_back(step.target);
+  } else {
+    const Result<void> spare = co_await confirm_other_copies(&room_, {step.chunk, *found}, step.replaced.value());
+    if (!spare) co_return spare;
+  }
   if (step.replaced) without.push_back(*step.replaced);
-  Result<Raises::Raised> raised = co_await raises_.raise(step.chunk, found->session, without, false, {step.target});
+  Result<Raises::Raised> raised = co_await raises_.raise(step.chunk, found->session, without, false, joiners);
   if (!raised) co_return raised.error();
   co_return Result<void>();
 }

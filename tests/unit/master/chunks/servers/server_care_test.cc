@@ -65,5 +65,16 @@ TEST_F(ServerCareTest, WhatIsAwayForMaintenanceIsNotReplaced) {
   EXPECT_EQ(servers.count("copy"), 1u) << "the maintenance time is over";
 }
 
+TEST_F(ServerCareTest, TheOnlyCopyOfAnOpenChunkLeaves) {
+  SimServers servers(2);
+  const SimServers::File file = servers.write("f", false, 1);
+  ASSERT_TRUE(care(servers, file.servers[0], ServerCare::kDrain));
+  servers.run_for(10s);
+  const ChunkRecord record = servers.record(file.chunk);
+  EXPECT_EQ(record.state, ChunkState::kOpen);
+  EXPECT_FALSE(record.is_on(ServerId{file.servers[0]}));
+  EXPECT_EQ(record.redundancy().copies(), 1U);
+}
+
 }  // namespace
 }  // namespace cairn
