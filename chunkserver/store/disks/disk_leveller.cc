@@ -124,7 +124,8 @@ Task<bool> DiskLeveller::move_from(uint32_t from, size_t count, bool draining) {
     const bool stays = !draining && (!apart || gain <= kEndPercent);
     left_some |= stays;
     if (!chunk.complete || stays) continue;
-    const bool done = co_await move(chunk.chunk, from, to);
+    bool done = co_await move(chunk.chunk, from, to);
+    if (!done && draining) done = co_await move_if_written(chunk, from, to);
     moved |= done;
     if (done) --count;
   }
@@ -138,6 +139,21 @@ Task<bool> DiskLeveller::move(ChunkId chunk, uint32_t from, uint32_t to) {
   if (!done && !done.failed_with(ErrorCode::kNotFound) && !done.failed_with(ErrorCode::kConflict))
     log_warning("disk.chunk_not_moved", "chunk={} error={}", chunk, quoted(done.error().message()));
   co_return done.has_value();
+}
+
+Task<bool> DiskLeveller::move_if_written(ReplicaStatus listed, uint32_t from, uint32_t to) {
+  if (tasks_.stop_requested() || !usable(from) || !usable(to)) co_return false;
+  const Result<void> same = co_await unchanged(listed, from);
+  if (!same.failed_with(ErrorCode::kConflict)) co_return false;
+  const Result<void> served = co_await check_served(listed.chunk, from);
+  if (!served) co_return false;
+  const bool idle = co_await gate_.close(listed.chunk);
+  Result<ReplicaStatus> copied = Error(ErrorCode::kConflict);
+  if (idle) copied = co_await copy(listed.chunk, from, to);
+  Result<void> switched = Error(ErrorCode::kConflict);
+  if (copied) switched = co_await switch_to_copy(*copied, from, to);
+  gate_.open();
+  co_return switched.has_value();
 }
 
 // Each original stays until the next member is copied, because the old directory must compare the two. The newest

@@ -61,6 +61,9 @@ class DiskLeveller {
   std::optional<uint32_t> apart_from(const std::vector<uint32_t>& siblings, uint32_t except) const;
   // move_family(), which logs unexpected errors. Returns true if the chunk has moved. The caller holds moving_.
   Task<bool> move(ChunkId chunk, uint32_t from, uint32_t to);
+  // If the chunk has changed since it was listed, moves it while its requests wait. A chunk that is written all the
+  // time would otherwise never leave. The caller holds moving_.
+  Task<bool> move_if_written(ReplicaStatus listed, uint32_t from, uint32_t to);
   // Moves the chunk and its relatives, which then share their blocks in the new directory.
   Task<Result<void>> move_family(ChunkId chunk, uint32_t from, uint32_t to);
   // Fails with kNotFound if another directory serves the chunk, and then removes the leftover from `from`, unless the

@@ -394,6 +394,17 @@ TEST_F(StoreSetMoveTest, AWriteAtAnyStepSurvivesACrash) {
   }
 }
 
+TEST_F(StoreSetMoveTest, AChunkThatIsWrittenAllTheTimeLeavesADrainedDisk) {
+  ASSERT_TRUE(open());
+  write_only_to(0, 1);
+  write_synced(ChunkId(1), 1, 'a');
+  begin_move(0, 1);
+  for (uint64_t sequence = 2; sequence <= 100; ++sequence)
+    write_synced(ChunkId(1), sequence, sequence < 100 ? 'b' : 'c');
+  EXPECT_EQ(set->disks()[0]->space().chunks, 0U);
+  EXPECT_EQ(read(ChunkId(1), 4), "cccc");
+}
+
 // Holds the jobs of a move from /d1 to /d2 after `steps` steps, until both are given up. Returns false if the move had
 // finished before. Otherwise /d3 must still be drained to /d4.
 bool drains_after_a_hang(uint64_t steps) {
