@@ -59,6 +59,14 @@ inline bool is_current_on(const ChunkRecord& chunk, ServerId server) {
   return replica && replica->state == ReplicaState::kCurrent;
 }
 
+// Whether the chunk is only granted, and a mount may still put data into it that only drained servers would have.
+inline bool is_grant_on_drained(const ChunkRecord& chunk, const ClusterView& view) {
+  return chunk.refs == 0 && std::ranges::all_of(chunk.replicas, [&view](const ReplicaRecord& replica) {
+           const ServerView* server = view.find(replica.server);
+           return server != nullptr && server->has_grants;
+         });
+}
+
 // Splits a list of chunks into parts that each fit into one command or order.
 template <class Item>
 std::vector<std::vector<Item>> in_batches(const std::vector<Item>& items) {

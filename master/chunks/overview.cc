@@ -76,6 +76,7 @@ std::vector<ServerStatus> Overview::servers() const {
   for (ServerId id : servers.ids()) {
     const LiveServer* server = servers.find(id);
     const Duration silent = room_.now() - server->heard;
+    const uint64_t uncounted = std::max<uint64_t>(server->space.chunks, 1);  // it may not have reported yet
     ServerStatus status{.server = id,
                         .address = server->address,
                         .domain = server->domain,
@@ -84,8 +85,7 @@ std::vector<ServerStatus> Overview::servers() const {
                         .silent_ms = static_cast<uint64_t>(std::max<int64_t>(0, silent / 1ms)),
                         .space = server->space,
                         .draining = server->draining,
-                        // Until its chunks are counted: all that it has reported.
-                        .chunks_left = repair_.chunks_on(id).value_or(server->draining ? server->space.chunks : 0),
+                        .chunks_left = repair_.chunks_on(id).value_or(server->draining ? uncounted : 0),
                         .labels = server->labels};
     status.host = server->host;
     status.space.disks.clear();  // too many for one answer

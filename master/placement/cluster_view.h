@@ -25,6 +25,7 @@ struct ServerView {
   ServerHealth health = ServerHealth::kDead;
   bool accepts_chunks = true;  // false while it is drained or in maintenance
   bool draining = false;       // its chunks are being moved elsewhere
+  bool has_grants = false;     // it is drained, but mounts may still use chunks that were granted before
   bool slow = false;           // it delays clients, so others are preferred
   bool expected_back = false;  // it still has time to return if many servers went down together
   uint32_t labels = 0;         // bit N: it has label N

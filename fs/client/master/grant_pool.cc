@@ -14,6 +14,7 @@ constexpr uint32_t kUnservedMax = 192;  // further ones for waiting writers; the
 constexpr size_t kReturnedAtOnce = 1024;
 constexpr Duration kRefillAgain = std::chrono::milliseconds(500);
 // Older grants are not used: their capabilities may have expired, and their servers may be full or down.
+// Draining relies on this limit (kGrantsUsedFor).
 constexpr Duration kGrantAgeMax = std::chrono::minutes(5);
 }  // namespace
 

@@ -56,7 +56,9 @@ void RepairSurvey::start() {
 
 std::optional<uint64_t> RepairSurvey::chunks_on(ServerId server) const {
   auto found = lists_.find({.list = Kind::List::kServer, .server = server});
-  return found == lists_.end() ? std::nullopt : found->second.counted;
+  const LiveServer* live = room_.servers.find(server);
+  if (found == lists_.end() || live == nullptr || found->second.drained != live->draining) return std::nullopt;
+  return found->second.counted;
 }
 
 void RepairSurvey::goals_change() {
@@ -96,7 +98,7 @@ void RepairSurvey::update_lists() {
     // Chunks that are being written leave a server in maintenance, too.
     const bool wanted = server.health >= ServerHealth::kGone || !server.accepts_chunks;
     if (wanted) {
-      lists_.try_emplace(kind);
+      if (List& list = lists_[kind]; list.drained != server.draining) list = {.drained = server.draining};
     } else {
       lists_.erase(kind);
     }
@@ -171,9 +173,8 @@ RepairSurvey::Page RepairSurvey::judge(const Machine& machine, const std::vector
       ++page.stuck;
     }
   }
-  // Chunks that are only granted are on no server yet.
-  page.count = static_cast<uint64_t>(
-      std::ranges::count_if(entries, [](const ChunkEntry& entry) { return entry.chunk.refs > 0; }));
+  const auto counts = [&](const ChunkRecord& chunk) { return chunk.refs > 0 || is_grant_on_drained(chunk, view); };
+  page.count = static_cast<uint64_t>(std::ranges::count_if(entries, counts, &ChunkEntry::chunk));
   return page;
 }
 
@@ -240,6 +241,7 @@ Task<void> RepairSurvey::read_page(Kind kind) {
           .counted = list.seen,
           .pause = pause,
           .missed = list.missed,
+          .drained = list.drained,
           .rested = room_.now() + list.took * kPauseAfterPass};
 }
 

@@ -53,6 +53,7 @@ class RepairSurvey {
     uint64_t found = 0;               // chunks in this pass that need repair, now or later
     Duration pause{};                 // between the previous pass and this one
     bool missed = false;              // some chunks did not fit into the queue
+    bool drained = false;             // the server was being drained when the list was added
     uint32_t samples = 0;             // not 0: only so many pages are read, at random places
     bool outdated = false;            // the servers have changed during this pass
     TimePoint rested{};               // a change of the servers begins no pass before this time

@@ -16,6 +16,7 @@ constexpr Duration kConfirmWait = std::chrono::seconds(2);
 constexpr size_t kNamedMax = 10;
 
 struct Servers {
+  ClusterView view;
   std::vector<ServerId> stopping;     // without those that are down already
   std::vector<ServerId> up;           // records may still name a server that was removed
   std::vector<ServerId> missing;      // their copies do not count: they are down, unconfirmed, or still reporting
@@ -55,7 +56,7 @@ Task<StopAnswers> ask_all_to_confirm(ChunkRoom* room, std::vector<ServerId> stop
 // A server that is to stop counts as serving its copies unless it is certainly down. Any other one counts only if it
 // has confirmed that, and the records show what it has.
 Servers servers_without(const ServerTable& table, const std::vector<ServerId>& stopping, const StopAnswers& answers) {
-  Servers servers;
+  Servers servers{.view = table.view()};
   for (ServerId id : table.ids()) {
     const LiveServer& server = *table.find(id);
     const auto answer = answers.find(id);
@@ -100,8 +101,10 @@ void judge(const Machine& machine, const ChunkEntry& entry, const Servers& serve
     return replica.state == ReplicaState::kCurrent && contains(asked.servers, replica.server);
   };
   const auto stops = [&](const ReplicaRecord& replica) { return is_asked(replica) && is_up(replica.server); };
-  if (chunk.refs == 0 || std::ranges::none_of(chunk.pieces(), stops)) return;
+  if (std::ranges::none_of(chunk.pieces(), stops)) return;
   if (std::ranges::find_if(chunk.pieces(), is_asked)->server != asked.server) return;
+  if (is_grant_on_drained(chunk, servers.view) && std::ranges::all_of(chunk.replicas, is_asked)) ++reply.unreadable;
+  if (chunk.refs == 0) return;
   ++reply.chunks;
   const auto stays = [&](ServerId id) { return is_up(id) && !contains(servers.stopping, id); };
   const std::vector<ServerId> dropped = may_be_dropped(chunk, is_up, stays);

@@ -16,6 +16,8 @@ constexpr size_t kManyServers = 32;
 // Heartbeats change the view a thousand times per second. So servers that were drawn are checked again.
 constexpr Duration kLotteryFor = std::chrono::seconds(1);
 constexpr Duration kSlowFor = std::chrono::seconds(60);
+// A mount uses a grant for five minutes (GrantPool), and then needs time to commit it.
+constexpr Duration kGrantsUsedFor = std::chrono::minutes(6);
 // Servers that went down together get this many times dead_after to return.
 constexpr int kPatienceWithMany = 6;
 // A repair gets at least this rate (bytes per second), which limits how many repairs a server takes part in.
@@ -93,6 +95,7 @@ void ServerTable::expect(ServerId id, const ServerRecord& record) {
 void ServerTable::care_for(ServerId id, const ServerRecord& record, uint64_t log_time_ms) {
   LiveServer* server = find(id);
   if (!server) return;
+  if (!server->draining) server->grants_until = world_.clock().now() + kGrantsUsedFor;
   server->draining = record.draining;
   const uint64_t left_ms = record.maintenance_until_ms - std::min(record.maintenance_until_ms, log_time_ms);
   server->back_by = left_ms == 0 ? TimePoint{} : world_.clock().now() + std::chrono::milliseconds(left_ms);
@@ -211,6 +214,7 @@ ClusterView ServerTable::view() const {
                      .health = health(server),
                      .accepts_chunks = !server.draining && !in_maintenance(server),
                      .draining = server.draining,
+                     .has_grants = server.draining && now < server.grants_until,
                      .slow = now < server.slow_until || hangs(id) || server.unreachable,
                      .expected_back = !server.draining && now < server.heard + patience_.dead_after * kPatienceWithMany,
                      .labels = label_bits(labels_, server.labels),

@@ -43,6 +43,7 @@ struct LiveServer {
   uint64_t copying_bytes = 0;          // their size
   uint64_t copy_bytes_per_second = 0;  // for repairs, without delaying its clients; 0: unknown
   bool draining = false;
+  TimePoint grants_until{};  // while draining: until then, mounts may use chunks that were granted before
   bool builds_parts = true;  // false: it has registered as a chunkserver up to 0.3.0
   TimePoint back_by{};     // its maintenance ends then
   TimePoint slow_until{};  // it has delayed clients

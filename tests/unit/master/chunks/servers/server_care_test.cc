@@ -76,5 +76,18 @@ TEST_F(ServerCareTest, TheOnlyCopyOfAnOpenChunkLeaves) {
   EXPECT_EQ(record.redundancy().copies(), 1U);
 }
 
+TEST_F(ServerCareTest, AServerIsNotEmptiedWhileAMountMayWriteToItAlone) {
+  SimServers servers(2);
+  const auto granted =
+      servers.client.mutate(GrantChunksOp{.goal = 1, .placements = std::vector<std::vector<ServerId>>(1)});
+  const ServerId id = granted.value().grants.front().replicas.front().server;
+  ASSERT_TRUE(care(servers, id.value, ServerCare::kDrain));
+  for (const auto& [time, left] : {std::pair(0s, 1U), std::pair(300s, 1U), std::pair(70s, 0U)}) {
+    servers.run_for(time);
+    EXPECT_EQ(servers.client.ask(StatusRequest{}).value().servers.at(id.value - 1).chunks_left, left);
+    EXPECT_EQ(servers.client.ask(CheckStopRequest{.servers = {id}, .server = id}).value().unreadable, left);
+  }
+}
+
 }  // namespace
 }  // namespace cairn
