@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cmath>
 
+#include "common/base/random.h"
+
 namespace cairn {
 
 namespace {
@@ -66,6 +68,24 @@ std::vector<BalanceMove> BalancePlan::next(const std::vector<ServerFill>& server
     to.bytes -= part;
     std::push_heap(over.begin(), over.end());
     std::push_heap(under.begin(), under.end());
+  }
+  return moves;
+}
+
+std::vector<BalanceMove> balance_pairs(std::vector<ServerFill> servers, uint64_t bytes, uint64_t seed,
+                                       const std::function<bool(const BalanceMove&)>& in_vain) {
+  constexpr size_t kDrawsPerServer = 16;
+  constexpr size_t kMovesMax = 4;  // each costs a search, which may find no chunk
+  const auto random = make_seeded_random(seed);
+  std::vector<BalanceMove> moves;
+  for (size_t draw = 0; draw < kDrawsPerServer * servers.size() && moves.size() < kMovesMax; ++draw) {
+    ServerFill& one = servers[random->below(servers.size())];
+    ServerFill& other = servers[random->below(servers.size())];
+    if (one.labels != other.labels) continue;
+    const std::vector<BalanceMove> next = BalancePlan().next({one, other}, 1, bytes);
+    if (next.empty() || in_vain(next.front())) continue;
+    moves.push_back(next.front());
+    one.gives = one.takes = other.gives = other.takes = false;
   }
   return moves;
 }

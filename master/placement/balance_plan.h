@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "common/base/ids.h"
@@ -19,6 +20,7 @@ struct ServerFill {
   bool gives = true, takes = true;
   // The possible errors of used_bytes: the server's report may already include recent moves and deletions.
   uint64_t too_high_bytes = 0, too_low_bytes = 0;
+  uint32_t labels = 0;  // as in ServerView
 };
 
 struct BalanceMove {
@@ -41,5 +43,11 @@ class BalancePlan {
  private:
   bool active_ = false;
 };
+
+// For a cluster that cannot reach its average, because labels, domains or a very large server keep chunks where they
+// are. Balances a few random pairs of servers with equal labels, each as if it were alone. Leaves out moves that are
+// known to be `in_vain`.
+std::vector<BalanceMove> balance_pairs(std::vector<ServerFill> servers, uint64_t bytes, uint64_t seed,
+                                       const std::function<bool(const BalanceMove&)>& in_vain);
 
 }  // namespace cairn

@@ -74,6 +74,7 @@ std::vector<ServerFill> Balancer::fills(const ClusterView& view) const {
   for (const ServerView& server : view.servers()) {
     if (!server.takes_chunks() || server.total_bytes == 0) continue;
     fills.push_back(fill_then(server.server, server.total_bytes, server.room_bytes()));
+    fills.back().labels = server.labels;
   }
   return fills;
 }
@@ -185,11 +186,21 @@ Task<bool> Balancer::begin_some() {
   forget_old();
   if (left_.size() >= kLeavingMax) co_return false;
   const ClusterView view = room_.servers.view();
-  bool begun = false;
   const std::vector<ServerFill> servers = fills(view);
   const bool exact = std::ranges::all_of(
       servers, [](const ServerFill& fill) { return fill.too_high_bytes + fill.too_low_bytes == 0; });
-  for (const BalanceMove& move : plan_.next(servers, kPairsMax, kChunkSizeBytes)) {
+  const std::vector<BalanceMove> moves = plan_.next(servers, kPairsMax, kChunkSizeBytes);
+  bool begun = co_await begin_moves(moves, view, exact);
+  const auto in_vain = [this](const BalanceMove& move) { return vain_.contains({move.from, move.to}); };
+  if (begun || moves.empty() || !std::ranges::all_of(moves, in_vain)) co_return begun;
+  const uint64_t seed = room_.core.world().random().next_u64();
+  begun = co_await begin_moves(balance_pairs(servers, kChunkSizeBytes, seed, in_vain), view, exact);
+  co_return begun;
+}
+
+Task<bool> Balancer::begin_moves(std::vector<BalanceMove> moves, ClusterView view, bool exact) {
+  bool begun = false;
+  for (const BalanceMove& move : moves) {
     const std::pair pair(move.from, move.to);
     const size_t most = std::min(free_moves(*view.find(move.from)), free_moves(*view.find(move.to)));
     if (most == 0 || vain_.contains(pair)) continue;

@@ -53,6 +53,8 @@ class Balancer {
   Task<void> run();
   // False if nothing can begin now.
   Task<bool> begin_some();
+  // Likewise. `exact`: the heartbeats show all earlier moves.
+  Task<bool> begin_moves(std::vector<BalanceMove> moves, ClusterView view, bool exact);
   void begin(const RepairStep& step);
   std::vector<ServerFill> fills(const ClusterView& view) const;
   // How full the server will be when all moves and deletions under way have ended, if it reports this space now.

@@ -51,5 +51,14 @@ TEST(BalancerTest, NothingMovesAmongServersThatAreAlike) {
   EXPECT_EQ(servers.count("copy"), 0u);
 }
 
+TEST(BalancerTest, AnEmptierServerThatCannotTakeChunksDoesNotBlockTheOthers) {
+  SimServers servers(3);
+  fill(servers, 10);
+  servers[3].space.total_bytes = servers[3].space.free_bytes = 10'000 * kGiB;  // it has a copy of each chunk
+  servers.add().space.free_bytes = 90 * kGiB;
+  servers.run_for(20s);
+  EXPECT_GT(servers[4].count("copy"), 0U);
+}
+
 }  // namespace
 }  // namespace cairn
