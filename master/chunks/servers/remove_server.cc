@@ -27,9 +27,10 @@ std::string loss_of(const RemoveServerReply& found) {
 
 // Only copies and parts that can be read now count, because other servers may be lost, too.
 bool is_lost_with(const ServerTable& servers, const ChunkRecord& chunk, ServerId server) {
-  // The intact blocks of a damaged part still count, because decoding needs them.
+  // The intact blocks of a damaged copy or part still count, because readers and decoding need them.
   const auto counts = [&chunk](const ReplicaRecord& piece) {
-    return piece.state == ReplicaState::kCurrent || (chunk.is_coded() && piece.server);
+    return piece.state == ReplicaState::kCurrent || piece.state == ReplicaState::kBad ||
+           (chunk.is_coded() && piece.server);
   };
   const bool needed =
       std::ranges::any_of(chunk.pieces(),
