@@ -8,9 +8,6 @@
 namespace cairn {
 namespace {
 
-// The percentage of its space that a server keeps free from copies that only improve the placement.
-constexpr uint32_t kFreeForMoves = 5;
-
 // A chunk's replicas, grouped by their usefulness.
 struct Standing {
   const RepairChunk* chunk = nullptr;

@@ -26,6 +26,9 @@
 
 namespace cairn {
 
+// The percentage of its space that a server keeps free from copies that only improve the placement.
+inline constexpr uint32_t kFreeForMoves = 5;
+
 // Whether the server accepts a copy that only improves the placement.
 bool takes_moved_copy(const ServerView& server);
 

@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "master/placement/parts_plan.h"
+#include "master/placement/repair_plan.h"
 
 namespace cairn {
 
@@ -19,11 +20,11 @@ std::string what_hinders(const ClusterView& view, ServerId leaving, Goal goal, b
   size_t others = 0;
   uint64_t used = 0;
   for (const ServerView& server : view.servers()) {
-    if (server.server == leaving) {
-      used = server.total_bytes - std::min(server.total_bytes, server.free_bytes);
+    if (server.draining) {
+      used += server.total_bytes - std::min(server.total_bytes, server.free_bytes);
     } else if (server.takes_chunks()) {
       ++others;
-      room += server.room_bytes();
+      room += server.room_bytes() - std::min(server.room_bytes(), server.total_bytes / 100 * kFreeForMoves);
     }
   }
   if (others < goal.servers_needed()) {

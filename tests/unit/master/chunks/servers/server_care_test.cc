@@ -89,5 +89,14 @@ TEST_F(ServerCareTest, AServerIsNotEmptiedWhileAMountMayWriteToItAlone) {
   }
 }
 
+TEST_F(ServerCareTest, TheWarningCountsAllDrainsAndTheSpaceThatMovesLeaveFree) {
+  SimServers servers(5);
+  for (uint64_t id = 1; id <= 5; ++id)
+    servers[id].space.free_bytes = 41 * kGiB;
+  servers.run_for(2s);
+  EXPECT_EQ(care(servers, 1, ServerCare::kDrain).value().warning, "");
+  EXPECT_TRUE(care(servers, 2, ServerCare::kDrain).value().warning.contains("too little free space"));
+}
+
 }  // namespace
 }  // namespace cairn
