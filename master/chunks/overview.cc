@@ -130,7 +130,9 @@ void Overview::add_unnamed_places(std::vector<Warning>& warnings) const {
 
 uint8_t Overview::needed_for_writing() const {
   const ClusterRecord cluster = room_.core.machine().cluster();
-  return room_.least_copies(std::min(cluster.default_goal.copies(), cluster.default_min_copies));
+  if (const Result<Attributes> root = room_.core.machine().get_attributes(kRootInode, ReadMode::kMemoryOnly))
+    root_min_copies_ = root->min_copies;
+  return room_.least_copies(std::min({cluster.default_goal.copies(), cluster.default_min_copies, root_min_copies_}));
 }
 
 std::vector<Warning> Overview::warnings() const {

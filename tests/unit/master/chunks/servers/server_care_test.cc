@@ -15,6 +15,10 @@ class ServerCareTest : public ::testing::Test {
     return servers.client.ask(
         CareForServerRequest{.server = ServerId{id}, .care = care, .for_ms = for_ms, .folder = {}});
   }
+  static bool warns_of(SimServers& servers, std::string_view words) {
+    const std::vector<std::string> warnings = servers.client.ask(StatusRequest{}).value().warnings;
+    return std::ranges::any_of(warnings, [words](const std::string& one) { return one.contains(words); });
+  }
 };
 
 TEST_F(ServerCareTest, ADrainedServerIsEmptied) {
@@ -96,6 +100,29 @@ TEST_F(ServerCareTest, TheWarningCountsAllDrainsAndTheSpaceThatMovesLeaveFree) {
   servers.run_for(2s);
   EXPECT_EQ(care(servers, 1, ServerCare::kDrain).value().warning, "");
   EXPECT_TRUE(care(servers, 2, ServerCare::kDrain).value().warning.contains("too little free space"));
+}
+
+TEST_F(ServerCareTest, OneServerIsEnoughForWritingIfTheRootHasGoal1) {
+  SimServers servers(2);
+  ASSERT_TRUE(care(servers, 1, ServerCare::kDrain));
+  EXPECT_TRUE(warns_of(servers, "CANNOT BE WRITTEN"));
+  ASSERT_TRUE(servers.client.mutate(SetGoalOp{.inode = kRootInode, .goal = 1, .label = {}}));
+  EXPECT_FALSE(warns_of(servers, "CANNOT BE WRITTEN"));
+}
+
+TEST_F(ServerCareTest, MaintenanceIsNoReasonToDeleteSnapshots) {
+  SimServers servers(3);
+  servers.write("f");
+  ASSERT_TRUE(servers.client.mutate(SnapshotOp{.directory = kRootInode, .name = "s"}));
+  ASSERT_TRUE(servers.client.mutate(UnlinkOp{.parent = kRootInode, .name = "f"}));
+  for (uint64_t id = 1; id <= 2; ++id)
+    ASSERT_TRUE(care(servers, id, ServerCare::kMaintenance, 600'000));
+  servers.run_for(20s);
+  EXPECT_FALSE(warns_of(servers, "the cluster is nearly full"));
+  for (uint64_t id = 1; id <= 3; ++id)
+    servers[id].space.free_bytes = kGiB;
+  servers.run_for(20s);
+  EXPECT_TRUE(warns_of(servers, "the cluster is nearly full"));
 }
 
 }  // namespace
