@@ -322,6 +322,7 @@ Task<Result<void>> StoreSet::remove(ChunkId chunk, uint64_t up_to_version) {
   }
   const bool no_new_copy = removing_.erase(chunk) > 0;
   if (all && no_new_copy) places_.erase(chunk);
+  if (is_part(chunk)) part_watch_.try_again();
   co_return all;
 }
 

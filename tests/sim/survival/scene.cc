@@ -17,6 +17,7 @@ SimClusterOptions draw_cluster(Random& random, const WorkloadOptions& options) {
   // Waiting costs most of the events, above all with three masters.
   cluster.master.heartbeat = std::chrono::milliseconds(200);
   cluster.master.election_timeout = std::chrono::seconds(1);
+  cluster.master.chunks.audit_period_ms = 90'000;  // finds the parts that a dead leader did not log
   cluster.master.chunks.server_gone_ms = 4000;
   cluster.master.chunks.repair_delay_ms = 5000 + random.below(10'000);
   // The files are small. One copy at a time, on slow disks, makes their repair last.

@@ -212,6 +212,17 @@ TEST_F(PhysicalDisksTest, PartsThatCannotBeSeparatedAreListedEverMoreRarely) {
   world.wait(watch.stop());
 }
 
+TEST_F(PhysicalDisksTest, PartsAreApartSoonAfterASurplusOneIsRemoved) {
+  start({"/a1/x", "/b1/x"});
+  add_pairs(1);
+  add_part(1, 5);
+  world.run_for(400s);
+  ASSERT_FALSE(apart());
+  ASSERT_TRUE(world.wait(store->remove(part_id(ChunkId(1), 5), 1)));
+  world.run_for(25s);
+  EXPECT_TRUE(apart());
+}
+
 // The listing has passed chunk 1 when its second part arrives.
 TEST_F(PhysicalDisksTest, APartThatArrivesDuringTheListingIsNotMissed) {
   start({"/a1/x"});
