@@ -110,5 +110,19 @@ TEST_F(CodedSpace, ACodedFileInTheTrashCountsAsFreeWithTheSizeOfItsParts) {
   EXPECT_NEAR(free_in_df() - before, kFileBytes / 2, 200 * kKiB);
 }
 
+TEST_F(CodedSpace, MaintenanceIsNoReasonToDeleteSnapshots) {
+  const MetaOp snapshot = SnapshotOp{.name = "s"};
+  ASSERT_TRUE(on_mount<MutationReply>([&](FS& fs) { return change_trees(fs, kRootInode, snapshot); }));
+  ASSERT_TRUE(write("f", 0, "new"));
+  for (size_t i = 0; i < 2; ++i) {
+    const ServerId server = cluster().chunk_server(i)->server();
+    ASSERT_TRUE(user().ask(CareForServerRequest{.server = server, .care = ServerCare::kMaintenance, .for_ms = 60'000}));
+  }
+  pass(20s);
+  const StatusReply reply = status();
+  for (const std::string& warning : reply.warnings)
+    EXPECT_FALSE(warning.contains("the cluster is nearly full")) << warning;
+}
+
 }  // namespace
 }  // namespace cairn

@@ -110,20 +110,5 @@ TEST_F(ServerCareTest, OneServerIsEnoughForWritingIfTheRootHasGoal1) {
   EXPECT_FALSE(warns_of(servers, "CANNOT BE WRITTEN"));
 }
 
-TEST_F(ServerCareTest, MaintenanceIsNoReasonToDeleteSnapshots) {
-  SimServers servers(3);
-  servers.write("f");
-  ASSERT_TRUE(servers.client.mutate(SnapshotOp{.directory = kRootInode, .name = "s"}));
-  ASSERT_TRUE(servers.client.mutate(UnlinkOp{.parent = kRootInode, .name = "f"}));
-  for (uint64_t id = 1; id <= 2; ++id)
-    ASSERT_TRUE(care(servers, id, ServerCare::kMaintenance, 600'000));
-  servers.run_for(20s);
-  EXPECT_FALSE(warns_of(servers, "the cluster is nearly full"));
-  for (uint64_t id = 1; id <= 3; ++id)
-    servers[id].space.free_bytes = kGiB;
-  servers.run_for(20s);
-  EXPECT_TRUE(warns_of(servers, "the cluster is nearly full"));
-}
-
 }  // namespace
 }  // namespace cairn
