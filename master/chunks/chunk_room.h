@@ -87,6 +87,8 @@ struct ChunkRoom {
   // After a recovery of the metadata, true until all chunkservers have reported (RestoredChunks).
   bool restoring() const;
 
+  // Switches to the rules of apply level 12, unless a master may still run 0.5.0.
+  Task<Result<void>> use_level_12();
   // Reads long lists on a separate thread, so that clients' lookups do not wait for them. `ask` must own
   // everything that it uses.
   template <class F>
@@ -95,6 +97,7 @@ struct ChunkRoom {
         [machine = &core.machine(), ask = std::move(ask)]() mutable { return ask(*machine); });
   }
   Task<Result<ChunkRecord>> record(ChunkId chunk);
+  Task<Result<InodeRecord>> inode(InodeId id);
   // A random place among the ids that are in use.
   ChunkId any_chunk() const;
 

@@ -503,7 +503,10 @@ Task<Result<void>> Chunks::prepare_goals(SetGoalOp& op) {
     if (!number) co_return number.error();
     goal = goal.with_label(*number);
   }
-  co_return Result<void>();
+  const Result<InodeRecord> file = co_await room.inode(op.inode);
+  Result<void> ready;
+  if (file && file->chunk_count > 0 && file->attributes.goal == op.goal && !cold) ready = co_await room.use_level_12();
+  co_return ready;
 }
 
 Task<Result<RemoveServerReply>> Chunks::remove_server(RemoveServerRequest request) {

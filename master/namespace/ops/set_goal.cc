@@ -21,8 +21,9 @@ Result<MutationReply> apply_op(OpContext& op, const SetGoalOp& set) {
   touch(*inode, op.now);
   op.tx.put_inode(*inode);
   // Tick copies the goals to the chunks. Their min_copies stays as it was when they were granted, or is lowered to the
-  // goal.
-  if ((before != std::pair(a.goal, inode->cold_goal) || set.cold_now) && inode->chunk_count > 0) {
+  // goal. An unchanged goal is copied, too, because a chunk may have the goal of a clone.
+  const bool again = set.cold_now || (set.goal.is_set() && op.tx.counters().needs_level_12);
+  if ((before != std::pair(a.goal, inode->cold_goal) || again) && inode->chunk_count > 0) {
     push_work(op.tx,
               {.kind = set.cold_now ? WorkRecord::Kind::kMakeCold : WorkRecord::Kind::kSetGoal, .inode = set.inode});
   }

@@ -286,5 +286,18 @@ TEST_F(CloneTest, BehindALargeCutThatIsStillBeingWorkedOn) {
   EXPECT_EQ(machine().counters().chunks, 1u);
 }
 
+TEST_F(CloneTest, FromLevel12OnAnUnchangedGoalReplacesThatOfARemovedClone) {
+  const InodeId a = sealed_file("a", 1), b = file(kRootInode, "b");
+  ASSERT_TRUE(mutate(SetGoalOp{.inode = b, .goal = 1}));
+  ASSERT_TRUE(clone(a, b));
+  ASSERT_TRUE(resize(a, 0));
+  for (const int copies : {3, 1}) {
+    ASSERT_TRUE(mutate(SetGoalOp{.inode = b, .goal = 1}));
+    ASSERT_TRUE(leader.tell(Tick{}));
+    EXPECT_EQ(chunk(chunk_at(b, 0)).goal.copies(), copies);
+    ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  }
+}
+
 }  // namespace
 }  // namespace cairn
