@@ -153,6 +153,11 @@ Task<Result<void>> Unsharing::unshare(InodeId inode, FileChunk part) {
     if (!sequence) co_return sequence.error();
     part.chunk.sequence = *sequence;
   }
+  const Result<InodeRecord> file = co_await room_.inode(inode);
+  if (file && room_.least_copies(file->attributes.min_copies) > part.chunk.min_copies) {
+    const Result<void> ready = co_await room_.use_level_12();  // gives the copy the file's min_copies
+    if (!ready) co_return ready;
+  }
   UnshareChunk command{.inode = inode, .index = part.index, .chunk = part.id};
   Result<MutationReply> begun = co_await room_.core.propose_for<MutationReply>(command);
   if (!begun) co_return begun.error();

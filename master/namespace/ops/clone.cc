@@ -80,6 +80,14 @@ Error changed(const UnshareChunk& unshare) {
                                          to_string(unshare.chunk) + " at " + std::to_string(unshare.index));
 }
 
+// As for a new chunk of the file. The shared one may come from a file with another goal.
+uint8_t min_copies_of_copy(Transaction& tx, const InodeRecord& file, const ChunkRecord& shared) {
+  const std::optional<ClusterRecord> cluster = tx.cluster();
+  if (!cluster || !tx.counters().needs_level_12) return shared.min_copies;
+  const uint32_t most = cluster->expected_servers == 0 ? kMaxGoal : cluster->expected_servers;
+  return static_cast<uint8_t>(std::clamp<uint32_t>(file.attributes.min_copies, 1, most));
+}
+
 Result<std::vector<ReplicaRecord>> replicas_of_copy(const Transaction& tx, const UnshareChunk& unshare) {
   std::vector<ReplicaRecord> replicas;
   std::set<ServerId> seen;
@@ -151,7 +159,7 @@ Reply apply_command(Transaction& tx, const UnshareChunk& unshare) {
                    .highest_version = kFirstVersion,
                    .refs = 1,
                    .goal = inode->attributes.goal,
-                   .min_copies = shared->min_copies,
+                   .min_copies = min_copies_of_copy(tx, *inode, *shared),
                    .length = unshare.length,
                    .allocated_bytes = unshare.allocated_bytes,
                    .owner = unshare.inode,

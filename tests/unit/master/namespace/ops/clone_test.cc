@@ -299,5 +299,17 @@ TEST_F(CloneTest, FromLevel12OnAnUnchangedGoalReplacesThatOfARemovedClone) {
   }
 }
 
+TEST_F(CloneTest, FromLevel12OnAPrivateCopyHasTheMinCopiesOfItsFile) {
+  const InodeId a = sealed_file("a", 1);
+  ASSERT_TRUE(mutate(SetGoalOp{.inode = a, .goal = 1}));
+  ASSERT_TRUE(leader.tell(Tick{}));
+  for (const int least : {1, 2}) {
+    const InodeId b = file(kRootInode, std::to_string(least));
+    ASSERT_TRUE(clone(a, b));
+    EXPECT_EQ(chunk(unshare(b).value()).min_copies, least);
+    ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
+  }
+}
+
 }  // namespace
 }  // namespace cairn
