@@ -505,7 +505,8 @@ Task<Result<void>> Chunks::prepare_goals(SetGoalOp& op) {
   }
   const Result<InodeRecord> file = co_await room.inode(op.inode);
   Result<void> ready;
-  if (file && file->chunk_count > 0 && file->attributes.goal == op.goal && !cold) ready = co_await room.use_level_12();
+  const bool same = file && file->attributes.goal == op.goal && (!op.sets_cold || file->cold_goal == op.cold_goal);
+  if (same && file->chunk_count > 0 && !op.cold_now) ready = co_await room.use_level_12();
   co_return ready;
 }
 

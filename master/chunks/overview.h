@@ -77,7 +77,7 @@ class Overview {
   const FillForecast& forecast_;
   const Backups& backups_;
   mutable std::map<std::pair<uint8_t, uint8_t>, Space> spaces_;  // by goal and min_copies
-  mutable uint8_t root_min_copies_ = kMaxGoal;  // when the root directory was last found in memory
+  mutable uint8_t root_min_copies_ = kMaxGoal;                   // when the root directory was last found in memory
 };
 
 }  // namespace cairn

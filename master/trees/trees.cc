@@ -232,7 +232,7 @@ Task<std::vector<Warning>> Trees::warnings() {
   const TreeCounters trees = core_.machine().counters().trees;
   if (trees.last_epoch == 0 && trees.rules_version == 0 && schedules_.failures().empty())
     co_return std::vector<Warning>();
-  // Servers that are down or take no chunks count with their space: deleting snapshots is no remedy for these states.
+  // Servers that are down or take no chunks count with their space: deleting snapshots would not help them.
   std::vector<uint64_t> sizes, rooms;
   for (const ServerStatus& server : chunks_.overview().servers()) {
     sizes.push_back(server.space.total_bytes);
@@ -242,9 +242,8 @@ Task<std::vector<Warning>> Trees::warnings() {
   const uint8_t least = chunks_.overview().needed_for_writing();
   const uint64_t total = storable_bytes(std::move(sizes), goal, least);
   const uint64_t free = storable_bytes(std::move(rooms), goal, least);
-  TreeSituation situation{.now = core_.world().clock().wall().ns,
-                          .nearly_full = free < total / kNearlyFullPart,
-                          .failures = {}};
+  TreeSituation situation{
+      .now = core_.world().clock().wall().ns, .nearly_full = free < total / kNearlyFullPart, .failures = {}};
   for (const auto& [directory, failure] : schedules_.failures())
     situation.failures[directory] = failure.reason;
   auto ask = [situation](Machine& machine, ReadMode mode) {

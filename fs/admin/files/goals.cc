@@ -34,7 +34,9 @@ Task<Result<void>> change_inode(GoalChange* change, InodeId inode) {
   const FileGoal& goal = change->goal;
   if (change->resuming) {
     const Result<InfoReply> info = co_await change->link.ask(InfoRequest{.inode = inode, .count = 1});
-    if (info && has_goal(goal_of(*info), goal)) co_return Result<void>();
+    // The chunks of a file may have the goal of a clone instead.
+    const bool may_differ = info && goal.copies != 0 && info->attributes.allocated_bytes > 0;
+    if (info && !may_differ && has_goal(goal_of(*info), goal)) co_return Result<void>();
     change->resuming = false;
   }
   const ColdGoal cold = goal.cold.value_or(ColdGoal());

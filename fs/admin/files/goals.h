@@ -31,7 +31,7 @@ Result<GoalTarget> find_goal_target(const std::string& path, bool recursive, con
 using ReportGoalSet = std::function<void(const GoalTarget& target, const Result<size_t>& changed)>;
 // All targets must be on one cluster. They share a session; the result tells whether it could be opened. Skips the
 // remaining targets if the masters stop answering. Called again after an interruption, it only reads the files
-// that already have the goal, up to the first one that does not.
+// that already have the goal, up to the first one that does not. A number of copies is always set on files with data.
 Task<Result<void>> set_goals(RealWorld& world, std::vector<GoalTarget> targets, FileGoal goal, ReportGoalSet report,
                              ShowProgress show);
 

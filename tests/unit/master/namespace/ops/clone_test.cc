@@ -293,7 +293,7 @@ TEST_F(CloneTest, FromLevel12OnAnUnchangedGoalReplacesThatOfARemovedClone) {
   ASSERT_TRUE(resize(a, 0));
   for (const int copies : {3, 1}) {
     ASSERT_TRUE(mutate(SetGoalOp{.inode = b, .goal = 1}));
-    ASSERT_TRUE(leader.tell(Tick{}));
+    leader.finish_work();
     EXPECT_EQ(chunk(chunk_at(b, 0)).goal.copies(), copies);
     ASSERT_TRUE(leader.tell(KeepRemovedSettings{}));
   }
@@ -302,7 +302,7 @@ TEST_F(CloneTest, FromLevel12OnAnUnchangedGoalReplacesThatOfARemovedClone) {
 TEST_F(CloneTest, FromLevel12OnAPrivateCopyHasTheMinCopiesOfItsFile) {
   const InodeId a = sealed_file("a", 1);
   ASSERT_TRUE(mutate(SetGoalOp{.inode = a, .goal = 1}));
-  ASSERT_TRUE(leader.tell(Tick{}));
+  leader.finish_work();
   for (const int least : {1, 2}) {
     const InodeId b = file(kRootInode, std::to_string(least));
     ASSERT_TRUE(clone(a, b));
