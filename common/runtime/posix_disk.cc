@@ -6,6 +6,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <list>
+#include <mutex>
 #include <string>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -162,17 +164,74 @@ class PosixFile final : public File {
   bool direct_;
 };
 
+struct LockedFolder {
+  std::string prefix;  // its path, with a slash at the end
+  dev_t device = 0;
+  ino_t inode = 0;
+};
+
 class PosixFolderLock final : public FolderLock {
  public:
-  explicit PosixFolderLock(OwnedFile fd) : fd_(std::move(fd)) {}
+  PosixFolderLock(OwnedFile fd, std::shared_ptr<LockedFolder> folder)
+      : fd_(std::move(fd)), folder_(std::move(folder)) {}
 
  private:
   OwnedFile fd_;  // closing it releases the flock
+  std::shared_ptr<LockedFolder> folder_;
+};
+
+// If a disk is mounted over a locked directory, its paths lead to the files of another store, which have the same
+// names. Thread-safe.
+class LockedFolders {
+ public:
+  // The directory is watched as long as the result exists.
+  std::shared_ptr<LockedFolder> add(const std::string& folder, const struct stat& status) {
+    auto added = std::make_shared<LockedFolder>(LockedFolder{prefix_of(folder), status.st_dev, status.st_ino});
+    const std::scoped_lock lock(mutex_);
+    all_.remove_if([](const auto& one) { return one.expired(); });
+    all_.push_back(added);
+    return added;
+  }
+  // For a directory that this process has created again.
+  void forget(const std::string& folder) {
+    const std::scoped_lock lock(mutex_);
+    all_.remove_if([prefix = prefix_of(folder)](const auto& one) {
+      const std::shared_ptr<LockedFolder> held = one.lock();
+      return held && held->prefix == prefix;
+    });
+  }
+  Result<void> check(const std::string& path) {
+    for (const LockedFolder& folder : above(path)) {
+      struct stat now{};
+      if (::stat(folder.prefix.c_str(), &now) != 0) continue;  // the caller gets this error itself
+      if (now.st_dev == folder.device && now.st_ino == folder.inode) continue;
+      return Error(ErrorCode::kIo,
+                   folder.prefix + " was replaced while in use, or a disk was mounted or unmounted there");
+    }
+    return {};
+  }
+
+ private:
+  static std::string prefix_of(const std::string& folder) { return folder.ends_with('/') ? folder : folder + "/"; }
+  // Returns copies, because a disk that hangs must not hold the mutex.
+  std::vector<LockedFolder> above(const std::string& path) {
+    std::vector<LockedFolder> found;
+    const std::scoped_lock lock(mutex_);
+    for (const auto& one : all_) {
+      const std::shared_ptr<LockedFolder> held = one.lock();
+      if (held && path.starts_with(held->prefix)) found.push_back(*held);
+    }
+    return found;
+  }
+
+  std::mutex mutex_;
+  std::list<std::weak_ptr<LockedFolder>> all_;
 };
 
 class PosixDisk final : public Disk {
  public:
   Result<std::unique_ptr<File>> open(const std::string& path, OpenFlags flags) override {
+    if (Result<void> same = flags.read_only ? Result<void>() : locked_.check(path); !same) return same.error();
     int mode = flags.read_only ? O_RDONLY : O_RDWR;
     if (flags.create) mode |= O_CREAT;
     if (flags.create && flags.exclusive) mode |= O_EXCL;
@@ -215,9 +274,12 @@ class PosixDisk final : public Disk {
   }
 
   Result<void> make_folder(const std::string& path) override {
+    if (Result<void> same = locked_.check(path); !same) return same;
     for (size_t end = path.find('/', 1);; end = path.find('/', end + 1)) {
       std::string part = path.substr(0, end);
-      if (::mkdir(part.c_str(), 0700) != 0) {
+      if (::mkdir(part.c_str(), 0700) == 0) {
+        locked_.forget(part);
+      } else {
         int failed = errno;
         struct stat status{};
         bool there = ::stat(part.c_str(), &status) == 0;
@@ -230,6 +292,7 @@ class PosixDisk final : public Disk {
   }
 
   Result<void> remove(const std::string& path) override {
+    if (Result<void> same = locked_.check(path); !same) return same;
     if (::unlink(path.c_str()) == 0) return {};
     if (errno == EISDIR && ::rmdir(path.c_str()) == 0) return {};
     return errno_error("removing " + path);
@@ -253,10 +316,12 @@ class PosixDisk final : public Disk {
   }
 
   Result<void> rename(const std::string& from, const std::string& to) override {
+    if (Result<void> same = locked_.check(to); !same) return same;
     if (::rename(from.c_str(), to.c_str()) != 0) return errno_error("renaming " + from + " to " + to);
     return {};
   }
   Result<void> link(const std::string& from, const std::string& to) override {
+    if (Result<void> same = locked_.check(to); !same) return same;
     if (::link(from.c_str(), to.c_str()) != 0) return errno_error("linking " + from + " to " + to);
     return {};
   }
@@ -297,8 +362,13 @@ class PosixDisk final : public Disk {
       if (errno == EWOULDBLOCK) return Error(ErrorCode::kBusy, folder + " is in use by another process");
       return errno_error("locking " + folder);
     }
-    return std::make_unique<PosixFolderLock>(std::move(fd));
+    struct stat status{};
+    if (::fstat(fd.fd(), &status) != 0) return errno_error("locking " + folder);
+    return std::make_unique<PosixFolderLock>(std::move(fd), locked_.add(folder, status));
   }
+
+ private:
+  LockedFolders locked_;
 };
 
 }  // namespace

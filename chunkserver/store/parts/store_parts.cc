@@ -17,6 +17,7 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
     : io(std::make_unique<TaskGroup>(world.executor(), world.clock())),
       tasks(std::make_unique<TaskGroup>(world.executor(), world.clock())),
       lock(std::move(recovered.lock)),
+      log_lock(std::move(recovered.log_lock)),
       kv(std::move(recovered.kv)),
       log_pool(world.make_pool("store-log", kLogThreads)),
       log(world, options.folder + "/log", options.segment_size_bytes, *log_pool, recovered.keeps_extents,
@@ -53,6 +54,9 @@ StoreParts::StoreParts(World& world, const StoreOptions& options, RecoveredStore
       reclaimer(log, segments, cleaner, merger, space, health, *tasks),
       segment_watch(std::move(recovered.missing_segments), world.disk(), *kv, *merge_pool, log, chunks, health,
                     *tasks) {
+  health.on_end([this] {
+    if (health.failed()) lock.reset();
+  });
   for (size_t queue = 0; queue < DiskMeter::kQueues; ++queue) {
     auto count = [meter = meter, queue](bool ended, TimePoint now, Duration ran) {
       ended ? meter->finished(queue, now, ran) : meter->submitted(queue, now);

@@ -54,7 +54,10 @@ struct StoreParts {
   std::unique_ptr<TaskGroup> tasks;
 
   // The pools finish their jobs when they are destroyed, before the stores that these use.
-  const std::unique_ptr<FolderLock> lock;
+  // A lock also keeps this process from changing another disk that appears at the path. A failed store releases that
+  // of its directory, so that such a disk can be probed. log/ and the index stay locked.
+  std::unique_ptr<FolderLock> lock;
+  const std::unique_ptr<FolderLock> log_lock;
   const std::unique_ptr<KvStore> kv;
   const std::unique_ptr<BlockingPool> log_pool;
   ValueLog log;

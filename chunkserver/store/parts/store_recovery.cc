@@ -294,6 +294,9 @@ Result<RecoveredStore> recover_store(Disk& disk, const StoreOptions& options, St
   out.identity = *recovered;
   Result<void> made = disk.make_folder(log_folder);
   if (!made) return made.error();
+  Result<std::unique_ptr<FolderLock>> log_lock = disk.lock_folder(log_folder);
+  if (!log_lock) return log_lock.error();
+  out.log_lock = std::move(*log_lock);
   Result<void> named = disk.sync_folder(folder);
   if (!named) return named.error();
   Result<DiskSpace> space = disk.space(log_folder);

@@ -20,6 +20,7 @@ namespace cairn {
 struct RecoveredStore {
   StoreIdentity identity;
   std::unique_ptr<FolderLock> lock;
+  std::unique_ptr<FolderLock> log_lock;  // of log/
   std::unique_ptr<KvStore> kv;
   StoreRecord record;
   uint64_t note = 0;                                         // ChunkStore::note(); no longer on the disk

@@ -264,5 +264,22 @@ TEST_P(DiskTest, SyncsSucceed) {
 INSTANTIATE_TEST_SUITE_P(Posix, DiskTest, testing::Values(&make_posix));
 INSTANTIATE_TEST_SUITE_P(Memory, DiskTest, testing::Values(&make_memory));
 
+TEST(PosixDisk, ChangesNothingInADirectoryThatHasReplacedALockedOne) {
+  const std::unique_ptr<TestDisk> real = make_posix();
+  Disk& disk = *real->disk;
+  const std::string used = real->folder + "/data", late = real->folder + "/data2";
+  ASSERT_TRUE(disk.make_folder(used) && disk.make_folder(late) && write_file(disk, late + "/a", "precious"));
+  auto lock = disk.lock_folder(used);
+  std::filesystem::rename(late, used);
+  EXPECT_TRUE(disk.open(used + "/a", {.truncate = true}).failed_with(ErrorCode::kIo));
+  EXPECT_TRUE(disk.rename(used + "/a", used + "/b").failed_with(ErrorCode::kIo));
+  EXPECT_TRUE(disk.remove_tree(used).failed_with(ErrorCode::kIo));
+  EXPECT_EQ(read_file(disk, used + "/a").value(), "precious");
+  EXPECT_TRUE(disk.make_folder(late));
+  lock->reset();
+  lock = disk.lock_folder(used);
+  EXPECT_TRUE(disk.remove_tree(used) && disk.make_folder(used) && write_file(disk, used + "/a", "its own"));
+}
+
 }  // namespace
 }  // namespace cairn
