@@ -58,13 +58,14 @@ Result<void> probe_data_folder(Disk& disk, const std::string& folder) {
   return written.failed_with(ErrorCode::kNoSpace) ? Result<void>() : written;
 }
 
-// Returns one of the directories in `left_out` that is writable again, has its index, and still belongs to this server.
+// Returns one of the directories in `left_out` that is writable again, has its index, and belongs to this cluster.
+// Its server may differ, because this one got a new id if it started with only new disks.
 // Skips copies of a store that is `in_use`: the server would refuse to start with them.
 Result<std::string> returned(Disk& disk, const std::set<std::string>& left_out, const StoreIdentity& own,
                              const std::set<uint64_t>& in_use) {
   for (const std::string& folder : left_out) {
     Result<std::optional<StoreIdentity>> found = read_identity(disk, folder);
-    if (!found || !*found || (*found)->cluster != own.cluster || (*found)->server != own.server) continue;
+    if (!found || !*found || (*found)->cluster != own.cluster) continue;
     const std::string home = index_home(folder, **found);
     if (in_use.contains((*found)->store_id) || !check_index_exists(disk, folder, home)) continue;
     const auto is_writable = [&disk](const std::string& path) {

@@ -90,6 +90,21 @@ TEST_F(ReturningDisk, TheOnlyDiskReturnsToo) {
   pause_a_disk_of_each_server(1);
 }
 
+TEST_F(ReturningDisk, ALateOneIsUsedAlthoughTheServerHasStartedWithANewId) {
+  start_with(1);
+  const ServerId id = cluster.chunk_server(0)->server();
+  cluster.server(0).crash(Crash::kProcess);
+  cluster.add_disk(0);
+  MemoryDisk& disk = cluster.server(0).memory_disk();
+  ASSERT_TRUE(disk.rename("/data/kv", "/kv"));
+  cluster.start_server(0);
+  ASSERT_TRUE(comes_to(1, 5s));
+  ASSERT_NE(cluster.chunk_server(0)->server(), id);
+  ASSERT_TRUE(disk.rename("/kv", "/data/kv"));
+  ASSERT_TRUE(comes_to(2, 20s));
+  EXPECT_EQ(cluster.chunk_server(0)->server(), id);
+}
+
 TEST_F(ReturningDisk, NoRestartBeginsWhileAnotherDiskHangs) {
   start_with(3);
   cluster.hang_disk(0, 0, 40s);
