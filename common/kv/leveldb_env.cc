@@ -202,9 +202,28 @@ class LevelDbEnv::Writable : public leveldb::WritableFile {
       if (!named) return to_status(named.error());
     }
     Result<void> synced = patiently([&] { return file_->sync(); });
+    if (synced && is_journal() && env_.sync_closed_logs_ && file_->is_unlinked())
+      synced = patiently([&] { return put_back(); });
     if (!synced) env_.fail(synced.error().in(name_));
     synced_ = synced.has_value();
     return status_of(synced);
+  }
+
+  // Another program has removed the file, perhaps because of the name *.log. The store could never be opened again.
+  Result<void> put_back() {
+    const std::string path = env_.folder_ + "/" + name_;
+    std::string content(position_, '\0');
+    const Result<size_t> got = file_->read(0, writable(content.data(), content.size()));
+    if (!got) return got.error();
+    if (*got < content.size()) return Error(ErrorCode::kIo, "it was truncated and removed");
+    const Result<void> written = write_file(env_.disk_, path, content);
+    Result<std::unique_ptr<File>> opened = written ? env_.disk_.open(path, {}) : written.error();
+    if (is_shortage(opened)) return opened.error();
+    if (!opened) return Error(ErrorCode::kIo, "it was removed, and cannot be put back: " + opened.error().message());
+    log_warning("kv.file_put_back", "path={}", quoted(path));
+    file_ = std::move(*opened);
+    filled_ = position_;
+    return {};
   }
 
   bool is_journal() const { return is_log(name_) || is_manifest(name_); }

@@ -9,6 +9,7 @@
 
 #include "common/base/units.h"
 #include "common/kv/leveldb_status.h"
+#include "common/kv/leveldb_store.h"
 #include "common/sim/memory_disk.h"
 
 namespace cairn {
@@ -204,6 +205,27 @@ TEST_F(LevelDbEnvTest, ThreadsMeetInIt) {
   }
   writer.join();
   background.join();
+}
+
+TEST(RemovedLog, IsPutBackOrFailsTheSync) {
+  MemoryDisk disk;
+  auto store = LevelDbStore::open(disk, "/kv", {});
+  const auto put = [&store](std::string_view key) {
+    WriteBatch batch;
+    batch.put(key, "value");
+    return (*store)->write(batch, /*sync=*/true);
+  };
+  ASSERT_TRUE(put("before"));
+  const std::vector<std::string> names = disk.list("/kv").value();
+  for (const std::string& name : names)
+    ASSERT_TRUE(!name.ends_with(".log") || disk.remove("/kv/" + name));
+  ASSERT_TRUE(put("during") && put("after"));
+  store->reset();
+  store = LevelDbStore::open(disk, "/kv", {});
+  ASSERT_TRUE(store);
+  EXPECT_TRUE((*store)->get("before") && (*store)->get("during") && (*store)->get("after"));
+  ASSERT_TRUE(put("last") && disk.remove_tree("/kv"));
+  EXPECT_TRUE(put("lost").failed_with(ErrorCode::kIo));
 }
 
 }  // namespace
