@@ -371,6 +371,7 @@ Task<Result<bool>> ServerAgent::beat_once(Master& master) {
   HeartbeatRequest request{.server = store_.identity().server, .incarnation = kept_.incarnation, .space = space()};
   if (options_.copy_bytes_per_second) request.copy_bytes_per_second = options_.copy_bytes_per_second();
   request.disk_work = store_.disk_work();
+  request.address = options_.address;
   request.has_clients = options_.has_clients && options_.has_clients();
   for (ChunkId chunk : bad_) {
     if (request.bad_chunks.size() == kBadChunksPerHeartbeat) break;

@@ -92,6 +92,7 @@ struct HeartbeatRequest {
   revocations @5 :UInt64;         # number of the server's list of revoked names
   hasClients @6 :Bool;            # mounts have read or written in the last seconds
   diskWork @7 :Types.DiskWork $optional;  # null: a chunkserver up to 0.4.0
+  address @8 :Text;                       # as in its registration; empty: a chunkserver up to 0.5.0
 }
 
 struct HeartbeatReply {

@@ -9,6 +9,20 @@
 
 namespace cairn {
 
+namespace {
+// Whether the request is from a clone with its original's configuration. The two would replace each other's
+// registration without end.
+Task<bool> is_address_taken(ChunkRoom* room, const RegisterServerRequest* request) {
+  const LiveServer* known = room->servers.find(request->server);
+  if (!known || known->address != request->address || known->incarnation == request->incarnation) co_return false;
+  if (one_machine(known->place, Domain(request->domain, request->boot_id))) co_return false;
+  if (!room->servers.sends_heartbeats(*known) || !known->client->connected()) co_return false;
+  const StatChunksRequest question{.header = room->header(request->server), .chunks = {}};
+  const auto answer = co_await typed_call(*known->client, question, {.deadline = room->now() + 500ms});
+  co_return answer.has_value() && answer->reply.incarnation != request->incarnation;
+}
+}  // namespace
+
 // A disk that was moved from a server with several disks still has that server's id. A server that only restarted at a
 // new address sends no more heartbeats from the old one.
 Task<std::optional<std::string>> Reports::lives_elsewhere(ServerId server, std::string address) {
@@ -79,6 +93,11 @@ Task<Result<RegisterServerReply>> Reports::register_server(RegisterServerRequest
   if (elsewhere)
     co_return Error(ErrorCode::kExists,
                     "chunkserver " + to_string(request.server) + " is still running at " + *elsewhere);
+  const bool taken = co_await is_address_taken(&room_, &request);
+  if (taken) {
+    co_return Error(ErrorCode::kBusy, "another machine with this chunkserver's id answers at " + request.address +
+                                          ". If this one is a clone, stop it, or change its chunkserver.advertise");
+  }
   RegisterServer command{.server = request.server,
                          .address = request.address,
                          .domain = request.domain,
@@ -120,8 +139,10 @@ Task<Result<HeartbeatReply>> Reports::heartbeat(HeartbeatRequest request) {
                        .revocations = record.revocations};
   if (request.revocations != record.revocations) reply.revoked = std::move(record.revoked);
   LiveServer* server = room_.servers.find(request.server);
-  // The server must register first if it has restarted, or only the records know it.
-  if (!server || server->incarnation != request.incarnation) {
+  // The server must register first if it has restarted, or only the records know it. So must one whose id a clone
+  // has taken: both count the same starts.
+  const bool is_elsewhere = server && !request.address.empty() && request.address != server->address;
+  if (!server || server->incarnation != request.incarnation || is_elsewhere) {
     reply.register_again = true;
     co_return reply;
   }

@@ -74,6 +74,20 @@ TEST_F(Comparison, FollowsARequestOfFsckAlthoughTheServerHasAProof) {
   expect_put_right();
 }
 
+TEST_F(Comparison, ACloneWithTheAddressOfItsOriginalIsRefused) {
+  RegisterServerRequest clone{.server = ServerId{1}, .address = "server-1:9500", .incarnation = 2, .boot_id = "clone"};
+  EXPECT_TRUE(servers_.client.ask(clone).failed_with(ErrorCode::kBusy));
+  servers_[1].stat_incarnation = 2;
+  EXPECT_TRUE(servers_.client.ask(clone)) << "as after a quick reboot";
+}
+
+TEST_F(Comparison, AHeartbeatFromAnotherAddressDoesNotCount) {
+  HeartbeatRequest beat{.server = ServerId{1}, .incarnation = 1, .address = "clone:9500"};
+  EXPECT_TRUE(servers_.client.ask(beat).value().register_again);
+  beat.address = "server-1:9500";
+  EXPECT_FALSE(servers_.client.ask(beat).value().register_again);
+}
+
 class AuditTest : public Comparison {
  protected:
   AuditTest() : Comparison(60'000) {}
