@@ -163,9 +163,11 @@ Task<Result<typename Method<Request>::Reply>> ChunkRoom::order(ServerId id, Requ
   if (!server) co_return Error(ErrorCode::kUnavailable, "chunkserver " + to_string(id) + " is not known");
   request.header = header(id);
   RpcClient::CallOptions call{.deadline = deadline};
-  auto answer = co_await typed_call(*server->client, std::move(request), call);
+  RpcClient& client = *server->client;
+  auto answer = co_await typed_call(client, std::move(request), call);
   if (!answer) {
-    if (answer.error().code == ErrorCode::kUnavailable) servers.suspect(id);
+    // A server also answers with this error if it cannot reach the source of a copy.
+    if (answer.error().code == ErrorCode::kUnavailable && !client.connected()) servers.suspect(id);
     co_return answer.error();
   }
   co_return std::move(answer->reply);

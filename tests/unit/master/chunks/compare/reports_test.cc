@@ -88,6 +88,14 @@ TEST_F(Comparison, AHeartbeatFromAnotherAddressDoesNotCount) {
   EXPECT_FALSE(servers_.client.ask(beat).value().register_again);
 }
 
+TEST_F(Comparison, AServerThatCannotReachAnotherOneStaysUp) {
+  for (uint64_t id = 1; id <= 4; ++id) {
+    servers_[id].refuses = ErrorCode::kUnavailable;
+    ASSERT_FALSE(servers_.client.ask(CareForServerRequest{.server = ServerId{id}, .folder = "/data"}));
+  }
+  EXPECT_EQ(servers_.write("new").servers.size(), 3U);
+}
+
 class AuditTest : public Comparison {
  protected:
   AuditTest() : Comparison(60'000) {}
