@@ -161,5 +161,18 @@ TEST_F(OldServerDisk, ReadsFailIfOnlyOldReplicasAreLeft) {
   EXPECT_EQ(read_all(), "nnnnnn");
 }
 
+TEST_F(OldServerDisk, AnOldCloneThatTakesTheIdDoesNotHideTheOriginalsWrites) {
+  write_all('n');
+  ASSERT_EQ(read_all(), "nnnnnn");
+  cluster_.server(0).crash(Crash::kProcess);
+  stop_other_servers();
+  snapshot_.write_to(cluster_.server(1).memory_disk());
+  cluster_.start_server(1);
+  cluster_.simulator().run_for(5s);
+  cluster_.start_server(0);
+  cluster_.simulator().run_for(20s);
+  EXPECT_EQ(read_all(), "nnnnnn");
+}
+
 }  // namespace
 }  // namespace cairn

@@ -16,6 +16,23 @@ namespace {
 // Twice a server's page. The range of a page is shortened if the server lacks more.
 constexpr uint32_t kRecordsMax = 8192;
 
+// Those of the page's `chunks` that the former server lacks, or has in an older state. In the same order.
+Task<Result<std::vector<ChunkId>>> behind_on(ChunkRoom* room, ServerId former, std::vector<ChunkId> chunks,
+                                             const HeldPage* page) {
+  std::vector<ChunkId> behind;
+  for (const std::vector<ChunkId>& batch : in_batches(chunks)) {
+    const Result<StatChunksReply> there = co_await room->order(former, StatChunksRequest{.chunks = batch});
+    if (!there) co_return there.error();
+    for (const ChunkId chunk : batch) {
+      const auto here = std::ranges::lower_bound(page->held, chunk, {}, &ReplicaStatus::chunk);
+      const auto old = std::ranges::find(there->chunks, chunk, &ReplicaStatus::chunk);
+      if (old == there->chunks.end() || old->version < here->version || old->sequence < here->synced_sequence)
+        behind.push_back(chunk);
+    }
+  }
+  co_return behind;
+}
+
 // The record after MoveReplicas.
 ChunkRecord as_moved(ChunkRecord chunk, ServerId from, ServerId to) {
   *std::ranges::find(chunk.replicas, from, &ReplicaRecord::server) = {.server = to};
@@ -218,14 +235,14 @@ Task<Result<std::vector<MarkReplicas::Item>>> PageComparer::lacking(ServerId ser
   co_return lacked;
 }
 
-// If the former server still has a chunk, the disk was copied, not moved: then the chunk is garbage here.
+// If the former server still has the same data, the disk was copied, not moved: then the chunk is garbage here.
 Task<Result<void>> PageComparer::follow_moves(ChunkPass* pass, Differences* found) {
   for (auto& [former, chunks] : found->moved) {
     if (former != pass->server && room_.servers.alive(former)) {
       std::vector<ChunkId> ids;
       for (const MoveReplicas::Item& item : chunks)
         ids.push_back(item.chunk);
-      const Result<std::vector<ChunkId>> absent = co_await room_.absent_on(former, std::move(ids));
+      const Result<std::vector<ChunkId>> absent = co_await behind_on(&room_, former, std::move(ids), &found->page);
       if (!absent) co_return absent.error();
       std::erase_if(chunks, [&](const MoveReplicas::Item& item) {
         const bool stays = !std::ranges::binary_search(*absent, item.chunk);
