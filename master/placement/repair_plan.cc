@@ -113,7 +113,9 @@ class Planner {
 
   const ServerView* source(const Standing& s) {
     const ServerView* best = nullptr;
-    for (const ServerView* server : s.sources) {
+    // Each attempt begins with a random one, because the target may be unable to reach the first.
+    for (size_t i = 0; i < s.sources.size(); ++i) {
+      const ServerView* server = s.sources[(seed_ % s.sources.size() + i) % s.sources.size()];
       const bool better = best == nullptr || load_[server->server].copies < load_[best->server].copies;
       if (is_free(server->server, s.chunk->bytes) && better) best = server;
     }

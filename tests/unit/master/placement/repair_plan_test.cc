@@ -53,6 +53,12 @@ TEST(Repair, ACopyOnAFullServerStillCountsWhenABetterPlaceIsSought) {
   EXPECT_EQ(plan(view, {chunk(1, {on(1), on(2), on(4)})}).at(0).target, ServerId{5});
 }
 
+TEST(Repair, AttemptsUseDifferentSources) {
+  const RepairRules rules{ClusterView(servers(3))};
+  const std::vector<RepairChunk> chunks = {chunk(1, {on(1), on(2)})};
+  EXPECT_NE(plan_repair(rules, chunks, {}, 1).steps.at(0).source, plan_repair(rules, chunks, {}, 2).steps.at(0).source);
+}
+
 TEST(Repair, UnknownServerIsDead) {
   EXPECT_EQ(plan(servers(4), {chunk(1, {on(1), on(2), on(99)})}).at(0).replaced, ServerId{99});
 }
