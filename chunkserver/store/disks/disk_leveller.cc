@@ -15,6 +15,8 @@ namespace {
 constexpr Duration kPeriod = std::chrono::seconds(10);
 constexpr Duration kPauseIfStuck = std::chrono::minutes(30);  // after a pass that found no better place for any chunk
 constexpr size_t kChunksAPart = 32;
+constexpr size_t kSweptAtOnce = 256;
+constexpr int kPauseAfterVerifying = 3;  // times as long as it took
 constexpr uint32_t kPieceBytes = kMiB;
 // Rebalancing begins when one disk is this much fuller than another, and ends when the difference is kEndPercent.
 constexpr double kBeginPercent = 10;
@@ -53,6 +55,41 @@ Task<void> DiskLeveller::run() {
     bool more = co_await move_some();
     if (!more) (void)co_await wanted_.wait_until(world_.clock(), world_.clock().now() + kPeriod);
   }
+}
+
+void DiskLeveller::remove_leftovers() {
+  if (!tasks_.stop_requested() && !std::exchange(sweeping_, true)) tasks_.spawn(sweep());
+}
+
+Task<void> DiskLeveller::sweep() {
+  (void)co_await tasks_.sleep_for(kPeriod);  // meanwhile the listing learns where the chunks are
+  for (uint32_t from = 0; from < disks_.size(); ++from) {
+    for (ChunkId after; usable(from) && !tasks_.stop_requested();) {
+      const Result<ChunkPage> page = co_await disks_.ask(from, store(from).list(after, kSweptAtOnce));
+      if (!page || page->chunks.empty()) break;
+      for (const ReplicaStatus& status : page->chunks)
+        co_await remove_if_leftover(status.chunk, from);
+      after = page->chunks.back().chunk;
+    }
+  }
+  sweeping_ = false;
+}
+
+// The copy that stays is verified first: it may be on the disk that had trouble.
+Task<void> DiskLeveller::remove_if_leftover(ChunkId chunk, uint32_t from) {
+  if (tasks_.stop_requested()) co_return;
+  const Result<std::optional<uint32_t>> number = co_await routing_.locate(chunk);
+  if (!number || !*number || **number == from) co_return;
+  const Result<ReplicaStatus> served = co_await disks_.ask(**number, store(**number).status(chunk));
+  if (!served) co_return;
+  for (uint32_t at = 0; at < served->length; at += kPieceBytes) {
+    const TimePoint began = world_.clock().now();
+    Result<void> done = co_await disks_.ask(**number, store(**number).verify(chunk, served->version, at, kPieceBytes));
+    if (done) done = co_await tasks_.sleep_for((world_.clock().now() - began) * kPauseAfterVerifying);
+    if (!done) co_return;
+  }
+  const Mutex::Permit permit = co_await moving_.lock();  // the new copy of a move looks like a leftover
+  if (usable(from)) (void)co_await check_served(chunk, from);
 }
 
 std::vector<uint32_t> DiskLeveller::others_with_room(uint32_t except) const {

@@ -7,7 +7,7 @@
 // It makes a durable copy, and then holds back the chunk's requests (MoveGate) until the original is removed. If the
 // chunk has changed since the copy began, the original stays, and the chunk is tried again later. Open chunks move,
 // too. A crash can leave both. StoreSet::locate() then chooses the one that is newer, and the other is removed
-// when it is chosen for a move.
+// when a listing finds it. So are the copies on a returned disk that repair has replaced meanwhile.
 //
 // Event-loop thread only. The constructor's arguments must outlive it. Await stop() before destroying it.
 #pragma once
@@ -43,6 +43,8 @@ class DiskLeveller {
   void start();
   // Call it when a directory is to be drained.
   void hurry() { wanted_.notify_all(); }
+  // Begins to remove the copies of chunks that another directory serves, unless that is under way.
+  void remove_leftovers();
   // Moves the part if it shares a disk with another part of its chunk, and a disk without one has space.
   Task<void> separate(ChunkId part);
   Task<void> stop();
@@ -51,6 +53,8 @@ class DiskLeveller {
   // Directories are passed by their numbers. All requests go through DataDisks::ask(), so a disk that hangs stops only
   // its own moves.
   Task<void> run();
+  Task<void> sweep();
+  Task<void> remove_if_leftover(ChunkId chunk, uint32_t from);
   // Does a part of the work. Returns false if there is none, or if it is not possible now.
   Task<bool> move_some();
   // Moves up to `count` chunks, continuing after after_. Returns false if there is nothing more to move now.
@@ -87,6 +91,7 @@ class DiskLeveller {
   PartWatch& part_watch_;
   Routing routing_;
   bool levelling_ = false;
+  bool sweeping_ = false;
   TimePoint paused_until_{};    // for levelling, not for draining
   std::vector<ChunkId> after_;  // by directory number: the last chunk that was looked at
   Mutex moving_;                // one move at a time, from the choice of its target on

@@ -57,9 +57,13 @@ bool MergedListing::take_next(Cursor& cursor, ChunkPage& page) {
   if (!best) return false;
 
   const ChunkId chunk = page.chunks.emplace_back(cursor.directories[*best].ahead.front()).chunk;
+  size_t copies = 0;
   for (Directory& directory : cursor.directories) {
-    if (!directory.ahead.empty() && directory.ahead.front().chunk == chunk) directory.ahead.pop_front();
+    if (directory.ahead.empty() || directory.ahead.front().chunk != chunk) continue;
+    if (directory.ahead.front().complete) ++copies;
+    directory.ahead.pop_front();
   }
+  if (copies > 1) found_twice_();
   const std::optional<uint32_t> known = places_.find(chunk);
   if (!known || !disks_.in_use(*known)) places_.put(chunk, *best);
   cursor.after = chunk;

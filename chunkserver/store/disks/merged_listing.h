@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <list>
 #include <vector>
 
@@ -16,8 +17,9 @@ namespace cairn {
 
 class MergedListing {
  public:
-  // Listed chunks are added to `places`.
-  MergedListing(Clock& clock, DataDisks& disks, ChunkPlaces& places) : clock_(clock), disks_(disks), places_(places) {}
+  // Listed chunks are added to `places`. `found_twice` is called if several directories have the same chunk.
+  MergedListing(Clock& clock, DataDisks& disks, ChunkPlaces& places, std::function<void()> found_twice)
+      : clock_(clock), disks_(disks), places_(places), found_twice_(std::move(found_twice)) {}
 
   // As ChunkStore::list(). The entries of a continued listing can be a minute old.
   Task<Result<ChunkPage>> list(ChunkId after, size_t limit);
@@ -45,6 +47,7 @@ class MergedListing {
   Clock& clock_;
   DataDisks& disks_;
   ChunkPlaces& places_;
+  std::function<void()> found_twice_;
   std::list<Cursor> cursors_;  // of unfinished listings, the newest first
   uint64_t read_count_ = 0;
 };

@@ -21,7 +21,7 @@ Error not_here(ChunkId chunk) {
 StoreSet::StoreSet(World& world)
     : world_(world),
       disks_(world, [this](uint32_t number, bool hangs) { tasks_.spawn(report_lost(number, hangs)); }),
-      listing_(world.clock(), disks_, places_),
+      listing_(world.clock(), disks_, places_, [this] { leveller_.remove_leftovers(); }),
       placed_(world.executor()),
       gate_(world),
       leveller_(world, disks_, gate_, part_watch_,

@@ -512,6 +512,16 @@ TEST_F(StoreSetTest, ALeftoverOfAMoveDoesNotReplaceTheChunk) {
   EXPECT_EQ(world.wait(set->status(chunk)).value().version, 2u);
 }
 
+TEST_F(StoreSetTest, OnlyTheNewestCopyStaysAfterAListing) {
+  ASSERT_TRUE(open());
+  for (size_t i = 0; i < 3; ++i)
+    ASSERT_TRUE(world.wait(create_empty(*set->disks()[i], ChunkId(1), i == 0 ? 1 : 2)));
+  ASSERT_TRUE(world.wait(set->list({}, 10)));
+  world.run_for(30s);
+  EXPECT_EQ(set->space().chunks, 1u);
+  EXPECT_EQ(world.wait(set->status(ChunkId(1))).value().version, 2u);
+}
+
 TEST_F(StoreSetTest, ACloneLiesBesideItsSource) {
   ASSERT_TRUE(open());
   for (uint64_t i = 1; i <= 10; ++i) {
