@@ -358,7 +358,8 @@ void ChunkServer::start_agent() {
   p.agent.emplace(world_, std::move(agent_options), p.state, *p.store, *p.access, std::move(events));
   p.access->set_keeper([this](uint64_t term) { return parts_->agent->keep_term(term); });
   p.store->on_bad_chunk([this](ChunkId chunk, const Error& error) {
-    log_error("chunk.bad", "chunk={} error={}", chunk, quoted(error.message()));
+    // A failed disk reports all its chunks, and these lines would bury its reason.
+    if (error.code == ErrorCode::kCorrupt) log_error("chunk.bad", "chunk={} error={}", chunk, quoted(error.message()));
     parts_->chunks->forget(chunk);
     parts_->agent->report_bad(chunk);
   });
